@@ -7,7 +7,7 @@ import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
 import * as Stream from "effect/Stream"
 import type { Auth } from "./Auth.ts"
-import * as O from "./internal/options.ts"
+import * as O from "./options/rules.ts"
 import type { TlsOptions } from "./Transport.ts"
 import { logWarning } from "./Warnings/log.ts"
 

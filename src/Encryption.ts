@@ -13,7 +13,7 @@ import * as FileSystem from "effect/FileSystem"
 import * as Redacted from "effect/Redacted"
 import { readCredentialFile } from "./internal/credentialFile.ts"
 import { decodePemFile } from "./internal/credentialText.ts"
-import * as O from "./internal/options.ts"
+import * as O from "./options/rules.ts"
 import * as PulsarError from "./PulsarError.ts"
 
 /**

@@ -10,7 +10,7 @@ import type { Options } from "./Inspector/routes.ts"
 import type { PulsarAdmin } from "./PulsarAdmin.ts"
 import type { PulsarClient } from "./PulsarClient.ts"
 
-export type { AssemblyView, ConsumerView, Incident, ProducerView } from "./Client/inspectorViews.ts"
+export type { AssemblyView, ConsumerView, Incident, ProducerView } from "./Client/observing/inspectorViews.ts"
 export type { Options } from "./Inspector/routes.ts"
 export { type ConnectionView, type Snapshot, snapshot } from "./Inspector/snapshot.ts"
 

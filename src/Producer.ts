@@ -7,8 +7,8 @@ import type * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
 import type * as Scope from "effect/Scope"
-import * as Supervisor from "./Client/supervisor.ts"
-import type { Lenient } from "./internal/lenient.ts"
+import * as Supervisor from "./Client/sessions/supervisor.ts"
+import type { Lenient } from "./options/lenient.ts"
 import type { MultiOptions, MultiProducer } from "./Producer/multi/multiProducer.ts"
 import { openMulti } from "./Producer/multi/open.ts"
 import { openProducer } from "./Producer/open.ts"
@@ -28,7 +28,7 @@ import type * as PulsarError from "./PulsarError.ts"
 
 export type { Deduplicated, SendReceipt }
 
-export type { MessageProperties } from "./internal/messageProperties.ts"
+export type { MessageProperties } from "./options/messageProperties.ts"
 export { type EncodedMessage, type Encoder, type EncoderOptions, makeEncoder } from "./Producer/encoder.ts"
 export type { HashingScheme, Routing } from "./Producer/router.ts"
 export type { CompressionType } from "./Protocol/compression.ts"
@@ -69,7 +69,7 @@ export const make = <A, Read = A>(
   options: Lenient<Options<A, Read>>
 ): Effect.Effect<Producer<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   PulsarClient.use(({ internals }) =>
-    Effect.flatMap(internals.pace.start, () => Supervisor.allOrNothing(makeAll(options)))
+    Effect.flatMap(internals.throttle.start, () => Supervisor.allOrNothing(makeAll(options)))
   )
 
 const makeAll = Effect.fnUntraced(function*<A>(given: Lenient<Options<A, any>>) {

@@ -11,34 +11,34 @@ import * as Scheduler from "effect/Scheduler"
 import type * as Scope from "effect/Scope"
 import type * as Stream from "effect/Stream"
 import type * as Auth from "./Auth.ts"
-import type { ActiveCluster } from "./Client/activeCluster.ts"
-import * as Backoff from "./Client/backoff.ts"
-import { CloseRequests } from "./Client/closeRequests.ts"
-import type { LinkSettings } from "./Client/clusterLink.ts"
-import { openClusters, switchByHand } from "./Client/clusterSource.ts"
-import type * as ConnectionPool from "./Client/connectionPool.ts"
-import type * as Coordinators from "./Client/coordinators.ts"
-import * as EventLoop from "./Client/eventLoop.ts"
-import { Activity } from "./Client/inspectorViews.ts"
-import type * as Lookup from "./Client/lookup.ts"
+import type { ActiveCluster } from "./Client/clusters/activeCluster.ts"
+import type { LinkSettings } from "./Client/clusters/clusterLink.ts"
+import { openClusters, switchByHand } from "./Client/clusters/clusterSource.ts"
+import { clusterFields, clusterRules } from "./Client/clusters/optionRules.ts"
+import type * as ConnectionPool from "./Client/connection/connectionPool.ts"
+import type * as Lookup from "./Client/lookup/lookup.ts"
 import { MemoryBudget } from "./Client/memoryBudget.ts"
-import { MetricScope } from "./Client/metricScope.ts"
-import { clusterFields, clusterRules } from "./Client/optionRules.ts"
-import * as Outages from "./Client/outages.ts"
-import { Pace } from "./Client/pace.ts"
+import * as EventLoop from "./Client/observing/eventLoop.ts"
+import { Activity } from "./Client/observing/inspectorViews.ts"
+import { MetricScope } from "./Client/observing/metricScope.ts"
+import * as Outages from "./Client/observing/outages.ts"
+import { Pulse } from "./Client/observing/pulse.ts"
 import * as Parts from "./Client/parts.ts"
-import { Pulse } from "./Client/pulse.ts"
-import { SharedRequests } from "./Client/sharedRequests.ts"
-import { SharedTimers } from "./Client/sharedTimer.ts"
-import * as Supervisor from "./Client/supervisor.ts"
+import * as Backoff from "./Client/sessions/backoff.ts"
+import { CloseRequests } from "./Client/sessions/closeRequests.ts"
+import { SharedRequests } from "./Client/sessions/sharedRequests.ts"
+import { SharedTimers } from "./Client/sessions/sharedTimer.ts"
+import { StartThrottle } from "./Client/sessions/startThrottle.ts"
+import * as Supervisor from "./Client/sessions/supervisor.ts"
+import type * as Coordinators from "./Client/transactions/coordinators.ts"
 import type * as Clusters from "./Clusters.ts"
 import * as ConnectionState from "./ConnectionState.ts"
-import type { Lenient } from "./internal/lenient.ts"
-import { type MessageProperties, messagePropertiesRule } from "./internal/messageProperties.ts"
 import { metered } from "./internal/meter.ts"
 import { gauge } from "./internal/metricNames.ts"
-import * as O from "./internal/options.ts"
 import { withInspection } from "./internal/withInspection.ts"
+import type { Lenient } from "./options/lenient.ts"
+import { type MessageProperties, messagePropertiesRule } from "./options/messageProperties.ts"
+import * as O from "./options/rules.ts"
 import * as Compression from "./Protocol/compression.ts"
 import * as PulsarError from "./PulsarError.ts"
 import { emitter } from "./Telemetry.ts"
@@ -46,7 +46,7 @@ import * as TopicName from "./TopicName.ts"
 import { type TlsOptions, Transport } from "./Transport.ts"
 import { Traps } from "./Warnings/once.ts"
 
-export type { Lenient, Size } from "./internal/lenient.ts"
+export type { Lenient, Size } from "./options/lenient.ts"
 
 /**
  * The options of a client: the cluster's address, credentials, timeouts and limits.
@@ -196,7 +196,7 @@ export interface Internals {
   readonly metrics: MetricScope
   readonly traps: Traps
   readonly pulse: Pulse
-  readonly pace: Pace
+  readonly throttle: StartThrottle
   readonly requests: SharedRequests
   readonly timers: SharedTimers
   readonly nextProducerId: () => number
@@ -360,7 +360,7 @@ export const make = Effect.fnUntraced(function*(
       metrics: new MetricScope(checked.metrics),
       traps: new Traps(),
       pulse,
-      pace: new Pace((yield* Scheduler.Scheduler).makeDispatcher()),
+      throttle: new StartThrottle((yield* Scheduler.Scheduler).makeDispatcher()),
       requests: new SharedRequests(),
       timers: new SharedTimers(Effect.runForkWith(yield* Effect.context<never>())),
       nextProducerId: () => producerId++,

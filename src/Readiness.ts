@@ -10,7 +10,7 @@ import * as Effect from "effect/Effect"
 import type { HttpRouter } from "effect/http/HttpRouter"
 import * as Layer from "effect/Layer"
 import type { ConnectionState } from "./ConnectionState.ts"
-import * as O from "./internal/options.ts"
+import * as O from "./options/rules.ts"
 import { PulsarClient } from "./PulsarClient.ts"
 
 /**

@@ -19,7 +19,7 @@ import type * as Stream from "effect/Stream"
 import type { ChunkEvent } from "./Chunking/chunkTelemetry.ts"
 import type { ConnectionEvent } from "./ConnectionState.ts"
 import type { EncryptionEvent } from "./Encryption/encryptionTelemetry.ts"
-import * as O from "./internal/options.ts"
+import * as O from "./options/rules.ts"
 import type { PulsarError } from "./PulsarError.ts"
 import * as EventBuffer from "./Telemetry/eventBuffer.ts"
 

@@ -5,13 +5,13 @@
  * incompatible fields. Nothing in this module registers a schema or creates a topic.
  */
 import * as Effect from "effect/Effect"
-import { fetchSchemas } from "./Client/storedSchemas.ts"
+import { fetchSchemas } from "./Client/schemas/storedSchemas.ts"
 import type { AvroDefinition, Codec, SchemaInfo } from "./Codec.ts"
 import { parseType } from "./Codec/avro/type.ts"
 import { construct } from "./Codec/mismatch.ts"
 import { formatJson, isObject } from "./Codec/plainData.ts"
+import { checkVersions, type Finding, type Policy, type Report, type Version } from "./Codec/registry/topicCheck.ts"
 import { fromWire } from "./Codec/schemaInfo.ts"
-import { checkVersions, type Finding, type Policy, type Report, type Version } from "./Codec/topicCheck.ts"
 import { PulsarAdmin } from "./PulsarAdmin.ts"
 import { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"

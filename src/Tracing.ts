@@ -14,7 +14,7 @@ import * as HttpTraceContext from "effect/http/HttpTraceContext"
 import * as Option from "effect/Option"
 import * as Result from "effect/Result"
 import * as Tracer from "effect/Tracer"
-import * as ServiceUrl from "./Client/serviceUrl.ts"
+import * as ServiceUrl from "./Client/lookup/serviceUrl.ts"
 import { unwrapUnknown } from "./internal/unwrapUnknown.ts"
 import { isPulsarError, isTransactionError } from "./PulsarError.ts"
 

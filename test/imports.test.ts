@@ -24,6 +24,8 @@ const layers = [
   "Checkpoint",
   "ConnectionState MessageId Transport",
   "Protocol",
+  "options",
+  "Warnings",
   "internal",
   "PulsarError TopicName"
 ].map((line) => line.split(" "))
@@ -32,7 +34,6 @@ const layers = [
 const homes: Readonly<Record<string, string>> = {
   Message: "Consumer",
   ClaimCheckStore: "ClaimCheck",
-  Warnings: "internal",
   "testing/promises.ts": "promises"
 }
 

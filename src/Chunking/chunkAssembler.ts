@@ -11,7 +11,7 @@ import * as Ref from "effect/Ref"
 import * as Result from "effect/Result"
 import type * as Scope from "effect/Scope"
 import { setUnsafe } from "../internal/effectInternals.ts"
-import * as O from "../internal/options.ts"
+import * as O from "../options/rules.ts"
 import { invalidConfig, type PulsarError } from "../PulsarError.ts"
 import { logError } from "../Warnings/log.ts"
 import {

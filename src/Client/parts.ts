@@ -11,19 +11,19 @@
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
-import * as O from "../internal/options.ts"
+import * as O from "../options/rules.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import { logWarning } from "../Warnings/log.ts"
-import type { Client } from "./brokerWatch.ts"
-import type { Layout, Segment } from "./layout.ts"
-import { askLayout, type LayoutWatch, watchLayout } from "./layoutWatch.ts"
-import type { Lookup } from "./lookup.ts"
-import type { Pace } from "./pace.ts"
-import { isTopicNotFound } from "./serverError.ts"
-import type { SharedRequests } from "./sharedRequests.ts"
-import * as Supervisor from "./supervisor.ts"
-import * as TopicList from "./topicList.ts"
+import { isTopicNotFound } from "./connection/serverError.ts"
+import type { Lookup } from "./lookup/lookup.ts"
+import * as TopicList from "./lookup/topicList.ts"
+import type { Client } from "./segments/brokerWatch.ts"
+import type { Layout, Segment } from "./segments/layout.ts"
+import { askLayout, type LayoutWatch, watchLayout } from "./segments/layoutWatch.ts"
+import type { SharedRequests } from "./sessions/sharedRequests.ts"
+import type { StartThrottle } from "./sessions/startThrottle.ts"
+import * as Supervisor from "./sessions/supervisor.ts"
 
 /** A topic, or one partition or segment of it. */
 export interface Part {
@@ -219,10 +219,10 @@ const countUnlessDeleted = (
 /** @internal Opens the session of a part, and keeps it open. See `Supervisor.run`. */
 export const supervise = (
   part: Part,
-  client: Client & { readonly pace: Pace; readonly requests: SharedRequests },
+  client: Client & { readonly throttle: StartThrottle; readonly requests: SharedRequests },
   own: Omit<Supervisor.Options, keyof Client | "topic" | "share" | "verify" | "verifyQuickly">
 ) => {
-  const { backoff, clusters, lookup, operationTimeout, outages, pace, pool, requests } = client
+  const { backoff, clusters, lookup, operationTimeout, outages, throttle, pool, requests } = client
   const { baseTopic, partitions, topic } = part
   const share: NonNullable<Supervisor.Options["share"]> = (key, request) =>
     requests.ask(`${lookup.clusterKey?.()} ${key}`, request)
@@ -238,7 +238,7 @@ export const supervise = (
     lookup,
     operationTimeout,
     outages,
-    pace,
+    throttle,
     pool,
     topic,
     share,

@@ -15,8 +15,8 @@ import { immediateExit } from "../internal/effectInternals.ts"
 import { unwrapUnknown } from "../internal/unwrapUnknown.ts"
 import { codecEffect } from "../internal/userResult.ts"
 import * as PulsarError from "../PulsarError.ts"
+import { pooledFormOf } from "./memory/pooledEncoding.ts"
 import { unwrapped } from "./mismatch.ts"
-import { pooledFormOf } from "./pooledEncoding.ts"
 
 type Services = Context.Context<never>
 

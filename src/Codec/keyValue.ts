@@ -12,8 +12,8 @@ import { type DecodeError, EncodeError } from "../PulsarError.ts"
 import { failDecoding, inField, mismatch, tombstone } from "./mismatch.ts"
 import type { Codec, MakeOptions, Unsent } from "./model.ts"
 import { isObject } from "./plainData.ts"
+import { type Finding, inPart, readFindingsOf, rulesOf, type TopicRules, withRules } from "./registry/topicRules.ts"
 import { type DecodeContext, isSchemaType, perSchema, type SchemaInfo } from "./schemaInfo.ts"
-import { type Finding, inPart, readFindingsOf, rulesOf, type TopicRules, withRules } from "./topicRules.ts"
 
 /**
  * A pair that `Codec.keyValue` encodes and decodes.

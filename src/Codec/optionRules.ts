@@ -1,5 +1,5 @@
 /** The rules of the codecs' options. An invalid option throws a `Mismatch`, as an invalid schema does. */
-import * as O from "../internal/options.ts"
+import * as O from "../options/rules.ts"
 import type { AvroOptions } from "./avro/codec.ts"
 import type { JsonOptions } from "./json/codec.ts"
 import type { KeyValueOptions } from "./keyValue.ts"

@@ -11,11 +11,11 @@ import * as Scheduler from "effect/Scheduler"
 import * as Scope from "effect/Scope"
 import * as ChunkAssembler from "../Chunking/chunkAssembler.ts"
 import { type Part, partOf } from "../Client/parts.ts"
-import * as Supervisor from "../Client/supervisor.ts"
+import * as Supervisor from "../Client/sessions/supervisor.ts"
 import * as ConnectionState from "../ConnectionState.ts"
-import type { Lenient } from "../internal/lenient.ts"
-import * as O from "../internal/options.ts"
 import { withInspection } from "../internal/withInspection.ts"
+import type { Lenient } from "../options/lenient.ts"
+import * as O from "../options/rules.ts"
 import type { MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
@@ -65,7 +65,7 @@ export const open = Effect.fnUntraced(function*<A>(
   reading?: Reading
 ): Effect.fn.Return<Opened<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient
-  yield* internals.pace.start
+  yield* internals.throttle.start
   const topics = Topics.resolve(given?.topic as Topics.Topics<A>)
   const call = { operation: "subscribe", topic: topics._tag === "Success" ? topics.success.name : undefined }
   const options = yield* O.check(consumerRules, given, call)
@@ -149,7 +149,7 @@ export const open = Effect.fnUntraced(function*<A>(
     isOfRetry,
     open: openSession,
     queue,
-    pace: internals.pace
+    throttle: internals.throttle
   })
   yield* sessions.openAll(parts)
   const scalable = yield* consumeScalable(layouts, deadline, {

@@ -11,8 +11,8 @@ import { randomUUID } from "node:crypto"
 import * as ChunkAssembler from "../Chunking/chunkAssembler.ts"
 import { findAdminService, unloaderProperty } from "../Client/adminServices.ts"
 import * as Parts from "../Client/parts.ts"
-import { autoConsume } from "../Client/schemas.ts"
-import * as Supervisor from "../Client/supervisor.ts"
+import { autoConsume } from "../Client/schemas/schemas.ts"
+import * as Supervisor from "../Client/sessions/supervisor.ts"
 import * as SchemaInfo from "../Codec/schemaInfo.ts"
 import * as ConnectionState from "../ConnectionState.ts"
 import { makeRunFork } from "../internal/runFork.ts"
@@ -209,7 +209,7 @@ export const sessionOpener = Effect.fnUntraced(
           }
         }
         // One socket read can confirm hundreds of sessions.
-        yield* internals.pace.step
+        yield* internals.throttle.step
         yield* Metrics.register(session, name, work, internals.metrics)
         yield* Metrics.inspect(session, name, work, internals.activity, internals.activity.idOf(shared))
         if (!isOfRetry(part)) shared.traps.onPart(part)

@@ -8,8 +8,8 @@
  */
 import * as Duration from "effect/Duration"
 import * as Result from "effect/Result"
-import { choiceOf, durationOf } from "../internal/options.ts"
 import * as MessageId from "../MessageId.ts"
+import { choiceOf, durationOf } from "../options/rules.ts"
 import type { MessageIdDataInput } from "../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../Protocol/uint64.ts"
 import * as TopicName from "../TopicName.ts"

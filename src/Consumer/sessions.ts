@@ -7,11 +7,11 @@
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
-import type { LayoutWatch } from "../Client/layoutWatch.ts"
-import type { Pace } from "../Client/pace.ts"
 import * as Parts from "../Client/parts.ts"
 import type { Part } from "../Client/parts.ts"
-import type { Deadline } from "../Client/supervisor.ts"
+import type { LayoutWatch } from "../Client/segments/layoutWatch.ts"
+import type { StartThrottle } from "../Client/sessions/startThrottle.ts"
+import type { Deadline } from "../Client/sessions/supervisor.ts"
 import type { Internals } from "../PulsarClient.ts"
 import type * as PulsarError from "../PulsarError.ts"
 import type { MessageQueue } from "./messages/messageQueue.ts"
@@ -75,7 +75,7 @@ interface Options {
   ) => Effect.Effect<ConsumerSession, PulsarError.PulsarError, Scope.Scope>
   readonly isOfRetry: (part: Part) => boolean
   readonly queue: MessageQueue
-  readonly pace: Pace
+  readonly throttle: StartThrottle
 }
 
 const openingOf = (ofSegment: SegmentOpening) => ({
@@ -184,14 +184,14 @@ export class Sessions implements Parts.Listener {
   }
 
   private open(part: Part, opening: Opening): Effect.Effect<ConsumerSession, PulsarError.PulsarError> {
-    const { pace } = this.options
+    const { throttle } = this.options
     return Effect.flatMap(
       Scope.fork(this.options.scope),
       (scope) =>
-        Effect.tap(Effect.andThen(pace.step, Scope.provide(this.options.open(part, opening), scope)), (session) => {
+        Effect.tap(Effect.andThen(throttle.step, Scope.provide(this.options.open(part, opening), scope)), (session) => {
           this.scopes.set(session, scope)
           this.known.add(session)
-          return Scope.addFinalizer(scope, Effect.suspend(() => this.isClosed ? pace.step : Effect.void))
+          return Scope.addFinalizer(scope, Effect.suspend(() => this.isClosed ? throttle.step : Effect.void))
         }).pipe(Effect.onError((cause) => Scope.close(scope, Exit.failCause(cause))))
     )
   }

@@ -6,7 +6,7 @@
  */
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
-import type { Connection } from "../Client/connection.ts"
+import type { Connection } from "../Client/connection/connection.ts"
 import type { Part } from "../Client/parts.ts"
 import { Completion } from "../internal/completion.ts"
 import type { Delivery, Envelope } from "../Message.ts"

@@ -1,6 +1,6 @@
 /** The validation rules and defaults of the option `encryption`. */
 import type * as Encryption from "../Encryption.ts"
-import * as O from "../internal/options.ts"
+import * as O from "../options/rules.ts"
 
 const keySource = <Keys>(method: keyof Keys & string) =>
   O.required(

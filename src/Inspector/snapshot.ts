@@ -3,7 +3,7 @@
  */
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
-import type { ConsumerView, Incident, ProducerView } from "../Client/inspectorViews.ts"
+import type { ConsumerView, Incident, ProducerView } from "../Client/observing/inspectorViews.ts"
 import type { ConnectionState } from "../ConnectionState.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import { Recent, type Warning } from "../Warnings/log.ts"

@@ -5,8 +5,8 @@
  * epoch. So a replaced leader must not ask for it again: a producer first asks without fencing, to learn who has the topic.
  */
 import * as Effect from "effect/Effect"
-import type { Connection } from "../Client/connection.ts"
-import { isFencedByName, isFencedByShared, isFencedByWaiting } from "../Client/serverError.ts"
+import type { Connection } from "../Client/connection/connection.ts"
+import { isFencedByName, isFencedByShared, isFencedByWaiting } from "../Client/connection/serverError.ts"
 import { CommandType } from "../Protocol/frame.ts"
 import { type BaseCommand, type Long, pulsar } from "../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../Protocol/uint64.ts"

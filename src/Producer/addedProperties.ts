@@ -7,8 +7,8 @@
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
-import { evaluate, type MessageProperties } from "../internal/messageProperties.ts"
 import { pairsOf, type Properties } from "../internal/properties.ts"
+import { evaluate, type MessageProperties } from "../options/messageProperties.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Fields } from "./pipeline/pendingSend.ts"
 

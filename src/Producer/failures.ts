@@ -1,7 +1,7 @@
 /**
  * Error texts that explain a send timeout or a broker's terse rejection, and name the remedy.
  */
-import type { SessionState } from "../Client/sessionState.ts"
+import type { SessionState } from "../Client/sessions/sessionState.ts"
 import { advice } from "../internal/advice.ts"
 import { pulsar } from "../Protocol/PulsarApiGenerated.js"
 import { NotAllowedError, type PulsarError } from "../PulsarError.ts"

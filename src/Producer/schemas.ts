@@ -8,13 +8,19 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Random from "effect/Random"
 import * as Semaphore from "effect/Semaphore"
-import * as Backoff from "../Client/backoff.ts"
-import type { Connection } from "../Client/connection.ts"
-import { getOrCreateSchema, getSchema, noSchemaType, versionOf, withStoredEquivalent } from "../Client/schemas.ts"
-import type { SessionState } from "../Client/sessionState.ts"
-import { producerJudge } from "../Codec/compatibility.ts"
+import type { Connection } from "../Client/connection/connection.ts"
+import {
+  getOrCreateSchema,
+  getSchema,
+  noSchemaType,
+  versionOf,
+  withStoredEquivalent
+} from "../Client/schemas/schemas.ts"
+import * as Backoff from "../Client/sessions/backoff.ts"
+import type { SessionState } from "../Client/sessions/sessionState.ts"
 import type { AutoProduce } from "../Codec/model.ts"
-import { headerConflictOf, headersOf } from "../Codec/registration.ts"
+import { producerJudge } from "../Codec/registry/compatibility.ts"
+import { headerConflictOf, headersOf } from "../Codec/registry/registration.ts"
 import { fromWire, identityOf, type SchemaInfo, toWire } from "../Codec/schemaInfo.ts"
 import { immediateExit } from "../internal/effectInternals.ts"
 import type { BaseCommand, Schema } from "../Protocol/PulsarApiGenerated.js"

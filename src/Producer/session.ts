@@ -8,15 +8,15 @@ import type * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as BrokerVersion from "../Client/brokerVersion.ts"
-import type { Connection } from "../Client/connection.ts"
-import type { ProducerHandler } from "../Client/handlers.ts"
-import type { Lookup } from "../Client/lookup.ts"
+import type { Connection } from "../Client/connection/connection.ts"
+import type { ProducerHandler } from "../Client/connection/handlers.ts"
+import * as ServerError from "../Client/connection/serverError.ts"
+import type { Lookup } from "../Client/lookup/lookup.ts"
 import type { MemoryBudget } from "../Client/memoryBudget.ts"
-import type { Pace } from "../Client/pace.ts"
-import { explainRefusal, mayBeScalable } from "../Client/scalableTopics.ts"
-import * as ServerError from "../Client/serverError.ts"
-import { type Lost, SessionState } from "../Client/sessionState.ts"
-import type { SharedTimer } from "../Client/sharedTimer.ts"
+import { explainRefusal, mayBeScalable } from "../Client/segments/scalableTopics.ts"
+import { type Lost, SessionState } from "../Client/sessions/sessionState.ts"
+import type { SharedTimer } from "../Client/sessions/sharedTimer.ts"
+import type { StartThrottle } from "../Client/sessions/startThrottle.ts"
 import type { AutoProduce } from "../Codec/model.ts"
 import type { Change } from "../ConnectionState.ts"
 import { Completion } from "../internal/completion.ts"
@@ -70,7 +70,7 @@ export class ProducerSession implements ProducerHandler {
   readonly pipeline: SendPipeline
   private readonly clock: Clock.Clock
   private readonly lookup: Lookup
-  private readonly pace: Pace | undefined
+  private readonly throttle: StartThrottle | undefined
   /** The session's connection state. Sends are accepted even while the session is not open. */
   readonly sessionState: SessionState
   readonly schemas: ProducerSchemas
@@ -113,7 +113,7 @@ export class ProducerSession implements ProducerHandler {
       readonly budget: MemoryBudget
       readonly clock: Clock.Clock
       readonly lookup: Lookup
-      readonly pace?: Pace | undefined
+      readonly throttle?: StartThrottle | undefined
       readonly runFork: RunFork
       readonly emit: ((event: TelemetryEvent) => void) | undefined
       readonly encryption?: PayloadEncryption | undefined
@@ -126,7 +126,7 @@ export class ProducerSession implements ProducerHandler {
     this.sweepTimer = deps.sweepTimer
     this.clock = deps.clock
     this.lookup = deps.lookup
-    this.pace = deps.pace
+    this.throttle = deps.throttle
     this.runFork = deps.runFork
     this.onFailure = deps.onFailure
     this.access = new Access(settings, () => monotonicMillis(this.clock))
@@ -466,7 +466,7 @@ export class ProducerSession implements ProducerHandler {
       // One socket read can confirm a thousand producers.
       return Effect.tap(
         this.opened ? this.access.regain(connection, this.name, ask) : ask(accessMode),
-        this.pace?.step ?? Effect.void
+        this.throttle?.step ?? Effect.void
       )
     }
     const created = this.schemas.create(connection, () => this.pipeline.hasSends, create).pipe(

@@ -10,8 +10,8 @@ import * as Effect from "effect/Effect"
 import * as Scope from "effect/Scope"
 import { v4 as uuidV4 } from "uuid"
 import * as Parts from "../Client/parts.ts"
-import { SharedTimer } from "../Client/sharedTimer.ts"
-import * as Supervisor from "../Client/supervisor.ts"
+import { SharedTimer } from "../Client/sessions/sharedTimer.ts"
+import * as Supervisor from "../Client/sessions/supervisor.ts"
 import * as ConnectionState from "../ConnectionState.ts"
 import { makeRunFork } from "../internal/runFork.ts"
 import { PulsarClient } from "../PulsarClient.ts"
@@ -41,7 +41,7 @@ export const openSessions = Effect.fnUntraced(
     const { internals } = yield* PulsarClient
     const clock = yield* Clock.Clock
     const runFork = yield* makeRunFork()
-    const { pace, timers } = internals
+    const { throttle, timers } = internals
     const delay = Duration.toMillis(settings.batching?.maxDelay ?? 0)
     // A shared timer ends a delay early, which would make the batches of a long one smaller.
     const batchTimer = delay <= 1 ? timers.of(clock, delay) : new SharedTimer(Effect.sleep(delay), runFork)
@@ -64,7 +64,7 @@ export const openSessions = Effect.fnUntraced(
     let segments: Segments | undefined
     let isClosing = false
     const closeEach = (close: (session: ProducerSession) => Effect.Effect<void>) =>
-      Effect.forEach(begun, (session) => Effect.flatMap(pace.step, () => close(session)), {
+      Effect.forEach(begun, (session) => Effect.flatMap(throttle.step, () => close(session)), {
         concurrency: "unbounded",
         discard: true
       })
@@ -88,13 +88,13 @@ export const openSessions = Effect.fnUntraced(
       Effect.interruptible
     )
     yield* Effect.addFinalizer((exit) =>
-      pace.step.pipe(
+      throttle.step.pipe(
         Effect.map(() => {
           isClosing = true
           begun.forEach((session) => session.refuse())
         }),
         Effect.andThen(internals.ending(Effect.suspend(() => Effect.raceFirst(closing, warnIfSlow)))),
-        Effect.andThen(pace.step),
+        Effect.andThen(throttle.step),
         Effect.andThen(Scope.close(scope, exit))
       )
     )
@@ -113,7 +113,7 @@ export const openSessions = Effect.fnUntraced(
       const { budget, lookup } = internals
       const session = new ProducerSession(
         { ...settings, instance, ...part, producerId: internals.nextProducerId() },
-        { batchTimer, sweepTimer, budget, clock, lookup, pace, runFork, emit, encryption, onFailure }
+        { batchTimer, sweepTimer, budget, clock, lookup, throttle, runFork, emit, encryption, onFailure }
       )
       yield* Effect.acquireRelease(
         Effect.sync(() => begun.add(session)),
@@ -176,7 +176,7 @@ export const openSessions = Effect.fnUntraced(
     }
 
     const openSession = (part: Parts.Part, deadline: Supervisor.Deadline) =>
-      pace.step.pipe(Effect.andThen(makeSession(part)), Effect.tap((session) => connect(session, { deadline })))
+      throttle.step.pipe(Effect.andThen(makeSession(part)), Effect.tap((session) => connect(session, { deadline })))
 
     /** A session that connects at its first send. Until then it takes the size limit and the schema of the first partition. */
     const lazySession = (part: Parts.Part, first: ProducerSession) =>
@@ -184,7 +184,7 @@ export const openSessions = Effect.fnUntraced(
         const foundOn = internals.clusters.link
         session.takeAfter(first)
         session.openLazily(() =>
-          pace.step.pipe(
+          throttle.step.pipe(
             Effect.andThen(connect(session, { deadline: undefined, foundOn })),
             Effect.match({ onSuccess: () => session.stopHolding(), onFailure: (error) => session.fail(error) }),
             Effect.forkIn(scope),

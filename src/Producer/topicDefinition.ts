@@ -3,12 +3,12 @@
  * definition.
  */
 import * as Effect from "effect/Effect"
-import { fetchSchemas } from "../Client/storedSchemas.ts"
+import { fetchSchemas } from "../Client/schemas/storedSchemas.ts"
 import type { Codec } from "../Codec.ts"
-import { listOf } from "../Codec/compatibility.ts"
+import { listOf } from "../Codec/registry/compatibility.ts"
+import { rulesOf } from "../Codec/registry/topicRules.ts"
+import { decideWriting, dependsOnTopic } from "../Codec/registry/topicWriting.ts"
 import { fromWire } from "../Codec/schemaInfo.ts"
-import { rulesOf } from "../Codec/topicRules.ts"
-import { decideWriting, dependsOnTopic } from "../Codec/topicWriting.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Topic } from "../Topic.ts"

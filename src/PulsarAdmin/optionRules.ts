@@ -1,8 +1,8 @@
 /**
  * The rules and defaults of the admin client's options, and of its calls. `policies.ts` reads the policies.
  */
-import { authRule } from "../Client/optionRules.ts"
-import * as O from "../internal/options.ts"
+import { authRule } from "../Client/clusters/optionRules.ts"
+import * as O from "../options/rules.ts"
 import type { Call, DeleteOptions, Options, Subscriptions, Tenants, Topics } from "./admin.ts"
 
 type OptionsOf<F extends (...args: never) => unknown> = NonNullable<

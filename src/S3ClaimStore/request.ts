@@ -3,7 +3,7 @@
  * requests, such as `x-amz-server-side-encryption` on a read.
  */
 import * as Redacted from "effect/Redacted"
-import * as O from "../internal/options.ts"
+import * as O from "../options/rules.ts"
 
 export const methods = {
   PutObject: "PUT",

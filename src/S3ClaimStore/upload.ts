@@ -12,7 +12,7 @@ import { createHash, randomUUID } from "node:crypto"
 import type { Bucket } from "./bucket.ts"
 import { download } from "./download.ts"
 import { S3Failure } from "./failure.ts"
-import { makeJoining } from "./joining.ts"
+import { makeSharedPut } from "./sharedPut.ts"
 import { makeWrites, type Part, type Target } from "./writes.ts"
 
 export interface Limits {
@@ -30,7 +30,7 @@ const temporaryFolder = ".incoming/"
 
 export const makeUploads = (bucket: Bucket, prefix: string, { copyBytes, maxParts, partBytes }: Limits) => {
   const writes = makeWrites(bucket)
-  const { forget, join } = makeJoining()
+  const { forget, join } = makeSharedPut()
 
   const checkLength = (length: number) =>
     length > maxParts * partBytes

@@ -6,7 +6,7 @@ import * as Effect from "effect/Effect"
 import * as SqlClient from "effect/sql/SqlClient"
 import { AuthorizationError, isSqlError, SqlError } from "effect/sql/SqlError"
 import { Buffer } from "node:buffer"
-import * as O from "../internal/options.ts"
+import * as O from "../options/rules.ts"
 import * as PulsarError from "../PulsarError.ts"
 
 /**

@@ -5,7 +5,7 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type { SqlClient } from "effect/sql/SqlClient"
 import { createHash } from "node:crypto"
-import { inIndexOrder, ownTransaction } from "../Sql/ownWork.ts"
+import { inIndexOrder, ownTransaction } from "../Sql/backgroundQuery.ts"
 import { type Layout, notDeleted } from "../Sql/table.ts"
 
 export const layout: Layout = {

@@ -8,7 +8,7 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import type { SqlClient } from "effect/sql/SqlClient"
-import { outsideTransaction } from "../Sql/ownWork.ts"
+import { outsideTransaction } from "../Sql/backgroundQuery.ts"
 
 /** `callsApplication` says whether a send may run such a function. The result runs one send of a round. */
 export const makeLending = (sql: SqlClient, callsApplication: boolean, lockTimeout: Duration.Duration) => {

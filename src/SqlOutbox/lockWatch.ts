@@ -5,7 +5,7 @@
 import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import { within } from "../Sql/ownWork.ts"
+import { within } from "../Sql/backgroundQuery.ts"
 import type { Rows } from "./rows.ts"
 
 export const makeLockWatch = (rows: Rows, lockTimeout: Duration.Duration) => {

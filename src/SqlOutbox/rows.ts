@@ -10,7 +10,7 @@ import * as Effect from "effect/Effect"
 import type { SqlClient } from "effect/sql/SqlClient"
 import { Buffer } from "node:buffer"
 import { createHash } from "node:crypto"
-import { inIndexOrder, ownTransaction } from "../Sql/ownWork.ts"
+import { inIndexOrder, ownTransaction } from "../Sql/backgroundQuery.ts"
 import { notDeleted, refusal } from "../Sql/table.ts"
 import type { Row } from "./row.ts"
 

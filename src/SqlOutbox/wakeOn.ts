@@ -6,7 +6,7 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type * as Latch from "effect/Latch"
 import * as Stream from "effect/Stream"
-import { maxPauseMillis, pauseAfter } from "../Sql/ownWork.ts"
+import { maxPauseMillis, pauseAfter } from "../Sql/backgroundQuery.ts"
 import { reasonOf } from "../Sql/table.ts"
 import { logWarning } from "../Warnings/log.ts"
 

@@ -2,7 +2,7 @@
  * The validation rule for the option `tls`.
  */
 import * as Effect from "effect/Effect"
-import * as O from "../internal/options.ts"
+import * as O from "../options/rules.ts"
 import type { TlsOptions } from "../Transport.ts"
 
 type Tls = TlsOptions | Effect.Effect<TlsOptions, unknown> | undefined

@@ -4,9 +4,9 @@ import * as Flag from "effect/cli/Flag"
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as Client from "./client.ts"
-import * as Errors from "./errors.ts"
-import * as Flags from "./flags.ts"
-import * as Output from "./output.ts"
+import * as Flags from "./input/flags.ts"
+import * as Errors from "./output/errors.ts"
+import * as Output from "./output/output.ts"
 
 const defaultPort = 6650
 

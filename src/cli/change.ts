@@ -8,9 +8,9 @@ import { createInterface } from "node:readline"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
 import { doubt } from "../PulsarAdmin/rest.ts"
 import { isPulsarError, type PulsarError } from "../PulsarError.ts"
-import * as Errors from "./errors.ts"
-import * as Flags from "./flags.ts"
-import * as Output from "./output.ts"
+import * as Flags from "./input/flags.ts"
+import * as Errors from "./output/errors.ts"
+import * as Output from "./output/output.ts"
 
 export const dryRun = Flags.toggle("dry-run", "Show the plan, and change nothing")
 export const changeFlags = { yes: Flags.toggle("yes", "Do not ask before the change", "y"), dryRun }

@@ -10,8 +10,8 @@ import * as Exit from "effect/Exit"
 import * as Runtime from "effect/Runtime"
 import process from "node:process"
 import { runCommand } from "./commands.ts"
-import * as Errors from "./errors.ts"
-import * as Output from "./output.ts"
+import * as Errors from "./output/errors.ts"
+import * as Output from "./output/output.ts"
 
 /** Reports an uncaught error like any other failure: one line, no stack. */
 const last = (error: unknown): void => {

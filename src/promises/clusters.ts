@@ -4,7 +4,7 @@
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Clusters from "../Clusters.ts"
-import * as O from "../internal/options.ts"
+import * as O from "../options/rules.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Auth } from "./auth.ts"
 import { type TlsSource, toEffectTls } from "./tls.ts"

@@ -3,7 +3,7 @@
  */
 import * as Effect from "effect/Effect"
 import * as Redacted from "effect/Redacted"
-import type { Lenient } from "../internal/lenient.ts"
+import type { Lenient } from "../options/lenient.ts"
 import { invalidConfig } from "../PulsarError.ts"
 import type { KeySource, PrivateKeys, PublicKeys } from "./encryption.ts"
 import { fromAsync } from "./userCode.ts"

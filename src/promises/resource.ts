@@ -4,7 +4,7 @@
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type * as ConnectionState from "../ConnectionState.ts"
-import * as O from "../internal/options.ts"
+import * as O from "../options/rules.ts"
 import { within } from "./handlers.ts"
 import type { Lifetime } from "./lifetime.ts"
 

@@ -4,7 +4,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber, Scope } from "effect"
 import { TestClock } from "effect/testing"
-import type * as Connection from "../../src/Client/connection.ts"
+import type * as Connection from "../../src/Client/connection/connection.ts"
 import type * as PulsarClient from "../../src/PulsarClient.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { countingFibers, liveFibers } from "../support/fibers.ts"

@@ -4,7 +4,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { type Duration, Effect, Fiber, Metric, Queue, Redacted, Schema, Stream } from "effect"
 import { TestClock } from "effect/testing"
-import { chooseCluster } from "../../src/Client/failoverPolicy.ts"
+import { chooseCluster } from "../../src/Client/clusters/failoverPolicy.ts"
 import { Auth, Clusters, Consumer, Producer, type PulsarClient, Reader } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { logs } from "../support/logs.ts"

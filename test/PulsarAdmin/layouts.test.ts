@@ -1,7 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Schema } from "effect"
 import { HttpClient, HttpClientResponse } from "effect/http"
-import { isMeant, parseId } from "../../src/cli/values.ts"
+import { isMeant, parseId } from "../../src/cli/input/values.ts"
 import * as PulsarAdmin from "../../src/PulsarAdmin.ts"
 import { PartitionStats } from "../../src/PulsarAdmin/answers.ts"
 import { obstacleOf } from "../../src/PulsarAdmin/layouts.ts"

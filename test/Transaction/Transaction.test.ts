@@ -4,7 +4,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Deferred, Effect, Exit, Fiber, Metric, Redacted, Scope } from "effect"
 import { TestClock } from "effect/testing"
-import { assignTopic } from "../../src/Client/coordinatorSession.ts"
+import { assignTopic } from "../../src/Client/transactions/coordinatorSession.ts"
 import { Auth, Consumer, Producer, PulsarClient, Transaction } from "../../src/index.ts"
 import { CommandType } from "../../src/Protocol/frame.ts"
 import * as Uint64 from "../../src/Protocol/uint64.ts"

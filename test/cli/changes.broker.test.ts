@@ -8,7 +8,7 @@ import { hostname } from "node:os"
 import { join } from "node:path"
 import { inject } from "vitest"
 import * as FileSystemStore from "../../src/ClaimCheck/fileSystemStore.ts"
-import { type Move, planMove } from "../../src/cli/cursorPlan.ts"
+import { type Move, planMove } from "../../src/cli/subscriptions/cursorPlan.ts"
 import {
   ClaimCheck,
   ClaimCheckStore,

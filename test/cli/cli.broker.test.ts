@@ -6,7 +6,7 @@ import * as Fs from "node:fs"
 import { join } from "node:path"
 import { inject } from "vitest"
 import { admin } from "../pulsar/admin.ts"
-import { claims } from "./claims.ts"
+import { claims } from "./claims/claims.ts"
 import { filesIn, folder, runOk, sha256 } from "./runCli.ts"
 import { type Broker, suite } from "./suite.ts"
 

@@ -13,7 +13,7 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { freePort } from "../pulsar/ports.ts"
 import { makeTlsFiles } from "../pulsar/tls.ts"
 import { lacksOpenssl } from "../support/skipping.ts"
-import { claims, claimsBehindTransactions } from "./claims.ts"
+import { claims, claimsBehindTransactions } from "./claims/claims.ts"
 import { assertFailure, begin, filesIn, folder, run, runOk, sendDirectly, sha256, start, until } from "./runCli.ts"
 import { type Broker, suite } from "./suite.ts"
 

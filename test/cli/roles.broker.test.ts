@@ -23,8 +23,8 @@ import {
 } from "../../src/index.ts"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
 import { eventually, send, type Services, texts } from "../PulsarAdmin/suite.ts"
-import { kinds, stage, take } from "./inUse.ts"
 import { assertFailure, begin, folder, jsonLines, run, runOk, until } from "./runCli.ts"
+import { kinds, stage, take } from "./subscriptions/inUse.ts"
 
 type Role = "anybody" | "either" | "produce" | "consume" | "both" | "owner" | "admin"
 

@@ -3,9 +3,9 @@
  */
 import { afterAll, assert, beforeAll, describe } from "@effect/vitest"
 import { BigDecimal, Effect, Exit, Layer, Schema, type SchemaAST } from "effect"
-import { moduleOf } from "../../src/cli/schemaModule.ts"
+import { moduleOf } from "../../src/cli/schemas/schemaModule.ts"
+import { mapChildren, oncePerNode } from "../../src/Codec/effectSchema/schemaNodes.ts"
 import { formatJson, parseJson } from "../../src/Codec/plainData.ts"
-import { mapChildren, oncePerNode } from "../../src/Codec/schemaNodes.ts"
 import { Codec, PulsarAdmin, type Topic, TopicSchema } from "../../src/index.ts"
 import { copy } from "../../src/internal/effectInternals.ts"
 import { runOk } from "../cli/runCli.ts"

@@ -3,7 +3,7 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Result, Schema } from "effect"
-import * as Layout from "../../src/Client/layout.ts"
+import * as Layout from "../../src/Client/segments/layout.ts"
 import * as Plan from "../../src/Consumer/segments/plan.ts"
 import { Checkpoint, MessageId } from "../../src/index.ts"
 import { pulsar, type SegmentInfoProtoInput } from "../../src/Protocol/PulsarApiGenerated.js"

@@ -2,8 +2,8 @@
  * A client whose brokers live in the test process: no network, all time is the TestClock's.
  */
 import { Effect, type Scope } from "effect"
-import type * as Connection from "../../src/Client/connection.ts"
-import * as ServiceUrl from "../../src/Client/serviceUrl.ts"
+import type * as Connection from "../../src/Client/connection/connection.ts"
+import * as ServiceUrl from "../../src/Client/lookup/serviceUrl.ts"
 import * as Codec from "../../src/Codec.ts"
 import * as Consumer from "../../src/Consumer.ts"
 import * as Producer from "../../src/Producer.ts"

@@ -13,10 +13,10 @@ const waits = /"node:child_process"|\bit\.live\b/
 
 /** These files don't wait, but compute for seconds. */
 export const heavyFiles = [
-  "test/Client/Create.test.ts",
-  "test/Client/Dispatch.test.ts",
-  "test/Client/Lookup.test.ts",
-  "test/Client/Outages.test.ts",
+  "test/Client/sessions/Create.test.ts",
+  "test/Client/connection/Dispatch.test.ts",
+  "test/Client/lookup/Lookup.test.ts",
+  "test/Client/observing/Outages.test.ts",
   "test/Consumer/Delivery.test.ts",
   "test/Consumer/Seek.test.ts",
   "test/Consumer/Silence.test.ts",

@@ -7,7 +7,7 @@
  */
 import * as Effect from "effect/Effect"
 import type { PulsarError } from "../../PulsarError.ts"
-import { isHostFailure } from "../serverError.ts"
+import { isHostFailure } from "../connection/serverError.ts"
 
 export class Unknown {
   readonly error: PulsarError

@@ -3,7 +3,7 @@ import * as Effect from "effect/Effect"
 import { entryFromProto, type EntryId, fromProto, type MessageId } from "../../MessageId.ts"
 import { CommandType } from "../../Protocol/frame.ts"
 import * as Uint64 from "../../Protocol/uint64.ts"
-import type { Connection } from "../connection.ts"
+import type { Connection } from "../connection/connection.ts"
 import { type Answer, orUnknown } from "./answer.ts"
 
 interface Subscribed {

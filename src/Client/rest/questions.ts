@@ -4,7 +4,7 @@
 import * as Predicate from "effect/Predicate"
 import * as Result from "effect/Result"
 import * as TopicName from "../../TopicName.ts"
-import type { TopicQuery } from "../lookup.ts"
+import type { TopicQuery } from "../lookup/lookup.ts"
 import type { Question } from "./request.ts"
 
 /** Like the binary protocol's UTF-8, this replaces half a surrogate pair. */

@@ -4,7 +4,7 @@
  */
 import * as Result from "effect/Result"
 import { Buffer } from "node:buffer"
-import type { Shown } from "../credentials.ts"
+import type { Shown } from "../connection/credentials.ts"
 
 export const headersOf = ({ authData, authMethodName }: Shown): Result.Result<Record<string, string>, string> => {
   if (authMethodName === "none") return Result.succeed({})

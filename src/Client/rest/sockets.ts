@@ -13,7 +13,7 @@ import { Buffer } from "node:buffer"
 import * as PulsarError from "../../PulsarError.ts"
 import { Transport } from "../../Transport.ts"
 import { tlsOf } from "../../Transport/tlsOf.ts"
-import * as Errors from "../connectionErrors.ts"
+import * as Errors from "../connection/connectionErrors.ts"
 import { parseResponse, type Response } from "./response.ts"
 
 export interface Options {

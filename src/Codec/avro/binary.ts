@@ -5,10 +5,10 @@
  */
 import { Buffer } from "node:buffer"
 import { maxShortLength, readShortText, writeShortText } from "../../internal/shortText.ts"
-import type { Budget } from "../decodeLimit.ts"
+import type { Budget } from "../memory/decodeLimit.ts"
+import { SharedOutput } from "../memory/sharedOutput.ts"
 import { maxDepth, mismatch, tooDeep } from "../mismatch.ts"
 import { utf8 } from "../plainData.ts"
-import { SharedOutput } from "../sharedOutput.ts"
 
 const floatBytes = new Uint8Array(8)
 const floats = new DataView(floatBytes.buffer)

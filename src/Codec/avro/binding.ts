@@ -5,8 +5,8 @@
  * schema whose values the type can't hold is refused, so a hand-written definition loses no field.
  */
 import type * as SchemaAST from "effect/SchemaAST"
-import { anyAnnotationOf } from "../avroDefinition.ts"
 import type { Doubts } from "../doubts.ts"
+import { anyAnnotationOf } from "../effectSchema/avroDefinition.ts"
 import {
   hasForm,
   itemsOf,
@@ -18,7 +18,7 @@ import {
   type Property,
   symbolsOf,
   titleOf
-} from "../members.ts"
+} from "../effectSchema/members.ts"
 import { inField, mismatch, pathTo } from "../mismatch.ts"
 import * as Adapters from "./adapters.ts"
 import {

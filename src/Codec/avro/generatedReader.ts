@@ -4,11 +4,11 @@
  * It follows the `parts` of the plain reader, and generates the code for records, arrays and unions. For every other value it
  * calls the plain reader's function. So `reader.ts` alone decides how the writer's type and the reader's fit together.
  */
-import { Budget, sizes } from "../decodeLimit.ts"
+import { literalsOf } from "../effectSchema/members.ts"
 import type { Generated } from "../generated/onceUsedOften.ts"
 import { type Constant, type List, type Primitive, type Shape, type Struct, tagsOf } from "../generated/shape.ts"
 import { Source } from "../generated/source.ts"
-import { literalsOf } from "../members.ts"
+import { Budget, sizes } from "../memory/decodeLimit.ts"
 import { mismatch } from "../mismatch.ts"
 import type { Input } from "./binary.ts"
 import { makeReader } from "./reader.ts"

@@ -1,10 +1,10 @@
 /**
  * Readers for the values of single Avro types. `reader.ts` chooses and combines them.
  */
-import { sizes } from "../decodeLimit.ts"
+import { callsBeforeCompiling } from "../effectSchema/schemaParser.ts"
+import { sizes } from "../memory/decodeLimit.ts"
 import { inField, mismatch } from "../mismatch.ts"
 import { type PlainObject, setOwn } from "../plainData.ts"
-import { callsBeforeCompiling } from "../schemaParser.ts"
 import type { Input } from "./binary.ts"
 import { generateReadFields, type ReadFields, type Step } from "./generatedFields.ts"
 import { type Decimal, formatDecimal, toDate } from "./logicalTypes.ts"

@@ -4,12 +4,12 @@
  * A pair of types compiles to a tree of closures, without code generation. A pair that can't be resolved fails when a
  * message reaches it, so other messages of the same version are read. Times and decimals keep the writer's meaning.
  */
-import { Budget, sizes } from "../decodeLimit.ts"
 import type { Doubts } from "../doubts.ts"
-import { literalsOf } from "../members.ts"
+import { literalsOf } from "../effectSchema/members.ts"
+import { Budget, sizes } from "../memory/decodeLimit.ts"
 import { mismatch, pathTo } from "../mismatch.ts"
-import { errorAt, type Finding, warningAt } from "../topicRules.ts"
-import { type Mark, marked } from "../unionCases.ts"
+import { errorAt, type Finding, warningAt } from "../registry/topicRules.ts"
+import { type Mark, marked } from "../unions/unionCases.ts"
 import { Input } from "./binary.ts"
 import { boxFor } from "./binding.ts"
 import { encodeDefault } from "./defaults.ts"

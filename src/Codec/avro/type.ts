@@ -3,7 +3,7 @@
  *
  * The parser refuses what a broker refuses. It doesn't check defaults, because brokers store wrong ones.
  */
-import type { Member } from "../members.ts"
+import type { Member } from "../effectSchema/members.ts"
 import { inField, maxDepth, mismatch, tooDeep } from "../mismatch.ts"
 import { isObject, parseJson, type PlainObject, utf8 } from "../plainData.ts"
 import { connectUnitOf, type Decimal, decimalOf, type TimeUnit, timeUnitOf } from "./logicalTypes.ts"

@@ -4,8 +4,8 @@
  *
  * Names and tags decide. The order of a union is ignored, because two programs may list its cases differently.
  */
-import { toAvroName } from "../avroDefinition.ts"
-import { literalsOf, type Member, propertiesOf } from "../members.ts"
+import { toAvroName } from "../effectSchema/avroDefinition.ts"
+import { literalsOf, type Member, propertiesOf } from "../effectSchema/members.ts"
 import { hasName } from "./resolution.ts"
 import type { RecordType } from "./type.ts"
 

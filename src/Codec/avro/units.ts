@@ -5,7 +5,7 @@
  * another unit than the topic's is read as 1970 or as the year 55840, without an error.
  */
 import { isObject, type PlainObject } from "../plainData.ts"
-import type { UnitConflict } from "../topicRules.ts"
+import type { UnitConflict } from "../registry/topicRules.ts"
 import { nanosPerMilli, type TimeUnit } from "./logicalTypes.ts"
 import { meetingsOf } from "./resolution.ts"
 import { describe, type IntegerType, source, type Type, unitOf } from "./type.ts"

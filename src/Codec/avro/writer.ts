@@ -2,10 +2,10 @@
  * Writes values as the Avro bytes of a type. The writer refuses a value that doesn't fit, and converts nothing.
  */
 import type { Doubts } from "../doubts.ts"
-import { isWhole, literalsOf } from "../members.ts"
+import { isWhole, literalsOf } from "../effectSchema/members.ts"
 import { inField, mismatch, pathTo } from "../mismatch.ts"
 import { hasFields, ownField } from "../plainData.ts"
-import { markOf, placesOf } from "../unionCases.ts"
+import { markOf, placesOf } from "../unions/unionCases.ts"
 import { Output } from "./binary.ts"
 import { checkDefault, encodeDefault } from "./defaults.ts"
 import { decimalPattern, nanosPerMilli, parseDecimal, rescale } from "./logicalTypes.ts"

@@ -2,7 +2,7 @@
  * Generates a codec's reader or writer once the codec is used often, so that a program with a few messages doesn't pay for it.
  */
 import type { Doubts } from "../doubts.ts"
-import { callsBeforeCompiling } from "../schemaParser.ts"
+import { callsBeforeCompiling } from "../effectSchema/schemaParser.ts"
 import { gaveUp } from "./source.ts"
 
 export type Generated<I, A> = (input: I) => A | typeof gaveUp

@@ -7,9 +7,9 @@
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import { isClass } from "../../internal/effectInternals.ts"
-import { memoize } from "../members.ts"
-import { mayAcceptTags, mayOverlap } from "../overlap.ts"
-import { hasChecks, isPlainUnion } from "../schemaNodes.ts"
+import { memoize } from "../effectSchema/members.ts"
+import { hasChecks, isPlainUnion } from "../effectSchema/schemaNodes.ts"
+import { mayAcceptTags, mayOverlap } from "../unions/overlap.ts"
 
 export type Shape = Primitive | Constant | List | Struct | Union | Delegated
 

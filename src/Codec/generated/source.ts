@@ -6,8 +6,8 @@
  */
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
-import { mayHaveAmbiguity } from "../overlap.ts"
-import { makeParser, type Parse } from "../schemaParser.ts"
+import { makeParser, type Parse } from "../effectSchema/schemaParser.ts"
+import { mayHaveAmbiguity } from "../unions/overlap.ts"
 import { type Shape, type Struct, tagsOf, type Union } from "./shape.ts"
 
 /** The result of generated code that has given up. In the source its name is `gaveUp`. */

@@ -10,7 +10,7 @@
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import { copy } from "../../internal/effectInternals.ts"
-import { mapChildren, oncePerNode } from "../schemaNodes.ts"
+import { mapChildren, oncePerNode } from "../effectSchema/schemaNodes.ts"
 
 const takesUndefined = (node: SchemaAST.AST): boolean =>
   node._tag === "Undefined" || (node._tag === "Union" && node.types.some(takesUndefined))

@@ -5,9 +5,9 @@
 import type * as SchemaAST from "effect/SchemaAST"
 import { schemaFor } from "../avro/binding.ts"
 import { branchesOf, describe, isDecimal, type RecordType, takesNull, type Type } from "../avro/type.ts"
-import { hasForm, itemsOf, type Member, membersOf, propertiesOf, symbolsOf } from "../members.ts"
+import { hasForm, itemsOf, type Member, membersOf, propertiesOf, symbolsOf } from "../effectSchema/members.ts"
 import { pathTo } from "../mismatch.ts"
-import { errorAt, type Finding, warningAt } from "../topicRules.ts"
+import { errorAt, type Finding, warningAt } from "../registry/topicRules.ts"
 import { fieldAt, isTextOf, isTime, jsonUnitOf } from "./javaForms.ts"
 
 const numberKinds = ["int", "long", "float", "double"]

@@ -7,8 +7,8 @@ import { maxShortLength, readShortText } from "../../internal/shortText.ts"
 import type { Generated } from "../generated/onceUsedOften.ts"
 import { type Shape, type Struct, tagsOf, type Union } from "../generated/shape.ts"
 import { gaveUp, quoted, Source } from "../generated/source.ts"
-import { mayAcceptTags } from "../overlap.ts"
 import { utf8 } from "../plainData.ts"
+import { mayAcceptTags } from "../unions/overlap.ts"
 import {
   backslash,
   closeList,

@@ -6,7 +6,7 @@ import { maxShortLength } from "../../internal/shortText.ts"
 import type { Generated } from "../generated/onceUsedOften.ts"
 import type { Field, Shape } from "../generated/shape.ts"
 import { gaveUp, quoted, Source } from "../generated/source.ts"
-import { SharedOutput } from "../sharedOutput.ts"
+import { SharedOutput } from "../memory/sharedOutput.ts"
 import { backslash, closeList, closeObject, comma, openList, openObject, quote } from "./text.ts"
 
 /** Each method returns whether it could write the value, so that the generated code is a chain of conditions. */

@@ -6,8 +6,8 @@
  */
 import { warnOfIgnoredTypes } from "../avro/ignoredTypes.ts"
 import { branchesOf, isDecimal, parseType, type Type } from "../avro/type.ts"
-import { type Budget, sizes } from "../decodeLimit.ts"
 import type { Doubts } from "../doubts.ts"
+import { type Budget, sizes } from "../memory/decodeLimit.ts"
 import { inField } from "../mismatch.ts"
 import { exactNumber, isObject, isWholeNumber, setOwn } from "../plainData.ts"
 import { bytesOfBase64, dateOf, decimalOfText, onlyBranchOf, readTime, typeAt } from "./javaForms.ts"

@@ -15,7 +15,7 @@ import {
   toDate
 } from "../avro/logicalTypes.ts"
 import { branchesOf, type Field, type RecordType, source, type Type, unitOf } from "../avro/type.ts"
-import type { Member } from "../members.ts"
+import type { Member } from "../effectSchema/members.ts"
 import { mismatch } from "../mismatch.ts"
 import { isWholeNumber, jsonNumber } from "../plainData.ts"
 import { digitsOf } from "./text.ts"

@@ -3,7 +3,7 @@
  *
  * `JSON.parse` shows digits only to a reviver, which is ten times slower than this parser.
  */
-import { type Budget, sizes } from "../decodeLimit.ts"
+import { type Budget, sizes } from "../memory/decodeLimit.ts"
 import { maxDepth, mismatch, tooDeep } from "../mismatch.ts"
 import { type PlainObject, setOwn } from "../plainData.ts"
 

@@ -4,7 +4,7 @@
  * Invalid bytes end the estimate. The decoder reports them afterwards.
  */
 import protobuf from "protobufjs/minimal.js"
-import { type Budget, sizes } from "../decodeLimit.ts"
+import { type Budget, sizes } from "../memory/decodeLimit.ts"
 import { maxDepth, Mismatch, tooDeep } from "../mismatch.ts"
 import { endGroup, type FieldShape, lengthDelimited, type Shape, wireTypes } from "./wire.ts"
 

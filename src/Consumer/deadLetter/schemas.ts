@@ -5,7 +5,7 @@
  */
 import * as Effect from "effect/Effect"
 import * as Codec from "../../Codec.ts"
-import { faultOf } from "../../Codec/registration.ts"
+import { faultOf } from "../../Codec/registry/registration.ts"
 import { identityOf, type SchemaInfo } from "../../Codec/schemaInfo.ts"
 import type { Envelope } from "../../Message.ts"
 import type { Producer, SendOptions } from "../../Producer.ts"

@@ -2,7 +2,7 @@
  * Decides which segments of a scalable topic a consumer has open, where each of them starts, and which options can't work. Pure.
  */
 import type { Checkpoint } from "../../Checkpoint.ts"
-import { bucketsOf, type Layout, readable, type Segment } from "../../Client/layout.ts"
+import { bucketsOf, type Layout, readable, type Segment } from "../../Client/segments/layout.ts"
 import * as MessageId from "../../MessageId.ts"
 import { type KeySharedMetaInput, pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import type { CheckedOptions } from "../optionRules.ts"

@@ -4,7 +4,7 @@
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
-import type { Connection } from "../../Client/connection.ts"
+import type { Connection } from "../../Client/connection/connection.ts"
 import { askTwice } from "../../Client/inquiry/answer.ts"
 import * as MessageId from "../../MessageId.ts"
 import { stateOf } from "../messages/deliveredEntry.ts"

@@ -15,11 +15,11 @@ import * as Scope from "effect/Scope"
 import type { Codec } from "../../Codec.ts"
 import * as ConnectionState from "../../ConnectionState.ts"
 import { Completion } from "../../internal/completion.ts"
-import type { Lenient } from "../../internal/lenient.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
-import * as O from "../../internal/options.ts"
 import { makeRunFork } from "../../internal/runFork.ts"
 import { withInspection } from "../../internal/withInspection.ts"
+import type { Lenient } from "../../options/lenient.ts"
+import * as O from "../../options/rules.ts"
 import { PulsarClient } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { CurrentTransaction, type OpenTransaction } from "../../Transaction/openTransaction.ts"
@@ -89,7 +89,7 @@ export const openMulti = Effect.fnUntraced(function*<A>(
   const fork = <B, E>(effect: Effect.Effect<B, E, PulsarClient>) => Fiber.runIn(runFork(effect), work)
 
   const open = Effect.fnUntraced(function*(topic: string) {
-    yield* internals.pace.step
+    yield* internals.throttle.step
     const fitted = yield* fittedCodec(topic, codec)
     // A topic's producers all route alike, or `routing: "single"` would change its partition at each opening.
     const settings = { ...yield* settingsOn(common, topic, fitted, given), routingStart: seed + hash("murmur3", topic) }

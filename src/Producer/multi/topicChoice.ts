@@ -2,7 +2,7 @@
  * Resolves the topic name of a send to a multi-topic producer, and confines it to a namespace.
  */
 import * as Result from "effect/Result"
-import * as O from "../../internal/options.ts"
+import * as O from "../../options/rules.ts"
 import * as TopicName from "../../TopicName.ts"
 
 export const namespaceRule = O.rule(

@@ -1,7 +1,7 @@
 /**
  * Applies the broker's receipts and send errors to the pending entries and their messages.
  */
-import * as ServerError from "../../Client/serverError.ts"
+import * as ServerError from "../../Client/connection/serverError.ts"
 import * as MessageId from "../../MessageId.ts"
 import * as Frame from "../../Protocol/frame.ts"
 import { type MessageIdData, pulsar } from "../../Protocol/PulsarApiGenerated.js"

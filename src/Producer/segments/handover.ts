@@ -1,7 +1,7 @@
 /**
  * The decisions of a hand-over, in which sealed segments give their ranges and their unfinished messages to active ones. Pure.
  */
-import { indexAt, type Range } from "../../Client/layout.ts"
+import { indexAt, type Range } from "../../Client/segments/layout.ts"
 
 /** Owners that give way, all at once, to the active segments of the same hashes. */
 export interface Succession<S> {

@@ -8,10 +8,10 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Queue from "effect/Queue"
 import * as Scope from "effect/Scope"
-import { indexAt, type Segment } from "../../Client/layout.ts"
-import type { LayoutWatch } from "../../Client/layoutWatch.ts"
 import { partOfSegment } from "../../Client/parts.ts"
-import type * as Supervisor from "../../Client/supervisor.ts"
+import { indexAt, type Segment } from "../../Client/segments/layout.ts"
+import type { LayoutWatch } from "../../Client/segments/layoutWatch.ts"
+import type * as Supervisor from "../../Client/sessions/supervisor.ts"
 import { Completion } from "../../internal/completion.ts"
 import type { RunFork } from "../../internal/runFork.ts"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
@@ -173,7 +173,7 @@ export class Segments {
     this.fork(
       member,
       Metrics.register(session, client.metrics).pipe(
-        Effect.andThen(client.pace.step),
+        Effect.andThen(client.throttle.step),
         Effect.andThen(connect(session, { deadline: this.deadline, fail })),
         Effect.match({ onSuccess, onFailure: fail })
       )

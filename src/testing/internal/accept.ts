@@ -7,7 +7,7 @@ import { consuming } from "./consuming.ts"
 import { producing } from "./producing.ts"
 import { requests } from "./requests.ts"
 import { scalableCommands } from "./scalable/commands.ts"
-import { transacting } from "./transacting.ts"
+import { transacting } from "./transactions/transacting.ts"
 import type { Session, Wire } from "./wire.ts"
 
 const handlers: Handlers = { ...requests, ...producing, ...consuming, ...transacting }

@@ -2,11 +2,10 @@
  * The state that the brokers of one cluster share: namespaces, topics, topic list watchers and the count of stored
  * bytes. It holds no connections.
  */
-import { assignTopic } from "../../Client/coordinatorSession.ts"
+import { assignTopic } from "../../Client/transactions/coordinatorSession.ts"
 import { CommandType } from "../../Protocol/frame.ts"
 import type { BaseCommandInput } from "../../Protocol/PulsarApiGenerated.js"
 import type { Link } from "./consumer.ts"
-import { type CoordinatorOptions, Coordinators, type TransactionFields } from "./coordinators.ts"
 import { topicsHash } from "./hash.ts"
 import { type Refusal, refusal } from "./refusal.ts"
 import { ScalableTopics } from "./scalable/registry.ts"
@@ -14,7 +13,8 @@ import type { ScalableOptions } from "./scalable/scalableTopic.ts"
 import { isSegmentName, scalableNameOf, type Urls } from "./scalable/segments.ts"
 import { SchemaRegistry } from "./schemaRegistry.ts"
 import { partitionOf, Topic, type TopicContext } from "./topic.ts"
-import type { TransactionRef } from "./transactionBuffer.ts"
+import { type CoordinatorOptions, Coordinators, type TransactionFields } from "./transactions/coordinators.ts"
+import type { TransactionRef } from "./transactions/transactionBuffer.ts"
 
 export interface ClusterOptions extends Omit<TopicContext, "nextLedgerId">, CoordinatorOptions, ScalableOptions {
   readonly namespaces: ReadonlyArray<string>

@@ -1,7 +1,7 @@
 /**
  * Answers to what consumers send: SUBSCRIBE, FLOW, ACK, SEEK and the like.
  */
-import { autoConsume } from "../../Client/schemas.ts"
+import { autoConsume } from "../../Client/schemas/schemas.ts"
 import { fromPairs } from "../../internal/properties.ts"
 import { CommandType } from "../../Protocol/frame.ts"
 import type {

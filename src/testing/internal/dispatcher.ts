@@ -11,9 +11,9 @@ import type { Consumer, SubType } from "./consumer.ts"
 import { bitsSet, type Cursor } from "./cursor.ts"
 import type { Entry, EntryLog } from "./entryLog.ts"
 import { HashRing, murmur3Text } from "./hash.ts"
-import type { PendingAcks } from "./pendingAcks.ts"
 import type { Quirks } from "./quirks.ts"
-import type { TransactionBuffer } from "./transactionBuffer.ts"
+import type { PendingAcks } from "./transactions/pendingAcks.ts"
+import type { TransactionBuffer } from "./transactions/transactionBuffer.ts"
 
 /** The state of the topic and subscription that a dispatcher needs. */
 export interface DispatcherContext {

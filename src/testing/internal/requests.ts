@@ -1,5 +1,5 @@
 /** Handles the requests that belong to no producer or consumer: lookups, topic lists and schemas. */
-import { autoConsume, noSchemaType, versionOf } from "../../Client/schemas.ts"
+import { autoConsume, noSchemaType, versionOf } from "../../Client/schemas/schemas.ts"
 import { splitParts } from "../../Codec/keyValue.ts"
 import { fromWire } from "../../Codec/schemaInfo.ts"
 import { CommandType } from "../../Protocol/frame.ts"

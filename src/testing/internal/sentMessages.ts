@@ -4,7 +4,7 @@
  */
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
-import { versionOf } from "../../Client/schemas.ts"
+import { versionOf } from "../../Client/schemas/schemas.ts"
 import * as CodecRun from "../../Codec/codecRun.ts"
 import { fromWire } from "../../Codec/schemaInfo.ts"
 import { fromPairs } from "../../internal/properties.ts"

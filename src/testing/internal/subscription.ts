@@ -10,10 +10,10 @@ import type { Consumer, SubType } from "./consumer.ts"
 import { type AckSet, Cursor } from "./cursor.ts"
 import { type Dispatcher, type DispatcherContext, SingleActiveDispatcher, tellEnd } from "./dispatcher.ts"
 import { type Position, positionOf } from "./entryLog.ts"
-import { PendingAcks } from "./pendingAcks.ts"
 import { type Refusal, refusal } from "./refusal.ts"
 import { type KeyPolicy, SharedDispatcher } from "./sharedDispatcher.ts"
-import type { TransactionRef } from "./transactionBuffer.ts"
+import { PendingAcks } from "./transactions/pendingAcks.ts"
+import type { TransactionRef } from "./transactions/transactionBuffer.ts"
 
 /** One acknowledged id, as the client sent it. */
 export interface AckRecord {

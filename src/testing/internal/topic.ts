@@ -11,7 +11,7 @@ import type { Quirks } from "./quirks.ts"
 import { type Refusal, refusal } from "./refusal.ts"
 import { isSegmentName } from "./scalable/segments.ts"
 import { Subscription } from "./subscription.ts"
-import { TransactionBuffer } from "./transactionBuffer.ts"
+import { TransactionBuffer } from "./transactions/transactionBuffer.ts"
 
 /** The state of the cluster that a topic needs. */
 export interface TopicContext {

@@ -4,7 +4,7 @@
  */
 import * as Effect from "effect/Effect"
 import * as BrokerVersion from "../../../Client/brokerVersion.ts"
-import { lacksTransactions } from "../../../Client/coordinatorSession.ts"
+import { lacksTransactions } from "../../../Client/transactions/coordinatorSession.ts"
 import * as MessageId from "../../../MessageId.ts"
 import type { EntryId } from "../../../MessageId.ts"
 import * as EntrySet from "../../../MessageId/entrySet.ts"

@@ -8,7 +8,7 @@
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { type StallCure, unloaderProperty } from "../../../Client/adminServices.ts"
-import type { Connection } from "../../../Client/connection.ts"
+import type { Connection } from "../../../Client/connection/connection.ts"
 import { orFail } from "../../../Client/inquiry/answer.ts"
 import { probe, type ProbedEntry } from "../../../Client/inquiry/probe.ts"
 import { comparePositions, type EntryId, isEntry, keyOf } from "../../../MessageId.ts"

@@ -6,7 +6,7 @@
  * seek they are set aside.
  */
 import type * as Clock from "effect/Clock"
-import type { Connection } from "../../../Client/connection.ts"
+import type { Connection } from "../../../Client/connection/connection.ts"
 import { monotonicMillis } from "../../../internal/monotonicMillis.ts"
 import { compareEntries } from "../../../MessageId.ts"
 import * as Uint64 from "../../../Protocol/uint64.ts"

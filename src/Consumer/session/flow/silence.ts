@@ -11,10 +11,10 @@
  */
 import * as Effect from "effect/Effect"
 import * as BrokerVersion from "../../../Client/brokerVersion.ts"
-import type { Connection } from "../../../Client/connection.ts"
+import type { Connection } from "../../../Client/connection/connection.ts"
+import * as ServerError from "../../../Client/connection/serverError.ts"
 import type { BrokerView, Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import { probe } from "../../../Client/inquiry/probe.ts"
-import * as ServerError from "../../../Client/serverError.ts"
 import type { SilenceCause } from "../../../ConnectionState.ts"
 import { comparePositions, type EntryId, further, isEntry } from "../../../MessageId.ts"
 import type { PulsarError } from "../../../PulsarError.ts"

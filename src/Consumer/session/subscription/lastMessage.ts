@@ -1,6 +1,6 @@
 /** A topic's last message, also where the broker has lost its id, as on a terminated topic that was loaded again. */
 import * as Effect from "effect/Effect"
-import type { Connection } from "../../../Client/connection.ts"
+import type { Connection } from "../../../Client/connection/connection.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import { type EntryId, isEntry, MessageId } from "../../../MessageId.ts"

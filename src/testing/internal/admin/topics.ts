@@ -1,7 +1,7 @@
 /**
  * The paths of TestBroker's admin API for one topic and its schemas.
  */
-import { versionOf } from "../../../Client/schemas.ts"
+import { versionOf } from "../../../Client/schemas/schemas.ts"
 import * as SchemaInfo from "../../../Codec/schemaInfo.ts"
 import { policiesOf } from "../../../PulsarAdmin/policies.ts"
 import * as TopicName from "../../../TopicName.ts"

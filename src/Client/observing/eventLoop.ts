@@ -1,0 +1,59 @@
+/**
+ * Detects that the event loop was blocked for a second or more, by a timer that fires late. A blocked client answers no
+ * pings, and brokers revoke a silent client's exclusive access after 5 seconds. Without this warning that would look
+ * like a network fault.
+ *
+ * After a long pause, such as a frozen or suspended process, all connections are tested.
+ */
+import * as Clock from "effect/Clock"
+import * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import type * as Scope from "effect/Scope"
+import type { EventLoopBlocked } from "../../ConnectionState.ts"
+import { monotonicMillis } from "../../internal/monotonicMillis.ts"
+import { logWarning } from "../../Warnings/log.ts"
+import type { ConnectionPool } from "../connection/connectionPool.ts"
+import type { Pulse } from "./pulse.ts"
+
+/** The timer's interval, and so the precision of the measurement: a block may begin anywhere between two ticks. */
+const tickMillis = 200
+/** The shortest block that is reported. A garbage collection or one large message doesn't take this long. */
+const blockedMillis = 1000
+/** The default keep-alive interval of brokers. They may close a connection that is silent for longer. */
+const brokerKeepAliveMillis = 30_000
+
+/** Monitors the event loop and advances the pulse, until the scope closes. It reports a block only while the client has connections. */
+export const watch = (
+  pool: () => Pick<ConnectionPool, "recheck" | "size">,
+  keepAliveInterval: Duration.Duration,
+  pulse: Pulse,
+  emit: ((event: EventLoopBlocked) => void) | undefined
+): Effect.Effect<void, never, Scope.Scope> =>
+  Effect.gen(function*() {
+    const clock = yield* Clock.Clock
+    const longPauseMillis = Math.max(
+      blockedMillis,
+      Math.min(Duration.toMillis(keepAliveInterval), brokerKeepAliveMillis)
+    )
+    while (true) {
+      const before = monotonicMillis(clock)
+      const wallBefore = clock.currentTimeMillisUnsafe()
+      yield* Effect.sleep(tickMillis)
+      const blocked = monotonicMillis(clock) - before
+      pulse.advance(blocked)
+      // Check the wall clock too, because the monotonic clock stands still while the machine is suspended.
+      if (Math.max(blocked, clock.currentTimeMillisUnsafe() - wallBefore) >= longPauseMillis) pool().recheck()
+      const count = pool().size()
+      if (blocked < blockedMillis || count === 0) continue
+      yield* logWarning(
+        "event_loop_blocked",
+        undefined,
+        `the event loop was blocked for ${blocked} ms; brokers treat a client that doesn't answer for 5 s as dead`
+      )
+      emit?.({
+        _tag: "EventLoopBlocked",
+        measurements: { blocked_ms: blocked },
+        attributes: { connections: count }
+      })
+    }
+  }).pipe(Effect.forkScoped, Effect.asVoid)

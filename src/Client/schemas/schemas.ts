@@ -1,0 +1,154 @@
+/**
+ * Requests to a broker about a topic's schemas. This file caches nothing, and doesn't parse schema definitions.
+ */
+import * as Effect from "effect/Effect"
+import { Buffer } from "node:buffer"
+import { asBuffer } from "../../internal/bytes.ts"
+import { CommandType } from "../../Protocol/frame.ts"
+import type { Schema } from "../../Protocol/PulsarApiGenerated.js"
+import { IncompatibleSchemaError, make, type PulsarError } from "../../PulsarError.ts"
+import type { Connection } from "../connection/connection.ts"
+
+/** The protocol's schema type for raw bytes, which a broker also reports for a deleted schema. */
+export const noSchemaType = 0
+
+/**
+ * The AutoConsume schema. Subscribing with it registers nothing, and a later consumer can still add the topic's first
+ * schema.
+ */
+export const autoConsume: Schema = { name: "AutoConsume", schemaData: new Uint8Array(0), type: 21, properties: [] }
+
+/** How many earlier schema versions are searched for an equivalent schema. */
+const maxEarlierVersions = 20
+
+/** Parses a schema version. Undefined unless it has 8 bytes: a broker closes the connection if asked for any other. */
+export const versionOf = (bytes: Uint8Array): bigint | undefined =>
+  bytes.length === 8 ? asBuffer(bytes).readBigInt64BE() : undefined
+
+export const versionBytes = (version: bigint): Uint8Array => {
+  const bytes = Buffer.alloc(8)
+  bytes.writeBigInt64BE(version)
+  return bytes
+}
+
+export interface Stored {
+  readonly schema: Schema
+  readonly version: bigint | undefined
+}
+
+const askConnection = (
+  connection: Connection,
+  topic: string,
+  version?: bigint
+): Effect.Effect<Stored | undefined, PulsarError> =>
+  connection.request("getSchema", topic, (requestId) => ({
+    type: CommandType.GET_SCHEMA,
+    getSchema: { requestId, topic, schemaVersion: version === undefined ? undefined : versionBytes(version) }
+  })).pipe(
+    Effect.map(({ getSchemaResponse }) => {
+      const { schema, schemaVersion } = getSchemaResponse!
+      return schema == null ? undefined : { schema, version: versionOf(schemaVersion) }
+    }),
+    Effect.catchIf(
+      ({ reason }) => reason._tag === "TopicNotFoundError" || reason._tag === "IncompatibleSchemaError",
+      () => Effect.succeed(undefined)
+    )
+  )
+
+/** The schema of a version, by default the latest. Undefined when the broker has none. */
+export const getSchema = (
+  connection: Connection,
+  topic: string,
+  version?: bigint
+): Effect.Effect<Stored | undefined, PulsarError> => {
+  const { schemasByRest } = connection.options
+  if (schemasByRest === undefined) return askConnection(connection, topic, version)
+  return Effect.flatMap(schemasByRest(topic, version), (answer) =>
+    // After a lost connection the client may be on another cluster, where the version names another schema.
+    answer === "unknown" || connection.lost !== undefined
+      ? askConnection(connection, topic, version)
+      : Effect.succeed(answer))
+}
+
+/** Registers an additional schema for a producer, and returns its version. */
+export const getOrCreateSchema = (
+  connection: Connection,
+  topic: string,
+  schema: Schema
+): Effect.Effect<Uint8Array, PulsarError> =>
+  Effect.map(
+    connection.request("registerSchema", topic, (requestId) => ({
+      type: CommandType.GET_OR_CREATE_SCHEMA,
+      getOrCreateSchema: { requestId, topic, schema }
+    })),
+    ({ getOrCreateSchemaResponse }) => getOrCreateSchemaResponse!.schemaVersion
+  )
+
+/**
+ * Lists up to `count` schema versions since the last deletion, newest first. It stops at the first one that `isLast`
+ * accepts.
+ */
+export const listSchemas = Effect.fnUntraced(
+  function*(connection: Connection, topic: string, count: number, isLast: (stored: Schema) => boolean = () => false) {
+    const list: Array<Stored> = []
+    let stored = yield* getSchema(connection, topic)
+    while (stored !== undefined && stored.schema.type !== noSchemaType) {
+      const { schema, version = 0n } = stored
+      if (list.push(stored) >= count || version <= 0n || isLast(schema)) break
+      stored = yield* getSchema(connection, topic, version - 1n)
+    }
+    return list
+  }
+)
+
+/** A codec's schema in wire form. With `register: false` it is never added to a topic. */
+export type OwnSchema = Schema & { readonly register?: false | undefined }
+
+/**
+ * The functions that compare schema definitions and explain their differences. The caller supplies them, because this
+ * file doesn't parse definitions.
+ */
+export interface Judge {
+  readonly isProducer: boolean
+  readonly meansTheSame: (own: Schema, stored: Schema) => boolean
+  /** Extends the broker's rejection with the fields that cause it, and advice. Undefined keeps the broker's text. */
+  readonly explain: (refusal: string, own: OwnSchema, latest: Schema) => string | undefined
+}
+
+/**
+ * Sends a request that carries a schema. If the broker rejects the schema but stores an equivalent one, the request is
+ * repeated with the stored schema. Brokers distinguish definitions by details that affect no message.
+ */
+export const withStoredEquivalent = <A>(
+  connection: Connection,
+  topic: string,
+  own: OwnSchema | undefined,
+  judge: Judge,
+  request: (schema: Schema | undefined) => Effect.Effect<A, PulsarError>
+): Effect.Effect<A, PulsarError> => {
+  if (own === undefined || own === autoConsume) return request(own)
+  const isEquivalent = (stored: Schema) => own.schemaData.length > 0 && judge.meansTheSame(own, stored)
+  const requestStored = (list: ReadonlyArray<Stored>, operation: string, refusal: string) => {
+    if (list.length > 0 && isEquivalent(list.at(-1)!.schema)) return request(list.at(-1)!.schema)
+    const message = (list[0] && judge.explain(refusal, own, list[0].schema)) ?? refusal
+    return Effect.fail(make(operation, new IncompatibleSchemaError({ message }), topic))
+  }
+  if (own.register === false) {
+    return !judge.isProducer ? request(autoConsume) : Effect.flatMap(
+      listSchemas(connection, topic, Infinity, isEquivalent),
+      (list) => requestStored(list, "createProducer", "the topic has no version with the codec's definition")
+    )
+  }
+  return Effect.catchIf(
+    request(own),
+    ({ reason }) => reason._tag === "IncompatibleSchemaError",
+    (refusal) =>
+      Effect.matchEffect(
+        listSchemas(connection, topic, own.schemaData.length > 0 ? 1 + maxEarlierVersions : 1, isEquivalent),
+        {
+          onSuccess: (list) => requestStored(list, refusal.operation, refusal.reason.message),
+          onFailure: (error) => Effect.fail(error.isRetryable ? error : refusal)
+        }
+      )
+  )
+}

@@ -1,0 +1,110 @@
+/**
+ * What a codec knows about the schemas of a topic, beyond its own `schemaInfo`: which of them it reads, and how it writes
+ * by one of them.
+ *
+ * The rules belong to the codec's `encode` function. A copy of the codec with another `encode` has none, because writing by
+ * the topic's definition would bypass that function.
+ */
+import * as Effect from "effect/Effect"
+import { EncodeError } from "../../PulsarError.ts"
+import { Mismatch, problemOf } from "../mismatch.ts"
+import type { Codec } from "../model.ts"
+import type { SchemaInfo } from "../schemaInfo.ts"
+
+/** A reason why a codec can't read or write some or all values. */
+export interface Finding {
+  /**
+   * How serious the finding is. `"warning"` means that only some values fail, such as a null that the definition allows
+   * and the schema doesn't.
+   */
+  readonly severity: "error" | "warning"
+  /** The path of the field, with dots. Empty for the whole message. */
+  readonly path: string
+  readonly message: string
+}
+
+export const errorAt = (path: string, message: string): Finding => ({ severity: "error", path, message })
+export const warningAt = (path: string, message: string): Finding => ({ severity: "warning", path, message })
+export const findingOf = (thrown: unknown): Finding =>
+  thrown instanceof Mismatch ? errorAt(thrown.path, thrown.problem) : errorAt("", problemOf(thrown))
+/** Prefixes a finding's path with the key or value part of a pair. */
+export const inPart = <F extends Finding>(part: string, finding: F): F => ({
+  ...finding,
+  path: finding.path === "" ? part : `${part}.${finding.path}`
+})
+export const textOfFinding = ({ message, path }: Finding): string => path === "" ? message : `${path}: ${message}`
+
+/** A time that the codec writes in another unit than the topic's definition has. */
+export interface UnitConflict extends Finding {
+  /**
+   * Whether the codec may switch to the topic's time unit: the user didn't choose the codec's unit, and the topic's loses
+   * no precision.
+   */
+  readonly isDefault: boolean
+}
+
+/** The parts of a codec that depend on the definition it writes by. */
+export type Writing<A> = Pick<Codec<A>, "encode" | "encodeKey">
+
+/** A schema definition, and the codec functions that write with it. */
+export type Defined<A> = Writing<A> & Pick<Codec<A>, "schemaInfo">
+
+/** A codec's rules for a topic's schemas. Each function throws a `Mismatch` for a schema that it can't use at all. */
+export interface TopicRules<A> {
+  /** Whether the codec has no definition of its own, and encodes with the topic's. */
+  readonly takesDefinition: boolean
+  readonly isStrict: boolean
+  readonly readFindings: (writer: SchemaInfo) => ReadonlyArray<Finding>
+  readonly writeBy: (stored: SchemaInfo) => Writing<A>
+  /** Finds the times whose unit differs from a stored schema's. Undefined for a codec without times. */
+  readonly unitConflicts: ((stored: SchemaInfo) => ReadonlyArray<UnitConflict>) | undefined
+  /** The codec's own definition, with its default time units replaced by those of a stored schema. */
+  readonly inUnitsOf?: ((stored: SchemaInfo) => Defined<A>) | undefined
+}
+
+const known = new WeakMap<Codec<never>["encode"], unknown>()
+
+export const rulesOf = <A>({ encode }: Writing<A>) => known.get(encode) as TopicRules<A> | undefined
+
+export const withRules = <C extends Writing<any>>(codec: C, rules: TopicRules<any>): C => {
+  known.set(codec.encode, rules)
+  return codec
+}
+
+/** Why a codec can't read the messages of a writer's schema. An undefined `writer` means plain bytes. */
+export const readFindingsOf = (codec: Codec<any>, writer: SchemaInfo | undefined): ReadonlyArray<Finding> => {
+  const rules = rulesOf(codec)
+  const [own, written] = [codec.schemaInfo?.type, writer?.type ?? "BYTES"]
+  if (rules === undefined || writer === undefined) {
+    const fits = own === undefined ? rules?.takesDefinition !== true : own === written
+    return fits ? [] : [errorAt("", `the writer's schema is ${written}, and the codec's is ${own ?? "another"}`)]
+  }
+  try {
+    return rules.readFindings(writer)
+  } catch (thrown) {
+    return [findingOf(thrown)]
+  }
+}
+
+/**
+ * Makes an `encode` that always fails, for a codec that needs the topic's definition to encode. It is a new function each
+ * time, because a codec's topic rules are looked up by its `encode`.
+ */
+export const encodeNeedsTopic = <A>(): Codec<A>["encode"] => () =>
+  Effect.fail(
+    new EncodeError({
+      message: "the codec takes its definition from the topic, so only a producer can encode with it; " +
+        "give it the option definition to call encode yourself, or to wrap it in a codec of your own"
+    })
+  )
+
+/** Wraps a codec, and carries its `TopicRules` over to the result. */
+export const wrapWithRules = <A, I, C extends Defined<any>>(inner: Codec<A, I>, wrap: (inner: Codec<A, I>) => C): C => {
+  const rules = rulesOf(inner)
+  if (rules === undefined) return wrap(inner)
+  return withRules(wrap(inner), {
+    ...rules,
+    writeBy: (stored) => wrap({ ...inner, ...rules.writeBy(stored) }),
+    inUnitsOf: (stored) => wrap({ ...inner, ...rules.inUnitsOf?.(stored) })
+  })
+}

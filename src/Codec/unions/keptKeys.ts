@@ -1,0 +1,215 @@
+/**
+ * Compares how much of a value two members of a union keep, at any depth.
+ *
+ * A struct drops the keys that it doesn't name. The comparison follows the value through the input sides of both members. It
+ * parses only to find the member of a nested union, and shares the memo of nested unions, so the work stays linear.
+ *
+ * The memo is no help where a function makes a new union for each level. So a member that has dropped nothing is compared with
+ * no other, and the remaining comparisons skip nested unions once the memo is crowded.
+ */
+import { identity } from "effect/Function"
+import * as Predicate from "effect/Predicate"
+import * as Result from "effect/Result"
+import * as Schema from "effect/Schema"
+import * as SchemaAST from "effect/SchemaAST"
+import * as SchemaParser from "effect/SchemaParser"
+import { isClass } from "../../internal/effectInternals.ts"
+import type { Doubts } from "../doubts.ts"
+import { declaredAs, linksOf, memoize, onTheWire } from "../effectSchema/members.ts"
+import { openClasses } from "../effectSchema/schemaEncoder.ts"
+import { isStackOverflow } from "../mismatch.ts"
+import { ownField, type PlainObject } from "../plainData.ts"
+import { mayAccept, standsForUnion } from "./overlap.ts"
+import { isCrowded, remembered, wholeOutputsOf } from "./unionMemo.ts"
+
+type AST = SchemaAST.AST
+
+/** What a change of member would do. A loss in one place outweighs gains in others, so the greatest value counts. */
+const [same, gain, loss] = [0, 1, 2]
+
+const isPlain = (value: object): boolean =>
+  Array.isArray(value) || [Object.prototype, null].includes(Object.getPrototypeOf(value))
+
+/** The levels between one union and the next that `hasAllKeys` follows. A value can be deeper than the stack. */
+const maxLevels = 32
+
+/** Whether the output is known to have every key of the input, at any depth. */
+const hasAllKeys = (input: unknown, output: unknown, known: ReadonlyMap<object, unknown>, level = 0): boolean => {
+  if (input === output || input === undefined) return true
+  // `Void` reads anything as undefined, and writes it as null.
+  if (Predicate.isNullish(output)) return false
+  if (!Predicate.isObjectOrArray(input)) return true
+  // The text of any other object may come from a struct that has dropped keys.
+  if (!Predicate.isObjectOrArray(output)) return input instanceof Date || input instanceof Uint8Array
+  // A nested union may have got a copy that had lost keys already.
+  if (known.has(output)) return known.get(output) === input
+  return (level < maxLevels && isPlain(input) &&
+    Object.keys(input).every((key) =>
+      hasAllKeys(Reflect.get(input, key), ownField(output as PlainObject, key), known, level + 1)
+    ))
+}
+
+const mayRecover = ({ transformation }: SchemaAST.Link): boolean =>
+  transformation._tag === "Middleware" && transformation.decode !== identity
+
+/** The node that gets a schema's input. It is `Never` if the schema may replace a wrong value, as `catchDecoding` does. */
+const inputOf: (ast: AST) => AST = memoize((ast) => {
+  if (linksOf(ast).some(mayRecover)) return SchemaAST.never
+  const node = onTheWire(ast)
+  return node._tag === "Suspend" ? inputOf(node.thunk()) : isClass(node) ? inputOf(node.typeParameters[0]) : node
+})
+
+const fieldsOf = memoize((node: AST) =>
+  new Map((node._tag === "Objects" ? node.propertySignatures : []).map(({ name, type }) => [String(name), type]))
+)
+
+/** The schema of a key that a node doesn't name. `Unknown`, and a struct without fields, pass on the whole value. */
+const restOf = (node: AST): AST | undefined =>
+  node._tag !== "Objects"
+    ? node
+    : node.indexSignatures[0]?.type ?? (node.propertySignatures.length === 0 ? node : undefined)
+
+const itemOf = (node: AST, index: number, length: number): AST | undefined => {
+  if (node._tag !== "Arrays") return restOf(node)
+  const { elements, rest } = node
+  return elements[index] ?? rest[Math.max(0, rest.length - (length - index))]
+}
+
+/** How Effect turns a container, such as an `Option` or a `Map`, into structs and lists. */
+const linkOf = memoize(({ annotations, typeParameters }: SchemaAST.Declaration): SchemaAST.Link | undefined => {
+  const toCodec = annotations?.toCodec as ((types: ReadonlyArray<Schema.Top>) => SchemaAST.Link) | undefined
+  return typeParameters.length === 0
+    ? undefined
+    : toCodec?.(typeParameters.map((type) => Schema.make<Schema.Top>(type)))
+})
+
+/** An object that stands for two nodes in the memo. */
+const pairOf = memoize((from: AST) => memoize((to: AST) => [from, to]))
+
+const parserOf = memoize((ast: AST) => SchemaParser.decodeUnknownResult(Schema.make<Schema.Codec<unknown>>(ast)))
+
+/** Marks the parse of a member whose classes take plain objects. Its nested unions must not make further copies of their members. */
+const openKey = Symbol("open")
+type Options = SchemaAST.ParseOptions & { readonly [openKey]?: true }
+
+export class KeptKeys {
+  private readonly options: Options
+  private readonly isWriting: boolean
+  private readonly doubts: Doubts
+
+  constructor(options: Options, isWriting: boolean, doubts: Doubts) {
+    this.options = options
+    this.isWriting = isWriting
+    this.doubts = doubts
+  }
+
+  /**
+   * Whether a member's output shows that no other member can keep more. The answer is recorded for the unions around this one.
+   * Without nested unions it is false, because comparing is cheap there.
+   */
+  isKnownWhole(input: unknown, output: unknown): boolean {
+    const known = wholeOutputsOf(this.options)
+    if (known === undefined || !Predicate.isObjectOrArray(output)) return false
+    const isWhole = hasAllKeys(input, output, known)
+    known.set(output, isWhole ? input : undefined)
+    return isWhole
+  }
+
+  /** Whether `other` would keep everything of the value that `member` keeps, and more. Only `member` is known to fit. */
+  keepsMore(other: AST, member: AST, value: unknown): boolean {
+    return this.compare(member, other, value) === gain
+  }
+
+  /** The member's result, if the value fits. */
+  parse(member: AST, value: unknown): { readonly success: unknown } | undefined {
+    try {
+      let result = parserOf(member)(value, this.options)
+      if (Result.isFailure(result) && this.isWriting && this.options[openKey] === undefined) {
+        const options: Options = { ...this.options, [openKey]: true }
+        result = parserOf(SchemaAST.flip(openClasses(SchemaAST.flip(member))))(value, options)
+      }
+      return Result.isSuccess(result) ? result : undefined
+    } catch (thrown) {
+      // Another member has taken the value, so a check that throws for it is no reason to fail.
+      if (isStackOverflow(thrown)) throw thrown
+      return undefined
+    }
+  }
+
+  /** The node that gets the value, inside any unions. Undefined if no member fits. */
+  private resolve(node: AST, value: object): AST | undefined {
+    const members = node._tag === "Union"
+      ? node.types
+      : node._tag === "Declaration" && standsForUnion(node)
+      ? node.typeParameters
+      : undefined
+    if (members === undefined) return node
+    const candidates = members.filter((member) => mayAccept(member, value))
+    if (candidates.length > 1 && isCrowded(this.options)) {
+      this.doubts.warn(
+        "nested unions have too many members to compare, so a key that only a later member names may be dropped; " +
+          "let each suspend refer to a constant, or give each member of the union a _tag"
+      )
+      return SchemaAST.unknown
+    }
+    const choose = () =>
+      candidates.reduce<AST | undefined>(
+        (best, it) => (best === undefined || this.keepsMore(it, best, value)) && this.parse(it, value) ? it : best,
+        undefined
+      )
+    const chosen = candidates.length > 1 ? remembered(this.options, members, value, choose) : candidates[0]
+    return chosen && this.resolve(inputOf(chosen), value)
+  }
+
+  private compare(member: AST, other: AST, value: unknown): number {
+    const [from, to] = [inputOf(member), inputOf(other)]
+    if (from === to || value === undefined) return same
+    // `Void` takes any value, and keeps nothing of it.
+    if (to._tag === "Void" || to._tag === "Never") return loss
+    if (from._tag === "Void") return gain
+    // `JSON.stringify` refuses a bigint.
+    if (!Predicate.isObjectOrArray(value)) return typeof value === "bigint" && to._tag === "Any" ? loss : same
+    return remembered(this.options, pairOf(from)(to), value, () => {
+      const [a, b] = [from, to].map((node) => this.resolve(node, value))
+      if (a === undefined || b === undefined) return loss
+      return a === from && b === to ? this.compareNodes(a, b, value) : this.compare(a, b, value)
+    })
+  }
+
+  private compareNodes(a: AST, b: AST, value: object): number {
+    if (!mayAccept(b, value)) return loss
+    // A struct takes any object, but only its own declaration keeps a `Date` or an `Option`.
+    if (!isPlain(value)) {
+      if (a._tag === "Declaration") return b._tag === "Declaration" ? this.compareContents(a, b, value) : loss
+      if (b._tag === "Declaration") return restOf(a) === a ? same : gain
+    }
+    let change = same
+    if (Array.isArray(value)) {
+      for (let i = 0; i < value.length && change !== loss; i++) {
+        const [from, to] = [itemOf(a, i, value.length), itemOf(b, i, value.length)]
+        change = Math.max(change, from === undefined || to === undefined ? loss : this.compare(from, to, value[i]))
+      }
+      return change
+    }
+    // Only a named key is a gain. A Record or `Unknown` is often the last resort behind a struct. If an extra key made it take
+    // the value, the struct's fields would lose their encodings.
+    for (const [key, part] of Object.entries(value)) {
+      if (part === undefined) continue
+      const named = fieldsOf(b).get(key)
+      const [from, to] = [fieldsOf(a).get(key) ?? restOf(a), named ?? restOf(b)]
+      if (from !== undefined) change = Math.max(change, to === undefined ? loss : this.compare(from, to, part))
+      else if (named !== undefined) change = gain
+      if (change === loss) break
+    }
+    return change
+  }
+
+  private compareContents(a: SchemaAST.Declaration, b: SchemaAST.Declaration, value: object): number {
+    if (declaredAs(a) === undefined || declaredAs(a) !== declaredAs(b)) return same
+    const [from, to] = [linkOf(a), linkOf(b)]
+    const getter = from?.transformation._tag === "Transformation" ? from.transformation.encode : undefined
+    return getter?._tag === "Transform" && to !== undefined
+      ? this.compare(from!.to, to.to, getter.transform(value))
+      : same
+  }
+}

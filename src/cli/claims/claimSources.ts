@@ -1,0 +1,122 @@
+/**
+ * The store and the topics that the `claim` commands look at.
+ */
+import * as Flag from "effect/cli/Flag"
+import * as Config from "effect/Config"
+import * as Effect from "effect/Effect"
+import * as FileSystem from "effect/FileSystem"
+import * as Option from "effect/Option"
+import * as FileSystemStore from "../../ClaimCheck/fileSystemStore.ts"
+import * as ClaimCheckStore from "../../ClaimCheckStore.ts"
+import type { Delivery } from "../../Message.ts"
+import type { PulsarError } from "../../PulsarError.ts"
+import * as Errors from "../output/errors.ts"
+
+export const storeFlags = {
+  store: Flag.String("store").pipe(
+    Flag.withMetavar("DIR|URL"),
+    Flag.withDescription(
+      "The folder that holds the objects, or the URL of their S3 bucket. A bucket needs AWS_ACCESS_KEY_ID and " +
+        "AWS_SECRET_ACCESS_KEY, and reads AWS_SESSION_TOKEN and AWS_REGION"
+    )
+  ),
+  storePrefix: Flag.String("store-prefix").pipe(
+    Flag.withMetavar("TEXT"),
+    Flag.withDescription("The prefix of the objects' names in a bucket"),
+    Flag.optional
+  ),
+  storeHeaders: Flag.String("store-headers").pipe(
+    Flag.withMetavar("FILE"),
+    Flag.withDescription("A file of headers for a bucket, such as a customer's key: one NAME: VALUE a line"),
+    Flag.optional
+  )
+}
+
+interface StoreInput {
+  readonly store: string
+  readonly storePrefix: Option.Option<string>
+  readonly storeHeaders: Option.Option<string>
+}
+
+export const isBucket = (store: string): boolean => /^(https?|s3):\/\//i.test(store)
+
+const variable = (name: string) =>
+  Config.map(Config.withDefault(Config.String(name), ""), (value) => value || undefined)
+
+/** Headers come from a file, because other users can see a command's arguments. An error shows no line of it. */
+const readHeaders = Effect.fnUntraced(function*(file: string) {
+  const text = yield* Effect.mapError(
+    (yield* FileSystem.FileSystem).readFileString(file),
+    (error) => Errors.failure(`can't read ${file}: ${Errors.whyNot(error)}; check --store-headers`, error)
+  )
+  const headers = new Map<string, string>()
+  for (const [index, line] of text.split("\n").entries()) {
+    if (line.trim() === "") continue
+    const [, name, value] = /^([\w.-]+):(.*)$/.exec(line.trim()) ?? []
+    if (name === undefined) return yield* Errors.usage(`--store-headers: line ${index + 1} must be NAME: VALUE`)
+    headers.set(name, value)
+  }
+  return Object.fromEntries(headers)
+})
+
+const openBucket = Effect.fnUntraced(function*({ store: bucketUrl, storeHeaders, storePrefix }: StoreInput) {
+  const accessKeyId = yield* variable("AWS_ACCESS_KEY_ID")
+  const secretAccessKey = yield* variable("AWS_SECRET_ACCESS_KEY")
+  if (accessKeyId === undefined || secretAccessKey === undefined) {
+    return yield* Errors.usage("--store names a bucket; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+  }
+  const credentials = { accessKeyId, secretAccessKey, sessionToken: yield* variable("AWS_SESSION_TOKEN") }
+  const headers = Option.isSome(storeHeaders) ? yield* readHeaders(storeHeaders.value) : undefined
+  const [prefix, region] = [Option.getOrUndefined(storePrefix), yield* variable("AWS_REGION")]
+  const [S3ClaimStore, FetchHttpClient] = yield* Effect.promise(() =>
+    Promise.all([import("../../S3ClaimStore.ts"), import("effect/http/FetchHttpClient")])
+  )
+  return yield* S3ClaimStore.make({ bucketUrl, prefix, credentials, region, headers }).pipe(
+    Effect.provide(FetchHttpClient.layer),
+    Effect.mapError(({ reason }) => Errors.usage(`--store: ${reason.message}`))
+  )
+})
+
+/** Opens the store in an existing folder. A mistyped folder must not be created and then look empty. */
+const openFolder = Effect.fnUntraced(function*(folder: string) {
+  const fs = yield* FileSystem.FileSystem
+  const info = yield* Effect.mapError(
+    fs.stat(folder),
+    (error) => Errors.failure(`can't read ${folder}: ${Errors.whyNot(error)}; check --store`, error)
+  )
+  if (info.type !== "Directory") return yield* Errors.failure(`${folder} is not a folder; check --store`)
+  if (!(yield* Effect.orElseSucceed(fs.exists(FileSystemStore.markOf(folder)), () => false))) {
+    return yield* Errors.failure(`${folder} is not a claim store; check --store`)
+  }
+  return ClaimCheckStore.make(yield* FileSystemStore.make({ folder }))
+})
+
+export const openStore = Effect.fnUntraced(function*(input: StoreInput) {
+  if (isBucket(input.store)) return yield* openBucket(input)
+  for (
+    const [flag, value] of [["--store-prefix", input.storePrefix], ["--store-headers", input.storeHeaders]] as const
+  ) {
+    if (Option.isSome(value)) return yield* Errors.usage(`${flag} is for a bucket, and --store names a folder`)
+  }
+  return yield* openFolder(input.store)
+})
+
+/** Treats a missing topic as empty: a dead letter topic exists only after its first dead letter. */
+export const unlessMissing = <A, R>(topic: string, open: Effect.Effect<A, PulsarError, R>) =>
+  Effect.catchReason(
+    open,
+    "PulsarError",
+    "TopicNotFoundError",
+    () => Effect.as(Effect.logWarning(`${topic} does not exist`), undefined)
+  )
+
+/** Whether a consumer could still get the message. It can't if the first chunk is deleted. */
+export const isDeliverable = (message: Delivery<unknown>): boolean =>
+  message._tag !== "Incomplete" || message.raw[0].chunkId === 0
+
+export const requireReadable = (message: Delivery<unknown>) =>
+  message._tag === "Undecodable"
+    ? Effect.fail(
+      Errors.failure(`${message.topic}: message ${message.messageId} cannot be read: ${message.error.message}`)
+    )
+    : Effect.void

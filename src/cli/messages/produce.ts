@@ -1,0 +1,419 @@
+/**
+ * `effect-pulsar produce`: text, standard input, files and folders of files as messages.
+ */
+import * as Argument from "effect/cli/Argument"
+import * as CliError from "effect/cli/CliError"
+import * as Command from "effect/cli/Command"
+import * as Flag from "effect/cli/Flag"
+import * as Effect from "effect/Effect"
+import * as Option from "effect/Option"
+import * as Stdio from "effect/Stdio"
+import * as Stream from "effect/Stream"
+import * as Codec from "../../Codec.ts"
+import * as Producer from "../../Producer.ts"
+import * as Compression from "../../Protocol/compression.ts"
+import { Telemetry, type TelemetryEvent } from "../../Telemetry.ts"
+import * as Topic from "../../Topic.ts"
+import * as TopicName from "../../TopicName.ts"
+import * as Client from "../client.ts"
+import * as Flags from "../input/flags.ts"
+import * as Errors from "../output/errors.ts"
+import * as Output from "../output/output.ts"
+import * as Progress from "../output/progress.ts"
+import { makeEncoder, warnOfRawBytes } from "../schemas/topicSchema.ts"
+import { type Copy, idOf, makeCopier } from "./copies.ts"
+import * as Files from "./files.ts"
+import { makeLineReader, noTime } from "./jsonLine.ts"
+import { lines } from "./lines.ts"
+
+const flags = {
+  topic: Flags.topic,
+  more: Argument.String("more").pipe(
+    Argument.withMetavar("PATH"),
+    Argument.withDescription("More files after --file, so that a shell can expand --file *.jpg"),
+    Argument.variadic()
+  ),
+  message: Flag.String("message").pipe(
+    Flag.withAlias("m"),
+    Flag.withMetavar("TEXT"),
+    Flag.withDescription("Send this text"),
+    Flag.optional
+  ),
+  file: Flag.String("file").pipe(
+    Flag.withAlias("f"),
+    Flag.withMetavar("PATH"),
+    Flag.withDescription(
+      "Send this file as one message; a folder: each file in it. The name is sent as the property filename. Repeatable"
+    ),
+    Flag.atLeast(0)
+  ),
+  lines: Flags.toggle("lines", "Send each line of standard input as a message, instead of all of it as one"),
+  json: Flags.toggle(
+    "json",
+    "Send the JSON lines of read --json from standard input. With --message, --file or --lines: the same as --summary"
+  ),
+  encode: Flags.toggle(
+    "encode",
+    "The input is JSON, to be encoded by the topic's latest schema. With --json: the field value of each line"
+  ),
+  empty: Flag.Boolean("empty").pipe(
+    Flag.withDescription("Send empty standard input as an empty message without a warning; --no-empty fails instead"),
+    Flag.optional
+  ),
+  summary: Flags.toggle("summary", "At the end write one JSON object: topic, messages, bytes, messageIds"),
+  key: Flags.key("The messages' key: picks the partition, and the consumer of a key_shared subscription"),
+  property: Flags.property("A property of every message. Repeatable"),
+  compression: Flag.Literals("compression", Compression.types).pipe(
+    Flag.withDescription("How the messages are compressed. Default: none"),
+    Flag.withDefault("none")
+  ),
+  sending: Flag.Literals("sending", ["batch", "chunk", "auto"]).pipe(
+    Flag.withDescription(
+      "batch: small messages share an entry, a large one fails; chunk: a large message is split into chunks; auto: both. " +
+        "Default: auto, for JSON lines chunk, on a non-persistent topic batch"
+    ),
+    Flag.optional
+  ),
+  maxMessageSize: Flags.size(
+    "max-message-size",
+    "The largest chunk. Default, and at most: what the broker accepts",
+    Files.maxSize
+  ),
+  ...Flags.connection
+}
+
+type Input = Command.Command.Config.Infer<typeof flags>
+
+const invalid = (message: string) => Effect.fail(new CliError.ValidationError({ message }))
+
+/** Refuses invalid combinations of flags and arguments. */
+const validate = (input: Input): Effect.Effect<void, CliError.CliError> => {
+  if (input.more.length > 0 && input.file.length === 0) {
+    const extra = JSON.stringify(input.more[0])
+    return invalid(
+      `${extra} is not expected here; write --message ${extra} to send it, or --file ${extra} to send a file`
+    )
+  }
+  if (Option.isSome(input.message) && input.file.length > 0) {
+    return invalid("--message and --file exclude each other; send one, then the other")
+  }
+  if (input.lines && (Option.isSome(input.message) || input.file.length > 0)) {
+    return invalid("--lines reads standard input; leave out --message and --file, and redirect with < FILE")
+  }
+  if (input.encode && input.file.length > 0) {
+    return invalid("--encode takes no --file; redirect standard input with < FILE")
+  }
+  if (!TopicName.isPersistent(input.topic) && sendingOf(input).sending !== "batch") {
+    return invalid("a non-persistent topic can't carry chunks; use --sending batch, and no --max-message-size")
+  }
+  if (Option.isSome(input.maxMessageSize) && Option.getOrUndefined(input.sending) === "batch") {
+    return invalid("--max-message-size is the size of chunks; use --sending auto or chunk with it")
+  }
+  return Effect.void
+}
+
+const sendingOf = (input: Input): Producer.SendingOptions => {
+  const maxMessageSize = Option.getOrUndefined(input.maxMessageSize)
+  const fallback = !TopicName.isPersistent(input.topic) && maxMessageSize === undefined ? "batch" : "auto"
+  const sending = Option.getOrElse(input.sending, () => fallback)
+  return sending === "batch" ? { sending } : { sending, maxMessageSize }
+}
+
+/** Updates the progress bar as the chunks of a large message are sent. */
+const follow = (state: Progress.State, sizeOf: () => number) => {
+  let total = 1
+  let sent = 0
+  return (event: TelemetryEvent): void => {
+    if (event._tag === "ProducerChunkStart") {
+      total = Math.max(1, event.measurements.total_size)
+      sent = 0
+    } else if (event._tag === "ProducerChunkSent") {
+      sent += event.measurements.chunk_size
+      // The chunks are compressed, but the progress bar counts uncompressed bytes.
+      state.partial = Math.min(1, sent / total) * sizeOf()
+    }
+  }
+}
+
+const standardInput = Effect.fnUntraced(function*(quiet: boolean) {
+  const stdio = yield* Stdio.Stdio
+  if (!quiet && (yield* stdio.stdinIsTerminal)) yield* Output.note("reading from the terminal; end with Ctrl-D")
+  return Stream.mapError(
+    stdio.stdin,
+    (error) => Errors.failure(`can't read standard input: ${Errors.whyNot(error)}`, error)
+  )
+}, Stream.unwrap)
+
+const producerOptionsOf = (input: Input) => ({
+  compression: input.compression,
+  sendTimeout: Client.sendTimeoutOf(input)
+})
+
+/**
+ * The sending options for copies: unbatched, unless --sending asks for batches. A Key_Shared subscription gives a whole
+ * batch to the consumer of one key. Batching by key avoids that, but changes the order between keys.
+ */
+const copyingOf = (input: Input): Producer.SendingOptions => {
+  const options = sendingOf(input)
+  if (options.sending === "chunk") return options
+  if (Option.isSome(input.sending)) return { ...options, batching: { byKey: true } }
+  return options.sending === "auto" ? { sending: "chunk", maxMessageSize: options.maxMessageSize } : { batching: false }
+}
+
+const emptyInput = (what: string) =>
+  Errors.failure(`${what} is empty, so nothing was sent; for an empty message pass --message "" without --no-empty`)
+
+/** Refuses or warns about empty input, which is often the output of a failed job. */
+const admitEmpty = Effect.fnUntraced(function*({ empty, key }: Input) {
+  if (Option.isSome(key)) {
+    return yield* Errors.failure(
+      "standard input is empty, and an empty message would delete its key on a compacted topic, so nothing was sent; " +
+        `to delete the key on purpose pass --message "" --key ${JSON.stringify(key.value)}`
+    )
+  }
+  if (Option.contains(empty, false)) return yield* emptyInput("standard input")
+  if (Option.isNone(empty)) {
+    yield* Effect.logWarning("standard input is empty, so an empty message is sent; pass --no-empty to fail instead")
+  }
+})
+
+const isBlank = (line: Uint8Array): boolean => line.every((byte) => byte === 0x20 || byte === 0x09 || byte === 0x0d)
+
+/** The callback for messages whose receipts have arrived, with their ids and their size. */
+type OnSent = (ids: ReadonlyArray<string | null>, bytes: number) => Effect.Effect<void>
+
+/** Gives a function that sends copies with the key and the properties of the flags. */
+const makeSender = Effect.fnUntraced(function*(input: Input, onSent: OnSent) {
+  const sendCopies = yield* makeCopier({ ...producerOptionsOf(input), ...copyingOf(input) })
+  const checkSchema = yield* Effect.cached(warnOfRawBytes(input.topic))
+  const given = Object.fromEntries(input.property)
+  const withFlags = ({ fields, ...copy }: Copy): Copy => {
+    const key = Option.getOrElse(input.key, () => fields.key)
+    return { ...copy, fields: { ...fields, key, properties: { ...fields.properties, ...given } } }
+  }
+  return Effect.fnUntraced(function*(copies: ReadonlyArray<Copy>) {
+    const bytes = copies.reduce((sum, { payload }) => sum + (payload?.length ?? 0), 0)
+    if (copies.length > 0) yield* onSent(yield* sendCopies(input.topic, copies.map(withFlags)), bytes)
+    if (copies.some(({ payload, schema }) => schema === undefined && payload !== null)) yield* checkSchema
+  })
+})
+
+const encoderOf = Effect.fnUntraced(function*({ key, topic }: Input) {
+  const encoder = yield* makeEncoder(topic)
+  return encoder.setsKey && Option.isSome(key)
+    ? yield* Errors.usage(`the key of a message of ${topic} comes from its key/value pair; leave out --key`)
+    : encoder
+})
+
+/** Sends the lines up to the first invalid one, so that the error can say where to resume. */
+const sendLines = <E, R>(
+  quiet: boolean,
+  read: (line: Uint8Array) => Effect.Effect<Copy, string>,
+  send: (copies: ReadonlyArray<Copy>) => Effect.Effect<void, E, R>
+) => {
+  let number = 0
+  return Stream.runForEachArray(
+    lines(standardInput(quiet)),
+    Effect.fnUntraced(function*(lines) {
+      const copies: Array<Copy> = []
+      for (const line of lines) {
+        number++
+        if (isBlank(line)) continue
+        const copy = yield* Effect.result(read(line))
+        if (copy._tag === "Failure") {
+          yield* send(copies)
+          const before = number > 1 ? "; the lines before it are sent" : ""
+          return yield* Errors.failure(`line ${number}: ${copy.failure}${before}`)
+        }
+        copies.push(copy.success)
+      }
+      yield* send(copies)
+    })
+  )
+}
+
+const sendJsonLines = Effect.fnUntraced(function*(input: Input, quiet: boolean, onSent: OnSent) {
+  const encoder = input.encode ? yield* encoderOf(input) : undefined
+  const send = yield* makeSender(input, onSent)
+  const ignored = new Set<string>()
+  let warnedFields = 0
+  const warnOfFields = Effect.gen(function*() {
+    const names = [...ignored].slice(warnedFields)
+    warnedFields = ignored.size
+    const unknown = names.filter((name) => name !== "deliverAt")
+    if (unknown.length > 0) yield* Effect.logWarning(`unknown fields of the lines are not sent: ${unknown.join(", ")}`)
+    if (unknown.length < names.length) {
+      yield* Effect.logWarning(`a deliverAt ${noTime}; such lines are delivered at once`)
+    }
+  })
+  const readLine = makeLineReader((name) => ignored.add(name), input.encode)
+  const read = (line: Uint8Array) => {
+    const copy = Effect.fromResult(readLine(line))
+    return encoder === undefined ? copy : Effect.flatMap(copy, (one) => encoder.ofLine(line, one))
+  }
+  yield* sendLines(quiet, read, (copies) => Effect.andThen(warnOfFields, send(copies)))
+})
+
+const sendValues = Effect.fnUntraced(function*(input: Input, quiet: boolean, onSent: OnSent) {
+  const { ofValue } = yield* encoderOf(input)
+  const send = yield* makeSender(input, onSent)
+  if (input.lines) return yield* sendLines(quiet, ofValue, send)
+  const text = Option.isSome(input.message) ? Buffer.from(input.message.value) : yield* whole(standardInput(quiet))
+  yield* send([yield* Effect.mapError(ofValue(text), (why) => Errors.failure(`nothing was sent: ${why}`))])
+})
+
+const sendBytes = Effect.fnUntraced(function*(
+  input: Input,
+  files: ReadonlyArray<Files.Found>,
+  { state, visible }: Progress.Progress,
+  onSent: OnSent
+) {
+  if (Option.contains(input.message, "") && Option.contains(input.empty, false)) return yield* emptyInput("--message")
+  let current = 0
+  const producer = yield* Effect.provideService(
+    Producer.make({
+      ...producerOptionsOf(input),
+      ...sendingOf(input),
+      topic: Topic.make(input.topic, { codec: Codec.bytes })
+    }),
+    Telemetry,
+    visible ? follow(state, () => current) : undefined
+  )
+  yield* warnOfRawBytes(input.topic)
+  const key = Option.getOrUndefined(input.key)
+  const given = Object.fromEntries(input.property)
+  const optionsOf = (file: Files.Found) => ({ key, properties: { filename: file.name, ...given } })
+
+  const sendAll = Effect.fnUntraced(function*(values: ReadonlyArray<Uint8Array>, of?: ReadonlyArray<Files.Found>) {
+    current = values.length === 1 ? values[0].length : 0
+    const receipts = yield* producer.sendAll(
+      values,
+      of ? (_, index) => optionsOf(of[index]) : { key, properties: given }
+    )
+    yield* onSent(receipts.map(idOf), values.reduce((sum, { length }) => sum + length, 0))
+  })
+
+  /** Streams a file, without holding all of it in memory. */
+  const sendFile = Effect.fnUntraced(function*(file: Files.Found) {
+    current = file.size
+    const receipt = yield* producer.sendStream(Files.stream(file), { ...optionsOf(file), length: file.size }).pipe(
+      Effect.catchReason(
+        "PulsarError",
+        "StreamError",
+        (reason) => Effect.fail(Errors.failure(`${file.path} changed while it was sent: ${reason.message}`, reason))
+      )
+    )
+    yield* onSent([idOf(receipt)], file.size)
+  })
+
+  if (Option.isSome(input.message)) return yield* sendAll([new TextEncoder().encode(input.message.value)])
+  if (files.length === 0) {
+    const stdin = standardInput(yield* Flags.Quiet)
+    if (input.lines) {
+      const warn = yield* Effect.cached(Effect.logWarning(
+        "a line holds carriage returns, and only a line feed ends a line; if they are line ends, add | tr '\\r' '\\n'"
+      ))
+      return yield* Stream.runForEachArray(
+        lines(stdin),
+        (values) => Effect.andThen(values.some((line) => line.includes(0x0d)) ? warn : Effect.void, sendAll(values))
+      )
+    }
+    const value = yield* whole(stdin)
+    if (value.length === 0) yield* admitEmpty(input)
+    yield* sendAll([value])
+  }
+  // A file must be read whole if it is compressed, or if the topic is non-persistent and so has no chunking.
+  const streams = input.compression === "none" && TopicName.isPersistent(input.topic)
+  for (const group of Files.groups(files)) {
+    state.subject = group[0].name
+    if (streams && group[0].size > Files.groupBytes) yield* sendFile(group[0])
+    else yield* sendAll(yield* Effect.forEach(group, Files.read, { concurrency: 8 }), group)
+  }
+})
+
+const send = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
+  const files = yield* Files.find([...input.file, ...input.more])
+  const progress = yield* Progress.make({
+    verb: "sending",
+    quiet,
+    totalBytes: files.length === 0 ? undefined : files.reduce((sum, { size }) => sum + size, 0),
+    totalMessages: files.length === 0 ? undefined : files.length
+  })
+  const { state } = progress
+  const readsJson = input.json && files.length === 0 && Option.isNone(input.message) && !input.lines
+  const hasSummary = input.summary || (input.json && !readsJson)
+  const messageIds: Array<ReadonlyArray<string | null>> = []
+  const onSent: OnSent = (ids, bytes) => {
+    state.messages += ids.length
+    state.bytes += bytes
+    state.partial = 0
+    if (hasSummary) messageIds.push(ids)
+    return Effect.logDebug(`sent ${ids.map((id) => id ?? "a duplicate").join(", ")}`)
+  }
+  if (readsJson) yield* sendJsonLines(input, quiet, onSent)
+  else if (input.encode) yield* sendValues(input, quiet, onSent)
+  else yield* sendBytes(input, files, progress, onSent)
+  // Empty input is usually no error, because a filter like grep may yield no lines.
+  if (state.messages === 0 && (readsJson || Option.contains(input.empty, false))) {
+    return yield* Errors.failure("standard input is empty, so nothing was sent")
+  }
+  yield* progress.finish("sent")
+  const { bytes, messages } = state
+  if (hasSummary) yield* Output.printJson([{ topic: input.topic, messages, bytes, messageIds: messageIds.flat() }])
+})
+
+/** All of standard input. */
+const whole = Effect.fnUntraced(function*<E, R>(stdin: Stream.Stream<Uint8Array, E, R>) {
+  const parts: Array<Uint8Array> = []
+  let size = 0
+  yield* Stream.runForEach(stdin, (bytes) => {
+    parts.push(bytes)
+    size += bytes.length
+    return size > Files.maxSize
+      ? Effect.fail(
+        Errors.failure(
+          `standard input has more than ${Files.maxSize} bytes, the most that a message can have; use --lines`
+        )
+      )
+      : Effect.void
+  })
+  return parts.length === 1 ? parts[0] : Buffer.concat(parts, size)
+})
+
+export const produce = Command.make(
+  "produce",
+  flags,
+  Effect.fnUntraced(function*(input) {
+    const quiet = yield* Flags.Quiet
+    yield* Client.run("produce", input, () => send(input, quiet))
+  })
+).pipe(
+  Command.validate(validate),
+  Command.withShortDescription("Send text, standard input, files or folders as messages"),
+  Command.withDescription(
+    "Send messages to a topic: a text, standard input, files, or all files of a folder. A message may have any size: " +
+      "one above the broker's maximum message size is sent in chunks. " +
+      "Ends when the broker has confirmed every message."
+  ),
+  Command.withExamples([
+    { command: `effect-pulsar produce orders --message "hello"`, description: "Send a text" },
+    { command: "effect-pulsar produce orders < order.json", description: "Send standard input as one message" },
+    {
+      command: "effect-pulsar produce orders --json < orders.jsonl",
+      description: "Send the messages that read --json wrote"
+    },
+    {
+      command: `effect-pulsar produce orders --encode --message '{"id":"7"}'`,
+      description: "Send JSON as the topic's Avro or Protobuf"
+    },
+    { command: "tail -f app.log | effect-pulsar produce logs --lines", description: "Send each line as it comes" },
+    {
+      command: "effect-pulsar produce backups --file dump.sql --compression zstd",
+      description: "Send a large file, compressed and in chunks"
+    },
+    {
+      command: "effect-pulsar produce photos --file ./album --property album=summer",
+      description: "Send each file of a folder; consume --output restores the folder"
+    }
+  ])
+)

@@ -1,0 +1,166 @@
+/** Reads a topic without side effects: no topic is created, and no subscription stays. */
+import * as Effect from "effect/Effect"
+import * as Option from "effect/Option"
+import * as Stream from "effect/Stream"
+import * as Codec from "../../Codec.ts"
+import type { TopicMessageId } from "../../Consumer.ts"
+import type * as Encryption from "../../Encryption.ts"
+import type { Delivery, Envelope } from "../../Message.ts"
+import * as MessageId from "../../MessageId.ts"
+import * as PulsarClient from "../../PulsarClient.ts"
+import * as Reader from "../../Reader.ts"
+import * as Topic from "../../Topic.ts"
+import * as TopicName from "../../TopicName.ts"
+
+export const rawTopic = (name: string) => Topic.make(name, { codec: Codec.nullable(Codec.bytes) })
+
+/**
+ * Reader options that never block: nothing waits for a decryption key, and no chunked message is given up for lack of
+ * memory.
+ */
+export const patientOptions = (timeoutSeconds: number) => ({
+  createTopic: false,
+  encryption: {
+    keys: { privateKey: () => Effect.fail("the command line has no decryption keys") },
+    onFailure: "consume"
+  } satisfies Encryption.ConsumerOptions,
+  chunks: {
+    maxPendingChunkedMessages: 0,
+    maxPendingChunkBytes: 0,
+    expireIncompleteAfter: timeoutSeconds * 1000,
+    cleanupInterval: 1000
+  }
+})
+
+export interface Look {
+  readonly topic: string
+  readonly timeout: number
+  readonly subscriptionPrefix?: string
+  readonly compacted?: boolean
+  readonly receiverQueueSize?: number
+}
+
+type Start = Reader.Position | ((partition: { readonly topic: string; readonly partition: number }) => Reader.Position)
+
+export const readerOptions = (look: Look, start: Start, inclusive = false) => ({
+  ...patientOptions(look.timeout),
+  // Create only a non-persistent topic, which exists only while it is in use.
+  createTopic: !TopicName.isPersistent(look.topic),
+  topic: rawTopic(look.topic),
+  subscriptionPrefix: look.subscriptionPrefix ?? "effect-pulsar",
+  receiverQueueSize: look.receiverQueueSize,
+  readCompacted: look.compacted,
+  start,
+  inclusive
+})
+
+export const openReader = (look: Look, start: Start, inclusive = false) =>
+  Reader.make(readerOptions(look, start, inclusive))
+
+const readAll = (look: Look) =>
+  Stream.unwrap(Effect.map(openReader(look, "earliest"), (reader) => reader.deliveriesToEnd))
+
+const compactedOnlyOf = Effect.fnUntraced(function*(look: Look) {
+  const firstStored = yield* Effect.cached(Stream.runHead(readAll({ ...look, compacted: false, receiverQueueSize: 1 })))
+  return Stream.takeWhileEffect(
+    readAll({ ...look, compacted: true }),
+    ({ messageId }) =>
+      Effect.map(firstStored, (first) => Option.isNone(first) || MessageId.Order(messageId, first.value.messageId) < 0)
+  )
+}, Stream.unwrap)
+
+/** The messages that only the compacted topic still has. Other readers get none of them. */
+export const compactedOnly = (look: Look) =>
+  !TopicName.isPersistent(look.topic) || TopicName.isScalable(look.topic) ? Stream.empty : Stream.flatMap(
+    Stream.fromArrayEffect(PulsarClient.partitions(look.topic)),
+    (topic) => compactedOnlyOf({ ...look, topic }),
+    { concurrency: 8 }
+  )
+
+/** The partition that a message id names. */
+export const topicOf = (topic: string, { partition }: MessageId.MessageId): string =>
+  partition < 0 || TopicName.partitionIn(topic) >= 0 ? topic : TopicName.partitionOf(topic, partition)
+
+export const isEmpty = ({ entryId }: MessageId.EntryId): boolean => BigInt.asIntN(64, entryId) < 0n
+
+export const matcher = (
+  filter: { readonly key: Option.Option<string>; readonly property: ReadonlyArray<readonly [string, string]> }
+) =>
+(message: Envelope): boolean =>
+  (Option.isNone(filter.key) || filter.key.value === message.key) &&
+  filter.property.every(([name, value]) => message.properties[name] === value)
+
+/**
+ * Yields start positions that lie further and further before a message. They may name a ledger that doesn't exist, because
+ * the broker then starts at the next one.
+ */
+function* startsBefore({ entryId, ledgerId, partition }: MessageId.MessageId, count: number) {
+  for (let back = BigInt(count); back < entryId; back *= 8n) {
+    yield new MessageId.MessageId(ledgerId, entryId - back, partition)
+  }
+  for (let back = 0n; back < ledgerId; back = back * 32n + 32n) {
+    yield new MessageId.MessageId(ledgerId - back, 0n, partition)
+  }
+  yield "earliest" as const
+}
+
+/**
+ * Merges the messages of several partitions by time. Producers' clocks differ, so each message is sorted by the highest
+ * time so far in its partition, which keeps each partition's order.
+ */
+export const byTime = <A>(partitions: ReadonlyArray<ReadonlyArray<A>>, timeOf: (item: A) => number): Array<A> =>
+  partitions.flatMap((items) => {
+    let time = 0
+    return items.map((item) => ({ item, time: time = Math.max(time, timeOf(item)) }))
+  }).sort((a, b) => a.time - b.time).map(({ item }) => item)
+
+type Raw = Delivery<Uint8Array | null>
+
+const lastOfPartition = Effect.fnUntraced(
+  function*(look: Look, end: MessageId.MessageId, count: number, isWanted: (message: Raw) => boolean) {
+    let found: Array<Raw> = []
+    for (const start of isEmpty(end) ? [] : startsBefore(end, count)) {
+      found = []
+      const deliveries = Stream.unwrap(Effect.map(openReader(look, start, true), (reader) => reader.deliveriesToEnd))
+      yield* Stream.runForEach(deliveries, (message) =>
+        Effect.sync(() => {
+          const isCounted = message.isComplete && MessageId.compareEntries(message.messageId, end) <= 0
+          if (isCounted && isWanted(message) && found.push(message) >= 2 * count) found = found.slice(-count)
+        }))
+      if (found.length >= count) break
+    }
+    return found.slice(-count)
+  }
+)
+
+/**
+ * The last messages of a topic up to the given end of each partition, ordered by publish time. Reads only as far back as
+ * necessary.
+ */
+export const lastMessages = (
+  look: Look,
+  ends: ReadonlyArray<TopicMessageId>,
+  count: number,
+  isWanted: (message: Raw) => boolean
+) =>
+  Effect.map(
+    Effect.forEach(ends, ({ messageId, topic }) => lastOfPartition({ ...look, topic }, messageId, count, isWanted), {
+      concurrency: 8
+    }),
+    (parts) => byTime(parts, ({ publishTime }) => publishTime).slice(-count)
+  )
+
+/** As `lastMessages`, on a scalable topic. A reader can't start at an id there, so this takes all messages. */
+export const lastOfSegments = Effect.fnUntraced(function*<E>(wanted: Stream.Stream<Raw, E>, count: number) {
+  let found: Array<Raw> = []
+  const last = () =>
+    byTime(
+      [...Map.groupBy(found, ({ messageId }) => messageId.segment)].sort(([a], [b]) => a - b).map(([, own]) => own),
+      ({ publishTime }) => publishTime
+    ).slice(-count)
+  yield* Stream.runForEach(wanted, (message) =>
+    Effect.sync(() => {
+      if (message.isComplete && found.push(message) >= 2 * count) found = last()
+    }))
+  return last()
+})

@@ -1,0 +1,360 @@
+/**
+ * What the command line says when something fails: one line that names what to change, and an exit code.
+ *
+ * Pure. Nothing is printed here, and no stack trace goes through: a line has no line breaks, whatever a broker or a file
+ * name put into it.
+ */
+import * as Cause from "effect/Cause"
+import type * as CliError from "effect/cli/CliError"
+import * as Config from "effect/Config"
+import * as Data from "effect/Data"
+import * as PlatformError from "effect/PlatformError"
+import * as Record from "effect/Record"
+import * as Runtime from "effect/Runtime"
+import { withoutRemedy } from "../../Client/connection/serverError.ts"
+import { type Advice, advice } from "../../internal/advice.ts"
+import * as PulsarError from "../../PulsarError.ts"
+import * as TopicName from "../../TopicName.ts"
+
+/** The exit codes. Scripts rely on them: change nothing here. */
+export const exitCode = {
+  ok: 0,
+  /** An error from the broker, the network or the file system. */
+  failure: 1,
+  /** The command line or the configuration is invalid. Nothing was changed. */
+  usage: 2,
+  /** The command was interrupted with Ctrl-C. */
+  interrupted: 130,
+  /** The process that read standard output has exited, as in `consume ... | head -1`. */
+  brokenPipe: 141,
+  /** The command was ended by SIGTERM. */
+  terminated: 143
+} as const
+
+/** A failure as the command line shows it to the user. */
+export class Failure extends Data.TaggedError("CliFailure")<{
+  readonly message: string
+  readonly code: number
+  /** The causes, outermost first, for `--verbose`. */
+  readonly details?: ReadonlyArray<string> | undefined
+}> {
+  override readonly [Runtime.errorReported] = false
+  override get [Runtime.errorExitCode](): number {
+    return this.code
+  }
+}
+
+export const failure = (message: string, cause?: unknown): Failure =>
+  new Failure({ message: oneLine(message), code: exitCode.failure, details: causesOf(cause) })
+
+export const usage = (message: string): Failure => new Failure({ message: oneLine(message), code: exitCode.usage })
+
+/** A port could not be opened. */
+export const ofListening = (flag: string, port: number, error: Error): Failure =>
+  failure(
+    /EADDRINUSE/.test(error.message)
+      ? `port ${port} is taken; use another ${flag}, or ${flag} 0 for a free port`
+      : /EACCES/.test(error.message)
+      ? `port ${port} needs root privileges; use a ${flag} above 1023`
+      : error.message,
+    error
+  )
+
+/** The failure for a standard output that the receiving process has closed. No error text is printed for it. */
+export const brokenPipe = new Failure({ message: "", code: exitCode.brokenPipe })
+
+/** A character as JSON escapes it. */
+export const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`
+
+/** Makes untrusted text safe for one terminal line: no line breaks, control characters or bidirectional overrides. */
+export const oneLine = (text: string): string =>
+  text.replace(/\s*[\r\n]+\s*/g, " ").replace(/[\x00-\x1f\x7f-\x9f]/g, "?").replace(/\p{Bidi_Control}/gu, escaped)
+    .trim()
+
+/** The facts about the command line that error messages need. */
+export interface Circumstances {
+  readonly command: string
+  readonly topic?: string | undefined
+  readonly subscription?: string | undefined
+  readonly url?: string | undefined
+  /** The flag or variable that supplied the credentials. */
+  readonly credentials?: string | undefined
+  /** The kind of credentials, as error messages name it. */
+  readonly secret?: "token" | "password" | "certificate" | undefined
+  /** Whether `url` is the admin API. */
+  readonly isAdmin?: boolean | undefined
+  readonly timeoutSeconds?: number | undefined
+}
+
+/** Whether the partition in `topic` came from a message id that the user typed, and not from the topic argument. */
+const isPartitionOfId = (topic: string, it: Circumstances): boolean =>
+  ["read", "inspect"].includes(it.command) && TopicName.partitionIn(topic) >= 0 &&
+  TopicName.partitionIn(it.topic ?? "") < 0
+const idHint = "the third number of a message id is its partition, and a time needs its date, like 2026-01-31T11:30:15"
+
+/** Converts any error to the `Failure` that is printed. */
+export const describe = (cause: Cause.Cause<unknown>, circumstances: Circumstances): Failure => {
+  const found = cause.reasons.find(Cause.isFailReason) ?? cause.reasons.find(Cause.isDieReason)
+  if (found === undefined) return failure("interrupted")
+  const error = found._tag === "Fail" ? found.error : found.defect
+  if (error instanceof Failure) return error
+  if (PulsarError.isPulsarError(error)) return ofPulsar(error, circumstances)
+  if (error instanceof PlatformError.PlatformError) {
+    return failure(`${pathOf(error)}: ${whyNot(error)}`, error)
+  }
+  if (error instanceof Config.ConfigError) return usage(`the environment: ${error.message}`)
+  const message = error instanceof Error ? error.message : String(error)
+  return failure(
+    found._tag === "Die"
+      ? `a bug in effect-pulsar: ${message || "unknown"}; please report it`
+      : message,
+    error
+  )
+}
+
+const ofPulsar = (error: PulsarError.PulsarError, it: Circumstances): Failure => {
+  const { reason } = error
+  const topic = error.topic ?? it.topic ?? ""
+  const verb = it.command === "produce" ? "produce to" : it.command === "consume" ? "consume" : "use"
+  const flag = it.isAdmin ? "--admin-url" : "--url"
+  const url = `${flag} (or ${it.isAdmin ? "PULSAR_ADMIN_URL" : "PULSAR_URL"})`
+  if (reason._tag !== "InvalidConfigError" && reason.message.endsWith(TopicName.useScalableName)) {
+    return failure(`${topic}: ${reason.message}`, reason)
+  }
+  switch (reason._tag) {
+    case "InvalidConfigError":
+      return usage(
+        error.operation === "client" ? `${reason.message}; check --url (or PULSAR_URL)` : withFlagAdvice(reason.message)
+      )
+    case "ConnectionError":
+      return failure(
+        `can't reach ${it.url}: ${network(reason.message, url)}`,
+        reason
+      )
+    case "CertificateError":
+      return failure(`can't reach ${it.url}: ${network(reason.message, url)}`, reason)
+    case "ProtocolError":
+      return failure(
+        it.isAdmin
+          ? withFlagAdvice(reason.message)
+          : `${reason.message}; is that the port of a Pulsar broker? Check ${url}`,
+        reason
+      )
+    case "TimeoutError":
+      return failure(
+        error.operation === "send"
+          ? `${topic}: ${withFlagAdvice(reason.message)}; try again, or allow more time with --timeout`
+          : `no answer from ${it.url} (${error.operation}) within ${reason.afterMillis / 1000} s; ` +
+            `check ${flag}, or allow more time with --timeout`,
+        reason
+      )
+    case "AuthenticationError":
+      return failure(
+        it.credentials !== undefined
+          ? `${it.url} refused the ${it.secret ?? "token"}: ${reason.message}; check ${it.credentials}`
+          : `${it.url} requires authentication; pass --token or set PULSAR_TOKEN`,
+        reason
+      )
+    case "AuthorizationError":
+      return failure(
+        `not allowed to ${verb} ${
+          topic || "the namespace"
+        }: ${reason.message}; use other credentials, or have the permission granted${prefixHint(it)}`,
+        reason
+      )
+    case "TopicNotFoundError":
+      if (it.isAdmin) {
+        return failure(`${topic || error.operation}: ${withoutRemedy(reason.message)}; check the name`, reason)
+      }
+      if (it.command !== "produce") {
+        return failure(`${topic} does not exist; ${isPartitionOfId(topic, it) ? idHint : "check the name"}`, reason)
+      }
+      return failure(
+        `${topic} does not exist, and the broker doesn't create it: ${withoutRemedy(reason.message)}; ` +
+          `check the name, or have the topic created`,
+        reason
+      )
+    case "TopicTerminatedError":
+      return failure(`${topic} is terminated: nothing can be written to it any more; use another topic`, reason)
+    case "BusyError":
+      if (it.command === "letters" || it.command === "skip") {
+        return failure(`${topic}: ${withoutRemedy(reason.message)}; stop the other client first`, reason)
+      }
+      return failure(
+        reason.holder === "consumer"
+          ? `subscription ${it.subscription} of ${topic} already has a consumer: ${withoutRemedy(reason.message)}; ` +
+            `use another --subscription, or --type shared`
+          : `another producer is connected to ${topic}: ${reason.message}`,
+        reason
+      )
+    case "MessageTooLargeError":
+      return failure(
+        `a message of ${reason.size} bytes is over the limit of ${reason.limit} bytes; ${
+          !TopicName.isPersistent(topic)
+            ? "use a persistent topic, which allows chunking"
+            : "use --sending auto (or chunk)"
+        }`,
+        reason
+      )
+    case "QuotaExceededError":
+      return failure(
+        `${topic}: the backlog quota is exceeded: ${reason.message}; consume the backlog, or raise the quota`,
+        reason
+      )
+    case "ServiceNotReadyError":
+      return failure(`the broker can't serve ${topic} yet: ${reason.message}; try again later`, reason)
+    default:
+      return failure(withFlagAdvice(error.message), reason)
+  }
+}
+
+const prefixHint = ({ command, isAdmin }: Circumstances): string =>
+  isAdmin || command === "produce"
+    ? ""
+    : command === "consume"
+    ? "; some namespaces demand a --subscription that begins with your role"
+    : "; if subscriptions must begin with your role, pass it as --subscription-prefix"
+
+/** Turns a system error of a failed connection into plain words with advice. */
+const network = (message: string, source: string): string => {
+  const address = /^connection to (\S+): /.exec(message)?.[1] ?? "it"
+  const url = `check ${source}`
+  switch (/\bE[A-Z_]{4,}\b/.exec(message)?.[0]) {
+    case "ECONNREFUSED":
+      return `nothing listens on ${address}; start the broker, or ${url}`
+    case "ENOTFOUND":
+    case "EAI_AGAIN":
+      return `can't resolve the host name of ${address}; ${url}`
+  }
+  if (message.includes("before secure TLS connection") || /wrong version number|packet length too long/.test(message)) {
+    return `${address} does not speak TLS; ${url}`
+  }
+  return /certificate|altname|self.signed/i.test(message)
+    ? `${message}; pass the CA certificate with --ca, or ${url}`
+    : `${message}; ${url}`
+}
+
+const fitSchema = "the topic takes only messages with a compatible schema, as produce --encode sends them"
+
+const flagAdvice: Readonly<Record<Advice, string>> = {
+  checkAdminUrl: "check --admin-url",
+  useTlsForIssuer: "write https://, or pass --allow-insecure",
+  trustTokenEndpoint: "if you trust that address, pass it as --oauth2-token-endpoint",
+  checkIssuerTls: "check --oauth2-ca and --oauth2-cert",
+  nameIssuer: "add the field, or pass --oauth2-issuer",
+  registerNothing: fitSchema,
+  changeCodec: fitSchema,
+  takeDefinition: fitSchema,
+  makeOptional: fitSchema,
+  dedicateConnection: "look at the topic's limits",
+  lowerBatchSize: "use --sending chunk, which makes no batches",
+  lowerChunkSize: "pass a --max-message-size well below that limit",
+  useChunks: "pass --sending auto and a --max-message-size well below that limit"
+}
+
+/**
+ * Rewrites the advice in an error text of the client library, so that it names the command line's flags and not the
+ * library's options.
+ */
+export const withFlagAdvice = (message: string): string =>
+  Record.reduce(advice, message, (text, sentence, name) => text.replace(`; ${sentence}`, `; ${flagAdvice[name]}`))
+
+/** Describes a file system error in plain words. */
+export const whyNot = (error: PlatformError.PlatformError): string => {
+  const code = codeOf(error.reason.cause)
+  switch (code) {
+    case "ENOENT":
+      return "no such file or folder"
+    case "EACCES":
+    case "EPERM":
+      return "permission denied"
+    case "EROFS":
+      return "the file system is read-only"
+    case "ENOSPC":
+      return "the disk is full"
+    case "EDQUOT":
+      return "the disk quota is used up"
+    case "ENOTDIR":
+      return "not a folder"
+    case "EISDIR":
+      return "a folder, not a file"
+    case "EEXIST":
+      return "it exists already"
+    case "ENAMETOOLONG":
+      return "the name is too long"
+    case "EMFILE":
+      return "too many open files"
+    case "ERR_INVALID_ARG_VALUE":
+      return "not a file name"
+    default:
+      return code ?? error.message
+  }
+}
+
+const pathOf = (error: PlatformError.PlatformError): string =>
+  error.reason._tag !== "BadArgument" && error.reason.pathOrDescriptor !== undefined
+    ? String(error.reason.pathOrDescriptor)
+    : error.reason.method
+
+const codeOf = (cause: unknown): string | undefined => {
+  const code = typeof cause === "object" && cause !== null && "code" in cause ? cause.code : undefined
+  return typeof code === "string" ? code : undefined
+}
+
+/** The messages of a chain of causes, without their stacks. */
+const causesOf = (cause: unknown): ReadonlyArray<string> => {
+  const out: Array<string> = []
+  for (let at = cause; out.length < 8 && at !== undefined && at !== null;) {
+    if (typeof at !== "object") {
+      out.push(oneLine(String(at)))
+      break
+    }
+    const { _tag, cause, code, message, name } = at as Readonly<Record<string, unknown>>
+    const text = oneLine(
+      [_tag ?? name, code, message].filter((part) => typeof part === "string" && part !== "").join(": ")
+    )
+    if (text !== "" && text !== out[out.length - 1]) out.push(text)
+    at = cause
+  }
+  return out
+}
+
+/** Masks secrets in an error text: a JWT that the user typed in the wrong place, and the user and password of a URL. */
+export const hideSecrets = (text: string): string =>
+  text.replace(/\beyJ[\w-]{8,}\.[\w.-]*/g, "<token>").replace(/((?:https?|pulsar|ssl):\/\/)[^\s/]+@/g, "$1<user>@")
+
+/** The messages for usage errors. An unknown flag hides the other errors, which might quote a secret that follows it. */
+export const usageMessages = (errors: ReadonlyArray<CliError.NonShowHelpErrors>): string => {
+  const unknown = errors.find(({ _tag }) => _tag === "UnrecognizedOption")
+  return (unknown === undefined ? errors : [unknown]).map(usageMessage).join("; ")
+}
+
+/** What is wrong with a command line, without the command's help. */
+export const usageMessage = (error: CliError.NonShowHelpErrors): string => {
+  switch (error._tag) {
+    case "UnrecognizedOption":
+      return `there is no flag ${error.option.split("=")[0]}${suggestion(error.suggestions)}`
+    case "MissingOption":
+      return `--${error.option} is missing`
+    case "MissingArgument":
+      return `${error.argument.toUpperCase()} is missing`
+    case "UnexpectedArgument":
+      return `${error.arguments.map((argument) => JSON.stringify(argument)).join(" ")} is not expected here`
+    case "InvalidValue": {
+      const name = error.kind === "flag" ? `--${error.option}` : error.option.toUpperCase()
+      const expected = /^".*"( \| |$)/.test(error.expected)
+        ? `expected one of ${error.expected.replaceAll("\"", "").split(" | ").join(", ")}`
+        : error.expected
+      return error.value === ""
+        ? `${name} needs a value: ${expected}`
+        : `${name} is ${JSON.stringify(error.value)}: ${expected}`
+    }
+    case "UnknownSubcommand":
+      return `there is no command ${JSON.stringify(error.subcommand)}${suggestion(error.suggestions)}`
+    default:
+      return error.message
+  }
+}
+
+const suggestion = (names: ReadonlyArray<string>): string =>
+  names.length === 0 ? "" : `; did you mean ${names.join(" or ")}?`

@@ -1,0 +1,300 @@
+/**
+ * A consumer of `Codec.standard` reads what the library itself makes of the value. Otherwise the send warns or fails.
+ */
+import { assert, describe, it } from "@effect/vitest"
+import { type } from "arktype"
+import { Effect } from "effect"
+import type { StandardSchemaV1 } from "effect/StandardSchema"
+import { randomUUID } from "node:crypto"
+import * as v from "valibot"
+import { z } from "zod"
+import * as mini from "zod/mini"
+import { z as z3 } from "zod/v3"
+import * as Codec from "../../../src/Codec.ts"
+import { decode, encode, warningsOf, whyNotEncoded } from "../golden.ts"
+import { pick, type Random, seeded } from "../randomDefinitions.ts"
+
+type AnySchema = StandardSchemaV1<any, any>
+
+/** Sends the value three times. */
+const send = (schema: AnySchema, value: unknown) => {
+  const codec = Codec.standard(schema)
+  const warnings = warningsOf(() => codec.encode(value), () => codec.encode(value))
+  const hex = encode(codec, value)
+  return { warnings, json: JSON.parse(Buffer.from(hex, "hex").toString()), back: decode(codec, hex) }
+}
+
+const [date, epoch] = [new Date("2024-02-29"), new Date(0)]
+
+/** A schema, a valid value, and what becomes of the value if it doesn't arrive. */
+type Leaf = readonly [schema: any, value: unknown, fate?: "text" | "refused"]
+
+interface Library {
+  readonly leaves: ReadonlyArray<Leaf>
+  /** Has the fields `a` and `b`, and a default. It drops other keys. */
+  readonly object: (a: any, b: any) => any
+  readonly array: (item: any) => any
+  readonly record: (item: any) => any
+  readonly map: (schema: any, change: (value: any) => unknown) => any
+}
+
+const libraries: Record<string, Library> = {
+  zod: {
+    leaves: [
+      [z.string().trim(), " x "],
+      [z.number().catch(0), 2 ** 60],
+      [z.coerce.date().catch(epoch), date],
+      [z.coerce.bigint(), 2n ** 63n],
+      [z.coerce.date().transform(Number), date],
+      [z.union([z.date(), z.string()]), date, "text"],
+      [z.unknown(), 5n, "text"],
+      [z.date().catch(epoch), date, "refused"],
+      [z.date().optional().catch(undefined), date, "refused"]
+    ],
+    object: (a, b) => z.object({ a, b, c: z.number().default(1) }),
+    array: z.array,
+    record: (item) => z.record(z.string(), item),
+    map: (schema, change) => schema.transform(change)
+  },
+  valibot: {
+    leaves: [
+      [v.pipe(v.string(), v.trim()), " x "],
+      [v.nullable(v.number(), 3), null],
+      [v.pipe(v.unknown(), v.transform((it: any) => new Date(it))), date],
+      [v.fallback(v.bigint(), 0n), 0n],
+      [v.union([v.date(), v.string()]), date, "text"],
+      [v.fallback(v.bigint(), 0n), 5n, "refused"]
+    ],
+    object: (a, b) => v.object({ a, b, c: v.optional(v.number(), 1) }),
+    array: v.array,
+    record: (item) => v.record(v.string(), item),
+    map: (schema, change) => v.pipe(schema, v.transform(change))
+  },
+  ArkType: {
+    leaves: [
+      [type("string.numeric.parse"), "1.5"],
+      [type("boolean"), true],
+      [type("Date | string").pipe((it) => new Date(it)), date],
+      [type("bigint | string"), 5n, "text"]
+    ],
+    object: (a, b) => type.raw({ "+": "delete", a, b, c: "number = 1" }),
+    array: (item) => item.array(),
+    record: (item) => type.raw({ "[string]": item }),
+    map: (schema, change) => schema.pipe(change)
+  }
+}
+
+interface Sample {
+  readonly schema: AnySchema
+  readonly value: unknown
+  /** The value with the text of each part that arrives as text. */
+  readonly arriving: unknown
+  readonly fates: ReadonlyArray<Leaf[2]>
+}
+
+const sampleOf = (library: Library, random: Random, depth: number): Sample => {
+  if (depth === 0) {
+    const [schema, value, fate] = pick(random, library.leaves)
+    const text = value instanceof Date ? value.toJSON() : String(value)
+    return { schema, value, arriving: fate === "text" ? text : value, fates: [fate] }
+  }
+  const around = (count: number, schemaOf: (...parts: Array<any>) => any, valueOf: (...parts: Array<any>) => any) => {
+    const parts = Array.from({ length: count }, () => sampleOf(library, random, random(depth)))
+    return {
+      schema: schemaOf(...parts.map((it) => it.schema)),
+      value: valueOf(...parts.map((it) => it.value)),
+      arriving: valueOf(...parts.map((it) => it.arriving)),
+      fates: parts.flatMap((it) => it.fates)
+    }
+  }
+  return pick(random, [
+    () => around(2, library.object, (a, b) => ({ a, b })),
+    () => around(2, library.object, (a, b) => ({ a, b, unknown: epoch })),
+    () => around(1, library.array, (it) => [it, it]),
+    () => around(1, library.record, (it) => ({ x: it, y: it })),
+    () => around(1, (it) => library.map(it, (moved) => ({ moved })), (it) => it),
+    () => around(1, (it) => library.map(it, (item) => new Map([[1, item]])), (it) => it)
+  ])()
+}
+
+describe("the values of Codec.standard", () => {
+  it.each(Object.entries(libraries))("property: are read back as %s parses them", (_, library) => {
+    for (let seed = 1; seed <= Number(process.env.GENERATED_SCHEMAS ?? 200); seed++) {
+      const { arriving, fates, schema, value } = sampleOf(library, seeded(seed), seed % 6)
+      if (fates.includes("refused")) {
+        assert.include(whyNotEncoded(Codec.standard(schema), value), "would read another value", `seed ${seed}`)
+        continue
+      }
+      const { back, warnings } = send(schema, value)
+      assert.deepStrictEqual(back, (schema["~standard"].validate(arriving) as any).value, `seed ${seed}`)
+      assert.lengthOf(warnings, fates.filter((it) => it === "text").length, `seed ${seed}`)
+    }
+  }, 600_000)
+
+  class Point {
+    x = 1
+  }
+
+  it.each<[string, z.ZodType, unknown]>([
+    ["a fallback that varies", z.date().catch(() => new Date()), date],
+    ["a fallback of a whole list", z.array(z.date()).catch([]), [date]],
+    ["a URL", z.instanceof(URL).nullable().catch(null), new URL("https://example.com")],
+    ["an instance", z.instanceof(Point).nullable().catch(null), new Point()]
+  ])("are refused with the field's name if they would change: %s", (_, at, value) => {
+    const codec = Codec.standard(z.object({ id: z.string().default(randomUUID), at }) as AnySchema)
+    assert.include(whyNotEncoded(codec, { at: value }), "would read another value at at")
+  })
+
+  it.each<[string, AnySchema]>([
+    ["zod 3", z3.lazy(() => z3.object({ at: z3.date().catch(epoch) }))],
+    ["zod/mini", mini.object({ at: mini.catch(mini.date(), epoch) })],
+    ["a renamed field", z.preprocess((it: any) => ({ to: it.at }), z.object({ to: z.date().catch(epoch) }))]
+  ])("are refused for the fallback of %s", (_, schema) => {
+    assert.include(whyNotEncoded(Codec.standard(schema), { at: date }), "would read another value")
+  })
+
+  const bigOrNumber = z.union([z.bigint(), z.coerce.number()])
+
+  it.each<[string, AnySchema, unknown]>([
+    ["a bigint that becomes a number", bigOrNumber, 5n],
+    ["a changed text", z.union([z.date(), z.string().toLowerCase()]), date],
+    ["a label", z.union([z.date(), z.string()]).transform((it) => `at ${it}`), date],
+    ["a morph", type("unknown").pipe((it) => it instanceof Date ? it : null), date],
+    [
+      "another member of a union",
+      z.union([z.object({ d: z.date(), n: z.number() }), z.object({ d: z.coerce.date() })]),
+      { d: date, n: 1 }
+    ],
+    ["beside a catch", z.object({ n: bigOrNumber, d: z.coerce.date().catch(epoch) }), { n: 5n, d: date }],
+    [
+      "beside a fallback",
+      v.object({ d: v.pipe(v.unknown(), v.transform((it) => `at ${it}`)), n: v.fallback(v.number(), 0) }),
+      { d: date, n: 1 }
+    ]
+  ])("are sent with one warning if no fallback changes them: %s", (_, schema, value) => {
+    assert.match(send(schema, value).warnings.join("\n"), /^.* is read differently from JSON.*$/)
+  })
+
+  const numbers = v.fallback(v.array(v.number()), (it: any) => it.value.filter(Number.isFinite))
+
+  it.each<[string, AnySchema]>([
+    ["valibot", numbers],
+    ["valibot, before a check", v.pipe(numbers, v.minLength(100))],
+    ["valibot, chosen by the input", v.lazy((input) => Array.isArray(input) ? numbers : v.null())],
+    ["zod", z.array(z.number()).catch((it) => [it.issues.length])],
+    ["zod, with a rest parameter", z.array(z.number()).catch((...all) => [all[0].issues.length])],
+    ["zod 3", z3.array(z3.number()).catch((it) => [it.error.issues.length])]
+  ])("reach a fallback's callback whole in a large message: %s", (_, schema) => {
+    const input = Array.from({ length: 10_000 }, (_, i) => i % 500 === 3 ? null : i)
+    const read = decode(Codec.standard(schema), Buffer.from(JSON.stringify(input)).toString("hex"))
+    assert.deepStrictEqual(read, (schema["~standard"].validate(input) as any).value)
+  })
+
+  it.effect("are compared for an async schema too", () =>
+    Effect.gen(function*() {
+      const codec = Codec.standard(z.date().catch(epoch).refine(async () => true))
+      assert.include((yield* Effect.flip(codec.encode(date))).message, "would read another value")
+    }))
+
+  it("are sent beside parts that vary", () => {
+    const random = seeded(1)
+    const schema = z.object({
+      at: z.coerce.date().transform(Number),
+      id: z.string().default(randomUUID),
+      coin: z.number().default(() => random(2)),
+      list: z.array(z.number()).default(() => Array.from({ length: random(3) }, () => random(2)))
+    })
+    for (let i = 0; i < 100; i++) assert.isEmpty(send(schema, { at: date }).warnings)
+  })
+
+  it("are sent if the schema takes only their JSON", () => {
+    assert.deepInclude(send(z.iso.datetime(), date), { back: date.toJSON(), warnings: [] })
+  })
+
+  it("are sent without the fields that their class keeps out of JSON", () => {
+    class User {
+      name = "a"
+      password = "s"
+      get initial() {
+        return this.name[0]
+      }
+      toJSON() {
+        return { name: this.name, more: 1 }
+      }
+    }
+    const schema = z.object({ name: z.string(), password: z.string(), initial: z.string() }).partial()
+    assert.deepInclude(send(schema, new User()), { json: { name: "a" }, warnings: [] })
+  })
+
+  it("get one warning for a declared field that is a getter of their class", () => {
+    class Square extends Point {
+      get area() {
+        return this.x ** 2
+      }
+    }
+    const schema = z.object({ x: z.number(), area: z.number().optional() })
+    assert.isEmpty(send(schema, new Point()).warnings)
+    assert.match(send(schema, new Square()).warnings.join("\n"), /^.* area arrives in its JSON form.*$/)
+  })
+
+  it("lose their unknown keys, and stay unchanged, although the schema changes its argument", () => {
+    const change = (it: any) => (it.n++, delete it.pw, it)
+    const value = Object.freeze({ n: 1, pw: "s", at: date })
+    for (const fields of [{}, { c: z.number().default(0) }]) {
+      const { back, json } = send(z.preprocess(change, z.object({ n: z.number(), ...fields })), value)
+      assert.doesNotHaveAnyKeys(json, ["pw", "at"])
+      assert.strictEqual(back.n, 2)
+    }
+  })
+
+  it("get one warning if the codec could not decode them", () => {
+    const codec = Codec.standard(z.array(z.number()), { maxDecodedSize: 1000 })
+    const sending = (length: number) => () => codec.encode(Array.from({ length }, () => 1))
+    assert.isEmpty(warningsOf(sending(100)))
+    const warnings = warningsOf(sending(10_000), sending(200))
+    assert.lengthOf(warnings, 1)
+    assert.include(warnings[0], "raise maxDecodedSize")
+  })
+})
+
+describe("the defaults of Codec.standard", () => {
+  const id = z.string().default(randomUUID)
+  let ticks = 0
+  const later = () => new Date(++ticks)
+
+  it.each<[string, z.ZodType]>([
+    ["the current time", z.date().default(() => new Date())],
+    ["a Date that a fallback would replace", z.date().catch(epoch).default(later)],
+    ["a Date that would become text", z.union([z.date(), z.string()]).default(later)],
+    ["a text that a transform would change", z.string().transform((it) => `#${it}`).default(randomUUID)]
+  ])("are stored beside %s, which gets one warning", (_, at) => {
+    const item = z.object({ id, at, n: z.coerce.bigint().default(1n) })
+    const { json, warnings } = send(z.object({ list: z.array(item), meta: item.prefault({} as never) }), {
+      list: [{}, {}]
+    })
+    for (const stored of [...json.list, json.meta]) assert.hasAllKeys(stored, ["id", "n"])
+    assert.sameMembers(warnings.map((it) => /default of (\S+)/.exec(it)![1]), ["list.*.at", "meta.at"])
+  })
+
+  it("get no warning if they can't be stored but never vary", () => {
+    const { json, warnings } = send(
+      z.object({ id, at: z.date().default(epoch), set: z.set(id).default(new Set()) }),
+      {}
+    )
+    assert.hasAllKeys(json, ["id"])
+    assert.isEmpty(warnings)
+  })
+
+  it("are stored one by one for valibot and ArkType too", () => {
+    for (
+      const schema of [
+        v.object({ id: v.optional(v.string(), () => randomUUID()), at: v.optional(v.date(), later) }),
+        type({ id: type("string").default(() => randomUUID()), at: type("Date").default(later) })
+      ]
+    ) {
+      const { json, warnings } = send(schema, {})
+      assert.hasAllKeys(json, ["id"])
+      assert.lengthOf(warnings, 1)
+    }
+  })
+})

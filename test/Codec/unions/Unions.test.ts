@@ -1,0 +1,238 @@
+/**
+ * The case of a union comes from its branch, its class or its tag, and never from its place.
+ */
+import { assert, describe, it } from "@effect/vitest"
+import { Effect, Option, Schema } from "effect"
+import * as Codec from "../../../src/Codec.ts"
+import {
+  decode,
+  encode,
+  fromHex,
+  hexOf,
+  Int32,
+  recordOf,
+  warningsOf,
+  whyNotDecoded,
+  whyNotEncoded,
+  writerOf
+} from "../golden.ts"
+
+const amount = { amount: Int32 }
+const definition = recordOf({ op: ["Deposit", "Withdrawal"].map((name) => recordOf({ amount: "int" }, name)) }, "E")
+const writer = writerOf(definition)
+const [deposit, withdrawal] = ["000a", "020e"]
+const eventOf = (...members: ReadonlyArray<Schema.Codec<any>>) => Schema.Struct({ op: Schema.Union(members) })
+const bothOrders = <A>(a: A, b: A): Array<[string, A, A]> => [["in order", a, b], ["reversed", b, a]]
+
+class Deposit extends Schema.Class<Deposit>("Deposit")(amount) {}
+class Withdrawal extends Schema.Class<Withdrawal>("Withdrawal")(amount) {}
+
+describe("tagged structs", () => {
+  const tagged = (tag: string) => Schema.TaggedStruct(tag, amount)
+
+  it.each(bothOrders("Deposit", "Withdrawal"))(
+    "tagged structs are matched to a definition's records by tag, %s",
+    (_, ...tags) => {
+      const codec = Codec.avro(eventOf(...tags.map(tagged)), { definition })
+      assert.deepStrictEqual(decode(codec, deposit), { op: { _tag: "Deposit", amount: 5 } })
+      assert.strictEqual(encode(codec, { op: { _tag: "Withdrawal", amount: 7 } }), withdrawal)
+    }
+  )
+
+  it("a tag matches a record name that is spelled differently", () => {
+    const kinds = ["withdrawal", "DEPOSIT"].map((kind) => Schema.Struct({ kind: Schema.Literal(kind), ...amount }))
+    assert.deepStrictEqual(decode(Codec.avro(eventOf(...kinds), { definition }), deposit).op.kind, "DEPOSIT")
+  })
+
+  it("tagged structs get their tags from the names of the writer's records", () => {
+    const codec = Codec.avro(eventOf(tagged("Withdrawal"), tagged("Deposit")))
+    assert.deepStrictEqual(decode(codec, deposit, writer), { op: { _tag: "Deposit", amount: 5 } })
+  })
+
+  it("two records with the same name are told apart by their full names", () => {
+    const twins = writerOf(recordOf({ op: ["a.Paid", "b.Paid"].map((name) => recordOf({ amount: "int" }, name)) }))
+    assert.strictEqual(
+      decode(Codec.avro(eventOf(tagged("b.Paid"), tagged("a.Paid"))), deposit, twins).op._tag,
+      "a.Paid"
+    )
+    assert.include(whyNotDecoded(Codec.avro(eventOf(tagged("Paid"), Schema.String)), deposit, twins), "can't be read")
+  })
+
+  it("tags that name no record give one warning, or are refused by a strict codec", () => {
+    const schema = eventOf(tagged("in"), tagged("out"))
+    const codec = Codec.avro(schema, { definition })
+    const read = () => codec.decode(fromHex(deposit), { schema: writer })
+    assert.match(
+      warningsOf(read, read).join("\n"),
+      /^.*op: no record .* name of in;.*taken for Deposit.*\n.*name of out.*$/
+    )
+    assert.throws(() => Codec.avro(schema, { definition, strict: true }), /op: no record .* name of in/)
+  })
+
+  it.each([{}, { definition }, { register: false }])(
+    "one union case is never decoded as another, with %j",
+    (options) => {
+      for (const only of [tagged("Deposit"), Deposit]) {
+        const codec = Codec.avro(Schema.Struct({ op: only }), options)
+        assert.strictEqual(decode(codec, deposit, writer).op.amount, 5)
+        assert.match(whyNotDecoded(codec, withdrawal, writer), /op: the writer's Withdrawal can't be read/)
+      }
+    }
+  )
+})
+
+describe("classes with the same fields", () => {
+  const wrappers: Array<[string, (union: Schema.Codec<any>) => Schema.Codec<any>, (op: unknown) => unknown]> = [
+    ["a field", (op) => Schema.Struct({ op }), (op) => ({ op })],
+    ["a renamed field", (it) => Schema.Struct({ it }).pipe(Schema.encodeKeys({ it: "op" })), (it) => ({ it })],
+    ["an Option", (op) => Schema.Struct({ op: Schema.OptionFromNullOr(op) }), (op) => ({ op: Option.some(op) })],
+    [
+      "a field with a default",
+      (op) => Schema.Struct({ op: op.pipe(Schema.withDecodingDefaultKey(Effect.succeed({ amount: 0 }))) }),
+      (op) => ({ op })
+    ]
+  ]
+  describe.each(wrappers)("a union in %s", (_, schemaOf, valueOf) => {
+    it.each(bothOrders<Schema.Codec<any>>(Deposit, Withdrawal))(
+      "classes with the same fields keep their Avro union branch, %s",
+      (_, ...members) => {
+        const values = [new Deposit({ amount: 5 }), new Withdrawal({ amount: 7 })].map(valueOf)
+        const nullable = recordOf({ op: [...definition.fields[0].type as Array<unknown>, "null"] }, "E")
+        const given = Codec.avro(schemaOf(Schema.Union(members)), { definition: nullable, strict: true })
+        assert.deepStrictEqual(values.map((value) => encode(given, value)), [deposit, withdrawal])
+        for (const codec of [given, Codec.avro(schemaOf(Schema.Union(members)), { strict: true })]) {
+          const classOf = (value: any) => Object.values(value).map((it: any) => (it.value ?? it).constructor.name)
+          assert.deepStrictEqual(values.map((it) => classOf(decode(codec, encode(codec, it)))), [["Deposit"], [
+            "Withdrawal"
+          ]])
+        }
+      }
+    )
+  })
+
+  it("classes with the same fields can't be told apart in a plain object or in JSON", () => {
+    const schema = eventOf(Deposit, Withdrawal)
+    assert.include(
+      whyNotEncoded(Codec.avro(schema, { strict: true }), { op: { amount: 1 } }),
+      "both Deposit and Withdrawal"
+    )
+    const text = hexOf(`{"op":{"amount":1}}`)
+    assert.include(whyNotDecoded(Codec.json(schema, { strict: true, definition: false }), text), "both Deposit and")
+    const lenient = Codec.json(schema, { definition: false })
+    assert.match(warningsOf(() => lenient.decode(fromHex(text))).join(), /both Deposit and Withdrawal; give each/)
+  })
+})
+
+describe.each(["avro", "json"] as const)("unions in Codec.%s", (format) => {
+  const codecOf = (schema: Schema.Codec<any>): Codec.Codec<any> =>
+    format === "avro" ? Codec.avro(schema) : Codec.json(schema, { definition: false })
+  class Base extends Schema.Class<Base>("Base")({ id: Schema.String }) {}
+  class Sub extends Base.extend<Sub>("Sub")({ more: Schema.String }) {}
+
+  it.each(bothOrders<Schema.Codec<any>>(Base, Sub))("a union keeps the fields of a subclass, %s", (_, ...members) => {
+    const codec = codecOf(eventOf(...members))
+    for (const op of [new Base({ id: "a" }), new Sub({ id: "a", more: "b" })]) {
+      const back = decode(codec, encode(codec, { op })).op
+      assert.deepStrictEqual([back.constructor.name, { ...back }], [op.constructor.name, { ...op }])
+    }
+  })
+
+  it.each<[string, Schema.Codec<any>, unknown]>([
+    ["Date", Schema.Date, new Date(5)],
+    ["DateFromString", Schema.DateFromString, new Date(5)],
+    ["Uint8Array", Schema.Uint8Array, Uint8Array.of(1)],
+    ["ReadonlySet", Schema.ReadonlySet(Schema.Int), new Set([1])]
+  ])("a %s is not written as a struct of optional fields", (_, later, op) => {
+    const codec = codecOf(eventOf(Schema.Struct({ days: Schema.optionalKey(Schema.Int) }), later))
+    for (const value of [{ op }, { op: { days: 1 } }]) {
+      assert.deepStrictEqual(decode(codec, encode(codec, value)), value)
+    }
+  })
+
+  it("a value that fits two structs of a union keeps all its fields", () => {
+    const codec = codecOf(eventOf(Schema.Struct(Base.fields), Schema.Struct(Sub.fields)))
+    assert.deepStrictEqual(decode(codec, encode(codec, { op: { id: "a", more: "b" } })), { op: { id: "a", more: "b" } })
+  })
+})
+
+describe("structs without names", () => {
+  const maybe = Schema.optionalKey(Int32)
+  const kind = Schema.Literal
+
+  it.each<[string, Schema.Codec<any>, Schema.Codec<any>, object]>([
+    ["their literals", Schema.Struct({ kind: kind("a"), x: maybe }), Schema.Struct({ kind: kind("b"), y: maybe }), {
+      kind: "a",
+      x: 5
+    }],
+    ["their fields", Schema.Struct({ x: maybe }), Schema.Struct({ y: maybe }), { x: 5 }]
+  ])("unnamed structs of a reordered union are matched by %s", (_, a, b, op) => {
+    const first = Codec.avro(eventOf(a, b))
+    assert.deepStrictEqual(decode(Codec.avro(eventOf(b, a)), encode(first, { op }), first.schemaInfo), { op })
+  })
+
+  it("a map or a time in a union is not mistaken for an unnamed struct", () => {
+    const codec = Codec.avro(eventOf(Schema.Struct({ x: maybe }), Schema.Record(Schema.String, Int32), Schema.Date))
+    for (const op of [{ x: 1, y: 2 }, new Date(5)]) assert.deepStrictEqual(decode(codec, encode(codec, { op })), { op })
+  })
+
+  it("a single struct reads the common fields of all union cases, with a warning", () => {
+    const schema = Schema.Struct({ op: Schema.Struct(amount) })
+    for (const codec of [Codec.avro(schema), Codec.avro(schema, { definition })]) {
+      assert.lengthOf(warningsOf(() => codec.decode(fromHex(withdrawal), { schema: writer })), 1)
+      assert.deepStrictEqual(decode(codec, withdrawal, writer), { op: { amount: 7 } })
+    }
+  })
+})
+
+describe("union values without an Effect Schema", () => {
+  const codec = Codec.avro<{ op: object }>(definition)
+
+  it("Codec.branchOf gives a decoded value's branch, and re-encoding keeps it", () => {
+    for (const value of [decode(codec, withdrawal), decode(Codec.auto, withdrawal, writer).value as { op: object }]) {
+      assert.deepStrictEqual([value, Codec.branchOf(value.op)], [{ op: { amount: 7 } }, "Withdrawal"])
+      assert.strictEqual(encode(codec, value), withdrawal)
+    }
+  })
+
+  it("Codec.asBranch selects a branch, and an ambiguous value gives a warning", () => {
+    assert.strictEqual(encode(codec, { op: Codec.asBranch("Withdrawal", { amount: 7 }) }), withdrawal)
+    assert.include(
+      whyNotEncoded(codec, { op: Codec.asBranch("Gift", { amount: 7 }) }),
+      "op: the value is marked as Gift"
+    )
+    assert.include(warningsOf(() => codec.encode({ op: { amount: 7 } }))[0], "op: a value fits Deposit and Withdrawal")
+    assert.include(whyNotEncoded(Codec.avro(definition, { strict: true }), { op: { amount: 7 } }), "Codec.asBranch")
+  })
+})
+
+describe("other unions", () => {
+  it("a tag that names the branch tells int from double in a union", () => {
+    const boxes = [
+      Schema.TaggedStruct("double", { value: Schema.Number }),
+      Schema.TaggedStruct("int", { value: Int32 })
+    ]
+    const codec = Codec.avro(eventOf(...boxes), { definition: recordOf({ op: ["int", "double"] }) })
+    assert.strictEqual(encode(codec, { op: { _tag: "double", value: 1 } }), "02000000000000f03f")
+    assert.deepStrictEqual(decode(codec, "0002"), { op: { _tag: "int", value: 1 } })
+  })
+
+  it("a struct whose tag is the name of an Avro type stays a struct", () => {
+    const codec = Codec.avro(eventOf(Schema.String, Schema.TaggedStruct("string", { value: Int32 })), {
+      namespace: "n"
+    })
+    for (const op of ["a", { _tag: "string", value: 1 }]) {
+      assert.deepStrictEqual(decode(codec, encode(codec, { op })), { op })
+    }
+  })
+
+  it("the envelope option wraps a top-level union of events", () => {
+    class Opened extends Schema.TaggedClass<Opened>()("Opened", {}) {}
+    class Closed extends Schema.TaggedClass<Closed>()("Closed", amount) {}
+    assert.throws(() => Codec.avro(Schema.Union([Opened, Closed])), "envelope")
+    const codec = Codec.avro(Schema.Union([Opened, Closed]), { envelope: "event", name: "Account" })
+    assert.instanceOf(decode(codec, encode(codec, new Closed({ amount: 1 }))), Closed)
+    assert.deepStrictEqual(decode(Codec.auto, encode(codec, new Opened()), codec.schemaInfo).value, {
+      event: { _tag: "Opened" }
+    })
+  })
+})
