@@ -35,6 +35,7 @@ import type * as Clusters from "./Clusters.ts"
 import * as ConnectionState from "./ConnectionState.ts"
 import { metered } from "./internal/meter.ts"
 import { gauge } from "./internal/metricNames.ts"
+import { sleepOnEitherClock } from "./internal/sleepOnEitherClock.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import type { Lenient } from "./options/lenient.ts"
 import { type MessageProperties, messagePropertiesRule } from "./options/messageProperties.ts"
@@ -186,6 +187,8 @@ export interface Internals {
   readonly operationTimeout: Duration.Duration
   /** The upper limit on batch and ack grouping delays. See {@link LongestGathering}. */
   readonly longestGathering: Duration.Duration
+  /** Gives a broker time for work that no command confirms. */
+  readonly pause: (millis: number) => Effect.Effect<void>
   /** Wraps each wait for running work at shutdown, so that tests can advance the TestClock meanwhile. See {@link Ending}. */
   readonly ending: <A>(wait: Effect.Effect<A>) => Effect.Effect<A>
   /** The default of the option `tracing` for producers and consumers. */
@@ -353,6 +356,7 @@ export const make = Effect.fnUntraced(function*(
       backoff,
       operationTimeout,
       longestGathering: yield* LongestGathering,
+      pause: transport.pause ?? sleepOnEitherClock,
       ending,
       tracing: checked.tracing,
       messageProperties: checked.messageProperties,

@@ -27,8 +27,7 @@ import { open as openConsumer } from "./Consumer/open.ts"
 import { receivingRules } from "./Consumer/optionRules.ts"
 import * as TopicPosition from "./Consumer/position.ts"
 import type { Destination } from "./Consumer/position.ts"
-import { movesOf } from "./Consumer/seek.ts"
-import type { ConsumerSession } from "./Consumer/session/session.ts"
+import type { ConsumerSession } from "./Consumer/session/interfaces.ts"
 import type * as Encryption from "./Encryption.ts"
 import { Completion } from "./internal/completion.ts"
 import { undoOnFailure } from "./internal/undoOnFailure.ts"
@@ -40,8 +39,9 @@ import * as O from "./options/rules.ts"
 import { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
 import { ReaderPosition } from "./Reader/readerPosition.ts"
-import { areScalable, type Horizon, noCheckpoint, ScalableReading } from "./Reader/scalableReading.ts"
-import * as TopicEnds from "./Reader/topicEnds.ts"
+import { classicReading, noCheckpoint, type Reading, startsOf } from "./Reader/reading.ts"
+import { areScalable, ScalableReading } from "./Reader/segments/reading.ts"
+import * as Targets from "./Reader/targets.ts"
 import type { Readable } from "./Topic.ts"
 import { logWarning } from "./Warnings/log.ts"
 
@@ -255,7 +255,7 @@ const open = Effect.fnUntraced(function*<A>(
   }, {
     name: options.subscription ?? subscriptionPrefix,
     positionOf: (session, isLate) =>
-      new Position(session.settings, { afterSubscribe, isLate, isNamed, runFork, session }),
+      new Position(session.settings, { afterSubscribe, clock, isLate, isNamed, runFork, session }),
     startOf: (partitions) => startsOf(partitions, start, inclusive, clock.currentTimeMillisUnsafe()),
     startOfNew: (partition) => {
       // Read a new partition from its beginning, unless a `start` function returns a position for it. If the function returns
@@ -269,16 +269,15 @@ const open = Effect.fnUntraced(function*<A>(
   })
   const { connection, topic } = consumer
   const limit = internals.operationTimeout
-  const scalable = isScalable ? new ScalableReading(segments, topic) : undefined
-  const horizon: Effect.Effect<Horizon, PulsarError.PulsarError> = scalable?.horizon ??
-    Effect.succeed({ sessions: () => sessions, isOutdated: () => false })
+  const reading: Reading = isScalable ? new ScalableReading(segments, topic, limit) : classicReading(consumer, sessions)
+  const { checkpoint, horizon, seek } = reading
 
   /** Fetches the last message id of each partition that has messages. */
-  const lastIds = Effect.suspend(() => TopicEnds.askForEnds(sessions, limit))
+  const lastIds = Effect.suspend(() => Targets.askForAll(sessions, limit))
 
   const confirmEnd = Effect.suspend(() => {
     const oneOfEachTopic = new Map(sessions.map((session) => [session.settings.baseTopic, session])).values()
-    return Effect.forEach(oneOfEachTopic, (session) => TopicEnds.requireNotMigrated(session, internals), {
+    return Effect.forEach(oneOfEachTopic, ({ end }) => end.requireNotMigrated?.(limit) ?? Effect.void, {
       discard: true
     })
   })
@@ -290,12 +289,12 @@ const open = Effect.fnUntraced(function*<A>(
    */
   const askForNext = Effect.gen(function*() {
     const ending = (yield* horizon).sessions()
-    const ends = yield* TopicEnds.askForEnds(ending ?? [], limit)
+    const ends = yield* Targets.askForAll(ending ?? [], limit)
     if (!queue.isEmpty) return true
     if (ending === undefined) return undefined
-    const left = ends.filter((end) => !TopicEnds.isReached(end, true))
+    const left = ends.filter((end) => !Targets.isReached(end, true))
     return left.length > 0 &&
-        left.every(({ session }) => TopicEnds.mayEndInMarker(session) && !session.buffer.permits.isExhausted)
+        left.every(({ session }) => session.end.mayBeMarker && !session.flow.permits.isExhausted)
       ? undefined
       : left.length > 0
   })
@@ -309,42 +308,7 @@ const open = Effect.fnUntraced(function*<A>(
     return true
   })
 
-  const seekToLast = Effect.flatMap(consumer.lastMessageIds, (all) => {
-    const lasts = new Map(
-      all.flatMap(({ messageId, topic }) => MessageId.isEntry(messageId) ? [[topic, messageId]] : [])
-    )
-    return consumer.seek(({ topic }) => lasts.get(topic) ?? "latest", { inclusive: true })
-  })
-
-  const seek: Reader<A>["seek"] = (to, options) => {
-    const inclusive = Result.getOrUndefined(O.read(O.flag, options?.inclusive)) === true
-    if (scalable !== undefined) {
-      return Effect.flatMap(
-        Supervisor.deadlineIn(limit),
-        (deadline) => scalable.moveTo("seek", to, inclusive, deadline)
-      )
-    }
-    if (isCheckpoint(to)) return Effect.fail(noCheckpoint("seek", topic))
-    return inclusive && isLatest(to) ? seekToLast : consumer.seek(to, options)
-  }
-
-  const inTime = (move: Effect.Effect<void, PulsarError.PulsarError>) =>
-    Supervisor.lastStep(move, deadline, "createReader", topic)
-  if (scalable !== undefined) {
-    yield* scalable.moveTo("createReader", options.start, inclusive, deadline)
-  } else if (inclusive && isLatest(start)) {
-    yield* inTime(seekToLast)
-  } else {
-    const moves = movesOf(sessions, start, inclusive, clock.currentTimeMillisUnsafe())
-    // A non-persistent topic has nothing to go back for. The seek would only resubscribe, and Pulsar 3.0.7 can then delete the
-    // new subscription in place of the old one.
-    const times = new Map(
-      Result.getOrThrow(moves).flatMap(({ session, to }) =>
-        to._tag === "Time" && session.settings.isPersistent ? [[session.settings.topic, to.millis] as const] : []
-      )
-    )
-    if (times.size > 0) yield* inTime(consumer.seek(({ topic }) => times.get(topic)))
-  }
+  yield* reading.start(options.start, inclusive, deadline)
   yield* consumer.resume
 
   const maxChunkedMessageSize = options.chunks?.maxChunkedMessageSize ?? ChunkAssembly.defaultConfig.maxTotalSize
@@ -361,7 +325,7 @@ const open = Effect.fnUntraced(function*<A>(
   /** Acknowledges a message as soon as it is read. The ack of a message from before a seek is ignored. */
   const settle = (delivery: Delivery<A>): void => {
     delivery.received.ack(delivery.batchIndex)
-    scalable?.onRead(delivery)
+    reading.onRead?.(delivery)
   }
 
   type Admitted<B> = B | undefined | PulsarError.PulsarError
@@ -425,7 +389,7 @@ const open = Effect.fnUntraced(function*<A>(
     return undoOnFailure(take, () => {
       if (taken === undefined) return
       messageDelivery.putBackSettled(taken)
-      scalable?.onPutBack(taken)
+      reading.onPutBack?.(taken)
     })
   })
 
@@ -440,22 +404,22 @@ const open = Effect.fnUntraced(function*<A>(
       let at = 0
       let ahead = toEnd ? yield* horizon : undefined
       /** Undefined until the horizon gives the sessions to ask. */
-      let targets: ReadonlyArray<TopicEnds.TopicEnd> | undefined
+      let targets: ReadonlyArray<Targets.Target> | undefined
       let emitted = new WeakMap<ConsumerSession, MessageId.MessageId>()
       const isDone = (): boolean =>
         targets !== undefined && targets.every((end) => {
-          if (TopicEnds.isForeign(end)) return false
+          if (Targets.isForeign(end)) return false
           const { last, session } = end
           const position = emitted.get(session)
           return (position !== undefined && MessageId.Order(last, position) <= 0 &&
-            !session.position.cursor.wantsUpTo(last)) ||
-            (at === taken.length && TopicEnds.isReached(end, queue.isEmpty))
+            !session.reader!.cursor.wantsUpTo(last)) ||
+            (at === taken.length && Targets.isReached(end, queue.isEmpty))
         })
 
       const updateTargets = Effect.suspend(() =>
         targets === undefined ? Effect.void : Effect.map(lastIds, (now) => {
-          if (targets!.some(TopicEnds.isForeign)) emitted = new WeakMap()
-          targets = TopicEnds.remainingEnds(targets!, now)
+          if (targets!.some(Targets.isForeign)) emitted = new WeakMap()
+          targets = Targets.remaining(targets!, now)
         })
       )
       const needsTargets = () =>
@@ -463,7 +427,7 @@ const open = Effect.fnUntraced(function*<A>(
       const findTargets = Effect.gen(function*() {
         if (ahead!.isOutdated()) ahead = yield* horizon
         const ending = ahead!.sessions()
-        targets = ending && (yield* TopicEnds.askForEnds(ending, limit))
+        targets = ending && (yield* Targets.askForAll(ending, limit))
       })
       if (toEnd) yield* findTargets
 
@@ -486,7 +450,7 @@ const open = Effect.fnUntraced(function*<A>(
           endChecks.add(checkEnd)
           return Effect.raceFirst(
             take,
-            Effect.raceFirst(end.await, Effect.schedule(refresh, TopicEnds.askAgain(sessions)))
+            Effect.raceFirst(end.await, Effect.schedule(refresh, Targets.askAgain(sessions)))
           ).pipe(Effect.ensuring(Effect.sync(() => endChecks.delete(checkEnd))))
         })
 
@@ -494,7 +458,7 @@ const open = Effect.fnUntraced(function*<A>(
         () => {
           while (true) {
             if (needsTargets()) return Effect.andThen(findTargets, pull)
-            if (targets?.[0] !== undefined && TopicEnds.isForeign(targets[0])) {
+            if (targets?.[0] !== undefined && Targets.isForeign(targets[0])) {
               return Effect.andThen(updateTargets, pull)
             }
             if (toEnd && isDone()) return finish
@@ -541,38 +505,12 @@ const open = Effect.fnUntraced(function*<A>(
     deliveries: stream(all, false),
     deliveriesToEnd: stream(all, true),
     seek,
-    checkpoint: scalable?.checkpoint ?? Effect.fail(noCheckpoint("checkpoint", topic)),
+    checkpoint,
     lastMessageIds: consumer.lastMessageIds,
     queuedBytes: consumer.queuedBytes
   }, () => ({ _id: "Reader", topic, subscription, connection }))
   return { reader, sessions, afterSubscribe, forEach }
 })
-
-const isLatest = (to: Destination): boolean =>
-  TopicPosition.endOf(to) === "latest" || (MessageId.isMessageId(to) && MessageId.Order(to, MessageId.latest) === 0)
-
-/** Resolves the start position of each partition. Fails if `start` leaves a partition without one. */
-const startsOf = (
-  partitions: ReadonlyArray<{ readonly topic: string; readonly partition: number }>,
-  start: Destination,
-  inclusive: boolean,
-  now: number
-): Result.Result<ReadonlyArray<TopicPosition.TopicPosition | TopicPosition.PublishTime>, string> => {
-  const sessions = partitions.map((settings) => ({ settings }))
-  const moves = movesOf(sessions, start, inclusive, now)
-  if (moves._tag === "Failure") return Result.fail(moves.failure)
-  const starts: Array<TopicPosition.TopicPosition | TopicPosition.PublishTime> = []
-  for (const session of sessions) {
-    const move = moves.success.find((move) => move.session === session)
-    if (move === undefined) {
-      return Result.fail(
-        `start gives no position for ${session.settings.topic}; a function can give each partition its position`
-      )
-    }
-    starts.push(move.to)
-  }
-  return Result.succeed(starts)
-}
 
 /**
  * Creates a layer that provides a reader as the given service.

@@ -88,4 +88,6 @@ export interface Address {
  */
 export class Transport extends Context.Service<Transport, {
   readonly connect: (address: Address) => Effect.Effect<Socket.Socket, PulsarError>
+  /** @internal Gives a broker time for work that no command confirms. A transport whose broker needs none can shorten that. */
+  readonly pause?: (millis: number) => Effect.Effect<void>
 }>()("effect-pulsar/Transport") {}

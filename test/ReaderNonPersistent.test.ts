@@ -12,3 +12,14 @@ it.effect("a reader from a time subscribes only once to a non-persistent topic",
     assert.strictEqual((yield* reader.readNext).value, "a")
     assert.lengthOf(yield* (yield* TestBroker.TestBroker).received("SUBSCRIBE"), 1)
   }).pipe(Effect.scoped, Effect.provide(TestBroker.layer())))
+
+it.effect("a seek keeps the subscription of a non-persistent topic, which a broker could delete after a resubscribe", () =>
+  Effect.gen(function*() {
+    const reader = yield* Reader.make({ topic, start: "latest" })
+    const producer = yield* Producer.make({ topic })
+    yield* producer.send("old")
+    yield* reader.seek("earliest")
+    yield* producer.send("new")
+    assert.strictEqual((yield* reader.readNext).value, "new")
+    assert.lengthOf(yield* (yield* TestBroker.TestBroker).received("SUBSCRIBE"), 1)
+  }).pipe(Effect.scoped, Effect.provide(TestBroker.layer())))

@@ -47,6 +47,8 @@ const imports = new Map(
     )
   ])
 )
+const matching = (sign: RegExp) =>
+  [...imports.keys()].filter((file) => sign.test(readFileSync(`${src}/${file}`, "utf8")))
 const moduleOf = (file: string) => {
   const [name] = file.split(/[/.]/)
   return homes[file] ?? homes[name] ?? name
@@ -63,14 +65,24 @@ describe("imports", () => {
   })
 
   it("imports within a consumer's session point only to lower parts", () => {
-    const order = "session moves epochs receiving chunks redelivering acknowledging flow subscription position".split(
-      " "
-    )
+    const order = [
+      "session positionQuestions subscribing brokerEvents repositioning segments end epochs settling receiving chunks",
+      "redelivering acknowledging flow sessionComponent subscription interfaces position timers component"
+    ].join(" ").split(" ")
     const partOf = (file: string) => order.indexOf(/^Consumer\/session\/(\w+)/.exec(file)?.[1] ?? "")
     const upwards = [...imports].flatMap(([file, targets]) =>
       targets.filter((target) => partOf(target) >= 0 && partOf(target) < partOf(file)).map((it) => `${file} -> ${it}`)
     )
     assert.deepStrictEqual(upwards, [])
+  })
+
+  it("code outside a consumer's session imports only its interfaces, its constructor and what a reader extends", () => {
+    const isInside = (file: string) => file.startsWith("Consumer/session/")
+    const used = new Set([...imports].flatMap(([file, targets]) => isInside(file) ? [] : targets.filter(isInside)))
+    assert.sameMembers(
+      Array.from(used, (file) => posix.relative("Consumer/session", file)),
+      ["interfaces.ts", "session.ts", "component.ts", "position/cursor.ts", "position/readerHooks.ts"]
+    )
   })
 
   it("imports form no cycle, not even through type imports", () => {
@@ -83,7 +95,31 @@ describe("imports", () => {
   })
 })
 
+describe("scalable topics", () => {
+  it("outside the folders named segments, only five files ask whether a part is a segment", () => {
+    const asking = matching(/\bsegment\)? (>=?|<|[!=]==) (0|-1)|\b(is|of)Segment\b/)
+    assert.sameMembers(asking.filter((file) => !/\/segments\/|^testing\//.test(file)), [
+      "Client/parts.ts",
+      "Consumer/sessions.ts",
+      "Consumer/openSession.ts",
+      "MessageId.ts",
+      "cli/input/values.ts"
+    ])
+  })
+})
+
+describe("test hooks", () => {
+  it("only TestBroker asks whether the clock is a test's", () => {
+    assert.deepStrictEqual(matching(/"adjust"|effect\/testing/), ["testing/TestBroker.ts"])
+  })
+})
+
 describe("file names", () => {
+  it("no folder below src has more than 30 files of its own", () => {
+    const folders = Map.groupBy(imports.keys(), (file) => posix.dirname(file))
+    assert.deepStrictEqual([...folders].flatMap(([name, files]) => name !== "." && files.length > 30 ? name : []), [])
+  })
+
   it("only modules that users can import have a capitalised file name", () => {
     const capitalized = [...imports.keys()].filter((file) => /\/[A-Z][^/]*$/.test(file) && !file.includes("Generated"))
     assert.deepStrictEqual(capitalized, ["testing/TestBroker.ts"])
@@ -93,7 +129,7 @@ describe("file names", () => {
 describe("topic names", () => {
   it("only TopicName and TestBroker know how a partition and a persistent topic are named", () => {
     const spelledOut = /-partition-[$(\\"[]|["/^](non-)?persistent:[\\/]*["|(]|\^persistent:/
-    const knowing = [...imports.keys()].filter((file) => spelledOut.test(readFileSync(`${src}/${file}`, "utf8")))
+    const knowing = matching(spelledOut)
     assert.deepStrictEqual(knowing.filter((file) => !file.startsWith("testing/")), ["TopicName.ts"])
   })
 })
@@ -101,10 +137,10 @@ describe("topic names", () => {
 describe("questions to the broker", () => {
   it("only Client/inquiry asks for a last id or statistics, or subscribes without a session", () => {
     const asks = /CommandType\.(GET_LAST_MESSAGE_ID|CONSUMER_STATS|SUBSCRIBE)\b/
-    assert.sameMembers([...imports.keys()].filter((file) => asks.test(readFileSync(`${src}/${file}`, "utf8"))), [
+    assert.sameMembers(matching(asks), [
       "Client/inquiry/consumerQuestions.ts",
       "Client/inquiry/temporarySubscription.ts",
-      "Consumer/session/subscription/subscription.ts"
+      "Consumer/session/subscription.ts"
     ])
   })
 })

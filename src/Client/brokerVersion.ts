@@ -56,8 +56,5 @@ export const movesMarksToEntries = (serverVersion: string): boolean => !isBefore
  */
 export const toleratesUnusedTransactions = (serverVersion: string): boolean => !isBefore(serverVersion, "3.0")
 
-/** Whether a new consumer of a drained subscription hears of the topic's end unasked. No Pulsar up to 5.0.1 tells it. */
-export const repeatsEndOfTopic = (serverVersion: string): boolean => !isBefore(serverVersion, "999")
-
 /** Whether the broker lacks the faults that transactions have on 2.10. */
 export const hasSoundTransactions = (serverVersion: string): boolean => !isBefore(serverVersion, "2.11")

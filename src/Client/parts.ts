@@ -42,6 +42,16 @@ export interface Part {
    * matched a pattern.
    */
   readonly partitions?: number
+  /** Whether the part ends with a seal, after which other parts take its keys. Otherwise it ends when the topic is terminated. */
+  readonly endsWithSeal?: boolean
+  /** Whether the last message id that the broker names can be outdated. */
+  readonly lastIdLags?: boolean
+  /** Whether the keys of a batch always belong to one Key_Shared consumer. */
+  readonly groupsKeys?: boolean
+  /** Whether the client always learns that the topic was deleted and made again. */
+  readonly showsRecreation?: boolean
+  /** Why no transaction can acknowledge a message of this part. */
+  readonly transactionRefusal?: string | undefined
 }
 
 /** The part with this full name. */
@@ -58,7 +68,15 @@ export const partOfSegment = ({ topic: baseTopic }: Layout, { id, topic }: Segme
   baseTopic,
   partition: -1,
   segment: id,
-  isPersistent: true
+  isPersistent: true,
+  endsWithSeal: true,
+  lastIdLags: true,
+  groupsKeys: true,
+  showsRecreation: true,
+  // A scalable transaction commits an acknowledgement on a former partition, and the broker never applies it.
+  transactionRefusal: TopicName.isScalable(topic)
+    ? undefined
+    : "a transaction can't acknowledge a message from before the topic's migration; consume those without one, as with run"
 })
 
 /** The topic name that a part's messages show. Segments come and go, so theirs show the whole topic. */

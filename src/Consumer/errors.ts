@@ -12,3 +12,7 @@ export const terminatedError = (operation: string, topic: string): PulsarError.P
     new PulsarError.TopicTerminatedError({ message: "the topic is terminated and read to its end" }),
     topic
   )
+
+export const ofAnotherCluster =
+  "this is a message of another cluster: the client has switched since it arrived, and the " +
+  "message is redelivered if this cluster has it"

@@ -5,13 +5,12 @@
 import * as Effect from "effect/Effect"
 import * as Metric from "effect/Metric"
 import type * as Scope from "effect/Scope"
-import { progressOf } from "../Chunking/progress.ts"
 import { type Activity, type ConsumerView, showView } from "../Client/observing/inspectorViews.ts"
 import type { MetricScope } from "../Client/observing/metricScope.ts"
 import { counter, gauge } from "../internal/metricNames.ts"
 import { type SharedMeter, sharedMetering } from "../internal/sharedMeter.ts"
-import type { ConsumerSession } from "./session/session.ts"
-import type { ReceiveStats } from "./session/stats.ts"
+import type { ConsumerSession } from "./session/interfaces.ts"
+import type { ReceiveStats } from "./stats.ts"
 
 const received = counter("pulsar_consumer_received", "Messages received from the broker, redeliveries included")
 const redelivered = counter("pulsar_consumer_redelivered", "Received messages that had been delivered before")
@@ -63,17 +62,14 @@ const assemblySeconds = Metric.histogram("pulsar_consumer_assembly_duration_seco
   boundaries: [0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300]
 })
 
-const assembliesOf = ({ buffer, entryReader, settings }: ConsumerSession) =>
-  progressOf(entryReader.chunks.assembly, settings.topic, buffer.time.now())
-
 const meterChunks = (shared: SharedMeter<Member>): ReceiveStats["onAssembled"] => {
   const { meter } = shared
-  shared.gauge(assembling, ({ session }) => assembliesOf(session).length)
+  shared.gauge(assembling, ({ session }) => session.assemblies.length)
   shared.gauge(
     assemblingBytes,
-    ({ session }) => assembliesOf(session).reduce((sum, { heldBytes }) => sum + heldBytes, 0)
+    ({ session }) => session.assemblies.reduce((sum, { heldBytes }) => sum + heldBytes, 0)
   )
-  shared.gauge(assemblingAge, ({ session }) => (assembliesOf(session).at(0)?.ageMillis ?? 0) / 1000, Math.max)
+  shared.gauge(assemblingAge, ({ session }) => (session.assemblies.at(0)?.ageMillis ?? 0) / 1000, Math.max)
   let whole = 0
   const failures = { expired: 0, invalid: 0, memory_limit: 0, queue_full: 0 }
   meter.counter(completed, () => whole)
@@ -106,22 +102,22 @@ export const inspect = (
   id: number
 ) =>
   Effect.suspend(() => {
-    const { buffer, settings: { topic }, stats, subscription } = session
+    const { settings: { topic }, state, stats } = session
     stats.onIncident = (text) => activity.record(topic, `${name}: ${text}`)
     return showView(activity.consumers, () => ({
       id,
       topic,
       subscription: name,
-      broker: subscription.connection?.name ?? null,
-      permits: Math.max(0, buffer.permits.accountUnsafe.available),
-      queued: buffer.permits.accountUnsafe.queued,
-      queuedBytes: buffer.permits.accountUnsafe.queuedBytes,
+      broker: state.connection?.name ?? null,
+      permits: Math.max(0, session.permits.available),
+      queued: session.permits.queued,
+      queuedBytes: session.permits.queuedBytes,
       unacknowledged: Number.isNaN(stats.unsettled) ? null : stats.unsettled,
       oldestUnsettled: work.oldestUnsettled(),
       handlers: work.countHandlers(),
       received: stats.received,
       redelivered: stats.redelivered,
-      assemblies: assembliesOf(session)
+      assemblies: session.assemblies
     }))
   })
 
@@ -131,10 +127,10 @@ const meterSession = sharedMetering((shared: SharedMeter<Member>) => {
   shared.counter(acknowledged, ({ session }) => session.stats.acknowledged)
   shared.counter(nacked, ({ session }) => session.stats.nacked)
   shared.counter(timedOut, ({ session }) => session.stats.timedOut)
-  shared.gauge(queued, ({ session }) => session.buffer.permits.accountUnsafe.queued)
-  shared.gauge(queuedBytes, ({ session }) => session.buffer.permits.accountUnsafe.queuedBytes)
-  shared.gauge(permits, ({ session }) => Math.max(0, session.buffer.permits.accountUnsafe.available))
-  shared.gauge(disconnected, ({ session }) => session.subscription.connection === undefined ? 1 : 0)
+  shared.gauge(queued, ({ session }) => session.permits.queued)
+  shared.gauge(queuedBytes, ({ session }) => session.permits.queuedBytes)
+  shared.gauge(permits, ({ session }) => Math.max(0, session.permits.available))
+  shared.gauge(disconnected, ({ session }) => session.state.connection === undefined ? 1 : 0)
   shared.gauge(handlers, ({ work }) => work.countHandlers())
   shared.gauge(oldestUnsettled, ({ work }) => (work.oldestUnsettled()?.ageMillis ?? 0) / 1000, Math.max)
   for (const kind of ["error", "defect", "interrupted"] as const) {

@@ -14,6 +14,7 @@ import { type Part, partOf } from "../Client/parts.ts"
 import * as Supervisor from "../Client/sessions/supervisor.ts"
 import * as ConnectionState from "../ConnectionState.ts"
 import { withInspection } from "../internal/withInspection.ts"
+import { isEnd } from "../MessageId.ts"
 import type { Lenient } from "../options/lenient.ts"
 import * as O from "../options/rules.ts"
 import type { MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
@@ -32,15 +33,14 @@ import { PoisonMessages } from "./delivery/poisonMessages.ts"
 import { closedError, terminatedError } from "./errors.ts"
 import { DeliveryLog } from "./messages/deliveryLog.ts"
 import { MessageQueue } from "./messages/messageQueue.ts"
-import { type Reading, sessionOpener } from "./openSession.ts"
+import { type ReaderSettings, sessionOpener } from "./openSession.ts"
 import { consumerRules, receiveBatchRules, unsubscribeRules } from "./optionRules.ts"
 import type { Options, StreamOptions } from "./options.ts"
-import * as TopicPosition from "./position.ts"
 import { Runs } from "./run/activeRuns.ts"
 import { seekCallsOf } from "./seek.ts"
 import { consumeScalable, type ScalableTopic } from "./segments/open.ts"
 import type { Segments } from "./segments/segments.ts"
-import { ConsumerSession } from "./session/session.ts"
+import type { ConsumerSession } from "./session/interfaces.ts"
 import { find, Sessions } from "./sessions.ts"
 import { type Checked, settingsOf } from "./settings.ts"
 import { Settlement } from "./settlement.ts"
@@ -62,7 +62,7 @@ export interface Opened<A> {
 
 export const open = Effect.fnUntraced(function*<A>(
   given: Lenient<Options<A> | StreamOptions>,
-  reading?: Reading
+  reading?: ReaderSettings
 ): Effect.fn.Return<Opened<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient
   yield* internals.throttle.start
@@ -164,7 +164,7 @@ export const open = Effect.fnUntraced(function*<A>(
     sessions
   })
   traps.onOpened(
-    sessions.ofTopics.flatMap(({ settings, subscription }) => subscription.beganAtEnd ? settings.topic : [])
+    sessions.ofTopics.flatMap(({ inquiry, settings }) => inquiry.beganAtEnd ? settings.topic : [])
   )
   // Close the dead letter writer before the sessions, so that the originals of its last writes can still be acknowledged.
   if (letters !== undefined) yield* Effect.addFinalizer(() => letters.close)
@@ -235,7 +235,7 @@ const unfitForParts = (
   partitions: number,
   hasSeveralSessions: boolean
 ): string | undefined => {
-  if (partitions > 1 && start !== undefined && !TopicPosition.isEnd(start.after)) {
+  if (partitions > 1 && start !== undefined && !isEnd(start.after)) {
     return `startAfter is a message of one partition, and there are ${partitions}; consume the partition, or use a reader`
   }
   return hasSeveralSessions && receiverQueueSize === 0
@@ -255,17 +255,15 @@ const sessionCallsOf = (
     if (sessions.isClosed) return Effect.fail(closedError("redeliverUnacknowledged", topic))
     // Dead-letter the messages at `maxRedeliverCount` first, or they would be delivered once more.
     return Effect.map(letters?.deadLetterAllDelivered ?? Effect.void, () => {
-      for (const session of sessions.all) session.epochs.redeliverAll()
+      for (const session of sessions.all) session.settling.redeliverAll()
     })
   }),
   pause: Effect.sync(() => sessions.pause()),
   resume: Effect.sync(() => sessions.resume()),
-  queuedBytes: Effect.sync(() =>
-    sessions.all.reduce((sum, session) => sum + session.buffer.permits.accountUnsafe.queuedBytes, 0)
-  ),
-  permits: Effect.suspend(() => Effect.forEach(sessions.all, ({ buffer }) => buffer.permits.account)),
+  queuedBytes: Effect.sync(() => sessions.all.reduce((sum, session) => sum + session.permits.queuedBytes, 0)),
+  permits: Effect.suspend(() => Effect.forEach(sessions.all, ({ flow }) => flow.permits.account)),
   flushAcks: Effect.sync(() => {
-    for (const session of sessions.all) session.ackSender.flush()
+    for (const session of sessions.all) session.settling.flushAcks()
   }),
   unsubscribe: unsubscribe(sessions, scalable, shut, topic, false),
   unsubscribeWith: (options: unknown) =>
@@ -285,9 +283,9 @@ const unsubscribe = (
   Effect.suspend(() => {
     if (sessions.isClosed) return Effect.fail(closedError("unsubscribe", topic))
     // Closed sessions were unsubscribed by an earlier call that failed on another partition.
-    const remaining = sessions.all.filter(({ subscription }) => !subscription.sessionState.isClosed)
+    const remaining = sessions.all.filter(({ state }) => !state.isClosed)
     // If any partition is disconnected, fail before unsubscribing the others.
-    const disconnected = remaining.find(({ subscription }) => subscription.connection === undefined)
+    const disconnected = remaining.find(({ state }) => state.connection === undefined)
     return disconnected?.unsubscribe(force) ?? Effect.all([
       ...Array.from(scalable, (one) => one.unsubscribeRest(force)),
       ...remaining.map((session) => session.unsubscribe(force)),

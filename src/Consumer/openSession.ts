@@ -24,13 +24,14 @@ import type { Activity } from "./activeState.ts"
 import { LetterWriter } from "./deadLetter/writer.ts"
 import { type DeliveryLog, oldestOf } from "./messages/deliveryLog.ts"
 import { MessageQueue } from "./messages/messageQueue.ts"
+import { SchemaCache } from "./messages/schemaCache.ts"
 import * as Metrics from "./metrics.ts"
 import type { CheckedOptions } from "./optionRules.ts"
 import * as TopicPosition from "./position.ts"
 import type { Runs } from "./run/activeRuns.ts"
+import type { ConsumerSession } from "./session/interfaces.ts"
 import type { ReaderHooks } from "./session/position/readerHooks.ts"
-import { SchemaCache } from "./session/receiving/schemaCache.ts"
-import { ConsumerSession } from "./session/session.ts"
+import { makeSession } from "./session/session.ts"
 import type { Opening } from "./sessions.ts"
 import { type Checked, retrySettings } from "./settings.ts"
 import * as Topics from "./topics.ts"
@@ -39,7 +40,7 @@ import type { ReceiveTraps } from "./watch/traps.ts"
 const earliest = pulsar.proto.CommandSubscribe.InitialPosition.Earliest
 
 /** The settings that a reader has in addition to the options of a consumer. */
-export interface Reading {
+export interface ReaderSettings {
   /** The subscription name that metrics show. It is stable, whereas the name on the broker may differ for each reader. */
   readonly name: string
   /** Makes the reader's part of the position, on a topic that stores messages. */
@@ -77,7 +78,7 @@ interface Shared {
 
 /** Returns the function that opens a paused session for the lifetime of its scope. */
 export const sessionOpener = Effect.fnUntraced(
-  function*(options: CheckedOptions, reading: Reading | undefined, shared: Shared) {
+  function*(options: CheckedOptions, reading: ReaderSettings | undefined, shared: Shared) {
     const { assembler, board, deadline, emit, isOfRetry, letters, main, queue, runs, selection, settings } = shared
     const { hasSeveral, name: topic, pattern } = selection
     const { internals } = yield* PulsarClient
@@ -122,11 +123,12 @@ export const sessionOpener = Effect.fnUntraced(
         const { isPersistent } = part
         const isNeeded = Topics.needsSchema(selection, part.baseTopic)
         const schema = SchemaInfo.toWire(Topics.schemaOf(selection, part.baseTopic))
-        const session: ConsumerSession = new ConsumerSession({
+        const session = yield* makeSession({
           ...own,
           ...part,
           ...share,
           positionKind: !isPersistent ? "none" : options.durable ? "durable" : "nonDurable",
+          generation: ofSegment?.generation,
           startPaused: true,
           reuseBuffers: settings.streaming && options.reuseBuffers,
           // Subscribe with AUTO_CONSUME, which skips the broker's schema compatibility check, if the codec has no single
@@ -164,6 +166,7 @@ export const sessionOpener = Effect.fnUntraced(
           stallCure,
           emit,
           nextConsumerId: internals.nextConsumerId,
+          pause: internals.pause,
           onSilence: (cause) => onState({ _tag: "Silent", cause }),
           onActive: isOfRetry(part) ? undefined : (isActive) => shared.activity.setActive(part, isActive),
           onRead: reading?.onRead,
@@ -172,8 +175,7 @@ export const sessionOpener = Effect.fnUntraced(
           onEnded,
           onReset: ofSegment?.onReset
         })
-        yield* session.entryReader.chunks.assemble
-        yield* internals.clusters.onSwitch((change) => session.moves.onSwitch(change))
+        yield* internals.clusters.onSwitch((change) => session.seeking.onSwitch(change))
         const supervise = (isLate: boolean) =>
           Parts.supervise(part, internals, {
             subscription: options.subscription,
@@ -183,8 +185,8 @@ export const sessionOpener = Effect.fnUntraced(
             isFinal: hasSeveral || isLate || ofSegment
               ? ({ reason }) => reason._tag === "AlreadyClosedError"
               : undefined,
-            sessionState: session.subscription.sessionState,
-            open: (connection, time) => session.subscription.attach(connection, time),
+            sessionState: session.state,
+            open: session.attach,
             onState: ofSegment === undefined ? onState : (change) => {
               if ("error" in change && change.error?.reason._tag === "TopicNotFoundError") ofSegment.onMissing()
               onState(change)

@@ -72,21 +72,11 @@ export interface PublishTime {
 
 const signed = (value: bigint): bigint => BigInt.asIntN(64, value)
 
-/** Whether the id is `MessageId.earliest` or `MessageId.latest`, and so names no entry. */
-export const isEnd = ({ ledgerId }: MessageId.EntryId): boolean =>
-  ledgerId >= MessageId.latest.ledgerId || ledgerId < 0n
-
 /** The error text for a message id as a position on a non-persistent topic, where all messages have the same id. */
 export const unfitFor = (topic: string, position: TopicPosition | PublishTime | undefined): string | undefined =>
-  !TopicName.isPersistent(topic) && position?._tag === "Place" && !isEnd(position.after)
+  !TopicName.isPersistent(topic) && position?._tag === "Place" && !MessageId.isEnd(position.after)
     ? `${topic} stores no messages, so a message id names no position on it`
     : undefined
-
-/** The next entry in the same ledger. */
-export const next = ({ entryId, ledgerId }: MessageId.EntryId): MessageId.EntryId => ({
-  ledgerId,
-  entryId: entryId + 1n
-})
 
 /** An id that no message of this entry comes after, for an entry whose number of messages is unknown. */
 export const endOfEntry = ({ entryId, ledgerId }: MessageId.EntryId, partition: number): MessageId.MessageId =>
@@ -94,7 +84,7 @@ export const endOfEntry = ({ entryId, ledgerId }: MessageId.EntryId, partition: 
 
 /** The entry at which reading continues after this message: its own entry if its batch has more messages. */
 export const entryAfter = (id: MessageId.MessageId): MessageId.EntryId =>
-  isEnd(id) || (id.batchIndex >= 0 && id.batchIndex !== id.batchSize - 1) ? id : next(id)
+  MessageId.isEnd(id) || (id.batchIndex >= 0 && id.batchIndex !== id.batchSize - 1) ? id : MessageId.next(id)
 
 /** The id just before a message. */
 const justBefore = ({ batchIndex, batchSize, entryId, ledgerId, partition }: MessageId.MessageId) =>
@@ -114,7 +104,7 @@ const isContiguous = ({ chunks }: MessageId.MessageId): boolean =>
  * does so even for the position after the message, if chunks of other messages may lie between the message's chunks.
  */
 export const ofMessage = (id: MessageId.MessageId, inclusive: boolean): TopicPosition => {
-  if (isEnd(id)) return { _tag: "Place", from: id, after: id }
+  if (MessageId.isEnd(id)) return { _tag: "Place", from: id, after: id }
   const entryId = signed(id.entryId)
   // An empty topic reports entry -1 as its last message.
   const real = entryId < 0n ? new MessageId.MessageId(id.ledgerId, entryId, id.partition) : id

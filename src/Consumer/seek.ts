@@ -5,16 +5,11 @@
  * The session decides what happens to the messages that arrived before a seek.
  */
 import * as Clock from "effect/Clock"
-import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import * as Semaphore from "effect/Semaphore"
 import { isCheckpoint } from "../Checkpoint.ts"
-import type { Connection } from "../Client/connection/connection.ts"
-import { orFail } from "../Client/inquiry/answer.ts"
-import type { Last } from "../Client/inquiry/consumerQuestions.ts"
 import { shownNameOf } from "../Client/parts.ts"
-import { withTimeLimit } from "../internal/withTimeLimit.ts"
 import * as MessageId from "../MessageId.ts"
 import * as O from "../options/rules.ts"
 import { PulsarClient } from "../PulsarClient.ts"
@@ -25,10 +20,7 @@ import { closedError, terminatedError } from "./errors.ts"
 import { seekRules } from "./optionRules.ts"
 import * as TopicPosition from "./position.ts"
 import type { Destination, TopicMessageId } from "./position.ts"
-import { ofAnotherCluster } from "./session/position/clusterHistory.ts"
-import { ConsumerSession } from "./session/session.ts"
-import type { Wanted } from "./session/subscription/lastMessage.ts"
-import { lastEntryBefore } from "./session/subscription/storedEntries.ts"
+import type { ConsumerSession } from "./session/interfaces.ts"
 import { Sessions } from "./sessions.ts"
 import * as Topics from "./topics.ts"
 import type { ReceiveTraps } from "./watch/traps.ts"
@@ -45,7 +37,7 @@ export interface Move<S> {
 }
 
 const isOther = (id: MessageId.MessageId, partition: number): boolean =>
-  !TopicPosition.isEnd(id) && id.partition >= 0 && partition >= 0 && id.partition !== partition
+  !MessageId.isEnd(id) && id.partition >= 0 && partition >= 0 && id.partition !== partition
 
 /** Works out which partitions a seek moves, and the target position of each. Pure. */
 export const movesOf = <S extends Partition>(
@@ -68,9 +60,9 @@ export const movesOf = <S extends Partition>(
     if (positions.every((position) => position === undefined)) {
       return Result.fail(`${destination.topic} is not consumed here`)
     }
-  } else if (MessageId.isMessageId(destination) && !TopicPosition.isEnd(destination) && hasSeveral) {
+  } else if (MessageId.isMessageId(destination) && !MessageId.isEnd(destination) && hasSeveral) {
     return Result.fail(Topics.withoutTopic(destination))
-  } else if (MessageId.isMessageId(destination) && !TopicPosition.isEnd(destination) && sessions.length > 1) {
+  } else if (MessageId.isMessageId(destination) && !MessageId.isEnd(destination) && sessions.length > 1) {
     if (destination.partition < 0) {
       return Result.fail(
         `message id ${destination} doesn't say which of the ${sessions.length} partitions it belongs to`
@@ -107,123 +99,6 @@ export const movesOf = <S extends Partition>(
 
 const isOfTopic = (destination: Destination): destination is TopicMessageId =>
   typeof destination === "object" && destination !== null && "topic" in destination
-
-/** Relabels a session's error with the operation that the user called. */
-const named = (operation: string, topic: string) => (error: PulsarError.PulsarError): PulsarError.PulsarError =>
-  error.operation === operation ? error : PulsarError.make(operation, error.reason, topic)
-
-/** A server error counts as part of a topic unload if the broker closes the consumer within this time. */
-const graceMillis = 500
-
-/**
- * Sends a request on the session's connection, and resends it if the connection is lost before the answer. A broker that
- * is unloading the topic answers with all kinds of errors, so an error followed by a disconnect is retried too.
- */
-const ask = <A>(
-  session: ConsumerSession,
-  request: (connection: Connection) => Effect.Effect<A, PulsarError.PulsarError>
-): Effect.Effect<A, PulsarError.PulsarError> =>
-  Effect.flatMap(session.subscription.positioned, (connection) => {
-    const isLost = Effect.as(session.subscription.sessionState.untilLost(), true)
-    return Effect.catch(request(connection), (error) => {
-      const { _tag } = error.reason
-      const again = _tag === "ConnectionError"
-        // Yield until the session has noticed the loss, or the retry would spin on the lost connection.
-        ? Effect.as(Effect.yieldNow, connection.lost !== undefined)
-        : _tag === "ServerError" || _tag === "ServiceNotReadyError"
-        ? Effect.raceFirst(isLost, Effect.as(Effect.sleep(graceMillis), false))
-        : Effect.succeed(false)
-      return Effect.flatMap(again, (again) => again ? ask(session, request) : Effect.fail(error))
-    })
-  })
-
-/** The last message of the session's topic. */
-export const last = (
-  session: ConsumerSession,
-  limit: Duration.Duration,
-  wanted: Wanted = "any"
-): Effect.Effect<Last, PulsarError.PulsarError> =>
-  Effect.mapError(
-    withTimeLimit(
-      ask(session, (connection) => orFail(session.lastMessage.ask(connection, wanted))),
-      limit,
-      "lastMessageIds",
-      session.settings.topic
-    ),
-    named("lastMessageIds", session.settings.topic)
-  )
-
-/**
- * Whether a confirmed seek may have had no effect: the subscription is still at its old position, which isn't known to be
- * the target. Broker 4.0.8 sometimes loses a reader's seek in this way. Repeating the seek does no harm.
- */
-const mayHaveLostSeek = (
-  to: TopicPosition.TopicPosition | TopicPosition.PublishTime,
-  { last, mark }: Last,
-  now: MessageId.EntryId | undefined
-): boolean => {
-  if (mark === undefined || now === undefined) return false
-  const isAt = (entry: MessageId.EntryId) => MessageId.comparePositions(now, entry) === 0
-  // Two positions at or past the last message count as the same. A topic unload starts a new ledger, and moves a subscription
-  // without a backlog to that ledger's start.
-  const isAtEnd = MessageId.comparePositions(now, last) >= 0
-  if (!isAt(mark) && !(isAtEnd && MessageId.comparePositions(mark, last) >= 0)) return false
-  if (to._tag === "Time") return true
-  if (!TopicPosition.isEnd(to.after)) return !isAt(MessageId.before(to.from))
-  return MessageId.compareEntries(to.after, MessageId.latest) === 0
-    ? !isAtEnd
-    : isAtEnd || MessageId.isEntry(now)
-}
-
-/**
- * Moves one partition's subscription to another position. Succeeds when the consumer has resubscribed there. After a
- * failure the messages that were queued before the seek are still delivered.
- *
- * A SEEK whose connection is lost may or may not have taken effect. It is resent, which does no harm.
- */
-export const seek = (
-  session: ConsumerSession,
-  to: TopicPosition.TopicPosition | TopicPosition.PublishTime,
-  limit: Duration.Duration
-): Effect.Effect<void, PulsarError.PulsarError> =>
-  Effect.gen(function*() {
-    const { position: { history }, subscription } = session
-    const { switches } = history
-    const send = (connection: Connection) =>
-      history.switches !== switches && to._tag === "Place" && !TopicPosition.isEnd(to.after)
-        ? Effect.fail(PulsarError.notAllowed("seek", ofAnotherCluster))
-        : session.moves.seek(connection, to)
-    const move = Effect.andThen(ask(session, send), subscription.sessionState.ready)
-    session.ackSender.flush()
-    const before = yield* Effect.option(ask(session, (connection) => orFail(subscription.last(connection))))
-    const { shared } = session.entryReader.chunks
-    if (shared?.isInMessage === true) yield* shared.betweenMessages
-    yield* move
-    // If the old position is unknown, so is whether the broker has left it.
-    if (before._tag === "Some" && !mayHaveLostSeek(to, before.value, subscription.markAtStart)) return
-    session.buffer.setAside()
-    yield* move
-  }).pipe(
-    (moved) => withTimeLimit(moved, limit, "seek", session.settings.topic),
-    Effect.mapError(named("seek", session.settings.topic))
-  )
-
-/** The position on a segment after which the messages from a time on begin. It may move the session. */
-export const findTime = Effect.fnUntraced(function*(
-  session: ConsumerSession,
-  isSealed: boolean,
-  time: TopicPosition.PublishTime,
-  limit: Duration.Duration
-) {
-  const search = ask(
-    session,
-    (connection) => orFail(lastEntryBefore(session.subscription.askerOn(connection), time.millis))
-  )
-  const found = isSealed ? yield* withTimeLimit(search, limit, "seek", session.settings.topic) : undefined
-  if (found !== undefined) return found
-  yield* seek(session, time, limit)
-  return session.subscription.markAtStart ?? MessageId.earliest
-})
 
 /** `seek` and `lastMessageIds` of a consumer, over all its sessions. */
 export const seekCallsOf = Effect.fnUntraced(
@@ -265,13 +140,13 @@ export const seekCallsOf = Effect.fnUntraced(
           const limit = internals.operationTimeout
           // Stop delivery on all partitions first. Otherwise one partition could deliver an old message while another is
           // seeking.
-          for (const { session } of moves.success) session.buffer.setAside()
+          for (const { session } of moves.success) session.flow.setAside()
           return Effect.forEach(
             moves.success,
-            ({ session, to }) => unlessGone(session, seek(session, to, limit)),
+            ({ session, to }) => unlessGone(session, session.seeking.seek(to, limit)),
             { concurrency: "unbounded", discard: true }
           ).pipe(Effect.onError(() =>
-            Effect.sync(() => moves.success.forEach(({ session }) => session.buffer.restoreSetAside()))
+            Effect.sync(() => moves.success.forEach(({ session }) => session.flow.restoreSetAside()))
           ))
         }
       ).pipe(seeking.withPermit)
@@ -283,7 +158,7 @@ export const seekCallsOf = Effect.fnUntraced(
           (session) =>
             unlessGone(
               session,
-              Effect.map(last(session, internals.operationTimeout), ({ last }) => ({
+              Effect.map(session.inquiry.last(internals.operationTimeout), ({ last }) => ({
                 topic: shownNameOf(session.settings),
                 messageId: last
               }))

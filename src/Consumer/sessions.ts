@@ -15,8 +15,7 @@ import type { Deadline } from "../Client/sessions/supervisor.ts"
 import type { Internals } from "../PulsarClient.ts"
 import type * as PulsarError from "../PulsarError.ts"
 import type { MessageQueue } from "./messages/messageQueue.ts"
-import type { Share } from "./session/flow/flowControl.ts"
-import type { ConsumerSession } from "./session/session.ts"
+import type { ConsumerSession, Share } from "./session/interfaces.ts"
 import type { Settings } from "./settings.ts"
 import type { Selection } from "./topics.ts"
 
@@ -51,7 +50,7 @@ export interface Opening extends Share {
 }
 
 /** What differs for the session of a segment. */
-export interface SegmentOpening extends Pick<Settings, "start"> {
+export interface SegmentOpening extends Pick<Settings, "start" | "generation"> {
   /** Without one, the session subscribes in the background. */
   readonly deadline: Deadline | undefined
   readonly subscribe: Partial<Settings["subscribe"]>
@@ -150,7 +149,7 @@ export class Sessions implements Parts.Listener {
       (session) => {
         this.all.push(session)
         this.share()
-        if (!this.isPaused) session.buffer.permits.raise({ _tag: "Resumed" })
+        if (!this.isPaused) session.flow.permits.raise({ _tag: "Resumed" })
         return session
       }
     )
@@ -168,7 +167,7 @@ export class Sessions implements Parts.Listener {
       const scope = this.scopes.get(session)!
       this.scopes.delete(session)
       // Messages can arrive until the session has closed.
-      session.buffer.setAside()
+      session.flow.setAside()
       this.share()
       return Scope.close(scope, Exit.void)
     })
@@ -176,10 +175,10 @@ export class Sessions implements Parts.Listener {
 
   /** Disconnects the sessions of a deleted topic. Their supervisors then try to resubscribe. */
   onDeleted(error: PulsarError.PulsarError, topic: string): void {
-    for (const { settings, subscription: { sessionState } } of this.all) {
-      if (settings.baseTopic !== topic || sessionState.connection === undefined) continue
-      sessionState.leave()
-      sessionState.lose({ error })
+    for (const { settings, state } of this.all) {
+      if (settings.baseTopic !== topic || state.connection === undefined) continue
+      state.leave()
+      state.lose({ error })
     }
   }
 
@@ -198,12 +197,12 @@ export class Sessions implements Parts.Listener {
 
   pause(): void {
     this.isPaused = true
-    for (const session of this.all) session.buffer.permits.raise({ _tag: "Paused" })
+    for (const session of this.all) session.flow.permits.raise({ _tag: "Paused" })
   }
 
   resume(): void {
     this.isPaused = false
-    for (const session of this.all) session.buffer.permits.raise({ _tag: "Resumed" })
+    for (const session of this.all) session.flow.permits.raise({ _tag: "Resumed" })
   }
 
   /** Called when a session has reached the end of its terminated topic. */
@@ -213,8 +212,8 @@ export class Sessions implements Parts.Listener {
     // Report a migrated topic's error only when all its partitions are read to their end. The consumer's other topics
     // continue.
     const unread = new Set(ofTopics.flatMap(({ end, settings }) => end.isReached ? [] : [settings.baseTopic]))
-    for (const { end, settings, subscription } of ofTopics) {
-      if (end.error !== undefined && !unread.has(settings.baseTopic)) subscription.sessionState.fail(end.error)
+    for (const { end, settings, state } of ofTopics) {
+      if (end.error !== undefined && !unread.has(settings.baseTopic)) state.fail(end.error)
     }
     if (this.canEnd && unread.size === 0) this.options.queue.fail(endError)
   }
@@ -235,7 +234,7 @@ export class Sessions implements Parts.Listener {
 
   private share(): void {
     const share = this.shareOf(this.all.length)
-    for (const session of this.all) session.buffer.permits.resize(share)
+    for (const session of this.all) session.flow.permits.resize(share)
   }
 
   private shareOf(count: number): Share {

@@ -20,7 +20,6 @@ import * as KeyShared from "./keyShared.ts"
 import type { CheckedOptions } from "./optionRules.ts"
 import * as TopicPosition from "./position.ts"
 import { unfitOption } from "./segments/plan.ts"
-import type { PositionKind } from "./session/position/cursor.ts"
 import type * as Topics from "./topics.ts"
 
 /** The delay in milliseconds for a redelivery count. */
@@ -42,6 +41,9 @@ export const resolveBackoff = (option: string, { max, min, multiplier }: Backoff
 
 const fixed = (delay: Duration.Duration): Backoff => ({ min: delay, max: delay, multiplier: 1 })
 
+/** Who keeps a session's position: the broker, the session, or nobody, because the topic stores no messages. */
+export type PositionKind = "durable" | "nonDurable" | "none"
+
 export type OnDecryptionFailure = "fail" | "discard" | "consume"
 
 /** `Encryption.ConsumerOptions`, checked, with the defaults filled in. */
@@ -61,6 +63,8 @@ export interface Settings extends Part {
   /** Whether the subscription is Exclusive or Failover. There the broker can only redeliver all messages at once. */
   readonly singleActive: boolean
   readonly positionKind: PositionKind
+  /** Counts from 1 the times that a reader has made its sessions anew, because each needs another subscription name. */
+  readonly generation?: number | undefined
   /** Where a non-durable subscription starts. Undefined: at `initialPosition`. */
   readonly start: TopicPosition.TopicPosition | undefined
   /** The fields of the SUBSCRIBE command that never change. */

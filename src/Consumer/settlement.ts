@@ -15,19 +15,18 @@ import * as PulsarError from "../PulsarError.ts"
 import { CurrentTransaction, type OpenTransaction, useOutside } from "../Transaction/openTransaction.ts"
 import { type LetterWriter, missingTopicFor, wholeMillis } from "./deadLetter/writer.ts"
 import type { Returns } from "./delivery/delivery.ts"
-import { closedError } from "./errors.ts"
+import { closedError, ofAnotherCluster } from "./errors.ts"
 import { type Receipt, stateOf } from "./messages/deliveredEntry.ts"
 import { idKeyOf, type MessageHolder } from "./messages/messageIndex.ts"
 import { State } from "./messages/messageState.ts"
 import type { SubscriptionType } from "./options.ts"
 import type { TopicMessageId } from "./position.ts"
+import { cumulativeRefusal, isOfPastPart, kindOfPart } from "./segments/ids.ts"
 import type { ScalableTopic } from "./segments/open.ts"
-import { ofAnotherCluster } from "./session/position/clusterHistory.ts"
-import type { ConsumerSession } from "./session/session.ts"
+import type { ConsumerSession } from "./session/interfaces.ts"
 import type { Sessions } from "./sessions.ts"
 import type { Checked } from "./settings.ts"
 import * as Topics from "./topics.ts"
-import { fromBeforeMigration, TransactionAcks } from "./transactionAcks.ts"
 
 interface Settings extends Pick<Checked, "singleActive" | "streaming"> {
   /** The topic name for error messages. */
@@ -72,8 +71,8 @@ export class Settlement {
       "ack",
       messages,
       (message) => message.received.ack(message.batchIndex),
-      (session, id) => session.acks.acknowledgeId(id),
-      (session, id) => session.acks.unfitForAck(id)
+      (session, id) => session.settling.acknowledgeId(id),
+      (session, id) => session.settling.unfitForAck(id)
     )
 
   readonly ack = (message: Named): Settled =>
@@ -100,7 +99,7 @@ export class Settlement {
         "ackCumulative",
         [message],
         ({ batchIndex, received }) => received.ackCumulative(batchIndex),
-        (session, id) => session.acks.acknowledgeUpToId(id),
+        (session, id) => session.settling.acknowledgeUpToId(id),
         () => undefined
       )
     })
@@ -113,8 +112,8 @@ export class Settlement {
         message.received.decline(message.batchIndex)
         this.deps.messageDelivery.nack(message)
       },
-      (session, id) => session.redelivery.declineId(id),
-      (session, id) => session.redelivery.unfitForNack(id)
+      (session, id) => session.settling.nackId(id),
+      (session, id) => session.settling.unfitForNack(id)
     )
 
   readonly deadLetter = (message: Envelope, properties?: Readonly<Record<string, string>>): Settled =>
@@ -140,10 +139,8 @@ export class Settlement {
     const sessions = this.sessionsIn(transaction, "ack", all)
     if (Effect.isEffect(sessions)) return sessions
     all.forEach((named, i) => {
-      const acks = TransactionAcks.of(transaction, sessions[i], this.deps.messageDelivery)
       const message = isMessage(named) ? named : this.messagesOf(sessions[i], idOf(named)).at(-1)
-      if (message === undefined) acks.noteId(idOf(named))
-      else acks.noteMessage(message)
+      sessions[i].settling.acknowledgeIn(transaction, message ?? idOf(named), this.deps.messageDelivery)
     })
     return Effect.void
   }
@@ -161,7 +158,7 @@ export class Settlement {
       if (typeof session === "string") return this.notAllowed(operation, session)
       const refusal = transaction.refusal(operation, this.deps.client, shownNameOf(session.settings))
       if (refusal !== undefined) return Effect.fail(refusal)
-      const wrong = fromBeforeMigration(session.settings) ?? unfitForTransaction(session, named)
+      const wrong = session.settings.transactionRefusal ?? unfitForTransaction(session, named)
       if (wrong !== undefined) return this.notAllowed(operation, wrong)
       sessions.push(session)
     }
@@ -170,9 +167,8 @@ export class Settlement {
 
   private unfitForCumulative(message: Named): string | undefined {
     const { isOfRetry, singleActive, streaming, type } = this.settings
-    if ((message && idOf(message))?.segment >= 0) {
-      return "it would cover one segment of a scalable topic, and the others would hold back all later messages; use ackAll"
-    }
+    const refusal = cumulativeRefusal(message && idOf(message))
+    if (refusal !== undefined) return refusal
     if (streaming) {
       return "messages that come as streams end in another order than they begin; acknowledge them one by one"
     }
@@ -215,7 +211,7 @@ export class Settlement {
   ): Settled {
     return Effect.suspend(() => {
       if (this.deps.sessions.isClosed) return Effect.fail(closedError(operation, this.settings.topic))
-      const all = Array.from(messages).filter((named) => isMessage(named) || !this.isOfPastSegment(named))
+      const all = Array.from(messages).filter((named) => isMessage(named) || !this.isPast(named))
       const sessions: Array<ConsumerSession> = []
       for (const named of all) {
         const session = this.sessionOf(named)
@@ -247,13 +243,9 @@ export class Settlement {
     })
   }
 
-  /** Such a message is acknowledged already, and its segment has no session. */
-  private isOfPastSegment(named: TopicMessageId | MessageId.MessageId): boolean {
-    const id = MessageId.isMessageId(named) ? named : named?.messageId
-    if (!(id?.segment >= 0) || (id === named && this.settings.hasSeveral)) return false
-    return [...this.deps.scalable].some(({ segments }) =>
-      (id === named || segments.layout.topic === (named as TopicMessageId).topic) && segments.isPast(id.segment)
-    )
+  private isPast(named: TopicMessageId | MessageId.MessageId): boolean {
+    const isTopic = (name: string) => MessageId.isMessageId(named) ? !this.settings.hasSeveral : name === named.topic
+    return isOfPastPart(this.deps.scalable, named && idOf(named), isTopic)
   }
 
   /** The deliveries with this id that the client holds. None on a non-persistent topic, where all ids are equal. */
@@ -289,7 +281,7 @@ export class Settlement {
       settings.partition === id.partition && settings.segment === id.segment &&
       (isAlone || shownNameOf(settings) === named.topic)
     )
-    const kind = id.segment >= 0 ? "segment" : isAlone ? "partition" : "topic"
+    const kind = kindOfPart(id) ?? (isAlone ? "partition" : "topic")
     return found ?? `${id} does not belong to a ${kind} that this consumer reads`
   }
 
@@ -309,7 +301,7 @@ const unfitForTransaction = (session: ConsumerSession, named: Named): string | u
   if (!session.settings.subscribe.durable) {
     return `only a durable subscription can take part in a transaction; ${useOutside}`
   }
-  if (!isMessage(named)) return session.acks.unfitForAck(idOf(named))
+  if (!isMessage(named)) return session.settling.unfitForAck(idOf(named))
   return named.received.streamed?.isComplete === false
     ? "chunks of this message are still to come; in a transaction read its stream to the end first"
     : undefined

@@ -63,7 +63,7 @@ export const openProducer = Effect.fnUntraced(function*<A>(settings: Checked, co
       traps.onLastSequenceId(sessions)
       return Math.max(...sessions.map((session) => session.pipeline.sequenceIds.last))
     }),
-    pendingMessages: Effect.sync(() => sessions.reduce((sum, session) => sum + session.pipeline.unconfirmedMessages, 0))
+    pendingMessages: Effect.sync(() => sessions.reduce((sum, session) => sum + session.pendingMessages, 0))
   }, () => ({ _id: "Producer", topic: settings.topic, name, connection: board }))
   return { producer, board }
 })

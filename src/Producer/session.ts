@@ -19,7 +19,6 @@ import type { SharedTimer } from "../Client/sessions/sharedTimer.ts"
 import type { StartThrottle } from "../Client/sessions/startThrottle.ts"
 import type { AutoProduce } from "../Codec/model.ts"
 import type { Change } from "../ConnectionState.ts"
-import { Completion } from "../internal/completion.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import type { RunFork } from "../internal/runFork.ts"
 import * as Frame from "../Protocol/frame.ts"
@@ -41,8 +40,6 @@ import type { PayloadEncryption } from "./encryption.ts"
 import { EntryWriter } from "./entryWriter.ts"
 import { isQuotaException, type Outage, whyNoReceipt } from "./failures.ts"
 import { longestClose, type Settings } from "./options.ts"
-import type { Successor } from "./pipeline/leaving.ts"
-import type { Fields } from "./pipeline/pendingSend.ts"
 import { SendPipeline } from "./pipeline/pipeline.ts"
 import { ProducerSchemas, type Registered } from "./schemas.ts"
 
@@ -51,7 +48,6 @@ import { ProducerSchemas, type Registered } from "./schemas.ts"
  * (seen on 4.0.8), and no waiting producer would ever get access.
  */
 const requeueAfter = Duration.minutes(5)
-const awaitsLayout = "the segment is sealed or missing, and no layout names its successor yet"
 /** While the backlog quota is exceeded, the minimum time between the reconnects that waiting sends trigger. */
 const quotaPause = Duration.millis(250)
 
@@ -89,8 +85,8 @@ export class ProducerSession implements ProducerHandler {
   private isSweepDue = false
   private closed: PulsarError.PulsarError | undefined
   /** Opens a lazy partition. Undefined once it has been called. */
-  private onFirstSend: (() => void) | undefined
-  private readonly runFork: RunFork
+  protected onFirstSend: (() => void) | undefined
+  protected readonly runFork: RunFork
   private readonly onFailure: ((error: PulsarError.PulsarError) => void) | undefined
   private outage: Outage | undefined
   /**
@@ -98,12 +94,6 @@ export class ProducerSession implements ProducerHandler {
    * topic has become a scalable topic, to give a better error.
    */
   private isEnding = false
-  /** On a segment: called when the broker's answer shows that the known layout is out of date. */
-  onStale: (() => void) | undefined
-  /** On a segment: set while the session writes nothing more, and waits for the last answers of its broker. */
-  private draining: object | undefined
-  /** Set once the layout shows the segment as sealed. It completes at the hand-over, or fails with the producer. */
-  private succeeded: Completion<ProducerSession, PulsarError.PulsarError> | undefined
 
   constructor(
     settings: Settings,
@@ -140,8 +130,8 @@ export class ProducerSession implements ProducerHandler {
       events: new ChunkEvents(settings, () => this.name, deps.emit),
       now: () => monotonicMillis(this.clock),
       write: (frame, isTransactional) =>
-        this.draining !== undefined
-          ? false
+        !this.mayWrite ?
+          false
           : isTransactional && !this.hasTransactions
           ? this.enableTransactions()
           : this.sessionState.connection?.outbox.writeEntry(frame, onWritable) ?? false,
@@ -163,7 +153,7 @@ export class ProducerSession implements ProducerHandler {
     return this.entries.producerName
   }
 
-  private error(reason: PulsarError.Reason): PulsarError.PulsarError {
+  protected error(reason: PulsarError.Reason): PulsarError.PulsarError {
     return PulsarError.make("send", reason, this.settings.topic)
   }
 
@@ -213,11 +203,6 @@ export class ProducerSession implements ProducerHandler {
 
   onSendError(command: CommandSendError): void {
     const error = this.error(ServerError.toMessageReason(command.error, command.message))
-    const isSegment = this.settings.segment >= 0
-    const isSeal = error.reason._tag === "TopicTerminatedError" ||
-      command.error === pulsar.proto.ServerError.PersistenceError
-    // Such refusals go on after the broker has closed the producer, and must not end its next opening.
-    if (isSegment && isSeal) return this.sessionState.connection && this.drain(error)
     if (ServerError.sendErrorOutcome(error) === "ends") return this.endWith(error)
     if (this.pipeline.receipts.onRefusal(Uint64.toNumber(command.sequenceId), command.error, error)) {
       return this.reopenIfDue()
@@ -242,105 +227,57 @@ export class ProducerSession implements ProducerHandler {
     this.giveUp(error)
   }
 
-  /** A sealed segment's session has left its broker, and holds its sends until the hand-over. */
-  private get isOver(): boolean {
-    return this.succeeded?.isDone ?? this.sessionState.isClosed
+  protected get isOver(): boolean {
+    return this.sessionState.isClosed
   }
 
-  private giveUp(error: PulsarError.PulsarError): void {
+  protected get mayWrite(): boolean {
+    return true
+  }
+
+  get pendingMessages(): number {
+    return this.pipeline.pendingMessages
+  }
+
+  protected giveUp(error: PulsarError.PulsarError): void {
     this.pipeline.fail(error)
-    this.succeeded?.resolve(Effect.fail(error))
-    this.batchTimer.cancel(this)
-    this.sweepTimer?.cancel(this)
+    this.stopTimers()
     this.pipeline.run()
   }
 
-  // ---- a segment's seal ----------------------------------------------------------------------------------------
+  protected stopTimers(): void {
+    this.batchTimer.cancel(this)
+    this.sweepTimer?.cancel(this)
+    this.isSweepDue = false
+  }
 
-  /** Lets the session of a new segment or a lazy partition accept sends before it is open. */
+  /** The schema of an encoded value. */
+  schemaFor(value: unknown, autoProduce: AutoProduce): Effect.Effect<Registered, PulsarError.PulsarError> {
+    return this.schemas.forValue(value, autoProduce)
+  }
+
+  /** Lets a session accept sends before it is open, with the size limit and the schema of another. */
   takeAfter(parent: ProducerSession): void {
     this.entries.maxMessageSize = parent.entries.maxMessageSize
     this.schemas.takeAfter(parent.schemas)
   }
 
-  /** The schema of an encoded value. A sealed segment leaves the question to its successor. */
-  schemaFor(value: unknown, autoProduce: AutoProduce): Effect.Effect<Registered, PulsarError.PulsarError> {
-    const own = this.schemas.forValue(value, autoProduce)
-    return this.settings.segment < 0 ? own : Effect.catchEager(own, (error) =>
-      this.succeeded === undefined
-        ? Effect.fail(error)
-        : Effect.flatMap(this.succeeded.await, (successor) => successor.schemaFor(value, autoProduce)))
-  }
-
-  /**
-   * Stops writing, and closes the producer while it still listens. The broker answers that after the last receipt, so the entries
-   * that have none by then are not stored.
-   */
-  private drain(error: PulsarError.PulsarError | undefined): void {
-    if (this.draining !== undefined) return
-    const { connection } = this.sessionState
-    if (connection === undefined) return this.lose({ error }, false)
-    const draining = this.draining = {}
-    const { producerId, topic } = this.settings
-    const closing = connection.request("close", topic, (requestId) => ({
-      type: Frame.CommandType.CLOSE_PRODUCER,
-      closeProducer: { producerId, requestId }
-    }))
-    this.runFork(Effect.map(Effect.isFailure(closing), (isUnanswered) => {
-      if (this.draining === draining) this.lose({ error: error && this.explained(error) }, isUnanswered)
-    }))
-  }
-
-  /** To a segment, these refusals mean only that a new layout is on its way. */
-  private explained(error: PulsarError.PulsarError): PulsarError.PulsarError {
-    const { _tag } = error.reason
-    if (this.settings.segment < 0 || (_tag !== "TopicTerminatedError" && _tag !== "TopicNotFoundError")) return error
-    if (this.succeeded === undefined) this.onStale?.()
-    return PulsarError.make(
-      error.operation,
-      new PulsarError.ServiceNotReadyError({ message: awaitsLayout }),
-      this.settings.topic
-    )
-  }
-
-  /** Holds all sends back, and leaves the broker for good. Completes when no receipt can come any more. */
-  seal(): Effect.Effect<void> {
-    if (this.sessionState.isClosed) return Effect.void
-    this.succeeded = new Completion()
-    this.pipeline.isHeld = true
-    this.onFirstSend = undefined
-    this.drain(undefined)
-    return Effect.asVoid(this.sessionState.ended.await)
-  }
-
-  /** Queues a sealed segment's messages with their successors. The returned function lets them go on. */
-  handOver(successorOf: (fields: Fields | undefined) => ProducerSession): () => void {
-    if (this.isOver) return () => {}
-    const start = this.pipeline.handOver((fields): Successor => successorOf(fields).pipeline)
-    return () => {
-      this.succeeded!.resolve(Effect.succeed(successorOf(undefined)))
-      this.batchTimer.cancel(this)
-      this.sweepTimer?.cancel(this)
-      this.isSweepDue = false
-      start()
-    }
-  }
-
-  /** `isInDoubt` says that the broker may have stored entries whose receipts will not come. */
-  private lose(how: Lost, isInDoubt: boolean): void {
-    this.draining = undefined
-    if (isInDoubt && this.settings.segment >= 0) this.pipeline.receipts.doubt()
-    if (this.succeeded === undefined) return this.sessionState.lose(how)
-    const reason = new PulsarError.AlreadyClosedError({ message: "the segment is sealed" })
-    // The supervisor must not see a loss. An open session has sent its close already, and a second one does no harm.
-    this.runFork(this.sessionState.close(this.error(reason)))
-  }
-
   // ---- connection ----------------------------------------------------------------------------------------------
+
+  /** `_isInDoubt` says that the broker may have stored entries whose receipts will not come. A reconnect sends them again. */
+  protected lose(how: Lost, _isInDoubt: boolean): void {
+    this.sessionState.lose(how)
+  }
+
+  /** Resends the pending entries before admitting new sends, to keep their order. */
+  protected onOpened(): void {
+    this.pipeline.guard(() => this.pipeline.resending.writeAll())
+    this.pipeline.run()
+  }
 
   onClosed({ assignedBrokerServiceUrl, assignedBrokerServiceUrlTls }: CommandCloseProducer): void {
     const assigned = this.lookup.assigned(assignedBrokerServiceUrl, assignedBrokerServiceUrlTls)
-    // A seal closes the producer after the last receipt. A topic that moves may still be storing.
+    // A broker closes the producer after the last receipt, but a topic that moves may still be storing.
     this.lose({ error: undefined, assigned }, assigned !== undefined)
   }
 
@@ -470,7 +407,6 @@ export class ProducerSession implements ProducerHandler {
       )
     }
     const created = this.schemas.create(connection, () => this.pipeline.hasSends, create).pipe(
-      Effect.mapError((error) => this.explained(error)),
       Effect.tap(({ producerSuccess }) => {
         // Without a topic epoch, the broker has ignored the access mode and created a shared producer.
         if (accessMode === Shared || Object.hasOwn(producerSuccess!, "topicEpoch")) return Effect.void
@@ -484,13 +420,8 @@ export class ProducerSession implements ProducerHandler {
       return Effect.never
     })
     const isQueued = accessMode === WaitForExclusive
-    return this.sessionState.open(connection, isQueued ? Effect.raceFirst(created, requeue) : created, () => {
-      // The segment was not sealed when the session was lost, so it may have stored them.
-      if (this.settings.segment >= 0) this.pipeline.receipts.doubt()
-      // Resend the pending entries before admitting new sends, to keep their order.
-      this.pipeline.guard(() => this.pipeline.resending.writeAll())
-      this.pipeline.run()
-    }).pipe(
+    const asked = isQueued ? Effect.raceFirst(created, requeue) : created
+    return this.sessionState.open(connection, asked, () => this.onOpened()).pipe(
       Effect.tapError((error) =>
         Effect.sync(() => {
           if (!isQuotaException(error)) return
@@ -498,9 +429,7 @@ export class ProducerSession implements ProducerHandler {
           this.pipeline.failAll(this.error(error.reason))
           this.pipeline.run()
         })
-      ),
-      // The layout ends this session. Until it is overdue, the refusal is no outage to warn of.
-      Effect.tapError(({ reason }) => reason.message === awaitsLayout ? Effect.sleep("3 seconds") : Effect.void)
+      )
     )
   }
 

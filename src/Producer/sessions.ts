@@ -109,9 +109,12 @@ export const openSessions = Effect.fnUntraced(
     }
 
     /** Makes a session that accepts sends, and isn't connected yet. */
-    const makeSession = Effect.fnUntraced(function*(part: Partial<Settings>) {
+    const makeSession = Effect.fnUntraced(function*<S extends ProducerSession>(
+      Kind: new(...args: ConstructorParameters<typeof ProducerSession>) => S,
+      part: Partial<Settings>
+    ) {
       const { budget, lookup } = internals
-      const session = new ProducerSession(
+      const session = new Kind(
         { ...settings, instance, ...part, producerId: internals.nextProducerId() },
         { batchTimer, sweepTimer, budget, clock, lookup, throttle, runFork, emit, encryption, onFailure }
       )
@@ -160,32 +163,34 @@ export const openSessions = Effect.fnUntraced(
             `${Number.MAX_SAFE_INTEGER} only; choose another name`
           return yield* PulsarError.invalidConfig("createProducer", message, topic)
         }
-        if (part.segment < 0) yield* Metrics.register(session, internals.metrics)
         yield* Metrics.inspect(session, internals.activity, internals.activity.idOf(settings))
       }
     )
 
     if (layout !== undefined) {
-      // Each segment counts its sequence ids anew, so a chunked message that moves needs another part of its uuid to change.
-      const makeOwn = (own: Partial<Settings>) => makeSession({ ...own, instance: uuidV4() })
-      const deps = { layout, settings, client: internals, scope, runFork, makeSession: makeOwn, connect }
+      const deps = { layout, settings, client: internals, scope, runFork, makeSession, connect }
       segments = yield* makeSegments(deps, deadline)
       yield* segments.start()
       yield* layout.poll(updateInterval)
       return { board, segments, sessions: segments.sessions }
     }
 
+    const connectAndMeter: typeof connect = (session, when) =>
+      Effect.tap(connect(session, when), () => Metrics.register(session, internals.metrics))
     const openSession = (part: Parts.Part, deadline: Supervisor.Deadline) =>
-      throttle.step.pipe(Effect.andThen(makeSession(part)), Effect.tap((session) => connect(session, { deadline })))
+      throttle.step.pipe(
+        Effect.andThen(makeSession(ProducerSession, part)),
+        Effect.tap((session) => connectAndMeter(session, { deadline }))
+      )
 
     /** A session that connects at its first send. Until then it takes the size limit and the schema of the first partition. */
     const lazySession = (part: Parts.Part, first: ProducerSession) =>
-      Effect.map(makeSession(part), (session) => {
+      Effect.map(makeSession(ProducerSession, part), (session) => {
         const foundOn = internals.clusters.link
         session.takeAfter(first)
         session.openLazily(() =>
           throttle.step.pipe(
-            Effect.andThen(connect(session, { deadline: undefined, foundOn })),
+            Effect.andThen(connectAndMeter(session, { deadline: undefined, foundOn })),
             Effect.match({ onSuccess: () => session.stopHolding(), onFailure: (error) => session.fail(error) }),
             Effect.forkIn(scope),
             Scope.provide(scope),

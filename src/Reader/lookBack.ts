@@ -6,9 +6,9 @@
  * reveals such a message. The reader then resubscribes further and further back, and keeps only the chunks of those
  * messages.
  */
-import { isEnd, type PublishTime, type TopicPosition } from "../Consumer/position.ts"
+import type { PublishTime, TopicPosition } from "../Consumer/position.ts"
 import { BoundedMap } from "../internal/boundedMap.ts"
-import { compareEntries, type EntryId, isEntry } from "../MessageId.ts"
+import { compareEntries, type EntryId, isEnd, isEntry } from "../MessageId.ts"
 import type { MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
 
 /**

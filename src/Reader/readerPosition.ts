@@ -2,11 +2,12 @@
  * What a reader adds to the position of a session: it goes back for messages that the broker has skipped, and for the first
  * chunks of messages that began before its start.
  */
+import type * as Clock from "effect/Clock"
 import type { Last } from "../Client/inquiry/consumerQuestions.ts"
 import type { PublishTime, TopicPosition } from "../Consumer/position.ts"
 import { Component } from "../Consumer/session/component.ts"
+import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
 import type { Located, ReaderHooks } from "../Consumer/session/position/readerHooks.ts"
-import type { ConsumerSession } from "../Consumer/session/session.ts"
 import type { EntryId, MessageId } from "../MessageId.ts"
 import type { MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
 import { LookBack } from "./lookBack.ts"
@@ -15,6 +16,7 @@ import { SkipWatch } from "./skipWatch.ts"
 
 interface Deps {
   readonly session: ConsumerSession
+  readonly clock: Clock.Clock
   /** Whether the partition was added to an open reader. */
   readonly isLate: boolean
   readonly isNamed: boolean
@@ -23,7 +25,6 @@ interface Deps {
 
 export class ReaderPosition extends Component<Deps> implements ReaderHooks {
   readsCompacted = this.settings.subscribe.readCompacted === true
-  readonly session = this.deps.session
   readonly isNamed = this.deps.isNamed
   readonly cursor = new ReaderCursor("nonDurable")
   /** The last message that the application has got. The cursor is ahead of it, because a Stream takes messages in groups. */
@@ -31,13 +32,12 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
   private readonly skips = new SkipWatch(this.settings, { ...this.deps, cursor: this.cursor })
   private lookBack = LookBack.of(this.settings.start)
 
-  onLocated({ from }: Located): boolean {
-    return this.skips.onSubscribed(this.session.subscription.markAtStart, from)
+  get deliveredChunks(): ReadonlyArray<EntryId> {
+    return [...this.cursor.deliveredAfterWanted.values()]
   }
 
-  beforePermits(): void {
-    const chunks = [...this.cursor.deliveredAfterWanted.values()]
-    if (chunks.length > 0) this.session.ackSender.addEntries(chunks)
+  onLocated(located: Located): void {
+    this.skips.onLocated(located)
   }
 
   onSubscribed(): void {
@@ -53,7 +53,7 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
   }
 
   admitChunk(entry: EntryId, metadata: MessageMetadata): "read" | "drop" | EntryId {
-    const step = this.lookBack?.onChunk(entry, metadata, this.session.subscription.markAtStart) ?? "read"
+    const step = this.lookBack?.onChunk(entry, metadata, this.deps.session.inquiry.markAtStart) ?? "read"
     if (step !== "lost") return step
     this.warn(
       "first_chunk_missing",

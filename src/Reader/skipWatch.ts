@@ -7,18 +7,18 @@
  * mark-delete position ("mark"). A mark beyond the entry before the gap makes the reader resubscribe. A gap that
  * remains after that is natural.
  */
-import * as Effect from "effect/Effect"
-import { askTwice } from "../Client/inquiry/answer.ts"
+import type * as Clock from "effect/Clock"
 import type { Last } from "../Client/inquiry/consumerQuestions.ts"
-import { isEnd } from "../Consumer/position.ts"
 import { Component } from "../Consumer/session/component.ts"
-import { isBefore } from "../Consumer/session/position/continuity.ts"
-import type { ConsumerSession } from "../Consumer/session/session.ts"
-import { before, comparePositions, type EntryId, isEntry, keyOf } from "../MessageId.ts"
+import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
+import type { Located } from "../Consumer/session/position/readerHooks.ts"
+import { monotonicMillis } from "../internal/monotonicMillis.ts"
+import { before, type EntryId, isBefore, isEnd, isEntry, keyOf } from "../MessageId.ts"
 import type { Gap, ReaderCursor } from "./readerCursor.ts"
 
 interface Deps {
-  readonly session: Pick<ConsumerSession, "buffer" | "epochs" | "subscription" | "timers">
+  readonly session: Pick<ConsumerSession, "inquiry" | "seeking">
+  readonly clock: Clock.Clock
   readonly cursor: ReaderCursor
 }
 
@@ -32,12 +32,6 @@ interface SuspectGap extends Gap {
   readonly wasTaken: boolean
 }
 
-/**
- * How often a reader resubscribes to undo one skip by the broker. The broker removes the old subscription after a short
- * delay, so a quick resubscribe may find it again at the wrong position. At an entry that is certain, and the session pauses
- * for 2.5 seconds in all. A ledger's start may be the result of a trim.
- */
-const maxReturnsFrom = (mark: EntryId): number => isEntry(mark) ? 6 : 3
 /**
  * How long a gap in the entry ids counts as natural after a resubscribe has found it again. Later it may be a new skip,
  * because a broker expires messages at most once a minute.
@@ -55,26 +49,14 @@ export class SkipWatch extends Component<Deps> {
   private next: SuspectGap | undefined
   /** The last gap in the entry ids that made the reader resubscribe, and when. */
   private checked: { readonly gap: string; readonly at: number } | undefined
-  /** The mark-delete position to which the broker has skipped the reader, and how many resubscribes have found it unchanged. */
-  private leaving: { readonly mark: EntryId; returns: number } | undefined
   private hasOwnGaps = false
 
-  /**
-   * Checks the position after a subscribe. Returns false if the subscription is still where the broker had skipped it to,
-   * so that the reader must subscribe again.
-   */
-  onSubscribed(mark: EntryId | undefined, from: EntryId | undefined): boolean {
-    // A mark-delete position at or past the requested start means that the broker skipped entries during the subscribe. After
-    // a trim the position would be a ledger's start instead of an entry.
-    if (mark !== undefined && from !== undefined && !isEnd(from) && isEntry(mark) && !isBefore(mark, from)) {
-      this.leaving ??= { mark, returns: 0 }
-    }
-    const { leaving } = this
-    if (leaving !== undefined && mark !== undefined && !isBefore(mark, leaving.mark)) {
-      if (comparePositions(mark, leaving.mark) === 0 && ++leaving.returns < maxReturnsFrom(mark)) return false
+  onLocated({ cursor, from, mark }: Located): void {
+    if (cursor === "old") return
+    if (cursor === "ahead") {
       this.warn(
         "reader_missed_messages",
-        `the broker has deleted messages that the reader may not have read; raise the retention`
+        "the broker has deleted messages that the reader may not have read; raise the retention"
       )
     }
     // After an operator's reset the mark-delete position is behind the reader's start. Expect the next entry at the reader's
@@ -83,8 +65,7 @@ export class SkipWatch extends Component<Deps> {
       ? before(from)
       : mark
     this.previous = start && { ledgerId: start.ledgerId, entryId: BigInt.asIntN(64, start.entryId) }
-    this.next = this.leaving = undefined
-    return true
+    this.next = undefined
   }
 
   /** Checks whether entry ids are missing between the previous entry and this one. Call it before `Cursor.onArrived`. */
@@ -118,19 +99,21 @@ export class SkipWatch extends Component<Deps> {
 
   private isOwnGap(previous: EntryId, entry: EntryId): boolean {
     const { checked } = this
-    if (checked?.gap === nameOf(previous, entry) && this.deps.session.timers.now - checked.at < recheckMillis) {
+    if (checked?.gap === nameOf(previous, entry) && monotonicMillis(this.deps.clock) - checked.at < recheckMillis) {
       return this.hasOwnGaps = true
     }
     return this.hasOwnGaps && this.deps.cursor.hasTaken(previous)
   }
 
   private ask(suspect: SuspectGap): void {
-    const { cursor, session: { buffer, subscription, timers } } = this.deps
-    const { connection } = subscription
+    const { cursor, session } = this.deps
     cursor.gap = suspect
-    if (connection === undefined) return
-    const decide = (mark: EntryId | undefined) => {
-      if (cursor.gap !== suspect || subscription.connection !== connection || connection.lost !== undefined) return
+    // One request checks all gaps that were found before it.
+    const onAsked = () => {
+      if (cursor.gap === suspect) this.next = undefined
+    }
+    session.inquiry.checkMark(onAsked, (mark) => {
+      if (cursor.gap !== suspect) return
       const isSkipped = mark === undefined
         ? !this.hasOwnGaps
         // A mark-delete position at the start of a ledger is no skip if the reader had taken everything. Without a backlog the
@@ -146,22 +129,12 @@ export class SkipWatch extends Component<Deps> {
       const { next } = this
       cursor.gap = this.next = undefined
       if (next !== undefined) this.ask(next)
-      buffer.onReadEnd()
-    }
-    // Yield until the rest of this socket read is processed, so that one request to the broker checks all gaps found in it.
-    const asked = Effect.andThen(Effect.yieldNow, () => {
-      if (cursor.gap === suspect) this.next = undefined
-      return askTwice(subscription.last(connection))
     })
-    timers.runUntilStopped(
-      Effect.match(asked, { onSuccess: ({ mark }) => decide(mark), onFailure: () => decide(undefined) })
-    )
   }
 
   /** Resubscribes the reader before the gap, to get the messages that the broker has skipped. */
   private goBack(previous: EntryId, entry: EntryId, mark: EntryId | undefined): void {
-    this.checked = { gap: nameOf(previous, entry), at: this.deps.session.timers.now }
-    this.leaving = mark && { mark, returns: 0 }
-    this.deps.session.epochs.resubscribe()
+    this.checked = { gap: nameOf(previous, entry), at: monotonicMillis(this.deps.clock) }
+    this.deps.session.seeking.undoSkip(mark)
   }
 }

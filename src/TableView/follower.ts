@@ -59,7 +59,7 @@ export class Follower<A> {
   }
 
   private get stored(): ReadonlyArray<ViewPosition> {
-    return this.source.sessions.map(({ position }) => position.reader).filter((it) => it instanceof ViewPosition)
+    return this.source.sessions.map(({ reader }) => reader).filter((it) => it instanceof ViewPosition)
   }
 
   private get counts(): Follower<A>["known"] {
@@ -120,12 +120,12 @@ export class Follower<A> {
       // Start over on another topic. Do the same if the read position was trimmed while messages were arriving,
       // because some may have been missed. Without new messages, that trim may be long past and hides nothing.
       if (replacements !== this.counts.replacements || (!wasQuiet && trims !== this.counts.trims)) continue
-      this.isCompacted ||= this.stored.some(({ session, trimmedUpTo }) => {
-        const first = oldest.get(session.settings.topic)
+      this.isCompacted ||= this.stored.some(({ part, trimmedUpTo }) => {
+        const first = oldest.get(part.topic)
         return first !== undefined && trimmedUpTo !== undefined && comparePositions(first, trimmedUpTo) <= 0
       })
-      // The state also changes when a segment comes or goes, but a layout shows a recreation by itself.
-      const isInterrupted = (yield* state) !== before && this.stored.some(({ session }) => session.settings.segment < 0)
+      // The topic may have been recreated while the reader was disconnected.
+      const isInterrupted = (yield* state) !== before && this.stored.some(({ part }) => part.showsRecreation !== true)
       const dropsKeys = this.isCompacted || this.isProvisional || replacements !== this.known.replacements
       this.known = this.counts
       this.isProvisional = isInterrupted && dropsKeys
@@ -162,7 +162,7 @@ export class Follower<A> {
 
   /** The only seek of a view. Its sessions don't resume by themselves on another cluster. */
   private readonly rewind = Effect.gen({ self: this }, function*() {
-    for (const position of this.stored) position.readsCompacted = true
+    for (const position of this.stored) position.beforeReload()
     yield* this.source.reader.seek("earliest")
   })
 
@@ -211,7 +211,7 @@ export class Follower<A> {
     const error = result.failure
     const isFinal = error.reason._tag === "DecodeError" || error.reason._tag === "TopicTerminatedError" ||
       error.reason._tag === "TopicNotFoundError" && error.operation === "layout" ||
-      this.source.sessions.some(({ subscription }) => subscription.sessionState.isClosed)
+      this.source.sessions.some(({ state }) => state.isClosed)
     if (isFinal) return yield* error
     this.answer(waiting, Exit.fail(error))
     if (!this.isOutdated) return

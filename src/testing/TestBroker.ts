@@ -446,7 +446,8 @@ export const memoryTransport = (...brokers: ReadonlyArray<TestBroker>): Transpor
     Effect.sync(() => {
       const found = brokers.find(({ host, port }) => host === address.host && port === address.port)
       return socketTo(found?.broker)
-    })
+    }),
+  pause: (millis) => Effect.clockWith((clock) => isTestClock(clock) ? Effect.void : Effect.sleep(millis))
 })
 
 /**

@@ -1,6 +1,7 @@
 /** Acknowledged entries are remembered only while the broker may still redeliver them. */
 import { assert, describe, it } from "@effect/vitest"
-import { AckedDuplicates, mark } from "../../src/Consumer/session/acknowledging/ackedDuplicates.ts"
+import { mark } from "../../src/Consumer/messages/ackedBatch.ts"
+import { AckedDuplicates } from "../../src/Consumer/session/acknowledging/ackedDuplicates.ts"
 import type { EntryId } from "../../src/MessageId.ts"
 
 const entry = (entryId: number): EntryId => ({ ledgerId: 1n, entryId: BigInt(entryId) })

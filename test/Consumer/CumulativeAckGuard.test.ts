@@ -4,7 +4,7 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
-import { CumulativeAckGuard } from "../../src/Consumer/session/acknowledging/cumulativeAck.ts"
+import { CumulativeAckGuard } from "../../src/Consumer/messages/cumulativeAck.ts"
 import { compareEntries, type EntryId, lastOf } from "../../src/MessageId.ts"
 
 const entry = (entryId: number, ledgerId = 1): EntryId => ({ ledgerId: BigInt(ledgerId), entryId: BigInt(entryId) })

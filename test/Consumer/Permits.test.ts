@@ -47,13 +47,12 @@ describe("FlowControl", () => {
     ({ maxBytes, steps, window }) => {
       let granted = 0
       const flow = new FlowControl(
-        { receiverQueueSize: window, maxReceiveBytes: maxBytes, spareBytes: 0, startPaused: false } as never,
         {
-          subscription: { connection: {} as never, grant: (permits) => void (granted += permits) },
-          runFork: Effect.runFork,
-          emit: undefined,
-          onGrant: () => {}
-        }
+          settings: { receiverQueueSize: window, maxReceiveBytes: maxBytes, spareBytes: 0, startPaused: false },
+          subscription: { connection: {}, grant: (permits: number) => void (granted += permits) },
+          runFork: Effect.runFork
+        } as never,
+        { emit: undefined, onGrant: () => {} }
       )
       const plain = new Permits(window, maxBytes)
       let expected = 0

@@ -3,7 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
 import * as TopicPosition from "../../src/Consumer/position.ts"
 import { Cursor } from "../../src/Consumer/session/position/cursor.ts"
-import { compareEntries, type EntryId, MessageId } from "../../src/MessageId.ts"
+import { compareEntries, type EntryId, isEnd, MessageId } from "../../src/MessageId.ts"
 import * as Ids from "../../src/MessageId.ts"
 import * as Uint64 from "../../src/Protocol/uint64.ts"
 import { ReaderCursor } from "../../src/Reader/readerCursor.ts"
@@ -114,7 +114,7 @@ describe("TopicPosition", () => {
     for (const inclusive of [true, false]) {
       assert.deepStrictEqual(TopicPosition.ofMessage(none, inclusive).from, { ledgerId: 7n, entryId: 0n })
     }
-    assert.isTrue(TopicPosition.isEnd(TopicPosition.ofMessage(new MessageId(Uint64.max, Uint64.max), true).after))
+    assert.isTrue(isEnd(TopicPosition.ofMessage(new MessageId(Uint64.max, Uint64.max), true).after))
   })
 })
 
@@ -173,7 +173,7 @@ describe("Cursor", () => {
         pending = new Map()
         toRepeat = []
         finished.clear()
-        sent = TopicPosition.isEnd(first) ? 0 : entries.findIndex((entry) => compareEntries(entry, first) >= 0)
+        sent = isEnd(first) ? 0 : entries.findIndex((entry) => compareEntries(entry, first) >= 0)
         if (sent < 0) sent = entries.length
       }
       const take = (count: number, used: number) => {
@@ -209,7 +209,7 @@ describe("Cursor", () => {
       take(queue.length, queue.length)
       // Messages that began before the start are not expected.
       const expected = items.filter(({ entries, id }) =>
-        entries.every((entry) => TopicPosition.isEnd(place.from) || compareEntries(entry, place.from) >= 0) &&
+        entries.every((entry) => isEnd(place.from) || compareEntries(entry, place.from) >= 0) &&
         (from === undefined || Ids.Order(id, from.id) >= 0)
       )
       const names = seen.map(({ name }) => name).toSorted()

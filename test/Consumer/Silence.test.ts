@@ -205,7 +205,7 @@ describe("a broker that deletes a closed non-durable subscription late", () => {
       const log = logs()
       loseCursorOf(broker, 2)
       const { reader, sessions } = yield* log.within(Reader.makeWithInternals({ topic, start: "earliest" }))
-      sessions[0].epochs.resubscribe()
+      sessions[0].seeking.undoSkip(undefined)
       yield* settle
       broker.publishRaw("t", {}, "a")
       yield* pass(6)

@@ -7,6 +7,7 @@ import { Effect, Exit, Fiber, Layer, Result, Scope, Stream } from "effect"
 import * as Net from "node:net"
 import { isDeepStrictEqual } from "node:util"
 import { open as openConsumer } from "../../src/Consumer/open.ts"
+import type { EndWatch } from "../../src/Consumer/session/end/endWatch.ts"
 import {
   Codec,
   Consumer,
@@ -203,7 +204,8 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
           receiverQueueSize: 1
         })
         yield* (yield* Producer.make({ topic, batching: false })).sendAll(numbers(5))
-        session.subscription.onEndOfTopic()
+        const end = session.end as EndWatch
+        end.onAnnounced()
         yield* Effect.promise(() => broker.terminate(topic.name))
         assert.deepStrictEqual(values(yield* Stream.runCollect(reader.messages)), numbers(5))
       }))
@@ -214,7 +216,8 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         const { reader, sessions: [session] } = yield* use(
           Reader.makeWithInternals({ topic: textTopic(), start: "earliest" })
         )
-        yield* Effect.all([session.end.confirm(), across(reader, pointTo(getBroker().serviceUrl))], { concurrency: 2 })
+        const confirmed = (session.end as EndWatch)["confirm"]()
+        yield* Effect.all([confirmed, across(reader, pointTo(getBroker().serviceUrl))], { concurrency: 2 })
         assert.isFalse(session.end.isReached)
       }))
 

@@ -72,6 +72,22 @@ export const nonPersistent = (name: string, getBroker: () => Broker) =>
         yield* Effect.forEach(["c", "d"], pass)
       }))
 
+    test("a seek on a non-persistent topic drops the queued messages, and the next one arrives", (broker) =>
+      Effect.gen(function*() {
+        const { producer, topic } = yield* start
+        const reader = yield* Reader.make({ topic, start: "latest", subscription: "r", receiverQueueSize: 4 })
+        const hasPermits = eventually("permits", () => broker.permits(topic.name, "r"), (n) => n > 0)
+        for (let round = 0; round < 20; round++) {
+          yield* hasPermits
+          yield* producer.send("old")
+          yield* eventually("a queued message", () => Effect.runPromise(reader.queuedBytes), (bytes) => bytes > 0)
+          yield* reader.seek(round % 2 === 0 ? "earliest" : new Date())
+          yield* hasPermits
+          yield* producer.send(`new ${round}`)
+          assert.strictEqual((yield* reader.readNext).value, `new ${round}`)
+        }
+      }))
+
     test("a non-persistent topic refuses a message id as a position", () =>
       Effect.gen(function*() {
         const { producer, topic } = yield* start

@@ -1,6 +1,7 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Fiber, Stream } from "effect"
 import { randomUUID } from "node:crypto"
+import type { EndWatch } from "../../src/Consumer/session/end/endWatch.ts"
 import { Checkpoint, Codec, MessageId, Producer, Reader, TableView, Topic } from "../../src/index.ts"
 import { eventually, rawProducer, textTopic } from "../conformance/support.ts"
 import { logged } from "../Warnings/support.ts"
@@ -49,7 +50,8 @@ export const reading: Suite = (title, getBroker) =>
       Effect.gen(function*() {
         const topic = yield* scalableTopic(broker)
         const { reader, sessions: [session] } = yield* Reader.makeWithInternals({ topic, start: "earliest" })
-        session.subscription.onEndOfTopic()
+        const end = session.end as EndWatch
+        end.onAnnounced()
         const sent = yield* sendAcrossChanges(broker, topic, 80)
         assertWhole(yield* Effect.timeout(valuesOf(Stream.take(reader.messages, 80)), "30 seconds"), sent)
       }))

@@ -2,11 +2,11 @@
  * A session for tests of `DeliveredEntry` alone. It writes down what it is asked for, and a test moves its epoch.
  */
 import { partOf } from "../../src/Client/parts.ts"
+import { ClusterHistory } from "../../src/Consumer/messages/clusterHistory.ts"
 import type { DeliveredEntry, Session } from "../../src/Consumer/messages/deliveredEntry.ts"
 import { DeliveryList, DeliveryLog } from "../../src/Consumer/messages/deliveryLog.ts"
 import { AckedDuplicates } from "../../src/Consumer/session/acknowledging/ackedDuplicates.ts"
-import { ClusterHistory } from "../../src/Consumer/session/position/clusterHistory.ts"
-import { ReceiveStats } from "../../src/Consumer/session/stats.ts"
+import { ReceiveStats } from "../../src/Consumer/stats.ts"
 import { lastOf } from "../../src/MessageId.ts"
 
 export const recordingSession = (topic = "persistent://public/default/t") => {
@@ -52,7 +52,8 @@ export const recordingSession = (topic = "persistent://public/default/t") => {
       isBeforeReset: () => false,
       onPutBack: () => {}
     },
-    entryReader: { chunks: { onWhole: () => {} }, onUnread: () => {} },
+    onWhole: () => {},
+    onUnread: () => {},
     onTaken: () => {}
   }
   return { calls, session }

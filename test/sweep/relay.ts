@@ -48,6 +48,7 @@ export class Relay {
 
   transportTo(brokers: ReadonlyArray<TestBroker>): Transport["Service"] {
     return {
+      pause: Effect.sleep,
       connect: ({ port }) =>
         Effect.sync(() => makeSocket((client) => this.join(client, brokers.find((it) => it.port === port)!)))
     }

@@ -14,7 +14,7 @@ import type { Envelope } from "../../Message.ts"
 import * as Compression from "../../Protocol/compression.ts"
 import type { LetterReason } from "../../Telemetry.ts"
 import * as TopicName from "../../TopicName.ts"
-import { writerSchemaProperty } from "../session/receiving/writerSchemas.ts"
+import { writerSchemaProperty } from "../messages/schemaCache.ts"
 import * as FailureText from "./failureText.ts"
 
 /**

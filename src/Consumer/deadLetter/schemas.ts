@@ -10,8 +10,7 @@ import { identityOf, type SchemaInfo } from "../../Codec/schemaInfo.ts"
 import type { Envelope } from "../../Message.ts"
 import type { Producer, SendOptions } from "../../Producer.ts"
 import type { PulsarError } from "../../PulsarError.ts"
-import { SchemaVersion } from "../session/receiving/schemaCache.ts"
-import { writerSchemaProperty } from "../session/receiving/writerSchemas.ts"
+import { SchemaVersion, writerSchemaProperty } from "../messages/schemaCache.ts"
 
 export interface LetterSchema {
   /** Identifies the schema. Dead letters and retry messages with the same value here share a producer. */

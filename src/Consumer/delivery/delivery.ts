@@ -19,7 +19,7 @@ import { type MessageHolder, MessageIndex } from "../messages/messageIndex.ts"
 import type { MessageQueue, Undecoded } from "../messages/messageQueue.ts"
 import { Event, State } from "../messages/messageState.ts"
 import type { Options } from "../options.ts"
-import type { ConsumerSession } from "../session/session.ts"
+import type { ConsumerSession } from "../session/interfaces.ts"
 import type { Checked } from "../settings.ts"
 import type { PoisonMessages } from "./poisonMessages.ts"
 import { type Decode, prepare, type Prepared } from "./prepareDelivery.ts"
@@ -217,9 +217,9 @@ export class MessageDelivery<A> implements MessageHolder {
       const stop = () => {
         if (!isWaiting) return
         isWaiting = false
-        for (const session of this.deps.sessions()) session.buffer.permits.raise({ _tag: "Receivers", change: -1 })
+        for (const session of this.deps.sessions()) session.flow.permits.raise({ _tag: "Receivers", change: -1 })
       }
-      for (const session of this.deps.sessions()) session.buffer.permits.raise({ _tag: "Receivers", change: 1 })
+      for (const session of this.deps.sessions()) session.flow.permits.raise({ _tag: "Receivers", change: 1 })
       return Effect.ensuring(
         Effect.flatMap(changed, () => {
           stop()
@@ -351,7 +351,7 @@ export class MessageDelivery<A> implements MessageHolder {
   private redeliverOverflows(): void {
     const needed = new Set(this.overflows.filter((it) => it.needsRedelivery).map(({ session }) => session))
     this.overflows = []
-    for (const session of this.deps.sessions()) if (needed.has(session)) session.epochs.redeliverAll()
+    for (const session of this.deps.sessions()) if (needed.has(session)) session.settling.redeliverAll()
   }
 
   /** Finds the messages with this `idKeyOf` key among those that a Stream has emitted, or that were put back into the queue. */

@@ -95,7 +95,8 @@ const untilBacklogIsEmitted = Effect.fnUntraced(function*(unsettled: UnsettledMe
     const counts = unsettled.countEntries()
     if (counts.size === 0) return false
     for (const session of sessions.all) {
-      if (!session.end.isReached && !(yield* session.end.isReadToEnd(counts.get(session) ?? 0))) return false
+      const { end } = session
+      if (!end.isReached && !(yield* end.isReadToEnd?.(counts.get(session) ?? 0) ?? Effect.succeed(false))) return false
     }
     return true
   })

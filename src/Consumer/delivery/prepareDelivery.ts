@@ -35,7 +35,7 @@ const onWhole = <A>(message: Message<never>, payload: Uint8Array, decode: Decode
   const { received } = message
   message.payload = payload
   message.isReady = true
-  if (received.chunk !== undefined) received.session.entryReader.chunks.onWhole(received, payload.length)
+  if (received.chunk !== undefined) received.session.onWhole(received, payload.length)
   return valueOf(message, decode)
 }
 
@@ -46,7 +46,7 @@ const decompress = <A>(message: Message<never>, payload: Uint8Array, decode: Dec
     const why = `the message has ${uncompressedSize} bytes when it is decompressed, and maxUncompressedSize is ${limit}`
     return spared(message).undecodable(new DecodeError({ message: why }))
   }
-  const onFailure = (error: Compression.CompressionError) => void received.session.entryReader.onUnread(received, error)
+  const onFailure = (error: Compression.CompressionError) => void received.session.onUnread(received, error)
   if (payload.length < asyncDecompressionBytes && uncompressedSize < asyncDecompressionBytes) {
     const plain = Compression.decompress(compression, payload, uncompressedSize, limit)
     return plain._tag === "Success" ? onWhole(message, plain.success, decode) : onFailure(plain.failure)

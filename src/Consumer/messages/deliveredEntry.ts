@@ -6,21 +6,23 @@
  * session. The session keeps no list of its messages. So an entry finds out about a reconnect, a seek or a cumulative
  * acknowledgement when its state is read.
  */
+import type * as Effect from "effect/Effect"
 import type { ChunkInfo } from "../../Chunking/chunkInfo.ts"
 import type { Part } from "../../Client/parts.ts"
+import type { SchemaInfo } from "../../Codec/schemaInfo.ts"
 import type { Completion } from "../../internal/completion.ts"
 import { before, type EntryId, lastOf, type MessageId } from "../../MessageId.ts"
 import type { CompressionError } from "../../Protocol/compression.ts"
 import type { BrokerEntryMetadata, CommandMessage, MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../PulsarError.ts"
-import { type Acked, mark } from "../session/acknowledging/ackedDuplicates.ts"
-import type { CumulativeAckGuard } from "../session/acknowledging/cumulativeAck.ts"
-import type { StreamedMessage } from "../session/chunks/streamedMessage.ts"
-import type { ClusterHistory } from "../session/position/clusterHistory.ts"
-import type { SchemaSource, WriterSchemas } from "../session/receiving/writerSchemas.ts"
-import type { ReceiveStats } from "../session/stats.ts"
+import type { ReceiveStats } from "../stats.ts"
+import { type Acked, mark } from "./ackedBatch.ts"
+import type { ClusterHistory } from "./clusterHistory.ts"
+import type { CumulativeAckGuard } from "./cumulativeAck.ts"
 import type { DeliveryList, Link } from "./deliveryLog.ts"
 import { type Action, Event, isClaimed, isFinal, isUnsettled, State, step } from "./messageState.ts"
+import type { SchemaSource } from "./schemaCache.ts"
+import type { StreamedMessage } from "./streamedMessage.ts"
 
 /** An entry as it came from the broker, with the permits that it has used. It may still be encrypted. */
 export interface Arrived {
@@ -91,7 +93,7 @@ export interface Redelivering {
 
 /** What a delivered entry asks of its session's position. */
 interface Placing {
-  readonly history: ClusterHistory
+  readonly history: Omit<ClusterHistory, "onTaken" | "onSwitch">
   /** Whether the broker redelivers the entry without a request. */
   willBeRedelivered(received: DeliveredEntry): boolean
   /** Whether a seek has moved the subscription since the entry was received. */
@@ -100,6 +102,13 @@ interface Placing {
   isBeforeReset(received: DeliveredEntry): boolean
   /** Called when a message is put back into the receiver queue. */
   onPutBack(message: EntryMessage): void
+}
+
+/** How an entry learns the schema with which it was written. */
+export interface SchemaLookup {
+  sourceOf(received: DeliveredEntry): SchemaSource
+  schemaOf(received: DeliveredEntry): Effect.Effect<SchemaInfo | undefined, PulsarError>
+  recheck(received: DeliveredEntry, used: SchemaInfo): Effect.Effect<SchemaInfo | undefined>
 }
 
 /** A session, as its messages see it. */
@@ -113,17 +122,15 @@ export interface Session {
   /** Grows whenever `isVoid`, `isCovered`, `willBeRedelivered` or `mayRepeat` may have a new answer for some entry. */
   readonly revision: number
   readonly stats: ReceiveStats
-  readonly schemas: WriterSchemas
+  readonly schemas: SchemaLookup
   readonly position: Placing
   readonly acks: Acknowledging
   readonly redelivery: Redelivering
   readonly delivered: DeliveryList
-  readonly entryReader: {
-    /** `onWhole` is called when a chunked message is assembled and decompressed. */
-    readonly chunks: { onWhole(received: DeliveredEntry, size: number): void }
-    /** Called when the entry's payload can't be decompressed. */
-    onUnread(received: DeliveredEntry, error: CompressionError): void
-  }
+  /** Called when a chunked message is assembled and decompressed. */
+  onWhole(received: DeliveredEntry, size: number): void
+  /** Called when the entry's payload can't be decompressed. */
+  onUnread(received: DeliveredEntry, error: CompressionError): void
   /** Called when a message has left the receiver queue. */
   onTaken(message: EntryMessage): void
 }
@@ -416,8 +423,7 @@ export class DeliveredEntry {
     if (this.unsettled === 0) this.onSettled?.()
   }
 
-  // ---- acknowledgement state for the broker
-  // ------------------------------------------------------------------------
+  // ---- acknowledgement state for the broker --------------------------------------------------------------------
 
   /** Whether this message of a batch is individually acknowledged, in this or another delivery of the batch. */
   isAcked(batchIndex: number): boolean {

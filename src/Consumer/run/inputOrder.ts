@@ -4,28 +4,19 @@
  * The broker withholds the messages that an open transaction has acknowledged, and delivers the later ones. After a crash
  * it does so until the transaction expires. Waiting costs little, because that transaction holds back its output as long.
  */
-import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import * as BrokerVersion from "../../Client/brokerVersion.ts"
-import { askTwice, Unknown } from "../../Client/inquiry/answer.ts"
-import { probe } from "../../Client/inquiry/probe.ts"
-import { tooLate } from "../../internal/withTimeLimit.ts"
-import { before, comparePositions, type EntryId, isEntry } from "../../MessageId.ts"
+import { askTwice } from "../../Client/inquiry/answer.ts"
+import { before, comparePositions, type EntryId } from "../../MessageId.ts"
 import type { Internals } from "../../PulsarClient.ts"
 import { timeToLiveOf } from "../../Transaction/commands.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import type { Session } from "../messages/deliveredEntry.ts"
-import { next } from "../position.ts"
-import { isBefore } from "../session/position/continuity.ts"
-import type { ConsumerSession } from "../session/session.ts"
-import { markOf } from "../session/subscription/storedEntries.ts"
+import type { ConsumerSession } from "../session/interfaces.ts"
 
 /** The time between two looks grows from the shortest to the longest. A running consumer ends its commit much sooner. */
 const shortestPauseMillis = 250
 const longestPauseMillis = 5000
 const warnAfterMillis = 1000
-/** How long a probe listens. Under a rate limit it comes after the messages that the consumer has just got. */
-const listenMillis = 60_000
 /** How late a broker may abort an expired transaction. */
 const expiryMarginMillis = 5000
 
@@ -67,12 +58,12 @@ export class InputOrder {
   }
 
   private readonly check = Effect.fnUntraced({ self: this }, function*(this: InputOrder, session: ConsumerSession) {
-    const { epoch, entryReader: { firstArrived }, settings, subscription } = session
+    const { epoch, inquiry: { firstArrived }, settings, state } = session
     if (firstArrived === undefined || !settings.singleActive) return
     const pause = yield* this.pauseFor(session, firstArrived)
     if (session.epoch !== epoch) return
-    if (pause !== undefined) session.epochs.redeliverAfter(pause)
-    else if (subscription.connection === undefined) session.epochs.redeliverAfter(0)
+    if (pause !== undefined) session.settling.redeliverAfter(pause)
+    else if (state.connection === undefined) session.settling.redeliverAfter(0)
     else this.cleared.set(session, epoch)
   })
 
@@ -82,11 +73,11 @@ export class InputOrder {
     session: ConsumerSession,
     first: EntryId
   ) {
-    const answer = yield* Effect.result(askTwice(markBeforeWithheld(session, first)))
+    const answer = yield* Effect.result(askTwice(session.inquiry.markBeforeWithheld(first)))
     const unknown = answer._tag === "Failure" ? answer.failure : undefined
     const known = this.waits.get(session)
     // Without an answer any earlier message may be withheld, so the session waits and asks again.
-    const mark = answer._tag === "Success" ? answer.success : session.subscription.markAtStart ?? before(first)
+    const mark = answer._tag === "Success" ? answer.success : session.inquiry.markAtStart ?? before(first)
     if (mark === undefined) return undefined
     const wait: Wait = known !== undefined && comparePositions(known.mark, mark) === 0
       ? known
@@ -122,30 +113,3 @@ export class InputOrder {
       : Math.min(longestPauseMillis, Math.max(shortestPauseMillis, waited / 4))
   })
 }
-
-/**
- * The mark-delete position, if the broker has left out the entry after it and begun with `first`. The entry left out is
- * unacknowledged, or the position would have moved past it. Undefined if nothing is left out, or the broker reports no position.
- */
-const markBeforeWithheld = Effect.fnUntraced(
-  function*({ position: { readsCompacted }, subscription }: ConsumerSession, first: EntryId) {
-    const { connection, markAtStart } = subscription
-    const adjoins = (mark: EntryId) => !isBefore(mark, before(first))
-    if (connection === undefined || (markAtStart !== undefined && adjoins(markAtStart))) return undefined
-    // Ask again, because the broker acknowledges markers and aborted messages when it passes them.
-    const { mark } = yield* subscription.last(connection)
-    if (mark === undefined || adjoins(mark)) return undefined
-    if (first.entryId > 0n && !readsCompacted) return mark
-    const asker = subscription.askerOn(connection)
-    if (!readsCompacted && BrokerVersion.movesMarksToEntries(connection.serverVersion)) {
-      const previous = yield* markOf(asker, first, "probe")
-      return isEntry(previous) && isBefore(mark, previous) ? mark : undefined
-    }
-    // Only a read shows whether the position is at the end of an earlier ledger, or compaction has removed the entries between.
-    const place = { from: next(mark), purpose: "probe", readCompacted: readsCompacted }
-    const probed = yield* probe(asker, place, listenMillis)
-    // The entry `first` exists, so a silent broker is only slow.
-    if (probed === "silent") return yield* Effect.fail(new Unknown(tooLate("read", Duration.millis(listenMillis))))
-    return probed !== "endOfTopic" && isBefore(mark, probed) && isBefore(probed, first) ? mark : undefined
-  }
-)

@@ -18,7 +18,6 @@ import { type DeliveredEntry, raise, stateOf } from "../messages/deliveredEntry.
 import { entryKeyOf } from "../messages/messageIndex.ts"
 import { Event, State } from "../messages/messageState.ts"
 import type { Settlement } from "../settlement.ts"
-import { fromBeforeMigration } from "../transactionAcks.ts"
 import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold } from "./groupLoop.ts"
 import { HandlerCalls } from "./handlerCalls.ts"
 import { InputOrder } from "./inputOrder.ts"
@@ -91,7 +90,7 @@ class TransactionLoop<A, R> {
   readonly handle = Effect.fnUntraced({ self: this }, function*(this: TransactionLoop<A, R>, group: Group<A>) {
     const { batchIndexAck, letters } = this.deps
     const unfit = this.deps.scalable
-      ? group.map(({ received }) => fromBeforeMigration(received.session.settings)).find(Boolean)
+      ? group.map(({ received }) => received.session.settings.transactionRefusal).find(Boolean)
       : undefined
     if (unfit !== undefined) return yield* notAllowed("runTransactions", unfit, this.deps.topic)
     if (this.order !== undefined) yield* this.order.keep(new Set(group.map(({ received }) => received.session)))

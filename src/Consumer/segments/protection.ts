@@ -7,12 +7,13 @@
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { findAdminService } from "../../Client/adminServices.ts"
+import { viewOf } from "../../Client/inquiry/consumerQuestions.ts"
 import { readable, type Segment } from "../../Client/segments/layout.ts"
 import type { LayoutWatch } from "../../Client/segments/layoutWatch.ts"
 import type { Member } from "../../Client/segments/membership.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { Once } from "../../Warnings/once.ts"
-import type { ConsumerSession } from "../session/session.ts"
+import type { ConsumerSession } from "../session/interfaces.ts"
 
 /** Subscribes to a segment without permits, until the scope closes. Undefined if the segment is pruned, or its cursor is in use. */
 export type Visit = (
@@ -30,11 +31,11 @@ export const placeCursors = Effect.fnUntraced(
     const place = Effect.fnUntraced(function*(segment: Segment) {
       const followsBacklog = isFromEarliest || segment.parents.some((parent) => isBehind.get(parent))
       const session = yield* visit(segment, followsBacklog)
-      const connection = session?.subscription.connection
+      const connection = session?.state.connection
       // In doubt there is a backlog.
       const backlog = connection === undefined || followsBacklog || !segment.isSealed
         ? 1
-        : yield* Effect.match(session!.subscription.view(connection), {
+        : yield* Effect.match(viewOf(connection, session!.settings), {
           onSuccess: (view) => view.backlog,
           onFailure: () => 1
         })

@@ -4,6 +4,7 @@
  *
  * A segment is finished when the broker announces its end: it is sealed, and the subscription has no backlog on it.
  */
+import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
@@ -11,22 +12,23 @@ import type * as Scope from "effect/Scope"
 import * as Semaphore from "effect/Semaphore"
 import { randomUUID } from "node:crypto"
 import { isTopicNotFound } from "../../Client/connection/serverError.ts"
+import { lastEntryBefore } from "../../Client/inquiry/storedEntries.ts"
 import { partOfSegment } from "../../Client/parts.ts"
 import type { Layout, Segment } from "../../Client/segments/layout.ts"
 import type { LayoutWatch } from "../../Client/segments/layoutWatch.ts"
 import type { Deadline } from "../../Client/sessions/supervisor.ts"
+import { monotonicMillis } from "../../internal/monotonicMillis.ts"
+import { withTimeLimit } from "../../internal/withTimeLimit.ts"
 import * as MessageId from "../../MessageId.ts"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../PulsarError.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import * as TopicPosition from "../position.ts"
-import { findTime } from "../seek.ts"
-import type { ConsumerSession } from "../session/session.ts"
+import type { ConsumerSession } from "../session/interfaces.ts"
 import type { SegmentOpening, Sessions } from "../sessions.ts"
 import * as Plan from "./plan.ts"
 import type { Visit } from "./protection.ts"
-import { tendSealed } from "./sealed.ts"
 
 export interface Deps {
   readonly layout: LayoutWatch
@@ -43,7 +45,6 @@ export interface Deps {
 
 interface Open {
   readonly session: ConsumerSession
-  isTended?: boolean
   isLeaving?: boolean
 }
 
@@ -95,7 +96,7 @@ export class Segments {
       this.starts++
       this.open.clear()
       this.finished.clear()
-      for (const { session } of before) session.position.onSeek(TopicPosition.everything, 0)
+      for (const { session } of before) session.seeking.voidMessages()
       yield* Effect.forEach(before, ({ session }) => this.deps.sessions.drop(session), { concurrency: "unbounded" })
       const layout = this.known = this.layout.current
       this.from = position && { position, layout }
@@ -119,7 +120,7 @@ export class Segments {
   }))
 
   fail(error: PulsarError): void {
-    for (const { session } of this.open.values()) session.subscription.sessionState.fail(error)
+    for (const { session } of this.open.values()) session.state.fail(error)
   }
 
   readonly close: Effect.Effect<void> = Effect.suspend(() =>
@@ -181,7 +182,7 @@ export class Segments {
       for (const [id, { session }] of open) {
         if (!session.end.isReached || finished.has(id)) continue
         // A reader's message is acknowledged when it is read, and an interrupted read puts it back.
-        if (session.buffer.isEmpty && !queue.has(session)) yield* this.finish(id)
+        if (session.flow.isEmpty && !queue.has(session)) yield* this.finish(id)
         else yield* this.fork(Effect.map(Effect.sleep("100 millis"), this.wake))
       }
       yield* this.takeLayout()
@@ -193,9 +194,7 @@ export class Segments {
       for (const [id, entry] of open) {
         const segment = this.known.segments.get(id)
         if (!kept.has(id) && entry.isLeaving !== true) yield* this.fork(this.leave(id, entry))
-        if (segment?.isSealed !== true || entry.isTended === true) continue
-        entry.isTended = true
-        entry.session.timers.runUntilStopped(tendSealed(entry.session, this.order !== "any"))
+        if (segment?.isSealed === true) entry.session.end.onSealed?.(this.order !== "any")
       }
       onChange?.()
     })
@@ -221,11 +220,10 @@ export class Segments {
     const start = this.startOf(segment)
     return {
       deadline,
+      generation: this.starts,
       start: start === "finished" ? undefined : start,
       subscribe: {
         initialPosition: isFromEarliest ? Earliest : Latest,
-        // A broker removes a non-durable subscription only some time after its consumer has closed.
-        ...(this.starts > 1 && { subscription: `${this.deps.subscription}-${this.starts}` }),
         ...(this.isAssigned && { keySharedMeta: Plan.bucketDispatchOf(segment) })
       },
       onEnded: this.wake,
@@ -258,22 +256,23 @@ export class Segments {
    * members at once.
    */
   private leave(id: number, entry: Open): Effect.Effect<void> {
-    const { session, session: { buffer, stats, timers } } = entry
+    const { session, session: { flow, stats } } = entry
     const isBack = () => typeof this.order !== "string" && this.order.has(id)
     const isOver = () => this.isPast(id)
     entry.isLeaving = true
     return Effect.gen({ self: this }, function*() {
-      const limit = timers.now + Duration.toMillis(this.deps.operationTimeout)
-      if (!isOver()) buffer.withhold()
-      while (!isOver() && !isBack() && stats.unsettled > buffer.countWithheld) {
-        if (timers.now < limit) {
+      const clock = yield* Clock.Clock
+      const limit = monotonicMillis(clock) + Duration.toMillis(this.deps.operationTimeout)
+      if (!isOver()) flow.withhold()
+      while (!isOver() && !isBack() && stats.unsettled > flow.countWithheld) {
+        if (monotonicMillis(clock) < limit) {
           yield* Effect.sleep("20 millis")
           continue
         }
-        yield* warnOfUnsettled(session, stats.unsettled - buffer.countWithheld)
+        yield* warnOfUnsettled(session, stats.unsettled - flow.countWithheld)
         break
       }
-      if (!isOver() && isBack()) buffer.restoreSetAside()
+      if (!isOver() && isBack()) flow.restoreSetAside()
       else {
         yield* this.deps.sessions.drop(session)
         if (this.open.get(id) === entry) this.open.delete(id)
@@ -287,6 +286,20 @@ export class Segments {
     return Effect.asVoid(Effect.forkIn(effect, this.deps.scope))
   }
 }
+
+/** The last entry of a segment before this time. The search may move the session. */
+const findTime = Effect.fnUntraced(function*(
+  { inquiry, seeking, settings }: ConsumerSession,
+  isSealed: boolean,
+  time: TopicPosition.PublishTime,
+  limit: Duration.Duration
+) {
+  const search = inquiry.ask((asker) => lastEntryBefore(asker, time.millis))
+  const found = isSealed ? yield* withTimeLimit(search, limit, "seek", settings.topic) : undefined
+  if (found !== undefined) return found
+  yield* seeking.seek(time, limit)
+  return inquiry.markAtStart ?? MessageId.earliest
+})
 
 const warnOfUnsettled = (
   { settings: { baseTopic, segment, subscribe } }: ConsumerSession,

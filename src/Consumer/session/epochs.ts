@@ -11,34 +11,30 @@ import { stateOf } from "../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../messages/deliveryLog.ts"
 import type { Undecoded } from "../messages/messageQueue.ts"
 import { isFinal } from "../messages/messageState.ts"
+import type { ReceiveStats } from "../stats.ts"
 import type { AckSender } from "./acknowledging/ackSender.ts"
-import { Component } from "./component.ts"
+import type { SharedChunks } from "./chunks/sharedChunks.ts"
 import type { SessionBuffer } from "./flow/sessionBuffer.ts"
-import type { SessionPosition } from "./position/sessionPosition.ts"
 import type { EntryReader } from "./receiving/entryReader.ts"
 import type { Redelivery } from "./redelivering/redelivery.ts"
-import type { ReceiveStats } from "./stats.ts"
-import type { Subscription } from "./subscription/subscription.ts"
-import type { Timers } from "./timers.ts"
+import { SessionComponent } from "./sessionComponent.ts"
 
-export interface Deps {
-  readonly position: SessionPosition
-  readonly subscription: Subscription
+interface Deps {
   readonly ackSender: AckSender
   readonly redelivery: Redelivery
   readonly buffer: SessionBuffer
-  readonly entryReader: Pick<EntryReader, "chunks" | "firstHeld" | "forgetEpoch">
+  readonly entryReader: EntryReader
+  readonly shared: SharedChunks | undefined
   readonly delivered: DeliveryList
   readonly stats: ReceiveStats
-  readonly timers: Timers
 }
 
-export class Epochs extends Component<Deps> {
+export class Epochs extends SessionComponent<Deps> {
   /** Whether a redelivery of all messages was requested while a SEEK was in flight. */
   private isRedeliveryDeferred = false
 
   /** Starts a new epoch. Drops and returns the undelivered messages, and frees their permits. */
-  begin(): ReadonlyArray<Undecoded> {
+  begin(hasMoved = this.deps.buffer.hasMoved): ReadonlyArray<Undecoded> {
     const { ackSender, buffer, entryReader, position, redelivery, stats } = this.deps
     position.epoch++
     stats.unsettled = 0
@@ -47,7 +43,7 @@ export class Epochs extends Component<Deps> {
     const forgotten = buffer.clear()
     // On a non-durable subscription a resubscribe doesn't bring back the messages that the application holds, so their ack
     // timeouts keep running.
-    redelivery.forgetEpoch(!position.cursor.isLocal || buffer.hasMoved)
+    redelivery.forgetEpoch(!position.cursor.isLocal || hasMoved)
     ackSender.unconfirmed.forgetEpoch(position.cursor.furthest)
     entryReader.forgetEpoch()
     return forgotten
@@ -162,7 +158,7 @@ export class Epochs extends Component<Deps> {
 
   /** Like `resubscribe`, but first lets the broker finish the chunked messages that are tied to a consumer of a Shared subscription. */
   resubscribeBetweenMessages(): void {
-    const { entryReader: { chunks: { shared } }, subscription: { sessionState }, timers } = this.deps
+    const { shared, subscription: { sessionState }, timers } = this.deps
     if (shared?.isInMessage !== true) return this.resubscribe()
     const later = Effect.map(shared.betweenMessages, () => this.resubscribe())
     timers.runUntilStopped(Effect.raceFirst(Effect.asVoid(sessionState.untilLost()), later))

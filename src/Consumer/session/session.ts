@@ -4,36 +4,52 @@
  */
 import type * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
+import type * as Scope from "effect/Scope"
 import type * as ChunkAssembler from "../../Chunking/chunkAssembler.ts"
+import { progressOf } from "../../Chunking/progress.ts"
 import type { StallCure } from "../../Client/adminServices.ts"
 import type { Lookup } from "../../Client/lookup/lookup.ts"
+import type { ConsumerView } from "../../Client/observing/inspectorViews.ts"
+import { SessionState } from "../../Client/sessions/sessionState.ts"
 import type { SilenceCause } from "../../ConnectionState.ts"
 import type { RunFork } from "../../internal/runFork.ts"
-import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
+import type { CompressionError } from "../../Protocol/compression.ts"
+import { CommandType } from "../../Protocol/frame.ts"
+import { type MessageMetadata, pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
 import type { Emit } from "../../Telemetry.ts"
+import type { PermitAccount } from "../consumer.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
 import { closedError } from "../errors.ts"
-import { allOf, type EntryMessage, type Session } from "../messages/deliveredEntry.ts"
+import { allOf, type DeliveredEntry, type EntryMessage } from "../messages/deliveredEntry.ts"
 import { DeliveryList, type DeliveryLog } from "../messages/deliveryLog.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import type { Settings } from "../settings.ts"
+import { ReceiveStats } from "../stats.ts"
 import type { ReceiveTraps } from "../watch/traps.ts"
-import { Acknowledgements } from "./acknowledging/acknowledgements.ts"
 import { AckSender } from "./acknowledging/ackSender.ts"
+import { BrokerEvents } from "./brokerEvents.ts"
+import { ChunkReceiver } from "./chunks/chunkReceiver.ts"
+import { SharedChunks } from "./chunks/sharedChunks.ts"
+import type { EndWatch } from "./end/endWatch.ts"
+import { Termination } from "./end/termination.ts"
 import { Epochs } from "./epochs.ts"
 import { SessionBuffer } from "./flow/sessionBuffer.ts"
 import { SilenceWatch } from "./flow/silence.ts"
-import { Moves } from "./moves.ts"
+import { type SchemaSettings, WriterSchemas } from "./flow/writerSchemas.ts"
+import type { ConsumerSession, Inquiry, Lifetime, Seeking, Settling } from "./interfaces.ts"
 import type { ReaderHooks } from "./position/readerHooks.ts"
 import { SessionPosition } from "./position/sessionPosition.ts"
+import { PositionQuestions } from "./positionQuestions.ts"
 import { EntryReader } from "./receiving/entryReader.ts"
-import { type SchemaSettings, WriterSchemas } from "./receiving/writerSchemas.ts"
 import { Redelivery } from "./redelivering/redelivery.ts"
-import { ReceiveStats } from "./stats.ts"
-import { LastMessage } from "./subscription/lastMessage.ts"
-import { Subscription } from "./subscription/subscription.ts"
-import { Termination } from "./subscription/termination.ts"
+import { Repositioning } from "./repositioning.ts"
+import { Seal } from "./segments/seal.ts"
+import type { Core } from "./sessionComponent.ts"
+import { Acknowledgements } from "./settling/acknowledgements.ts"
+import { TransactionAcks } from "./settling/transactionAcks.ts"
+import { Subscribing } from "./subscribing.ts"
+import { Subscription } from "./subscription.ts"
 import { type Timer, Timers } from "./timers.ts"
 
 interface Deps {
@@ -49,74 +65,153 @@ interface Deps {
   readonly letters: LetterWriter | undefined
   readonly emit: Emit | undefined
   readonly nextConsumerId: () => number
+  readonly pause: (millis: number) => Effect.Effect<void>
   readonly onSilence: (cause: SilenceCause) => void
   readonly onActive: ((isActive: boolean) => void) | undefined
   readonly onEnded: () => void
-  /** Called when someone else may have reset the subscription. */
   readonly onReset: (() => void) | undefined
   readonly onRead: (() => void) | undefined
   /** Makes a reader's part of the position. A consumer has none. */
   readonly readerOf: (session: ConsumerSession) => ReaderHooks | undefined
 }
 
-export class ConsumerSession implements Session {
+/** Makes a session that isn't subscribed yet. It assembles chunks until the scope closes. */
+export const makeSession = (settings: Settings, deps: Deps): Effect.Effect<ConsumerSession, never, Scope.Scope> =>
+  Effect.suspend(() => {
+    const session = new WiredSession(settings, deps)
+    return Effect.as(session.chunks.assemble, session)
+  })
+
+class WiredSession implements ConsumerSession {
   readonly settings: Settings
   readonly stats = new ReceiveStats()
-  readonly timers: Timers
+  readonly state: SessionState
+  readonly reader: ReaderHooks | undefined
   readonly position: SessionPosition
-  readonly subscription: Subscription
   readonly schemas: WriterSchemas
-  readonly buffer: SessionBuffer
-  readonly ackSender: AckSender
+  readonly flow: SessionBuffer
   readonly delivered: DeliveryList
   readonly redelivery: Redelivery
-  readonly entryReader: EntryReader
+  readonly chunks: ChunkReceiver
   readonly acks: Acknowledgements
-  readonly epochs: Epochs
-  readonly moves: Moves
-  readonly lastMessage: LastMessage
-  readonly end: Termination
+  readonly end: EndWatch
+  readonly seeking: Seeking
+  readonly inquiry: Inquiry
+  readonly settling: Settling
+  readonly attach: Lifetime["attach"]
+  private readonly timers: Timers
+  private readonly subscription: Subscription
+  private readonly ackSender: AckSender
+  private readonly shared: SharedChunks | undefined
+  private readonly entryReader: EntryReader
+  private readonly epochs: Epochs
   private readonly silence: SilenceWatch
   private readonly queue: MessageQueue
 
+  // Each part gets the earlier parts that it uses. The arrow functions are its only calls to later ones.
   constructor(settings: Settings, deps: Deps) {
-    this.settings = settings
-    this.queue = deps.queue
-    const { assembler, clock, runFork } = deps
-    // Each part gets parts that were built before it. It reaches a later one only through a narrow view of `session`.
+    const { assembler, clock, emit, letters, log, lookup, nextConsumerId, pause, runFork, stallCure, traps } = deps
+    const { onActive, onEnded, onRead, onReset, onSilence } = deps
+    const { consumerId } = this.settings = settings
+    const { stats } = this
+    const queue = this.queue = deps.queue
     const timers = this.timers = new Timers(clock, runFork, this)
-    const position = this.position = new SessionPosition(
-      settings,
-      clock.currentTimeMillisUnsafe(),
-      deps.readerOf(this)
-    )
-    const subscription = this.subscription = new Subscription(settings, { ...deps, position, session: this, timers })
-    const base = { ...deps, session: this, stats: this.stats, position, subscription, timers }
-    const schemas = this.schemas = new WriterSchemas(
-      settings.baseTopic,
-      deps.schemas,
-      subscription.sessionState,
-      runFork
-    )
-    const buffer = this.buffer = new SessionBuffer(settings, base)
-    const onIdleBacklog = () => this.entryReader.chunks.shared?.watchSubscription()
-    const silence = this.silence = new SilenceWatch(settings, { ...base, buffer, onIdleBacklog })
-    const ackSender = this.ackSender = new AckSender(settings, base)
+    const reader = this.reader = deps.readerOf(this)
+    const position = this.position = new SessionPosition(settings, clock.currentTimeMillisUnsafe(), reader)
+    const state: SessionState = this.state = new SessionState({
+      add: (connection) => connection.handlers.addConsumer(consumerId, events),
+      remove: (connection) => events.stopListening(connection),
+      close: (requestId) => ({ type: CommandType.CLOSE_CONSUMER, closeConsumer: { consumerId, requestId } })
+    })
+    const subscription = this.subscription = new Subscription(settings, {
+      nextConsumerId,
+      position,
+      runFork,
+      state,
+      timers
+    })
+    const core: Core = { position, runFork, settings, subscription, timers }
+    const schemas = this.schemas = new WriterSchemas(settings.baseTopic, deps.schemas, state, runFork)
+    const buffer = this.flow = new SessionBuffer(core, { clock, emit, onRead, queue, schemas, session: this, traps })
+    const silence = this.silence = new SilenceWatch(core, {
+      buffer,
+      onSilence,
+      onIdleBacklog: () => this.shared?.watchSubscription(),
+      // Ask only while the application waits, because it can't seek after the end.
+      onNothingToReceive: () => queue.isAwaited && this.end.askForAnnouncement()
+    })
+    const ackSender = this.ackSender = new AckSender(core, {})
     const delivered = this.delivered = new DeliveryList({
-      log: deps.log,
+      log,
       part: settings,
-      needsSettling: settings.isPersistent && position.reader === undefined,
+      needsSettling: settings.isPersistent && reader === undefined,
       isCovered: (entry) => ackSender.duplicates.isDone(entry)
     })
-    const holdMillis = assembler.options.config.expireIncompleteAfter
-    const redelivery = this.redelivery = new Redelivery(settings, { ...base, ackSender, delivered, holdMillis })
-    const parts = { ...base, ackSender, buffer, delivered, redelivery, silence }
-    const entryReader = this.entryReader = new EntryReader(settings, parts)
-    const acks = this.acks = new Acknowledgements(settings, { ...parts, chunks: entryReader.chunks })
-    const epochs = this.epochs = new Epochs(settings, { ...parts, entryReader })
-    this.moves = new Moves(settings, { ...parts, acks, entryReader, epochs, schemas })
-    const lastMessage = this.lastMessage = new LastMessage(settings, base)
-    this.end = new Termination(settings, { ...parts, lastMessage })
+    const redelivery = this.redelivery = new Redelivery(core, {
+      ackSender,
+      delivered,
+      letters,
+      stats,
+      traps,
+      holdMillis: assembler.options.config.expireIncompleteAfter,
+      redeliverAll: () => this.epochs.redeliverAll(),
+      resubscribe: () => this.epochs.resubscribeBetweenMessages(),
+      onRedelivery: () => this.end.onRedelivery?.()
+    })
+    this.chunks = new ChunkReceiver(core, { ackSender, assembler, buffer, emit, letters, redelivery, session: this })
+    const { chunks } = this
+    const shared = this.shared = settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Shared
+      ? new SharedChunks(core, { assembler, buffer, chunks, redelivery, stallCure, traps })
+      : undefined
+    const entryReader = this.entryReader = new EntryReader(core, {
+      ackSender,
+      buffer,
+      chunks,
+      emit,
+      redelivery,
+      session: this,
+      shared,
+      silence,
+      traps,
+      onFreshEntry: () => this.end.onEntry?.(),
+      resubscribeFrom: (earlier) => this.epochs.resubscribe({ earlier })
+    })
+    const acks = this.acks = new Acknowledgements(core, { ackSender, chunks, delivered, redelivery, stats, traps })
+    const epochs = this.epochs = new Epochs(core, {
+      ackSender,
+      buffer,
+      delivered,
+      entryReader,
+      redelivery,
+      shared,
+      stats
+    })
+    const end = this.end = settings.endsWithSeal === true
+      ? new Seal(core, { ackSender, buffer, chunks, onEnded, redelivery, stats })
+      : new Termination(core, { buffer, entryReader, onEnded, pause, queue, redelivery })
+    const seeking = this.seeking = new Repositioning(core, { ackSender, buffer, clock, delivered, epochs, shared })
+    const events = new BrokerEvents(core, { ackSender, buffer, end, entryReader, epochs, lookup, onActive })
+    const watchers = [schemas, silence, end, shared, reader]
+    const subscribing = new Subscribing(core, { ackSender, acks, buffer, epochs, events, onReset, seeking, watchers })
+
+    this.attach = (connection, time) => subscribing.attach(connection, time)
+    this.inquiry = new PositionQuestions(core, { ackSender, buffer, end, entryReader })
+    this.settling = {
+      unfitForAck: (id) => acks.unfitForAck(id),
+      unfitForNack: (id) => redelivery.unfitForNack(id),
+      acknowledgeId: (id) => acks.acknowledgeId(id),
+      acknowledgeUpToId: (id) => acks.acknowledgeUpToId(id),
+      nackId: (id) => redelivery.declineId(id),
+      acknowledgeIn: (transaction, message, returns) => {
+        const own = transaction.acks.get(this) as TransactionAcks | undefined ??
+          new TransactionAcks(core, { ackSender, acks, redelivery, returns, transaction })
+        transaction.acks.set(this, own)
+        return "received" in message ? own.noteMessage(message) : own.noteId(message)
+      },
+      flushAcks: () => ackSender.flush(),
+      redeliverAll: () => epochs.redeliverAll(),
+      redeliverAfter: (millis) => epochs.redeliverAfter(millis)
+    }
   }
 
   get epoch(): number {
@@ -127,9 +222,16 @@ export class ConsumerSession implements Session {
     return this.position.epoch + this.position.movedAt + this.ackSender.duplicates.revision
   }
 
-  /** Whether all that has arrived is in the receiver queue, or has left it. */
+  get permits(): PermitAccount {
+    return this.flow.permits.accountUnsafe
+  }
+
+  get assemblies(): ConsumerView["assemblies"] {
+    return progressOf(this.chunks.assembly, this.settings.topic, this.flow.time.now())
+  }
+
   get isDrained(): boolean {
-    return this.buffer.isEmpty && this.entryReader.isIdle
+    return this.flow.isEmpty && this.entryReader.isIdle
   }
 
   onTimer(timer: Timer, now: number): void {
@@ -143,15 +245,15 @@ export class ConsumerSession implements Session {
       case "ackTimeout":
         return this.redelivery.redeliverLate(now)
       case "stall":
-        return this.entryReader.chunks.shared?.checkForStall()
+        return this.shared?.checkForStall()
       case "stranded":
-        return this.entryReader.chunks.shared?.checkSuspects()
+        return this.shared?.checkSuspects()
       case "delay":
-        return this.buffer.releaseDue(now)
+        return this.flow.releaseDue(now)
       case "silence":
         return this.silence.check()
       case "firstPermits":
-        return this.buffer.open()
+        return this.flow.open()
     }
   }
 
@@ -166,15 +268,22 @@ export class ConsumerSession implements Session {
     // A message from before a resubscribe or redeliver-all request frees no permits, because they were all freed then.
     if (received.epoch !== this.epoch) return
     received.ackGuard?.onDelivered(allOf(received))
-    this.buffer.permits.giveBack(permits, heldBytes)
+    this.flow.permits.giveBack(permits, heldBytes)
   }
 
-  /** Sends the pending acknowledgements, and closes the consumer on the broker. Unacknowledged messages stay unacknowledged. */
+  onWhole(received: DeliveredEntry, size: number): void {
+    this.chunks.onWhole(received, size)
+  }
+
+  onUnread(received: DeliveredEntry, error: CompressionError): void {
+    this.entryReader.onUnread(received, error)
+  }
+
   readonly close: Effect.Effect<void> = Effect.suspend(() => this.ackSender.drain()).pipe(
     Effect.andThen(() => this.acks.acknowledgeHalfDoneBatches()),
     Effect.andThen(() => {
       this.ackSender.flush()
-      const { entryReader: { chunks: { shared } }, subscription: { connection }, timers: { now } } = this
+      const { shared, subscription: { connection }, timers: { now } } = this
       if (shared?.mustWait !== true || connection!.options.closeRequests.isInHurry(now)) return this.stop()
       shared.beginLeaving()
       // Forget all messages, so that no timer nacks or acknowledges one during the wait.
@@ -183,10 +292,9 @@ export class ConsumerSession implements Session {
     })
   )
 
-  /** Fails the session for good, and passes the error to the consumer's Streams and `receive` calls. */
   fail(error: PulsarError.PulsarError): void {
     this.ackSender.flush()
-    this.subscription.sessionState.fail(error)
+    this.state.fail(error)
     this.queue.fail(error)
   }
 
@@ -197,13 +305,9 @@ export class ConsumerSession implements Session {
     this.schemas.stopWaiting()
     this.ackSender.stop()
     this.entryReader.stop()
-    return this.subscription.sessionState.close(closedError("session", this.settings.topic), spentMillis)
+    return this.state.close(closedError("session", this.settings.topic), spentMillis)
   }
 
-  /**
-   * Deletes the subscription on the broker, and stops the session. Uninterruptible, so that the outcome is always
-   * known.
-   */
   readonly unsubscribe = (force: boolean): Effect.Effect<void, PulsarError.PulsarError> =>
     Effect.uninterruptible(Effect.suspend(() => {
       this.ackSender.flush()

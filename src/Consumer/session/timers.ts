@@ -2,7 +2,7 @@
  * The timers of a consumer session, in one table. Each is one fiber that sleeps until the earliest time it was set to,
  * however many messages wait for it.
  *
- * The table decides nothing: `ConsumerSession.onTimer` has a line for each timer. Chunks expire by the sweep of the
+ * The table decides nothing: `onTimer` in `session.ts` has a line for each timer. Chunks expire by the sweep of the
  * assembler, which a consumer's sessions share.
  */
 import type * as Clock from "effect/Clock"

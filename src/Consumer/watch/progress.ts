@@ -85,7 +85,7 @@ export const watchProgress = Effect.fnUntraced(function*(options: CheckedOptions
     }, limit)
     memory = next
     if (stall === undefined) return
-    const queued = sessions.all.reduce((sum, { buffer }) => sum + buffer.permits.accountUnsafe.queued, 0)
+    const queued = sessions.all.reduce((sum, { permits }) => sum + permits.queued, 0)
     const name = "message" in stall ? TopicName.baseOf(stall.message.topic) : topic
     runFork(logWarning(stall.code, name, `${name}: ${textOf(stall, now, queued, options)}`))
   })

@@ -136,8 +136,7 @@ export class ReceiveTraps {
 
   onBatch({ batchSize, session, topic }: DeliveredEntry, batch: BatchView): void {
     const { once } = this.deps
-    // The keys of a segment's batch share a bucket, and so a consumer.
-    if (session.settings.segment >= 0) return
+    if (session.settings.groupsKeys === true) return
     if (this.options.type !== "keyShared" || batchSize < 2 || once.isDone("batch_mixes_keys")) return
     // A right program would pay for the search for ever, so after its first batches only samples are checked.
     if ((++this.batches > allChecked && this.batches % sampleEvery !== 0) || !batch.mixesKeys()) return

@@ -101,9 +101,9 @@ export class SendPipeline {
     return this.state.limits.places
   }
 
-  /** Also counts the messages that come from a sealed segment, and wait for a queue slot again. */
-  get unconfirmedMessages(): number {
-    return this.pendingMessages + (this.deps.settings.segment >= 0 ? this.state.queue.movedMessages : 0)
+  /** The messages that were pending in another pipeline, and wait for a queue slot again. */
+  get movedMessages(): number {
+    return this.state.queue.movedMessages
   }
 
   /**

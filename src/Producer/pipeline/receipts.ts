@@ -18,7 +18,7 @@ import type { Deps, SendState } from "./state.ts"
 export class Receipts {
   /** False for an old broker whose deduplication drops chunks, so that no chunked message arrives complete. */
   deduplicatesChunks = true
-  /** On a segment: the id of the latest receipt. Entries without one can only be stored behind it. */
+  /** The id of the latest receipt. Entries without one can only be stored behind it. */
   lastId: MessageIdData | undefined
   private readonly deps: Deps
   private readonly state: SendState
@@ -38,7 +38,7 @@ export class Receipts {
     const outcome = this.state.pending.receipt(sequenceId, isOutOfTurn)
     if (outcome._tag === "LostOrder") return false
     if (outcome._tag === "Completed") {
-      if (id !== undefined && this.deps.settings.segment >= 0) this.lastId = id
+      if (id !== undefined) this.lastId = id
       this.complete(outcome.entry, id)
       this.run()
     }

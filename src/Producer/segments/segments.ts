@@ -8,6 +8,7 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Queue from "effect/Queue"
 import * as Scope from "effect/Scope"
+import { v4 as uuidV4 } from "uuid"
 import { partOfSegment } from "../../Client/parts.ts"
 import { indexAt, type Segment } from "../../Client/segments/layout.ts"
 import type { LayoutWatch } from "../../Client/segments/layoutWatch.ts"
@@ -24,6 +25,7 @@ import type { ProducerSession } from "../session.ts"
 import { dueSuccessions, type Succession } from "./handover.ts"
 import { segmentHashOf } from "./keyHash.ts"
 import { findLostReceipts } from "./lostReceipts.ts"
+import { SegmentSession } from "./segmentSession.ts"
 
 export interface Deps {
   readonly layout: LayoutWatch
@@ -32,7 +34,10 @@ export interface Deps {
   /** Outlasts the producer's closing, during which segments may be sealed too. */
   readonly scope: Scope.Scope
   readonly runFork: RunFork
-  readonly makeSession: (own: Partial<Settings>) => Effect.Effect<ProducerSession, never, Scope.Scope>
+  readonly makeSession: (
+    kind: typeof SegmentSession,
+    own: Partial<Settings>
+  ) => Effect.Effect<SegmentSession, never, Scope.Scope>
   readonly connect: (
     session: ProducerSession,
     how: Pick<Supervisor.Options, "deadline" | "fail">
@@ -40,7 +45,7 @@ export interface Deps {
 }
 
 interface Member {
-  readonly session: ProducerSession
+  readonly session: SegmentSession
   readonly scope: Scope.Closeable
   /** `settled` is a sealed segment that knows which of its messages are stored. */
   state: "lazy" | "opening" | "open" | "sealed" | "settled"
@@ -139,7 +144,8 @@ export class Segments {
     // A producer that finds a child taken has lost the topic. It must neither wait for the child, nor take it from the new owner.
     const accessMode = this.opened.isDone && settings.accessMode !== Shared ? Exclusive : settings.accessMode
     const own = { ...partOfSegment(layout.current, segment), bucketSplits: segment.bucketSplits, accessMode }
-    const session = yield* Scope.provide(makeSession(own), scope)
+    // Each segment counts its sequence ids anew, so a chunked message that moves needs another part of its uuid to change.
+    const session = yield* Scope.provide(makeSession(SegmentSession, { ...own, instance: uuidV4() }), scope)
     const member: Member = { session, scope, state: "lazy" }
     this.members.set(segment.id, member)
     this.fork(member, Effect.map(session.sessionState.ended.await, (error) => error && this.fail(error)))

@@ -11,7 +11,6 @@ import * as Logger from "effect/Logger"
 import * as References from "effect/References"
 import * as Schedule from "effect/Schedule"
 import * as Stream from "effect/Stream"
-import * as Seek from "../../Consumer/seek.ts"
 import type { Delivery } from "../../Message.ts"
 import { comparePositions } from "../../MessageId.ts"
 import { isNotFound } from "../../PulsarAdmin.ts"
@@ -31,7 +30,10 @@ const positionsOf = ({ sessions }: Opened, { timeout }: Look) =>
   Effect.forEach(
     sessions,
     (session) =>
-      Effect.map(Seek.last(session, Duration.seconds(timeout)), (last) => ({ ...last, topic: session.settings.topic })),
+      Effect.map(
+        session.inquiry.last(Duration.seconds(timeout)),
+        (last) => ({ ...last, topic: session.settings.topic })
+      ),
     { concurrency: 8 }
   )
 

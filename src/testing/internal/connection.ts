@@ -110,6 +110,10 @@ export class Connection implements BrokerConnection, Session {
     }
     const entry = command.send == null ? undefined : Frame.decodeEntry(body)
     const received: Received = { body, entry }
+    // An idle consumer asks for the topic's end by acknowledging nothing. Tests that count or script acknowledgements don't mean that.
+    if (command.ack?.messageId.length === 0 && !Object.hasOwn(command.ack, "requestId")) {
+      return this.handle(name, command, received)
+    }
     const logged = this.record(name, command, received)
     const action = this.broker.script.match(logged)
     if (action === undefined) this.handle(name, command, received)

@@ -15,25 +15,13 @@ import * as Frame from "../../../Protocol/frame.ts"
 import { type MessageIdDataInput, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../../PulsarError.ts"
 import type { Receipt } from "../../messages/deliveredEntry.ts"
-import { Component } from "../component.ts"
-import type { Continuity } from "../position/continuity.ts"
-import { slices, type Subscription } from "../subscription/subscription.ts"
-import type { Timers } from "../timers.ts"
+import { SessionComponent } from "../sessionComponent.ts"
+import { slices } from "../subscription.ts"
 import { type Acks, type Part, UnconfirmedAcks } from "./unconfirmedAcks.ts"
-
-interface Deps {
-  readonly timers: Timers
-  /**
-   * Provides the connection, and tells whether a seek is in flight. An acknowledgement sent during a seek would apply to
-   * the new position, so it waits until the seek has ended.
-   */
-  readonly subscription: Subscription
-  readonly position: { readonly continuity: Continuity }
-}
 
 const ackType = pulsar.proto.CommandAck.AckType
 
-export class AckSender extends Component<Deps> {
+export class AckSender extends SessionComponent {
   readonly unconfirmed = new UnconfirmedAcks<Receipt>(
     this.settings.ackGroupSize,
     () => new Completion(),
@@ -104,11 +92,12 @@ export class AckSender extends Component<Deps> {
     return this.schedule()
   }
 
-  /** Acknowledges some messages of a batch. */
-  addPart(part: Part): Receipt | undefined {
-    if (this.isCommitted) return undefined
-    this.unconfirmed.addPart(part)
-    return this.schedule()
+  /**
+   * Acknowledges entries that the broker had to send although they are before the session's position. On a non-durable consumer
+   * the application may still hold an earlier delivery of them, and must settle it itself.
+   */
+  addDropped(entries: ReadonlyArray<MessageId.EntryId>): void {
+    if (!this.deps.position.passesUnsettled) this.addEntries(entries)
   }
 
   /** Acknowledges unreadable entries at once, with a validation error. */
@@ -119,6 +108,13 @@ export class AckSender extends Component<Deps> {
     for (const slice of slices(connection, ids)) {
       connection.send(this.ackCommand(ackType.Individual, slice, { validationError }))
     }
+  }
+
+  /** Acknowledges some messages of a batch. */
+  addPart(part: Part): Receipt | undefined {
+    if (this.isCommitted) return undefined
+    this.unconfirmed.addPart(part)
+    return this.schedule()
   }
 
   /** Sends what was added to `unconfirmed`, now or with its group. */
@@ -142,6 +138,7 @@ export class AckSender extends Component<Deps> {
    * FLOW.
    */
   flush(): void {
+    // An acknowledgement sent during a seek would apply to the new position, so it waits.
     const { connection, isSeeking } = this.deps.subscription
     if (connection === undefined || isSeeking) return
     // Acknowledgements that are resent need a new ack receipt even if nobody waits for it, because its timeout triggers the

@@ -5,9 +5,9 @@
  * Each acknowledgement is kept until the broker has answered, and is resent after a lost connection.
  */
 import { type EntryId, further, keyOf } from "../../../MessageId.ts"
+import { CumulativeAckGuard } from "../../messages/cumulativeAck.ts"
 import type { Word } from "../../messages/deliveredEntry.ts"
 import { AckedDuplicates } from "./ackedDuplicates.ts"
-import { CumulativeAckGuard } from "./cumulativeAck.ts"
 
 /** A partly acknowledged batch. Its ack set is read only when the command is sent. */
 export interface Part {

@@ -10,45 +10,28 @@ import * as ChunkPlacement from "../../../Chunking/chunkPlacement.ts"
 import * as ChunkTelemetry from "../../../Chunking/chunkTelemetry.ts"
 import * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import { SpareBuffers } from "../../../Chunking/spareBuffers.ts"
-import type { StallCure } from "../../../Client/adminServices.ts"
-import * as BrokerVersion from "../../../Client/brokerVersion.ts"
-import { readSealed } from "../../../Client/inquiry/sealedEntries.ts"
 import { pinsMore } from "../../../internal/bytes.ts"
 import { IncompleteMessage, Message } from "../../../Message.ts"
 import * as MessageId from "../../../MessageId.ts"
-import { type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
+import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import type { Emit } from "../../../Telemetry.ts"
 import type { LetterWriter } from "../../deadLetter/writer.ts"
 import { allOf, type Arrived, DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
 import { Event, State } from "../../messages/messageState.ts"
-import type { ReceiveTraps } from "../../watch/traps.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
-import { Component } from "../component.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
-import type { SessionPosition } from "../position/sessionPosition.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
-import type { Subscription } from "../subscription/subscription.ts"
-import type { Timers } from "../timers.ts"
-import { SharedChunks } from "./sharedChunks.ts"
+import { SessionComponent } from "../sessionComponent.ts"
 import { StreamedMessages } from "./streamingAssembly.ts"
 
-export interface Deps {
-  readonly session: Session & { readonly epochs: { resubscribe(options: { earlier: MessageId.EntryId }): void } }
-  readonly subscription: Subscription
-  readonly position: SessionPosition
+interface Deps {
+  readonly session: Session
   readonly ackSender: AckSender
   readonly redelivery: Redelivery
   readonly buffer: SessionBuffer
   readonly assembler: ChunkAssembler.ChunkAssembler<MessageMetadata>
-  readonly timers: Timers
   readonly emit: Emit | undefined
-  readonly stallCure: StallCure | undefined
   readonly letters: LetterWriter | undefined
-  readonly traps: ReceiveTraps
-  readonly entryReader: {
-    drop(entries: ReadonlyArray<MessageId.EntryId>, permits: number): void
-    warnNoMemory(what: string, cause: Error): void
-  }
 }
 
 /**
@@ -57,12 +40,13 @@ export interface Deps {
  */
 const yieldAfterBytes = 4 * 1024 * 1024
 
-export class ChunkReceiver extends Component<Deps> {
-  private readonly isShared = this.settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Shared
+export class ChunkReceiver extends SessionComponent<Deps> {
   /** The chunked messages that the application reads as streams. */
   private readonly streamed: StreamedMessages = new StreamedMessages({
-    ...this.deps,
     settings: this.settings,
+    session: this.deps.session,
+    subscription: this.deps.subscription,
+    buffer: this.deps.buffer,
     chunks: this
   })
   private readonly source: ChunkTelemetry.ConsumerSource = {
@@ -71,9 +55,6 @@ export class ChunkReceiver extends Component<Deps> {
     consumerId: this.settings.consumerId
   }
   private stepUnsafe: ChunkAssembler.Step<MessageMetadata> = () => []
-  readonly shared: SharedChunks | undefined = this.isShared
-    ? new SharedChunks(this.settings, { ...this.deps, chunks: this })
-    : undefined
   /**
    * The earliest entry that waits for chunk assembly or redelivery. A non-durable resubscribe must not start after it.
    */
@@ -81,7 +62,6 @@ export class ChunkReceiver extends Component<Deps> {
   /** Whether chunks or unreadable entries await redelivery. If so, `heldFrom` is kept until the next resubscribe. */
   private isWaitingForChunks = false
   private readonly spare = this.settings.poolMessages ? new SpareBuffers() : undefined
-  private hasSeenChunk = false
 
   /** Registers the session with the chunk assembler and its expiry sweep, until the scope closes. */
   readonly assemble: Effect.Effect<void, never, Scope.Scope> = Effect.suspend(() =>
@@ -98,27 +78,8 @@ export class ChunkReceiver extends Component<Deps> {
     return Ref.getUnsafe(this.deps.assembler.state)
   }
 
-  private onFirstChunk(): void {
-    this.hasSeenChunk = true
-    const version = this.deps.subscription.connection?.serverVersion ?? ""
-    if (!this.isShared) return
-    if (BrokerVersion.keepsChunksTogether(version)) return this.deps.traps.onFirstChunk(this.settings.topic, version)
-    this.warn(
-      "chunks_spread",
-      `the broker (${version}) spreads the chunks of a message over the consumers of a Shared ` +
-        "subscription; use one consumer, the type failover, or Pulsar 3.0"
-    )
-  }
-
-  onChunk({ checksum, command, cost, entry, metadata, payload, weight }: Arrived): void {
-    const { buffer, position: { reader }, session } = this.deps
-    const step = reader?.admitChunk(entry, metadata) ?? "read"
-    if (step === "drop") return this.deps.entryReader.drop([entry], cost)
-    if (step !== "read") {
-      buffer.permits.giveBack(cost)
-      return session.epochs.resubscribe({ earlier: step })
-    }
-    if (!this.hasSeenChunk) this.onFirstChunk()
+  onChunk({ checksum, command, entry, metadata, payload, weight }: Arrived): void {
+    const { buffer, position: { reader } } = this.deps
     const chunk = ChunkAssembly.chunk(metadata, {
       source: this.source,
       entry,
@@ -148,30 +109,6 @@ export class ChunkReceiver extends Component<Deps> {
     if (connection !== undefined && payload.length >= yieldAfterBytes) connection.yieldsAfterRead = true
   }
 
-  /**
-   * Acknowledges the chunks of messages that the seal of a segment has cut. Their producers send them again whole, and the chunks would
-   * keep the segment from ending. Another consumer may have the rest, so this reads the segment to be sure that no last chunk is stored.
-   */
-  acknowledgeCutMessages(whole: Set<string>): Effect.Effect<void> {
-    const { subscription, subscription: { connection } } = this.deps
-    const { topic } = this.settings
-    const pending = ChunkAssembly.pendingOf(this.assembly, topic).filter(({ uuid }) => !whole.has(uuid))
-    if (connection === undefined || pending.length === 0) return Effect.void
-    const cut = new Map(pending.map((message) => [message.uuid, message]))
-    const from = MessageId.firstOf(pending.map(({ entry }) => entry))
-    const until = ({ chunkId, numChunksFromMsg, uuid }: MessageMetadata) => {
-      if (chunkId === numChunksFromMsg - 1 && cut.delete(uuid)) whole.add(uuid)
-      return cut.size === 0
-    }
-    const read = readSealed(subscription.askerOn(connection), { from, purpose: "chunks" }, until)
-    // Without an answer nothing is acknowledged, and the caller asks again.
-    return Effect.ignore(Effect.map(Effect.timeout(read, "5 minutes"), () => {
-      for (const { producerName, uuid } of cut.values()) {
-        this.stepOutsideRead({ _tag: "Cut", topic, producerName, uuid })
-      }
-    }))
-  }
-
   private step(event: ChunkAssembly.Event<MessageMetadata>): void {
     this.onOutputs(this.stepUnsafe(event))
   }
@@ -186,7 +123,7 @@ export class ChunkReceiver extends Component<Deps> {
   }
 
   private onOutputs(outputs: ReadonlyArray<ChunkAssembly.Output<MessageMetadata>>): void {
-    const { ackSender, buffer, position: { cursor }, entryReader, redelivery } = this.deps
+    const { ackSender, buffer, position: { cursor }, redelivery } = this.deps
     for (const output of outputs) {
       if ("age" in output) {
         this.deps.session.stats.onAssembled?.(output._tag === "Incomplete" ? output.reason : "completed", output.age)
@@ -198,7 +135,8 @@ export class ChunkReceiver extends Component<Deps> {
         case "Deliver": {
           if (cursor.isDropped(output.entries, -1)) {
             cursor.done(output.entries)
-            entryReader.drop([...output.entries, ...output.stale], output.permits)
+            ackSender.addDropped(allOf(output))
+            buffer.permits.giveBack(output.permits)
             break
           }
           const received = this.receivedParts(output, undefined)
@@ -270,7 +208,7 @@ export class ChunkReceiver extends Component<Deps> {
     try {
       return ChunkPlacement.join(payloads)
     } catch (cause) {
-      this.deps.entryReader.warnNoMemory("could not be assembled, and will be redelivered", cause as Error)
+      this.warnNoMemory("could not be assembled, and will be redelivered", cause as Error)
       received.raise(-1, Event.nack)
       return undefined
     }
@@ -363,7 +301,7 @@ export class ChunkReceiver extends Component<Deps> {
     this.deps.session.acks.ackGuard?.hold([entry])
   }
 
-  /** Holds the place of an entry that is redelivered unread, and may be a chunk. */
+  /** Remembers an unread entry until its redelivery, because it may be a chunk. */
   holdUnread(entry: MessageId.EntryId): void {
     this.holdEntry(entry)
     if (this.deps.session.acks.ackGuard !== undefined) this.isWaitingForChunks = true

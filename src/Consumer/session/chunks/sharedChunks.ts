@@ -12,9 +12,11 @@ import type { Connection } from "../../../Client/connection/connection.ts"
 import { sleepOnEitherClock } from "../../../internal/sleepOnEitherClock.ts"
 import { compareEntries, type EntryId, lastOf } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
-import { Component } from "../component.ts"
+import type { ReceiveTraps } from "../../watch/traps.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
+import { SessionComponent } from "../sessionComponent.ts"
+import type { ChunkReceiver } from "./chunkReceiver.ts"
 import { type Deps as WatchDeps, StalledSubscription } from "./stalledSubscription.ts"
 import { StallWatch } from "./stalls.ts"
 import { type Tie, Ties } from "./ties.ts"
@@ -23,10 +25,8 @@ interface Deps extends WatchDeps {
   readonly buffer: SessionBuffer
   readonly redelivery: Pick<Redelivery, "redeliver">
   readonly assembler: Pick<ChunkAssembler.ChunkAssembler<MessageMetadata>, "options">
-  readonly chunks: {
-    readonly assembly: ChunkAssembly.State<MessageMetadata>
-    stepOutsideRead(event: ChunkAssembly.Event<MessageMetadata>): void
-  }
+  readonly chunks: ChunkReceiver
+  readonly traps: ReceiveTraps
 }
 
 /** The silence after which a suspect message is restarted. Each redelivery doubles it, so that a rate limit causes no loop. */
@@ -54,15 +54,16 @@ const leaving = {
 /** Permits can't be taken back, and a consumer can leave safely only when they are used up. With much fewer, they would run out too often. */
 const maxGrantedBytes = 24 * 1024 * 1024
 
-export class SharedChunks extends Component<Deps> {
+export class SharedChunks extends SessionComponent<Deps> {
   /** Whether the consumer is closing, and drops all entries unread. */
   private isLeaving = false
   private readonly ties = new Ties()
   private readonly stalls = new StallWatch(this.deps.assembler.options.stallTimeout)
-  private readonly stalled = new StalledSubscription(this.settings, this.deps)
+  private readonly stalled = new StalledSubscription(this.deps, { stallCure: this.deps.stallCure })
   private readonly changed = Latch.makeUnsafe()
   private isCheckingSuspects = false
   private hasFaults = false
+  private hasSeenChunk = false
 
   /** The connection, if its broker has the faults that this class works around. */
   private get faulty(): Connection | undefined {
@@ -81,6 +82,7 @@ export class SharedChunks extends Component<Deps> {
     if (redeliveryCount === 0) this.stalls.onEntry()
     this.watchSubscription()
     if (ChunkAssembly.isChunk(metadata)) {
+      if (!this.hasSeenChunk) this.onFirstChunk()
       if (ties.hasCrossedRestart(metadata) && this.faulty !== undefined) {
         if (!this.isLeaving) this.deps.redelivery.redeliver([entry])
         return false
@@ -95,6 +97,17 @@ export class SharedChunks extends Component<Deps> {
     if (endsGrant && !ties.isEmpty) timers.startIn("stranded", strandedMillis)
     this.changed.openUnsafe()
     return !this.isLeaving
+  }
+
+  private onFirstChunk(): void {
+    this.hasSeenChunk = true
+    const version = this.deps.subscription.connection?.serverVersion ?? ""
+    if (BrokerVersion.keepsChunksTogether(version)) return this.deps.traps.onFirstChunk(this.settings.topic, version)
+    this.warn(
+      "chunks_spread",
+      `the broker (${version}) spreads the chunks of a message over the consumers of a Shared ` +
+        "subscription; use one consumer, the type failover, or Pulsar 3.0"
+    )
   }
 
   /** A new subscribe is a new consumer to the broker. */

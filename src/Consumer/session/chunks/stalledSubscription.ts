@@ -11,16 +11,10 @@ import { type StallCure, unloaderProperty } from "../../../Client/adminServices.
 import type { Connection } from "../../../Client/connection/connection.ts"
 import { orFail } from "../../../Client/inquiry/answer.ts"
 import { probe, type ProbedEntry } from "../../../Client/inquiry/probe.ts"
-import { comparePositions, type EntryId, isEntry, keyOf } from "../../../MessageId.ts"
-import { next } from "../../position.ts"
-import { Component } from "../component.ts"
-import { isBefore } from "../position/continuity.ts"
-import type { Subscription } from "../subscription/subscription.ts"
-import type { Timers } from "../timers.ts"
+import { comparePositions, type EntryId, isBefore, isEntry, keyOf, next } from "../../../MessageId.ts"
+import { SessionComponent } from "../sessionComponent.ts"
 
 export interface Deps {
-  readonly subscription: Subscription
-  readonly timers: Timers
   readonly stallCure: StallCure | undefined
 }
 
@@ -36,7 +30,7 @@ const warnAgainMillis = 600_000
 const settledMillis = 60_000
 const maxReceived = 10_000
 
-export class StalledSubscription extends Component<Deps> {
+export class StalledSubscription extends SessionComponent<Deps> {
   /** The first chunks that have arrived since the subscribe, and are not known to be acknowledged. */
   private readonly received = new Map<string, EntryId>()
   private isWatching = false

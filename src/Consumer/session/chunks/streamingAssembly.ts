@@ -11,10 +11,10 @@ import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../../PulsarError.ts"
 import { DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
 import { Event, State } from "../../messages/messageState.ts"
+import { type Freed, StreamedMessage, type StreamEvents } from "../../messages/streamedMessage.ts"
 import type { Settings } from "../../settings.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
-import type { Subscription } from "../subscription/subscription.ts"
-import { type Freed, StreamedMessage, type StreamEvents } from "./streamedMessage.ts"
+import type { Subscription } from "../subscription.ts"
 
 interface Deps {
   readonly settings: Settings

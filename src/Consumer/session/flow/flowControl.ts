@@ -9,21 +9,16 @@ import * as Ref from "effect/Ref"
 import { setUnsafe } from "../../../internal/effectInternals.ts"
 import type { Emit } from "../../../Telemetry.ts"
 import type { PermitAccount } from "../../consumer.ts"
-import type { Settings } from "../../settings.ts"
-import { Component } from "../component.ts"
-import type { Subscription } from "../subscription/subscription.ts"
+import type { Share } from "../interfaces.ts"
+import { SessionComponent } from "../sessionComponent.ts"
 import * as Permits from "./permits.ts"
 
-/** A session's share of the receiver queue's capacity. */
-export type Share = Pick<Settings, "receiverQueueSize" | "maxReceiveBytes">
-
 interface Deps {
-  readonly subscription: Pick<Subscription, "connection" | "grant">
   readonly emit: Emit | undefined
   readonly onGrant: () => void
 }
 
-export class FlowControl extends Component<Deps> {
+export class FlowControl extends SessionComponent<Deps> {
   private readonly state = Ref.makeUnsafe(Permits.initial(this.limitsOf(this.settings), this.settings.startPaused))
   /**
    * The permits that taken or dropped messages have freed, and that are not yet applied to the account. `returnedBytes`

@@ -15,20 +15,17 @@ import type { Session } from "../../messages/deliveredEntry.ts"
 import { type MessageQueue, type Queued, type Undecoded, unpack } from "../../messages/messageQueue.ts"
 import type { QueuedBatch } from "../../messages/queuedBatch.ts"
 import type { ReceiveTraps } from "../../watch/traps.ts"
-import { Component } from "../component.ts"
-import type { ReaderHooks } from "../position/readerHooks.ts"
-import type { Subscription } from "../subscription/subscription.ts"
-import type { Timers } from "../timers.ts"
+import type { Flow } from "../interfaces.ts"
+import { SessionComponent } from "../sessionComponent.ts"
 import { DeliveryClock } from "./deliveryClock.ts"
 import { FlowControl } from "./flowControl.ts"
+import type { WriterSchemas } from "./writerSchemas.ts"
 
 interface Deps {
   readonly clock: Clock.Clock
   readonly session: Session
-  readonly subscription: Subscription
-  readonly position: { readonly reader: ReaderHooks | undefined }
+  readonly schemas: WriterSchemas
   readonly queue: MessageQueue
-  readonly timers: Timers
   readonly traps: ReceiveTraps
   readonly emit: Emit | undefined
   /** Called when arrived entries have been processed, even if none became a message. */
@@ -42,14 +39,14 @@ interface Deps {
  */
 const maxEarlyMillis = 5000
 
-export class SessionBuffer extends Component<Deps> {
+export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   /** The clock for the expiry of incomplete chunked messages. */
   readonly time = new DeliveryClock(() => monotonicMillis(this.deps.clock))
   /** Whether a seek has succeeded, and the session has not yet resubscribed. */
   hasMoved = false
   /** The time before which a new subscribe gets no permits. */
   pausedUntil = -Infinity
-  readonly permits = new FlowControl(this.settings, { ...this.deps, onGrant: () => this.time.start() })
+  readonly permits = new FlowControl(this.deps, { emit: this.deps.emit, onGrant: () => this.time.start() })
   /** The connection of a subscribe whose first permits wait for `pausedUntil`. */
   private awaitsPermitsOn: Connection | undefined
   private readonly onSchema = () => this.onReadEnd()
@@ -117,7 +114,7 @@ export class SessionBuffer extends Component<Deps> {
     if (this.permits.isExhausted) this.time.stop()
     this.deps.onRead?.()
     if (this.gathered.length === 0) return
-    const ready = Math.min(this.deps.session.schemas.countReady(this.gathered, this.onSchema), this.countBeforeGap())
+    const ready = Math.min(this.deps.schemas.countReady(this.gathered, this.onSchema), this.countBeforeGap())
     if (ready === 0) return
     const messages = this.gathered
     this.gathered = messages.splice(ready)
@@ -143,7 +140,7 @@ export class SessionBuffer extends Component<Deps> {
     const early = this.early.splice(0).map(({ message }) => message)
     const all = unpack([...this.deps.queue.clear(this.deps.session), ...(this.aside ?? []), ...this.gathered, ...early])
     this.gathered = []
-    this.deps.session.schemas.stopWaiting()
+    this.deps.schemas.stopWaiting()
     if (this.aside !== undefined) this.aside = []
     let permits = 0
     let bytes = 0
@@ -155,8 +152,7 @@ export class SessionBuffer extends Component<Deps> {
     return all
   }
 
-  // ---- subscribing
-  // ---------------------------------------------------------------------------------------------
+  // ---- subscribing ---------------------------------------------------------------------------------------------
 
   /** Stops granting permits, because the consumer is no longer subscribed. */
   close(): void {

@@ -10,21 +10,15 @@
  * GET_LAST_MESSAGE_ID keeps failing.
  */
 import * as Effect from "effect/Effect"
-import * as BrokerVersion from "../../../Client/brokerVersion.ts"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import * as ServerError from "../../../Client/connection/serverError.ts"
 import type { BrokerView, Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import { probe } from "../../../Client/inquiry/probe.ts"
 import type { SilenceCause } from "../../../ConnectionState.ts"
-import { comparePositions, type EntryId, further, isEntry } from "../../../MessageId.ts"
+import { comparePositions, type EntryId, further, isBefore, isEntry, next } from "../../../MessageId.ts"
 import type { PulsarError } from "../../../PulsarError.ts"
 import { logWarning } from "../../../Warnings/log.ts"
-import { next } from "../../position.ts"
-import { Component } from "../component.ts"
-import { isBefore } from "../position/continuity.ts"
-import type { SessionPosition } from "../position/sessionPosition.ts"
-import { longestPauseMillis, type Subscription } from "../subscription/subscription.ts"
-import type { Timers } from "../timers.ts"
+import { SessionComponent } from "../sessionComponent.ts"
 import type { SessionBuffer } from "./sessionBuffer.ts"
 
 const firstWaitMillis = 1000
@@ -50,12 +44,9 @@ const explanations: Record<SilenceCause, string> = {
 }
 
 interface Deps {
-  readonly subscription: Subscription
-  readonly position: SessionPosition
   readonly buffer: SessionBuffer
-  readonly queue: { readonly isAwaited: boolean }
-  readonly timers: Timers
-  readonly session: { readonly end: { onEntry(): void } }
+  /** Called at each check that finds no backlog, until an entry arrives. */
+  readonly onNothingToReceive: () => void
   /** Called once in an idle period, if the subscription has a backlog that this consumer could take. */
   readonly onIdleBacklog: () => void
   readonly onSilence: (cause: SilenceCause) => void
@@ -78,17 +69,11 @@ interface IdlePeriod {
   failingSince?: number | undefined
 }
 
-export class SilenceWatch extends Component<Deps> {
+export class SilenceWatch extends SessionComponent<Deps> {
   private idle: IdlePeriod | undefined
   private furthest: EntryId | undefined
-  /** Whether the last subscribe followed another, whose late deletion may take the new non-durable cursor with it. */
-  private mayLoseCursor = false
-  private isNextCursorSafe = true
-  private hasAskedForEnd = false
 
   onSubscribed(): void {
-    this.mayLoseCursor = !this.isNextCursorSafe
-    this.isNextCursorSafe = this.hasAskedForEnd = false
     this.furthest = undefined
     // A non-persistent topic has no backlog, so there is no stalled delivery to check for.
     if (this.settings.isPersistent) this.checkIn(firstWaitMillis)
@@ -96,7 +81,6 @@ export class SilenceWatch extends Component<Deps> {
 
   /** Records an arrived entry. `isFresh` means that it is neither a redelivery nor a delayed message. */
   onEntry(entry: EntryId, isFresh: boolean): void {
-    if (isFresh) this.deps.session.end.onEntry()
     this.furthest = further(this.furthest, entry)
     const { idle } = this
     if (idle === undefined) return
@@ -160,7 +144,7 @@ export class SilenceWatch extends Component<Deps> {
       idle.last = this.hasBacklog(end) ? end.last : undefined
       idle.lacking = 0
       if (isOver()) return
-      if (idle.last === undefined) return this.askForEnd(connection)
+      if (idle.last === undefined) return this.furthest === undefined ? this.deps.onNothingToReceive() : undefined
       if (last === undefined) return void (idle.wait = firstWaitMillis)
       const granted = Math.max(0, buffer.permits.accountUnsafe.available)
       const view = yield* subscription.view(connection)
@@ -191,17 +175,6 @@ export class SilenceWatch extends Component<Deps> {
     return mark === undefined || isBefore(mark, last)
   }
 
-  /**
-   * A consumer that has found no backlog may be on a terminated topic, whose end only an earlier consumer was told. It asks only
-   * while the application waits, because it can't seek after the end.
-   */
-  private askForEnd({ serverVersion }: Connection): void {
-    if (this.hasAskedForEnd || this.furthest !== undefined || BrokerVersion.repeatsEndOfTopic(serverVersion)) return
-    if (!this.deps.queue.isAwaited) return
-    this.hasAskedForEnd = true
-    this.deps.subscription.askForEnd()
-  }
-
   private hasReceived(entry: EntryId): boolean {
     return this.furthest !== undefined && !isBefore(this.furthest, entry)
   }
@@ -218,20 +191,20 @@ export class SilenceWatch extends Component<Deps> {
   /**
    * Grants an extra permit, which makes a silent broker dispatch again. After several vain attempts it resubscribes, but
    * only if no unacknowledged message would be delivered twice. No permit helps a deleted cursor, so where that is likely it
-   * resubscribes at once. A rate limit looks the same, so that early attempt reports nothing, and never frees a chosen name.
+   * resubscribes at once. A rate limit looks the same, so that early attempt reports nothing.
    */
   private nudge(idle: IdlePeriod, last: EntryId, holdsNothing: boolean, connection: Connection): void {
-    const { buffer, position, subscription, timers } = this.deps
+    const { buffer, position: { lostCursor }, subscription, timers } = this.deps
     const { singleActive, subscribe } = this.settings
     const isGranted = buffer.permits.raise({ _tag: "Nudged" }) > 0
     const isLastResort = ++idle.nudges === nudgesToResubscribe
     const isDurable = subscribe.durable === true
     // A non-durable subscription resumes after the messages that it holds. On Shared it must stay: the broker would delete it,
     // and its delayed messages would be missed.
-    if (!isDurable && singleActive && (isLastResort || (this.mayLoseCursor && position.reader?.isNamed === false))) {
-      if (isLastResort) idle.nudge = { at: timers.now + longestPauseMillis, last }
-      this.isNextCursorSafe = true
-      return subscription.replaceCursor(connection)
+    if (!isDurable && singleActive && (isLastResort || lostCursor.isLikelyDeleted)) {
+      lostCursor.awaitDeletion()
+      if (isLastResort) idle.nudge = { at: timers.now + lostCursor.pauseMillis, last }
+      return subscription.resubscribe(connection)
     }
     if (isDurable && isLastResort && holdsNothing && (singleActive || idle.nudge === undefined)) {
       subscription.resubscribe(connection)

@@ -4,12 +4,11 @@
  *
  * A session remembers its position, its acknowledgements and the application's messages by id. These ids are valid only
  * for the same topic and the same cursor, and a broker identifies neither. So after each subscribe the session first
- * requests the last message id and the mark-delete position ("mark"). This file judges the answer, and `moves.ts`
+ * requests the last message id and the mark-delete position ("mark"). This file judges the answer, and `subscribing.ts`
  * acts on the verdict. docs/architecture.md has the table.
  */
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
-import { before, comparePositions, type EntryId, isEntry } from "../../../MessageId.ts"
-import { isEnd } from "../../position.ts"
+import { before, comparePositions, type EntryId, isBefore, isEnd, isEntry } from "../../../MessageId.ts"
 
 export type Verdict =
   | "same"
@@ -37,7 +36,6 @@ export interface Subscribed {
   readonly broker: string
 }
 
-export const isBefore = (a: EntryId, b: EntryId): boolean => comparePositions(a, b) < 0
 const later = (a: EntryId | undefined, b: EntryId): EntryId => a === undefined || isBefore(a, b) ? b : a
 
 /**
@@ -50,8 +48,7 @@ const startsBeyond = (end: EntryId, from: EntryId | undefined): boolean =>
 export class Continuity {
   private readonly durable: boolean
   private readonly isReader: boolean
-  /** The last id that a broker gives for a segment can be outdated. */
-  private readonly isSegment: boolean
+  private readonly lastIdLags: boolean
   /** The furthest entry that the topic is known to have had. */
   private reach: EntryId | undefined
   /**
@@ -74,10 +71,12 @@ export class Continuity {
   /** Judges a late answer by what was known before the subscribe that got none. */
   private judgeLate: ((answer: Last) => Verdict) | undefined
 
-  constructor({ durable, isReader, isSegment = false }: { durable: boolean; isReader: boolean; isSegment?: boolean }) {
+  constructor(
+    { durable, isReader, lastIdLags = false }: { durable: boolean; isReader: boolean; lastIdLags?: boolean }
+  ) {
     this.durable = durable
     this.isReader = isReader
-    this.isSegment = isSegment
+    this.lastIdLags = lastIdLags
   }
 
   /** Forgets the known positions, because the session itself seeks or switches clusters. */
@@ -175,7 +174,7 @@ export class Continuity {
     const { last, mark } = answer
     // A trimmed topic has no last message, but the mark-delete position shows where it ends.
     const end = later(last, mark)
-    const endsEarly = !this.isSegment && this.reach !== undefined && !isEnd(end) && isBefore(end, this.reach)
+    const endsEarly = !this.lastIdLags && this.reach !== undefined && !isEnd(end) && isBefore(end, this.reach)
     if ((endsEarly && !this.mayHideEnd(last, mark, subscribed)) || this.lacksPosition(mark, from)) return "otherTopic"
     if (known === undefined && startsBeyond(end, from)) return "otherTopic"
     if (this.durable) {

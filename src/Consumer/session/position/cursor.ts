@@ -15,16 +15,16 @@ import {
   type EntryId,
   firstOf,
   further,
+  isEnd,
   isEntry,
   keyOf,
   lastOf,
-  MessageId
+  MessageId,
+  next
 } from "../../../MessageId.ts"
 import * as EntrySet from "../../../MessageId/entrySet.ts"
 import * as TopicPosition from "../../position.ts"
-
-/** Who keeps a session's position: the broker, the session, or nobody, because the topic stores no messages. */
-export type PositionKind = "durable" | "nonDurable" | "none"
+import type { PositionKind } from "../../settings.ts"
 
 /** A queued message that was dropped before delivery, and must be read again. */
 export interface Forgotten {
@@ -100,7 +100,7 @@ export class Cursor {
 
   /** Whether the position is a real message id. `earliest` and `latest` are not, because they move over time. */
   get isPinned(): boolean {
-    return this.taken !== undefined && !TopicPosition.isEnd(this.taken)
+    return this.taken !== undefined && !isEnd(this.taken)
   }
 
   /** Sets the position to the mark-delete position that the broker has reported. */
@@ -114,9 +114,9 @@ export class Cursor {
     // Go back to the earliest message, because compacted messages may be older than the ledger of the mark-delete position.
     if (this.isFromEarliest && !isEntry(mark)) return this.moveTo(TopicPosition.everything)
     // Keep the position if the broker reports `earliest` or `latest` as the mark-delete position, since those name no entry.
-    if (TopicPosition.isEnd(mark)) return
+    if (isEnd(mark)) return
     this.pin(mark)
-    if (start === undefined || TopicPosition.isEnd(start) || compareEntries(start, this.start!) < 0) return
+    if (start === undefined || isEnd(start) || compareEntries(start, this.start!) < 0) return
     this.start = this.taken = this.dropped = start
   }
 
@@ -138,7 +138,7 @@ export class Cursor {
    */
   isBeforeStart(entries: ReadonlyArray<EntryId>): boolean {
     const { from } = this
-    return this.isLocal && from !== undefined && !TopicPosition.isEnd(from) &&
+    return this.isLocal && from !== undefined && !isEnd(from) &&
       entries.some((entry) => compareEntries(entry, from) < 0)
   }
 
@@ -245,7 +245,7 @@ export class Cursor {
     if (held !== undefined) candidates.push(held)
     // Resume after the last entry that arrived, and not after the last delivered message. That message may be ahead of an
     // entry that was dropped and has not been redelivered.
-    if (this.arrived !== undefined) candidates.push(TopicPosition.next(this.arrived))
+    if (this.arrived !== undefined) candidates.push(next(this.arrived))
     else if (this.from !== undefined) candidates.push(this.from)
     this.from = candidates.sort(comparePositions)[0]
     this.arrived = undefined
@@ -254,7 +254,7 @@ export class Cursor {
 }
 
 export const isUpTo = (entry: EntryId, batchIndex: number, end: MessageId | undefined): boolean => {
-  if (end === undefined || TopicPosition.isEnd(end)) return false
+  if (end === undefined || isEnd(end)) return false
   const order = compareEntries(entry, end)
   return order === 0 ? end.batchIndex < 0 || batchIndex <= end.batchIndex : order < 0
 }

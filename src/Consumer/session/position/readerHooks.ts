@@ -5,12 +5,16 @@ import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import type { PublishTime, TopicPosition } from "../../position.ts"
 import type { Verdict } from "./continuity.ts"
 import type { Cursor } from "./cursor.ts"
+import type { LostCursor } from "./lostCursor.ts"
 
 /** Where a subscribe has put the session. */
 export interface Located {
   readonly verdict: Verdict
   /** The entry that the session asked to begin with. */
   readonly from: EntryId | undefined
+  /** The mark-delete position, if the broker has reported it. */
+  readonly mark: EntryId | undefined
+  readonly cursor: ReturnType<LostCursor["judge"]>
   /** Whether the broker or the network had ended the subscribe before, and not the session itself. */
   readonly wasCutOff: boolean
   readonly serverVersion: string
@@ -23,16 +27,13 @@ export interface ReaderHooks {
   readonly readsCompacted: boolean
   /** Whether the application chose the subscription's name. */
   readonly isNamed: boolean
-  /** The name for the next subscribe, in place of the one in the settings. */
-  readonly subscriptionName?: string | undefined
   /** Whether the reader chooses the position on another cluster or topic, so that the session must not. */
   readonly seeksItself?: boolean
   /** If present, a resubscribe first refuses to create the topic, which would look like a trimmed one. Called if it is missing. */
   onDeleted?(): void
-  /** Returns false if the session must subscribe again. */
-  onLocated(located: Located): boolean
-  /** Called after a subscribe, while acknowledgements still go before the first permits. */
-  beforePermits(): void
+  /** The chunks to acknowledge after a subscribe, before the first permits. */
+  readonly deliveredChunks: ReadonlyArray<EntryId>
+  onLocated(located: Located): void
   /** Called when the session has subscribed and is at its position. */
   onSubscribed(): void
   /** Called with each GET_LAST_MESSAGE_ID answer. */

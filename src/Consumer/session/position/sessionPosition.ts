@@ -7,12 +7,13 @@
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import * as MessageId from "../../../MessageId.ts"
 import { pulsar } from "../../../Protocol/PulsarApiGenerated.js"
+import { ClusterHistory } from "../../messages/clusterHistory.ts"
 import type { DeliveredEntry, EntryMessage } from "../../messages/deliveredEntry.ts"
 import * as TopicPosition from "../../position.ts"
 import type { Settings } from "../../settings.ts"
-import { ClusterHistory } from "./clusterHistory.ts"
 import { Continuity } from "./continuity.ts"
 import { Cursor } from "./cursor.ts"
+import { LostCursor } from "./lostCursor.ts"
 import type { ReaderHooks } from "./readerHooks.ts"
 import { ResumeTime } from "./resumeTime.ts"
 import { SeekHistory } from "./seekHistory.ts"
@@ -31,6 +32,7 @@ export class SessionPosition {
   readonly reader: ReaderHooks | undefined
   readonly cursor: Cursor
   readonly continuity: Continuity
+  readonly lostCursor: LostCursor
   readonly history = new ClusterHistory()
   readonly seeks = new SeekHistory()
   private readonly settings: Settings
@@ -55,8 +57,9 @@ export class SessionPosition {
     this.continuity = new Continuity({
       durable: !this.cursor.isLocal,
       isReader: reader !== undefined,
-      isSegment: settings.segment >= 0
+      lastIdLags: settings.lastIdLags === true
     })
+    this.lostCursor = new LostCursor(settings, reader)
     this.resumeTime.moveTo(start, now)
   }
 
@@ -159,6 +162,7 @@ export class SessionPosition {
     this.movedAt = this.epoch + 1
     this.reset = undefined
     this.continuity.forget()
+    this.lostCursor.forget()
     this.seeks.forgetDoubts()
     this.reader?.onMoved(to)
   }

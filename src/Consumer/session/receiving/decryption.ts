@@ -25,18 +25,14 @@ import { EncryptionError } from "../../../PulsarError.ts"
 import type { Arrived } from "../../messages/deliveredEntry.ts"
 import type { OnDecryptionFailure } from "../../settings.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
-import { Component } from "../component.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
-import type { Subscription } from "../subscription/subscription.ts"
-import type { Timers } from "../timers.ts"
+import { SessionComponent } from "../sessionComponent.ts"
 
-interface Deps {
-  readonly timers: Timers
+export interface DecryptionDeps {
   readonly emit: ((event: ConsumerDecryptionFailed) => void) | undefined
   /** `onEntry` gets each entry, decrypted or unchanged. `redeliverLater` gets one that could not be decrypted. */
   readonly reader: { onEntry(arrived: Arrived): void; redeliverLater(arrived: Arrived): void }
   readonly ackSender: AckSender
-  readonly subscription: Subscription
   /** Counts the bytes of waiting entries, and queues the messages that are decrypted after their socket read. */
   readonly buffer: SessionBuffer
 }
@@ -55,7 +51,7 @@ const maxAsking = 16
 /** The most chunked messages to remember whose first chunk could not be decrypted. */
 const maxBroken = 1000
 
-export class Decryption extends Component<Deps> {
+export class Decryption extends SessionComponent<DecryptionDeps> {
   private readonly waiting = new Fifo<Arrived>()
   /** The decrypted data keys, by the hash of their encrypted form. */
   private readonly known = new BoundedMap<string, EncryptionContext.Found>(maxKnown)

@@ -2,7 +2,6 @@
  * Turns a session's entries into messages. An entry is verified and decrypted, and becomes a message, the messages of a
  * batch, or a chunk for `chunkReceiver.ts`. An entry that yields no message is acknowledged or redelivered here.
  */
-import * as Cause from "effect/Cause"
 import * as ChunkSplitter from "../../../Chunking/chunkSplitter.ts"
 import * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import { forbidTransfer } from "../../../internal/bytes.ts"
@@ -14,13 +13,17 @@ import * as Frame from "../../../Protocol/frame.ts"
 import { type CommandMessage, type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import * as SingleMessage from "../../../Protocol/singleMessage.ts"
 import * as PulsarError from "../../../PulsarError.ts"
-import { allOf, type Arrived, DeliveredEntry } from "../../messages/deliveredEntry.ts"
+import { allOf, type Arrived, DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
 import { Event } from "../../messages/messageState.ts"
 import { QueuedBatch, weightOf } from "../../messages/queuedBatch.ts"
-import { ChunkReceiver, type Deps as ChunkDeps } from "../chunks/chunkReceiver.ts"
-import { Component } from "../component.ts"
+import type { ReceiveTraps } from "../../watch/traps.ts"
+import { ChunkReceiver } from "../chunks/chunkReceiver.ts"
+import type { SharedChunks } from "../chunks/sharedChunks.ts"
 import type { SilenceWatch } from "../flow/silence.ts"
-import { Decryption, failureMillis } from "./decryption.ts"
+import type { Lifetime } from "../interfaces.ts"
+import type { Redelivery } from "../redelivering/redelivery.ts"
+import { SessionComponent } from "../sessionComponent.ts"
+import { Decryption, type DecryptionDeps, failureMillis } from "./decryption.ts"
 
 /**
  * The permits that the broker has used for an entry that is skipped or corrupt. The batch size is read without verifying
@@ -71,20 +74,30 @@ const wantedIndexesOf = (
   return indexes
 }
 
-interface Deps extends Omit<ChunkDeps, "entryReader"> {
+interface Deps extends Omit<DecryptionDeps, "reader"> {
   /** `fail` ends the session, because it can't consume the entries that arrive. */
-  readonly session: ChunkDeps["session"] & { fail(error: PulsarError.PulsarError): void }
+  readonly session: Session & Pick<Lifetime, "fail">
+  readonly redelivery: Redelivery
   readonly silence: SilenceWatch
+  readonly chunks: ChunkReceiver
+  readonly shared: SharedChunks | undefined
+  readonly traps: ReceiveTraps
+  readonly onFreshEntry: () => void
+  readonly resubscribeFrom: (entry: MessageId.EntryId) => void
 }
 
 const notDecompressed = "could not be decompressed, and will be redelivered"
 const validation = pulsar.proto.CommandAck.ValidationError
 
-export class EntryReader extends Component<Deps> {
+export class EntryReader extends SessionComponent<Deps> {
   /** The first entry that has arrived in this epoch. */
   firstArrived: MessageId.EntryId | undefined
-  readonly chunks: ChunkReceiver = new ChunkReceiver(this.settings, { ...this.deps, entryReader: this })
-  private readonly decryption: Decryption = new Decryption(this.settings, { ...this.deps, reader: this })
+  private readonly decryption: Decryption = new Decryption(this.deps, {
+    ackSender: this.deps.ackSender,
+    buffer: this.deps.buffer,
+    emit: this.deps.emit,
+    reader: this
+  })
 
   onMessage(command: CommandMessage, body: Uint8Array | undefined): void {
     const { ackSender, buffer, position, subscription } = this.deps
@@ -112,7 +125,9 @@ export class EntryReader extends Component<Deps> {
     }
     const { brokerEntryMetadata, checksum, metadata, payload } = decoded.success
     if (ChunkAssembly.isChunk(metadata)) ChunkSplitter.restore(metadata)
-    this.deps.silence.onEntry(entry, command.redeliveryCount === 0 && !Object.hasOwn(metadata, "deliverAtTime"))
+    const isFresh = command.redeliveryCount === 0 && !Object.hasOwn(metadata, "deliverAtTime")
+    if (isFresh) this.deps.onFreshEntry()
+    this.deps.silence.onEntry(entry, isFresh)
     const cost = costOf(command, metadata)
     const weight = weightOf(body!.length, metadata.properties.length)
     // A batch is decompressed before it is queued, so its uncompressed size counts against `maxReceiveBytes`.
@@ -120,7 +135,7 @@ export class EntryReader extends Component<Deps> {
       cost,
       this.isUnpacked(metadata) ? Math.max(weight, metadata.uncompressedSize) : weight
     )
-    if (this.chunks.shared?.admit(entry, metadata, payload.length, command.redeliveryCount, endsGrant) === false) {
+    if (this.deps.shared?.admit(entry, metadata, payload.length, command.redeliveryCount, endsGrant) === false) {
       return buffer.permits.giveBack(cost)
     }
     const { length } = metadata.properties
@@ -149,7 +164,7 @@ export class EntryReader extends Component<Deps> {
     const { ackSender, buffer, position: { cursor }, session } = this.deps
     const { brokerEntryMetadata, command, cost, entry, metadata, payload, weight } = arrived
     if (cursor.wasDelivered(entry)) return this.drop([entry], cost)
-    if (ChunkAssembly.isChunk(metadata)) return this.chunks.onChunk(arrived)
+    if (ChunkAssembly.isChunk(metadata)) return this.onChunk(arrived)
     // A batch that is still encrypted, or exceeds `maxUncompressedSize`, can't be split. It is delivered as one undecodable
     // message.
     const isBatch = this.isUnpacked(metadata) && metadata.encryptionKeys.length === 0
@@ -169,6 +184,14 @@ export class EntryReader extends Component<Deps> {
     if (batchSize > 1 && this.settings.receiverQueueSize === 0) return this.refuseBatch(batchSize)
     if (this.settings.batchIndexAck && !cursor.isLocal) ackSender.duplicates.onBatchArrived(entry)
     this.onBatch(arrived, received)
+  }
+
+  private onChunk(arrived: Arrived): void {
+    const step = this.deps.position.reader?.admitChunk(arrived.entry, arrived.metadata) ?? "read"
+    if (step === "read") return this.deps.chunks.onChunk(arrived)
+    if (step === "drop") return this.drop([arrived.entry], arrived.cost)
+    this.deps.buffer.permits.giveBack(arrived.cost)
+    this.deps.resubscribeFrom(step)
   }
 
   private isUnpacked(metadata: MessageMetadata): boolean {
@@ -219,11 +242,8 @@ export class EntryReader extends Component<Deps> {
     this.deps.session.fail(PulsarError.notAllowed("receive", message, this.settings.topic))
   }
 
-  /** Drops entries that the broker had to send although they are before the session's position. */
-  drop(entries: ReadonlyArray<MessageId.EntryId>, permits: number): void {
-    // On a non-durable consumer the application may still hold an earlier delivery of these entries, and must settle it
-    // itself.
-    if (!this.deps.position.passesUnsettled) this.deps.ackSender.addEntries(entries)
+  private drop(entries: ReadonlyArray<MessageId.EntryId>, permits: number): void {
+    this.deps.ackSender.addDropped(entries)
     this.deps.buffer.permits.giveBack(permits)
   }
 
@@ -243,21 +263,11 @@ export class EntryReader extends Component<Deps> {
     this.deps.buffer.permits.giveBack(permits)
   }
 
-  warnNoMemory(what: string, cause: Error): void {
-    const reason = new PulsarError.DecodeError({ message: cause.message, cause })
-    this.warn(
-      "out_of_memory",
-      `a message ${what}: there is no memory for it; maxUncompressedSize and ` +
-        "chunks.maxChunkedMessageSize limit what a message may take",
-      Cause.fail(PulsarError.make("receive", reason, this.settings.topic))
-    )
-  }
-
   /** Requests later redelivery of an entry that can't be read now, for lack of a key or of memory. */
   redeliverLater({ command, cost, entry }: Arrived): void {
     const { buffer, position, redelivery } = this.deps
     position.cursor.want([entry])
-    this.chunks.holdUnread(entry)
+    this.deps.chunks.holdUnread(entry)
     redelivery.scheduleRedelivery([entry], command.redeliveryCount, failureMillis)
     buffer.permits.giveBack(cost)
   }
@@ -274,19 +284,19 @@ export class EntryReader extends Component<Deps> {
       return void received.raise(-1, Event.nack)
     }
     received.skip(-1)
-    this.chunks.onUndecodable(received)
+    this.deps.chunks.onUndecodable(received)
     received.ackGuard?.settled(allOf(received))
     this.discard(allOf(received), error.validationError, error.message, 0)
   }
 
   /** Whether no entry waits for decryption, assembly or the redelivery of chunks. */
   get isIdle(): boolean {
-    return !this.decryption.isHolding && this.chunks.isIdle
+    return !this.decryption.isHolding && this.deps.chunks.isIdle
   }
 
   /** The first entry that has arrived and is not yet part of a message. */
   get firstHeld(): MessageId.EntryId | undefined {
-    const entries = [this.chunks.heldFrom, this.decryption.first].filter((entry) => entry !== undefined)
+    const entries = [this.deps.chunks.heldFrom, this.decryption.first].filter((entry) => entry !== undefined)
     return entries.length === 0 ? undefined : MessageId.firstOf(entries)
   }
 
@@ -296,7 +306,7 @@ export class EntryReader extends Component<Deps> {
    */
   forgetEpoch(): void {
     this.firstArrived = undefined
-    this.chunks.forgetEpoch()
+    this.deps.chunks.forgetEpoch()
     for (const { cost, weight } of this.decryption.forgetEpoch()) this.deps.buffer.permits.giveBack(cost, weight)
   }
 

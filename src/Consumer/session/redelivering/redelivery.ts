@@ -13,13 +13,10 @@ import {
   type Redelivering
 } from "../../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../../messages/deliveryLog.ts"
+import type { ReceiveStats } from "../../stats.ts"
 import type { ReceiveTraps } from "../../watch/traps.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
-import { Component } from "../component.ts"
-import type { SessionPosition } from "../position/sessionPosition.ts"
-import type { ReceiveStats } from "../stats.ts"
-import type { Subscription } from "../subscription/subscription.ts"
-import type { Timers } from "../timers.ts"
+import { SessionComponent } from "../sessionComponent.ts"
 import { DelayQueue } from "./delayQueue.ts"
 import { IncompleteBackoff, NackedEntries } from "./nackedEntries.ts"
 
@@ -27,15 +24,10 @@ import { IncompleteBackoff, NackedEntries } from "./nackedEntries.ts"
 const timeoutRoundingMillis = 1000
 
 interface Deps {
-  readonly position: SessionPosition
-  readonly subscription: Subscription
   readonly ackSender: AckSender
-  readonly session: {
-    readonly epochs: { redeliverAll(): void; resubscribeBetweenMessages(): void }
-    readonly end: { readonly isReached: boolean; leave(): void }
-  }
-  readonly queue: { readonly ending: unknown }
-  readonly timers: Timers
+  readonly redeliverAll: () => void
+  readonly resubscribe: () => void
+  readonly onRedelivery: () => void
   /** How long the chunks of an incomplete message wait for the remaining chunks, in milliseconds. */
   readonly holdMillis: number
   readonly delivered: DeliveryList
@@ -44,7 +36,7 @@ interface Deps {
   readonly letters: LetterWriter | undefined
 }
 
-export class Redelivery extends Component<Deps> implements Redelivering {
+export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   private readonly nacks = new NackedEntries(this.settings.nackDelayOf)
   private readonly incompleteBackoff = new IncompleteBackoff({
     isCounted: !this.settings.singleActive,
@@ -69,7 +61,7 @@ export class Redelivery extends Component<Deps> implements Redelivering {
     // Nack a streamed message only when its last chunk has arrived. If redelivery is requested sooner, the broker of a Shared
     // subscription may never send the remaining chunks.
     if (received.streamed?.isComplete === false) return
-    this.leaveEnd()
+    this.deps.onRedelivery()
     this.stopAckTimeout(received.entries)
     position.cursor.want(received.entries)
     if (received.chunk?.complete === false) this.scheduleIncomplete(allOf(received), received.redeliveryCount)
@@ -83,22 +75,10 @@ export class Redelivery extends Component<Deps> implements Redelivering {
   /** Nacks a message of which only the id is known. Its redelivery count is unknown, so the delay is that of a first nack. */
   nackId(id: MessageId): void {
     this.deps.stats.countById("nacked")
-    this.leaveEnd()
+    this.deps.onRedelivery()
     this.stopAckTimeout(id.chunks ?? [id])
     this.deps.position.cursor.want(entriesOf(id))
     this.scheduleRedelivery(entriesOf(id), 0)
-  }
-
-  /** A non-durable subscription resumes after the messages that the application holds, so its end can come before their redelivery. */
-  private leaveEnd(): void {
-    const { position, queue, session } = this.deps
-    if (!position.cursor.isLocal || !session.end.isReached) return
-    if (queue.ending === undefined) return session.end.leave()
-    this.warn(
-      "redelivery_failed",
-      "could not request redelivery of a message, because the topic is terminated and read to its end; " +
-        "use a durable subscription"
-    )
   }
 
   /** Like `nackId`, for a nack by the application. */
@@ -180,7 +160,7 @@ export class Redelivery extends Component<Deps> implements Redelivering {
     stats.timedOut += late.length
     stats.onIncident?.("messages reached the ack timeout")
     this.warn("ack_timeout", `messages not acknowledged within the ack timeout, and to be redelivered: ${late.length}`)
-    this.leaveEnd()
+    this.deps.onRedelivery()
     this.redeliver(late.flatMap(allOf))
   }
 
@@ -188,7 +168,7 @@ export class Redelivery extends Component<Deps> implements Redelivering {
 
   /** Requests redelivery of these entries, which must be all entries of each message. Exclusive and Failover redeliver everything. */
   redeliver(entries: ReadonlyArray<EntryId>): void {
-    const { ackSender, position: { cursor }, session, subscription, subscription: { connection } } = this.deps
+    const { ackSender, position: { cursor }, resubscribe, subscription, subscription: { connection } } = this.deps
     // The broker takes an empty list as a request for all messages.
     if (entries.length === 0 || !this.settings.isPersistent) return
     cursor.want(entries)
@@ -196,7 +176,7 @@ export class Redelivery extends Component<Deps> implements Redelivering {
     if (connection === undefined) return
     // Resubscribe if the broker can't redeliver single entries: on Exclusive and Failover, or if they are before the position
     // at which a non-durable subscription was recreated.
-    if (this.settings.singleActive || cursor.isBeforeStart(entries)) return session.epochs.resubscribeBetweenMessages()
+    if (this.settings.singleActive || cursor.isBeforeStart(entries)) return resubscribe()
     // Send the pending acknowledgements first, so that acknowledged messages are not redelivered too.
     ackSender.flush()
     ackSender.duplicates.onAsked(entries)
@@ -207,7 +187,7 @@ export class Redelivery extends Component<Deps> implements Redelivering {
   onAborted(messages: ReadonlyArray<ReadonlyArray<EntryId>>): void {
     // On Exclusive and Failover an abort makes the broker redeliver everything unacknowledged. Drop the queued messages too,
     // or they would arrive twice.
-    if (this.settings.singleActive) return this.deps.session.epochs.redeliverAll()
+    if (this.settings.singleActive) return this.deps.redeliverAll()
     for (const entries of messages) this.stopAckTimeout(entries)
     this.deps.ackSender.duplicates.onAsked(messages.flat())
   }

@@ -3,21 +3,11 @@ import * as Effect from "effect/Effect"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
-import { type EntryId, isEntry, MessageId } from "../../../MessageId.ts"
+import { findHiddenLast, readCompactedEntry, readEntry } from "../../../Client/inquiry/storedEntries.ts"
+import { type EntryId, isBefore, isEntry, MessageId } from "../../../MessageId.ts"
 import { endOfEntry } from "../../position.ts"
-import { Component } from "../component.ts"
-import { isBefore } from "../position/continuity.ts"
-import type { SessionPosition } from "../position/sessionPosition.ts"
-import { findHiddenLast, readCompactedEntry, readEntry } from "./storedEntries.ts"
-import type { Subscription } from "./subscription.ts"
-
-interface Deps {
-  readonly subscription: Subscription
-  readonly position: SessionPosition
-}
-
-/** A read to the end needs the last entry only if it is `"unread"`, and learns the size of its batch when it arrives. */
-export type Wanted = "any" | "unread"
+import type { Wanted } from "../interfaces.ts"
+import { SessionComponent } from "../sessionComponent.ts"
 
 interface Search {
   readonly epoch: number
@@ -31,7 +21,7 @@ const leastBetween = (mark: EntryId, last: EntryId): number =>
     ? 0
     : Number(last.entryId - (mark.ledgerId === last.ledgerId && isEntry(mark) ? mark.entryId : -1n))
 
-export class LastMessage extends Component<Deps> {
+export class LastMessage extends SessionComponent {
   /** A broker loses the last id only when it loads the topic, so the result of a search holds until the next subscribe. */
   private search: Search | undefined
 
@@ -45,7 +35,7 @@ export class LastMessage extends Component<Deps> {
       const { position: { epoch, readsCompacted }, subscription } = this.deps
       const answer = yield* subscription.last(connection)
       const { last, mark } = answer
-      if (this.settings.segment >= 0 || mark === undefined || (isEntry(last) && !readsCompacted)) return answer
+      if (mark === undefined || (isEntry(last) && !readsCompacted)) return answer
       const isExplained = Effect.map(
         subscription.view(connection),
         ({ backlog }) => backlog <= leastBetween(mark, last)

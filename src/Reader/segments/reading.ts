@@ -5,32 +5,21 @@
  * active ones for their last id.
  */
 import * as Clock from "effect/Clock"
+import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
-import * as Checkpoint from "../Checkpoint.ts"
-import type { Deadline } from "../Client/sessions/supervisor.ts"
-import * as TopicPosition from "../Consumer/position.ts"
-import { type From, isFinishedMark } from "../Consumer/segments/plan.ts"
-import { type Segments, warnOfPruned } from "../Consumer/segments/segments.ts"
-import type { ConsumerSession } from "../Consumer/session/session.ts"
-import type { Envelope } from "../Message.ts"
-import * as MessageId from "../MessageId.ts"
-import * as PulsarError from "../PulsarError.ts"
-import * as TopicName from "../TopicName.ts"
-import type { ReaderPosition } from "./readerPosition.ts"
-
-/** The segments that the topics have at one moment. */
-export interface Horizon {
-  /** Undefined until the sealed ones are finished. Then the sessions of the others, whose last ids are the end. */
-  sessions(): ReadonlyArray<ConsumerSession> | undefined
-  /** Whether the reader has moved since. */
-  isOutdated(): boolean
-}
-
-const oneTopic = "a checkpoint is a position on one scalable topic"
-
-export const noCheckpoint = (operation: string, topic: string | undefined): PulsarError.PulsarError =>
-  PulsarError.invalidConfig(operation, `${oneTopic}; on a classic topic use a message id`, topic)
+import * as Checkpoint from "../../Checkpoint.ts"
+import { type Deadline, deadlineIn } from "../../Client/sessions/supervisor.ts"
+import * as TopicPosition from "../../Consumer/position.ts"
+import { type From, isFinishedMark } from "../../Consumer/segments/plan.ts"
+import { type Segments, warnOfPruned } from "../../Consumer/segments/segments.ts"
+import type { ConsumerSession } from "../../Consumer/session/interfaces.ts"
+import type { Envelope } from "../../Message.ts"
+import * as MessageId from "../../MessageId.ts"
+import * as PulsarError from "../../PulsarError.ts"
+import * as TopicName from "../../TopicName.ts"
+import type { ReaderPosition } from "../readerPosition.ts"
+import { type Horizon, isInclusive, oneTopic, type Reading } from "../reading.ts"
 
 /** Whether the option `topic` names scalable topics. Fails for a mixture, which no position could describe. */
 export const areScalable = (topics: unknown): Effect.Effect<boolean, PulsarError.PulsarError> => {
@@ -43,7 +32,7 @@ export const areScalable = (topics: unknown): Effect.Effect<boolean, PulsarError
     : Effect.succeed(kinds.has(true))
 }
 
-const positionOf = ({ received }: Envelope) => (received.session as ConsumerSession).position.reader as ReaderPosition
+const positionOf = ({ received }: Envelope) => (received.session as ConsumerSession).reader as ReaderPosition
 
 const fromOf = (
   to: TopicPosition.Destination | Checkpoint.Checkpoint,
@@ -61,22 +50,26 @@ const fromOf = (
     const place = yield* TopicPosition.resolve(position!, false, now)
     if (place._tag === "Time") return place
     const isLatest = isFinishedMark(place.after)
-    if (TopicPosition.isEnd(place.after) && !(isLatest && inclusive)) return isLatest ? "latest" : "earliest"
+    if (MessageId.isEnd(place.after) && !(isLatest && inclusive)) return isLatest ? "latest" : "earliest"
     return yield* Result.fail(
       "one message is no position on a scalable topic, which has several segments; use a checkpoint or a time"
     )
   })
 
-export class ScalableReading {
+export class ScalableReading implements Reading {
+  readonly start: Reading["start"] = (at, inclusive, deadline) => this.moveTo("createReader", at, inclusive, deadline)
+  readonly seek: Reading["seek"]
   private readonly topics: ReadonlyArray<Segments>
   private readonly name: string
 
-  constructor(topics: ReadonlyArray<Segments>, name: string) {
+  constructor(topics: ReadonlyArray<Segments>, name: string, limit: Duration.Duration) {
+    this.seek = (to, options) =>
+      Effect.flatMap(deadlineIn(limit), (deadline) => this.moveTo("seek", to, isInclusive(options), deadline))
     this.topics = topics
     this.name = name
   }
 
-  moveTo(
+  private moveTo(
     operation: string,
     to: TopicPosition.Destination | Checkpoint.Checkpoint,
     inclusive: boolean,
@@ -155,11 +148,11 @@ export class ScalableReading {
     const [segments] = this.topics
     const positions = new Map<number, MessageId.MessageId>()
     for (const segment of segments.layout.current.segments.values()) {
-      const { position } = segments.sessionOf(segment.id) ?? {}
+      const position = segments.sessionOf(segment.id)?.reader as ReaderPosition | undefined
       const start = segments.startOf(segment)
       const after = segments.finished.has(segment.id)
         ? MessageId.latest
-        : (position?.reader as ReaderPosition | undefined)?.lastRead ?? position?.cursor.start ??
+        : position?.lastRead ?? position?.cursor.start ??
           (typeof start === "object" ? start.after : undefined)
       if (after !== undefined && MessageId.Order(after, MessageId.earliest) !== 0) positions.set(segment.id, after)
     }

@@ -8,6 +8,8 @@ import { lacksTransactions } from "../../../Client/transactions/coordinatorSessi
 import * as MessageId from "../../../MessageId.ts"
 import type { EntryId } from "../../../MessageId.ts"
 import * as EntrySet from "../../../MessageId/entrySet.ts"
+import { type Acked, mark, newBatch } from "../../messages/ackedBatch.ts"
+import type { CumulativeAckGuard } from "../../messages/cumulativeAck.ts"
 import {
   type Acknowledging,
   ackSetOf,
@@ -19,27 +21,24 @@ import {
   type Receipt
 } from "../../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../../messages/deliveryLog.ts"
+import type { ReceiveStats } from "../../stats.ts"
 import type { ReceiveTraps } from "../../watch/traps.ts"
-import { Component } from "../component.ts"
-import type { SessionPosition } from "../position/sessionPosition.ts"
-import type { ReceiveStats } from "../stats.ts"
-import type { Subscription } from "../subscription/subscription.ts"
-import { type Acked, covers, mark, type Marks, newBatch } from "./ackedDuplicates.ts"
-import type { AckSender } from "./ackSender.ts"
-import type { CumulativeAckGuard } from "./cumulativeAck.ts"
+import { covers, type Marks } from "../acknowledging/ackedDuplicates.ts"
+import type { AckSender } from "../acknowledging/ackSender.ts"
+import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
+import type { Redelivery } from "../redelivering/redelivery.ts"
+import { SessionComponent } from "../sessionComponent.ts"
 
 interface Deps {
-  readonly position: SessionPosition
   readonly ackSender: AckSender
-  readonly redelivery: { cancel(entries: ReadonlyArray<EntryId>): void; cancelUpTo(entry: EntryId): void }
-  readonly chunks: { onAcknowledged(received: DeliveredEntry): void; dropCopies(): void }
+  readonly redelivery: Redelivery
+  readonly chunks: ChunkReceiver
   readonly delivered: DeliveryList
-  readonly subscription: Pick<Subscription, "connection">
   readonly stats: ReceiveStats
   readonly traps: ReceiveTraps
 }
 
-export class Acknowledgements extends Component<Deps> implements Acknowledging {
+export class Acknowledgements extends SessionComponent<Deps> implements Acknowledging {
   private readonly duplicates = this.deps.ackSender.duplicates
   /**
    * What was acknowledged before the last resubscribe, if that included a cumulative acknowledgement. It applies only to

@@ -6,23 +6,24 @@
  */
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
-import type { Connection } from "../Client/connection/connection.ts"
-import type { Part } from "../Client/parts.ts"
-import { Completion } from "../internal/completion.ts"
-import type { Delivery, Envelope } from "../Message.ts"
-import * as MessageId from "../MessageId.ts"
-import { CommandType } from "../Protocol/frame.ts"
-import { type MessageIdDataInput, pulsar } from "../Protocol/PulsarApiGenerated.js"
-import { notAllowed, type PulsarError } from "../PulsarError.ts"
-import * as TopicName from "../TopicName.ts"
-import type { Outcome } from "../Transaction/commands.ts"
-import type { AckParticipant, OpenTransaction } from "../Transaction/openTransaction.ts"
-import type { Returns } from "./delivery/delivery.ts"
-import { ackSetOf, allOf, type DeliveredEntry, entriesOf, raise } from "./messages/deliveredEntry.ts"
-import { Event } from "./messages/messageState.ts"
-import { ofAnotherCluster } from "./session/position/clusterHistory.ts"
-import type { ConsumerSession } from "./session/session.ts"
-import { slices } from "./session/subscription/subscription.ts"
+import type { Connection } from "../../../Client/connection/connection.ts"
+import { Completion } from "../../../internal/completion.ts"
+import type { Delivery, Envelope } from "../../../Message.ts"
+import * as MessageId from "../../../MessageId.ts"
+import { CommandType } from "../../../Protocol/frame.ts"
+import { type MessageIdDataInput, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
+import { notAllowed, type PulsarError } from "../../../PulsarError.ts"
+import type { Outcome } from "../../../Transaction/commands.ts"
+import type { AckParticipant, OpenTransaction } from "../../../Transaction/openTransaction.ts"
+import { ofAnotherCluster } from "../../errors.ts"
+import { ackSetOf, allOf, type DeliveredEntry, entriesOf, raise } from "../../messages/deliveredEntry.ts"
+import { Event } from "../../messages/messageState.ts"
+import type { AckSender } from "../acknowledging/ackSender.ts"
+import type { AbortedMessages } from "../interfaces.ts"
+import type { Redelivery } from "../redelivering/redelivery.ts"
+import { SessionComponent } from "../sessionComponent.ts"
+import { slices } from "../subscription.ts"
+import type { Acknowledgements } from "./acknowledgements.ts"
 
 /** The messages of one entry, or one chunked message, that the transaction acknowledges. */
 interface Note {
@@ -37,50 +38,29 @@ interface Note {
 /** The broker may deliver such a message again, so committing its work now would commit it twice. */
 const movedBySeek = "a seek has moved the subscription since the message was received"
 
-/**
- * The error text for a partition of a migrated topic. A scalable transaction commits an acknowledgement there, and the broker never
- * applies it.
- */
-export const fromBeforeMigration = ({ segment, topic }: Part): string | undefined =>
-  segment >= 0 && !TopicName.isScalable(topic)
-    ? "a transaction can't acknowledge a message from before the topic's migration; consume those without one, as with run"
-    : undefined
-
 const entriesOfNote = ({ id, received }: Note) => received === undefined ? entriesOf(id) : allOf(received)
 
-export class TransactionAcks implements AckParticipant {
-  readonly topic: string
-  readonly subscription: string
-  private readonly transaction: OpenTransaction
-  private readonly session: ConsumerSession
+interface Deps {
+  readonly transaction: OpenTransaction
+  readonly returns: AbortedMessages
+  readonly ackSender: AckSender
+  readonly acks: Acknowledgements
+  readonly redelivery: Redelivery
+}
+
+export class TransactionAcks extends SessionComponent<Deps> implements AckParticipant {
+  readonly topic = this.settings.topic
+  readonly subscription = this.settings.subscribe.subscription
+  private readonly transaction = this.deps.transaction
   private readonly notes = new Map<string, Note>()
   /** The messages that this transaction has added to their entry's `committing`. */
   private readonly taken: Array<Envelope> = []
   private lastNote: Note | undefined
-  private readonly messageDelivery: Returns
   /**
    * Waits until the broker has answered all these acknowledgements, or the consumer is disconnected. Undefined until they
    * are sent.
    */
   private answers: Effect.Effect<void> | undefined
-
-  private constructor(transaction: OpenTransaction, session: ConsumerSession, messageDelivery: Returns) {
-    this.messageDelivery = messageDelivery
-    this.transaction = transaction
-    this.session = session
-    this.topic = session.settings.topic
-    this.subscription = session.settings.subscribe.subscription
-    transaction.acks.set(session, this)
-  }
-
-  static of(
-    transaction: OpenTransaction,
-    session: ConsumerSession,
-    messageDelivery: Returns
-  ): TransactionAcks {
-    return transaction.acks.get(session) as TransactionAcks | undefined ??
-      new TransactionAcks(transaction, session, messageDelivery)
-  }
 
   noteMessage(message: Envelope): void {
     const { batchIndex, received } = message
@@ -93,7 +73,7 @@ export class TransactionAcks implements AckParticipant {
       return this.doomForConflict(`message ${message.messageId} was received twice, and both copies are acknowledged`)
     }
     // One note can't stand for a delivery of its batch from before a seek and one from after it.
-    const { position } = this.session
+    const { position } = this.deps
     if (note.received !== undefined && position.isVoid(note.received) !== position.isVoid(received)) {
       return this.doomForConflict(movedBySeek)
     }
@@ -105,7 +85,7 @@ export class TransactionAcks implements AckParticipant {
   }
 
   noteId(id: MessageId.MessageId): void {
-    if (this.session.position.history.isForeignId(id)) return this.doomForConflict(ofAnotherCluster)
+    if (this.deps.position.history.isForeignId(id)) return this.doomForConflict(ofAnotherCluster)
     const { messages } = this.noteOf(id)
     if (!messages.has(id.batchIndex)) messages.set(id.batchIndex, id)
   }
@@ -120,7 +100,7 @@ export class TransactionAcks implements AckParticipant {
   /** The acknowledgements that no seek has invalidated. */
   private get valid(): ReadonlyArray<Note> {
     return [...this.notes.values()].filter(({ received }) =>
-      received === undefined || !this.session.position.isVoid(received)
+      received === undefined || !this.deps.position.isVoid(received)
     )
   }
 
@@ -130,7 +110,7 @@ export class TransactionAcks implements AckParticipant {
       if (received.isDone || [...messages.keys()].some((index) => received.isAcked(index))) {
         return Effect.sync(() => this.doomForConflict(`a message of entry ${id} is acknowledged already`))
       }
-      if (this.session.settings.batchIndexAck) continue
+      if (this.settings.batchIndexAck) continue
       for (let index = 0; index < received.batchSize; index++) {
         if (messages.has(index) || received.isAcked(index)) continue
         const message = `the transaction acknowledges ${messages.size} of the ${received.batchSize} messages in the ` +
@@ -143,7 +123,7 @@ export class TransactionAcks implements AckParticipant {
   })
 
   readonly write: Effect.Effect<void, PulsarError> = Effect.suspend(() => {
-    const { connection, isSeeking, sessionState } = this.session.subscription
+    const { connection, isSeeking, sessionState } = this.deps.subscription
     if (connection === undefined) return Effect.andThen(sessionState.ready, this.write)
     if (isSeeking) {
       return Effect.sync(() => this.transaction.doom("disconnected", `${this.topic} has a seek in progress`))
@@ -152,13 +132,13 @@ export class TransactionAcks implements AckParticipant {
     if (conflict !== undefined) return Effect.sync(() => this.doomForConflict(conflict))
     if (!this.transaction.mayWrite) return Effect.sync(() => this.transaction.doom("timeout", "its time is over"))
     // Send the pending non-transactional acknowledgements first, or the broker can't detect a conflict with them.
-    this.session.ackSender.flush()
+    this.deps.ackSender.flush()
     return this.answers = this.send(connection)
   })
 
   /** Marks the messages as committing, or returns why one from before a seek conflicts. The broker judges the others. */
   private take(): string | undefined {
-    const { position } = this.session
+    const { position } = this.deps
     for (const { id, messages, received } of this.notes.values()) {
       const isVoid = received !== undefined && position.isVoid(received)
       for (const [index, named] of messages) {
@@ -180,7 +160,7 @@ export class TransactionAcks implements AckParticipant {
 
   /** A seek that has passed a message has acknowledged it. So the transaction sends nothing for it, and the broker can't object. */
   private conflictAfterSeek(id: MessageId.MessageId, { batchIndex, received }: Envelope): string | undefined {
-    const { position: { seeks }, subscription } = this.session
+    const { position: { seeks }, subscription } = this.deps
     if (received.isOfEarlierCluster) return ofAnotherCluster
     if (!seeks.havePassed(id, received.epoch, subscription.markAtStart)) return movedBySeek
     if (received.isDone || received.isAcked(batchIndex) || received.committing?.has(batchIndex) === true) {
@@ -202,7 +182,7 @@ export class TransactionAcks implements AckParticipant {
    *   one conflict, the other entries would not be delivered until the topic is unloaded.
    */
   private send(connection: Connection): Effect.Effect<void> {
-    const { session: { settings: { consumerId }, subscription }, topic, transaction } = this
+    const { deps: { subscription }, settings: { consumerId }, topic, transaction } = this
     const commands = this.valid.flatMap((note) =>
       slices(connection, this.idsOf(note)).map((messageId) => ({ messageId, note }))
     )
@@ -237,12 +217,12 @@ export class TransactionAcks implements AckParticipant {
    * delivered in part: on Shared it takes an acknowledgement of the whole for a conflict.
    */
   private hasAckSet({ id, received }: Note): boolean {
-    return (this.session.settings.batchIndexAck || received?.isPartial === true) && id.batchSize > 1
+    return (this.settings.batchIndexAck || received?.isPartial === true) && id.batchSize > 1
   }
 
   private idsOf(note: Note): ReadonlyArray<MessageIdDataInput> {
     const { id: { batchSize }, messages } = note
-    const ids = entriesOfNote(note).map((entry) => MessageId.entryToProto(entry, this.session.settings.partition))
+    const ids = entriesOfNote(note).map((entry) => MessageId.entryToProto(entry, this.settings.partition))
     if (batchSize <= 1) return ids
     const ackSet = this.hasAckSet(note) ? ackSetOf(batchSize, (index) => !messages.has(index)) : undefined
     return [{ ...ids[0], batchSize, ackSet }]
@@ -266,7 +246,7 @@ export class TransactionAcks implements AckParticipant {
   }
 
   end(outcome: Outcome): void {
-    if (outcome === "committed") return this.session.ackSender.applyCommitted(() => this.acknowledge())
+    if (outcome === "committed") return this.deps.ackSender.applyCommitted(() => this.acknowledge())
     if (outcome === "aborted") this.taken.forEach(({ batchIndex, received }) => received.committing!.delete(batchIndex))
     if (this.answers !== undefined && !this.transaction.abandoned.isDone) this.giveBack()
     const ofEndedStreams: Array<Envelope> = []
@@ -274,17 +254,17 @@ export class TransactionAcks implements AckParticipant {
       for (const named of messages.values()) {
         if (MessageId.isMessageId(named)) continue
         const action = raise(named, Event.abort)
-        if (action === "nack") this.messageDelivery.nack(named)
+        if (action === "nack") this.deps.returns.nack(named)
         else if (action === "putBack") ofEndedStreams.push(named)
       }
     }
-    this.messageDelivery.putBack(ofEndedStreams as Array<Delivery<unknown>>)
+    this.deps.returns.putBack(ofEndedStreams as Array<Delivery<unknown>>)
   }
 
   private acknowledge(): void {
     for (const { messages } of this.notes.values()) {
       for (const named of messages.values()) {
-        if (MessageId.isMessageId(named)) this.session.acks.acknowledgeId(named)
+        if (MessageId.isMessageId(named)) this.deps.acks.acknowledgeId(named)
         else named.received.ack(named.batchIndex)
       }
     }
@@ -299,9 +279,9 @@ export class TransactionAcks implements AckParticipant {
     for (const note of answered) {
       // After a conflict, nack the entry: the conflict may concern only a part of a batch, and the rest must be redelivered.
       // The broker ignores the nack if the entry is acknowledged or in an open transaction.
-      if (note.answer === "conflict") this.session.redelivery.nackId(note.id)
+      if (note.answer === "conflict") this.deps.redelivery.nackId(note.id)
       note.received?.onRedelivered()
     }
-    this.session.redelivery.onAborted(answered.map(entriesOfNote))
+    this.deps.redelivery.onAborted(answered.map(entriesOfNote))
   }
 }

@@ -8,12 +8,12 @@
 import type * as Clock from "effect/Clock"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
-import type { Connection } from "../../../Client/connection/connection.ts"
-import { getSchema, noSchemaType, type Stored } from "../../../Client/schemas/schemas.ts"
-import { fromWire, type SchemaInfo } from "../../../Codec/schemaInfo.ts"
-import { BoundedMap } from "../../../internal/boundedMap.ts"
-import { monotonicMillis } from "../../../internal/monotonicMillis.ts"
-import { DecodeError, type PulsarError } from "../../../PulsarError.ts"
+import type { Connection } from "../../Client/connection/connection.ts"
+import { getSchema, noSchemaType, type Stored } from "../../Client/schemas/schemas.ts"
+import { fromWire, type SchemaInfo } from "../../Codec/schemaInfo.ts"
+import { BoundedMap } from "../../internal/boundedMap.ts"
+import { monotonicMillis } from "../../internal/monotonicMillis.ts"
+import { DecodeError, type PulsarError } from "../../PulsarError.ts"
 
 /** A writer's schema, or the reason why it is unavailable. If both are absent, the writer sent plain bytes. */
 export interface SchemaAnswer {
@@ -124,3 +124,12 @@ export class SchemaCache {
     for (const [key, version] of this.versions) if (version.topic === topic) this.versions.delete(key)
   }
 }
+
+/**
+ * The property that names the original schema of a dead letter or retry message, if the target topic refused that schema.
+ * Its value is the schema version and the original topic, separated by a space.
+ */
+export const writerSchemaProperty = "WRITER_SCHEMA"
+
+/** Where a message's schema comes from: a version to request from the broker, or a fixed answer such as "plain bytes". */
+export type SchemaSource = SchemaVersion | { readonly answer: SchemaAnswer }

@@ -2,47 +2,30 @@
  * A consumer's registration on its broker, across reconnects. This file sends the commands to subscribe, grant permits,
  * redeliver, seek and close. `ackSender.ts` sends the acknowledgements.
  *
- * `moves.ts` prepares each subscribe, and gives its start position.
+ * `subscribing.ts` decides the steps of a subscribe, and `brokerEvents.ts` gets the commands from the broker.
  */
-import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Schedule from "effect/Schedule"
-import * as BrokerVersion from "../../../Client/brokerVersion.ts"
-import type { Connection } from "../../../Client/connection/connection.ts"
-import type { Target } from "../../../Client/connection/connectionPool.ts"
-import type { ConsumerHandler } from "../../../Client/connection/handlers.ts"
-import * as ServerError from "../../../Client/connection/serverError.ts"
-import { type Answer, askTwice, orFail } from "../../../Client/inquiry/answer.ts"
-import { type BrokerView, type Last, lastOf, viewOf } from "../../../Client/inquiry/consumerQuestions.ts"
-import type { Asker } from "../../../Client/inquiry/temporarySubscription.ts"
-import type { Lookup } from "../../../Client/lookup/lookup.ts"
-import * as ServiceUrl from "../../../Client/lookup/serviceUrl.ts"
-import { autoConsume, withStoredEquivalent } from "../../../Client/schemas/schemas.ts"
-import { type Lost, SessionState } from "../../../Client/sessions/sessionState.ts"
-import { consumerJudge } from "../../../Codec/registry/compatibility.ts"
-import { Completion } from "../../../internal/completion.ts"
-import { withTimeLimit } from "../../../internal/withTimeLimit.ts"
-import * as MessageId from "../../../MessageId.ts"
-import * as Frame from "../../../Protocol/frame.ts"
-import {
-  type CommandActiveConsumerChange,
-  type CommandCloseConsumer,
-  type CommandMessage,
-  type CommandTopicMigrated,
-  type MessageIdDataInput,
-  pulsar,
-  type Schema
-} from "../../../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../../Protocol/uint64.ts"
-import * as PulsarError from "../../../PulsarError.ts"
-import * as TopicPosition from "../../position.ts"
-import { Component } from "../component.ts"
-import { isBefore } from "../position/continuity.ts"
-import type { Located } from "../position/readerHooks.ts"
-import type { SessionPosition } from "../position/sessionPosition.ts"
-import type { Timers } from "../timers.ts"
-import { lastStored } from "./storedEntries.ts"
+import type { Connection } from "../../Client/connection/connection.ts"
+import type { Target } from "../../Client/connection/connectionPool.ts"
+import { type Answer, askTwice, orFail } from "../../Client/inquiry/answer.ts"
+import { type BrokerView, type Last, lastOf, viewOf } from "../../Client/inquiry/consumerQuestions.ts"
+import { lastStored } from "../../Client/inquiry/storedEntries.ts"
+import type { Asker } from "../../Client/inquiry/temporarySubscription.ts"
+import * as ServiceUrl from "../../Client/lookup/serviceUrl.ts"
+import { autoConsume } from "../../Client/schemas/schemas.ts"
+import { SessionState } from "../../Client/sessions/sessionState.ts"
+import { Completion } from "../../internal/completion.ts"
+import * as MessageId from "../../MessageId.ts"
+import * as Frame from "../../Protocol/frame.ts"
+import { type CommandMessage, type MessageIdDataInput, pulsar, type Schema } from "../../Protocol/PulsarApiGenerated.js"
+import * as Uint64 from "../../Protocol/uint64.ts"
+import * as PulsarError from "../../PulsarError.ts"
+import * as TopicPosition from "../position.ts"
+import { Component } from "./component.ts"
+import type { SessionPosition } from "./position/sessionPosition.ts"
+import type { Timers } from "./timers.ts"
 
 /**
  * Upper bounds in bytes, for fitting a command into a frame: of a message id, a 64-bit word of its ack set, and the rest
@@ -73,37 +56,15 @@ export const slices = (
   return all
 }
 
-/** What a session does when it subscribes, and when the broker takes it off its position. */
-export interface Listener {
-  /** Called before each subscribe. Returns the start entry, or undefined to leave it to the broker and the options. */
-  begin(): MessageId.EntryId | undefined
-  /**
-   * Called after a subscribe, with the verdict on whether the remembered message ids are still valid. Returns false if the
-   * consumer must resubscribe.
-   */
-  onLocated(located: Located): boolean
-  /** Called when the broker at this address has closed the consumer without naming another broker to go to. */
-  onClosed(broker: string): void
-  /** Called when another consumer of the Failover subscription is active, or may have become active. */
-  onPassive(): void
-  /** Called when the consumer is subscribed. No message arrives until the session grants permits. */
-  onSubscribed(connection: Connection): void
-}
-
 interface Deps {
-  readonly lookup: Lookup
+  readonly state: SessionState
   readonly nextConsumerId: () => number
   readonly position: SessionPosition
   readonly timers: Timers
-  readonly session: {
-    readonly entryReader: ConsumerHandler["reader"]
-    readonly buffer: ConsumerHandler["buffer"]
-    readonly end: { onAnnounced(): void }
-    readonly moves: Listener
-  }
-  /** Called when the consumer becomes active or inactive on this partition. */
-  readonly onActive: ((isActive: boolean) => void) | undefined
 }
+
+/** A server error counts as part of a topic unload if the broker closes the consumer within this time. */
+const graceMillis = 500
 
 /** The server error code for UnsupportedVersionError. */
 const unsupported = 10
@@ -116,33 +77,13 @@ const isUnsupported = ({ reason }: PulsarError.PulsarError): boolean =>
 const locateMillis = 5000
 /** The pauses between the later attempts, after the broker has failed to answer. */
 const locateAgain = Schedule.min([Schedule.exponential("1 second"), Schedule.spaced("1 minute")])
-/**
- * How long a broker gets to delete a closed non-durable subscription: at first, and at most. It deletes the cursor by name,
- * after it has confirmed the close. So a subscribe that follows at once can get the old cursor, or lose its new one.
- */
-const firstPauseMillis = 100
-export const longestPauseMillis = 1000
 const earliestPosition = pulsar.proto.CommandSubscribe.InitialPosition.Earliest
 const latestPosition = pulsar.proto.CommandSubscribe.InitialPosition.Latest
 
-export class Subscription extends Component<Deps> implements ConsumerHandler {
-  /** The session's connection state. */
-  readonly sessionState: SessionState = new SessionState({
-    add: (connection) => connection.handlers.addConsumer(this.settings.consumerId, this),
-    remove: (connection) => {
-      connection.handlers.removeConsumer(this.settings.consumerId, this)
-      this.isChosen = false
-      this.reportActive()
-    },
-    close: (requestId) => ({
-      type: Frame.CommandType.CLOSE_CONSUMER,
-      closeConsumer: { consumerId: this.settings.consumerId, requestId }
-    })
-  })
+export class Subscription extends Component<Deps> {
+  readonly sessionState = this.deps.state
   /** Whether this is the consumer that gets the messages of a Failover subscription. */
   isActive = true
-  /** Whether the broker has declared this consumer active since the last subscribe. */
-  private isChosen = false
   /** The mark-delete position that the broker reported right after the last subscribe. */
   markAtStart: MessageId.EntryId | undefined
   /** The topic's last message at that time. */
@@ -152,16 +93,14 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
    * answers the subscribe.
    */
   lastConnection: Connection | undefined
-  /** How long the next subscribe waits. It doubles until a subscribe finds the right position. */
-  private pauseMillis = 0
   /** Whether a SEEK has succeeded, and the broker has not yet reported the new position. */
   private isMoved = false
   /** Whether the broker or the network has ended the last subscribe, and not the session itself. */
-  private wasCutOff = false
+  wasCutOff = false
   /** Whether the topic is in use without a schema, so that the broker refuses a subscribe with one. */
-  private isSchemaless = false
+  isSchemaless = false
   /** The connection of the last subscribe that succeeded. */
-  private subscribedOn: Connection | undefined
+  subscribedOn: Connection | undefined
   /**
    * The protocol's consumer epoch. The broker repeats it on every message, which identifies messages sent before a
    * resubscribe.
@@ -177,7 +116,7 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
   /** Whether the topic had messages at the last subscribe, and the subscription stood after them. */
   get beganAtEnd(): boolean {
     const { lastAtStart: last, markAtStart: mark } = this
-    return mark !== undefined && last !== undefined && MessageId.isEntry(last) && !isBefore(mark, last)
+    return mark !== undefined && last !== undefined && MessageId.isEntry(last) && !MessageId.isBefore(mark, last)
   }
 
   /** Whether a SEEK is in flight. Commands sent meanwhile would apply to the new position. */
@@ -196,15 +135,31 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
         : Effect.andThen(this.seekAnswered.await, this.positioned))
   )
 
-  // ---- commands from the broker
-  // --------------------------------------------------------------------------------
-
-  get reader(): ConsumerHandler["reader"] {
-    return this.deps.session.entryReader
+  /**
+   * Sends a request on the session's connection, and resends it if the connection is lost before the answer. A broker that
+   * is unloading the topic answers with all kinds of errors, so an error followed by a disconnect is retried too.
+   */
+  ask<A>(
+    request: (connection: Connection) => Effect.Effect<A, PulsarError.PulsarError>
+  ): Effect.Effect<A, PulsarError.PulsarError> {
+    return Effect.flatMap(this.positioned, (connection) => {
+      const isLost = Effect.as(this.sessionState.untilLost(), true)
+      return Effect.catch(request(connection), (error) => {
+        const { _tag } = error.reason
+        const again = _tag === "ConnectionError"
+          // Yield until the session has noticed the loss, or the retry would spin on the lost connection.
+          ? Effect.as(Effect.yieldNow, connection.lost !== undefined)
+          : _tag === "ServerError" || _tag === "ServiceNotReadyError"
+          ? Effect.raceFirst(isLost, Effect.as(Effect.sleep(graceMillis), false))
+          : Effect.succeed(false)
+        return Effect.flatMap(again, (again) => again ? this.ask(request) : Effect.fail(error))
+      })
+    })
   }
 
-  get buffer(): ConsumerHandler["buffer"] {
-    return this.deps.session.buffer
+  /** Waits for the answer to a SEEK in flight, which may change the start position. */
+  get seekEnded(): Effect.Effect<void> {
+    return this.seekAnswered?.await ?? Effect.void
   }
 
   /**
@@ -222,111 +177,23 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
     this.connection?.recycle(payload)
   }
 
-  onEndOfTopic(): void {
-    this.deps.session.end.onAnnounced()
-  }
+  // ---- subscribing and closing ---------------------------------------------------------------------------------
 
-  onActiveChange(command: CommandActiveConsumerChange): void {
-    if (!command.isActive) this.stepDown()
-    this.isActive = this.isChosen = command.isActive
-    this.reportActive()
-  }
-
-  private get isFailover(): boolean {
-    return this.settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Failover
-  }
-
-  private reportActive(): void {
-    this.deps.onActive?.(this.connection !== undefined && (this.isChosen || !this.isFailover))
-  }
-
-  /** Call it before the application can learn that the consumer is passive. */
-  private stepDown(): void {
-    if (this.isFailover && this.connection !== undefined) this.deps.session.moves.onPassive()
-  }
-
-  private lose(how: Lost): void {
-    if (how.onPurpose !== true) {
-      this.wasCutOff = true
-      this.stepDown()
-    }
-    this.sessionState.lose(how)
-  }
-
-  onClosed({ assignedBrokerServiceUrl, assignedBrokerServiceUrlTls }: CommandCloseConsumer): void {
-    const assigned = this.deps.lookup.assigned(assignedBrokerServiceUrl, assignedBrokerServiceUrlTls)
-    if (assigned === undefined && this.connection !== undefined) {
-      this.deps.session.moves.onClosed(brokerOf(this.connection))
-    }
-    // A broker closes the consumer during every seek. The topic has not moved, so resubscribe on the same connection.
-    const onPurpose = this.isSeeking
-    const here = onPurpose && this.connection !== undefined ? targetOf(this.connection) : undefined
-    this.lose({ error: undefined, assigned: assigned ?? here, onPurpose })
-  }
-
-  onMigrated(command: CommandTopicMigrated): void {
-    this.lose(this.deps.lookup.migrated(command, this.settings.topic))
-  }
-
-  onConnectionLost(error: PulsarError.PulsarError): void {
-    this.lose({ error })
-  }
-
-  // ---- subscribing and closing
-  // ---------------------------------------------------------------------------------
-
-  /** Subscribes on a connection. See `SessionState.open`. */
-  attach(connection: Connection, time: Duration.Duration): Effect.Effect<boolean, PulsarError.PulsarError> {
-    const { schema: own, topic } = this.settings
-    this.lastConnection = connection
-    const attempt = (schema: Schema | undefined, mustExist: boolean) =>
-      Effect.suspend(() => this.subscribe(connection, schema, mustExist)).pipe(
-        Effect.retry({ while: ServerError.isOfEarlierAttempt, times: 3 })
-      )
-    const { reader } = this.deps.position
-    const subscribeWith = (schema: Schema | undefined) =>
-      reader?.onDeleted === undefined || this.subscribedOn === undefined ? attempt(schema, false) : Effect.catchIf(
-        attempt(schema, true),
-        ({ reason }) => reason._tag === "TopicNotFoundError",
-        () => {
-          reader.onDeleted!()
-          return attempt(schema, false)
-        }
-      )
-    const subscribed = withStoredEquivalent(
-      connection,
-      topic,
-      this.isSchemaless ? autoConsume : own,
-      consumerJudge,
-      (schema) =>
-        Effect.catchIf(subscribeWith(schema), ServerError.isTopicWithoutSchema, () => {
-          // The topic is in use without a schema, so the broker refuses a subscribe with one. Subscribe without it: the codec
-          // still rejects a payload that doesn't fit.
-          this.isSchemaless = true
-          return subscribeWith(autoConsume)
-        })
-    )
-    // Wait for a SEEK in flight, which may change the start position.
-    const moved = Effect.suspend(() => this.seekAnswered === undefined ? Effect.void : this.seekAnswered.await)
-    const paused = this.pauseMillis === 0 ? moved : Effect.delay(moved, this.pauseMillis)
-    return Effect.andThen(paused, withTimeLimit(subscribed, time, "subscribe", this.settings.topic))
-  }
-
-  private subscribe(
+  /** Sends SUBSCRIBE. Without `from`, the broker and the options choose the start. */
+  subscribe(
     connection: Connection,
+    from: MessageId.EntryId | undefined,
     schema: Schema | undefined,
     mustExist: boolean
-  ): Effect.Effect<boolean, PulsarError.PulsarError> {
-    const { position, session: { moves } } = this.deps
-    const { consumerId, subscribe, topic } = this.settings
+  ) {
+    const { deps: { position }, settings: { consumerId, subscribe, topic } } = this
     const isNewConnection = this.subscribedOn !== undefined && this.subscribedOn !== connection
-    const from = moves.begin()
     const startMessageId = from && TopicPosition.toStart(from)
-    const subscribed = connection.request("subscribe", topic, (requestId) => ({
+    return connection.request("subscribe", topic, (requestId) => ({
       type: Frame.CommandType.SUBSCRIBE,
       subscribe: {
         ...subscribe,
-        subscription: position.reader?.subscriptionName ?? subscribe.subscription,
+        subscription: position.lostCursor.name,
         schema: schema === autoConsume && !connection.knowsAutoConsume ? undefined : schema,
         topic,
         consumerId,
@@ -342,68 +209,40 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
         ...(startMessageId === undefined ? undefined : { startMessageId, initialPosition: latestPosition })
       }
     }))
-    const located = Effect.andThen(subscribed, () => this.locate(connection, from))
-    return this.sessionState.open(connection, located, () => {
-      this.subscribedOn = connection
-      moves.onSubscribed(connection)
-      this.reportActive()
-      if (position.continuity.isInDoubt) this.locateLater(connection)
-    })
   }
 
-  /** Asks where the broker has put the subscription, before anything is acknowledged or delivered. */
-  private locate(
-    connection: Connection,
-    from: MessageId.EntryId | undefined
-  ): Effect.Effect<void, PulsarError.PulsarError> {
-    if (!this.settings.isPersistent) return Effect.void
-    const { position: { continuity, cursor, needsPin, readsCompacted }, session: { moves } } = this.deps
+  /** Asks where the broker has put the subscription. Undefined if it gives no answer, and the session can go on without one. */
+  locate(connection: Connection): Effect.Effect<Last | undefined, PulsarError.PulsarError> {
+    const { continuity, needsPin } = this.deps.position
     const needsAnswer = needsPin || this.isMoved
     const asked = orFail(continuity.remembersIds ? askTwice(this.askForLast(connection)) : this.askForLast(connection))
-    return (needsAnswer ? asked : Effect.raceFirst(asked, Effect.as(connection.waitOnBroker(locateMillis), undefined)))
-      .pipe(
-        Effect.catchIf(
-          (error) => isUnsupported(error) || (error.reason._tag === "ServerError" && !needsAnswer),
-          () => Effect.undefined
-        ),
-        Effect.map((answer) => {
-          this.isMoved = false
-          this.markAtStart = answer?.mark
-          this.lastAtStart = answer?.last
-          // If the broker reports no mark-delete position, the first delivered message sets the session's position instead.
-          if (needsPin && answer?.mark !== undefined) cursor.pin(answer.mark)
-          // Old brokers such as 2.10.5 report the last compacted message as the topic's last, even to a consumer without
-          // `readCompacted`.
-          const isLastCompacted = readsCompacted || BrokerVersion.isBefore(connection.serverVersion, "3.2")
-          const verdict = continuity.onSubscribed({ answer, from, isLastCompacted, broker: brokerOf(connection) })
-          const { wasCutOff } = this
-          this.wasCutOff = false
-          const isPlaced = moves.onLocated({ verdict, from, wasCutOff, serverVersion: connection.serverVersion })
-          // A wrong position at a ledger's start may be a trim, for which waiting is no cure.
-          const isOldCursor = !isPlaced && verdict !== "otherTopic" &&
-            MessageId.isEntry(answer?.mark ?? MessageId.earliest)
-          this.pauseMillis = isOldCursor ? Math.min(longestPauseMillis, 2 * this.pauseMillis || firstPauseMillis) : 0
-          if (isPlaced) return
-          this.leave()
-          this.subscribeAfterLeave(connection)
-        }),
-        // Close the consumer on the broker, or the next subscribe would fail as busy.
-        Effect.onError(() => Effect.sync(() => this.sessionState.leave()))
-      )
+    const limited = needsAnswer
+      ? asked
+      : Effect.raceFirst(asked, Effect.as(connection.waitOnBroker(locateMillis), undefined))
+    return limited.pipe(
+      Effect.catchIf(
+        (error) => isUnsupported(error) || (error.reason._tag === "ServerError" && !needsAnswer),
+        () => Effect.undefined
+      ),
+      Effect.map((answer) => {
+        this.isMoved = false
+        this.markAtStart = answer?.mark
+        this.lastAtStart = answer?.last
+        return answer
+      }),
+      // Close the consumer on the broker, or the next subscribe would fail as busy.
+      Effect.onError(() => Effect.sync(() => this.sessionState.leave()))
+    )
   }
 
   /** Asks until the broker answers, for a session that has gone on without knowing whether its ids are still valid. */
-  private locateLater(connection: Connection): void {
+  locateLater(connection: Connection): void {
     const { position: { continuity }, timers } = this.deps
     const answered = Effect.retry(this.last(connection), {
       schedule: locateAgain,
       while: ({ error }) => continuity.isInDoubt && !isUnsupported(error)
     })
     timers.runUntilStopped(Effect.ignore(Effect.raceFirst(answered, this.sessionState.untilLost())))
-  }
-
-  onSwitch(): void {
-    this.isSchemaless = false
   }
 
   /** Closes the consumer on the broker, and raises the consumer epoch so that messages still in flight are ignored. */
@@ -422,12 +261,6 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
     if (this.connection !== connection) return
     this.sessionState.leave()
     this.subscribeAfterLeave(connection)
-  }
-
-  /** Resubscribes a non-durable subscription after a pause, in which the broker deletes the old cursor. */
-  replaceCursor(connection: Connection): void {
-    this.pauseMillis = longestPauseMillis
-    this.resubscribe(connection)
   }
 
   /** Deletes the subscription on the broker. Run it uninterruptibly, so that the outcome is known. */
@@ -454,8 +287,7 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
     )
   }
 
-  // ---- commands to the broker
-  // ----------------------------------------------------------------------------------
+  // ---- commands to the broker ----------------------------------------------------------------------------------
 
   /** Sends FLOW, which grants the broker this many permits. */
   grant(messagePermits: number): void {
@@ -523,22 +355,22 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
       })).pipe(Effect.onExit((exit) =>
         Effect.sync(() => {
           this.seekAnswered = undefined
-          if (Exit.isSuccess(exit)) {
-            this.isMoved = true
-            this.epoch++
-            this.markAtStart = undefined
-            onMoved()
-            // Most brokers have closed the consumer by now. If this one has not, resubscribe anyway.
-            this.resubscribe(connection)
-          }
+          if (Exit.isSuccess(exit)) onMoved()
           answered.resolve(Exit.void)
         })
       ))
     }).pipe(Effect.asVoid)
   }
 
-  // ---- requests to the broker
-  // ----------------------------------------------------------------------------------
+  /** Most brokers have closed the consumer by the end of a seek. If this one has not, the session resubscribes anyway. */
+  resubscribeAfterSeek(connection: Connection): void {
+    this.isMoved = true
+    this.epoch++
+    this.markAtStart = undefined
+    this.resubscribe(connection)
+  }
+
+  // ---- requests to the broker ----------------------------------------------------------------------------------
 
   /** Requests the broker's statistics of the consumer. Call `last` just before, to check that the broker still knows it. */
   view(connection: Connection): Answer<BrokerView> {
@@ -547,8 +379,8 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
 
   /** Requests the topic's last message id and the subscription's mark-delete position. */
   last(connection: Connection): Answer<Last> {
-    const { deps: { position }, settings: { partition, segment } } = this
-    const asked = segment < 0 ? this.askForLast(connection) : Effect.zipWith(
+    const { deps: { position }, settings: { lastIdLags, partition, segment } } = this
+    const asked = lastIdLags !== true ? this.askForLast(connection) : Effect.zipWith(
       lastStored(this.askerOn(connection)),
       this.askForLast(connection),
       ({ entryId, ledgerId }, { mark }) => ({
@@ -589,9 +421,9 @@ const withForceHint = (error: PulsarError.PulsarError): PulsarError.PulsarError 
   return PulsarError.make(operation, new PulsarError.ServerError({ code: reason.code, message }), topic)
 }
 
-const brokerOf = ({ options }: Connection): string => options.proxyToBroker ?? ServiceUrl.format(options.address)
+export const brokerOf = ({ options }: Connection): string => options.proxyToBroker ?? ServiceUrl.format(options.address)
 
-const targetOf = ({ options }: Connection): Target => ({
+export const targetOf = ({ options }: Connection): Target => ({
   address: options.address,
   proxyToBroker: options.proxyToBroker
 })

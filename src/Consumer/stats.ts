@@ -2,7 +2,7 @@
  * The counters of a consumer session. They are plain numbers that the metrics read on demand, so a message costs only
  * an addition.
  */
-import type { IncompleteReason } from "../../Chunking/reducer.ts"
+import type { IncompleteReason } from "../Chunking/reducer.ts"
 
 export class ReceiveStats {
   /** Received messages, redeliveries included. */

@@ -3,13 +3,11 @@
  * were loaded again.
  */
 import * as Effect from "effect/Effect"
-import * as BrokerVersion from "../../../Client/brokerVersion.ts"
-import type { Answer } from "../../../Client/inquiry/answer.ts"
-import { openProbe, probe } from "../../../Client/inquiry/probe.ts"
-import { type Asker, subscribeTemporarily } from "../../../Client/inquiry/temporarySubscription.ts"
-import { earliest, type EntryId, isEntry } from "../../../MessageId.ts"
-import { isEnd, next } from "../../position.ts"
-import { isBefore } from "../position/continuity.ts"
+import { earliest, type EntryId, isBefore, isEnd, isEntry, next } from "../../MessageId.ts"
+import * as BrokerVersion from "../brokerVersion.ts"
+import type { Answer } from "./answer.ts"
+import { openProbe, probe } from "./probe.ts"
+import { type Asker, subscribeTemporarily } from "./temporarySubscription.ts"
 
 const purpose = "end"
 /** How long a probe listens before it looks for other evidence. A broker with a rate limit reads once a second. */

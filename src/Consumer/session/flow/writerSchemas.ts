@@ -18,16 +18,13 @@ import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../../PulsarError.ts"
 import * as TopicName from "../../../TopicName.ts"
 import { logWarning } from "../../../Warnings/log.ts"
-import { type SchemaAnswer, type SchemaCache, SchemaVersion } from "./schemaCache.ts"
-
-/**
- * The property that names the original schema of a dead letter or retry message, if the target topic refused that schema.
- * Its value is the schema version and the original topic, separated by a space.
- */
-export const writerSchemaProperty = "WRITER_SCHEMA"
-
-/** Where a message's schema comes from: a version to request from the broker, or a fixed answer such as "plain bytes". */
-export type SchemaSource = SchemaVersion | { readonly answer: SchemaAnswer }
+import {
+  type SchemaAnswer,
+  type SchemaCache,
+  type SchemaSource,
+  SchemaVersion,
+  writerSchemaProperty
+} from "../../messages/schemaCache.ts"
 
 /** The fields of a delivered entry that identify its schema. */
 interface Entry {
@@ -179,7 +176,7 @@ export class WriterSchemas {
   }
 
   /** Drops the topic's cached schemas after a subscribe, because the topic may have been recreated. */
-  forgetVersions(): void {
+  onSubscribed(): void {
     this.settings.cache.forgetTopic(this.topic)
   }
 }

@@ -9,8 +9,8 @@
  * A resubscribe starts a new epoch with a new guard. A message from before it is acknowledged through the old guard,
  * which knows what had been delivered by then.
  */
-import { before, compareEntries as compare, type EntryId, firstOf, keyOf, lastOf } from "../../../MessageId.ts"
-import * as EntrySet from "../../../MessageId/entrySet.ts"
+import { before, compareEntries as compare, type EntryId, firstOf, keyOf, lastOf } from "../../MessageId.ts"
+import * as EntrySet from "../../MessageId/entrySet.ts"
 
 /** A received entry, as far as this file needs it to protect those of its messages that the application has not got. */
 export interface Delivered {

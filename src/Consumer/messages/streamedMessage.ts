@@ -13,10 +13,9 @@ import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Stream from "effect/Stream"
-import { forbidTransfer } from "../../../internal/bytes.ts"
-import { Fifo } from "../../../internal/fifo.ts"
-import * as PulsarError from "../../../PulsarError.ts"
-import type * as Permits from "../flow/permits.ts"
+import { forbidTransfer } from "../../internal/bytes.ts"
+import { Fifo } from "../../internal/fifo.ts"
+import * as PulsarError from "../../PulsarError.ts"
 
 /** The permits and bytes that a read or dropped chunk frees. */
 export interface Freed {
@@ -42,7 +41,7 @@ export interface StreamEvents {
   readonly buffer: {
     readonly permits: {
       hold(bytes: number): void
-      raise(event: Extract<Permits.Event, { _tag: "WaitingReaders" }>): void
+      raise(event: { readonly _tag: "WaitingReaders"; readonly change: 1 | -1 }): void
     }
   }
   /** Called when the application starts to read a chunk, or when the chunk is dropped. */

@@ -1,0 +1,95 @@
+/** Handles the commands that a broker sends to a session unasked, and the loss of the connection. */
+import type { Connection } from "../../Client/connection/connection.ts"
+import type { ConsumerHandler } from "../../Client/connection/handlers.ts"
+import type { Lookup } from "../../Client/lookup/lookup.ts"
+import type { Lost } from "../../Client/sessions/sessionState.ts"
+import {
+  type CommandActiveConsumerChange,
+  type CommandCloseConsumer,
+  type CommandTopicMigrated,
+  pulsar
+} from "../../Protocol/PulsarApiGenerated.js"
+import type { PulsarError } from "../../PulsarError.ts"
+import type { AckSender } from "./acknowledging/ackSender.ts"
+import type { EndWatch } from "./end/endWatch.ts"
+import type { Epochs } from "./epochs.ts"
+import type { SessionBuffer } from "./flow/sessionBuffer.ts"
+import type { EntryReader } from "./receiving/entryReader.ts"
+import { SessionComponent } from "./sessionComponent.ts"
+import { brokerOf, targetOf } from "./subscription.ts"
+
+interface Deps {
+  readonly lookup: Lookup
+  readonly ackSender: AckSender
+  readonly buffer: SessionBuffer
+  readonly entryReader: EntryReader
+  readonly epochs: Epochs
+  readonly end: EndWatch
+  /** Called when the consumer becomes active or inactive on this partition. */
+  readonly onActive: ((isActive: boolean) => void) | undefined
+}
+
+export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHandler {
+  readonly reader = this.deps.entryReader
+  readonly buffer = this.deps.buffer
+  private readonly isFailover = this.settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Failover
+  /** Whether the broker has declared this consumer active since the last subscribe. */
+  private isChosen = false
+
+  stopListening(connection: Connection): void {
+    connection.handlers.removeConsumer(this.settings.consumerId, this)
+    this.isChosen = false
+    this.reportActive()
+  }
+
+  reportActive(): void {
+    this.deps.onActive?.(this.deps.subscription.connection !== undefined && (this.isChosen || !this.isFailover))
+  }
+
+  onEndOfTopic(): void {
+    this.deps.end.onAnnounced()
+  }
+
+  onActiveChange({ isActive }: CommandActiveConsumerChange): void {
+    if (!isActive) this.stepDown()
+    this.deps.subscription.isActive = this.isChosen = isActive
+    this.reportActive()
+  }
+
+  onClosed({ assignedBrokerServiceUrl, assignedBrokerServiceUrlTls }: CommandCloseConsumer): void {
+    const { ackSender, lookup, position, subscription: { connection, isSeeking } } = this.deps
+    const assigned = lookup.assigned(assignedBrokerServiceUrl, assignedBrokerServiceUrlTls)
+    if (assigned === undefined && connection !== undefined) {
+      position.continuity.onClosed(brokerOf(connection))
+      ackSender.duplicates.onClosed()
+    }
+    // A broker closes the consumer during every seek. The topic has not moved, so resubscribe on the same connection.
+    const here = isSeeking && connection !== undefined ? targetOf(connection) : undefined
+    this.lose({ error: undefined, assigned: assigned ?? here, onPurpose: isSeeking })
+  }
+
+  onMigrated(command: CommandTopicMigrated): void {
+    this.lose(this.deps.lookup.migrated(command, this.settings.topic))
+  }
+
+  onConnectionLost(error: PulsarError): void {
+    this.lose({ error })
+  }
+
+  private lose(how: Lost): void {
+    if (how.onPurpose !== true) {
+      this.deps.subscription.wasCutOff = true
+      this.stepDown()
+    }
+    this.deps.subscription.sessionState.lose(how)
+  }
+
+  /**
+   * Drops the undelivered messages of a Failover consumer, before the application can learn that it is passive. The active one gets
+   * them too, and handling them here later would overwrite its newer results. A non-persistent topic delivers a message only once.
+   */
+  private stepDown(): void {
+    const { epochs, subscription } = this.deps
+    if (this.isFailover && this.settings.isPersistent && subscription.connection !== undefined) epochs.startOver()
+  }
+}

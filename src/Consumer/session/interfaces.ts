@@ -1,0 +1,144 @@
+/** What code outside a session may do with it, by the caller's job. A received message has its own view, `Session`. */
+import type * as Duration from "effect/Duration"
+import type * as Effect from "effect/Effect"
+import type { ClusterSwitch } from "../../Client/clusters/activeCluster.ts"
+import type { Connection } from "../../Client/connection/connection.ts"
+import type { Answer } from "../../Client/inquiry/answer.ts"
+import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
+import type { Asker } from "../../Client/inquiry/temporarySubscription.ts"
+import type { ConsumerView } from "../../Client/observing/inspectorViews.ts"
+import type { SessionState } from "../../Client/sessions/sessionState.ts"
+import type { Delivery, Envelope } from "../../Message.ts"
+import type { EntryId, MessageId } from "../../MessageId.ts"
+import type { PulsarError } from "../../PulsarError.ts"
+import type { OpenTransaction } from "../../Transaction/openTransaction.ts"
+import type { PermitAccount } from "../consumer.ts"
+import type { Receipt, Session } from "../messages/deliveredEntry.ts"
+import type { PublishTime, TopicPosition } from "../position.ts"
+import type { Settings } from "../settings.ts"
+import type { ReaderHooks } from "./position/readerHooks.ts"
+
+export interface ConsumerSession extends Session, Lifetime, Observing {
+  readonly settings: Settings
+  readonly settling: Settling
+  readonly flow: Flow
+  readonly seeking: Seeking
+  readonly inquiry: Inquiry
+  readonly end: TopicEnd
+  /** A reader's own part of the position. A consumer has none, and neither has a non-persistent topic. */
+  readonly reader: ReaderHooks | undefined
+}
+
+/** For the code that opens, supervises and closes a session. */
+export interface Lifetime {
+  readonly state: SessionState
+  /** Subscribes on a connection. See `SessionState.open`. */
+  attach(connection: Connection, time: Duration.Duration): Effect.Effect<boolean, PulsarError>
+  /** Fails the session for good, and passes the error to the consumer's Streams and `receive` calls. */
+  fail(error: PulsarError): void
+  /** Sends the pending acknowledgements, and closes the consumer on the broker. Unacknowledged messages stay unacknowledged. */
+  readonly close: Effect.Effect<void>
+  /** Deletes the subscription on the broker, and stops the session. Uninterruptible, so that the outcome is always known. */
+  unsubscribe(force: boolean): Effect.Effect<void, PulsarError>
+}
+
+/** For metrics, warnings and other code that changes nothing. */
+export interface Observing {
+  readonly permits: PermitAccount
+  readonly assemblies: ConsumerView["assemblies"]
+  /** Whether all that has arrived is in the receiver queue, or has left it. */
+  readonly isDrained: boolean
+}
+
+/** Settles by id, in a transaction, or everything at once. An `unfit` method gives the error text for an id that is refused. */
+export interface Settling {
+  unfitForAck(id: MessageId): string | undefined
+  unfitForNack(id: MessageId): string | undefined
+  acknowledgeId(id: MessageId): Receipt | undefined
+  acknowledgeUpToId(id: MessageId): Receipt | undefined
+  nackId(id: MessageId): void
+  acknowledgeIn(transaction: OpenTransaction, message: Envelope | MessageId, returns: AbortedMessages): void
+  flushAcks(): void
+  redeliverAll(): void
+  redeliverAfter(millis: number): void
+}
+
+/** Takes back the messages of an aborted transaction. */
+export interface AbortedMessages {
+  nack(message: Envelope): void
+  putBack(messages: ReadonlyArray<Delivery<unknown>>): void
+}
+
+/** A session's share of the receiver queue's capacity. */
+export type Share = Pick<Settings, "receiverQueueSize" | "maxReceiveBytes">
+
+/** Controls how many messages the broker sends, and whether they enter the receiver queue. `SessionBuffer` describes each member. */
+export interface Flow {
+  readonly permits: {
+    raise(
+      event: { readonly _tag: "Paused" | "Resumed" } | { readonly _tag: "Receivers"; readonly change: 1 | -1 }
+    ): void
+    resize(share: Share): void
+    readonly account: Effect.Effect<PermitAccount>
+    readonly isExhausted: boolean
+  }
+  readonly isEmpty: boolean
+  readonly countWithheld: number
+  setAside(): void
+  withhold(): void
+  restoreSetAside(): void
+}
+
+export interface Seeking {
+  /** Moves the subscription, and succeeds when the broker delivers from there. */
+  seek(to: TopicPosition | PublishTime, limit: Duration.Duration): Effect.Effect<void, PulsarError>
+  /** Called when the client has switched clusters. The session is disconnected at this point. */
+  onSwitch(change: ClusterSwitch): void
+  /** Voids all received messages, before another session takes this one's place. */
+  voidMessages(): void
+  /** Subscribes again at the reader's own position, because the broker has moved its cursor to `mark`. */
+  undoSkip(mark: EntryId | undefined): void
+  /** Subscribes again at the same position. A generated name gets the suffix. */
+  resubscribeAs(suffix: string): void
+}
+
+/** A read to the end needs the last entry only if it is `"unread"`, and learns the size of its batch when it arrives. */
+export type Wanted = "any" | "unread"
+
+/** Asks for positions on the topic. */
+export interface Inquiry {
+  /** The mark-delete position right after the last subscribe. */
+  readonly markAtStart: EntryId | undefined
+  /** Whether the topic had messages at the last subscribe, and the subscription stood after them. */
+  readonly beganAtEnd: boolean
+  /** The first entry that has arrived in this epoch. */
+  readonly firstArrived: EntryId | undefined
+  last(limit: Duration.Duration, wanted?: Wanted): Effect.Effect<Last, PulsarError>
+  /** Puts a question of `Client/inquiry` to the session's broker, and again after a reconnect. */
+  ask<A>(question: (asker: Asker) => Answer<A>): Effect.Effect<A, PulsarError>
+  /** Asks for the mark-delete position after the current socket read. Afterwards it queues the messages that `decide` has released. */
+  checkMark(onAsked: () => void, decide: (mark: EntryId | undefined) => void): void
+  /**
+   * The mark-delete position, if the broker has left out the entry after it and begun with `first`. The entry left out is
+   * unacknowledged, or the position would have moved past it. Undefined if nothing is left out, or the broker reports no position.
+   */
+  markBeforeWithheld(first: EntryId): Answer<EntryId | undefined>
+}
+
+/** The end of a session's topic. The first two optional members are for a termination, and the last two for a seal. */
+export interface TopicEnd {
+  /** Whether the topic takes no more messages, and all that it has are acknowledged. */
+  readonly isReached: boolean
+  /** The error with which the topic has ended, for example after a migration. */
+  readonly error: PulsarError | undefined
+  /** Whether the last message id may name an entry that no consumer gets. */
+  readonly mayBeMarker: boolean
+  /** Whether the topic is terminated, and the application holds its whole backlog. False without an answer, so ask again. */
+  isReadToEnd?(heldEntries: number | "uncounted"): Effect.Effect<boolean>
+  /** Fails if the topic was migrated to a scalable topic, where newer messages may exist. */
+  requireNotMigrated?(limit: Duration.Duration): Effect.Effect<void, PulsarError>
+  /** Called when the layout shows the seal. `holdsBack` is whether other parts wait for this one. */
+  onSealed?(holdsBack: boolean): void
+  /** Whether the session has closed while its consumer goes on with later parts. */
+  readonly isRetired?: boolean
+}

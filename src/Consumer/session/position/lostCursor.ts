@@ -1,0 +1,86 @@
+/**
+ * Decides whether the broker has lost a non-durable cursor, and how to avoid that. Mutable, without an Effect runtime.
+ *
+ * A broker deletes such a cursor by name, some time after it has confirmed the close. So a subscribe that follows at once can
+ * get the old cursor, or lose its new one. A new name prevents both. But the application knows the name of a consumer or reader,
+ * and a chosen name may be the only one that its role is granted. So these keep it, and subscribe again after a pause.
+ */
+import { comparePositions, type EntryId, isBefore, isEnd, isEntry } from "../../../MessageId.ts"
+import { pulsar } from "../../../Protocol/PulsarApiGenerated.js"
+import type { Settings } from "../../settings.ts"
+
+/** How long a broker gets to delete the old cursor: at first, and at most. */
+const firstPauseMillis = 100
+const longestPauseMillis = 1000
+
+/** How many subscribes may find a cursor that is too far. At a ledger's start a trim may be the cause, for which waiting is no cure. */
+const maxAttemptsAt = (mark: EntryId): number => isEntry(mark) ? 6 : 3
+
+export class LostCursor {
+  /** The subscription's name for the next subscribe. */
+  name: string
+  /** How long the next subscribe waits. */
+  pauseMillis = 0
+  /** Whether a silent broker has probably deleted the new cursor. A rate limit looks the same, so a chosen name is not given up for this. */
+  isLikelyDeleted = false
+  private readonly settings: Settings
+  private readonly isNameGenerated: boolean
+  /** Whether a cursor that is too far must be an old one. Except on Exclusive, another consumer may have moved it. */
+  private isChecked: boolean
+  /** The mark-delete position that is too far, and how many subscribes have found it. */
+  private tooFar: { readonly mark: EntryId; attempts: number } | undefined
+  private isNextSafe = true
+
+  constructor(settings: Settings, reader: { readonly isNamed: boolean } | undefined) {
+    const { generation = 1, subscribe: { subscription } } = this.settings = settings
+    this.name = generation > 1 ? `${subscription}-${generation}` : subscription
+    this.isNameGenerated = reader?.isNamed === false
+    this.isChecked = reader !== undefined
+  }
+
+  /** A non-persistent topic has nothing to go back for, and Pulsar 3.0.7 could delete the new subscription without any sign. */
+  get resubscribesAfterSeek(): boolean {
+    return this.settings.isPersistent
+  }
+
+  /** Judges where a subscribe has put the cursor. After `"old"` the session subscribes again, and `"ahead"` means that this hasn't helped. */
+  judge(from: EntryId | undefined, mark: EntryId | undefined): "placed" | "old" | "ahead" {
+    const isPastStart = from !== undefined && mark !== undefined && !isEnd(from) && isEntry(mark) &&
+      !isBefore(mark, from)
+    const tooFar = this.tooFar ??= isPastStart && this.isChecked ? { mark, attempts: 0 } : undefined
+    const order = tooFar === undefined || mark === undefined ? -1 : comparePositions(mark, tooFar.mark)
+    if (order === 0 && ++tooFar!.attempts < maxAttemptsAt(mark!)) {
+      this.pauseMillis = isEntry(mark!) ? Math.min(longestPauseMillis, 2 * this.pauseMillis || firstPauseMillis) : 0
+      return "old"
+    }
+    this.forget()
+    return order < 0 ? "placed" : "ahead"
+  }
+
+  /** Notes that the broker has moved the cursor to this position, past unread messages. */
+  onSkipped(mark: EntryId | undefined): void {
+    this.tooFar = mark && { mark, attempts: 0 }
+  }
+
+  onSubscribed(): void {
+    this.isChecked = this.settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Exclusive
+    this.isLikelyDeleted = !this.isNextSafe && this.isNameGenerated
+    this.isNextSafe = false
+  }
+
+  /** Makes the next subscribe wait until the old cursor is gone. */
+  awaitDeletion(): void {
+    this.pauseMillis = longestPauseMillis
+    this.isNextSafe = true
+  }
+
+  /** Takes another name, unless the application has chosen this one. */
+  rename(suffix: string): void {
+    if (this.isNameGenerated) this.name = `${this.settings.subscribe.subscription}-${suffix}`
+  }
+
+  forget(): void {
+    this.tooFar = undefined
+    this.pauseMillis = 0
+  }
+}

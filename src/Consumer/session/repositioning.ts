@@ -1,0 +1,156 @@
+/** Takes a session to another position: by a seek, for a reader, and on another cluster or topic. */
+import type * as Clock from "effect/Clock"
+import type * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import type { ClusterSwitch } from "../../Client/clusters/activeCluster.ts"
+import type { Connection } from "../../Client/connection/connection.ts"
+import { orFail } from "../../Client/inquiry/answer.ts"
+import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
+import * as MessageId from "../../MessageId.ts"
+import * as PulsarError from "../../PulsarError.ts"
+import { ofAnotherCluster } from "../errors.ts"
+import type { DeliveryList } from "../messages/deliveryLog.ts"
+import * as TopicPosition from "../position.ts"
+import type { AckSender } from "./acknowledging/ackSender.ts"
+import type { SharedChunks } from "./chunks/sharedChunks.ts"
+import type { Epochs } from "./epochs.ts"
+import type { SessionBuffer } from "./flow/sessionBuffer.ts"
+import type { Seeking } from "./interfaces.ts"
+import { SessionComponent } from "./sessionComponent.ts"
+
+interface Deps {
+  readonly clock: Clock.Clock
+  readonly buffer: SessionBuffer
+  readonly ackSender: AckSender
+  readonly delivered: DeliveryList
+  readonly shared: SharedChunks | undefined
+  readonly epochs: Epochs
+}
+
+type Destination = TopicPosition.TopicPosition | TopicPosition.PublishTime
+
+/**
+ * Whether a confirmed seek may have had no effect: the subscription is still at its old position, which isn't known to be
+ * the target. Broker 4.0.8 sometimes loses a reader's seek in this way. Repeating the seek does no harm.
+ */
+const mayHaveLostSeek = (
+  to: TopicPosition.TopicPosition | TopicPosition.PublishTime,
+  { last, mark }: Last,
+  now: MessageId.EntryId | undefined
+): boolean => {
+  if (mark === undefined || now === undefined) return false
+  const isAt = (entry: MessageId.EntryId) => MessageId.comparePositions(now, entry) === 0
+  // Two positions at or past the last message count as the same. A topic unload starts a new ledger, and moves a subscription
+  // without a backlog to that ledger's start.
+  const isAtEnd = MessageId.comparePositions(now, last) >= 0
+  if (!isAt(mark) && !(isAtEnd && MessageId.comparePositions(mark, last) >= 0)) return false
+  if (to._tag === "Time") return true
+  if (!MessageId.isEnd(to.after)) return !isAt(MessageId.before(to.from))
+  return MessageId.compareEntries(to.after, MessageId.latest) === 0
+    ? !isAtEnd
+    : isAtEnd || MessageId.isEntry(now)
+}
+
+export class Repositioning extends SessionComponent<Deps> implements Seeking {
+  /** A SEEK whose connection is lost may or may not have taken effect. It is resent, which does no harm. */
+  seek(to: Destination, limit: Duration.Duration): Effect.Effect<void, PulsarError.PulsarError> {
+    const moved = Effect.gen({ self: this }, function*() {
+      const { ackSender, buffer, position: { history }, shared, subscription } = this.deps
+      const { switches } = history
+      const send = (connection: Connection) =>
+        history.switches !== switches && to._tag === "Place" && !MessageId.isEnd(to.after)
+          ? Effect.fail(PulsarError.notAllowed("seek", ofAnotherCluster))
+          : this.send(connection, to)
+      const move = Effect.andThen(subscription.ask(send), subscription.sessionState.ready)
+      ackSender.flush()
+      const before = yield* Effect.option(subscription.ask((connection) => orFail(subscription.last(connection))))
+      if (shared?.isInMessage === true) yield* shared.betweenMessages
+      yield* move
+      // If the old position is unknown, so is whether the broker has left it.
+      if (before._tag === "Some" && !mayHaveLostSeek(to, before.value, subscription.markAtStart)) return
+      buffer.setAside()
+      yield* move
+    })
+    return this.asOperation("seek", limit, moved)
+  }
+
+  /** Sends SEEK. After a success, acknowledging or nacking a message that was received earlier does nothing. */
+  private send(connection: Connection, to: Destination): Effect.Effect<void, PulsarError.PulsarError> {
+    const { ackSender, buffer, clock, epochs, position, subscription } = this.deps
+    return Effect.suspend(() => {
+      ackSender.flush()
+      return subscription.seek(connection, to, () => {
+        // This comes first, because the next two steps forget the evidence.
+        position.seeks.onSeek(position.epoch + 1, ackSender.duplicates.repeatedOrDone())
+        ackSender.void()
+        position.onSeek(to, clock.currentTimeMillisUnsafe())
+        this.deps.delivered.onSeek()
+        if (position.lostCursor.resubscribesAfterSeek) {
+          buffer.move()
+          subscription.resubscribeAfterSeek(connection)
+        } else {
+          epochs.begin()
+          buffer.restoreSetAside()
+        }
+      })
+    }).pipe(Effect.onExit((exit) =>
+      Effect.sync(() => {
+        ackSender.flush()
+        epochs.onSeekEnded(Exit.isFailure(exit))
+      })
+    ))
+  }
+
+  voidMessages(): void {
+    this.deps.position.onSeek(TopicPosition.everything, 0)
+  }
+
+  undoSkip(mark: MessageId.EntryId | undefined): void {
+    this.deps.position.lostCursor.onSkipped(mark)
+    this.deps.epochs.resubscribe()
+  }
+
+  resubscribeAs(suffix: string): void {
+    this.deps.position.lostCursor.rename(suffix)
+    this.deps.epochs.resubscribe()
+  }
+
+  onTopicReplaced(): void {
+    const { switches } = this.deps.position.history
+    this.forgetIds(`before change ${switches}`, `after change ${switches}`, true)
+    this.warn(
+      "topic_replaced",
+      "the broker lacks messages that this topic had, so the address may lead to another cluster now; " +
+        "going on as after a switch of clusters"
+    )
+  }
+
+  onSwitch({ from, to }: ClusterSwitch): void {
+    const { start } = this.settings
+    // A session that has never subscribed keeps its start position, unless that is a message id of the old cluster.
+    if (this.deps.subscription.subscribedOn !== undefined || (start !== undefined && !MessageId.isEnd(start.after))) {
+      this.forgetIds(from.key, to.key, false)
+    }
+  }
+
+  /** Forgets everything that names an entry of the old cluster, or of an earlier topic of the same name. */
+  private forgetIds(from: string, to: string, isOtherTopic: boolean): void {
+    const { ackSender, epochs, position, subscription } = this.deps
+    position.onSwitch(from, to, isOtherTopic)
+    subscription.isSchemaless = false
+    epochs.begin(true)
+    ackSender.void(Exit.fail(PulsarError.notAllowed("ack", ofAnotherCluster, this.settings.topic)))
+  }
+
+  /** Seeks to the session's position on the new cluster. After a failure the supervisor resubscribes. */
+  resume(connection: Connection, at: Destination): void {
+    const { subscription, timers } = this.deps
+    timers.runUntilStopped(Effect.catch(this.send(connection, at), (error) =>
+      Effect.sync(() => {
+        if (subscription.connection !== connection) return
+        subscription.sessionState.leave()
+        subscription.sessionState.lose({ error })
+      })))
+  }
+}

@@ -1,0 +1,134 @@
+/** The steps of every subscribe: the first one, a reconnect, and one that the session itself has asked for. */
+import type * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as BrokerVersion from "../../Client/brokerVersion.ts"
+import type { Connection } from "../../Client/connection/connection.ts"
+import * as ServerError from "../../Client/connection/serverError.ts"
+import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
+import { autoConsume, withStoredEquivalent } from "../../Client/schemas/schemas.ts"
+import { consumerJudge } from "../../Codec/registry/compatibility.ts"
+import { withTimeLimit } from "../../internal/withTimeLimit.ts"
+import type { EntryId } from "../../MessageId.ts"
+import type { Schema } from "../../Protocol/PulsarApiGenerated.js"
+import type * as PulsarError from "../../PulsarError.ts"
+import type { AckSender } from "./acknowledging/ackSender.ts"
+import type { BrokerEvents } from "./brokerEvents.ts"
+import type { Epochs } from "./epochs.ts"
+import type { SessionBuffer } from "./flow/sessionBuffer.ts"
+import type { Repositioning } from "./repositioning.ts"
+import { SessionComponent } from "./sessionComponent.ts"
+import type { Acknowledgements } from "./settling/acknowledgements.ts"
+import { brokerOf } from "./subscription.ts"
+
+interface Deps {
+  readonly buffer: SessionBuffer
+  readonly ackSender: AckSender
+  readonly acks: Acknowledgements
+  readonly epochs: Epochs
+  readonly seeking: Repositioning
+  readonly events: BrokerEvents
+  /** The parts that begin anew with each subscribe. */
+  readonly watchers: ReadonlyArray<{ onSubscribing?(): void; onSubscribed?(connection: Connection): void } | undefined>
+  /** Called when someone else may have reset the subscription. */
+  readonly onReset: (() => void) | undefined
+}
+
+export class Subscribing extends SessionComponent<Deps> {
+  /** Subscribes on a connection, with the first schema that the broker accepts. See `SessionState.open`. */
+  attach(connection: Connection, time: Duration.Duration): Effect.Effect<boolean, PulsarError.PulsarError> {
+    const { deps: { position: { lostCursor, reader }, subscription }, settings: { schema: own, topic } } = this
+    subscription.lastConnection = connection
+    const attempt = (schema: Schema | undefined, mustExist: boolean) =>
+      Effect.suspend(() => this.subscribe(connection, schema, mustExist)).pipe(
+        Effect.retry({ while: ServerError.isOfEarlierAttempt, times: 3 })
+      )
+    const subscribeWith = (schema: Schema | undefined) =>
+      reader?.onDeleted === undefined || subscription.subscribedOn === undefined ?
+        attempt(schema, false) :
+        Effect.catchIf(
+          attempt(schema, true),
+          ({ reason }) => reason._tag === "TopicNotFoundError",
+          () => {
+            reader.onDeleted!()
+            return attempt(schema, false)
+          }
+        )
+    const subscribed = withStoredEquivalent(
+      connection,
+      topic,
+      subscription.isSchemaless ? autoConsume : own,
+      consumerJudge,
+      (schema) =>
+        Effect.catchIf(subscribeWith(schema), ServerError.isTopicWithoutSchema, () => {
+          // The topic is in use without a schema, so the broker refuses a subscribe with one. Subscribe without it: the codec
+          // still rejects a payload that doesn't fit.
+          subscription.isSchemaless = true
+          return subscribeWith(autoConsume)
+        })
+    )
+    const moved = Effect.suspend(() => subscription.seekEnded)
+    const paused = lostCursor.pauseMillis === 0 ? moved : Effect.delay(moved, lostCursor.pauseMillis)
+    return Effect.andThen(paused, withTimeLimit(subscribed, time, "subscribe", topic))
+  }
+
+  private subscribe(connection: Connection, schema: Schema | undefined, mustExist: boolean) {
+    const { ackSender, acks, buffer, epochs, events, position, seeking, subscription, watchers } = this.deps
+    // 1. Drop what the broker will send again, and choose the start.
+    const from = epochs.startOver()
+    acks.beforeSubscribe()
+    buffer.close()
+    for (const watcher of watchers) watcher?.onSubscribing?.()
+
+    // 2. Subscribe, and check the position before anything is acknowledged or delivered. At a wrong one, begin again.
+    const placed = Effect.gen({ self: this }, function*() {
+      yield* subscription.subscribe(connection, from, schema, mustExist)
+      if (!this.settings.isPersistent || this.accept(connection, from, yield* subscription.locate(connection))) return
+      subscription.leave()
+      subscription.subscribeAfterLeave(connection)
+    })
+
+    // 3. Send the unconfirmed acknowledgements, and then the first permits. On another cluster a seek comes first.
+    return subscription.sessionState.open(connection, placed, () => {
+      if (subscription.subscribedOn === undefined) connection.options.closeRequests.onOpened()
+      subscription.subscribedOn = connection
+      position.seeks.onSubscribed(subscription.markAtStart)
+      position.lostCursor.onSubscribed()
+      ackSender.duplicates.halfDoneAtClose.clear()
+      if (position.resumeAt !== undefined) seeking.resume(connection, position.resumeAt)
+      else {
+        const chunks = position.reader?.deliveredChunks ?? []
+        if (chunks.length > 0) ackSender.addEntries(chunks)
+        ackSender.flush()
+        buffer.open(connection)
+        for (const watcher of watchers) watcher?.onSubscribed?.(connection)
+      }
+      events.reportActive()
+      if (position.continuity.isInDoubt) subscription.locateLater(connection)
+    })
+  }
+
+  /** Acts on the verdicts of `Continuity` and `LostCursor`. Returns false if the session must subscribe again. */
+  private accept(connection: Connection, from: EntryId | undefined, answer: Last | undefined): boolean {
+    const { acks, onReset, position, seeking, subscription, subscription: { wasCutOff } } = this.deps
+    const { serverVersion } = connection
+    const mark = answer?.mark
+    subscription.wasCutOff = false
+    // If the broker reports no mark-delete position, the first delivered message sets the session's position instead.
+    if (position.needsPin && mark !== undefined) position.cursor.pin(mark)
+    // Old brokers such as 2.10.5 name the last compacted message as the topic's last, even without `readCompacted`.
+    const isLastCompacted = position.readsCompacted || BrokerVersion.isBefore(serverVersion, "3.2")
+    const verdict = position.continuity.onSubscribed({ answer, from, isLastCompacted, broker: brokerOf(connection) })
+    if (verdict === "otherTopic") {
+      seeking.onTopicReplaced()
+      // A non-durable subscribe has begun at an id of the old topic.
+      return !position.cursor.isLocal
+    }
+    if (verdict === "reset" || verdict === "maybeReset") {
+      acks.onReset(verdict === "reset", position.onReset(verdict === "reset"))
+      onReset?.()
+    }
+    const cursor = position.lostCursor.judge(from, mark)
+    position.reader?.onLocated({ verdict, cursor, from, mark, wasCutOff, serverVersion })
+    return cursor !== "old"
+  }
+}

@@ -1,0 +1,100 @@
+/** How a reader gets to a position, and finds the sessions whose last messages are its end. `segments/` has the other kind. */
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import * as Result from "effect/Result"
+import { type Checkpoint, isCheckpoint } from "../Checkpoint.ts"
+import * as Supervisor from "../Client/sessions/supervisor.ts"
+import type { Consumer } from "../Consumer/consumer.ts"
+import * as TopicPosition from "../Consumer/position.ts"
+import type { Destination } from "../Consumer/position.ts"
+import { movesOf } from "../Consumer/seek.ts"
+import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
+import type { Envelope } from "../Message.ts"
+import * as MessageId from "../MessageId.ts"
+import * as O from "../options/rules.ts"
+import * as PulsarError from "../PulsarError.ts"
+
+/** The parts that the topics have at one moment. */
+export interface Horizon {
+  /** The sessions whose last ids are the end. Undefined while earlier parts are unfinished. */
+  sessions(): ReadonlyArray<ConsumerSession> | undefined
+  /** Whether the reader has moved since. */
+  isOutdated(): boolean
+}
+
+export interface Reading {
+  start(
+    at: Destination | Checkpoint,
+    inclusive: boolean,
+    deadline: Supervisor.Deadline
+  ): Effect.Effect<void, PulsarError.PulsarError>
+  readonly seek: Consumer<unknown>["seek"]
+  readonly horizon: Effect.Effect<Horizon, PulsarError.PulsarError>
+  readonly checkpoint: Effect.Effect<Checkpoint, PulsarError.PulsarError>
+  onRead?(message: Envelope): void
+  onPutBack?(message: Envelope): void
+}
+
+export const oneTopic = "a checkpoint is a position on one scalable topic"
+
+export const noCheckpoint = (operation: string, topic: string | undefined): PulsarError.PulsarError =>
+  PulsarError.invalidConfig(operation, `${oneTopic}; on a classic topic use a message id`, topic)
+
+export const isInclusive = (options?: { readonly inclusive?: unknown }): boolean =>
+  Result.getOrUndefined(O.read(O.flag, options?.inclusive)) === true
+
+export const classicReading = (consumer: Consumer<unknown>, sessions: ReadonlyArray<ConsumerSession>): Reading => {
+  const seekToLast = Effect.flatMap(consumer.lastMessageIds, (all) => {
+    const lasts = new Map(
+      all.flatMap(({ messageId, topic }) => MessageId.isEntry(messageId) ? [[topic, messageId]] : [])
+    )
+    return consumer.seek(({ topic }) => lasts.get(topic) ?? "latest", { inclusive: true })
+  })
+  const inTime = (move: Effect.Effect<void, PulsarError.PulsarError>, deadline: Supervisor.Deadline) =>
+    Supervisor.lastStep(move, deadline, "createReader", consumer.topic)
+  return {
+    // The sessions have subscribed at their start, unless that is a time or the last message.
+    start: Effect.fnUntraced(function*(at: Destination, inclusive: boolean, deadline: Supervisor.Deadline) {
+      if (inclusive && isLatest(at)) return yield* inTime(seekToLast, deadline)
+      const times = new Map<string, number>()
+      for (
+        const { session, to } of Result.getOrThrow(movesOf(sessions, at, inclusive, yield* Clock.currentTimeMillis))
+      ) {
+        if (to._tag === "Time") times.set(session.settings.topic, to.millis)
+      }
+      if (times.size > 0) yield* inTime(consumer.seek(({ topic }) => times.get(topic)), deadline)
+    }),
+    seek: (to, options) => {
+      if (isCheckpoint(to)) return Effect.fail(noCheckpoint("seek", consumer.topic))
+      return isInclusive(options) && isLatest(to) ? seekToLast : consumer.seek(to, options)
+    },
+    horizon: Effect.succeed({ sessions: () => sessions, isOutdated: () => false }),
+    checkpoint: Effect.fail(noCheckpoint("checkpoint", consumer.topic))
+  }
+}
+
+const isLatest = (to: Destination): boolean =>
+  TopicPosition.endOf(to) === "latest" || (MessageId.isMessageId(to) && MessageId.Order(to, MessageId.latest) === 0)
+
+/** Resolves the start position of each partition. Fails if `start` leaves a partition without one. */
+export const startsOf = (
+  partitions: ReadonlyArray<{ readonly topic: string; readonly partition: number }>,
+  start: Destination,
+  inclusive: boolean,
+  now: number
+): Result.Result<ReadonlyArray<TopicPosition.TopicPosition | TopicPosition.PublishTime>, string> => {
+  const sessions = partitions.map((settings) => ({ settings }))
+  const moves = movesOf(sessions, start, inclusive, now)
+  if (moves._tag === "Failure") return Result.fail(moves.failure)
+  const starts: Array<TopicPosition.TopicPosition | TopicPosition.PublishTime> = []
+  for (const session of sessions) {
+    const move = moves.success.find((move) => move.session === session)
+    if (move === undefined) {
+      return Result.fail(
+        `start gives no position for ${session.settings.topic}; a function can give each partition its position`
+      )
+    }
+    starts.push(move.to)
+  }
+  return Result.succeed(starts)
+}

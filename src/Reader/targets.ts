@@ -1,0 +1,108 @@
+/**
+ * The last message of each of a reader's partitions, and whether the reader has reached it.
+ *
+ * An old broker may report a marker as the last message, for example a transaction commit. No consumer receives a
+ * marker. The broker acknowledges it itself, so the mark-delete position shows that the end is reached.
+ */
+import type * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as Schedule from "effect/Schedule"
+import type { Last } from "../Client/inquiry/consumerQuestions.ts"
+import * as TopicPosition from "../Consumer/position.ts"
+import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
+import * as MessageId from "../MessageId.ts"
+import type { PulsarError } from "../PulsarError.ts"
+import type { ReaderPosition } from "./readerPosition.ts"
+
+export interface Target extends Last {
+  readonly session: ConsumerSession
+  /** The session's count of cluster switches when the broker answered. */
+  readonly switches: number
+  /**
+   * The session's epoch when the broker answered. A resubscribe changes the epoch, and makes `mark` stale. Undefined if
+   * `mark` can't be trusted, because the broker may have skipped entries.
+   */
+  readonly epoch: number | undefined
+}
+
+/** Whether this last message id came from a cluster that the client has since left. */
+export const isForeign = ({ session, switches }: Target): boolean => switches !== session.position.history.switches
+
+/** Requests the last message id of each partition, and leaves out the empty partitions. */
+export const askForAll = (
+  sessions: ReadonlyArray<ConsumerSession>,
+  limit: Duration.Duration
+): Effect.Effect<ReadonlyArray<Target>, PulsarError> =>
+  Effect.forEach(
+    [...sessions],
+    (session) =>
+      Effect.catchIf(askFor(session, limit), ({ reason }) =>
+        session.end.isRetired === true && reason._tag !== "TopicNotFoundError", () =>
+        Effect.undefined),
+    { concurrency: "unbounded" }
+  ).pipe(
+    Effect.map((targets) =>
+      targets.flatMap((target) =>
+        target !== undefined && MessageId.isEntry(target.last) ? target : []
+      )
+    )
+  )
+
+const askFor = (session: ConsumerSession, limit: Duration.Duration): Effect.Effect<Target, PulsarError> =>
+  Effect.flatMap(session.inquiry.last(limit, "unread"), (target) => {
+    // The broker's answer revealed skipped entries, and the reader is resubscribing for them. Ask again on the new
+    // subscription.
+    if (session.state.connection === undefined) return askFor(session, limit)
+    const epoch = session.reader?.cursor.gap === undefined ? session.epoch : undefined
+    return Effect.succeed({ ...target, session, switches: session.position.history.switches, epoch })
+  })
+
+/**
+ * Whether the partition's last message may still be unacknowledged: the mark-delete position is before it, unknown or
+ * stale.
+ */
+const isAhead = ({ epoch, last, mark, session }: Target): boolean =>
+  epoch !== session.epoch || mark === undefined || MessageId.isEnd(mark) ||
+  MessageId.compareEntries({ ...mark, entryId: BigInt.asIntN(64, mark.entryId) }, last) < 0 ||
+  // A mark-delete position at a ledger's start proves nothing for a compacted read, whose messages may be older than that
+  // ledger.
+  (!MessageId.isEntry(mark) && session.reader!.readsCompacted)
+
+/**
+ * Whether the reader has delivered everything up to the partition's last message. The mark-delete position alone doesn't
+ * prove that, because after a reconnect it may be past queued messages.
+ */
+export const isReached = (target: Target, isQueueEmpty: boolean): boolean => {
+  const { last, session } = target
+  const { cursor, lastRead } = session.reader as ReaderPosition
+  if (session.end.isRetired === true && session.end.isReached) return true
+  if (cursor.wantsUpTo(last)) return false
+  if (lastRead !== undefined && MessageId.isBefore(last, TopicPosition.entryAfter(lastRead))) return true
+  const isIdle = isQueueEmpty && session.isDrained
+  return cursor.isPast(last, isIdle) || (isIdle && !isAhead(target))
+}
+
+/**
+ * Updates the last message ids at which a reader's Stream targets, from the broker's newer answers. An id moves back if its
+ * message was deleted, and is replaced after a cluster switch.
+ */
+export const remaining = (
+  awaited: ReadonlyArray<Target>,
+  now: ReadonlyArray<Target>
+): ReadonlyArray<Target> => {
+  if (awaited.some(isForeign)) return now
+  const bySession = new Map(now.map((target) => [target.session, target]))
+  return awaited.flatMap(({ last, session }) => {
+    const target = bySession.get(session)
+    return target === undefined
+      ? []
+      : [{ ...target, last: MessageId.Order(target.last, last) < 0 ? target.last : last }]
+  })
+}
+
+const slowly = Schedule.spaced("5 seconds")
+const soon = Schedule.min([Schedule.exponential("20 millis"), slowly])
+
+/** The schedule on which a waiting reader requests the last message id again. */
+export const askAgain = (sessions: ReadonlyArray<ConsumerSession>): Schedule.Schedule<unknown> =>
+  sessions.some(({ end }) => end.mayBeMarker) ? soon : slowly
