@@ -7,6 +7,7 @@
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
+import { isTopicNotFound } from "../Client/connection/serverError.ts"
 import type { Last } from "../Client/inquiry/consumerQuestions.ts"
 import * as TopicPosition from "../Consumer/position.ts"
 import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
@@ -33,28 +34,22 @@ export const askForAll = (
   sessions: ReadonlyArray<ConsumerSession>,
   limit: Duration.Duration
 ): Effect.Effect<ReadonlyArray<Target>, PulsarError> =>
-  Effect.forEach(
-    [...sessions],
-    (session) =>
-      Effect.catchIf(askFor(session, limit), ({ reason }) =>
-        session.end.isRetired === true && reason._tag !== "TopicNotFoundError", () =>
-        Effect.undefined),
-    { concurrency: "unbounded" }
-  ).pipe(
-    Effect.map((targets) =>
-      targets.flatMap((target) =>
-        target !== undefined && MessageId.isEntry(target.last) ? target : []
-      )
-    )
+  Effect.map(
+    Effect.forEach([...sessions], (session) => askFor(session, limit), { concurrency: "unbounded" }),
+    (targets) => targets.flat().filter(({ last }) => MessageId.isEntry(last))
   )
 
-const askFor = (session: ConsumerSession, limit: Duration.Duration): Effect.Effect<Target, PulsarError> =>
-  Effect.flatMap(session.inquiry.last(limit, "unread"), (target) => {
-    // The broker's answer revealed skipped entries, and the reader is resubscribing for them. Ask again on the new
-    // subscription.
-    if (session.state.connection === undefined) return askFor(session, limit)
-    const epoch = session.reader?.cursor.gap === undefined ? session.epoch : undefined
-    return Effect.succeed({ ...target, session, switches: session.position.history.switches, epoch })
+const askFor = (session: ConsumerSession, limit: Duration.Duration): Effect.Effect<Array<Target>, PulsarError> =>
+  Effect.matchEffect(session.inquiry.last(limit, "unread"), {
+    // A session that has retired during the request has nothing left to read.
+    onFailure: (error) =>
+      session.end.isRetired === true && !isTopicNotFound(error) ? Effect.succeed([]) : Effect.fail(error),
+    onSuccess: (answer) => {
+      // The answer has revealed skipped entries, and the reader is resubscribing for them. Ask again afterwards.
+      if (session.state.connection === undefined) return askFor(session, limit)
+      const epoch = session.reader?.cursor.gap === undefined ? session.epoch : undefined
+      return Effect.succeed([{ ...answer, session, switches: session.position.history.switches, epoch }])
+    }
   })
 
 /**
@@ -63,7 +58,7 @@ const askFor = (session: ConsumerSession, limit: Duration.Duration): Effect.Effe
  */
 const isAhead = ({ epoch, last, mark, session }: Target): boolean =>
   epoch !== session.epoch || mark === undefined || MessageId.isEnd(mark) ||
-  MessageId.compareEntries({ ...mark, entryId: BigInt.asIntN(64, mark.entryId) }, last) < 0 ||
+  MessageId.isBefore(mark, last) ||
   // A mark-delete position at a ledger's start proves nothing for a compacted read, whose messages may be older than that
   // ledger.
   (!MessageId.isEntry(mark) && session.reader!.readsCompacted)
@@ -83,7 +78,7 @@ export const isReached = (target: Target, isQueueEmpty: boolean): boolean => {
 }
 
 /**
- * Updates the last message ids at which a reader's Stream targets, from the broker's newer answers. An id moves back if its
+ * Updates the last message ids at which a reader's Stream ends, from the broker's newer answers. An id moves back if its
  * message was deleted, and is replaced after a cluster switch.
  */
 export const remaining = (

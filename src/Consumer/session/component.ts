@@ -1,4 +1,4 @@
-/** What the parts of a session have in common: the session's settings, the other parts that each needs, and the log. */
+/** What the components of a session, and a reader's additions to it, have in common: the settings and the log. */
 import type * as Cause from "effect/Cause"
 import type { RunFork } from "../../internal/runFork.ts"
 import type { Code } from "../../Warnings/codes.ts"
@@ -21,7 +21,7 @@ export abstract class Component<Deps> {
     this.deps.runFork(logWarning(code, topic, `${topic}: ${text}`, ...cause))
   }
 
-  /** Warns, once for each question, that this part goes on without evidence. It is for a broker that answers other requests. */
+  /** Warns, once for each question, that this component goes on without evidence. It is for a broker that answers other requests. */
   protected warnOfDoubt(question: string, consequence: string): void {
     if (this.doubts?.has(question) === true) return
     this.doubts = (this.doubts ?? new Set()).add(question)

@@ -1,6 +1,6 @@
 /**
- * One consumer on one topic or partition, over all its connections. This file builds the session's parts, gives them their
- * timers, and closes them. Each part has a folder, and docs/architecture.md draws how they depend on each other.
+ * One consumer on one topic or partition, over all its connections. This file builds the session's components, gives
+ * them their timers, and closes them. docs/architecture.md draws how they depend on each other.
  */
 import type * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -108,7 +108,7 @@ class WiredSession implements ConsumerSession {
   private readonly silence: SilenceWatch
   private readonly queue: MessageQueue
 
-  // Each part gets the earlier parts that it uses. The arrow functions are its only calls to later ones.
+  // Each component gets the earlier ones that it uses, and a function for each call to a later one.
   constructor(settings: Settings, deps: Deps) {
     const { assembler, clock, emit, letters, log, lookup, nextConsumerId, pause, runFork, stallCure, traps } = deps
     const { onActive, onEnded, onRead, onReset, onSilence } = deps

@@ -1,4 +1,4 @@
-/** The base of the parts above the subscription. All of them use the core, so each declares only what it needs beyond that. */
+/** The base of the components above the subscription. Each declares what it needs beyond the core. */
 import * as Cause from "effect/Cause"
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"

@@ -27,7 +27,7 @@ interface Deps {
   readonly epochs: Epochs
   readonly seeking: Repositioning
   readonly events: BrokerEvents
-  /** The parts that begin anew with each subscribe. */
+  /** The components that begin anew with each subscribe. */
   readonly watchers: ReadonlyArray<{ onSubscribing?(): void; onSubscribed?(connection: Connection): void } | undefined>
   /** Called when someone else may have reset the subscription. */
   readonly onReset: (() => void) | undefined
