@@ -26,15 +26,13 @@ import { isDeliverable, openStore, requireReadable, storeFlags, unlessMissing } 
 const showFlags = {
   topic: Flags.topic,
   ...storeFlags,
-  messageId: Flag.String("message-id").pipe(
-    Flag.withMetavar("ID"),
-    Flag.withDescription("Only this message, as logs name it: LEDGER:ENTRY, and :PARTITION, and :INDEX in its batch"),
-    Flag.filterMap(
-      (text) => Option.fromUndefinedOr(parseId(text)),
-      () => "expected an id like 12:3, 12:3:-1 or 12:3:0:7"
-    ),
-    Flag.optional
-  ),
+  messageId: Flag.optional(Flags.parsed(
+    "message-id",
+    "ID",
+    "Only this message, as logs name it: LEDGER:ENTRY, and :PARTITION, and :INDEX in its batch",
+    parseId,
+    "an id like 12:3, 12:3:-1 or 12:3:0:7"
+  )),
   json: Flags.toggle("json", "Write one JSON object a line: messageId, kind, key, stored, size, problem"),
   subscriptionPrefix: Flags.subscriptionPrefix,
   ...Flags.connection

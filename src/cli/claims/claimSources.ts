@@ -1,7 +1,6 @@
 /**
  * The store and the topics that the `claim` commands look at.
  */
-import * as Flag from "effect/cli/Flag"
 import * as Config from "effect/Config"
 import * as Effect from "effect/Effect"
 import * as FileSystem from "effect/FileSystem"
@@ -10,25 +9,21 @@ import * as FileSystemStore from "../../ClaimCheck/fileSystemStore.ts"
 import * as ClaimCheckStore from "../../ClaimCheckStore.ts"
 import type { Delivery } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
+import * as Flags from "../input/flags.ts"
 import * as Errors from "../output/errors.ts"
 
 export const storeFlags = {
-  store: Flag.String("store").pipe(
-    Flag.withMetavar("DIR|URL"),
-    Flag.withDescription(
-      "The folder that holds the objects, or the URL of their S3 bucket. A bucket needs AWS_ACCESS_KEY_ID and " +
-        "AWS_SECRET_ACCESS_KEY, and reads AWS_SESSION_TOKEN and AWS_REGION"
-    )
+  store: Flags.named(
+    "store",
+    "DIR|URL",
+    "The folder that holds the objects, or the URL of their S3 bucket. A bucket needs AWS_ACCESS_KEY_ID and " +
+      "AWS_SECRET_ACCESS_KEY, and reads AWS_SESSION_TOKEN and AWS_REGION"
   ),
-  storePrefix: Flag.String("store-prefix").pipe(
-    Flag.withMetavar("TEXT"),
-    Flag.withDescription("The prefix of the objects' names in a bucket"),
-    Flag.optional
-  ),
-  storeHeaders: Flag.String("store-headers").pipe(
-    Flag.withMetavar("FILE"),
-    Flag.withDescription("A file of headers for a bucket, such as a customer's key: one NAME: VALUE a line"),
-    Flag.optional
+  storePrefix: Flags.text("store-prefix", "TEXT", "The prefix of the objects' names in a bucket"),
+  storeHeaders: Flags.text(
+    "store-headers",
+    "FILE",
+    "A file of headers for a bucket, such as a customer's key: one NAME: VALUE a line"
   )
 }
 

@@ -1,8 +1,10 @@
 /** The flags that commands have in common, with their help texts. */
 import * as Argument from "effect/cli/Argument"
+import * as CliError from "effect/cli/CliError"
 import type * as Command from "effect/cli/Command"
 import * as Flag from "effect/cli/Flag"
 import * as GlobalFlag from "effect/cli/GlobalFlag"
+import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as Values from "./values.ts"
 
@@ -44,12 +46,17 @@ export const topic = Argument.String("topic").pipe(
   )
 )
 
-const named = (name: string, metavar: string, description: string) =>
+/** A required text. */
+export const named = (name: string, metavar: string, description: string) =>
   Flag.String(name).pipe(Flag.withMetavar(metavar), Flag.withDescription(description))
 
 /** An optional text. */
 export const text = (name: string, metavar: string, description: string) =>
   Flag.optional(named(name, metavar, description))
+
+/** An optional text that is never printed. */
+const secret = (name: string, metavar: string, description: string) =>
+  Flag.Redacted(name).pipe(Flag.withMetavar(metavar), Flag.withDescription(description), Flag.optional)
 
 export const parsed = <A>(
   name: string,
@@ -148,29 +155,23 @@ export const stalledAfter = duration(
   10_000
 )
 
+/** Refuses a command line for which `misuseOf` returns a message. */
+export const refuse = <Input>(misuseOf: (input: Input) => string | undefined) => (input: Input) => {
+  const message = misuseOf(input)
+  return message === undefined ? Effect.void : Effect.fail(new CliError.ValidationError({ message }))
+}
+
 /** How to reach the broker. */
 export const connection = {
-  url: Flag.String("url").pipe(
-    Flag.withMetavar("URL"),
-    Flag.withDescription(
-      "The broker: pulsar://HOST:6650, pulsar+ssl://HOST:6651, or its http(s):// URL; several hosts with commas. " +
-        "Default: PULSAR_URL"
-    ),
-    Flag.optional
+  url: text(
+    "url",
+    "URL",
+    "The broker: pulsar://HOST:6650, pulsar+ssl://HOST:6651, or its http(s):// URL; several hosts with commas. " +
+      "Default: PULSAR_URL"
   ),
-  token: Flag.Redacted("token").pipe(
-    Flag.withMetavar("TOKEN"),
-    Flag.withDescription(
-      "The authentication token. Prefer PULSAR_TOKEN, which the process list doesn't show"
-    ),
-    Flag.optional
-  ),
+  token: secret("token", "TOKEN", "The authentication token. Prefer PULSAR_TOKEN, which the process list doesn't show"),
   tokenFile: text("token-file", "FILE", "A file that holds the token. Default: PULSAR_TOKEN_FILE"),
-  basicAuth: Flag.Redacted("basic-auth").pipe(
-    Flag.withMetavar("USER:PASSWORD"),
-    Flag.withDescription("Basic authentication. Prefer PULSAR_BASIC_AUTH"),
-    Flag.optional
-  ),
+  basicAuth: secret("basic-auth", "USER:PASSWORD", "Basic authentication. Prefer PULSAR_BASIC_AUTH"),
   oauth2KeyFile: text("oauth2-key-file", "FILE", "OAuth 2: the key file (JSON). Default: PULSAR_OAUTH2_KEY_FILE"),
   oauth2Issuer: text("oauth2-issuer", "URL", "OAuth 2: the issuer. Default: PULSAR_OAUTH2_ISSUER, or the key file's"),
   oauth2TokenEndpoint: text(
@@ -179,10 +180,10 @@ export const connection = {
     "OAuth 2: for an issuer that publishes no configuration. Default: PULSAR_OAUTH2_TOKEN_ENDPOINT"
   ),
   oauth2ClientId: text("oauth2-client-id", "ID", "OAuth 2 without a key file. Default: PULSAR_OAUTH2_CLIENT_ID"),
-  oauth2ClientSecret: Flag.Redacted("oauth2-client-secret").pipe(
-    Flag.withMetavar("SECRET"),
-    Flag.withDescription("OAuth 2 without a key file. Prefer PULSAR_OAUTH2_CLIENT_SECRET"),
-    Flag.optional
+  oauth2ClientSecret: secret(
+    "oauth2-client-secret",
+    "SECRET",
+    "OAuth 2 without a key file. Prefer PULSAR_OAUTH2_CLIENT_SECRET"
   ),
   oauth2Cert: text(
     "oauth2-cert",

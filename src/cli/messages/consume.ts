@@ -53,14 +53,11 @@ const flags = {
     Flag.withDefault("latest")
   ),
   count: Flags.count("End after this many messages. Default: wait for more until interrupted"),
-  output: Flag.String("output").pipe(
-    Flag.withAlias("o"),
-    Flag.withMetavar("DIR"),
-    Flag.withDescription(
-      "Write each message to a file in this folder, named by its property filename, else by its id; never replaces a file"
-    ),
-    Flag.optional
-  ),
+  output: Flags.text(
+    "output",
+    "DIR",
+    "Write each message to a file in this folder, named by its property filename, else by its id; never replaces a file"
+  ).pipe(Flag.withAlias("o")),
   json: Flags.toggle(
     "json",
     "Write one JSON object a line: messageId, key, properties, publishTime, eventTime, redeliveryCount, size, chunks, " +

@@ -2,7 +2,6 @@
  * `effect-pulsar produce`: text, standard input, files and folders of files as messages.
  */
 import * as Argument from "effect/cli/Argument"
-import * as CliError from "effect/cli/CliError"
 import * as Command from "effect/cli/Command"
 import * as Flag from "effect/cli/Flag"
 import * as Effect from "effect/Effect"
@@ -33,20 +32,12 @@ const flags = {
     Argument.withDescription("More files after --file, so that a shell can expand --file *.jpg"),
     Argument.variadic()
   ),
-  message: Flag.String("message").pipe(
-    Flag.withAlias("m"),
-    Flag.withMetavar("TEXT"),
-    Flag.withDescription("Send this text"),
-    Flag.optional
-  ),
-  file: Flag.String("file").pipe(
-    Flag.withAlias("f"),
-    Flag.withMetavar("PATH"),
-    Flag.withDescription(
-      "Send this file as one message; a folder: each file in it. The name is sent as the property filename. Repeatable"
-    ),
-    Flag.atLeast(0)
-  ),
+  message: Flags.text("message", "TEXT", "Send this text").pipe(Flag.withAlias("m")),
+  file: Flags.named(
+    "file",
+    "PATH",
+    "Send this file as one message; a folder: each file in it. The name is sent as the property filename. Repeatable"
+  ).pipe(Flag.withAlias("f"), Flag.atLeast(0)),
   lines: Flags.toggle("lines", "Send each line of standard input as a message, instead of all of it as one"),
   json: Flags.toggle(
     "json",
@@ -84,32 +75,27 @@ const flags = {
 
 type Input = Command.Command.Config.Infer<typeof flags>
 
-const invalid = (message: string) => Effect.fail(new CliError.ValidationError({ message }))
-
-/** Refuses invalid combinations of flags and arguments. */
-const validate = (input: Input): Effect.Effect<void, CliError.CliError> => {
+const misuseOf = (input: Input): string | undefined => {
   if (input.more.length > 0 && input.file.length === 0) {
     const extra = JSON.stringify(input.more[0])
-    return invalid(
-      `${extra} is not expected here; write --message ${extra} to send it, or --file ${extra} to send a file`
-    )
+    return `${extra} is not expected here; write --message ${extra} to send it, or --file ${extra} to send a file`
   }
   if (Option.isSome(input.message) && input.file.length > 0) {
-    return invalid("--message and --file exclude each other; send one, then the other")
+    return "--message and --file exclude each other; send one, then the other"
   }
   if (input.lines && (Option.isSome(input.message) || input.file.length > 0)) {
-    return invalid("--lines reads standard input; leave out --message and --file, and redirect with < FILE")
+    return "--lines reads standard input; leave out --message and --file, and redirect with < FILE"
   }
   if (input.encode && input.file.length > 0) {
-    return invalid("--encode takes no --file; redirect standard input with < FILE")
+    return "--encode takes no --file; redirect standard input with < FILE"
   }
   if (!TopicName.isPersistent(input.topic) && sendingOf(input).sending !== "batch") {
-    return invalid("a non-persistent topic can't carry chunks; use --sending batch, and no --max-message-size")
+    return "a non-persistent topic can't carry chunks; use --sending batch, and no --max-message-size"
   }
   if (Option.isSome(input.maxMessageSize) && Option.getOrUndefined(input.sending) === "batch") {
-    return invalid("--max-message-size is the size of chunks; use --sending auto or chunk with it")
+    return "--max-message-size is the size of chunks; use --sending auto or chunk with it"
   }
-  return Effect.void
+  return undefined
 }
 
 const sendingOf = (input: Input): Producer.SendingOptions => {
@@ -388,7 +374,7 @@ export const produce = Command.make(
     yield* Client.run("produce", input, () => send(input, quiet))
   })
 ).pipe(
-  Command.validate(validate),
+  Command.validate(Flags.refuse(misuseOf)),
   Command.withShortDescription("Send text, standard input, files or folders as messages"),
   Command.withDescription(
     "Send messages to a topic: a text, standard input, files, or all files of a folder. A message may have any size: " +

@@ -1,7 +1,6 @@
 /**
  * `effect-pulsar read`: the messages of a topic to standard output, without a subscription.
  */
-import * as CliError from "effect/cli/CliError"
 import * as Command from "effect/cli/Command"
 import * as Flag from "effect/cli/Flag"
 import * as Effect from "effect/Effect"
@@ -182,14 +181,12 @@ const printAll = Effect.fnUntraced(function*(input: Input) {
 })
 
 export const read = Command.make("read", flags, (input) => Client.run("read", input, () => printAll(input))).pipe(
-  Command.validate(({ from, last, subscription, until }) => {
+  Command.validate(Flags.refuse(({ from, last, subscription, until }) => {
     const given = (flags: Record<string, Option.Option<unknown>>) =>
       Object.keys(flags).filter((name) => Option.isSome(flags[name]))
     const clash = [given({ from, last, subscription }), given({ until, last })].find(({ length }) => length > 1)
-    return clash === undefined
-      ? Effect.void
-      : Effect.fail(new CliError.ValidationError({ message: `--${clash[0]} and --${clash[1]} exclude each other` }))
-  }),
+    return clash && `--${clash[0]} and --${clash[1]} exclude each other`
+  })),
   Command.withShortDescription("Look at the messages of a topic, and leave no subscription"),
   Command.withDescription(
     "Write the stored messages of a topic to standard output, and end at the last one. Nothing is acknowledged, and " +

@@ -2,7 +2,6 @@
  * `effect-pulsar schema`: the versions of a topic's schema, a module for one of them, and the check of a codec.
  */
 import * as Argument from "effect/cli/Argument"
-import * as CliError from "effect/cli/CliError"
 import * as Command from "effect/cli/Command"
 import * as Flag from "effect/cli/Flag"
 import * as Effect from "effect/Effect"
@@ -203,10 +202,7 @@ export const schema = Command.make("schema", flags, (input) =>
   isFile(input)
     ? Client.frame(ofFile(input), () => ({ command: "schema" }))
     : Client.run("schema", { ...input, topic: input.source }, () => ofTopic(input))).pipe(
-    Command.validate((input) => {
-      const message = misuseOf(input)
-      return message === undefined ? Effect.void : Effect.fail(new CliError.ValidationError({ message }))
-    }),
+    Command.validate(Flags.refuse(misuseOf)),
     Command.withShortDescription("List a topic's schema versions, make a typed module of one, or check a codec"),
     Command.withDescription(
       "List the schema versions of a topic. With --typescript, write a module that reads and writes the topic, and " +

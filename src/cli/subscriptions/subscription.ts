@@ -1,7 +1,6 @@
 /**
  * `effect-pulsar reset`, `skip` and `unsubscribe`: the commands that change a subscription. Each one asks first.
  */
-import * as CliError from "effect/cli/CliError"
 import * as Command from "effect/cli/Command"
 import * as Flag from "effect/cli/Flag"
 import * as Duration from "effect/Duration"
@@ -216,16 +215,12 @@ export const skip = Command.make(
     return yield* drop("latest", () => "all messages", ({ skipAll }) => skipAll(topic, subscription))
   })
 ).pipe(
-  Command.validate(({ all, count, deadLetter, id, olderThan, to }) => {
-    const message = [all, Option.isSome(count), Option.isSome(olderThan), id.length > 0].filter(Boolean).length !== 1
-      ? "pass exactly one of --count, --older-than, --id and --all"
-      : deadLetter && id.length === 0
-      ? "--dead-letter needs --id"
-      : Option.isSome(to) && !deadLetter
-      ? "--to needs --dead-letter"
-      : undefined
-    return message === undefined ? Effect.void : Effect.fail(new CliError.ValidationError({ message }))
-  }),
+  Command.validate(Flags.refuse(({ all, count, deadLetter, id, olderThan, to }) => {
+    const ways = [all, Option.isSome(count), Option.isSome(olderThan), id.length > 0].filter(Boolean)
+    if (ways.length !== 1) return "pass exactly one of --count, --older-than, --id and --all"
+    if (deadLetter && id.length === 0) return "--dead-letter needs --id"
+    return Option.isSome(to) && !deadLetter ? "--to needs --dead-letter" : undefined
+  })),
   Command.withShortDescription("Acknowledge messages of a backlog without handling them"),
   Command.withDescription("Acknowledge messages of a subscription's backlog. Other subscriptions keep their messages."),
   Command.withExamples([{

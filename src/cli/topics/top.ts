@@ -20,11 +20,8 @@ const flags = {
     Argument.withDescription("The topics. Default: all topics of --namespace"),
     Argument.variadic()
   ),
-  namespace: Flag.String("namespace").pipe(
-    Flag.withMetavar("NAME"),
-    Flag.withDescription("The namespace to show when no topic is named. Default: public/default"),
-    Flag.withDefault("public/default")
-  ),
+  namespace: Flags.named("namespace", "NAME", "The namespace to show when no topic is named. Default: public/default")
+    .pipe(Flag.withDefault("public/default")),
   interval: Flags.duration("interval", "The time between updates. Default: 2s", 2000, 100),
   count: Flags.count("End after this many updates. Default: run until interrupted"),
   stalledAfter: Flags.stalledAfter,
