@@ -27,7 +27,7 @@ const flags = {
 
 type Input = Command.Command.Config.Infer<typeof flags>
 
-const serve = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
+const serve = Effect.fnUntraced(function*(input: Input) {
   const TestBroker = yield* Effect.promise(() => import("../testing/TestBroker.ts"))
   const adminPort = Option.getOrUndefined(input.adminPort)
   const broker = yield* Effect.mapError(
@@ -38,19 +38,16 @@ const serve = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
         : Errors.ofListening("--port", input.port, reason)
   )
   yield* Output.print([broker.serviceUrl, broker.adminUrl].filter((url) => url !== undefined))
-  if (!quiet) {
+  if (!(yield* Flags.Quiet)) {
     yield* Output.note("everything is in memory, and gone with this process; end with Ctrl-C")
   }
   return yield* Effect.never
-})
+}, Effect.scoped)
 
 export const broker = Command.make(
   "broker",
   flags,
-  Effect.fnUntraced(function*(input) {
-    const quiet = yield* Flags.Quiet
-    yield* Client.frame(Effect.scoped(serve(input, quiet)), () => ({ command: "broker" }))
-  })
+  (input) => Client.frame(serve(input), () => ({ command: "broker" }))
 ).pipe(
   Command.withShortDescription("Run a small broker in memory, for experiments"),
   Command.withDescription(

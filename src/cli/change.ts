@@ -8,6 +8,7 @@ import { createInterface } from "node:readline"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
 import { doubt } from "../PulsarAdmin/rest.ts"
 import { isPulsarError, type PulsarError } from "../PulsarError.ts"
+import * as Client from "./client.ts"
 import * as Flags from "./input/flags.ts"
 import * as Errors from "./output/errors.ts"
 import * as Output from "./output/output.ts"
@@ -127,3 +128,10 @@ export const planned = Effect.fnUntraced(
     yield* printDone(input, facts, outcome && (yield* outcome))
   }
 )
+
+/** Runs a command that consists of one planned change. */
+export const runChange = <Look extends Effect.Effect<unknown, unknown, unknown>>(
+  command: string,
+  input: Choices & Flags.AdminConnection & Client.Subject,
+  look: (admin: PulsarAdmin.Service) => Generator<Look, AdminChange, never>
+) => Client.runAdmin(command, input, planned(input, look))

@@ -18,7 +18,7 @@ import { setting, withConfigFile } from "./input/variables.ts"
 import * as Errors from "./output/errors.ts"
 import * as Output from "./output/output.ts"
 
-interface Subject {
+export interface Subject {
   readonly topic?: string
   readonly subscription?: string | Option.Option<string>
 }
@@ -45,7 +45,7 @@ export const sendTimeoutOf = ({ timeout }: Connection): Duration.Duration => Dur
  * Runs a command's `work` with a client and a scope. Warnings go to standard error, and every error becomes a printable
  * `Failure`.
  */
-export const run = <A, E, R>(command: string, input: Connection & Subject, work: () => Effect.Effect<A, E, R>) => {
+export const run = <A, E, R>(command: string, input: Connection & Subject, work: Effect.Effect<A, E, R>) => {
   let circumstances = circumstancesOf(command, input)
   return frame(
     Effect.gen(function*() {
@@ -77,7 +77,7 @@ export const run = <A, E, R>(command: string, input: Connection & Subject, work:
         "closed_inside_batch",
         "pattern_matches_nothing"
       )
-      return yield* Effect.provide(Effect.scoped(work()), [Layer.provide(client, NodeTransport.layer), byDesign])
+      return yield* Effect.provide(Effect.scoped(work), [Layer.provide(client, NodeTransport.layer), byDesign])
     }).pipe(withConfigFile(input)),
     () => circumstances
   )
@@ -137,6 +137,13 @@ export const runAdmin = <A, E, R>(command: string, input: AdminConnection & Subj
     () => circumstances
   )
 }
+
+/** As `runAdmin`, for a generator that takes the admin client. */
+export const useAdmin = <Step extends Effect.Effect<unknown, unknown, unknown>, A>(
+  command: string,
+  input: AdminConnection & Subject,
+  work: (admin: PulsarAdmin.Service) => Generator<Step, A, never>
+) => runAdmin(command, input, PulsarAdmin.PulsarAdmin.use((admin) => Effect.gen(() => work(admin))))
 
 /** As `run`, without a client. */
 export const frame = Effect.fnUntraced(function*<A, E, R>(

@@ -90,7 +90,7 @@ export const runCommand = (argv: ReadonlyArray<string>) =>
     Effect.tapCause((cause) => {
       const error = Cause.squash(cause)
       // `presenter` has already printed the usage error.
-      return error instanceof Errors.Failure ? Output.report(error, true) : Effect.void
+      return error instanceof Errors.Failure ? Output.report(error) : Effect.void
     }),
     Effect.catchTag("ShowHelp", () => Effect.fail(new Errors.Failure({ message: "", code: Errors.exitCode.usage }))),
     Effect.provideService(

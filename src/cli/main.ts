@@ -15,9 +15,9 @@ import * as Output from "./output/output.ts"
 
 /** Reports an uncaught error like any other failure: one line, no stack. */
 const last = (error: unknown): void => {
-  const failure = Errors.describe(Cause.die(error), { command: "produce" })
-  Effect.runSync(Output.report(failure, false))
-  process.exit(failure.code)
+  const { code, message } = Errors.describe(Cause.die(error), { command: "produce" })
+  Effect.runSync(Output.report({ message }))
+  process.exit(code)
 }
 process.on("uncaughtException", last)
 process.on("unhandledRejection", last)

@@ -143,11 +143,7 @@ const runShow = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<
   }
 })
 
-const show = Command.make(
-  "show",
-  showFlags,
-  (input) => Client.run("claim", input, () => runShow(input))
-).pipe(
+const show = Command.make("show", showFlags, (input) => Client.run("claim", input, runShow(input))).pipe(
   Command.withShortDescription("Show which objects a topic's messages need, and whether they are there"),
   Command.withDescription(
     "Read the messages that a topic has, and write a line for each: its id, whether its object is stored or missing " +

@@ -64,7 +64,7 @@ const orphansFlags = {
 type OrphansInput = Command.Command.Config.Infer<typeof orphansFlags>
 
 /** Removes the objects that messages refer to from `orphans`. Returns the reasons why the topics may refer to more. */
-const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Map<string, unknown>, quiet: boolean) {
+const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Map<string, unknown>) {
   const all = []
   for (const topic of input.topics) {
     const scan = makeScan(orphans)
@@ -83,7 +83,7 @@ const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Ma
           "because an open transaction hides messages"
       )
     }
-    if (!quiet) yield* Output.note(`${Output.name}: ${topic}: ${scan.count()} messages scanned`)
+    if (!(yield* Flags.Quiet)) yield* Output.note(`${Output.name}: ${topic}: ${scan.count()} messages scanned`)
   }
   // Finish only now, to read the messages that arrived meanwhile. A retry, dead letter or resend may have moved a message from
   // an unread topic to one that was already read.
@@ -99,7 +99,25 @@ const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Ma
   return [...withheld.flat(), ...unread, ...unclear]
 })
 
-const runOrphans = Effect.fnUntraced(function*(input: OrphansInput, quiet: boolean) {
+const refuseUnsafe = Effect.fnUntraced(function*(input: OrphansInput) {
+  for (const topic of input.topics) {
+    yield* requireClassic(topic, "claim orphans", "nothing proves that all of it was read")
+  }
+  if (input.delete && isBucket(input.store)) {
+    return yield* Errors.usage(
+      "--delete is unsafe for a bucket, because an object may be uploaded again meanwhile; use a lifecycle rule"
+    )
+  }
+  if (input.delete && Option.isNone(input.olderThan)) {
+    return yield* Errors.usage("--delete needs --older-than: a younger object may be waiting for its message")
+  }
+  if (input.delete && Option.getOrElse(input.olderThan, () => 0) < minDeleteAge) {
+    return yield* Errors.usage("--older-than is below 1m: such an object may be waiting for its message")
+  }
+})
+
+const runOrphans = Effect.fnUntraced(function*(input: OrphansInput) {
+  yield* refuseUnsafe(input)
   const store = yield* openStore(input)
   const write = yield* Output.stdoutWriter
   const putBefore = (yield* Clock.currentTimeMillis) - Option.getOrElse(input.olderThan, () => 0)
@@ -110,7 +128,7 @@ const runOrphans = Effect.fnUntraced(function*(input: OrphansInput, quiet: boole
     Effect.sync(() => {
       if (object.putAt !== undefined && object.putAt <= putBefore) found.set(object.key, object)
     }))
-  const doubts = yield* withOmissions(leaveNeeded(input, found, quiet))
+  const doubts = yield* withOmissions(leaveNeeded(input, found))
   const orphans = Array.from(
     found.values(),
     ({ key, putAt, size }) => ({ key, size, putAt: timeOf(putAt), deleted: false })
@@ -151,27 +169,7 @@ const runOrphans = Effect.fnUntraced(function*(input: OrphansInput, quiet: boole
 export const orphans = Command.make(
   "orphans",
   orphansFlags,
-  Effect.fnUntraced(function*(input) {
-    const quiet = yield* Flags.Quiet
-    yield* Client.run("claim", { ...input, topic: input.topics[0] }, () =>
-      Effect.gen(function*() {
-        for (const topic of input.topics) {
-          yield* requireClassic(topic, "claim orphans", "nothing proves that all of it was read")
-        }
-        if (input.delete && isBucket(input.store)) {
-          return yield* Errors.usage(
-            "--delete is unsafe for a bucket, because an object may be uploaded again meanwhile; use a lifecycle rule"
-          )
-        }
-        if (input.delete && Option.isNone(input.olderThan)) {
-          return yield* Errors.usage("--delete needs --older-than: a younger object may be waiting for its message")
-        }
-        if (input.delete && Option.getOrElse(input.olderThan, () => 0) < minDeleteAge) {
-          return yield* Errors.usage("--older-than is below 1m: such an object may be waiting for its message")
-        }
-        yield* runOrphans(input, quiet)
-      }))
-  })
+  (input) => Client.run("claim", { ...input, topic: input.topics[0] }, runOrphans(input))
 ).pipe(
   Command.withShortDescription("List the objects that no message of the given topics needs; delete them with --delete"),
   Command.withDescription(

@@ -96,7 +96,7 @@ const showLetters = Effect.fnUntraced(function*(input: Command.Command.Config.In
   yield* warnOfDoubts(input, keeper, strangers.length > 0)
 })
 
-const list = Command.make("list", listFlags, (input) => Client.run("letters", input, () => showLetters(input))).pipe(
+const list = Command.make("list", listFlags, (input) => Client.run("letters", input, showLetters(input))).pipe(
   Command.withShortDescription("Show the unacknowledged dead letters; the word list may be left out"),
   Command.withDescription("Show the unacknowledged letters of a dead letter topic, with their origin and their error.")
 )
@@ -147,7 +147,7 @@ const dropLetters = Effect.fnUntraced(function*(input: Command.Command.Config.In
   yield* input.json ? Output.printJson(letters) : Output.print([`dropped ${counted(totalOf(letters), "letter")}`])
 })
 
-const drop = Command.make("drop", dropFlags, (input) => Client.run("letters", input, () => dropLetters(input))).pipe(
+const drop = Command.make("drop", dropFlags, (input) => Client.run("letters", input, dropLetters(input))).pipe(
   Command.withShortDescription("Acknowledge letters without sending them back"),
   Command.withDescription("Acknowledge the letters that the same flags of list show. Nothing is resent.")
 )

@@ -152,11 +152,7 @@ const resendLetters = Effect.fnUntraced(function*(input: ResendInput) {
   }
 })
 
-export const resend = Command.make(
-  "resend",
-  resendFlags,
-  (input) => Client.run("letters", input, () => resendLetters(input))
-)
+export const resend = Command.make("resend", resendFlags, (input) => Client.run("letters", input, resendLetters(input)))
   .pipe(
     Command.withShortDescription("Send letters back to their topics"),
     Command.withDescription(

@@ -104,7 +104,7 @@ const subscribe = <A, R>(
   )
 }
 
-const receive = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
+const receive = Effect.fnUntraced(function*(input: Input) {
   if (input.subscription.trim() === "") {
     return yield* Errors.usage("--subscription is empty; give the subscription a name")
   }
@@ -122,7 +122,6 @@ const receive = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
   const write = yield* makePrinter(input.json)
   const progress = yield* Progress.make({
     verb: "receiving",
-    quiet,
     shared: toTerminal && (inbox === undefined || input.json),
     totalMessages: count
   })
@@ -220,15 +219,13 @@ const receive = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
   yield* progress.finish("received")
 })
 
+// The client's warning names a cure for programs, so `receive` has its own.
+const inOwnWords = Warnings.silence("subscription_unprotected")
+
 export const consume = Command.make(
   "consume",
   flags,
-  Effect.fnUntraced(function*(input) {
-    const quiet = yield* Flags.Quiet
-    // The client's warning names a cure for programs, so `receive` has its own.
-    const inOwnWords = Warnings.silence("subscription_unprotected")
-    yield* Client.run("consume", input, () => Effect.provide(receive(input, quiet), inOwnWords))
-  })
+  (input) => Client.run("consume", input, Effect.provide(receive(input), inOwnWords))
 ).pipe(
   Command.withShortDescription("Write a subscription's messages to standard output or into a folder"),
   Command.withDescription(

@@ -121,14 +121,15 @@ const follow = (state: Progress.State, sizeOf: () => number) => {
   }
 }
 
-const standardInput = Effect.fnUntraced(function*(quiet: boolean) {
+const standardInput = Stream.unwrap(Effect.gen(function*() {
+  const isQuiet = yield* Flags.Quiet
   const stdio = yield* Stdio.Stdio
-  if (!quiet && (yield* stdio.stdinIsTerminal)) yield* Output.note("reading from the terminal; end with Ctrl-D")
+  if (!isQuiet && (yield* stdio.stdinIsTerminal)) yield* Output.note("reading from the terminal; end with Ctrl-D")
   return Stream.mapError(
     stdio.stdin,
     (error) => Errors.failure(`can't read standard input: ${Errors.whyNot(error)}`, error)
   )
-}, Stream.unwrap)
+}))
 
 const producerOptionsOf = (input: Input) => ({
   compression: input.compression,
@@ -193,13 +194,12 @@ const encoderOf = Effect.fnUntraced(function*({ key, topic }: Input) {
 
 /** Sends the lines up to the first invalid one, so that the error can say where to resume. */
 const sendLines = <E, R>(
-  quiet: boolean,
   read: (line: Uint8Array) => Effect.Effect<Copy, string>,
   send: (copies: ReadonlyArray<Copy>) => Effect.Effect<void, E, R>
 ) => {
   let number = 0
   return Stream.runForEachArray(
-    lines(standardInput(quiet)),
+    lines(standardInput),
     Effect.fnUntraced(function*(lines) {
       const copies: Array<Copy> = []
       for (const line of lines) {
@@ -218,7 +218,7 @@ const sendLines = <E, R>(
   )
 }
 
-const sendJsonLines = Effect.fnUntraced(function*(input: Input, quiet: boolean, onSent: OnSent) {
+const sendJsonLines = Effect.fnUntraced(function*(input: Input, onSent: OnSent) {
   const encoder = input.encode ? yield* encoderOf(input) : undefined
   const send = yield* makeSender(input, onSent)
   const ignored = new Set<string>()
@@ -237,14 +237,14 @@ const sendJsonLines = Effect.fnUntraced(function*(input: Input, quiet: boolean, 
     const copy = Effect.fromResult(readLine(line))
     return encoder === undefined ? copy : Effect.flatMap(copy, (one) => encoder.ofLine(line, one))
   }
-  yield* sendLines(quiet, read, (copies) => Effect.andThen(warnOfFields, send(copies)))
+  yield* sendLines(read, (copies) => Effect.andThen(warnOfFields, send(copies)))
 })
 
-const sendValues = Effect.fnUntraced(function*(input: Input, quiet: boolean, onSent: OnSent) {
+const sendValues = Effect.fnUntraced(function*(input: Input, onSent: OnSent) {
   const { ofValue } = yield* encoderOf(input)
   const send = yield* makeSender(input, onSent)
-  if (input.lines) return yield* sendLines(quiet, ofValue, send)
-  const text = Option.isSome(input.message) ? Buffer.from(input.message.value) : yield* whole(standardInput(quiet))
+  if (input.lines) return yield* sendLines(ofValue, send)
+  const text = Option.isSome(input.message) ? Buffer.from(input.message.value) : yield* wholeInput
   yield* send([yield* Effect.mapError(ofValue(text), (why) => Errors.failure(`nothing was sent: ${why}`))])
 })
 
@@ -294,17 +294,16 @@ const sendBytes = Effect.fnUntraced(function*(
 
   if (Option.isSome(input.message)) return yield* sendAll([new TextEncoder().encode(input.message.value)])
   if (files.length === 0) {
-    const stdin = standardInput(yield* Flags.Quiet)
     if (input.lines) {
       const warn = yield* Effect.cached(Effect.logWarning(
         "a line holds carriage returns, and only a line feed ends a line; if they are line ends, add | tr '\\r' '\\n'"
       ))
       return yield* Stream.runForEachArray(
-        lines(stdin),
+        lines(standardInput),
         (values) => Effect.andThen(values.some((line) => line.includes(0x0d)) ? warn : Effect.void, sendAll(values))
       )
     }
-    const value = yield* whole(stdin)
+    const value = yield* wholeInput
     if (value.length === 0) yield* admitEmpty(input)
     yield* sendAll([value])
   }
@@ -317,11 +316,10 @@ const sendBytes = Effect.fnUntraced(function*(
   }
 })
 
-const send = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
+const send = Effect.fnUntraced(function*(input: Input) {
   const files = yield* Files.find([...input.file, ...input.more])
   const progress = yield* Progress.make({
     verb: "sending",
-    quiet,
     totalBytes: files.length === 0 ? undefined : files.reduce((sum, { size }) => sum + size, 0),
     totalMessages: files.length === 0 ? undefined : files.length
   })
@@ -336,8 +334,8 @@ const send = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
     if (hasSummary) messageIds.push(ids)
     return Effect.logDebug(`sent ${ids.map((id) => id ?? "a duplicate").join(", ")}`)
   }
-  if (readsJson) yield* sendJsonLines(input, quiet, onSent)
-  else if (input.encode) yield* sendValues(input, quiet, onSent)
+  if (readsJson) yield* sendJsonLines(input, onSent)
+  else if (input.encode) yield* sendValues(input, onSent)
   else yield* sendBytes(input, files, progress, onSent)
   // Empty input is usually no error, because a filter like grep may yield no lines.
   if (state.messages === 0 && (readsJson || Option.contains(input.empty, false))) {
@@ -349,31 +347,22 @@ const send = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
 })
 
 /** All of standard input. */
-const whole = Effect.fnUntraced(function*<E, R>(stdin: Stream.Stream<Uint8Array, E, R>) {
+const wholeInput = Effect.gen(function*() {
   const parts: Array<Uint8Array> = []
   let size = 0
-  yield* Stream.runForEach(stdin, (bytes) => {
+  yield* Stream.runForEach(standardInput, (bytes) => {
     parts.push(bytes)
     size += bytes.length
     return size > Files.maxSize
-      ? Effect.fail(
-        Errors.failure(
-          `standard input has more than ${Files.maxSize} bytes, the most that a message can have; use --lines`
-        )
+      ? Errors.failure(
+        `standard input has more than ${Files.maxSize} bytes, the most that a message can have; use --lines`
       )
       : Effect.void
   })
   return parts.length === 1 ? parts[0] : Buffer.concat(parts, size)
 })
 
-export const produce = Command.make(
-  "produce",
-  flags,
-  Effect.fnUntraced(function*(input) {
-    const quiet = yield* Flags.Quiet
-    yield* Client.run("produce", input, () => send(input, quiet))
-  })
-).pipe(
+export const produce = Command.make("produce", flags, (input) => Client.run("produce", input, send(input))).pipe(
   Command.validate(Flags.refuse(misuseOf)),
   Command.withShortDescription("Send text, standard input, files or folders as messages"),
   Command.withDescription(

@@ -180,7 +180,7 @@ const printAll = Effect.fnUntraced(function*(input: Input) {
   if (unreadable > 0) return yield* Errors.failure(`${counted(unreadable, "message")} could not be read`)
 })
 
-export const read = Command.make("read", flags, (input) => Client.run("read", input, () => printAll(input))).pipe(
+export const read = Command.make("read", flags, (input) => Client.run("read", input, printAll(input))).pipe(
   Command.validate(Flags.refuse(({ from, last, subscription, until }) => {
     const given = (flags: Record<string, Option.Option<unknown>>) =>
       Object.keys(flags).filter((name) => Option.isSome(flags[name]))

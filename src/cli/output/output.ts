@@ -54,12 +54,12 @@ export const note = (text: string): Effect.Effect<void> => Effect.map(Streams, (
 /** The width of the terminal on standard error. A terminal of unknown width reports 0. */
 export const columns = (): number => process.stderr.columns || 80
 
-/** Reports a failure: one line, and with `--verbose` its causes. */
-export const report = Effect.fnUntraced(function*(failure: Errors.Failure, verbose: boolean) {
+/** Reports a failure: one line, and one for each of its details. `frame` keeps the details only with `--verbose`. */
+export const report = Effect.fnUntraced(function*(failure: Pick<Errors.Failure, "message" | "details">) {
   setStatus("")
   if (failure.message === "") return
   yield* note(`${name}: ${failure.message}`)
-  for (const detail of verbose ? failure.details ?? [] : []) yield* note(`  because of: ${detail}`)
+  for (const detail of failure.details ?? []) yield* note(`  because of: ${detail}`)
 })
 
 /** The logger that writes the client's warnings to standard error, one line each. */

@@ -6,8 +6,8 @@ import * as ByteSize from "effect/ByteSize"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
-import type * as Scope from "effect/Scope"
 import * as Stdio from "effect/Stdio"
+import { Quiet } from "../input/flags.ts"
 import * as Output from "./output.ts"
 
 /** The progress of the work. The command updates these fields in place. */
@@ -94,14 +94,13 @@ export interface Progress {
 /** Shows a bar until the scope closes. */
 export const make = Effect.fnUntraced(function*(options: {
   readonly verb: string
-  readonly quiet: boolean
   /** Whether the messages are printed to the same terminal. The bar is then hidden, because they would tear it apart. */
   readonly shared?: boolean | undefined
   readonly totalBytes?: number | undefined
   readonly totalMessages?: number | undefined
-}): Effect.fn.Return<Progress, never, Scope.Scope | Stdio.Stdio> {
+}) {
   const stdio = yield* Stdio.Stdio
-  const visible = !options.quiet && options.shared !== true && (yield* stdio.stderrIsTerminal)
+  const visible = !(yield* Quiet) && options.shared !== true && (yield* stdio.stderrIsTerminal)
   const state: State = {
     verb: options.verb,
     subject: "",
@@ -131,5 +130,5 @@ export const make = Effect.fnUntraced(function*(options: {
           return Output.note(summary(state, done, now))
         })
         : Effect.void
-  }
+  } satisfies Progress
 })

@@ -201,7 +201,7 @@ const misuseOf = (input: Input): string | undefined => {
 export const schema = Command.make("schema", flags, (input) =>
   isFile(input)
     ? Client.frame(ofFile(input), () => ({ command: "schema" }))
-    : Client.run("schema", { ...input, topic: input.source }, () => ofTopic(input))).pipe(
+    : Client.run("schema", { ...input, topic: input.source }, ofTopic(input))).pipe(
     Command.validate(Flags.refuse(misuseOf)),
     Command.withShortDescription("List a topic's schema versions, make a typed module of one, or check a codec"),
     Command.withDescription(

@@ -84,10 +84,11 @@ export const withEntries = <A, E, R>(
 ) =>
   isScalable(topic) ? plan(undefined) : brokerUrlOf(input, topic).pipe(
     Effect.flatMap((url) =>
-      Client.run("plan", { ...input, url: Option.some(url) }, () =>
-        PulsarClient.use(({ internals }) =>
-          plan(readWith(internals))
-        ))
+      Client.run(
+        "plan",
+        { ...input, url: Option.some(url) },
+        PulsarClient.use(({ internals }) => plan(readWith(internals)))
+      )
     ),
     Effect.catch(({ message }) =>
       Effect.andThen(Effect.logDebug(`the plan is made without reading entries: ${message}`), plan(undefined))

@@ -13,7 +13,7 @@ import { isFuture } from "../../PulsarAdmin/storage.ts"
 import { compactionSubscription } from "../../PulsarAdmin/verdict.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import { isScalable } from "../../TopicName.ts"
-import { changeFlags, type Outcome, planned, printDone, unless } from "../change.ts"
+import { changeFlags, type Outcome, printDone, runChange, unless } from "../change.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import * as Errors from "../output/errors.ts"
@@ -112,33 +112,29 @@ const outcomeOf = ({ subscription, topic }: Input) =>
   })
 
 const change = <To extends Move["to"]>(command: "reset" | "skip" | "unsubscribe", input: Input, intent: Intent<To>) =>
-  Client.runAdmin(
-    command,
-    input,
-    planned(input, function*({ subscriptions }) {
-      const { subscription, topic } = input
-      yield* protectSystem(subscription, input.allowSystem)
-      if (isMessageId(intent.move.to)) yield* requireClassic(topic, "--to with an id", "give a time")
-      const stats = yield* statsWith(topic, subscription)
-      const backlogBefore = stats.subscriptions[subscription].msgBacklog
-      const plan = yield* withEntries(
-        input,
-        topic,
-        (read) => planMove(fullName(topic), subscription, stats, intent.move, read)
-      )
-      // A plan shifts an id to an id, and a count to a count.
-      const to = plan.to as To
-      return {
-        summary: intent.summary(`subscription ${subscription} of ${topic} (backlog: ${entries(backlogBefore)})`, to),
-        details: detailsOf(subscription, stats, intent, plan),
-        facts: { topic, subscription, backlogBefore, dropped: plan.dropped, repeated: { entries: plan.repeated } },
-        act: intent.apply(subscriptions, to),
-        ...command === "unsubscribe"
-          ? { check: checkGone(input), outcome: Effect.succeed(withoutBacklog) }
-          : { check: checkMove(plan, subscription), outcome: outcomeOf(input) }
-      }
-    })
-  )
+  runChange(command, input, function*({ subscriptions }) {
+    const { subscription, topic } = input
+    yield* protectSystem(subscription, input.allowSystem)
+    if (isMessageId(intent.move.to)) yield* requireClassic(topic, "--to with an id", "give a time")
+    const stats = yield* statsWith(topic, subscription)
+    const backlogBefore = stats.subscriptions[subscription].msgBacklog
+    const plan = yield* withEntries(
+      input,
+      topic,
+      (read) => planMove(fullName(topic), subscription, stats, intent.move, read)
+    )
+    // A plan shifts an id to an id, and a count to a count.
+    const to = plan.to as To
+    return {
+      summary: intent.summary(`subscription ${subscription} of ${topic} (backlog: ${entries(backlogBefore)})`, to),
+      details: detailsOf(subscription, stats, intent, plan),
+      facts: { topic, subscription, backlogBefore, dropped: plan.dropped, repeated: { entries: plan.repeated } },
+      act: intent.apply(subscriptions, to),
+      ...command === "unsubscribe"
+        ? { check: checkGone(input), outcome: Effect.succeed(withoutBacklog) }
+        : { check: checkMove(plan, subscription), outcome: outcomeOf(input) }
+    }
+  })
 
 export const reset = Command.make("reset", {
   ...subject,
@@ -183,7 +179,7 @@ export const skip = Command.make(
     const { count, olderThan, subscription, topic } = input
     if (!input.all) yield* requireClassic(topic, "skipping a part of a backlog", "pass --all, or reset to a time")
     if (input.id.length > 0) {
-      const facts = yield* Client.run("skip", input, () => skipIds(input))
+      const facts = yield* Client.run("skip", input, skipIds(input))
       if (facts !== undefined) yield* printDone(input, facts, yield* Client.runAdmin("skip", input, outcomeOf(input)))
       return
     }

@@ -44,18 +44,15 @@ const inspectTopic = Effect.fnUntraced(function*(input: Command.Command.Config.I
   return yield* Client.runAdmin("inspect", input, Effect.flatMap(page, announce))
 })
 
-export const inspect = Command.make(
-  "inspect",
-  flags,
-  (input) => Client.run("inspect", input, () => inspectTopic(input))
-).pipe(
-  Command.withShortDescription("Serve a live page about a topic on this machine"),
-  Command.withDescription(
-    "Serve a read-only page with a topic's subscriptions, producers and chunked messages, and write its URL. A reader " +
-      "receives all new messages to show their chunks; it leaves no subscription. Runs until interrupted."
-  ),
-  Command.withExamples([{
-    command: "effect-pulsar inspect videos --port 9464",
-    description: "Open http://127.0.0.1:9464/"
-  }])
-)
+export const inspect = Command.make("inspect", flags, (input) => Client.run("inspect", input, inspectTopic(input)))
+  .pipe(
+    Command.withShortDescription("Serve a live page about a topic on this machine"),
+    Command.withDescription(
+      "Serve a read-only page with a topic's subscriptions, producers and chunked messages, and write its URL. A reader " +
+        "receives all new messages to show their chunks; it leaves no subscription. Runs until interrupted."
+    ),
+    Command.withExamples([{
+      command: "effect-pulsar inspect videos --port 9464",
+      description: "Open http://127.0.0.1:9464/"
+    }])
+  )

@@ -12,7 +12,7 @@ import { isUnfitName } from "../../PulsarAdmin/scalableSubscriptions.ts"
 import { systemTopic } from "../../PulsarAdmin/topics.ts"
 import { compactionSubscription } from "../../PulsarAdmin/verdict.ts"
 import * as TopicName from "../../TopicName.ts"
-import { changeFlags, changeJson, planned, unless } from "../change.ts"
+import { changeFlags, changeJson, runChange, unless } from "../change.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import { timeOf } from "../messages/jsonLine.ts"
@@ -42,29 +42,25 @@ const layout = Command.make("layout", {
   json: Flags.toggle("json", "Write one JSON object: topic, epoch, segments"),
   ...Flags.adminConnection
 }, (input) =>
-  Client.runAdmin(
-    "layout",
-    input,
-    Effect.gen(function*() {
-      const { epoch, segments } = yield* (yield* PulsarAdmin.PulsarAdmin).topics.layout(input.topic)
-      const shown = segments.map((one) => ({
-        ...one,
-        createdAt: timeOf(one.createdAt),
-        classicTopic: one.classicTopic ?? null
-      }))
-      yield* input.json ? Output.printJson([{ topic: input.topic, epoch, segments: shown }]) : Output.print(table(
-        ["SEGMENT", "HASHES", "STATE", "PARENTS", "BUCKETS", "CREATED"],
-        segments.map((one) => [
-          one.id,
-          one.classicTopic ?? rangeOf(one),
-          one.isSealed ? "sealed" : "active",
-          one.parents.join(", "),
-          one.buckets,
-          timeOf(one.createdAt)?.replace(/\.\d+/, "") ?? ""
-        ])
-      ))
-    })
-  )).pipe(
+  Client.useAdmin("layout", input, function*(admin) {
+    const { epoch, segments } = yield* admin.topics.layout(input.topic)
+    const shown = segments.map((one) => ({
+      ...one,
+      createdAt: timeOf(one.createdAt),
+      classicTopic: one.classicTopic ?? null
+    }))
+    yield* input.json ? Output.printJson([{ topic: input.topic, epoch, segments: shown }]) : Output.print(table(
+      ["SEGMENT", "HASHES", "STATE", "PARENTS", "BUCKETS", "CREATED"],
+      segments.map((one) => [
+        one.id,
+        one.classicTopic ?? rangeOf(one),
+        one.isSealed ? "sealed" : "active",
+        one.parents.join(", "),
+        one.buckets,
+        timeOf(one.createdAt)?.replace(/\.\d+/, "") ?? ""
+      ])
+    ))
+  })).pipe(
     Command.withDescription("Show the segments of a scalable topic, and the key hashes that each takes")
   )
 
@@ -84,41 +80,37 @@ const change = (
   input: Command.Command.Config.Infer<typeof common> & { readonly topic: string },
   ids: ReadonlyArray<number>
 ) =>
-  Client.runAdmin(
-    verb,
-    input,
-    planned(input, function*({ topics }) {
-      const { topic } = input
-      const before = yield* topics.layout(topic)
-      const obstacle = obstacleOf(before, ids)
-      if (obstacle !== undefined) return yield* Errors.failure(`${topic}: ${obstacle}`)
-      const named = before.segments.filter(({ id }) => ids.includes(id)).map((one) => `${one.id} (${rangeOf(one)})`)
-      const children = Effect.map(
-        topics.layout(topic),
-        ({ segments }) => segments.filter(({ parents }) => parents.includes(ids[0])).map(({ id }) => id)
-      )
-      return {
-        summary: `${verb} ${verb === "split" ? "segment" : "segments"} ${named.join(" and ")} of ${topic}`,
-        details: [
-          verb === "split"
-            ? "it is sealed, and two new segments take its keys"
-            : "both are sealed, and a new segment takes their keys",
-          "ordered consumers get the new messages of these keys only when the old ones are acknowledged",
-          ...risksOf(topic, yield* topics.stats(topic))
-        ],
-        facts: { topic, sealed: ids },
-        act: verb === "split" ? topics.split(topic, ids[0]) : topics.merge(topic, ids[0], ids[1]),
-        check: unless(
-          Effect.map(children, ({ length }) => length > 0),
-          `the layout shows no child of segment ${ids[0]}`
-        ),
-        outcome: Effect.match(children, {
-          onSuccess: (opened) => ({ facts: { opened }, text: `done; new: segment ${opened.join(" and ")}` }),
-          onFailure: () => ({ facts: { opened: null }, text: "done" })
-        })
-      }
-    })
-  )
+  runChange(verb, input, function*({ topics }) {
+    const { topic } = input
+    const before = yield* topics.layout(topic)
+    const obstacle = obstacleOf(before, ids)
+    if (obstacle !== undefined) return yield* Errors.failure(`${topic}: ${obstacle}`)
+    const named = before.segments.filter(({ id }) => ids.includes(id)).map((one) => `${one.id} (${rangeOf(one)})`)
+    const children = Effect.map(
+      topics.layout(topic),
+      ({ segments }) => segments.filter(({ parents }) => parents.includes(ids[0])).map(({ id }) => id)
+    )
+    return {
+      summary: `${verb} ${verb === "split" ? "segment" : "segments"} ${named.join(" and ")} of ${topic}`,
+      details: [
+        verb === "split"
+          ? "it is sealed, and two new segments take its keys"
+          : "both are sealed, and a new segment takes their keys",
+        "ordered consumers get the new messages of these keys only when the old ones are acknowledged",
+        ...risksOf(topic, yield* topics.stats(topic))
+      ],
+      facts: { topic, sealed: ids },
+      act: verb === "split" ? topics.split(topic, ids[0]) : topics.merge(topic, ids[0], ids[1]),
+      check: unless(
+        Effect.map(children, ({ length }) => length > 0),
+        `the layout shows no child of segment ${ids[0]}`
+      ),
+      outcome: Effect.match(children, {
+        onSuccess: (opened) => ({ facts: { opened }, text: `done; new: segment ${opened.join(" and ")}` }),
+        onFailure: () => ({ facts: { opened: null }, text: "done" })
+      })
+    }
+  })
 
 const split = Command.make(
   "split",
@@ -137,56 +129,52 @@ const migrate = Command.make("migrate", {
   force: Flags.toggle("force", "Migrate although producers or consumers are connected. They then fail"),
   ...common
 }, (input) =>
-  Client.runAdmin(
-    "migrate",
-    input,
-    planned(input, function*({ subscriptions, topics }) {
-      const name = fullName(input.topic)
-      const topic = TopicName.isScalable(name) ? TopicName.classicOf(name) : name
-      if (!TopicName.isPersistent(topic) || TopicName.partitionIn(topic) >= 0 || systemTopic.test(topic)) {
-        return yield* Errors.usage("only a whole persistent topic can be migrated, and no system topic")
-      }
-      const stats = yield* topics.stats(topic)
-      const to = TopicName.scalableNameOf(topic)
-      if (yield* topics.exists(to)) return yield* Errors.failure(`${to} exists already`)
-      yield* requireAllPartitions(stats)
-      const clients = countConnected(stats)
-      const connected = `${counted(clients, "client is", "clients are")} connected`
-      if (clients > 0 && !input.force) return yield* Errors.failure(`${connected}; stop them, or pass --force`)
-      const kept = Object.keys(stats.subscriptions)
-        .filter((name) => stats.subscriptions[name].durable && name !== compactionSubscription)
-      const unfit = kept.find(isUnfitName)
-      if (unfit !== undefined) {
-        return yield* Errors.failure(
-          `subscription ${unfit} could lose messages, because a scalable topic can't keep a name with % or /; drain and unsubscribe it first`
-        )
-      }
-      // A migration leaves the new segments without cursors, and the old backlogs without protection.
-      const keep = (name: string) =>
-        Effect.mapError(
-          subscriptions.create(to, name),
-          ({ message }) => `${name} may lose messages: ${message}; run effect-pulsar subscribe ${to} -s ${name}`
-        )
-      const keepAll = Effect.mapError(
-        Effect.validate(kept, keep),
-        (failures) => Errors.failure(`the topic is migrated, but ${failures.join("; ")}`)
+  runChange("migrate", input, function*({ subscriptions, topics }) {
+    const name = fullName(input.topic)
+    const topic = TopicName.isScalable(name) ? TopicName.classicOf(name) : name
+    if (!TopicName.isPersistent(topic) || TopicName.partitionIn(topic) >= 0 || systemTopic.test(topic)) {
+      return yield* Errors.usage("only a whole persistent topic can be migrated, and no system topic")
+    }
+    const stats = yield* topics.stats(topic)
+    const to = TopicName.scalableNameOf(topic)
+    if (yield* topics.exists(to)) return yield* Errors.failure(`${to} exists already`)
+    yield* requireAllPartitions(stats)
+    const clients = countConnected(stats)
+    const connected = `${counted(clients, "client is", "clients are")} connected`
+    if (clients > 0 && !input.force) return yield* Errors.failure(`${connected}; stop them, or pass --force`)
+    const kept = Object.keys(stats.subscriptions)
+      .filter((name) => stats.subscriptions[name].durable && name !== compactionSubscription)
+    const unfit = kept.find(isUnfitName)
+    if (unfit !== undefined) {
+      return yield* Errors.failure(
+        `subscription ${unfit} could lose messages, because a scalable topic can't keep a name with % or /; drain and unsubscribe it first`
       )
-      return {
-        summary: `migrate ${topic} to ${to}`,
-        details: [
-          "it can't be undone, and clients that use the old name fail",
-          "stop transactions a minute before, or the broker may deliver aborted messages",
-          ...clients > 0 ? [connected] : [],
-          ...kept.map((name) =>
-            `${name} (backlog: ${entries(stats.subscriptions[name].msgBacklog)}) is subscribed to the new name`
-          )
-        ],
-        facts: { topic, scalableTopic: to, clients, subscriptions: kept },
-        act: Effect.andThen(topics.migrate(topic, { force: input.force }), keepAll),
-        check: unless(topics.exists(to), `${to} does not exist`)
-      }
-    })
-  )).pipe(Command.withDescription("Turn a classic topic into the scalable topic of the same name"))
+    }
+    // A migration leaves the new segments without cursors, and the old backlogs without protection.
+    const keep = (name: string) =>
+      Effect.mapError(
+        subscriptions.create(to, name),
+        ({ message }) => `${name} may lose messages: ${message}; run effect-pulsar subscribe ${to} -s ${name}`
+      )
+    const keepAll = Effect.mapError(
+      Effect.validate(kept, keep),
+      (failures) => Errors.failure(`the topic is migrated, but ${failures.join("; ")}`)
+    )
+    return {
+      summary: `migrate ${topic} to ${to}`,
+      details: [
+        "it can't be undone, and clients that use the old name fail",
+        "stop transactions a minute before, or the broker may deliver aborted messages",
+        ...clients > 0 ? [connected] : [],
+        ...kept.map((name) =>
+          `${name} (backlog: ${entries(stats.subscriptions[name].msgBacklog)}) is subscribed to the new name`
+        )
+      ],
+      facts: { topic, scalableTopic: to, clients, subscriptions: kept },
+      act: Effect.andThen(topics.migrate(topic, { force: input.force }), keepAll),
+      check: unless(topics.exists(to), `${to} does not exist`)
+    }
+  })).pipe(Command.withDescription("Turn a classic topic into the scalable topic of the same name"))
 
 export const topic = Command.make("topic").pipe(
   Command.withDescription("Show, split and merge the segments of a scalable topic, or migrate a classic one"),

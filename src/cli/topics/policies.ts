@@ -99,16 +99,12 @@ const change = (input: Input) =>
   })
 
 export const policies = Command.make("policies", flags, (input) =>
-  Client.runAdmin(
-    "policies",
-    input,
-    Effect.gen(function*() {
-      if (Option.isSome(input.name) === Option.isSome(input.namespace)) {
-        return yield* Errors.usage("name either a topic or a --namespace")
-      }
-      yield* input.set.length + input.remove.length === 0 ? show(input) : change(input)
-    })
-  )).pipe(
+  Client.useAdmin("policies", input, function*() {
+    if (Option.isSome(input.name) === Option.isSome(input.namespace)) {
+      return yield* Errors.usage("name either a topic or a --namespace")
+    }
+    yield* input.set.length + input.remove.length === 0 ? show(input) : change(input)
+  })).pipe(
     Command.withShortDescription("Show or set retention, TTL, quotas and other policies"),
     Command.withDescription("Show the policies that are set on a topic or namespace, or change them."),
     Command.withExamples([

@@ -4,7 +4,6 @@
 import * as Argument from "effect/cli/Argument"
 import * as Command from "effect/cli/Command"
 import * as Effect from "effect/Effect"
-import { PulsarAdmin } from "../../PulsarAdmin.ts"
 import * as TopicName from "../../TopicName.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
@@ -20,14 +19,10 @@ export const namespaces = Command.make("namespaces", {
   json: Flags.toggle("json", "Write one JSON object a line: namespace"),
   ...Flags.adminConnection
 }, (input) =>
-  Client.runAdmin(
-    "namespaces",
-    input,
-    Effect.gen(function*() {
-      const names = yield* (yield* PulsarAdmin).namespaces.list(input.tenant)
-      yield* input.json ? Output.printJson(names.map((namespace) => ({ namespace }))) : Output.print(names)
-    })
-  )).pipe(
+  Client.useAdmin("namespaces", input, function*(admin) {
+    const names = yield* admin.namespaces.list(input.tenant)
+    yield* input.json ? Output.printJson(names.map((namespace) => ({ namespace }))) : Output.print(names)
+  })).pipe(
     Command.withDescription("List the namespaces of a tenant"),
     Command.withExamples([{ command: "effect-pulsar namespaces shop", description: "List those of the tenant shop" }])
   )
@@ -40,14 +35,10 @@ export const topics = Command.make("topics", {
   json: Flags.toggle("json", "Write one JSON object a line: topic"),
   ...Flags.adminConnection
 }, (input) =>
-  Client.runAdmin(
-    "topics",
-    input,
-    Effect.gen(function*() {
-      const names = yield* (yield* PulsarAdmin).topics.list(TopicName.withoutDomain(input.namespace).replace(/\/$/, ""))
-      yield* input.json ? Output.printJson(names.map((topic) => ({ topic }))) : Output.print(names)
-    })
-  )).pipe(
+  Client.useAdmin("topics", input, function*(admin) {
+    const names = yield* admin.topics.list(TopicName.withoutDomain(input.namespace).replace(/\/$/, ""))
+    yield* input.json ? Output.printJson(names.map((topic) => ({ topic }))) : Output.print(names)
+  })).pipe(
     Command.withShortDescription("List the topics of a namespace"),
     Command.withDescription("List the topics of a namespace, one a line. A partitioned topic appears once."),
     Command.withExamples([{
@@ -170,25 +161,21 @@ export const stats = Command.make("stats", {
   json: Flags.toggle("json", "Write one JSON object: rates, subscriptions with their consumers, findings, and notes"),
   ...Flags.adminConnection
 }, (input) =>
-  Client.runAdmin(
-    "stats",
-    input,
-    Effect.gen(function*() {
-      const first = yield* sample(input.topic, input.stalledAfter)
-      const isMeasured = input.interval > 0 && first.stats !== undefined
-      const last = isMeasured
-        ? yield* Effect.delay(sample(input.topic, input.stalledAfter, first), input.interval)
-        : first
-      const report = reportOf(last, isMeasured ? first : undefined, yield* countMessages(last))
-      const notes = yield* findNotes(last.topic, last.stats)
-      if (input.json) yield* Output.printJson([{ ...report, notes }])
-      else if (
-        last.stats !== undefined &&
-        last.stats.missingPartitions.length < Math.max(1, report.segments ?? report.partitions)
-      ) yield* Output.print(statsLines(report, notes))
-      yield* requireBroker(report)
-    })
-  )).pipe(
+  Client.useAdmin("stats", input, function*() {
+    const first = yield* sample(input.topic, input.stalledAfter)
+    const isMeasured = input.interval > 0 && first.stats !== undefined
+    const last = isMeasured
+      ? yield* Effect.delay(sample(input.topic, input.stalledAfter, first), input.interval)
+      : first
+    const report = reportOf(last, isMeasured ? first : undefined, yield* countMessages(last))
+    const notes = yield* findNotes(last.topic, last.stats)
+    if (input.json) yield* Output.printJson([{ ...report, notes }])
+    else if (
+      last.stats !== undefined &&
+      last.stats.missingPartitions.length < Math.max(1, report.segments ?? report.partitions)
+    ) yield* Output.print(statsLines(report, notes))
+    yield* requireBroker(report)
+  })).pipe(
     Command.withShortDescription("Show rates, backlogs and consumers, and why a subscription is stalled"),
     Command.withDescription(
       "Show the rates of a topic, the backlog of each subscription, and each consumer's permits and unacknowledged " +
@@ -210,16 +197,12 @@ export const subscriptions = Command.make("subscriptions", {
   json: Flags.toggle("json", "Write one JSON object for each subscription"),
   ...Flags.adminConnection
 }, (input) =>
-  Client.runAdmin(
-    "subscriptions",
-    input,
-    Effect.gen(function*() {
-      const now = yield* sample(input.topic, input.stalledAfter)
-      const report = reportOf(now, undefined, yield* countMessages(now))
-      yield* input.json ? Output.printJson(report.subscriptions) : Output.print(subscriptionTable(report))
-      yield* requireBroker(report)
-    })
-  )).pipe(
+  Client.useAdmin("subscriptions", input, function*() {
+    const now = yield* sample(input.topic, input.stalledAfter)
+    const report = reportOf(now, undefined, yield* countMessages(now))
+    yield* input.json ? Output.printJson(report.subscriptions) : Output.print(subscriptionTable(report))
+    yield* requireBroker(report)
+  })).pipe(
     Command.withShortDescription("List the subscriptions of a topic"),
     Command.withDescription(
       "List the subscriptions of a topic with their backlogs. The rates are the broker's last minute."

@@ -10,8 +10,7 @@ import { countConnected } from "../../PulsarAdmin/clients.ts"
 import { systemTopic } from "../../PulsarAdmin/topics.ts"
 import { compactionSubscription } from "../../PulsarAdmin/verdict.ts"
 import * as TopicName from "../../TopicName.ts"
-import { changeFlags, changeJson, dryRun, planned, unless } from "../change.ts"
-import * as Client from "../client.ts"
+import { changeFlags, changeJson, dryRun, runChange, unless } from "../change.ts"
 import * as Flags from "../input/flags.ts"
 import * as Errors from "../output/errors.ts"
 import { counted, fullName } from "../output/table.ts"
@@ -50,28 +49,24 @@ export const create = Command.make(
     dryRun
   },
   (input) =>
-    Client.runAdmin(
-      "create",
-      input,
-      planned({ ...input, yes: true }, function*({ topics }) {
-        const { topic } = input
-        const partitions = Option.getOrElse(input.partitions, () => 0)
-        const isScalable = TopicName.isScalable(topic)
-        if (Option.isSome(isScalable ? input.partitions : input.segments)) {
-          return yield* Errors.usage("--segments is for a topic:// name, and --partitions for any other")
-        }
-        const segments = isScalable ? Option.getOrElse(input.segments, () => 1) : undefined
-        const parts = segments === undefined
-          ? partitions > 0 && counted(partitions, "partition")
-          : counted(segments, "segment")
-        return {
-          summary: `create ${topic}${parts ? ` with ${parts}` : ""}`,
-          facts: { topic, partitions, segments },
-          act: topics.create(topic, { partitions, segments }),
-          check: unless(topics.exists(topic), `${topic} does not exist`)
-        }
-      })
-    )
+    runChange("create", { ...input, yes: true }, function*({ topics }) {
+      const { topic } = input
+      const partitions = Option.getOrElse(input.partitions, () => 0)
+      const isScalable = TopicName.isScalable(topic)
+      if (Option.isSome(isScalable ? input.partitions : input.segments)) {
+        return yield* Errors.usage("--segments is for a topic:// name, and --partitions for any other")
+      }
+      const segments = isScalable ? Option.getOrElse(input.segments, () => 1) : undefined
+      const parts = segments === undefined
+        ? partitions > 0 && counted(partitions, "partition")
+        : counted(segments, "segment")
+      return {
+        summary: `create ${topic}${parts ? ` with ${parts}` : ""}`,
+        facts: { topic, partitions, segments },
+        act: topics.create(topic, { partitions, segments }),
+        check: unless(topics.exists(topic), `${topic} does not exist`)
+      }
+    })
 ).pipe(
   Command.withShortDescription("Create a topic"),
   Command.withDescription("Create a topic. It fails for a topic that exists."),
@@ -88,33 +83,29 @@ export const subscribe = Command.make(
     dryRun
   },
   (input) =>
-    Client.runAdmin(
-      "subscribe",
-      input,
-      planned({ ...input, yes: true }, function*({ subscriptions, topics }) {
-        const { subscription, topic } = input
-        const at = Option.getOrElse(input.at, () => TopicName.isScalable(topic) ? undefined : "latest" as const)
-        if (typeof at === "object") {
-          yield* requireClassic(topic, "--at with a time or an id", "subscribe, and then reset")
-        }
-        yield* protectSystem(subscription, input.allowSystem)
-        // Check that the topic exists, or the broker would create a mistyped one.
-        const stats = yield* topics.stats(topic)
-        const place = typeof at === "object" ? at.toJSON() : at ?? "the start of the active segments"
-        return {
-          summary: TopicName.isScalable(topic) && Object.hasOwn(stats.subscriptions, subscription)
-            ? `keep subscription ${subscription} of ${topic} where it is, also without a consumer,`
-            : `create subscription ${subscription} of ${topic} at ${place}`,
-          details: ["the broker keeps its messages until a consumer acknowledges them"],
-          facts: { topic, subscription },
-          act: subscriptions.create(topic, subscription, { at }),
-          check: unless(
-            Effect.map(subscriptions.list(topic), (names) => names.includes(subscription)),
-            `${subscription} does not exist`
-          )
-        }
-      })
-    )
+    runChange("subscribe", { ...input, yes: true }, function*({ subscriptions, topics }) {
+      const { subscription, topic } = input
+      const at = Option.getOrElse(input.at, () => TopicName.isScalable(topic) ? undefined : "latest" as const)
+      if (typeof at === "object") {
+        yield* requireClassic(topic, "--at with a time or an id", "subscribe, and then reset")
+      }
+      yield* protectSystem(subscription, input.allowSystem)
+      // Check that the topic exists, or the broker would create a mistyped one.
+      const stats = yield* topics.stats(topic)
+      const place = typeof at === "object" ? at.toJSON() : at ?? "the start of the active segments"
+      return {
+        summary: TopicName.isScalable(topic) && Object.hasOwn(stats.subscriptions, subscription)
+          ? `keep subscription ${subscription} of ${topic} where it is, also without a consumer,`
+          : `create subscription ${subscription} of ${topic} at ${place}`,
+        details: ["the broker keeps its messages until a consumer acknowledges them"],
+        facts: { topic, subscription },
+        act: subscriptions.create(topic, subscription, { at }),
+        check: unless(
+          Effect.map(subscriptions.list(topic), (names) => names.includes(subscription)),
+          `${subscription} does not exist`
+        )
+      }
+    })
 ).pipe(
   Command.withShortDescription("Create a subscription"),
   Command.withDescription(
@@ -131,34 +122,30 @@ export const partitions = Command.make(
   "partitions",
   { ...common, to: partitionCount("to", "The new number of partitions"), ...changeFlags },
   (input) =>
-    Client.runAdmin(
-      "partitions",
-      input,
-      planned(input, function*({ topics }) {
-        const { to, topic } = input
-        yield* requireClassic(topic, "partitions", "use topic split")
-        const before = yield* topics.partitions(topic)
-        if (before === 0) {
-          return yield* Errors.failure(`${topic} has no partitions, and can't get any; create a new topic`)
-        }
-        if (to <= before) {
-          return yield* Errors.failure(`${topic} has ${before} partitions, and the number can only grow`)
-        }
-        return {
-          summary: `raise the partitions of ${topic} from ${before} to ${to}`,
-          details: [
-            "keys move to other partitions, so a key's new messages can overtake its backlog",
-            "it can't be undone"
-          ],
-          facts: { topic, partitionsBefore: before, partitions: to },
-          act: topics.setPartitions(topic, to),
-          check: unless(
-            Effect.map(topics.partitions(topic), (now) => now === to),
-            `${topic} does not have ${to} partitions`
-          )
-        }
-      })
-    )
+    runChange("partitions", input, function*({ topics }) {
+      const { to, topic } = input
+      yield* requireClassic(topic, "partitions", "use topic split")
+      const before = yield* topics.partitions(topic)
+      if (before === 0) {
+        return yield* Errors.failure(`${topic} has no partitions, and can't get any; create a new topic`)
+      }
+      if (to <= before) {
+        return yield* Errors.failure(`${topic} has ${before} partitions, and the number can only grow`)
+      }
+      return {
+        summary: `raise the partitions of ${topic} from ${before} to ${to}`,
+        details: [
+          "keys move to other partitions, so a key's new messages can overtake its backlog",
+          "it can't be undone"
+        ],
+        facts: { topic, partitionsBefore: before, partitions: to },
+        act: topics.setPartitions(topic, to),
+        check: unless(
+          Effect.map(topics.partitions(topic), (now) => now === to),
+          `${topic} does not have ${to} partitions`
+        )
+      }
+    })
 ).pipe(
   Command.withShortDescription("Raise the number of a topic's partitions"),
   Command.withDescription("Raise the number of partitions. Producers and consumers find the new ones within a minute."),
@@ -169,30 +156,26 @@ export const unload = Command.make(
   "unload",
   { ...common, ...changeFlags },
   (input) =>
-    Client.runAdmin(
-      "unload",
-      input,
-      planned(input, function*({ topics }) {
-        const { topic } = input
-        yield* requireClassic(topic, "unload")
-        const clients = countConnected(yield* topics.stats(topic))
-        return {
-          summary: `unload ${topic}`,
-          details: [
-            `${counted(clients, "client connects", "clients connect")} again`,
-            !TopicName.isPersistent(topic)
-              ? "messages are lost meanwhile"
-              : "unacknowledged messages are redelivered"
-          ],
-          facts: { topic, clients },
-          act: topics.unload(topic),
-          check: Effect.map(
-            topics.stats(topic),
-            ({ missingPartitions }) => missingPartitions.map((name) => `no broker serves ${name}`)
-          )
-        }
-      })
-    )
+    runChange("unload", input, function*({ topics }) {
+      const { topic } = input
+      yield* requireClassic(topic, "unload")
+      const clients = countConnected(yield* topics.stats(topic))
+      return {
+        summary: `unload ${topic}`,
+        details: [
+          `${counted(clients, "client connects", "clients connect")} again`,
+          !TopicName.isPersistent(topic)
+            ? "messages are lost meanwhile"
+            : "unacknowledged messages are redelivered"
+        ],
+        facts: { topic, clients },
+        act: topics.unload(topic),
+        check: Effect.map(
+          topics.stats(topic),
+          ({ missingPartitions }) => missingPartitions.map((name) => `no broker serves ${name}`)
+        )
+      }
+    })
 ).pipe(
   Command.withShortDescription("Close a topic on its broker, which loads it again"),
   Command.withDescription("Close a topic on its broker. This restarts a delivery that the broker has stopped."),
@@ -207,35 +190,31 @@ export const deleteTopic = Command.make(
     ...changeFlags
   },
   (input) =>
-    Client.runAdmin(
-      "delete",
-      input,
-      planned(input, function*({ topics }) {
-        const { force, topic } = input
-        if (systemTopic.test(TopicName.baseOf(fullName(topic)))) {
-          return yield* Errors.usage(`${topic} is a system topic`)
-        }
-        const stats = yield* topics.stats(topic)
-        const clients = countConnected(stats)
-        if (clients > 0 && !force) {
-          return yield* Errors.failure(
-            `${counted(clients, "client is", "clients are")} connected; stop them, or pass --force`
-          )
-        }
-        return {
-          summary: TopicName.partitionIn(fullName(topic)) < 0
-            ? `delete ${topic} with its messages, subscriptions and schemas`
-            : `delete only the partition ${topic}, with its messages and subscriptions,`,
-          details: yield* lossesOf(input, topic, stats, "latest"),
-          facts: { topic, clients },
-          act: topics.delete(topic, { force }),
-          check: unless(
-            Effect.map(topics.exists(topic), (is) => !is),
-            `${topic} exists again; a client has recreated it`
-          )
-        }
-      })
-    )
+    runChange("delete", input, function*({ topics }) {
+      const { force, topic } = input
+      if (systemTopic.test(TopicName.baseOf(fullName(topic)))) {
+        return yield* Errors.usage(`${topic} is a system topic`)
+      }
+      const stats = yield* topics.stats(topic)
+      const clients = countConnected(stats)
+      if (clients > 0 && !force) {
+        return yield* Errors.failure(
+          `${counted(clients, "client is", "clients are")} connected; stop them, or pass --force`
+        )
+      }
+      return {
+        summary: TopicName.partitionIn(fullName(topic)) < 0
+          ? `delete ${topic} with its messages, subscriptions and schemas`
+          : `delete only the partition ${topic}, with its messages and subscriptions,`,
+        details: yield* lossesOf(input, topic, stats, "latest"),
+        facts: { topic, clients },
+        act: topics.delete(topic, { force }),
+        check: unless(
+          Effect.map(topics.exists(topic), (is) => !is),
+          `${topic} exists again; a client has recreated it`
+        )
+      }
+    })
 ).pipe(
   Command.withShortDescription("Delete a topic"),
   Command.withDescription("Delete a topic with all its messages, subscriptions and schemas."),
