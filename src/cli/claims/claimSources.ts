@@ -1,6 +1,7 @@
 /**
  * The store and the topics that the `claim` commands look at.
  */
+import type * as Command from "effect/cli/Command"
 import * as Config from "effect/Config"
 import * as Effect from "effect/Effect"
 import * as FileSystem from "effect/FileSystem"
@@ -27,11 +28,7 @@ export const storeFlags = {
   )
 }
 
-interface StoreInput {
-  readonly store: string
-  readonly storePrefix: Option.Option<string>
-  readonly storeHeaders: Option.Option<string>
-}
+type StoreInput = Command.Command.Config.Infer<typeof storeFlags>
 
 export const isBucket = (store: string): boolean => /^(https?|s3):\/\//i.test(store)
 
@@ -40,10 +37,8 @@ const variable = (name: string) =>
 
 /** Headers come from a file, because other users can see a command's arguments. An error shows no line of it. */
 const readHeaders = Effect.fnUntraced(function*(file: string) {
-  const text = yield* Effect.mapError(
-    (yield* FileSystem.FileSystem).readFileString(file),
-    (error) => Errors.failure(`can't read ${file}: ${Errors.whyNot(error)}; check --store-headers`, error)
-  )
+  const fs = yield* FileSystem.FileSystem
+  const text = yield* Effect.mapError(fs.readFileString(file), Errors.unreadable(file, "--store-headers"))
   const headers = new Map<string, string>()
   for (const [index, line] of text.split("\n").entries()) {
     if (line.trim() === "") continue
@@ -75,10 +70,7 @@ const openBucket = Effect.fnUntraced(function*({ store: bucketUrl, storeHeaders,
 /** Opens the store in an existing folder. A mistyped folder must not be created and then look empty. */
 const openFolder = Effect.fnUntraced(function*(folder: string) {
   const fs = yield* FileSystem.FileSystem
-  const info = yield* Effect.mapError(
-    fs.stat(folder),
-    (error) => Errors.failure(`can't read ${folder}: ${Errors.whyNot(error)}; check --store`, error)
-  )
+  const info = yield* Effect.mapError(fs.stat(folder), Errors.unreadable(folder, "--store"))
   if (info.type !== "Directory") return yield* Errors.failure(`${folder} is not a folder; check --store`)
   if (!(yield* Effect.orElseSucceed(fs.exists(FileSystemStore.markOf(folder)), () => false))) {
     return yield* Errors.failure(`${folder} is not a claim store; check --store`)

@@ -7,7 +7,6 @@ import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as FileSystem from "effect/FileSystem"
 import * as Path from "effect/Path"
-import type { PlatformError } from "effect/PlatformError"
 import * as Stream from "effect/Stream"
 import * as Errors from "../output/errors.ts"
 
@@ -23,8 +22,7 @@ export interface Found {
 /** The largest file that can be sent, because the protocol has a message's size as a signed 32-bit number. */
 export const maxSize = 0x7fff_ffff
 
-const unreadable = (path: string) => (error: PlatformError): Errors.Failure =>
-  Errors.failure(`can't read ${path}: ${Errors.whyNot(error)}; check --file`, error)
+const unreadable = (path: string) => Errors.unreadable(path, "--file")
 
 /** Lists files; a folder stands for the files in it, at any depth, sorted by name. Links to folders are not followed. */
 export const find = Effect.fnUntraced(function*(

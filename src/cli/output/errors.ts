@@ -9,6 +9,7 @@ import type * as CliError from "effect/cli/CliError"
 import * as Config from "effect/Config"
 import * as Data from "effect/Data"
 import * as PlatformError from "effect/PlatformError"
+import * as Predicate from "effect/Predicate"
 import * as Record from "effect/Record"
 import * as Runtime from "effect/Runtime"
 import { withoutRemedy } from "../../Client/connection/serverError.ts"
@@ -113,98 +114,74 @@ export const describe = (cause: Cause.Cause<unknown>, circumstances: Circumstanc
 }
 
 const ofPulsar = (error: PulsarError.PulsarError, it: Circumstances): Failure => {
+  const { operation, reason } = error
+  if (reason._tag !== "InvalidConfigError") return failure(explain(error, it), reason)
+  return usage(
+    operation === "client" ? `${reason.message}; check --url (or PULSAR_URL)` : withFlagAdvice(reason.message)
+  )
+}
+
+const explain = (error: PulsarError.PulsarError, it: Circumstances): string => {
   const { reason } = error
   const topic = error.topic ?? it.topic ?? ""
   const verb = it.command === "produce" ? "produce to" : it.command === "consume" ? "consume" : "use"
   const flag = it.isAdmin ? "--admin-url" : "--url"
   const url = `${flag} (or ${it.isAdmin ? "PULSAR_ADMIN_URL" : "PULSAR_URL"})`
-  if (reason._tag !== "InvalidConfigError" && reason.message.endsWith(TopicName.useScalableName)) {
-    return failure(`${topic}: ${reason.message}`, reason)
+  if (reason.message.endsWith(TopicName.useScalableName)) {
+    return `${topic}: ${reason.message}`
   }
   switch (reason._tag) {
-    case "InvalidConfigError":
-      return usage(
-        error.operation === "client" ? `${reason.message}; check --url (or PULSAR_URL)` : withFlagAdvice(reason.message)
-      )
     case "ConnectionError":
-      return failure(
-        `can't reach ${it.url}: ${network(reason.message, url)}`,
-        reason
-      )
     case "CertificateError":
-      return failure(`can't reach ${it.url}: ${network(reason.message, url)}`, reason)
+      return `can't reach ${it.url}: ${network(reason.message, url)}`
     case "ProtocolError":
-      return failure(
-        it.isAdmin
-          ? withFlagAdvice(reason.message)
-          : `${reason.message}; is that the port of a Pulsar broker? Check ${url}`,
-        reason
-      )
+      return it.isAdmin
+        ? withFlagAdvice(reason.message)
+        : `${reason.message}; is that the port of a Pulsar broker? Check ${url}`
     case "TimeoutError":
-      return failure(
-        error.operation === "send"
-          ? `${topic}: ${withFlagAdvice(reason.message)}; try again, or allow more time with --timeout`
-          : `no answer from ${it.url} (${error.operation}) within ${reason.afterMillis / 1000} s; ` +
-            `check ${flag}, or allow more time with --timeout`,
-        reason
-      )
+      return error.operation === "send"
+        ? `${topic}: ${withFlagAdvice(reason.message)}; try again, or allow more time with --timeout`
+        : `no answer from ${it.url} (${error.operation}) within ${reason.afterMillis / 1000} s; ` +
+          `check ${flag}, or allow more time with --timeout`
     case "AuthenticationError":
-      return failure(
-        it.credentials !== undefined
-          ? `${it.url} refused the ${it.secret ?? "token"}: ${reason.message}; check ${it.credentials}`
-          : `${it.url} requires authentication; pass --token or set PULSAR_TOKEN`,
-        reason
-      )
+      return it.credentials !== undefined
+        ? `${it.url} refused the ${it.secret ?? "token"}: ${reason.message}; check ${it.credentials}`
+        : `${it.url} requires authentication; pass --token or set PULSAR_TOKEN`
     case "AuthorizationError":
-      return failure(
-        `not allowed to ${verb} ${
-          topic || "the namespace"
-        }: ${reason.message}; use other credentials, or have the permission granted${prefixHint(it)}`,
-        reason
-      )
+      return `not allowed to ${verb} ${
+        topic || "the namespace"
+      }: ${reason.message}; use other credentials, or have the permission granted${prefixHint(it)}`
     case "TopicNotFoundError":
       if (it.isAdmin) {
-        return failure(`${topic || error.operation}: ${withoutRemedy(reason.message)}; check the name`, reason)
+        return `${topic || error.operation}: ${withoutRemedy(reason.message)}; check the name`
       }
       if (it.command !== "produce") {
-        return failure(`${topic} does not exist; ${isPartitionOfId(topic, it) ? idHint : "check the name"}`, reason)
+        return `${topic} does not exist; ${isPartitionOfId(topic, it) ? idHint : "check the name"}`
       }
-      return failure(
-        `${topic} does not exist, and the broker doesn't create it: ${withoutRemedy(reason.message)}; ` +
-          `check the name, or have the topic created`,
-        reason
-      )
+      return `${topic} does not exist, and the broker doesn't create it: ${withoutRemedy(reason.message)}; ` +
+        `check the name, or have the topic created`
     case "TopicTerminatedError":
-      return failure(`${topic} is terminated: nothing can be written to it any more; use another topic`, reason)
+      return `${topic} is terminated: nothing can be written to it any more; use another topic`
     case "BusyError":
       if (it.command === "letters" || it.command === "skip") {
-        return failure(`${topic}: ${withoutRemedy(reason.message)}; stop the other client first`, reason)
+        return `${topic}: ${withoutRemedy(reason.message)}; stop the other client first`
       }
-      return failure(
-        reason.holder === "consumer"
-          ? `subscription ${it.subscription} of ${topic} already has a consumer: ${withoutRemedy(reason.message)}; ` +
-            `use another --subscription, or --type shared`
-          : `another producer is connected to ${topic}: ${reason.message}`,
-        reason
-      )
+      return reason.holder === "consumer"
+        ? `subscription ${it.subscription} of ${topic} already has a consumer: ${withoutRemedy(reason.message)}; ` +
+          `use another --subscription, or --type shared`
+        : `another producer is connected to ${topic}: ${reason.message}`
     case "MessageTooLargeError":
-      return failure(
-        `a message of ${reason.size} bytes is over the limit of ${reason.limit} bytes; ${
-          !TopicName.isPersistent(topic)
-            ? "use a persistent topic, which allows chunking"
-            : "use --sending auto (or chunk)"
-        }`,
-        reason
-      )
+      return `a message of ${reason.size} bytes is over the limit of ${reason.limit} bytes; ${
+        !TopicName.isPersistent(topic)
+          ? "use a persistent topic, which allows chunking"
+          : "use --sending auto (or chunk)"
+      }`
     case "QuotaExceededError":
-      return failure(
-        `${topic}: the backlog quota is exceeded: ${reason.message}; consume the backlog, or raise the quota`,
-        reason
-      )
+      return `${topic}: the backlog quota is exceeded: ${reason.message}; consume the backlog, or raise the quota`
     case "ServiceNotReadyError":
-      return failure(`the broker can't serve ${topic} yet: ${reason.message}; try again later`, reason)
+      return `the broker can't serve ${topic} yet: ${reason.message}; try again later`
     default:
-      return failure(withFlagAdvice(error.message), reason)
+      return withFlagAdvice(error.message)
   }
 }
 
@@ -259,47 +236,35 @@ const flagAdvice: Readonly<Record<Advice, string>> = {
 export const withFlagAdvice = (message: string): string =>
   Record.reduce(advice, message, (text, sentence, name) => text.replace(`; ${sentence}`, `; ${flagAdvice[name]}`))
 
-/** Describes a file system error in plain words. */
-export const whyNot = (error: PlatformError.PlatformError): string => {
-  const code = codeOf(error.reason.cause)
-  switch (code) {
-    case "ENOENT":
-      return "no such file or folder"
-    case "EACCES":
-    case "EPERM":
-      return "permission denied"
-    case "EROFS":
-      return "the file system is read-only"
-    case "ENOSPC":
-      return "the disk is full"
-    case "EDQUOT":
-      return "the disk quota is used up"
-    case "ENOTDIR":
-      return "not a folder"
-    case "EISDIR":
-      return "a folder, not a file"
-    case "EEXIST":
-      return "it exists already"
-    case "ENAMETOOLONG":
-      return "the name is too long"
-    case "EMFILE":
-      return "too many open files"
-    case "ERR_INVALID_ARG_VALUE":
-      return "not a file name"
-    default:
-      return code ?? error.message
-  }
+const fileProblems: Readonly<Record<string, string>> = {
+  ENOENT: "no such file or folder",
+  EACCES: "permission denied",
+  EPERM: "permission denied",
+  EROFS: "the file system is read-only",
+  ENOSPC: "the disk is full",
+  EDQUOT: "the disk quota is used up",
+  ENOTDIR: "not a folder",
+  EISDIR: "a folder, not a file",
+  EEXIST: "it exists already",
+  ENAMETOOLONG: "the name is too long",
+  EMFILE: "too many open files",
+  ERR_INVALID_ARG_VALUE: "not a file name"
 }
+
+/** Describes a file system error in plain words. */
+export const whyNot = ({ message, reason: { cause } }: PlatformError.PlatformError): string => {
+  const code = Predicate.hasProperty(cause, "code") ? cause.code : undefined
+  return typeof code === "string" ? fileProblems[code] ?? code : message
+}
+
+/** The failure for a file or folder that a flag names. */
+export const unreadable = (path: string, flag: string) => (error: PlatformError.PlatformError): Failure =>
+  failure(`can't read ${path}: ${whyNot(error)}; check ${flag}`, error)
 
 const pathOf = (error: PlatformError.PlatformError): string =>
   error.reason._tag !== "BadArgument" && error.reason.pathOrDescriptor !== undefined
     ? String(error.reason.pathOrDescriptor)
     : error.reason.method
-
-const codeOf = (cause: unknown): string | undefined => {
-  const code = typeof cause === "object" && cause !== null && "code" in cause ? cause.code : undefined
-  return typeof code === "string" ? code : undefined
-}
 
 /** The messages of a chain of causes, without their stacks. */
 const causesOf = (cause: unknown): ReadonlyArray<string> => {
