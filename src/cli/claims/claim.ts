@@ -108,22 +108,13 @@ const runShow = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<
   // A reader of a scalable topic can't start at an id, and its ids don't rise.
   const start = isScalable(input.topic) ? undefined : wanted
   const reader = yield* unlessMissing(source.topic, openReader(source, start ?? "earliest", true))
+  const isNotPast = ({ messageId }: Envelope) =>
+    start === undefined || compareEntries(messageId.firstChunk ?? messageId, start) <= 0
   const messages = Stream.filter(
     reader === undefined
       ? Stream.empty
-      : wanted === undefined
-      ? Stream.concat(compactedOnly(source), reader.deliveriesToEnd)
-      : Stream.filter(
-        Stream.concat(
-          compactedOnly(source),
-          Stream.takeWhile(
-            reader.deliveriesToEnd,
-            ({ messageId }) => start === undefined || compareEntries(messageId.firstChunk ?? messageId, wanted) <= 0
-          )
-        ),
-        ({ messageId }) => isMeant(wanted, messageId)
-      ),
-    isDeliverable
+      : Stream.concat(compactedOnly(source), Stream.takeWhile(reader.deliveriesToEnd, isNotPast)),
+    (message) => isDeliverable(message) && (wanted === undefined || isMeant(wanted, message.messageId))
   )
   let count = 0
   yield* Stream.runForEach(

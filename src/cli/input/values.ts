@@ -33,8 +33,10 @@ export const parseDuration = (text: string): number | undefined => {
   return text === "" || rest !== "" || Number.isNaN(millis) ? undefined : Math.round(millis)
 }
 
-/** `LEDGER:ENTRY`, then the partition, then the index in a batch. The id of a chunked message is `FIRST;LAST` or `FIRST..LAST`.
- * On a scalable topic `@SEGMENT` follows. */
+/**
+ * Parses `LEDGER:ENTRY[:PARTITION[:BATCH_INDEX]]`. The id of a chunked message is `FIRST;LAST` or `FIRST..LAST`. On a scalable
+ * topic `@SEGMENT` follows.
+ */
 export const parseId = (text: string): MessageId | undefined => {
   const [, classic, segment = -1] = /^(.*?)(?:@(\d{1,9}))?$/s.exec(text.trim())!
   const match = /^(?:(\d{1,18}):(\d{1,18}):-?\d+(?:;|\.\.))?(\d{1,19}):(\d{1,19})(?::(-1|\d{1,9})(?::(-1|\d{1,9}))?)?$/

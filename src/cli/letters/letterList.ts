@@ -20,10 +20,11 @@ import { formatId, isMeant } from "../input/values.ts"
 import { timeOf } from "../messages/jsonLine.ts"
 import { byTime, matcher } from "../messages/reading.ts"
 import * as Errors from "../output/errors.ts"
-import { fullName, letterBaseOf, namespaceOf, shortName } from "../output/table.ts"
+import { fullName, letterBaseOf, shortName } from "../output/table.ts"
 import { countOf, entryOf } from "../subscriptions/ackByIds.ts"
 import {
   type Backlog,
+  durableSubscriptions,
   findBacklog,
   hasOpenTransaction,
   openBehindMarks,
@@ -59,10 +60,7 @@ export const findKeeper = Effect.fnUntraced(function*({ subscription: given, top
     const others = (yield* deadLetterTopicsOf(topic)).join(", ") || "the classic topic NAME-SUBSCRIPTION-DLQ"
     yield* requireClassic(topic, "finding unacknowledged letters", `its dead letters are in ${others}`)
   }
-  const { subscriptions } = yield* topics.stats(topic)
-  const names = Object.keys(subscriptions).filter((name) =>
-    subscriptions[name].durable && name !== compactionSubscription
-  )
+  const names = durableSubscriptions(yield* topics.stats(topic))
   if (names.length === 0) return undefined
   if (Option.isNone(given) && names.length > 1) {
     return yield* Errors.usage(`${topic} has the subscriptions ${names.join(", ")}; choose one with --subscription`)
@@ -108,7 +106,10 @@ export const isStranger = (topic: string) => ({ originTopic }: Letter): boolean 
 /** Finds a topic's dead letter topics by their default names. Empty if the role may not list topics. */
 export const deadLetterTopicsOf = Effect.fnUntraced(function*(topic: string) {
   const name = letterBaseOf(fullName(topic))
-  const all = yield* Effect.orElseSucceed((yield* PulsarAdmin.PulsarAdmin).topics.list(namespaceOf(name)), () => [])
+  const all = yield* Effect.orElseSucceed(
+    (yield* PulsarAdmin.PulsarAdmin).topics.list(TopicName.namespaceIn(name)),
+    () => []
+  )
   return all.filter((one) => one.startsWith(`${name}-`) && one.slice(name.length + 1).endsWith("-DLQ")).map(shortName)
 })
 

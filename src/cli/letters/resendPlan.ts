@@ -9,6 +9,7 @@ import * as PulsarAdmin from "../../PulsarAdmin.ts"
 import { compactionSubscription } from "../../PulsarAdmin/verdict.ts"
 import * as TopicName from "../../TopicName.ts"
 import { counted, fullName, letterBaseOf, shortName } from "../output/table.ts"
+import { durableSubscriptions } from "../subscriptions/backlog.ts"
 import { keepsMessages } from "../topics/policyText.ts"
 import type { Letter } from "./letterList.ts"
 
@@ -47,8 +48,7 @@ export const lookAtTarget = Effect.fnUntraced(
       stats.uncoveredSegments === undefined
         ? parts.every(({ subscriptions }) => Object.hasOwn(subscriptions, name))
         : stats.uncoveredSegments[name]?.length === 0
-    const subscriptions = Object.keys(stats.subscriptions).sort()
-      .filter((name) => stats.subscriptions[name].durable && name !== compactionSubscription)
+    const subscriptions = durableSubscriptions(stats).sort()
     const everywhere = subscriptions.filter(isEverywhere)
     // Assume no retention if the request fails, because only an admin of the tenant may read policies.
     const hasRetention = everywhere.length === 0 && (yield* Effect.match(topics.retention(topic), {

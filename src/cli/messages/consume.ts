@@ -27,6 +27,7 @@ import { protectSystem } from "../subscriptions/backlog.ts"
 import * as Inbox from "./inbox.ts"
 import { fieldsOf } from "./jsonLine.ts"
 import { makePrinter } from "./printer.ts"
+import { rawTopic } from "./reading.ts"
 
 const flags = {
   topic: Flags.topic,
@@ -133,6 +134,7 @@ const receive = Effect.fnUntraced(function*(input: Input) {
     initialPosition: input.position,
     batchIndexAck: true
   }
+  const upToCount = <A, E, R>(all: Stream.Stream<A, E, R>) => count === undefined ? all : Stream.take(all, count)
   const watched = Effect.provideService(Telemetry, progress.visible ? follow(state) : undefined)
   /**
    * The partitions whose last acknowledged message is in the middle of a batch, so that the batch is only partly
@@ -151,7 +153,7 @@ const receive = Effect.fnUntraced(function*(input: Input) {
       watched(Consumer.make({
         ...options,
         createTopic,
-        topic: Topic.make(input.topic, { codec: Codec.nullable(Codec.bytes) }),
+        topic: rawTopic(input.topic),
         receiverQueueSize: Math.min(messagesAhead, count ?? Infinity)
       })))
     const print = (messages: ReadonlyArray<Received>) => {
@@ -165,10 +167,7 @@ const receive = Effect.fnUntraced(function*(input: Input) {
         )
       )
     }
-    yield* Stream.runForEachArray(
-      count === undefined ? consumer.messages : Stream.take(consumer.messages, count),
-      print
-    )
+    yield* Stream.runForEachArray(upToCount(consumer.messages), print)
     return consumer.topic
   })
 
@@ -201,7 +200,7 @@ const receive = Effect.fnUntraced(function*(input: Input) {
           )
         )
       const saved = Stream.filter(Stream.mapEffect(consumer.messages, save), (isSaved) => isSaved)
-      yield* Stream.runDrain(count === undefined ? saved : Stream.take(saved, count))
+      yield* Stream.runDrain(upToCount(saved))
       return consumer.topic
     })
 

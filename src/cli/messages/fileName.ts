@@ -1,8 +1,8 @@
 /**
- * File names from people who can't be trusted: the property `filename` of a message is whatever its sender wrote.
+ * Makes safe file names from the property `filename`, in which a sender can write anything. Pure.
  *
- * Pure. What comes out is a relative path without a way up, that every common file system takes. Whether a file of that
- * name exists, or a folder on the way is a link, is not known here.
+ * The result is a relative path without `..` that every common file system accepts. `inbox.ts` deals with existing files and
+ * symbolic links.
  */
 import type { MessageId } from "../../MessageId.ts"
 
@@ -57,12 +57,7 @@ const shorten = (name: string): string => {
   if (Buffer.byteLength(name) <= maxNameBytes) return name
   const { extension, stem } = split(name)
   const room = maxNameBytes - Buffer.byteLength(extension)
-  let bytes = 0
-  let short = ""
-  for (const character of stem) {
-    bytes += Buffer.byteLength(character)
-    if (bytes > room) break
-    short += character
-  }
-  return short + extension
+  // `encodeInto` stops before the first character that does not fit.
+  const { read } = new TextEncoder().encodeInto(stem, new Uint8Array(room))
+  return stem.slice(0, read) + extension
 }

@@ -115,9 +115,8 @@ export const make = Effect.fnUntraced(function*(
       const target = parent ?? root
       const temporary = join(target, `.incoming-${randomUUID()}`)
       // A chunked message's id is complete only after its last chunk, so compute the name late.
-      const names = Effect.sync(() => wanted ?? [FileName.fromMessageId(message.messageId)])
-      const shown = () => join(folder, ...(wanted ?? [FileName.fromMessageId(message.messageId)]))
-      const cantWrite = (error: PlatformError) => cant(shown())(error)
+      const names = () => wanted ?? [FileName.fromMessageId(message.messageId)]
+      const cantWrite = (error: PlatformError) => cant(join(folder, ...names()))(error)
       let size = 0
       const write = restore(Effect.scoped(Effect.gen(function*() {
         const open = yield* Effect.mapError(fs.open(temporary, { flag: "wx" }), cantWrite)
@@ -126,11 +125,8 @@ export const make = Effect.fnUntraced(function*(
           return Effect.mapError(open.writeAll(bytes), cantWrite)
         })
       })))
-      const finish = Effect.flatMap(names, (names) =>
-        Effect.mapError(
-          publish(temporary, target, parent === undefined ? FileName.flat(names) : names[names.length - 1]),
-          cantWrite
-        ))
+      const name = () => parent === undefined ? FileName.flat(names()) : names().at(-1)!
+      const finish = () => Effect.mapError(publish(temporary, target, name()), cantWrite)
       const file = yield* Effect.andThen(write, finish).pipe(
         // Remove the temporary file after a failure, so that only complete files remain.
         Effect.onError(() => Effect.ignore(fs.remove(temporary, { force: true })))

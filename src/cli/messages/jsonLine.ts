@@ -5,6 +5,8 @@ import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
 import { isUtf8 } from "node:buffer"
 import type * as Codec from "../../Codec.ts"
+import { isObject } from "../../Codec/plainData.ts"
+import { asBuffer } from "../../internal/bytes.ts"
 import type { Envelope } from "../../Message.ts"
 import * as Uint64 from "../../Protocol/uint64.ts"
 import { parseTime } from "../input/values.ts"
@@ -14,14 +16,12 @@ import type { Copy } from "./copies.ts"
 export const timeOf = (millis: number | undefined): string | null =>
   millis === undefined || millis < 0 ? null : new Date(millis).toJSON()
 
-const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-
 export const contentOf = (bytes: Uint8Array | null) =>
   bytes === null
     ? { text: null }
     : isUtf8(bytes)
-    ? { text: bufferOf(bytes).toString() }
-    : { base64: bufferOf(bytes).toString("base64") }
+    ? { text: asBuffer(bytes).toString() }
+    : { base64: asBuffer(bytes).toString("base64") }
 
 const deliveryTimeOf = ({ raw: [{ deliverAtTime }] }: Envelope) => {
   const millis = Uint64.toNumber(deliverAtTime)
@@ -34,7 +34,7 @@ export const fieldsOf = (message: Envelope, schema: Codec.SchemaInfo | undefined
   key: message.key ?? null,
   ...(message.sentKey instanceof Uint8Array && { keyIsBase64: true }),
   ...(message.hasNullKey && { nullKey: true }),
-  ...(message.orderingKey && { orderingKey: bufferOf(message.orderingKey).toString("base64") }),
+  ...(message.orderingKey && { orderingKey: asBuffer(message.orderingKey).toString("base64") }),
   properties: message.properties,
   producerName: message.producerName,
   publishTime: timeOf(message.publishTime),
@@ -71,7 +71,7 @@ const knownFields: ReadonlySet<string> = new Set([
 
 const objectOf = (text: string): object => {
   const json: unknown = Result.getOrUndefined(Result.try(() => JSON.parse(text)))
-  if (typeof json === "object" && json !== null && !Array.isArray(json)) return json
+  if (isObject(json)) return json
   throw new Error("each line must be one JSON object, without a comma after it; jq -c '.[]' makes lines of an array")
 }
 
@@ -110,7 +110,7 @@ export const makeLineReader = (
   const schemas = new Map<string, Codec.SchemaInfo>()
   const read = (bytes: Uint8Array): Copy => {
     if (!isUtf8(bytes)) throw new Error("the line is not UTF-8")
-    const json = objectOf(bufferOf(bytes).toString())
+    const json = objectOf(asBuffer(bytes).toString())
     const line = Result.getOrThrow(decodeLine(json))
     const { key, orderingKey, schema } = line
     if (line.text === undefined && line.base64 == null && !(hasValues && "value" in json)) {

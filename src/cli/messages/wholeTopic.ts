@@ -92,12 +92,12 @@ export const findUnreadPartitions = Effect.fnUntraced(function*(topics: Readonly
   return Array.from(unread, (name) => `${name} was not read; run the command again with ${TopicName.baseOf(name)}`)
 })
 
-/** The warnings with which a reader goes on without some entries. */
+/** The warnings that a reader logs when it leaves out entries. */
 const leavesOut = new Set<unknown>(
   ["entry_damaged", "topic_replaced", "reader_missed_messages"] satisfies Array<Warnings.Code>
 )
 
-/** Runs `read`, and adds to its reasons each warning of its readers that they left out entries. Readers have no other sign. */
+/** Runs `read`, and adds those warnings to its reasons. It watches the log, because readers report omissions only there. */
 export const withOmissions = Effect.fnUntraced(function*<E, R>(read: Effect.Effect<ReadonlyArray<string>, E, R>) {
   const omissions: Array<string> = []
   const loggers = yield* Logger.CurrentLoggers

@@ -9,6 +9,7 @@ import * as Schedule from "effect/Schedule"
 import * as Stdio from "effect/Stdio"
 import { Quiet } from "../input/flags.ts"
 import * as Output from "./output.ts"
+import { counted } from "./table.ts"
 
 /** The progress of the work. The command updates these fields in place. */
 export interface State {
@@ -35,8 +36,6 @@ export interface State {
 export const size = (bytes: number): string =>
   ByteSize.format(ByteSize.bytes(Math.round(bytes)), { system: "binary", precision: 1, trailingZeros: bytes >= 1024 })
 
-const plural = (count: number): string => `${count} message${count === 1 ? "" : "s"}`
-
 const fractionOf = ({ arrived, bytes, messages, partial, totalBytes, totalMessages }: State): number | undefined => {
   const [done, total] = totalBytes === undefined
     ? [Math.max(messages, arrived), totalMessages]
@@ -53,10 +52,10 @@ export const render = (state: State, width: number, now: number): string => {
   const seconds = Math.max(0.001, (now - state.since) / 1000)
   const fraction = fractionOf(state)
   const count = state.totalMessages === undefined
-    ? [plural(state.messages)]
+    ? [counted(state.messages, "message")]
     : state.totalMessages === 1
     ? []
-    : [`${state.messages} of ${plural(state.totalMessages)}`]
+    : [`${state.messages} of ${counted(state.totalMessages, "message")}`]
   const percent = fraction === undefined ? [] : [`${Math.floor(fraction * 100)}%`]
   const amount = state.totalBytes === undefined ? size(bytes) : `${size(bytes)} of ${size(state.totalBytes)}`
   const numbers = [...percent, amount, ...count, `${size(bytes / seconds)}/s`].join(", ")
@@ -78,7 +77,7 @@ const drawBar = (fraction: number, width: number): string => {
 /** The line that is left when the work is done. */
 export const summary = (state: State, done: string, now: number): string => {
   const seconds = Math.max(0.001, (now - state.since) / 1000)
-  return `${done} ${plural(state.messages)}, ${size(state.bytes)} in ${seconds.toFixed(1)} s (${
+  return `${done} ${counted(state.messages, "message")}, ${size(state.bytes)} in ${seconds.toFixed(1)} s (${
     size(state.bytes / seconds)
   }/s)`
 }

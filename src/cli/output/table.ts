@@ -52,8 +52,5 @@ export const fullName = (topic: string): string => {
 /** The start of the default names of a topic's dead letter and retry topics, which are always classic. */
 export const letterBaseOf = (topic: string): string => TopicName.isScalable(topic) ? TopicName.classicOf(topic) : topic
 
-/** The `tenant/namespace` of a topic's full name. */
-export const namespaceOf = (topic: string): string => topic.split("/").slice(2, 4).join("/")
-
 /** The shortest name that the commands accept. */
 export const shortName = (topic: string): string => topic.replace(TopicName.defaultPrefix, "")

@@ -14,13 +14,12 @@ import { jsonTypeOf } from "../../Codec/json/generic.ts"
 import { saysSeparated, splitSchema } from "../../Codec/keyValue.ts"
 import { mismatch, problemOf } from "../../Codec/mismatch.ts"
 import { rootShapeOf } from "../../Codec/protobuf/nativeSchema.ts"
-import * as TopicName from "../../TopicName.ts"
 import * as TopicSchema from "../../TopicSchema.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import * as Errors from "../output/errors.ts"
 import * as Output from "../output/output.ts"
-import { table } from "../output/table.ts"
+import { fullName, table } from "../output/table.ts"
 import { loadCodec, showReport, type Use } from "./schemaCheck.ts"
 import { moduleOf } from "./schemaModule.ts"
 
@@ -176,9 +175,7 @@ const policyOf = Effect.fnUntraced(function*(input: Input, mayRegister: boolean)
 const ofTopic = Effect.fnUntraced(function*(input: Input) {
   const name = input.source
   if (Option.isNone(input.check)) {
-    const versions = yield* TopicSchema.versions(name)
-    const parsed = TopicName.parse(name)
-    return yield* show(input, versions, parsed._tag === "Success" ? TopicName.format(parsed.success) : name)
+    return yield* show(input, yield* TopicSchema.versions(name), fullName(name))
   }
   const codec = yield* loadCodec(input.check.value)
   const policy = yield* policyOf(input, codec.schemaInfo !== undefined && codec.schemaInfo.register !== false)

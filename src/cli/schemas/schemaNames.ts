@@ -2,15 +2,12 @@
  * A definition's names and texts as TypeScript. Whoever wrote the definition can't put code into the result.
  */
 import { isObject } from "../../Codec/plainData.ts"
+import * as Errors from "../output/errors.ts"
 
 /** Characters that end a line, move a cursor, change the direction of text, or are no characters. */
 const invisible = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu
 
-const escaped = (text: string): string =>
-  text.replace(
-    invisible,
-    (char) => char.replace(/[^]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`)
-  )
+const escaped = (text: string): string => text.replace(invisible, (char) => char.replace(/[^]/g, Errors.escaped))
 
 export const quoted = (text: string): string => escaped(JSON.stringify(text))
 

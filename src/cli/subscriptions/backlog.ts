@@ -19,6 +19,10 @@ export const protectSystem = (subscription: string, isAllowed: boolean) =>
       "pass --allow-system if you want that"
   ))
 
+/** The subscriptions that keep messages for applications. Readers and the compactor are left out. */
+export const durableSubscriptions = ({ subscriptions }: PulsarAdmin.TopicStats): Array<string> =>
+  Object.keys(subscriptions).filter((name) => subscriptions[name].durable && name !== compactionSubscription)
+
 /** Refuses a scalable topic, mostly because no route shows its cursors and entries. */
 export const requireClassic = (topic: string, what: string, instead?: string) =>
   TopicName.isScalable(topic)

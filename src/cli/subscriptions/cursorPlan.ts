@@ -107,7 +107,7 @@ const countMessages = <E>(entries: Stream.Stream<Numbered, E>) =>
       new Set(all.flatMap(({ chunk }) => chunk?.uuid ?? [])).size
   )
 
-/** The target that moves a cursor to another cut than `to` does. */
+/** The target for a cut that was shifted to keep a chunked message whole. An id stays an id, and a count stays a count. */
 const shiftedTo = (to: Move["to"], firstKept: EntryId | undefined, dropped: number): Move["to"] =>
   isMessageId(to) ? new MessageId(firstKept!.ledgerId, firstKept!.entryId, to.partition) : { entries: dropped }
 

@@ -183,12 +183,11 @@ export const skip = Command.make(
       if (facts !== undefined) yield* printDone(input, facts, yield* Client.runAdmin("skip", input, outcomeOf(input)))
       return
     }
-    const onConsumers = "may still handle messages that they have received"
     const drop = <To extends Move["to"]>(to: To, what: (to: To) => string, apply: Intent<To>["apply"]) =>
       change("skip", input, {
         move: { to, rewinds: false },
         summary: (subject, to) => `skip ${what(to)} of ${subject}`,
-        onConsumers,
+        onConsumers: "may still handle messages that they have received",
         apply
       })
     if (Option.isSome(count)) {

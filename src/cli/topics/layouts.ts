@@ -10,7 +10,6 @@ import { countConnected } from "../../PulsarAdmin/clients.ts"
 import { obstacleOf } from "../../PulsarAdmin/layouts.ts"
 import { isUnfitName } from "../../PulsarAdmin/scalableSubscriptions.ts"
 import { systemTopic } from "../../PulsarAdmin/topics.ts"
-import { compactionSubscription } from "../../PulsarAdmin/verdict.ts"
 import * as TopicName from "../../TopicName.ts"
 import { changeFlags, changeJson, runChange, unless } from "../change.ts"
 import * as Client from "../client.ts"
@@ -19,7 +18,7 @@ import { timeOf } from "../messages/jsonLine.ts"
 import * as Errors from "../output/errors.ts"
 import * as Output from "../output/output.ts"
 import { counted, fullName, table } from "../output/table.ts"
-import { requireAllPartitions } from "../subscriptions/backlog.ts"
+import { durableSubscriptions, requireAllPartitions } from "../subscriptions/backlog.ts"
 import { entries } from "../subscriptions/cursorPlan.ts"
 
 const scalable = Argument.withDescription(Argument.String("topic"), "The topic: topic://tenant/namespace/name")
@@ -64,7 +63,7 @@ const layout = Command.make("layout", {
     Command.withDescription("Show the segments of a scalable topic, and the key hashes that each takes")
   )
 
-/** The statistics don't show which subscriptions the broker keeps for good, so the plan names each that depends on it. */
+/** Warns of each subscription without a consumer, because the statistics don't show which of them the broker protects. */
 const risksOf = (topic: string, { subscriptions }: PulsarAdmin.TopicStats): ReadonlyArray<string> =>
   Object.entries(subscriptions).filter(([, { consumers, durable }]) => durable && consumers.length === 0).map((
     [name, { msgBacklog }]
@@ -142,8 +141,7 @@ const migrate = Command.make("migrate", {
     const clients = countConnected(stats)
     const connected = `${counted(clients, "client is", "clients are")} connected`
     if (clients > 0 && !input.force) return yield* Errors.failure(`${connected}; stop them, or pass --force`)
-    const kept = Object.keys(stats.subscriptions)
-      .filter((name) => stats.subscriptions[name].durable && name !== compactionSubscription)
+    const kept = durableSubscriptions(stats)
     const unfit = kept.find(isUnfitName)
     if (unfit !== undefined) {
       return yield* Errors.failure(

@@ -11,7 +11,7 @@ import { onTopic } from "../../PulsarAdmin/names.ts"
 import { concurrency, decode } from "../../PulsarAdmin/rest.ts"
 import { systemTopic } from "../../PulsarAdmin/topics.ts"
 import * as TopicName from "../../TopicName.ts"
-import { fullName, namespaceOf, shortName } from "../output/table.ts"
+import { fullName, shortName } from "../output/table.ts"
 import { keepsMessages } from "./policyText.ts"
 
 export interface Note {
@@ -88,7 +88,7 @@ const notesOf = (facts: Facts): ReadonlyArray<Note> => {
         `${subscription} is marked as replicated, but ${name} is only on the cluster ${
           clusters[0]
         }, so no other cluster ` +
-          `gets its position; run pulsar-admin namespaces set-clusters ${namespaceOf(topic)} --clusters ${
+          `gets its position; run pulsar-admin namespaces set-clusters ${TopicName.namespaceIn(topic)} --clusters ${
             clusters[0]
           },OTHER`,
         { subscription }
@@ -126,7 +126,7 @@ const letterTopicsOf = Effect.fnUntraced(
   function*(admin: PulsarAdmin.Service, topic: string, { subscriptions }: PulsarAdmin.TopicStats) {
     const names = Object.keys(subscriptions).flatMap((one) => [`${topic}-${one}-DLQ`, `${topic}-${one}-RETRY`])
     if (names.length === 0) return []
-    const existing = new Set(yield* admin.topics.list(namespaceOf(topic)))
+    const existing = new Set(yield* admin.topics.list(TopicName.namespaceIn(topic)))
     return yield* Effect.forEach(
       names.filter((one) => existing.has(one)),
       (one) => Effect.map(applied(admin, one, "messageTTL", Schema.Number), (ttl) => ({ topic: one, ttl })),

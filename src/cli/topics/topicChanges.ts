@@ -8,13 +8,12 @@ import * as Option from "effect/Option"
 import * as PulsarAdmin from "../../PulsarAdmin.ts"
 import { countConnected } from "../../PulsarAdmin/clients.ts"
 import { systemTopic } from "../../PulsarAdmin/topics.ts"
-import { compactionSubscription } from "../../PulsarAdmin/verdict.ts"
 import * as TopicName from "../../TopicName.ts"
 import { changeFlags, changeJson, dryRun, runChange, unless } from "../change.ts"
 import * as Flags from "../input/flags.ts"
 import * as Errors from "../output/errors.ts"
 import { counted, fullName } from "../output/table.ts"
-import { protectSystem, requireAllPartitions, requireClassic } from "../subscriptions/backlog.ts"
+import { durableSubscriptions, protectSystem, requireAllPartitions, requireClassic } from "../subscriptions/backlog.ts"
 import { planMove } from "../subscriptions/cursorPlan.ts"
 import { withEntries } from "../subscriptions/entries.ts"
 
@@ -27,9 +26,7 @@ const partitionCount = (name: string, description: string) =>
 export const lossesOf = Effect.fnUntraced(
   function*(input: Flags.AdminConnection, topic: string, stats: PulsarAdmin.TopicStats, to: Date | "latest") {
     yield* requireAllPartitions(stats)
-    const names = Object.keys(stats.subscriptions).filter((name) =>
-      name !== compactionSubscription && stats.subscriptions[name].durable
-    )
+    const names = durableSubscriptions(stats)
     const plans = yield* withEntries(
       input,
       topic,
