@@ -23,24 +23,15 @@ const pathOf = ({ route }: ScalableTarget, name: string): Call<string> =>
 const hasSealed = ({ layout }: ScalableStats): boolean =>
   Object.values(layout.segments).some(({ state }) => state !== "ACTIVE")
 
-export const makeKeeper = (rest: Rest): Keeper => ({
-  keep: (topic, name, type) =>
-    onScalable(
-      "subscriptions.create",
-      topic,
-      (target) =>
-        Effect.flatMap(
-          pathOf(target, name),
-          (path) => orNotFound(rest, target, rest.send("PUT", `${path}?type=${type}`))
-        )
-    ),
-  forget: (topic, name) =>
-    onScalable(
-      "subscriptions.delete",
-      topic,
-      (target) => Effect.flatMap(pathOf(target, name), (path) => rest.send("DELETE", path))
-    )
-})
+export const makeKeeper = (rest: Rest): Keeper => {
+  const on = (verb: string, topic: string, name: string, call: (path: string, target: ScalableTarget) => Call) =>
+    onScalable(`subscriptions.${verb}`, topic, (it) => Effect.flatMap(pathOf(it, name), (path) => call(path, it)))
+  return {
+    keep: (topic, name, type) =>
+      on("create", topic, name, (path, target) => orNotFound(rest, target, rest.send("PUT", `${path}?type=${type}`))),
+    forget: (topic, name) => on("delete", topic, name, (path) => rest.send("DELETE", path))
+  }
+}
 
 export const makeScalableSubscriptions = (rest: Rest) => {
   const find = Effect.fnUntraced(function*(topic: ScalableTarget, name: string) {

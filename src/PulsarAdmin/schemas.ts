@@ -33,26 +33,21 @@ const bodyOf = (schema: SchemaInfo) => ({
 const isIncompatible = ({ reason }: PulsarError) => reason._tag === "IncompatibleSchemaError"
 
 /** A scalable topic has its schema under the classic name. */
-const onSchema = <A>(operation: string, topic: string, call: (target: Target) => Call<A>): Call<A> =>
-  onTopic(operation, topic, call, ({ classic }) => call(classic))
+const on = <A>(verb: string, topic: string, call: (path: string) => Call<A>): Call<A> =>
+  onTopic(`schemas.${verb}`, topic, (target) => call(pathOf(target)), ({ classic }) => call(pathOf(classic)))
 
 export const makeSchemas = (rest: Rest): Schemas => ({
   versions: (topic) =>
     Effect.map(
-      onSchema("schemas.versions", topic, (target) => rest.get(Answers.SchemaVersions, `${pathOf(target)}/schemas`)),
+      on("versions", topic, (path) => rest.get(Answers.SchemaVersions, `${path}/schemas`)),
       ({ getSchemaResponses }) => getSchemaResponses.toSorted((a, b) => a.version - b.version)
     ),
-  create: (topic, schema) =>
-    onSchema("schemas.create", topic, (target) => rest.send("POST", `${pathOf(target)}/schema`, bodyOf(schema))),
+  create: (topic, schema) => on("create", topic, (path) => rest.send("POST", `${path}/schema`, bodyOf(schema))),
   isCompatible: (topic, schema) =>
-    onSchema(
-      "schemas.isCompatible",
-      topic,
-      (target) =>
-        rest.post(Answers.Compatibility, `${pathOf(target)}/compatibility`, bodyOf(schema)).pipe(
-          Effect.map((answer) => answer.compatibility || answer.isCompatibility),
-          Effect.catchIf(isIncompatible, () => Effect.succeed(false))
-        )
-    ),
-  delete: (topic) => onSchema("schemas.delete", topic, (target) => rest.send("DELETE", `${pathOf(target)}/schema`))
+    on("isCompatible", topic, (path) =>
+      rest.post(Answers.Compatibility, `${path}/compatibility`, bodyOf(schema)).pipe(
+        Effect.map((answer) => answer.compatibility || answer.isCompatibility),
+        Effect.catchIf(isIncompatible, () => Effect.succeed(false))
+      )),
+  delete: (topic) => on("delete", topic, (path) => rest.send("DELETE", `${path}/schema`))
 })

@@ -52,23 +52,16 @@ const bodyOf = (id: MessageId.MessageId) => {
   }
 }
 
-const warnOfUnit = (topic: string, millis: number): Call =>
-  Effect.flatMap(Clock.currentTimeMillis, (now) => {
-    const text = timeUnitText("the position", millis, now)
-    return text === undefined ? Effect.void : logWarning("time_in_other_unit", topic, `${topic}: ${text}`)
-  })
-
-const warnOfFuture = (millis: number): Call =>
-  Effect.flatMap(Clock.currentTimeMillis, (now) =>
-    isFuture(millis, now)
-      ? logWarning(
-        "admin_future_time",
-        undefined,
-        `${
-          new Date(millis).toJSON() ?? millis
-        } is in the future, so the backlog is dropped; check the clock, or move to "latest"`
-      )
-      : Effect.void)
+/** Warns of a time that seems to be in another unit, or lies in the future. */
+const warnOfTime = Effect.fnUntraced(function*(topic: string, millis: number) {
+  const now = yield* Clock.currentTimeMillis
+  const text = timeUnitText("the position", millis, now)
+  if (text !== undefined) yield* logWarning("time_in_other_unit", topic, `${topic}: ${text}`)
+  if (!isFuture(millis, now)) return
+  const time = new Date(millis).toJSON() ?? millis
+  const message = `${time} is in the future, so the backlog is dropped; check the clock, or move to "latest"`
+  yield* logWarning("admin_future_time", undefined, message)
+})
 
 /** The largest backlog whose messages a broker is asked to count. The entry limit is the broker's own default. */
 export const countable = { entries: 10_000, bytes: 64 * 1024 * 1024 }
@@ -273,8 +266,7 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
         const hasNothingOld = ({ subscriptions: { [name]: own } }: Answers.PartitionStats) =>
           own?.msgBacklog === 0 || own?.earliestMsgPublishTimeInBacklog >= limit
         yield* eachPartition(rest, topic, (part) =>
-          // Ignore a conflict. A broker reports one both when nothing is old enough and when an earlier expiry is still
-          // running.
+          // Ignore a conflict only if nothing is old enough. A broker also reports one while an earlier expiry is still running.
           Effect.catchIf(
             rest.send("POST", `${on(part)}/expireMessages/${seconds}`),
             isConflict,
@@ -286,13 +278,13 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
       "reset",
       Effect.fnUntraced(function*({ on, topic }, position) {
         const to = yield* resolve(position)
-        if (typeof to === "number") yield* Effect.andThen(warnOfUnit(topic.topic, to), warnOfFuture(to))
+        if (typeof to === "number") yield* warnOfTime(topic.topic, to)
         yield* reset(topic, on, to)
       }),
       Effect.fnUntraced(function*(topic, name, position) {
         const to = yield* resolve(position)
         if (typeof to === "number") {
-          yield* Effect.andThen(warnOfUnit(topic.topic, to), warnOfFuture(to))
+          yield* warnOfTime(topic.topic, to)
           return yield* scalable.seek(topic, name, to)
         }
         if (!isEnd(to)) {
