@@ -54,10 +54,6 @@ export const named = (name: string, metavar: string, description: string) =>
 export const text = (name: string, metavar: string, description: string) =>
   Flag.optional(named(name, metavar, description))
 
-/** An optional text that is never printed. */
-const secret = (name: string, metavar: string, description: string) =>
-  Flag.Redacted(name).pipe(Flag.withMetavar(metavar), Flag.withDescription(description), Flag.optional)
-
 export const parsed = <A>(
   name: string,
   metavar: string,
@@ -169,9 +165,19 @@ export const connection = {
     "The broker: pulsar://HOST:6650, pulsar+ssl://HOST:6651, or its http(s):// URL; several hosts with commas. " +
       "Default: PULSAR_URL"
   ),
-  token: secret("token", "TOKEN", "The authentication token. Prefer PULSAR_TOKEN, which the process list doesn't show"),
+  token: Flag.Redacted("token").pipe(
+    Flag.withMetavar("TOKEN"),
+    Flag.withDescription(
+      "The authentication token. Prefer PULSAR_TOKEN, which the process list doesn't show"
+    ),
+    Flag.optional
+  ),
   tokenFile: text("token-file", "FILE", "A file that holds the token. Default: PULSAR_TOKEN_FILE"),
-  basicAuth: secret("basic-auth", "USER:PASSWORD", "Basic authentication. Prefer PULSAR_BASIC_AUTH"),
+  basicAuth: Flag.Redacted("basic-auth").pipe(
+    Flag.withMetavar("USER:PASSWORD"),
+    Flag.withDescription("Basic authentication. Prefer PULSAR_BASIC_AUTH"),
+    Flag.optional
+  ),
   oauth2KeyFile: text("oauth2-key-file", "FILE", "OAuth 2: the key file (JSON). Default: PULSAR_OAUTH2_KEY_FILE"),
   oauth2Issuer: text("oauth2-issuer", "URL", "OAuth 2: the issuer. Default: PULSAR_OAUTH2_ISSUER, or the key file's"),
   oauth2TokenEndpoint: text(
@@ -180,10 +186,10 @@ export const connection = {
     "OAuth 2: for an issuer that publishes no configuration. Default: PULSAR_OAUTH2_TOKEN_ENDPOINT"
   ),
   oauth2ClientId: text("oauth2-client-id", "ID", "OAuth 2 without a key file. Default: PULSAR_OAUTH2_CLIENT_ID"),
-  oauth2ClientSecret: secret(
-    "oauth2-client-secret",
-    "SECRET",
-    "OAuth 2 without a key file. Prefer PULSAR_OAUTH2_CLIENT_SECRET"
+  oauth2ClientSecret: Flag.Redacted("oauth2-client-secret").pipe(
+    Flag.withMetavar("SECRET"),
+    Flag.withDescription("OAuth 2 without a key file. Prefer PULSAR_OAUTH2_CLIENT_SECRET"),
+    Flag.optional
   ),
   oauth2Cert: text(
     "oauth2-cert",
