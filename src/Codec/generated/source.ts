@@ -22,7 +22,7 @@ export class Source {
   private readonly functions: Array<string> = []
   private readonly names = new Map<object, Map<object | undefined, string>>()
   /**
-   * Whether a plain object can't stand for a class. One such object sends the whole value through `schemaEncoder.ts`'s second
+   * Whether a plain object can't stand for a class. One such object sends the whole value through `effectSchema/schemaEncoder.ts`'s second
    * pass, where an ambiguous union may choose another member.
    */
   private readonly needsInstances: boolean
