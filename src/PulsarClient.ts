@@ -30,7 +30,6 @@ import { SharedRequests } from "./Client/sessions/sharedRequests.ts"
 import { SharedTimers } from "./Client/sessions/sharedTimer.ts"
 import { StartThrottle } from "./Client/sessions/startThrottle.ts"
 import * as Supervisor from "./Client/sessions/supervisor.ts"
-import type * as Coordinators from "./Client/transactions/coordinators.ts"
 import type * as Clusters from "./Clusters.ts"
 import * as ConnectionState from "./ConnectionState.ts"
 import { metered } from "./internal/meter.ts"
@@ -173,12 +172,9 @@ export interface PulsarClient {
 /** @internal The shared parts of a client that producers and consumers use. */
 export interface Internals {
   readonly clusters: ActiveCluster
-  /**
-   * `pool` and `coordinators` belong to the current cluster. Don't keep a reference to them across a cluster switch.
-   */
+  /** The pool of the current cluster. Don't keep a reference to it across a cluster switch. */
   readonly pool: ConnectionPool.ConnectionPool
   readonly lookup: Lookup.Lookup
-  readonly coordinators: Coordinators.Coordinators
   readonly budget: MemoryBudget
   readonly activity: Activity
   readonly board: ConnectionState.Board
@@ -346,9 +342,6 @@ export const make = Effect.fnUntraced(function*(
         return clusters.link.pool
       },
       lookup: clusters.lookup,
-      get coordinators() {
-        return clusters.link.coordinators
-      },
       budget,
       activity,
       board,
