@@ -27,32 +27,27 @@ interface Source extends Cluster {
 
 const invalid = (message: string) => PulsarError.invalidConfig("client", message)
 
+const noCluster = "the option clusters gave no cluster"
+
 /** Waits for the Stream's first cluster, and switches to each later one. */
 const followStream = Effect.fnUntraced(function*(clusters: Stream.Stream<Cluster, unknown>, settings: LinkSettings) {
   const first = yield* Deferred.make<Cluster, PulsarError.PulsarError>()
   const started = yield* Deferred.make<ActiveCluster.ActiveCluster>()
-  const failStart = (why: string) => Deferred.fail(first, invalid(`the option clusters gave no cluster: ${why}`))
+  const failStart = (why: string) => Deferred.fail(first, invalid(`${noCluster}: ${why}`))
   const follow = Effect.fnUntraced(
     function*(cluster: Cluster) {
       if (yield* Deferred.succeed(first, cluster)) return
       const active = yield* Deferred.await(started)
       yield* active.switchTo(yield* checkCluster(cluster), "requested", "the option clusters names it")
     },
-    Effect.catch(({ reason }) =>
-      logWarning("cluster_source_failed", undefined, `the option clusters gave no cluster: ${reason.message}`)
-    )
+    Effect.catch(({ reason }) => logWarning("cluster_source_failed", undefined, `${noCluster}: ${reason.message}`))
   )
   yield* Stream.runForEach(clusters, follow).pipe(
     Effect.matchCauseEffect({
       onSuccess: () => failStart("its Stream is empty"),
       onFailure: (cause) =>
         Deferred.isDoneUnsafe(first)
-          ? logWarning(
-            "cluster_source_failed",
-            undefined,
-            "the option clusters gave no cluster, and its Stream has ended",
-            cause
-          )
+          ? logWarning("cluster_source_failed", undefined, `${noCluster}, and its Stream has ended`, cause)
           : Effect.asVoid(failStart(String(unwrapUnknown(Cause.squash(cause)))))
     }),
     Effect.forkScoped({ startImmediately: true })
@@ -97,8 +92,8 @@ export const openClusters = Effect.fnUntraced(function*(
  * failover list.
  */
 export const switchByHand = Effect.fnUntraced(
-  function*(active: ActiveCluster.ActiveCluster, to: Cluster, { connections, lookups }: LinkSettings) {
-    const { connectTimeout, operationTimeout } = connections
+  function*(active: ActiveCluster.ActiveCluster, to: Cluster, settings: LinkSettings) {
+    const { connectTimeout, operationTimeout } = settings.connections
     const listed = active.listed((yield* checkCluster(to)).key)
     const cluster = yield* checkCluster({
       serviceUrl: to.serviceUrl,
@@ -107,12 +102,7 @@ export const switchByHand = Effect.fnUntraced(
       listenerName: to.listenerName ?? listed?.listenerName
     })
     yield* active.switchTo(cluster, "requested", "switchTo was called")
-    const probe = yield* makeProbe(() => cluster, {
-      connections,
-      lookups,
-      topic: defaultProbeTopic,
-      timeout: connectTimeout
-    })
+    const probe = yield* makeProbe(() => cluster, { ...settings, topic: defaultProbeTopic, timeout: connectTimeout })
     let failure = tooLate("switchTo", operationTimeout)
     yield* probe.pipe(
       Effect.tapError((error) => Effect.sync(() => failure = error)),

@@ -250,7 +250,11 @@ export class Connection {
       pending.queued = true
       return
     }
-    if (objection !== undefined) return this.reject(requestId, objection.error, objection.message)
+    if (objection !== undefined) {
+      this.requests.delete(requestId)
+      const reason = ServerError.toReason(objection.error, this.credentials.hideIn(objection.message))
+      return callUserCode(() => pending.onAnswer(Exit.fail(PulsarError.make(pending.operation, reason, pending.topic))))
+    }
     if (command.type !== pending.answer) {
       // A response of the wrong type lacks the fields that the caller reads, so treat it as a protocol error.
       return this.die(
@@ -259,19 +263,6 @@ export class Connection {
     }
     this.requests.delete(requestId)
     callUserCode(() => pending.onAnswer(Exit.succeed(command)))
-  }
-
-  private reject(requestId: number, code: number, text: string): void {
-    if (this.awaitedLists.delete(requestId)) this.limitFrames()
-    const pending = this.requests.get(requestId)
-    if (pending === undefined) return
-    this.requests.delete(requestId)
-    const error = PulsarError.make(
-      pending.operation,
-      ServerError.toReason(code, this.credentials.hideIn(text)),
-      pending.topic
-    )
-    callUserCode(() => pending.onAnswer(Exit.fail(error)))
   }
 
   /** The number of requests without an answer. */
@@ -354,16 +345,16 @@ export class Connection {
         const isGreeting = this.state === "Handshaking"
         // An error that answers no request explains why the broker is about to close the connection.
         if (isGreeting || Uint64.isMax(requestId)) {
-          const reason = this.credentials.refused(ServerError.toReason(error, this.credentials.hideIn(message ?? "")))
+          const reason = this.credentials.refused(ServerError.toReason(error, this.credentials.hideIn(message)))
           return this.die(PulsarError.make(isGreeting ? "connect" : "connection", reason))
         }
-        return this.reject(Uint64.toNumber(requestId), error, message ?? "")
+        return this.onAnswer({ requestId: Uint64.toNumber(requestId), objection: { error, message } }, command)
       }
       default: {
         const answer = readAnswer(command)
         if (answer !== undefined) {
           // A watch hears its first answer like all later ones, so that none overtakes it.
-          this.handlers.watchOf(answer.requestId)?.onUpdate(command, answer.objection)
+          this.handlers.watches.get(answer.requestId)?.onUpdate(command, answer.objection)
           return this.onAnswer(answer, command)
         }
         // Ignore a command from a newer protocol version, or a response to a request that this client never sends.
@@ -388,7 +379,7 @@ export class Connection {
           protocolVersion,
           featureFlags: clientFeatures,
           ...credentials,
-          ...(proxyToBroker === undefined ? undefined : { proxyToBrokerUrl: proxyToBroker })
+          proxyToBrokerUrl: proxyToBroker
         }
       })
       return this.handshake.await
@@ -398,15 +389,13 @@ export class Connection {
   private onChallenge(): void {
     const renewed = this.credentials.renew()
     if (renewed === undefined) return
-    const answer = Effect.matchEffect(renewed, {
+    const answer = Effect.match(renewed, {
       onSuccess: (response) =>
-        Effect.sync(() =>
-          this.send({
-            type: Frame.CommandType.AUTH_RESPONSE,
-            authResponse: { clientVersion: this.options.clientVersion, protocolVersion, response }
-          })
-        ),
-      onFailure: (error) => Effect.sync(() => this.die(error))
+        this.send({
+          type: Frame.CommandType.AUTH_RESPONSE,
+          authResponse: { clientVersion: this.options.clientVersion, protocolVersion, response }
+        }),
+      onFailure: (error) => this.die(error)
     })
     // Fork into the connection's scope, so that a hanging credential supplier ends with the connection.
     this.runFork(Effect.forkIn(answer, this.scope))
@@ -414,16 +403,12 @@ export class Connection {
 
   /** Builds the error for `connectTimeout`, naming the handshake step that was in progress. */
   timedOut(): PulsarError.PulsarError {
-    const afterMillis = Duration.toMillis(this.options.connectTimeout)
     const what = {
       dial: `${this.name} could not be reached`,
       credentials: `there were no credentials for ${this.name}`,
       answer: `${this.name} did not answer the handshake`
     }[this.stage]
-    return PulsarError.make(
-      "connect",
-      new PulsarError.TimeoutError({ message: `${what} within ${afterMillis} ms`, afterMillis })
-    )
+    return Errors.timedOut("connect", what, this.options.connectTimeout)
   }
 
   /**
@@ -577,10 +562,9 @@ export const make = Effect.fnUntraced(function*(
       duration: options.connectTimeout,
       orElse: () => Effect.suspend(() => Effect.fail(connection.timedOut()))
     }),
-    Effect.onExit((exit) =>
+    Effect.onError((cause) =>
       Effect.sync(() => {
-        if (Exit.isSuccess(exit)) return
-        const failure = Cause.findErrorOption(exit.cause)
+        const failure = Cause.findErrorOption(cause)
         connection.die(failure._tag === "Some" ? failure.value : Errors.lost(connection.name, "given up"))
       })
     )

@@ -64,18 +64,23 @@ export const notFrames = (name: string, { message, size }: FrameError): PulsarEr
   return PulsarError.make("connect", new PulsarError.ProtocolError({ message: text }))
 }
 
+/** `what` says what has not happened in time. */
+export const timedOut = (
+  operation: string,
+  what: string,
+  after: Duration.Duration,
+  topic?: string
+): PulsarError.PulsarError => {
+  const afterMillis = Duration.toMillis(after)
+  const reason = new PulsarError.TimeoutError({ message: `${what} within ${afterMillis} ms`, afterMillis })
+  return PulsarError.make(operation, reason, topic)
+}
+
 export const unanswered = (
   operation: string,
   topic: string | undefined,
   after: Duration.Duration
-): PulsarError.PulsarError => {
-  const afterMillis = Duration.toMillis(after)
-  return PulsarError.make(
-    operation,
-    new PulsarError.TimeoutError({ message: `no answer from the broker within ${afterMillis} ms`, afterMillis }),
-    topic
-  )
-}
+): PulsarError.PulsarError => timedOut(operation, "no answer from the broker", after, topic)
 
 /** The error codes of Node.js and OpenSSL that mean a rejected certificate, either the broker's or the client's. */
 const certificateCode = new RegExp(
@@ -108,19 +113,11 @@ export const ofHandshake = (name: string, error: Socket.SocketError, hasTls: boo
 const withoutTls = /before secure TLS connection|wrong version number|packet length too long/
 
 const describe = (error: Socket.SocketError, plainScheme: string): string => {
-  switch (error.reason._tag) {
-    case "SocketCloseError":
-      return "the broker closed the connection"
-    case "SocketOpenError":
-    case "SocketReadError":
-    case "SocketWriteError":
-    case "SocketUpgradeError": {
-      const cause = error.reason.cause
-      // A host with several addresses fails with an AggregateError that has no message of its own.
-      const first = cause instanceof AggregateError ? cause.errors[0] : cause
-      // OpenSSL ends its messages with a line break.
-      const text = (first instanceof Error ? first.message : String(first)).split("\n")[0].trim()
-      return withoutTls.test(text) ? `${text}; a port without TLS does that, write ${plainScheme}:// for one` : text
-    }
-  }
+  if (error.reason._tag === "SocketCloseError") return "the broker closed the connection"
+  const cause = error.reason.cause
+  // A host with several addresses fails with an AggregateError that has no message of its own.
+  const first = cause instanceof AggregateError ? cause.errors[0] : cause
+  // OpenSSL ends its messages with a line break.
+  const text = (first instanceof Error ? first.message : String(first)).split("\n")[0].trim()
+  return withoutTls.test(text) ? `${text}; a port without TLS does that, write ${plainScheme}:// for one` : text
 }

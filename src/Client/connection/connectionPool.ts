@@ -11,7 +11,6 @@ import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as RcMap from "effect/RcMap"
 import * as Scope from "effect/Scope"
-import type * as Auth from "../../Auth.ts"
 import { Completion } from "../../internal/completion.ts"
 import { isLoopback } from "../../internal/loopback.ts"
 import * as PulsarError from "../../PulsarError.ts"
@@ -23,18 +22,10 @@ import * as Connection from "./connection.ts"
 import * as Errors from "./connectionErrors.ts"
 
 /** The settings that all connections of a client share. */
-export interface Options {
+export interface Options extends Omit<Connection.ConnectionOptions, keyof Target | "onLost"> {
   /** The hosts of the service URL. Every other address comes from a broker. */
   readonly serviceHosts: ReadonlyArray<ServiceUrl.HostPort>
-  readonly tls: Connection.ConnectionOptions["tls"]
-  readonly auth: Auth.Auth
-  readonly connectTimeout: Duration.Duration
-  readonly operationTimeout: Duration.Duration
-  readonly keepAliveInterval: Duration.Duration
   readonly connectionMaxIdle: Duration.Duration
-  readonly clientVersion: string
-  readonly closeRequests: Connection.ConnectionOptions["closeRequests"]
-  readonly schemasByRest?: Connection.ConnectionOptions["schemasByRest"]
 }
 
 /** How to reach a broker: the address to connect to and, if that address is a proxy, the broker behind it. */

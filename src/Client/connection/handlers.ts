@@ -62,9 +62,11 @@ export interface WatchHandler extends ConnectionObserver {
 export class Handlers {
   private readonly producers = new Map<number, ProducerHandler>()
   private readonly consumers = new Map<number, ConsumerHandler>()
-  private readonly watchers = new Map<number, TopicWatcher>()
-  private readonly watches = new Map<number, WatchHandler>()
-  private readonly observers = new Set<ConnectionObserver>()
+  /** The watchers of topic lists, by their ids. */
+  readonly watchers = new Map<number, TopicWatcher>()
+  /** The watches, by the id of the request that began each. */
+  readonly watches = new Map<number, WatchHandler>()
+  readonly observers = new Set<ConnectionObserver>()
   private readonly touched = new Set<ConsumerHandler>()
   private readonly onOther: (command: BaseCommand) => void
 
@@ -78,27 +80,6 @@ export class Handlers {
   }
   addConsumer(id: number, handler: ConsumerHandler): void {
     this.consumers.set(id, handler)
-  }
-  addWatcher(id: number, watcher: TopicWatcher): void {
-    this.watchers.set(id, watcher)
-  }
-  removeWatcher(id: number): void {
-    this.watchers.delete(id)
-  }
-  addWatch(requestId: number, watch: WatchHandler): void {
-    this.watches.set(requestId, watch)
-  }
-  removeWatch(requestId: number): void {
-    this.watches.delete(requestId)
-  }
-  watchOf(requestId: number): WatchHandler | undefined {
-    return this.watches.get(requestId)
-  }
-  addObserver(observer: ConnectionObserver): void {
-    this.observers.add(observer)
-  }
-  removeObserver(observer: ConnectionObserver): void {
-    this.observers.delete(observer)
   }
   /** Removes a producer's handler, unless another handler has since been registered under its id. */
   removeProducer(id: number, handler: ProducerHandler): void {

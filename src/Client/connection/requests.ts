@@ -39,6 +39,8 @@ const { Connect, Redirect } = pulsar.proto.CommandLookupTopicResponse.LookupType
 const { Success } = pulsar.proto.CommandPartitionedTopicMetadataResponse.LookupType
 
 const errorIn = (body: Exclude<Objection, "queued">) => Object.hasOwn(body, "error") && body
+const errorCodeIn = (body: { readonly errorCode: number; readonly errorMessage: string }) =>
+  Object.hasOwn(body, "errorCode") && { error: body.errorCode, message: body.errorMessage }
 
 /** The row of a request that the broker answers again at each change. The id of the watch serves as the request id. */
 const watchRow = <R extends keyof typeof CommandType, B extends Exclude<Objection, "queued">>(
@@ -61,14 +63,14 @@ const rows = [
   row("PARTITIONED_METADATA", "PARTITIONED_METADATA_RESPONSE", "partitionMetadataResponse", (it) => it.response !== Success && it),
   row("GET_TOPICS_OF_NAMESPACE", "GET_TOPICS_OF_NAMESPACE_RESPONSE", "getTopicsOfNamespaceResponse"),
   row("WATCH_TOPIC_LIST", "WATCH_TOPIC_LIST_SUCCESS", "watchTopicListSuccess"),
-  row("GET_SCHEMA", "GET_SCHEMA_RESPONSE", "getSchemaResponse", (it) => Object.hasOwn(it, "errorCode") && { error: it.errorCode, message: it.errorMessage }),
-  row("GET_OR_CREATE_SCHEMA", "GET_OR_CREATE_SCHEMA_RESPONSE", "getOrCreateSchemaResponse", (it) => Object.hasOwn(it, "errorCode") && { error: it.errorCode, message: it.errorMessage }),
+  row("GET_SCHEMA", "GET_SCHEMA_RESPONSE", "getSchemaResponse", errorCodeIn),
+  row("GET_OR_CREATE_SCHEMA", "GET_OR_CREATE_SCHEMA_RESPONSE", "getOrCreateSchemaResponse", errorCodeIn),
   row("PRODUCER", "PRODUCER_SUCCESS", "producerSuccess", (it) => it.producerReady === false && "queued"),
   row("CLOSE_PRODUCER", "SUCCESS", "success"),
   row("SUBSCRIBE", "SUCCESS", "success"),
   row("ACK", "ACK_RESPONSE", "ackResponse", errorIn),
   row("GET_LAST_MESSAGE_ID", "GET_LAST_MESSAGE_ID_RESPONSE", "getLastMessageIdResponse"),
-  row("CONSUMER_STATS", "CONSUMER_STATS_RESPONSE", "consumerStatsResponse", (it) => Object.hasOwn(it, "errorCode") && { error: it.errorCode, message: it.errorMessage }),
+  row("CONSUMER_STATS", "CONSUMER_STATS_RESPONSE", "consumerStatsResponse", errorCodeIn),
   row("SEEK", "SUCCESS", "success"),
   row("UNSUBSCRIBE", "SUCCESS", "success"),
   row("CLOSE_CONSUMER", "SUCCESS", "success"),

@@ -3,7 +3,7 @@
  */
 import * as Effect from "effect/Effect"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
-import type * as PulsarError from "../../PulsarError.ts"
+import * as PulsarError from "../../PulsarError.ts"
 import type { Target } from "../connection/connectionPool.ts"
 import * as ServerError from "../connection/serverError.ts"
 import * as ServiceHosts from "./serviceHosts.ts"
@@ -16,6 +16,11 @@ export interface Cluster {
 /** The redirects that a lookup has followed. After a redirect, an unreachable broker isn't the service host's fault. */
 export interface Path {
   redirects: number
+}
+
+export const redirectLoop = (operation: string, topic: string, limit: number): PulsarError.PulsarError => {
+  const message = `gave up after ${limit} redirects; the brokers send each other the question`
+  return PulsarError.make(operation, new PulsarError.ServiceNotReadyError({ message }), topic)
 }
 
 const outcomeOf = (error: PulsarError.PulsarError, { redirects }: Path): ServiceHosts.Outcome => {

@@ -19,7 +19,7 @@ import type { ConnectionPool, Target } from "../connection/connectionPool.ts"
 import type { TopicWatcher } from "../connection/handlers.ts"
 import * as ServerError from "../connection/serverError.ts"
 import { needsPulsar5 } from "../segments/scalableTopics.ts"
-import { anyHost, type Cluster, type Path } from "./anyHost.ts"
+import { anyHost, type Cluster, type Path, redirectLoop } from "./anyHost.ts"
 import { makeIsListed } from "./listedTopics.ts"
 import * as ServiceHosts from "./serviceHosts.ts"
 import * as ServiceUrl from "./serviceUrl.ts"
@@ -98,12 +98,13 @@ const modes = pulsar.proto.CommandGetTopicsOfNamespace.Mode
 /** A partition count above this is treated as corrupt, because each partition would open a session. */
 const maxPartitions = 100_000
 
+const protocolError = (operation: string, message: string, topic: string): PulsarError.PulsarError =>
+  PulsarError.make(operation, new PulsarError.ProtocolError({ message }), topic)
+
 export const checkPartitions = (topic: string, partitions: number): Effect.Effect<number, PulsarError.PulsarError> =>
-  partitions <= maxPartitions ? Effect.succeed(partitions) : Effect.fail(PulsarError.make(
-    "partitions",
-    new PulsarError.ProtocolError({ message: `the broker said that the topic has ${partitions} partitions` }),
-    topic
-  ))
+  partitions <= maxPartitions
+    ? Effect.succeed(partitions)
+    : Effect.fail(protocolError("partitions", `the broker said that the topic has ${partitions} partitions`, topic))
 
 export const make = (pool: ConnectionPool, options: Options): Lookup => {
   const { tls } = options.serviceUrl
@@ -169,12 +170,7 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
       ask(target, (connection) =>
         connection.request("lookup", topic, (requestId) => ({
           type: Frame.CommandType.LOOKUP,
-          lookupTopic: {
-            topic,
-            requestId,
-            authoritative,
-            ...(options.listenerName === undefined ? undefined : { advertisedListenerName: options.listenerName })
-          }
+          lookupTopic: { topic, requestId, authoritative, advertisedListenerName: options.listenerName }
         })).pipe(Effect.mapError((error) =>
           // An older broker calls the name invalid.
           TopicName.isScalable(topic) && !connection.knowsScalableTopics && error.reason._tag === "NotAllowedError"
@@ -191,13 +187,8 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
           : brokerServiceUrl
         const address = hostsOf(url, proxyThroughServiceUrl)?.[0]
         if (address === undefined) {
-          return Effect.fail(PulsarError.make(
-            "lookup",
-            new PulsarError.ProtocolError({
-              message: `the broker named ${JSON.stringify(url)} as the topic's ${tls ? "TLS " : ""}address`
-            }),
-            topic
-          ))
+          const message = `the broker named ${JSON.stringify(url)} as the topic's ${tls ? "TLS " : ""}address`
+          return Effect.fail(protocolError("lookup", message, topic))
         }
         const found = proxyThroughServiceUrl
           ? through(target.address, address)
@@ -207,13 +198,7 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
           return Effect.succeed(found)
         }
         if (path.redirects++ >= options.maxRedirects) {
-          return Effect.fail(PulsarError.make(
-            "lookup",
-            new PulsarError.ServiceNotReadyError({
-              message: `gave up after ${options.maxRedirects} redirects; the brokers send each other the question`
-            }),
-            topic
-          ))
+          return Effect.fail(redirectLoop("lookup", topic, options.maxRedirects))
         }
         return lookup(topic, found, response.authoritative, path)
       }
@@ -233,19 +218,13 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
     Effect.map(self.topics({ namespace, isPersistent: true, expression: ".*" }), ({ topics }) => topics)
   )
 
-  const requirePartition = (topic: string): Effect.Effect<unknown, PulsarError.PulsarError> =>
-    reportsMissingTopics || TopicName.partitionIn(topic) < 0 || !TopicName.isPersistent(topic)
-      ? Effect.void
-      : Effect.filterOrFail(
-        isListed(topic),
-        (isThere) => isThere,
-        () =>
-          PulsarError.make(
-            "partitions",
-            new PulsarError.TopicNotFoundError({ message: "there is no such partition" }),
-            topic
-          )
-      )
+  /** An old broker doesn't report a missing partition, so look for it in the list of its namespace. */
+  const requirePartition = Effect.fnUntraced(function*(topic: string) {
+    if (reportsMissingTopics || TopicName.partitionIn(topic) < 0 || !TopicName.isPersistent(topic)) return
+    if (yield* isListed(topic)) return
+    const reason = new PulsarError.TopicNotFoundError({ message: "there is no such partition" })
+    return yield* PulsarError.make("partitions", reason, topic)
+  })
 
   const self: Lookup = {
     broker: (topic, cluster = home) => anyHost(cluster, (target, path) => lookup(topic, target, false, path)),
@@ -276,10 +255,10 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
           if (!connection.watchesTopics) return Effect.void
           const watcherId = connection.takeRequestId()
           return Effect.acquireRelease(
-            Effect.sync(() => connection.handlers.addWatcher(watcherId, watcher)),
+            Effect.sync(() => connection.handlers.watchers.set(watcherId, watcher)),
             () =>
               Effect.sync(() => {
-                connection.handlers.removeWatcher(watcherId)
+                connection.handlers.watchers.delete(watcherId)
                 connection.send({
                   type: Frame.CommandType.WATCH_TOPIC_LIST_CLOSE,
                   watchTopicListClose: { requestId: connection.takeRequestId(), watcherId }
@@ -305,10 +284,7 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
       if (hosts !== undefined) return { migrated: { hosts: ServiceHosts.make(hosts) }, error: undefined }
       const urls = JSON.stringify([brokerServiceUrl, brokerServiceUrlTls])
       const message = `the topic has moved to another cluster, which names no ${tls ? "TLS " : ""}address: ${urls}`
-      return {
-        migrated: undefined,
-        error: PulsarError.make("lookup", new PulsarError.ProtocolError({ message }), topic)
-      }
+      return { migrated: undefined, error: protocolError("lookup", message, topic) }
     }
   }
   return self

@@ -50,16 +50,14 @@ export const inOrder = ({ addresses, current, failedAt }: ServiceHosts, now: num
 
 /** Updates the hosts' state with the outcome of a request to one host. */
 export const after = (hosts: ServiceHosts, host: number, outcome: Outcome, now: number): ServiceHosts => {
-  const put = (times: ServiceHosts["failedAt"], time: number | undefined) =>
-    times.map((it, i) => i === host ? time : it)
   const refusesSince = hosts.refusesSince[host] ?? now
   const isPatient = outcome === "refused" && now - refusesSince < patienceMillis
-  if (isPatient) return { ...hosts, refusesSince: put(hosts.refusesSince, refusesSince) }
+  if (isPatient) return { ...hosts, refusesSince: hosts.refusesSince.with(host, refusesSince) }
   const isGood = outcome === "answered"
   return {
     ...hosts,
     current: isGood ? host : hosts.current,
-    failedAt: put(hosts.failedAt, isGood ? undefined : now),
-    refusesSince: put(hosts.refusesSince, undefined)
+    failedAt: hosts.failedAt.with(host, isGood ? undefined : now),
+    refusesSince: hosts.refusesSince.with(host, undefined)
   }
 }

@@ -10,10 +10,10 @@ import type { Auth } from "../../Auth.ts"
 import { Completion } from "../../internal/completion.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import type { Transport } from "../../Transport.ts"
-import { unanswered, withHint } from "../connection/connectionErrors.ts"
+import { timedOut, unanswered, withHint } from "../connection/connectionErrors.ts"
 import { Credentials } from "../connection/credentials.ts"
 import { permanentRejectionOf, withRemedy } from "../connection/serverError.ts"
-import type { Path } from "../lookup/anyHost.ts"
+import { type Path, redirectLoop } from "../lookup/anyHost.ts"
 import * as ServiceUrl from "../lookup/serviceUrl.ts"
 import { headersOf, redirectOf } from "./requestRules.ts"
 import type { Response } from "./response.ts"
@@ -106,7 +106,7 @@ export const make = Effect.fnUntraced(
       const credentials = new Credentials(cluster().auth)
       const shown = yield* Effect.timeoutOrElse(credentials.show, {
         duration: connectTimeout,
-        orElse: () => Effect.fail(Sockets.lateConnect(`there were no credentials for ${url.host}`, connectTimeout))
+        orElse: () => Effect.fail(timedOut("connect", `there were no credentials for ${url.host}`, connectTimeout))
       })
       const auth = yield* Effect.mapError(
         Effect.fromResult(headersOf(shown)),
@@ -125,12 +125,7 @@ export const make = Effect.fnUntraced(
             (yield* errorOf(question, url, { ...response, body: credentials.hideIn(response.body) }, credentials))
         }
         if (path.redirects++ >= maxRedirects) {
-          const message = `gave up after ${maxRedirects} redirects; the brokers send each other the question`
-          return yield* PulsarError.make(
-            question.operation,
-            new PulsarError.ServiceNotReadyError({ message }),
-            question.about
-          )
+          return yield* redirectLoop(question.operation, question.about, maxRedirects)
         }
         url = next
       }

@@ -9,7 +9,7 @@ import * as PulsarError from "../../PulsarError.ts"
 import { classicOf, isScalable } from "../../TopicName.ts"
 import type { Transport } from "../../Transport.ts"
 import type { ConnectionPool, Target } from "../connection/connectionPool.ts"
-import { isHostFailure } from "../connection/serverError.ts"
+import { isHostFailure, isTopicNotFound } from "../connection/serverError.ts"
 import { anyHost, type Cluster } from "../lookup/anyHost.ts"
 import { checkPartitions, type Lookup, type TopicQuery } from "../lookup/lookup.ts"
 import * as ServiceHosts from "../lookup/serviceHosts.ts"
@@ -81,10 +81,7 @@ export const make = Effect.fnUntraced(function*(
   const partitions = (pool: ConnectionPool, mayCreate: boolean) => (topic: string) =>
     ask(Questions.partitions(topic, mayCreate)).pipe(
       Effect.flatMap((count) => checkPartitions(topic, count)),
-      Effect.catchIf(
-        ({ reason }) => reason._tag === "TopicNotFoundError",
-        (error) => explainMissing(pool, topic, error)
-      )
+      Effect.catchIf(isTopicNotFound, (error) => explainMissing(pool, topic, error))
     )
 
   /** As in the binary protocol, a missing namespace has no topics yet. */
@@ -121,7 +118,7 @@ export const make = Effect.fnUntraced(function*(
           onSuccess: (json) => readSchema(topic, json),
           onFailure: ({ reason }) => reason.message.startsWith("Schema not found") ? undefined : "unknown" as const
         }),
-        // Messages wait for their schema, and leave time for the broker's connection to answer.
+        // Messages wait for this schema, so give up early enough to ask the broker's connection instead.
         Effect.timeoutOrElse({
           duration: optionalMillis,
           orElse: () => Effect.succeed("unknown" as const)

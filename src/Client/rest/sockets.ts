@@ -3,7 +3,7 @@
  * moment, because lookups come in bursts and a TLS handshake costs more than a lookup.
  */
 import * as Clock from "effect/Clock"
-import * as Duration from "effect/Duration"
+import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
@@ -50,12 +50,6 @@ interface Host {
 /** The error for a peer that is no web server of Pulsar. Like a failed handshake, it fails a `make` at once. */
 export const notPulsar = (message: string): PulsarError.PulsarError =>
   PulsarError.make("connect", new PulsarError.ProtocolError({ message }))
-
-export const lateConnect = (what: string, after: Duration.Duration): PulsarError.PulsarError => {
-  const afterMillis = Duration.toMillis(after)
-  const reason = new PulsarError.TimeoutError({ message: `${what} within ${afterMillis} ms`, afterMillis })
-  return PulsarError.make("connect", reason)
-}
 
 const checkScheme = "check the service URL: a web port needs http://, or https:// with TLS, " +
   "and the port for clients pulsar://, or pulsar+ssl:// with TLS"
@@ -129,7 +123,8 @@ export const make = Effect.fnUntraced(
         Scope.provide(scope),
         Effect.timeoutOrElse({
           duration: options.connectTimeout,
-          orElse: () => Effect.fail(lateConnect(`${url.host} could not be reached`, options.connectTimeout))
+          orElse: () =>
+            Effect.fail(Errors.timedOut("connect", `${url.host} could not be reached`, options.connectTimeout))
         })
       )
 

@@ -53,11 +53,11 @@ export class BrokerWatch implements WatchHandler {
   constructor(options: Options) {
     this.options = options
     this.sessionState = new SessionState({
-      // The id is that of the request, which follows.
+      // The watch takes the id of its request, so `attach` registers it when that id is known.
       add: () => this.id = -1,
       remove: (connection) => {
         if (this.id < 0) return
-        connection.handlers.removeWatch(this.id)
+        connection.handlers.watches.delete(this.id)
         const stop = options.stop(this.id, connection.takeRequestId())
         if (stop !== undefined) connection.sendAfter(options.stopAfterMillis?.() ?? 0, stop)
       }
@@ -130,7 +130,7 @@ export class BrokerWatch implements WatchHandler {
     const refusal = this.options.refusal?.(connection)
     if (refusal !== undefined) return Effect.fail(refusal)
     const request = (id: number) => {
-      connection.handlers.addWatch(this.id = id, this)
+      connection.handlers.watches.set(this.id = id, this)
       return start(id)
     }
     return this.sessionState.open(connection, connection.request(operation, topic, request, within), () => {})

@@ -1,6 +1,6 @@
 /**
  * Keeps the layout of a scalable topic current, for one producer or consumer. It creates a missing topic, and finds out when the topic
- * is deleted, of which no broker tells.
+ * is deleted, which brokers don't announce.
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"

@@ -1,6 +1,6 @@
 /**
  * Registers a consumer with the controller of a scalable topic, as a member of its subscription, and hears which segments the member is
- * assigned. A member is its name, so each registration has a name of its own.
+ * assigned. The controller knows a member only by its name, so each registration has a name of its own.
  */
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
@@ -19,7 +19,7 @@ export interface Member {
   /** The beginning of the member's name. */
   readonly name: string
   readonly type: keyof typeof pulsar.proto.ScalableConsumerType
-  /** How long the member stays after its scope has closed, in milliseconds. It is asked then. */
+  /** How long the member stays after its scope has closed, in milliseconds. It is called when the scope closes. */
   readonly lingerMillis?: () => number
   readonly onAssigned?: (segments: ReadonlySet<number>) => void
   readonly onState?: (change: Change) => void

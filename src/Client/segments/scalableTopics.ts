@@ -92,8 +92,7 @@ export const findMigration = (
     // A migrated topic eventually looks as if it had been created scalable ("own"), because the broker drops the
     // classic topic from its segments. So a terminated classic topic of the same name counts as migrated too.
     if (found === "none" || (found === "own" && !isTerminated)) return undefined
-    const reason = new PulsarError.NotAllowedError({ message: TopicName.migratedText(topic) })
-    return PulsarError.make("receive", reason, TopicName.baseOf(topic))
+    return PulsarError.notAllowed("receive", TopicName.migratedText(topic), TopicName.baseOf(topic))
   })
 
 /** The operations in which `TopicNotFoundError` refers to the topic. In others it can mean a missing schema. */

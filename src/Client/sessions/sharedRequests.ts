@@ -1,7 +1,6 @@
 /**
- * Lets sessions that reconnect together share a request in flight, as the partitions of a topic do for their number.
+ * Lets sessions that reconnect together share a request in flight, such as the one for a topic's number of partitions.
  */
-import type * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import type { PulsarError } from "../../PulsarError.ts"
@@ -16,17 +15,15 @@ export class SharedRequests {
 
   /** Runs `request`, or joins the one in flight with this key. It is interrupted when nobody waits for it any more. */
   ask<A>(key: string, request: Effect.Effect<A, PulsarError>): Effect.Effect<A, PulsarError> {
-    const join = Effect.contextWith((context: Context.Context<never>) =>
-      Effect.sync(() => {
-        const running = this.inFlight.get(key)
-        const shared = running !== undefined && running.fiber.pollUnsafe() === undefined
-          ? running
-          : { fiber: Effect.runForkWith(context)(request), askers: 0 }
-        shared.askers++
-        this.inFlight.set(key, shared)
-        return shared
-      })
-    )
+    const join = Effect.map(Effect.context<never>(), (context) => {
+      const running = this.inFlight.get(key)
+      const shared = running !== undefined && running.fiber.pollUnsafe() === undefined
+        ? running
+        : { fiber: Effect.runForkWith(context)(request), askers: 0 }
+      shared.askers++
+      this.inFlight.set(key, shared)
+      return shared
+    })
     return Effect.acquireUseRelease(
       join,
       ({ fiber }) => Fiber.join(fiber as Fiber.Fiber<A, PulsarError>),

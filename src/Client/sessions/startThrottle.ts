@@ -41,8 +41,8 @@ export class StartThrottle {
   readonly step: Effect.Effect<void> = this.through(this.waiting)
 
   /**
-   * The first step of a producer or consumer. Of those that wait, at most one goes on in a usual turn, so that few are half open at a time. Their
-   * state would outlive collections of the young heap, whose pauses grow with it.
+   * The first step of a producer or consumer. A usual turn lets only one waiting caller go on, so that few are half open at a time.
+   * The state of half-open ones survives collections of the young heap, and makes their pauses longer.
    */
   readonly start: Effect.Effect<void> = this.through(this.starting)
 

@@ -50,8 +50,8 @@ export class CoordinatorSession implements ConnectionObserver {
   readonly id: number
   readonly topic: string
   readonly sessionState = new SessionState({
-    add: (connection) => connection.handlers.addObserver(this),
-    remove: (connection) => connection.handlers.removeObserver(this)
+    add: (connection) => connection.handlers.observers.add(this),
+    remove: (connection) => connection.handlers.observers.delete(this)
   })
   /** The failure of the last attempt to open the session, until an attempt succeeds. */
   failure: PulsarError | undefined
