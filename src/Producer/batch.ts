@@ -198,7 +198,6 @@ export class BatchContainer implements BatchCollector {
   private readonly limits: BatchLimits
   private writer: BatchWriter | undefined
   private ranges: Array<Range> = []
-  private payloadBytes = 0
   private lastSize = 0
   /**
    * The bytes to reserve for the first message's key and ordering key, which are repeated in the entry's own metadata.
@@ -208,10 +207,7 @@ export class BatchContainer implements BatchCollector {
   private lastSequenceId = -1
   private hashes: Hashes | undefined
   count = 0
-
-  get bytes(): number {
-    return this.payloadBytes
-  }
+  bytes = 0
 
   constructor(limits: BatchLimits) {
     this.limits = limits
@@ -219,12 +215,12 @@ export class BatchContainer implements BatchCollector {
 
   hasRoomFor(size: number, metadataSize: number, limit: number): boolean {
     return this.writer === undefined ||
-      (this.count < this.limits.maxMessages && this.payloadBytes + size <= this.limits.maxBytes &&
+      (this.count < this.limits.maxMessages && this.bytes + size <= this.limits.maxBytes &&
         this.writer.size + plainOverhead + metadataSize + size + this.outerKeys <= limit)
   }
 
   get isFull(): boolean {
-    return this.count >= this.limits.maxMessages || this.payloadBytes >= this.limits.maxBytes
+    return this.count >= this.limits.maxMessages || this.bytes >= this.limits.maxBytes
   }
 
   add(group: SendGroup, index: number, sequenceId: number): void {
@@ -242,7 +238,7 @@ export class BatchContainer implements BatchCollector {
     }
     this.lastSequenceId = sequenceId
     this.count++
-    this.payloadBytes += payload.length
+    this.bytes += payload.length
     // Size the buffer like the previous batch, which is usually a good guess. The writer doubles it when needed.
     this.writer ??= new BatchWriter(Math.max(Math.min(this.lastSize, this.limits.maxBytes), payload.length) + 256)
     const fields = item.fields
@@ -284,7 +280,7 @@ export class BatchContainer implements BatchCollector {
       ranges: this.ranges,
       count: this.count,
       body: this.writer!.take(),
-      payloadBytes: this.payloadBytes,
+      payloadBytes: this.bytes,
       firstSequenceId: this.firstSequenceId,
       lastSequenceId: this.lastSequenceId,
       first: this.ranges[0].group.item(this.ranges[0].start).fields,
@@ -294,7 +290,7 @@ export class BatchContainer implements BatchCollector {
     this.lastSize = taken.body.length
     this.writer = undefined
     this.ranges = []
-    this.payloadBytes = 0
+    this.bytes = 0
     this.count = 0
     return taken
   }

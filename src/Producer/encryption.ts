@@ -52,10 +52,9 @@ export const makePayloadEncryption = Effect.fnUntraced(function*(
     now: () => monotonicMillis(clock),
     renew: (done) => {
       // Yield first, so that `done` never runs before `renew` has returned.
-      renewing = runFork(Effect.andThen(
-        Effect.yieldNow,
-        Effect.flatMap(Effect.result(Effect.tapError(make, tell)), (result) => Effect.sync(() => done(result)))
-      ))
+      renewing = runFork(
+        Effect.andThen(Effect.yieldNow, make.pipe(Effect.tapError(tell), Effect.result, Effect.map(done)))
+      )
     }
   })
 })

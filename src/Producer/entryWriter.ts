@@ -101,9 +101,12 @@ export interface Entry extends Pending {
   isInDoubt?: boolean
 }
 
+/** Where the metadata begins in a frame. The command precedes it, and 18 bytes of lengths, magic and checksum. */
+const metadataStart = (head: Uint8Array): number => 18 + new DataView(head.buffer, head.byteOffset).getUint32(4)
+
 /** The metadata in an entry's frame. */
 export const decodeMetadataOf = ({ frame: { head } }: Entry): MessageMetadata =>
-  pulsar.proto.MessageMetadata.decode(head.subarray(18 + new DataView(head.buffer, head.byteOffset).getUint32(4)))
+  pulsar.proto.MessageMetadata.decode(head.subarray(metadataStart(head)))
 
 /** An entry's payload as it was before encryption. */
 export const plainOf = ({ frame, sealed }: Entry): Uint8Array => sealed === undefined ? frame.payload : unseal(sealed)
@@ -115,12 +118,9 @@ const noRanges: ReadonlyArray<Range> = []
 /** An upper bound on a message's metadata size, without user data and the producer's name. */
 const metadataAllowance = 1024
 
-/**
- * An entry's size as the broker's limit counts it: metadata plus payload. Magic, checksum and both lengths take 18
- * bytes.
- */
+/** An entry's size as the broker's limit counts it: metadata plus payload. */
 export const entrySize = ({ head, payload }: Frame.EntryFrame): number =>
-  head.length - 18 - new DataView(head.buffer, head.byteOffset).getUint32(4) + payload.length
+  head.length - metadataStart(head) + payload.length
 
 /** An upper bound on the encoded size of the metadata that the user set: keys, properties and replication clusters. */
 export const encodedSize = (fields: Fields | undefined): number => {
@@ -209,9 +209,7 @@ export class EntryWriter {
   }
 
   private fitsOneEntry(size: number, fields: Fields | undefined): boolean {
-    const limit = this.settings.maxMessageSize === undefined
-      ? this.maxMessageSize
-      : Math.min(this.maxMessageSize, this.settings.maxMessageSize)
+    const limit = Math.min(this.maxMessageSize, this.settings.maxMessageSize ?? Infinity)
     return size + encodedSize(fields) + this.allowance <= limit
   }
 
@@ -255,12 +253,9 @@ export class EntryWriter {
    * The error for an old broker with deduplication, which stores the first chunk and drops the others as duplicates.
    */
   chunksDropped(): PulsarError.PulsarError {
-    return this.errorOf(
-      new PulsarError.NotAllowedError({
-        message: "the broker's deduplication dropped chunks of this message, so no consumer gets it; chunks with " +
-          "deduplication need Pulsar 3.0.2 or 3.2: upgrade the broker, switch deduplication off, or use a claim check"
-      })
-    )
+    const message = "the broker's deduplication dropped chunks of this message, so no consumer gets it; chunks with " +
+      "deduplication need Pulsar 3.0.2 or 3.2: upgrade the broker, switch deduplication off, or use a claim check"
+    return PulsarError.notAllowed("send", message, this.settings.topic)
   }
 
   /** Sets a message's chunk size and count for the current broker's limit. Returns an error if it can't be sent. */

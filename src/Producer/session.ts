@@ -58,15 +58,28 @@ const unknownAccessMode = ({ serverVersion }: Connection, topic: string): Pulsar
   return PulsarError.notAllowed("createProducer", message, topic)
 }
 
+interface Deps {
+  readonly batchTimer: SharedTimer
+  /** The timer that looks for sends that have timed out. It runs only while there are sends. */
+  readonly sweepTimer?: SharedTimer | undefined
+  readonly budget: MemoryBudget
+  readonly clock: Clock.Clock
+  readonly lookup: Lookup
+  readonly throttle?: StartThrottle | undefined
+  readonly runFork: RunFork
+  readonly emit: ((event: TelemetryEvent) => void) | undefined
+  readonly encryption?: PayloadEncryption | undefined
+  /** Called when the session fails for good, before any caller hears of it. */
+  readonly onFailure?: ((error: PulsarError.PulsarError) => void) | undefined
+}
+
 export class ProducerSession implements ProducerHandler {
   readonly settings: Settings
   /** Builds the entries and frames of this producer's messages. */
   readonly entries: EntryWriter
   /** Holds this producer's messages from the send call to the receipt. */
   readonly pipeline: SendPipeline
-  private readonly clock: Clock.Clock
-  private readonly lookup: Lookup
-  private readonly throttle: StartThrottle | undefined
+  protected readonly deps: Deps
   /** The session's connection state. Sends are accepted even while the session is not open. */
   readonly sessionState: SessionState
   readonly schemas: ProducerSchemas
@@ -79,15 +92,10 @@ export class ProducerSession implements ProducerHandler {
   private hasTransactions = false
   /** True from a cluster switch until the producer is open on the new cluster. */
   private isSwitching = false
-  private readonly batchTimer: SharedTimer
-  /** The timer that looks for sends that have timed out. It runs only while there are sends. */
-  private readonly sweepTimer: SharedTimer | undefined
   private isSweepDue = false
   private closed: PulsarError.PulsarError | undefined
   /** Opens a lazy partition. Undefined once it has been called. */
   protected onFirstSend: (() => void) | undefined
-  protected readonly runFork: RunFork
-  private readonly onFailure: ((error: PulsarError.PulsarError) => void) | undefined
   private outage: Outage | undefined
   /**
    * Whether a fatal send error has arrived, and the producer is about to fail. It first asks the broker whether the
@@ -95,32 +103,11 @@ export class ProducerSession implements ProducerHandler {
    */
   private isEnding = false
 
-  constructor(
-    settings: Settings,
-    deps: {
-      readonly batchTimer: SharedTimer
-      readonly sweepTimer?: SharedTimer | undefined
-      readonly budget: MemoryBudget
-      readonly clock: Clock.Clock
-      readonly lookup: Lookup
-      readonly throttle?: StartThrottle | undefined
-      readonly runFork: RunFork
-      readonly emit: ((event: TelemetryEvent) => void) | undefined
-      readonly encryption?: PayloadEncryption | undefined
-      /** Called when the session fails for good, before any caller hears of it. */
-      readonly onFailure?: ((error: PulsarError.PulsarError) => void) | undefined
-    }
-  ) {
+  constructor(settings: Settings, deps: Deps) {
     this.settings = settings
-    this.batchTimer = deps.batchTimer
-    this.sweepTimer = deps.sweepTimer
-    this.clock = deps.clock
-    this.lookup = deps.lookup
-    this.throttle = deps.throttle
-    this.runFork = deps.runFork
-    this.onFailure = deps.onFailure
-    this.access = new Access(settings, () => monotonicMillis(this.clock))
-    this.entries = new EntryWriter(settings, () => this.clock.currentTimeMillisUnsafe(), deps.encryption)
+    this.deps = deps
+    this.access = new Access(settings, () => monotonicMillis(deps.clock))
+    this.entries = new EntryWriter(settings, () => deps.clock.currentTimeMillisUnsafe(), deps.encryption)
     const onWritable = () => this.pipeline.guard(() => this.pipeline.resending.writable())
     this.pipeline = new SendPipeline({
       settings,
@@ -128,15 +115,14 @@ export class ProducerSession implements ProducerHandler {
       entries: this.entries,
       encryption: deps.encryption,
       events: new ChunkEvents(settings, () => this.name, deps.emit),
-      now: () => monotonicMillis(this.clock),
-      write: (frame, isTransactional) =>
-        !this.mayWrite ?
-          false
-          : isTransactional && !this.hasTransactions
-          ? this.enableTransactions()
-          : this.sessionState.connection?.outbox.writeEntry(frame, onWritable) ?? false,
+      now: () => monotonicMillis(deps.clock),
+      write: (frame, isTransactional) => {
+        if (!this.mayWrite) return false
+        if (isTransactional && !this.hasTransactions) return this.enableTransactions()
+        return this.sessionState.connection?.outbox.writeEntry(frame, onWritable) ?? false
+      },
       whyNoReceipt: (since) => whyNoReceipt(this.sessionState, this.outage, since, settings),
-      afterBatchDelay: (f) => this.batchTimer.start(this, f),
+      afterBatchDelay: (f) => this.deps.batchTimer.start(this, f),
       onSend: () => this.onSend()
     })
     const { producerId } = settings
@@ -173,7 +159,7 @@ export class ProducerSession implements ProducerHandler {
   private onSend(): void {
     if (this.isSweepDue) return
     this.isSweepDue = true
-    this.sweepTimer?.start(this, () => this.sweep())
+    this.deps.sweepTimer?.start(this, () => this.sweep())
     const open = this.onFirstSend
     this.onFirstSend = undefined
     open?.()
@@ -215,12 +201,12 @@ export class ProducerSession implements ProducerHandler {
     if (connection === undefined || !mayBeScalable(connection, this.settings.topic)) return this.fail(refusal)
     if (this.isEnding) return
     this.isEnding = true
-    this.runFork(Effect.map(explainRefusal(connection, refusal), (error) => this.fail(error)))
+    this.deps.runFork(Effect.map(explainRefusal(connection, refusal), (error) => this.fail(error)))
   }
 
   /** Fails the producer permanently: all pending and later sends fail with this error. */
   fail(error: PulsarError.PulsarError): void {
-    if (!this.isOver) this.onFailure?.(error)
+    if (!this.isOver) this.deps.onFailure?.(error)
     // The whole producer may have ended just now, and this session with it.
     if (this.isOver) return
     this.sessionState.fail(error)
@@ -246,8 +232,8 @@ export class ProducerSession implements ProducerHandler {
   }
 
   protected stopTimers(): void {
-    this.batchTimer.cancel(this)
-    this.sweepTimer?.cancel(this)
+    this.deps.batchTimer.cancel(this)
+    this.deps.sweepTimer?.cancel(this)
     this.isSweepDue = false
   }
 
@@ -276,13 +262,13 @@ export class ProducerSession implements ProducerHandler {
   }
 
   onClosed({ assignedBrokerServiceUrl, assignedBrokerServiceUrlTls }: CommandCloseProducer): void {
-    const assigned = this.lookup.assigned(assignedBrokerServiceUrl, assignedBrokerServiceUrlTls)
+    const assigned = this.deps.lookup.assigned(assignedBrokerServiceUrl, assignedBrokerServiceUrlTls)
     // A broker closes the producer after the last receipt, but a topic that moves may still be storing.
     this.lose({ error: undefined, assigned }, assigned !== undefined)
   }
 
   onMigrated(command: CommandTopicMigrated): void {
-    this.lose(this.lookup.migrated(command, this.settings.topic), true)
+    this.lose(this.deps.lookup.migrated(command, this.settings.topic), true)
   }
 
   onConnectionLost(error: PulsarError.PulsarError): void {
@@ -292,7 +278,7 @@ export class ProducerSession implements ProducerHandler {
   /** Records the cause of the latest outage, for the error text of sends that time out. */
   onState(change: Change): void {
     if (change._tag === "Reconnecting") this.outage = { error: change.error, until: Infinity }
-    else if (this.outage?.until === Infinity) this.outage = { ...this.outage, until: monotonicMillis(this.clock) }
+    else if (this.outage?.until === Infinity) this.outage = { ...this.outage, until: monotonicMillis(this.deps.clock) }
   }
 
   /**
@@ -358,10 +344,10 @@ export class ProducerSession implements ProducerHandler {
         metadata: properties,
         schema,
         ...(encrypted ? { encrypted } : undefined),
-        ...(producerName === undefined ? undefined : { producerName }),
+        producerName,
         userProvidedProducerName: name !== undefined && !readsEpoch,
-        ...(initialSubscription === undefined ? undefined : { initialSubscriptionName: initialSubscription }),
-        ...(topicEpoch === undefined ? undefined : { topicEpoch })
+        initialSubscriptionName: initialSubscription,
+        topicEpoch
       }
     }), within)
   }
@@ -395,15 +381,15 @@ export class ProducerSession implements ProducerHandler {
     if (accessMode === ExclusiveWithFencing && !BrokerVersion.fencesProducers(connection.serverVersion)) {
       return Effect.fail(unknownAccessMode(connection, topic))
     }
-    // An exclusive producer can't enable them later, because it would lose its access when it reopens.
+    // An exclusive producer can't enable transactions later, because it would lose its access when it reopens.
     this.hasTransactions = this.needsTransactions || accessMode !== Shared ||
       BrokerVersion.toleratesUnusedTransactions(connection.serverVersion)
     const create = (schema: Schema | undefined) => {
       const ask = (mode: number) => this.requestProducer(connection, mode, schema, within)
-      // One socket read can confirm a thousand producers.
+      // Throttle the next steps, because one socket read can confirm a thousand producers.
       return Effect.tap(
         this.opened ? this.access.regain(connection, this.name, ask) : ask(accessMode),
-        this.throttle?.step ?? Effect.void
+        this.deps.throttle?.step ?? Effect.void
       )
     }
     const created = this.schemas.create(connection, () => this.pipeline.hasSends, create).pipe(
@@ -435,7 +421,7 @@ export class ProducerSession implements ProducerHandler {
 
   /** Reopens the producer with transactions enabled. Returns false, so that the entry waits for that. */
   private enableTransactions(): false {
-    // The pipeline is in the middle of a step.
+    // Reopen in a microtask, because the pipeline is in the middle of a step.
     queueMicrotask(() => this.reopenIfDue())
     return false
   }
@@ -471,7 +457,7 @@ export class ProducerSession implements ProducerHandler {
 
   /** Rejects new sends, as the first step of closing. */
   refuse(): PulsarError.PulsarError {
-    this.closed ??= this.error(new PulsarError.AlreadyClosedError({ message: "the producer is closed" }))
+    this.closed ??= PulsarError.alreadyClosed("send", "the producer is closed", this.settings.topic)
     this.pipeline.refuse(this.closed)
     return this.closed
   }

@@ -41,7 +41,7 @@ export const openSessions = Effect.fnUntraced(
     const { internals } = yield* PulsarClient
     const clock = yield* Clock.Clock
     const runFork = yield* makeRunFork()
-    const { throttle, timers } = internals
+    const { budget, lookup, throttle, timers } = internals
     const delay = Duration.toMillis(settings.batching?.maxDelay ?? 0)
     // A shared timer ends a delay early, which would make the batches of a long one smaller.
     const batchTimer = delay <= 1 ? timers.of(clock, delay) : new SharedTimer(Effect.sleep(delay), runFork)
@@ -108,16 +108,14 @@ export const openSessions = Effect.fnUntraced(
       begun.forEach((session) => session.fail(error))
     }
 
+    const shared = { batchTimer, sweepTimer, budget, clock, lookup, throttle, runFork, emit, encryption, onFailure }
+
     /** Makes a session that accepts sends, and isn't connected yet. */
     const makeSession = Effect.fnUntraced(function*<S extends ProducerSession>(
       Kind: new(...args: ConstructorParameters<typeof ProducerSession>) => S,
       part: Partial<Settings>
     ) {
-      const { budget, lookup } = internals
-      const session = new Kind(
-        { ...settings, instance, ...part, producerId: internals.nextProducerId() },
-        { batchTimer, sweepTimer, budget, clock, lookup, throttle, runFork, emit, encryption, onFailure }
-      )
+      const session = new Kind({ ...settings, instance, ...part, producerId: internals.nextProducerId() }, shared)
       yield* Effect.acquireRelease(
         Effect.sync(() => begun.add(session)),
         () => Effect.andThen(session.close, Effect.sync(() => begun.delete(session)))

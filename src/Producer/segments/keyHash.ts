@@ -13,7 +13,7 @@ const hashOf = (fields: Fields, key: string): number =>
 export const segmentHashOf = (fields: Fields | undefined): number | undefined =>
   fields?.partitionKey === undefined ? undefined : hashOf(fields, fields.partitionKey) >>> 16
 
-/** The broker deals a chunk by its ordering key, else by its key. A batch must agree, or one key would reach two consumers. */
+/** The broker routes a chunk by its ordering key, or else by its key. Batches must do the same, or one key would reach two consumers. */
 export const bucketHashOf = (fields: Fields | undefined): number =>
   fields?.orderingKey !== undefined
     ? murmur3Bits(fields.orderingKey) & 0xffff

@@ -88,7 +88,7 @@ export class SegmentSession extends ProducerSession {
       type: Frame.CommandType.CLOSE_PRODUCER,
       closeProducer: { producerId, requestId }
     }))
-    this.runFork(Effect.map(Effect.isFailure(closing), (isUnanswered) => {
+    this.deps.runFork(Effect.map(Effect.isFailure(closing), (isUnanswered) => {
       if (this.draining === draining) this.lose({ error: error && this.explained(error) }, isUnanswered)
     }))
   }
@@ -132,6 +132,6 @@ export class SegmentSession extends ProducerSession {
     if (this.succeeded === undefined) return this.sessionState.lose(how)
     const reason = new PulsarError.AlreadyClosedError({ message: "the segment is sealed" })
     // The supervisor must not see a loss. An open session has sent its close already, and a second one does no harm.
-    this.runFork(this.sessionState.close(this.error(reason)))
+    this.deps.runFork(this.sessionState.close(this.error(reason)))
   }
 }
