@@ -53,6 +53,9 @@ const maxPauseMillis = 5_000
 /** The send errors that are caused by the message and not by the producer, so the producer stays in use. */
 const ofTheMessage: ReadonlySet<Reason["_tag"]> = new Set(["MessageTooLargeError", "InvalidConfigError", "EncodeError"])
 
+const keepsProducer = (error: PulsarError.PulsarError): boolean =>
+  error.isRetryable || ofTheMessage.has(error.reason._tag) || wasOverTopicLimit(error)
+
 /**
  * A dead letter or retry topic, with one producer per schema and packing. A producer is created on first use, and again after it
  * has failed for good. During the backoff after such a failure, a send that needs a new producer fails at once with the
@@ -92,29 +95,15 @@ export class LetterTopic {
     schema: LetterSchema,
     packing: Packing
   ): Effect.Effect<void, PulsarError.PulsarError> {
-    return Effect.suspend(() => {
+    return Effect.gen({ self: this }, function*() {
       const key = `${Object.values(packing)} ${schema.key}`
-      if (!this.attempts.has(key) && this.failure !== undefined && this.pause > 0) {
-        return Effect.fail(this.failure)
-      }
-      return Effect.flatMap(
-        this.open(key, schema, packing),
-        (attempt) =>
-          Effect.flatMap(
-            Deferred.await(attempt.producer),
-            (producer) =>
-              Effect.matchEffect(producer.send(payload, letter), {
-                onSuccess: () => {
-                  this.failures = 0
-                  return Effect.void
-                },
-                onFailure: (error) =>
-                  error.isRetryable || ofTheMessage.has(error.reason._tag) || wasOverTopicLimit(error)
-                    ? Effect.fail(error)
-                    : Effect.andThen(this.drop(attempt, Exit.fail(error)), Effect.fail(error))
-              })
-          )
+      if (!this.attempts.has(key) && this.failure !== undefined && this.pause > 0) return yield* this.failure
+      const attempt = yield* this.open(key, schema, packing)
+      const producer = yield* Deferred.await(attempt.producer)
+      yield* producer.send(payload, letter).pipe(
+        Effect.tapError((error) => keepsProducer(error) ? Effect.void : this.drop(attempt, Exit.fail(error)))
       )
+      this.failures = 0
     })
   }
 
@@ -137,16 +126,12 @@ export class LetterTopic {
       for (const oldest of this.attempts.values()) {
         if (this.attempts.size > maxProducers) yield* this.drop(oldest, Exit.void)
       }
-      const make = Scope.provide(Effect.flatMap(info, (schema) => produce(schema, reference, packing)), attempt.scope)
-        .pipe(
-          Effect.onExit((exit) =>
-            Effect.andThen(
-              Exit.isFailure(exit) ? this.drop(attempt, exit) : Effect.void,
-              Deferred.done(attempt.producer, exit)
-            )
-          )
-        )
-      yield* Effect.forkIn(Effect.ignore(make), scope, { startImmediately: true })
+      yield* Effect.flatMap(info, (schema) => produce(schema, reference, packing)).pipe(
+        Scope.provide(attempt.scope),
+        Effect.onError((cause) => this.drop(attempt, Exit.failCause(cause))),
+        Deferred.into(attempt.producer),
+        Effect.forkIn(scope, { startImmediately: true })
+      )
       return attempt
     }
   )

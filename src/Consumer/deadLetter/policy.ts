@@ -9,6 +9,7 @@
  */
 import * as Result from "effect/Result"
 import type * as Encryption from "../../Encryption.ts"
+import type { Properties } from "../../internal/properties.ts"
 import { muteIfPromise } from "../../internal/userResult.ts"
 import type { Envelope } from "../../Message.ts"
 import * as Compression from "../../Protocol/compression.ts"
@@ -316,7 +317,7 @@ const ofOrigin: ReadonlySet<string> = new Set(Object.values(property))
  * The properties that a dead letter or retry message copies from its original. Those that name an earlier origin or count
  * retries are copied only if the original came from the consumer's own retry topic.
  */
-const inherited = (policy: Policy, message: Envelope): Readonly<Record<string, string>> => {
+const inherited = (policy: Policy, message: Envelope): Properties => {
   const isRetry = TopicName.baseOf(message.topic) === policy.retryTopic
   return Object.fromEntries(
     Object.entries(message.properties).filter(([name]) => !ofFailure.has(name) && (isRetry || !ofOrigin.has(name)))
@@ -324,7 +325,7 @@ const inherited = (policy: Policy, message: Envelope): Readonly<Record<string, s
 }
 
 /** Builds the fields of a dead letter or retry message, with the properties that name its origin. */
-const letterOf = (policy: Policy, message: Envelope, properties: Readonly<Record<string, string>>): Letter => {
+const letterOf = (policy: Policy, message: Envelope, properties: Properties): Letter => {
   const id = message.messageId.toString()
   return {
     ...sentWith(message),
@@ -340,11 +341,8 @@ const letterOf = (policy: Policy, message: Envelope, properties: Readonly<Record
 }
 
 /** Builds the fields of a message's dead letter. `properties` are the additional properties that the user has passed. */
-export const deadLetter = (
-  policy: Policy,
-  message: Envelope,
-  properties: Readonly<Record<string, string>> = {}
-): Letter => letterOf(policy, message, { ...properties, ...incompleteProperties(message) })
+export const deadLetter = (policy: Policy, message: Envelope, properties?: Properties): Letter =>
+  letterOf(policy, message, { ...properties, ...incompleteProperties(message) })
 
 const incompleteProperties = (message: Envelope): Record<string, string> => {
   const { chunk } = message
@@ -381,7 +379,7 @@ export const retryLetter = (
   policy: Policy,
   message: Envelope,
   delayMillis: number,
-  properties: Readonly<Record<string, string>> = {}
+  properties?: Properties
 ): { readonly isDead: boolean; readonly times: number; readonly letter: Letter } => {
   const before = Number(inherited(policy, message)[property.reconsumeTimes] ?? 0)
   const times = (Number.isSafeInteger(before) && before > 0 ? before : 0) + 1

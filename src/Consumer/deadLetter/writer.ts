@@ -21,6 +21,7 @@ import { randomUUID } from "node:crypto"
 import type * as Codec from "../../Codec.ts"
 import type { SchemaInfo } from "../../Codec/schemaInfo.ts"
 import { Completion } from "../../internal/completion.ts"
+import type { Properties } from "../../internal/properties.ts"
 import { makeRunFork, type RunFork } from "../../internal/runFork.ts"
 import type { Envelope, UndecodableMessage } from "../../Message.ts"
 import * as O from "../../options/rules.ts"
@@ -75,6 +76,9 @@ type AddressedLetter =
     | { readonly kind: "later"; readonly times: number; readonly delayMillis: number }
   )
 
+/** The actions of `onFailure` that write a dead letter or a retry message. */
+type LetterAction = "deadLetter" | { readonly reconsumeLater: Duration.Input }
+
 const noRetryTopic = "there is no retry topic; set deadLetter.retryTopic to true, or to a name"
 
 /** The error text for `deadLetter` or `reconsumeLater` on a consumer without that topic. */
@@ -95,11 +99,10 @@ const retryOfOtherKind = "a transaction can't take both a topic:// topic and a p
 export class LetterWriter {
   readonly last = new LastDeliveries()
   private readonly deps: Deps
-  /** The dead letter topics, by name. */
-  private readonly dead = new Map<string, LetterTopic>()
-  private readonly later: LetterTopic | undefined
-  /** The dead letter topics that this consumer has written to. */
-  private readonly begun = new Set<string>()
+  /** The dead letter topics and the retry topic, by name. */
+  private readonly targets = new Map<string, LetterTopic>()
+  /** The dead letter topics for which `warnOfLoss` has logged its warning. */
+  private readonly warned = new Set<string>()
   private readonly inFlight = new Map<string, InFlight>()
   private bytes = 0
   /** The fibers that write dead letters and retry messages in the background. */
@@ -112,25 +115,20 @@ export class LetterWriter {
 
   constructor(deps: Deps) {
     this.deps = deps
-    const { retryTopic } = deps.policy
-    this.later = retryTopic === undefined
-      ? undefined
-      : new LetterTopic(retryTopic, { ...deps, produce: deps.produce(retryTopic, undefined) })
+  }
+
+  private targetOf(topic: string, initialSubscription?: string): LetterTopic {
+    const { deps, targets } = this
+    if (!targets.has(topic)) {
+      targets.set(topic, new LetterTopic(topic, { ...deps, produce: deps.produce(topic, initialSubscription) }))
+    }
+    return targets.get(topic)!
   }
 
   /** The dead letter topic for a message. */
   private deadFor(message: Envelope): LetterTopic {
-    const { deps } = this
-    const topic = DeadLetter.topicFor(deps.policy, message.topic)
-    let target = this.dead.get(topic)
-    if (target === undefined) {
-      target = new LetterTopic(topic, {
-        ...deps,
-        produce: deps.produce(topic, deps.policy.initialSubscription || undefined)
-      })
-      this.dead.set(topic, target)
-    }
-    return target
+    const { policy } = this.deps
+    return this.targetOf(DeadLetter.topicFor(policy, message.topic), policy.initialSubscription || undefined)
   }
 
   get retryTopic(): string | undefined {
@@ -190,28 +188,24 @@ export class LetterWriter {
    * fails. Returns false, with the message unchanged, if the write can't start.
    */
   write(message: Envelope, reason: LetterReason): boolean {
-    return this.background(message, {
-      target: this.deadFor(message),
-      kind: reason,
-      letter: DeadLetter.deadLetter(this.deps.policy, message)
-    })
+    return this.background(message, this.deadOf(message, reason))
   }
 
   /** The error text for an `onFailure` action that this consumer can never apply. */
-  unfit(action: "deadLetter" | { readonly reconsumeLater: Duration.Input }): string | undefined {
+  unfit(action: LetterAction): string | undefined {
     if (action === "deadLetter") return undefined
-    if (this.later === undefined) return noRetryTopic
+    if (this.retryTopic === undefined) return noRetryTopic
     const delay = O.read(O.required(O.timeLeft), action.reconsumeLater, "reconsumeLater")
     return delay._tag === "Failure" ? delay.failure : undefined
   }
 
   /** Whether the action would write the message to the dead letter topic, and not to the retry topic. */
-  isFinal(message: Envelope, action: "deadLetter" | { readonly reconsumeLater: Duration.Input }): boolean {
+  isFinal(message: Envelope, action: LetterAction): boolean {
     return action === "deadLetter" || DeadLetter.retryLetter(this.deps.policy, message, 0).isDead
   }
 
   /** Writes the dead letter or retry message that `onFailure` has chosen, in the background like `write`. */
-  applyAction(message: Envelope, action: "deadLetter" | { readonly reconsumeLater: Duration.Input }): boolean {
+  applyAction(message: Envelope, action: LetterAction): boolean {
     if (action === "deadLetter") return this.write(message, "requested")
     const addressed = this.laterOf(message, wholeMillis(Duration.fromInputUnsafe(action.reconsumeLater)))
     return addressed !== undefined && this.background(message, addressed)
@@ -298,36 +292,32 @@ export class LetterWriter {
   /** Writes a message to the dead letter topic regardless of its redelivery count, and then acknowledges it. */
   deadLetter(
     message: Envelope,
-    properties: Readonly<Record<string, string>> | undefined,
+    properties: Properties | undefined,
     kind: LetterReason = "requested"
   ): Effect.Effect<void, PulsarError.PulsarError> {
-    return this.settle("deadLetter", message, () => ({
-      target: this.deadFor(message),
-      kind,
-      letter: DeadLetter.deadLetter(this.deps.policy, message, properties)
-    }))
+    return this.settle("deadLetter", message, () => this.deadOf(message, kind, properties))
   }
 
   /** Writes a message to the retry topic, or after its last retry to the dead letter topic, and acknowledges it. */
   reconsumeLater(
     message: Envelope,
     delayMillis: number,
-    properties: Readonly<Record<string, string>> | undefined
+    properties: Properties | undefined
   ): Effect.Effect<void, PulsarError.PulsarError> {
     return this.settle("reconsumeLater", message, () => this.laterOf(message, delayMillis, properties))
   }
 
-  private laterOf(
-    message: Envelope,
-    delayMillis: number,
-    properties?: Readonly<Record<string, string>>
-  ): AddressedLetter | undefined {
-    const { deps, later } = this
-    if (later === undefined) return undefined
+  private deadOf(message: Envelope, kind: LetterReason, properties?: Properties): AddressedLetter {
+    return { target: this.deadFor(message), kind, letter: DeadLetter.deadLetter(this.deps.policy, message, properties) }
+  }
+
+  private laterOf(message: Envelope, delayMillis: number, properties?: Properties): AddressedLetter | undefined {
+    const { deps, retryTopic } = this
+    if (retryTopic === undefined) return undefined
     const { isDead, letter, times } = DeadLetter.retryLetter(deps.policy, message, delayMillis, properties)
     if (isDead) return { target: this.deadFor(message), kind: "reconsumed", letter }
     const deliverAt = delayMillis > 0 ? deps.clock.currentTimeMillisUnsafe() + delayMillis : undefined
-    return { target: later, kind: "later", letter: { ...letter, deliverAt }, times, delayMillis }
+    return { target: this.targetOf(retryTopic), kind: "later", letter: { ...letter, deliverAt }, times, delayMillis }
   }
 
   /**
@@ -412,16 +402,14 @@ export class LetterWriter {
    * consumer can't check for either.
    */
   private warnOfLoss(topic: string): Effect.Effect<void> {
-    if (this.begun.has(topic)) return Effect.void
-    this.begun.add(topic)
-    return this.deps.policy.initialSubscription !== undefined ?
-      Effect.void :
-      logWarning(
-        "dead_letter_not_kept",
-        topic,
-        `${topic}: has its first dead letter; a broker keeps letters only for a subscription or retention, and deletes ` +
-          "them soon without. Name a subscription in deadLetter.initialSubscription, or set it to false if there is one"
-      )
+    if (this.deps.policy.initialSubscription !== undefined || this.warned.has(topic)) return Effect.void
+    this.warned.add(topic)
+    return logWarning(
+      "dead_letter_not_kept",
+      topic,
+      `${topic}: has its first dead letter; a broker keeps letters only for a subscription or retention, and deletes ` +
+        "them soon without. Name a subscription in deadLetter.initialSubscription, or set it to false if there is one"
+    )
   }
 
   private failed(
