@@ -117,11 +117,9 @@ export class UnsettledMessages implements MessageHolder {
     for (const entry of new Set<DeliveredEntry>(this.all.map(({ received }) => received))) {
       counts.set(entry.session, (counts.get(entry.session) ?? 0) + allOf(entry).length)
     }
-    const uncounted = [...this.overflows.values()].filter(({ needsRedelivery }) => needsRedelivery)
-    return new Map<Session, number | "uncounted">([
-      ...counts,
-      ...uncounted.map(({ session }) => [session, "uncounted"] as const)
-    ])
+    const all = new Map<Session, number | "uncounted">(counts)
+    for (const [session, overflow] of this.overflows) if (overflow.needsRedelivery) all.set(session, "uncounted")
+    return all
   }
 }
 

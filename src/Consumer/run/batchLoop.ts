@@ -45,10 +45,8 @@ export const batchJobs = <A, E, R>(
     // write fails too, nothing else would redeliver them.
     for (const message of messages) if (!open.has(message)) raise(message, Event.nack)
     if (open.size === 0) {
-      return yield* Effect.as(
-        calls.report(messages, cause, logWarning("handler_failed", messages[0].topic, failedOn(messages), cause)),
-        []
-      )
+      yield* calls.report(messages, cause, logWarning("handler_failed", messages[0].topic, failedOn(messages), cause))
+      return []
     }
     if (isTransient(cause)) return yield* Effect.as(failTogether([...open], cause), [])
     yield* Effect.ignoreCause(Effect.logInfo(`${failedOn(messages)}; it is called again with each half`))

@@ -186,8 +186,7 @@ class TransactionLoop<A, R> {
     const abort = Effect.flatMap(CurrentTransaction, (transaction) => Effect.fail(transaction!.doomed ?? trialPassed))
     return Effect.map(
       this.attempt(messages, [], abort),
-      (setback) =>
-        Cause.squash(setback!.cause) !== trialPassed && isHandlersFault(setback!) ? setback!.cause : undefined
+      (setback) => isHandlersFault(setback!) ? setback!.cause : undefined
     )
   }
 
@@ -221,7 +220,7 @@ class TransactionLoop<A, R> {
         onSuccess: () => undefined,
         onFailure: (cause) => {
           const setback = { step, cause }
-          if (Cause.squash(cause) !== trialPassed && isHandlersFault(setback)) calls.noteError(good, cause)
+          if (isHandlersFault(setback)) calls.noteError(good, cause)
           return setback
         }
       })

@@ -28,7 +28,7 @@ interface Deps {
 
 const checksPerLimit = 20
 
-/** The seconds without progress before a warning. Two other options say that the application's work takes longer. */
+/** The seconds without progress before a warning. A long `ackTimeout` or a `receiverQueueSize` of 0 suggests slow work, and raises the default. */
 const limitOf = ({ ackTimeout = Duration.zero, receiverQueueSize, stalledAfter }: CheckedOptions): number =>
   stalledAfter === undefined
     ? Math.max(receiverQueueSize === 0 ? 3600 : 300, Duration.isFinite(ackTimeout) ? Duration.toSeconds(ackTimeout) : 0)
@@ -89,7 +89,8 @@ export const watchProgress = Effect.fnUntraced(function*(options: CheckedOptions
     const name = "message" in stall ? TopicName.baseOf(stall.message.topic) : topic
     runFork(logWarning(stall.code, name, `${name}: ${textOf(stall, now, queued, options)}`))
   })
-  // A short program ends before the limit. One message without an answer may only have been interrupted.
+  // Check at the close too, because a short program ends before the limit. If it has failed or was interrupted, a single unsettled
+  // message is no sign of a mistake.
   yield* Effect.addFinalizer((exit) =>
     Effect.sync(() => {
       if (!options.durable || sessions.isClosed || log.deliveries < (Exit.isSuccess(exit) ? 1 : 2)) return

@@ -138,7 +138,7 @@ export class ReceiveTraps {
     const { once } = this.deps
     if (session.settings.groupsKeys === true) return
     if (this.options.type !== "keyShared" || batchSize < 2 || once.isDone("batch_mixes_keys")) return
-    // A right program would pay for the search for ever, so after its first batches only samples are checked.
+    // A correct program would pay for the search for ever, so after its first batches only samples are checked.
     if ((++this.batches > allChecked && this.batches % sampleEvery !== 0) || !batch.mixesKeys()) return
     once.warn(
       "batch_mixes_keys",
