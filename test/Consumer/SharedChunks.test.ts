@@ -275,7 +275,7 @@ describe("a stranded message", () => {
     const ties = new Ties()
     const chunk = (chunkId: number) => ({ chunkId, numChunksFromMsg: 9, uuid: "a" }) as never
     ties.onChunk({ ledgerId: 1n, entryId: 2n }, chunk(2), 10, 0, 0)
-    ties.onRestarted("a")
+    ties.onRestarted("a", 0)
     assert.deepStrictEqual([3, 2, 3].map((id) => ties.hasCrossedRestart(chunk(id))), [true, false, false])
   })
 
@@ -294,6 +294,41 @@ describe("a stranded message", () => {
     )
     yield* Effect.sleep("1 second")
     assert.deepStrictEqual(handled, ["later:0", "a:1"])
+  })
+
+  /** Closes a consumer that restarts the message "a" meanwhile. `cross` runs while that request is on its way. */
+  const restartWhileClosing = function*({ broker, put, worker }: World, cross: () => void): Generator<Step> {
+    const closing = worker({ receiverQueueSize: 2 }).pipe(
+      Effect.tap(worker({ priorityLevel: 1 })),
+      Effect.tap(Effect.sync(() => {
+        put("a", 0, 2)
+        broker.publishRaw(topic.name, {}, "later")
+      })),
+      Effect.flatMap(({ close }) => Effect.delay(close, 10))
+    )
+    broker.on(
+      "REDELIVER_UNACKNOWLEDGED_MESSAGES",
+      1,
+      TestBroker.run(({ handle }) => {
+        cross()
+        handle()
+      })
+    )
+    yield* Effect.andThen(Effect.forkChild(closing), Effect.sleep("1 second"))
+  }
+
+  test("a closing consumer keeps permits for a restarted message that is still tied to it", function*(world) {
+    yield* restartWhileClosing(world, () => {
+      for (let i = 0; i < 4; i++) world.broker.publishRaw(topic.name, {}, "small")
+    })
+    world.put("a", 2)
+    yield* Effect.sleep("5 seconds")
+    assert.include(world.handled, "a:0")
+  })
+
+  test("a closing consumer doesn't keep the chunks that cross its restart", function*(world) {
+    yield* restartWhileClosing(world, () => world.put("a", 2))
+    assert.include(world.handled, "a:1")
   })
 
   for (const seed of Array.from({ length: Number(process.env["DEPLOYS"] ?? 10) }, (_, i) => i)) {

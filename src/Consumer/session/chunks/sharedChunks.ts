@@ -84,7 +84,7 @@ export class SharedChunks extends SessionComponent<Deps> {
     if (ChunkAssembly.isChunk(metadata)) {
       if (!this.hasSeenChunk) this.onFirstChunk()
       if (ties.hasCrossedRestart(metadata) && this.faulty !== undefined) {
-        if (!this.isLeaving) this.deps.redelivery.redeliver([entry])
+        this.deps.redelivery.redeliver([entry])
         return false
       }
       ties.onChunk(entry, metadata, bytes, redeliveryCount, buffer.time.now())
@@ -129,8 +129,11 @@ export class SharedChunks extends SessionComponent<Deps> {
   private reportNeeds(isNewMessage = false): void {
     const { settings, ties } = this
     const isFaulty = this.faulty !== undefined
+    const { chunks, heldBytes } = ties.needs
     const needs = {
-      ...ties.needs,
+      heldBytes,
+      // Only with permits does a leaving consumer learn whether a restarted message is still tied to it.
+      chunks: chunks || (this.isLeaving ? ties.inDoubt[0]?.lacking ?? 0 : 0),
       // A streamed message must not outrun its reader, and without a queue nothing may be fetched ahead.
       mayExceedQueue: isFaulty && !settings.streaming && settings.receiverQueueSize > 0,
       maxGrantedBytes: isFaulty ? maxGrantedBytes : Infinity,
@@ -157,7 +160,7 @@ export class SharedChunks extends SessionComponent<Deps> {
       if (!this.isLeaving) return this.restart(Infinity, new Set(suspects.map(({ uuid }) => uuid)))
       // A leaving consumer assembles nothing. It must still restart, or its other messages would wait behind the stranded one.
       this.deps.redelivery.redeliver(suspects.flatMap(({ entries }) => entries))
-      for (const { uuid } of suspects) ties.onRestarted(uuid)
+      for (const { uuid } of suspects) ties.onRestarted(uuid, buffer.time.now())
     })
     // One stranded message silences all consumers. At different times, its restart spares the others theirs.
     const restarted = Effect.flatMap(Random.next, (random) => Effect.delay(restart, random * wait))
@@ -198,12 +201,12 @@ export class SharedChunks extends SessionComponent<Deps> {
 
   /** Lets the assembler request redelivery of the messages without a chunk since `before`. */
   private restart(before: number, uuids?: ReadonlySet<string>): void {
-    const { deps: { chunks }, settings: { topic } } = this
+    const { deps: { buffer, chunks }, settings: { topic } } = this
     const pending = () => new Set(ChunkAssembly.pendingOf(chunks.assembly, topic).map(({ uuid }) => uuid))
     const earlier = pending()
     chunks.stepOutsideRead({ _tag: "Stalled", topic, before, uuids })
     const left = pending()
-    for (const uuid of earlier) if (!left.has(uuid)) this.ties.onRestarted(uuid)
+    for (const uuid of earlier) if (!left.has(uuid)) this.ties.onRestarted(uuid, buffer.time.now())
   }
 
   // ---- leaving -------------------------------------------------------------------------------------------------
@@ -256,6 +259,9 @@ export class SharedChunks extends SessionComponent<Deps> {
     const now = buffer.time.now()
     // Without permits the broker can begin no new message.
     const untilQuiet = buffer.permits.isExhausted ? 0 : Math.min(choosyMillis, ties.lastChunkAt + leaving.quiet - now)
-    return Math.max(untilQuiet, ...ties.all.map(({ at }) => at + leaving.abandoned - now))
+    return Math.max(
+      untilQuiet,
+      ...[...ties.all, ...this.isLeaving ? ties.inDoubt : []].map(({ at }) => at + leaving.abandoned - now)
+    )
   }
 }

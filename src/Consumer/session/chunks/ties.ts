@@ -47,6 +47,12 @@ export class Ties {
   private readonly open = new BoundedMap<string, Tie>(maxTies)
   /** The furthest chunk of each restarted message, until its first chunk comes back. */
   private readonly restarted = new BoundedMap<string, number>(maxTies)
+  /** The restarted messages that may still be tied, because they were only waiting behind a stranded one. They lack all their chunks. */
+  private readonly doubted = new BoundedMap<string, Tie>(maxTies)
+
+  get inDoubt(): ReadonlyArray<Tie> {
+    return [...this.doubted.values()]
+  }
 
   get all(): ReadonlyArray<Tie> {
     return [...this.open.values()]
@@ -61,6 +67,10 @@ export class Ties {
     const lacking = numChunksFromMsg - 1 - chunkId
     this.lastChunkAt = at
     this.chunksEach = numChunksFromMsg
+    // The broker redelivers in order, so an earlier message that hasn't come back has gone to another consumer.
+    for (const tie of chunkId === 0 ? this.inDoubt : []) {
+      if (compareEntries(tie.entries[0], entry) <= 0) this.doubted.delete(tie.uuid)
+    }
     if (lacking <= 0) return void this.open.delete(uuid)
     const known = this.open.get(uuid)
     const entries = known?.entries ?? []
@@ -99,9 +109,11 @@ export class Ties {
   }
 
   /** If the broker still has the tie, the first chunk comes back to this consumer and opens it again. */
-  onRestarted(uuid: string): void {
+  onRestarted(uuid: string, at: number): void {
     const tie = this.open.get(uuid)
-    if (tie !== undefined) this.restarted.set(uuid, tie.chunkId)
+    if (tie === undefined) return
+    this.restarted.set(uuid, tie.chunkId)
+    this.doubted.set(uuid, { ...tie, at, lacking: tie.chunkId + 1 + tie.lacking })
     this.open.delete(uuid)
   }
 
@@ -116,5 +128,6 @@ export class Ties {
   clear(): void {
     this.open.clear()
     this.restarted.clear()
+    this.doubted.clear()
   }
 }
