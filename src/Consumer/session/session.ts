@@ -1,6 +1,6 @@
 /**
- * One consumer on one topic or partition, over all its connections. This file builds the session's components, gives
- * them their timers, and closes them. docs/architecture.md draws how they depend on each other.
+ * One consumer on one topic or partition, over all its connections. This file builds the session's components, and
+ * closes them. docs/architecture.md draws how they depend on each other.
  */
 import type * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -50,7 +50,7 @@ import { Acknowledgements } from "./settling/acknowledgements.ts"
 import { TransactionAcks } from "./settling/transactionAcks.ts"
 import { Subscribing } from "./subscribing.ts"
 import { Subscription } from "./subscription.ts"
-import { type Timer, Timers } from "./timers.ts"
+import { Timers } from "./timers.ts"
 
 interface Deps {
   readonly clock: Clock.Clock
@@ -105,7 +105,6 @@ class WiredSession implements ConsumerSession {
   private readonly shared: SharedChunks | undefined
   private readonly entryReader: EntryReader
   private readonly epochs: Epochs
-  private readonly silence: SilenceWatch
   private readonly queue: MessageQueue
 
   // Each component gets the earlier ones that it uses, and a function for each call to a later one.
@@ -115,7 +114,7 @@ class WiredSession implements ConsumerSession {
     const { consumerId } = this.settings = settings
     const { stats } = this
     const queue = this.queue = deps.queue
-    const timers = this.timers = new Timers(clock, runFork, this)
+    const timers = this.timers = new Timers(clock, runFork)
     const reader = this.reader = deps.readerOf(this)
     const position = this.position = new SessionPosition(settings, clock.currentTimeMillisUnsafe(), reader)
     const state: SessionState = this.state = new SessionState({
@@ -131,9 +130,9 @@ class WiredSession implements ConsumerSession {
       timers
     })
     const core: Core = { position, runFork, settings, subscription, timers }
-    const schemas = this.schemas = new WriterSchemas(settings.baseTopic, deps.schemas, state, runFork)
+    const schemas = this.schemas = new WriterSchemas(core, deps.schemas)
     const buffer = this.flow = new SessionBuffer(core, { clock, emit, onRead, queue, schemas, session: this, traps })
-    const silence = this.silence = new SilenceWatch(core, {
+    const silence = new SilenceWatch(core, {
       buffer,
       onSilence,
       onIdleBacklog: () => this.shared?.watchSubscription(),
@@ -208,7 +207,7 @@ class WiredSession implements ConsumerSession {
         transaction.acks.set(this, own)
         return "received" in message ? own.noteMessage(message) : own.noteId(message)
       },
-      flushAcks: () => ackSender.flush(),
+      flushAcks: ackSender.flush,
       redeliverAll: () => epochs.redeliverAll(),
       redeliverAfter: (millis) => epochs.redeliverAfter(millis)
     }
@@ -232,29 +231,6 @@ class WiredSession implements ConsumerSession {
 
   get isDrained(): boolean {
     return this.flow.isEmpty && this.entryReader.isIdle
-  }
-
-  onTimer(timer: Timer, now: number): void {
-    switch (timer) {
-      case "ackGroup":
-        return this.ackSender.flush()
-      case "ackReceipt":
-        return this.ackSender.giveUpReceipts(now)
-      case "nack":
-        return this.redelivery.redeliverNacked(now)
-      case "ackTimeout":
-        return this.redelivery.redeliverLate(now)
-      case "stall":
-        return this.shared?.checkForStall()
-      case "stranded":
-        return this.shared?.checkSuspects()
-      case "delay":
-        return this.flow.releaseDue(now)
-      case "silence":
-        return this.silence.check()
-      case "firstPermits":
-        return this.flow.open()
-    }
   }
 
   onTaken(message: EntryMessage): void {

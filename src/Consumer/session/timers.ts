@@ -1,9 +1,6 @@
 /**
- * The timers of a consumer session, in one table. Each is one fiber that sleeps until the earliest time it was set to,
- * however many messages wait for it.
- *
- * The table decides nothing: `onTimer` in `session.ts` has a line for each timer. Chunks expire by the sweep of the
- * assembler, which a consumer's sessions share.
+ * The timers of a consumer session. Each is one fiber that sleeps until the earliest time it was set to, however many messages wait
+ * for it. Chunks expire by the sweep of the assembler, which a consumer's sessions share.
  */
 import type * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -11,42 +8,19 @@ import type * as Fiber from "effect/Fiber"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import type { RunFork } from "../../internal/runFork.ts"
 
-export type Timer =
-  /** Sends the grouped acknowledgements, `ackGrouping.maxDelay` after the first of them. */
-  | "ackGroup"
-  /** Fails the ack receipts that are unconfirmed after `operationTimeout`, and resends their acknowledgements. */
-  | "ackReceipt"
-  /** Requests redelivery of nacked messages, after `nackDelay` or `nackBackoff`. */
-  | "nack"
-  /** Requests redelivery of messages that are unsettled `ackTimeout` after their delivery. */
-  | "ackTimeout"
-  /** Looks for a broker that stopped in the middle of a chunked message: `chunks.stallTimeout` after a chunk. */
-  | "stall"
-  /** Looks sooner, at a chunked message that has stopped where a grant of permits ran out. */
-  | "stranded"
-  /** Delivers delayed messages that the broker sent early, at their `deliverAt`. */
-  | "delay"
-  /** Checks for a broker that has a backlog and sends nothing: after a second, and then at growing intervals. */
-  | "silence"
-  /** Grants the first permits after a subscribe, when the pause of `Epochs.redeliverAfter` is over. */
-  | "firstPermits"
-
-interface Listener {
-  onTimer(timer: Timer, now: number): void
-}
+/** A timer is known by the function that it calls, so pass the same one each time. */
+type Timer = (now: number) => void
 
 export class Timers {
   private readonly clock: Clock.Clock
   private readonly runFork: RunFork
-  private readonly listener: Listener
   private readonly running = new Map<Timer, { readonly due: number; readonly fiber: Fiber.Fiber<void> }>()
   private readonly work = new Set<Fiber.Fiber<void>>()
   private isStopped = false
 
-  constructor(clock: Clock.Clock, runFork: RunFork, listener: Listener) {
+  constructor(clock: Clock.Clock, runFork: RunFork) {
     this.clock = clock
     this.runFork = runFork
-    this.listener = listener
   }
 
   /** The monotonic time in milliseconds. */
@@ -62,7 +36,7 @@ export class Timers {
     const wait = due - this.now
     const fire = Effect.sync(() => {
       this.running.delete(timer)
-      this.listener.onTimer(timer, this.now)
+      timer(this.now)
     })
     const fiber = this.runFork(Effect.andThen(wait > 0 ? Effect.sleep(wait) : Effect.yieldNow, fire))
     this.running.set(timer, { due, fiber })

@@ -123,13 +123,13 @@ export class AckSender extends SessionComponent {
     const { ackGroupMillis, awaitReceipts } = this.settings
     const receipt = this.unconfirmed.receipt(this.beginGroup)
     if (this.unconfirmed.isFull || ackGroupMillis === 0) this.flush()
-    else this.deps.timers.startIn("ackGroup", ackGroupMillis)
+    else this.deps.timers.startIn(this.flush, ackGroupMillis)
     return awaitReceipts ? receipt : undefined
   }
 
   private readonly beginGroup = (): number => {
     const { now } = this.deps.timers
-    this.deps.timers.setAt("ackReceipt", now + this.settings.ackGroupMillis + this.settings.receiptMillis)
+    this.deps.timers.setAt(this.giveUpReceipts, now + this.settings.ackGroupMillis + this.settings.receiptMillis)
     return now
   }
 
@@ -137,7 +137,7 @@ export class AckSender extends SessionComponent {
    * Sends the pending acknowledgements. Without a connection they wait, and are sent before the next connection's first
    * FLOW.
    */
-  flush(): void {
+  readonly flush = (): void => {
     // An acknowledgement sent during a seek would apply to the new position, so it waits.
     const { connection, isSeeking } = this.deps.subscription
     if (connection === undefined || isSeeking) return
@@ -196,7 +196,7 @@ export class AckSender extends SessionComponent {
   }
 
   /** Fails the ack receipts that the broker has not confirmed in time, and sends their acknowledgements again. */
-  giveUpReceipts(now: number): void {
+  private readonly giveUpReceipts = (now: number): void => {
     const { ackGroupMillis, receiptMillis, topic } = this.settings
     const limit = ackGroupMillis + receiptMillis
     const late = this.unconfirmed.giveUp(now - limit)
@@ -211,7 +211,7 @@ export class AckSender extends SessionComponent {
       for (const receipt of late) receipt.resolve(Effect.fail(error))
     }
     const since = this.unconfirmed.waitingSince
-    if (since !== undefined) this.deps.timers.setAt("ackReceipt", since + limit)
+    if (since !== undefined) this.deps.timers.setAt(this.giveUpReceipts, since + limit)
   }
 
   /**

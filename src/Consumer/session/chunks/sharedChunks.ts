@@ -88,13 +88,13 @@ export class SharedChunks extends SessionComponent<Deps> {
         return false
       }
       ties.onChunk(entry, metadata, bytes, redeliveryCount, buffer.time.now())
-      timers.startIn("stall", this.stalls.begin())
+      timers.startIn(this.checkForStall, this.stalls.begin())
       if (metadata.chunkId === 0) this.stalled.onFirstChunk(entry)
     } else if (ties.isEmpty) return !this.isLeaving
     ties.lastEntryAt = buffer.time.now()
     if (endsGrant) ties.onGrantUsedUp(ties.lastEntryAt)
     this.reportNeeds(metadata.chunkId === 0)
-    if (endsGrant && !ties.isEmpty) timers.startIn("stranded", strandedMillis)
+    if (endsGrant && !ties.isEmpty) timers.startIn(this.checkSuspects, strandedMillis)
     this.changed.openUnsafe()
     return !this.isLeaving
   }
@@ -145,7 +145,7 @@ export class SharedChunks extends SessionComponent<Deps> {
   // ---- stalls --------------------------------------------------------------------------------------------------
 
   /** Restarts the messages that have stopped just where a grant ran out, if the broker has new permits and sends nothing. */
-  checkSuspects(): void {
+  private readonly checkSuspects = (): void => {
     const { deps: { assembler, buffer, timers }, faulty, ties } = this
     const suspects = ties.all.filter(({ isSuspect }) => isSuspect)
     if (faulty === undefined || suspects.length === 0 || this.isCheckingSuspects || !this.settings.restartsEarly) {
@@ -154,7 +154,9 @@ export class SharedChunks extends SessionComponent<Deps> {
     const wait = Math.min(...suspects.map((tie) => silenceFor(tie) * 2 ** tie.redeliveryCount))
     const silence = buffer.time.now() - ties.lastEntryAt
     if (Math.max(wait, silence) > assembler.options.stallTimeout) return
-    if (buffer.permits.isExhausted || silence < wait) return timers.startIn("stranded", Math.max(50, wait - silence))
+    if (buffer.permits.isExhausted || silence < wait) {
+      return timers.startIn(this.checkSuspects, Math.max(50, wait - silence))
+    }
     this.isCheckingSuspects = true
     const restart = this.ifStalled(faulty, lastOf(suspects.map(({ entries }) => entries.at(-1)!)), () => {
       if (!this.isLeaving) return this.restart(Infinity, new Set(suspects.map(({ uuid }) => uuid)))
@@ -166,17 +168,17 @@ export class SharedChunks extends SessionComponent<Deps> {
     const restarted = Effect.flatMap(Random.next, (random) => Effect.delay(restart, random * wait))
     timers.runUntilStopped(Effect.map(restarted, () => {
       this.isCheckingSuspects = false
-      timers.startIn("stranded", wait)
+      timers.startIn(this.checkSuspects, wait)
     }))
   }
 
   /** Checks for any other stall: a message is half assembled, nothing has arrived, and the topic has later entries. */
-  checkForStall(): void {
+  private readonly checkForStall = (): void => {
     const { buffer, chunks, subscription: { connection }, timers } = this.deps
     const furthest = ChunkAssembly.furthest(chunks.assembly, this.settings.topic)
     const { next, stalledSince } = this.stalls.check(furthest !== undefined)
     if (stalledSince === undefined || connection === undefined || buffer.permits.isExhausted) {
-      return timers.startIn("stall", next)
+      return timers.startIn(this.checkForStall, next)
     }
     const before = buffer.time.now() - stalledSince
     const checked = this.ifStalled(connection, furthest!, () => {
@@ -186,7 +188,7 @@ export class SharedChunks extends SessionComponent<Deps> {
         "the broker has stalled in the middle of a chunked message; its chunks will be redelivered"
       )
     })
-    timers.runUntilStopped(Effect.map(checked, () => timers.startIn("stall", next)))
+    timers.runUntilStopped(Effect.map(checked, () => timers.startIn(this.checkForStall, next)))
   }
 
   /** Calls `cure` if the topic goes on after `furthest`, and nothing arrives before the broker says so. Without an answer the next check asks again. */

@@ -96,16 +96,16 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     }
     const due = timers.now + left
     this.early.push({ message, due })
-    timers.setAt("delay", due)
+    timers.setAt(this.releaseDue, due)
     return true
   }
 
   /** Passes the delayed messages whose `deliverAt` has come to the receiver queue. */
-  releaseDue(now: number): void {
+  private readonly releaseDue = (now: number): void => {
     const early = this.early.sort((a, b) => a.due - b.due)
     for (const { due, message } of early) if (due <= now) this.gathered.push(message)
     this.early = early.filter(({ due }) => due > now)
-    this.deps.timers.setAt("delay", this.early[0]?.due)
+    this.deps.timers.setAt(this.releaseDue, this.early[0]?.due)
     this.onReadEnd()
   }
 
@@ -159,12 +159,16 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     this.permits.raise({ _tag: "Closed" })
   }
 
-  /** Grants the first permits after a subscribe on this connection. Before `pausedUntil` it sets a timer, which calls it again. */
-  open(connection = this.awaitsPermitsOn): void {
-    const { subscription, timers } = this.deps
+  /** Grants the first permits after a subscribe on this connection. They wait for `pausedUntil`. */
+  open(connection: Connection): void {
     this.awaitsPermitsOn = connection
+    this.grantFirst()
+  }
+
+  private readonly grantFirst = (): void => {
+    const { awaitsPermitsOn: connection, deps: { subscription, timers } } = this
     if (connection === undefined || connection !== subscription.connection) return
-    if (timers.now < this.pausedUntil) return timers.setAt("firstPermits", this.pausedUntil)
+    if (timers.now < this.pausedUntil) return timers.setAt(this.grantFirst, this.pausedUntil)
     this.awaitsPermitsOn = undefined
     if (this.hasMoved) this.aside = undefined
     this.hasMoved = false

@@ -96,10 +96,10 @@ export class SilenceWatch extends SessionComponent<Deps> {
   }
 
   private checkIn(millis: number): void {
-    this.deps.timers.setAt("silence", this.deps.timers.now + millis)
+    this.deps.timers.setAt(this.check, this.deps.timers.now + millis)
   }
 
-  check(): void {
+  private readonly check = (): void => {
     const { buffer, subscription, timers } = this.deps
     const { connection } = subscription
     // Without a connection, stop checking. The next subscribe starts the checks again.

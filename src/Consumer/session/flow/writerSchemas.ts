@@ -10,14 +10,14 @@ import type * as Fiber from "effect/Fiber"
 import * as Random from "effect/Random"
 import { versionOf } from "../../../Client/schemas/schemas.ts"
 import * as Backoff from "../../../Client/sessions/backoff.ts"
-import type { SessionState } from "../../../Client/sessions/sessionState.ts"
 import { identityOf, type SchemaInfo } from "../../../Codec/schemaInfo.ts"
-import type { RunFork } from "../../../internal/runFork.ts"
 import { withTimeLimit } from "../../../internal/withTimeLimit.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../../PulsarError.ts"
 import * as TopicName from "../../../TopicName.ts"
 import { logWarning } from "../../../Warnings/log.ts"
+import type { DeliveredEntry, SchemaLookup } from "../../messages/deliveredEntry.ts"
+import type { Queued } from "../../messages/messageQueue.ts"
 import {
   type SchemaAnswer,
   type SchemaCache,
@@ -25,13 +25,7 @@ import {
   SchemaVersion,
   writerSchemaProperty
 } from "../../messages/schemaCache.ts"
-
-/** The fields of a delivered entry that identify its schema. */
-interface Entry {
-  readonly metadata: ReadonlyArray<MessageMetadata>
-  schemaSource: SchemaSource | undefined
-  readonly isOfEarlierCluster?: boolean
-}
+import { SessionComponent } from "../sessionComponent.ts"
 
 export interface SchemaSettings {
   readonly cache: SchemaCache
@@ -51,37 +45,23 @@ const warnEveryAttempts = 10
 const plainBytes: SchemaSource = { answer: {} }
 const unreadable = (message: string): SchemaSource => ({ answer: { error: new PulsarError.DecodeError({ message }) } })
 
-export class WriterSchemas {
-  private readonly topic: string
-  private readonly settings: SchemaSettings
-  private readonly sessionState: SessionState
-  private readonly runFork: RunFork
+export class WriterSchemas extends SessionComponent<SchemaSettings> implements SchemaLookup {
+  private readonly topic = this.settings.baseTopic
+  private readonly sessionState = this.deps.subscription.sessionState
   private waiting: Fiber.Fiber<void> | undefined
 
-  constructor(
-    baseTopic: string,
-    settings: SchemaSettings,
-    sessionState: SessionState,
-    runFork: WriterSchemas["runFork"]
-  ) {
-    this.topic = baseTopic
-    this.settings = settings
-    this.sessionState = sessionState
-    this.runFork = runFork
-  }
-
-  sourceOf(entry: Entry): SchemaSource {
+  sourceOf(entry: DeliveredEntry): SchemaSource {
     if (entry.schemaSource?.answer !== undefined) return entry.schemaSource
     const source = entry.schemaSource ?? this.findSource(entry.metadata[0])
     // After a cluster switch, don't look up the schema of an older message: on the new cluster its version number may name
     // another schema.
-    return entry.schemaSource = source instanceof SchemaVersion && entry.isOfEarlierCluster === true
+    return entry.schemaSource = source instanceof SchemaVersion && entry.isOfEarlierCluster
       ? unreadable("the writer's schema is on the cluster that the client has left")
       : source
   }
 
   private findSource({ properties, schemaId, schemaVersion }: MessageMetadata): SchemaSource {
-    const { cache } = this.settings
+    const { cache } = this.deps
     if (schemaId.length > 0) return unreadable("the writer's schema is kept in a registry outside Pulsar")
     if (schemaVersion.length > 0) {
       const version = versionOf(schemaVersion)
@@ -99,16 +79,16 @@ export class WriterSchemas {
    * `onAnswer` when it has arrived.
    */
   countReady(
-    messages: ReadonlyArray<{ readonly _tag: string; readonly received: Entry }>,
+    messages: ReadonlyArray<Queued>,
     onAnswer: () => void
   ): number {
-    if (!this.settings.isNeeded) return messages.length
+    if (!this.deps.isNeeded) return messages.length
     const count = messages.findIndex(({ _tag, received }) =>
       _tag !== "Incomplete" && this.sourceOf(received).answer === undefined
     )
     if (count < 0) return messages.length
     // Yield first, so that `onAnswer` is never called inside this call.
-    this.waiting ??= this.runFork(Effect.yieldNow.pipe(
+    this.waiting ??= this.deps.runFork(Effect.yieldNow.pipe(
       Effect.andThen(this.awaitAnswer(messages[count].received)),
       Effect.map(() => {
         this.waiting = undefined
@@ -121,7 +101,7 @@ export class WriterSchemas {
   }
 
   /** Requests an entry's schema until the broker answers. Fails only when the session has ended. */
-  private awaitAnswer(entry: Entry): Effect.Effect<SchemaAnswer, PulsarError.PulsarError> {
+  private awaitAnswer(entry: DeliveredEntry): Effect.Effect<SchemaAnswer, PulsarError.PulsarError> {
     const source = this.sourceOf(entry)
     if (!(source instanceof SchemaVersion)) return Effect.succeed(source.answer)
     return Effect.gen({ self: this }, function*() {
@@ -135,18 +115,18 @@ export class WriterSchemas {
             `${source.topic}: messages wait for schema version ${source.version}: ${result.failure.reason.message}`
           )
         }
-        yield* Effect.sleep(Backoff.delayMillis(this.settings.backoff, attempt, yield* Random.next))
+        yield* Effect.sleep(Backoff.delayMillis(this.deps.backoff, attempt, yield* Random.next))
       }
       return source.answer
     })
   }
 
-  schemaOf(entry: Entry): Effect.Effect<SchemaInfo | undefined, PulsarError.PulsarError> {
+  schemaOf(entry: DeliveredEntry): Effect.Effect<SchemaInfo | undefined, PulsarError.PulsarError> {
     return Effect.flatMap(
       Effect.suspend(() => {
         const { answer } = this.sourceOf(entry)
         if (answer !== undefined) return Effect.succeed(answer)
-        return withTimeLimit(this.awaitAnswer(entry), this.settings.operationTimeout, "getSchema", this.topic)
+        return withTimeLimit(this.awaitAnswer(entry), this.deps.operationTimeout, "getSchema", this.topic)
       }),
       ({ error, schema }) =>
         error === undefined ? Effect.succeed(schema) : Effect.fail(PulsarError.make("getSchema", error, this.topic))
@@ -157,7 +137,7 @@ export class WriterSchemas {
    * Requests a schema version again after a message failed to decode with the cached schema `used`. Returns the broker's
    * schema if it differs, as after the topic was recreated.
    */
-  recheck(entry: Entry, used: SchemaInfo): Effect.Effect<SchemaInfo | undefined> {
+  recheck(entry: DeliveredEntry, used: SchemaInfo): Effect.Effect<SchemaInfo | undefined> {
     const source = this.sourceOf(entry)
     const { connection } = this.sessionState
     const asked = source instanceof SchemaVersion && connection !== undefined && source.doubt()
@@ -177,6 +157,6 @@ export class WriterSchemas {
 
   /** Drops the topic's cached schemas after a subscribe, because the topic may have been recreated. */
   onSubscribed(): void {
-    this.settings.cache.forgetTopic(this.topic)
+    this.deps.cache.forgetTopic(this.topic)
   }
 }

@@ -95,7 +95,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   /** Schedules the redelivery of all entries of a message, after no less than `atLeast` milliseconds. */
   scheduleRedelivery(entries: ReadonlyArray<EntryId>, redeliveryCount: number, atLeast?: number): void {
     this.nacks.schedule(entries, redeliveryCount, this.deps.timers.now, atLeast)
-    this.deps.timers.setAt("nack", this.nacks.nextDue)
+    this.deps.timers.setAt(this.redeliverNacked, this.nacks.nextDue)
   }
 
   /** Whether a nacked message awaits its redelivery request. */
@@ -109,9 +109,9 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   }
 
   /** Redelivers the messages whose nack delay is over. */
-  redeliverNacked(now: number): void {
+  private readonly redeliverNacked = (now: number): void => {
     const due = this.nacks.takeEntries(now)
-    this.deps.timers.setAt("nack", this.nacks.nextDue)
+    this.deps.timers.setAt(this.redeliverNacked, this.nacks.nextDue)
     this.redeliver(due)
   }
 
@@ -128,7 +128,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   private restartAckTimeout(received: DeliveredEntry): void {
     const { timers } = this.deps
     const timeout = this.settings.ackTimeoutOf!(received.redeliveryCount)
-    timers.setAt("ackTimeout", this.unacked.add(received.entries, timers.now, timeout, received))
+    timers.setAt(this.redeliverLate, this.unacked.add(received.entries, timers.now, timeout, received))
   }
 
   private stopAckTimeout(entries: ReadonlyArray<EntryId>): void {
@@ -136,13 +136,13 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   }
 
   /** Redelivers the entries whose ack timeout is over. */
-  redeliverLate(now: number): void {
+  private readonly redeliverLate = (now: number): void => {
     const late: Array<DeliveredEntry> = []
     for (const { value: received } of this.unacked.takeDue(now)) {
       if (received.isTimeoutSuspended) this.restartAckTimeout(received)
       else late.push(received)
     }
-    this.deps.timers.setAt("ackTimeout", this.unacked.nextDue)
+    this.deps.timers.setAt(this.redeliverLate, this.unacked.nextDue)
     this.timeOut(late)
   }
 
