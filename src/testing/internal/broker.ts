@@ -83,7 +83,7 @@ interface HeldReceipt {
   readonly topic: Topic
   readonly command: BaseCommandInput
   readonly stored: () => void
-  /** What must not overtake the receipt. */
+  /** The commands that are sent after this receipt, because they must not overtake it. */
   readonly followers?: Array<BaseCommandInput>
 }
 
@@ -133,6 +133,16 @@ export class Receipts {
     }
   }
 }
+
+const closeProducerCommand = (producerId: number, assignedBrokerServiceUrl?: string): BaseCommandInput => ({
+  type: CommandType.CLOSE_PRODUCER,
+  closeProducer: { producerId, requestId: noRequest, assignedBrokerServiceUrl }
+})
+
+const closeConsumerCommand = (consumerId: number, assignedBrokerServiceUrl?: string): BaseCommandInput => ({
+  type: CommandType.CLOSE_CONSUMER,
+  closeConsumer: { consumerId, requestId: noRequest, assignedBrokerServiceUrl }
+})
 
 interface Watch {
   readonly type: CommandName
@@ -185,10 +195,6 @@ export class Broker {
     return () => this.watches.delete(watch)
   }
 
-  violated(violation: Violation): void {
-    this.violations.push(violation)
-  }
-
   /** Checks credentials. Returns the reason for rejecting them, or undefined if they are valid. */
   authenticate(method: string, data: Uint8Array): string | undefined {
     if (this.token === undefined) return undefined
@@ -218,11 +224,7 @@ export class Broker {
     const to = typeof name === "string" ? this.cluster.migrated.get(name) : undefined
     if (to === undefined) return false
     this.sayMigrated(link, kind, id, to)
-    link.send(
-      kind === "producer"
-        ? { type: CommandType.CLOSE_PRODUCER, closeProducer: { producerId: id, requestId: noRequest } }
-        : { type: CommandType.CLOSE_CONSUMER, closeConsumer: { consumerId: id, requestId: noRequest } }
-    )
+    link.send(kind === "producer" ? closeProducerCommand(id) : closeConsumerCommand(id))
     return true
   }
 
@@ -244,10 +246,7 @@ export class Broker {
   closeProducer(connection: BrokerConnection, id: number, assignedUrl: string | undefined): void {
     const place = connection.producers.get(id)
     if (place === undefined) return
-    connection.send({
-      type: CommandType.CLOSE_PRODUCER,
-      closeProducer: { producerId: id, requestId: noRequest, assignedBrokerServiceUrl: assignedUrl }
-    })
+    connection.send(closeProducerCommand(id, assignedUrl))
     connection.producerClosed(id)
     place.topic.removeProducer(connection, id)
   }
@@ -264,45 +263,34 @@ export class Broker {
     id: number,
     assignedUrl?: string
   ): void {
-    connection.send({
-      type: CommandType.CLOSE_CONSUMER,
-      closeConsumer: { consumerId: id, requestId: noRequest, assignedBrokerServiceUrl: assignedUrl }
-    })
+    connection.send(closeConsumerCommand(id, assignedUrl))
     connection.consumerClosed(id)
   }
 
-  /** Closes a topic's producers and then its consumers. The caller cleans up the topic's state. */
-  sayTopicClosed(topic: Topic, assignedUrl: string | undefined, isTold: { consumers: boolean }): void {
+  /** Tells a topic's producers that they are closed. The caller removes them from the topic. */
+  private sayProducersClosed(topic: Topic, assignedUrl?: string): void {
     // Producers that wait for exclusive access are not notified (seen on 4.0.8).
     for (const { id, link } of topic.producers.values()) {
-      link.send({
-        type: CommandType.CLOSE_PRODUCER,
-        closeProducer: { producerId: id, requestId: noRequest, assignedBrokerServiceUrl: assignedUrl }
-      })
+      link.send(closeProducerCommand(id, assignedUrl))
       link.producerClosed(id)
-    }
-    if (!isTold.consumers) return
-    for (const subscription of topic.subscriptions.values()) {
-      for (const { id, link } of subscription.consumers) this.sayConsumerClosed(link, id, assignedUrl)
     }
   }
 
   unload(topic: Topic, assignedUrl: string | undefined): void {
-    this.sayTopicClosed(topic, assignedUrl, { consumers: true })
+    this.sayProducersClosed(topic, assignedUrl)
+    for (const { id, link } of topic.consumers) this.sayConsumerClosed(link, id, assignedUrl)
     topic.reload()
   }
 
   migrate(topic: Topic, to: Urls): void {
     this.cluster.migrated.set(topic.name, to)
     for (const { id, link } of topic.producers.values()) this.sayMigrated(link, "producer", id, to)
-    for (const { consumers } of topic.subscriptions.values()) {
-      for (const { id, link } of consumers) this.sayMigrated(link, "consumer", id, to)
-    }
+    for (const { id, link } of topic.consumers) this.sayMigrated(link, "consumer", id, to)
     this.unload(topic, undefined)
   }
 
   terminate(topic: Topic): void {
-    this.sayTopicClosed(topic, undefined, { consumers: false })
+    this.sayProducersClosed(topic)
     topic.terminate()
   }
 
@@ -314,8 +302,7 @@ export class Broker {
 
   /** A real broker confirms every stored entry before it closes the producer, and clients rely on that. */
   closeSealed(link: Pick<Link, "send" | "producerClosed">, producerId: number, topic: Topic): void {
-    const closeProducer = { producerId, requestId: noRequest }
-    this.receipts.sendBehind(link, topic, { type: CommandType.CLOSE_PRODUCER, closeProducer })
+    this.receipts.sendBehind(link, topic, closeProducerCommand(producerId))
     link.producerClosed(producerId)
   }
 

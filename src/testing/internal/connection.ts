@@ -4,12 +4,7 @@
  */
 import * as Frame from "../../Protocol/frame.ts"
 import { FrameSplitter } from "../../Protocol/frameSplitter.ts"
-import type {
-  BaseCommand,
-  BaseCommandInput,
-  CommandConnect,
-  MessageMetadata
-} from "../../Protocol/PulsarApiGenerated.js"
+import type { BaseCommand, BaseCommandInput, CommandConnect } from "../../Protocol/PulsarApiGenerated.js"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import type { Broker, BrokerConnection, ConsumerPlace, ProducerPlace } from "./broker.ts"
 import type { ViolationKind } from "./consumer.ts"
@@ -50,12 +45,12 @@ export class Connection implements BrokerConnection, Session {
   readonly consumers = new Map<number, ConsumerPlace>()
   readonly creating = new Map<string, Creation>()
   readonly wire: Wire
+  clientInfo: CommandConnect | undefined
   private readonly handlers: Handlers
   private readonly recentlyClosed = new Map<number, number>()
   private readonly splitter: FrameSplitter
   private readonly outbox: Outbox
   private state: "Fresh" | "Connected" | "Closed" = "Fresh"
-  private connect: CommandConnect | undefined
   private cancelDeadline: (() => void) | undefined
   private cancelKeepAlive: (() => void) | undefined
   private heard = true
@@ -79,38 +74,28 @@ export class Connection implements BrokerConnection, Session {
     return this.state !== "Closed"
   }
 
-  get clientInfo(): CommandConnect | undefined {
-    return this.connect
-  }
-
   // ---- receiving
 
   receive(chunk: Uint8Array): void {
     const error = this.splitter.push(chunk, (frame) => this.onFrame(frame))
     if (error === undefined || !this.isOpen) return
-    this.violation(error.kind === "TooLarge" ? "FrameTooLarge" : "MalformedFrame", error.message)
-    this.close()
+    this.hangUp(error.kind === "TooLarge" ? "FrameTooLarge" : "MalformedFrame", error.message)
   }
 
   private onFrame(frame: Uint8Array): void {
     if (!this.isOpen) return
     const decoded = Frame.decodeFrame(frame)
-    if (decoded._tag === "Failure") {
-      this.violation("MalformedFrame", decoded.failure.message)
-      return this.close()
-    }
+    if (decoded._tag === "Failure") return this.hangUp("MalformedFrame", decoded.failure.message)
     const { body, command } = decoded.success
     this.heard = true
     // Any bytes from the client count as a sign of life.
     this.settleLiveness(true)
     const name = nameOf(command)
-    if (name === undefined) {
-      this.violation("UnknownCommand", `a command of type ${command.type}`)
-      return this.close()
-    }
+    if (name === undefined) return this.hangUp("UnknownCommand", `a command of type ${command.type}`)
     const entry = command.send == null ? undefined : Frame.decodeEntry(body)
     const received: Received = { body, entry }
-    // An idle consumer asks for the topic's end by acknowledging nothing. Tests that count or script acknowledgements don't mean that.
+    // An idle consumer asks for the topic's end with an empty ACK. It bypasses the log and the script, so that tests which
+    // count or script acknowledgements see only real ones.
     if (command.ack?.messageId.length === 0 && !Object.hasOwn(command.ack, "requestId")) {
       return this.handle(name, command, received)
     }
@@ -122,14 +107,14 @@ export class Connection implements BrokerConnection, Session {
   }
 
   private record(name: CommandName, command: BaseCommand, { body, entry }: Received): ReceivedCommand {
-    const metadata: MessageMetadata | undefined = entry?._tag === "Success" ? entry.success.metadata : undefined
+    const decoded = entry?._tag === "Success" ? entry.success : undefined
     const logged: ReceivedCommand = {
       type: name,
       command,
       connection: this.id,
       at: this.broker.now(),
-      metadata,
-      payloadSize: entry?._tag === "Success" ? entry.success.payload.length : 0,
+      metadata: decoded?.metadata,
+      payloadSize: decoded?.payload.length ?? 0,
       body: this.broker.options.recordBodies && body !== undefined ? new Uint8Array(body) : undefined
     }
     this.broker.commands.push(logged)
@@ -147,7 +132,7 @@ export class Connection implements BrokerConnection, Session {
         return
       case "Reply": {
         // Remember the client's CONNECT even when a test's script, and not the broker, answers the handshake.
-        this.connect ??= received.command.connect ?? undefined
+        this.clientInfo ??= received.command.connect ?? undefined
         const answers = action.answers(received)
         for (const answer of Array.isArray(answers) ? answers : [answers]) this.send(answer)
         return
@@ -159,7 +144,7 @@ export class Connection implements BrokerConnection, Session {
         return
       }
       case "Run": {
-        this.connect ??= received.command.connect ?? undefined
+        this.clientInfo ??= received.command.connect ?? undefined
         const effect = action.run({ received, connection: this, handle })
         if (effect !== undefined) this.broker.fork(effect)
       }
@@ -171,17 +156,11 @@ export class Connection implements BrokerConnection, Session {
     if (command.authResponse != null) {
       return this.onAuthResponse(command.authResponse.response?.authMethodName, command.authResponse.response?.authData)
     }
-    if (this.state !== "Connected") {
-      this.violation("CommandBeforeConnect", name)
-      return this.close()
-    }
+    if (this.state !== "Connected") return this.hangUp("CommandBeforeConnect", name)
     if (command.ping != null) return this.send({ type: type.PONG, pong: {} })
     if (command.pong != null) return
     const handler = this.handlers[name]
-    if (handler === undefined) {
-      this.violation("UnknownCommand", name)
-      return this.close()
-    }
+    if (handler === undefined) return this.hangUp("UnknownCommand", name)
     handler(this, command, received)
     if (name !== "SEND") this.broker.cluster.scalable.lookForDrained()
   }
@@ -189,22 +168,16 @@ export class Connection implements BrokerConnection, Session {
   // ---- handshake
 
   private onConnect(connect: CommandConnect): void {
-    if (this.state === "Connected") {
-      this.violation("SecondConnect", "a second CONNECT")
-      return this.close()
-    }
-    this.connect = connect
+    if (this.state === "Connected") return this.hangUp("SecondConnect", "a second CONNECT")
+    this.clientInfo = connect
     this.admit(connect.authMethodName, connect.authData)
   }
 
-  private onAuthResponse(method: string | undefined, data: Uint8Array | undefined): void {
-    if (this.connect === undefined) {
-      this.violation("CommandBeforeConnect", "AUTH_RESPONSE")
-      return this.close()
-    }
-    if (this.state === "Fresh") return this.admit(method ?? "", data ?? new Uint8Array())
+  private onAuthResponse(method = "", data: Uint8Array = nothing): void {
+    if (this.clientInfo === undefined) return this.hangUp("CommandBeforeConnect", "AUTH_RESPONSE")
+    if (this.state === "Fresh") return this.admit(method, data)
     this.cancelDeadline?.()
-    const refused = this.broker.authenticate(method ?? "", data ?? new Uint8Array())
+    const refused = this.broker.authenticate(method, data)
     if (refused !== undefined) this.refuse(refused)
   }
 
@@ -218,7 +191,7 @@ export class Connection implements BrokerConnection, Session {
       type: type.CONNECTED,
       connected: {
         serverVersion,
-        protocolVersion: Math.min(this.connect?.protocolVersion ?? 0, latestProtocol),
+        protocolVersion: Math.min(this.clientInfo?.protocolVersion ?? 0, latestProtocol),
         maxMessageSize,
         featureFlags: {
           supportsTopicWatchers: topicWatchers,
@@ -250,7 +223,7 @@ export class Connection implements BrokerConnection, Session {
         serverVersion: this.broker.options.serverVersion,
         protocolVersion: latestProtocol,
         challenge: {
-          authMethodName: this.connect?.authMethodName ?? "token",
+          authMethodName: this.clientInfo?.authMethodName ?? "token",
           authData: new TextEncoder().encode("PulsarAuthRefresh")
         }
       }
@@ -261,10 +234,7 @@ export class Connection implements BrokerConnection, Session {
 
   private keepAlive(): void {
     this.cancelKeepAlive = this.broker.schedule(this.broker.options.keepAliveMillis, () => {
-      if (!this.heard) {
-        this.violation("NoPong", "nothing was heard since the last ping")
-        return this.close()
-      }
+      if (!this.heard) return this.hangUp("NoPong", "nothing was heard since the last ping")
       this.heard = false
       this.send({ type: type.PING, ping: {} })
       this.keepAlive()
@@ -279,8 +249,7 @@ export class Connection implements BrokerConnection, Session {
     if (this.liveness.length > 1) return
     this.send({ type: type.PING, ping: {} })
     this.cancelLiveness = this.broker.schedule(livenessMillis, () => {
-      this.violation("NoPong", "the holder of an exclusive place did not answer a ping")
-      this.close()
+      this.hangUp("NoPong", "the holder of an exclusive place did not answer a ping")
     })
   }
 
@@ -331,7 +300,13 @@ export class Connection implements BrokerConnection, Session {
   }
 
   violation(kind: ViolationKind, message: string): void {
-    this.broker.violated({ kind, message, connection: this.id, at: this.broker.now() })
+    this.broker.violations.push({ kind, message, connection: this.id, at: this.broker.now() })
+  }
+
+  /** Records a violation for which a real broker closes the connection, and closes it. */
+  hangUp(kind: ViolationKind, message: string): void {
+    this.violation(kind, message)
+    this.close()
   }
 
   // ---- sending
@@ -346,7 +321,7 @@ export class Connection implements BrokerConnection, Session {
   sendEntry(command: BaseCommandInput, body: Uint8Array, messageIndex = 0, storedAt = 0): void {
     if (!this.isOpen || this.muted) return
     const head = Frame.encodeCommand(command)
-    const extra = this.broker.options.brokerEntryMetadata && this.connect?.featureFlags?.supportsBrokerEntryMetadata
+    const extra = this.broker.options.brokerEntryMetadata && this.clientInfo?.featureFlags?.supportsBrokerEntryMetadata
       ? brokerEntryMetadata(messageIndex, storedAt)
       : nothing
     new DataView(head.buffer, head.byteOffset).setUint32(0, head.length - 4 + extra.length + body.length)
@@ -357,6 +332,10 @@ export class Connection implements BrokerConnection, Session {
 
   sendBytes(bytes: Uint8Array): void {
     if (this.isOpen) this.outbox.push(bytes)
+  }
+
+  sendSuccess(requestId: RequestId): void {
+    this.send({ type: type.SUCCESS, success: { requestId } })
   }
 
   sendError(requestId: RequestId, error: ServerErrorName | number, message: string): void {

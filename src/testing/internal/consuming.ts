@@ -14,12 +14,12 @@ import type {
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../Protocol/uint64.ts"
 import type { ConsumerPlace } from "./broker.ts"
-import type { Connection, Handler } from "./connection.ts"
+import type { Connection, Handler, Handlers } from "./connection.ts"
 import { Consumer, subTypes } from "./consumer.ts"
 import { type EntryLog, type Position, positionOf } from "./entryLog.ts"
 import { type Refusal, refusal } from "./refusal.ts"
 import { takesSchema } from "./requests.ts"
-import { type CommandName, noRequest } from "./script.ts"
+import { noRequest } from "./script.ts"
 import type { KeyPolicy } from "./sharedDispatcher.ts"
 import type { Topic } from "./topic.ts"
 
@@ -27,9 +27,6 @@ const validationErrors = Object.keys(pulsar.proto.CommandAck.ValidationError)
 
 /** Encodes an unsigned 64-bit field, in which -1 is sent as 2^64-1. */
 const u64 = (value: number): U64Input => value < 0 ? noRequest : value
-
-const success = (connection: Connection, requestId: Long): void =>
-  connection.send({ type: CommandType.SUCCESS, success: { requestId } })
 
 /** The first index that a consumer can read at or after a position. */
 const indexOf = (log: EntryLog, position: Position, readsCompacted: boolean): number =>
@@ -49,8 +46,7 @@ const startMark = (log: EntryLog, subscribe: CommandSubscribe, now: number): num
   // A start message id can reach compacted entries that lie before the first stored ledger. The initial position `Earliest`
   // can't.
   const index = indexOf(log, start, subscribe.readCompacted)
-  if (start.ledgerId < 0) return index - 1
-  if (index < log.end) return index - 1
+  if (start.ledgerId < 0 || index < log.end) return index - 1
   // A start message id past the topic's end is ignored, and the initial position decides. The exception is the id of the very
   // next entry.
   const last = log.position(log.end - 1)
@@ -121,15 +117,14 @@ const conflict = (topic: Topic, subscribe: CommandSubscribe): Refusal | undefine
  * first schema of such a topic.
  */
 const isInUse = (topic: Topic): boolean =>
-  topic.log.end > 0 || topic.producers.size > 0 ||
-  [...topic.subscriptions.values()].some(({ consumers }) => consumers.some(({ isAutoConsume }) => !isAutoConsume))
+  topic.log.end > 0 || topic.producers.size > 0 || topic.consumers.some(({ isAutoConsume }) => !isAutoConsume)
 
 const onSubscribe: Handler = (connection, command) => {
   const subscribe = command.subscribe!
   const { requestId } = subscribe
   const id = Uint64.toNumber(subscribe.consumerId)
   const { broker } = connection
-  if (connection.consumers.has(id)) return success(connection, requestId)
+  if (connection.consumers.has(id)) return connection.sendSuccess(requestId)
   if (broker.sendAway(connection, "consumer", id, subscribe.topic)) return
   const topic = broker.topicFor(subscribe.topic, subscribe.forceTopicCreation)
   if ("_tag" in topic) return connection.sendError(requestId, topic.error, topic.message)
@@ -180,7 +175,7 @@ const onSubscribe: Handler = (connection, command) => {
     })
     connection.consumers.set(id, { consumer, subscription, topic })
     subscription.add(consumer, type, keyPolicy(subscribe.keySharedMeta))
-    success(connection, requestId)
+    connection.sendSuccess(requestId)
     connection.afterFlush(() => {
       consumer.subscribed = true
     })
@@ -197,8 +192,7 @@ const onFlow: Handler = (connection, { flow }) => {
     return
   }
   if (messagePermits === 0) {
-    connection.violation("FlowOfZero", `FLOW of 0 permits for consumer ${id}`)
-    return connection.close()
+    return connection.hangUp("FlowOfZero", `FLOW of 0 permits for consumer ${id}`)
   }
   if (!place.consumer.subscribed) return tooEarly(connection, id)
   place.consumer.grant(messagePermits)
@@ -234,7 +228,7 @@ const onSeek: Handler = (connection, { seek }) => {
   const place = find(connection, consumerId, requestId)
   if (place === undefined) return
   const { isPersistent, log } = place.topic
-  if (!isPersistent) return success(connection, requestId)
+  if (!isPersistent) return connection.sendSuccess(requestId)
   let index: number
   if (messageId != null) index = indexOf(log, positionOf(messageId), place.consumer.readsCompacted)
   else if (Object.hasOwn(seek!, "messagePublishTime")) index = log.firstPublishedAt(Uint64.toNumber(messagePublishTime))
@@ -245,7 +239,7 @@ const onSeek: Handler = (connection, { seek }) => {
   for (const { id, link } of place.subscription.moveTo(index, left)) {
     connection.broker.sayConsumerClosed(link, id)
   }
-  success(connection, requestId)
+  connection.sendSuccess(requestId)
 }
 
 const onUnsubscribe: Handler = (connection, { unsubscribe }) => {
@@ -262,10 +256,10 @@ const onUnsubscribe: Handler = (connection, { unsubscribe }) => {
   subscription.removeAll()
   topic.subscriptions.delete(subscription.name)
   connection.consumerClosed(consumer.id)
-  success(connection, requestId)
+  connection.sendSuccess(requestId)
 }
 
-export const consuming: { readonly [Name in CommandName]?: Handler } = {
+export const consuming: Handlers = {
   SUBSCRIBE: onSubscribe,
   FLOW: onFlow,
   ACK: onAck,
@@ -289,7 +283,7 @@ export const consuming: { readonly [Name in CommandName]?: Handler } = {
     connection.creating.get(`consumer ${id}`)?.cancel()
     const place = connection.consumers.get(id)
     connection.consumerClosed(id)
-    success(connection, requestId)
+    connection.sendSuccess(requestId)
     if (place !== undefined) place.topic.removeConsumer(place.subscription, place.consumer)
   },
 

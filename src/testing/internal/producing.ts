@@ -6,13 +6,13 @@ import { CommandType } from "../../Protocol/frame.ts"
 import type { CommandSend, Long, MessageMetadata, U64Input } from "../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../Protocol/uint64.ts"
 import type { ProducerPlace } from "./broker.ts"
-import type { Connection, Handler } from "./connection.ts"
+import type { Connection, Handler, Handlers } from "./connection.ts"
 import { codeOf, type ServerErrorName } from "./refusal.ts"
 import { takesSchema } from "./requests.ts"
-import { type CommandName, noRequest } from "./script.ts"
-import { accessModes, type Producer, type ProducerOptions, type Topic } from "./topic.ts"
+import { noRequest } from "./script.ts"
+import { accessModes, type Producer, type ProducerOptions } from "./topic.ts"
 
-const sendSuccess = (
+const sendProducerSuccess = (
   connection: Connection,
   requestId: Long,
   producer: Pick<Producer, "name">,
@@ -41,7 +41,7 @@ const onProducer: Handler = (connection, command) => {
   const id = Uint64.toNumber(request.producerId)
   const { broker } = connection
   const live = connection.producers.get(id)
-  if (live !== undefined) return sendSuccess(connection, requestId, live.producer)
+  if (live !== undefined) return sendProducerSuccess(connection, requestId, live.producer)
 
   if (broker.sendAway(connection, "producer", id, request.topic)) return
   const topic = broker.topicFor(request.topic, true)
@@ -76,7 +76,7 @@ const onProducer: Handler = (connection, command) => {
     connection.producers.set(id, { producer: topic.producers.get(options.name)!, topic })
     connection.producerOpened(id)
     const lastSequenceId = topic.lastSequenceId(options.name)
-    sendSuccess(connection, requestId, options, { lastSequenceId, topicEpoch, schemaVersion })
+    sendProducerSuccess(connection, requestId, options, { lastSequenceId, topicEpoch, schemaVersion })
   }
   const refuse = (error: ServerErrorName | number, message: string): void => {
     connection.creating.delete(`producer ${id}`)
@@ -89,7 +89,7 @@ const onProducer: Handler = (connection, command) => {
       case "Added":
         return open(added.topicEpoch)
       case "Waiting":
-        return sendSuccess(connection, requestId, options, { schemaVersion, producerReady: false })
+        return sendProducerSuccess(connection, requestId, options, { schemaVersion, producerReady: false })
       case "Refusal":
         return refuse(added.error, added.message)
       case "Held": {
@@ -108,34 +108,19 @@ const onProducer: Handler = (connection, command) => {
   add()
 }
 
-const sendError = (
-  connection: Connection,
-  { producerId }: CommandSend,
-  sequenceId: U64Input,
-  error: ServerErrorName,
-  message: string
-): void =>
-  connection.send({
-    type: CommandType.SEND_ERROR,
-    sendError: { producerId, sequenceId, error: codeOf(error), message }
-  })
+const sendError = ({ producerId }: CommandSend, sequenceId: number, error: ServerErrorName, message: string) => ({
+  type: CommandType.SEND_ERROR,
+  sendError: { producerId, sequenceId, error: codeOf(error), message }
+})
 
 /**
  * The first send to a sealed segment fences it. The sends behind it are refused at once, and so before the first one, whose
  * error follows the CLOSE_PRODUCER.
  */
-const refuseSealed = (
-  connection: Connection,
-  place: ProducerPlace,
-  { producerId }: CommandSend,
-  sequenceId: number
-) => {
+const refuseSealed = (connection: Connection, place: ProducerPlace, send: CommandSend, sequenceId: number) => {
   const { broker } = connection
   const fail = (error: ServerErrorName, message: string) =>
-    broker.receipts.sendBehind(connection, place.topic, {
-      type: CommandType.SEND_ERROR,
-      sendError: { producerId, sequenceId, error: codeOf(error), message }
-    })
+    broker.receipts.sendBehind(connection, place.topic, sendError(send, sequenceId, error, message))
   if (place.isFenced) return fail("PersistenceError", "Attempted to use a fenced managed ledger")
   place.isFenced = true
   connection.afterFlush(() => {
@@ -152,15 +137,14 @@ const onSend: Handler = (connection, command, { body, entry }) => {
     // Ignore a SEND for a producer that the broker has just closed, because the client may not have read the CLOSE_PRODUCER
     // yet.
     if (connection.isRecentlyClosed(id)) return
-    connection.violation("SendToUnknownProducer", `SEND for producer ${id}`)
-    return connection.close()
+    return connection.hangUp("SendToUnknownProducer", `SEND for producer ${id}`)
   }
   const { producer, topic } = place
   const sequenceId = Uint64.toNumber(send.sequenceId)
   const isRange = Object.hasOwn(send, "highestSequenceId") && sequenceId <= Uint64.toNumber(send.highestSequenceId)
   const highest = isRange ? Uint64.toNumber(send.highestSequenceId) : sequenceId
   const highestField = isRange ? send.highestSequenceId : noRequest
-  const fail = (error: ServerErrorName, message: string) => sendError(connection, send, highest, error, message)
+  const fail = (error: ServerErrorName, message: string) => connection.send(sendError(send, highest, error, message))
 
   if (entry?._tag !== "Success" || body === undefined) {
     const reason = entry?._tag === "Failure" ? entry.failure.message : "no entry"
@@ -168,8 +152,7 @@ const onSend: Handler = (connection, command, { body, entry }) => {
       connection.violation("ChecksumMismatch", reason)
       return fail("ChecksumError", "Checksum failed on the broker")
     }
-    connection.violation("MalformedFrame", reason)
-    return connection.close()
+    return connection.hangUp("MalformedFrame", reason)
   }
   const { metadata, payload } = entry.success
   check(connection, send, metadata)
@@ -198,7 +181,8 @@ const onSend: Handler = (connection, command, { body, entry }) => {
         `[${topic.name}][${producer.name}]Cannot determine whether the message is a duplicate at this time`
       )
     case "new": {
-      const { entryId, index, ledgerId } = store(connection, topic, metadata, body, payload.length)
+      const { entryId, index, ledgerId } = topic.append(metadata, body, payload.length)
+      connection.broker.cluster.stored(body.length)
       if (transaction !== undefined) topic.transactions.add(transaction, index)
       producer.messagesIn += send.numMessages
       const isMiddleChunk = send.isChunk && metadata.chunkId !== metadata.numChunksFromMsg - 1
@@ -213,18 +197,6 @@ const onSend: Handler = (connection, command, { body, entry }) => {
   }
 }
 
-const store = (
-  { broker }: Connection,
-  topic: Topic,
-  metadata: MessageMetadata,
-  body: Uint8Array,
-  payloadSize: number
-) => {
-  const entry = topic.append(metadata, body, payloadSize)
-  broker.cluster.stored(body.length)
-  return entry
-}
-
 /** Records violations in a SEND that a real broker would accept, but no client should send. */
 const check = (connection: Connection, send: CommandSend, metadata: MessageMetadata): void => {
   if (Object.hasOwn(metadata, "numMessagesInBatch") && metadata.numMessagesInBatch !== send.numMessages) {
@@ -236,7 +208,7 @@ const check = (connection: Connection, send: CommandSend, metadata: MessageMetad
   }
 }
 
-export const producing: { readonly [Name in CommandName]?: Handler } = {
+export const producing: Handlers = {
   PRODUCER: onProducer,
   SEND: onSend,
 
@@ -247,6 +219,6 @@ export const producing: { readonly [Name in CommandName]?: Handler } = {
     const place = connection.producers.get(id)
     connection.producers.delete(id)
     place?.topic.removeProducer(connection, id)
-    connection.send({ type: CommandType.SUCCESS, success: { requestId } })
+    connection.sendSuccess(requestId)
   }
 }

@@ -5,10 +5,9 @@ import { fromWire } from "../../Codec/schemaInfo.ts"
 import { CommandType } from "../../Protocol/frame.ts"
 import type { Schema } from "../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../Protocol/uint64.ts"
-import type { Connection, Handler } from "./connection.ts"
+import type { Connection, Handlers } from "./connection.ts"
 import { topicsHash } from "./hash.ts"
 import { codeOf, refusal } from "./refusal.ts"
-import type { CommandName } from "./script.ts"
 import { partitionOf, type Topic } from "./topic.ts"
 
 /**
@@ -24,11 +23,6 @@ const patternOf = (pattern: string): RegExp | undefined => {
   }
 }
 
-const hangUp = (connection: Connection, why: string): void => {
-  connection.violation("MalformedFrame", why)
-  connection.close()
-}
-
 /**
  * False for a schema that gets no response: Pulsar disconnects for an unknown type, and stays silent for invalid
  * KEY_VALUE data.
@@ -36,7 +30,7 @@ const hangUp = (connection: Connection, why: string): void => {
 export const takesSchema = (connection: Connection, schema: Schema | null | undefined): boolean => {
   if (schema == null) return true
   if (schema.type < noSchemaType || schema.type > autoConsume.type) {
-    hangUp(connection, `a schema has the unknown type ${schema.type}`)
+    connection.hangUp("MalformedFrame", `a schema has the unknown type ${schema.type}`)
     return false
   }
   return fromWire(schema)?.type !== "KEY_VALUE" || splitParts(schema.schemaData) !== undefined
@@ -47,7 +41,7 @@ const topicOf = (connection: Connection, name: string): Topic | undefined => {
   return typeof full === "string" ? connection.broker.cluster.topic(full) : undefined
 }
 
-export const requests: { readonly [Name in CommandName]?: Handler } = {
+export const requests: Handlers = {
   PARTITIONED_METADATA: (connection, { partitionMetadata }) => {
     const { metadataAutoCreationEnabled, requestId, topic } = partitionMetadata!
     const { cluster } = connection.broker
@@ -129,7 +123,7 @@ export const requests: { readonly [Name in CommandName]?: Handler } = {
   WATCH_TOPIC_LIST_CLOSE: (connection, { watchTopicListClose }) => {
     const { requestId, watcherId } = watchTopicListClose!
     connection.broker.cluster.unwatch(connection, Uint64.toNumber(watcherId))
-    connection.send({ type: CommandType.SUCCESS, success: { requestId } })
+    connection.sendSuccess(requestId)
   },
 
   GET_SCHEMA: (connection, { getSchema }) => {
@@ -137,7 +131,7 @@ export const requests: { readonly [Name in CommandName]?: Handler } = {
     const { cluster } = connection.broker
     const version = versionOf(schemaVersion.subarray(0, 8))
     if (schemaVersion.length > 0 && version === undefined) {
-      return hangUp(connection, `a schema version has ${schemaVersion.length} bytes`)
+      return connection.hangUp("MalformedFrame", `a schema version has ${schemaVersion.length} bytes`)
     }
     const name = cluster.resolve(topic)
     const found = typeof name === "string"

@@ -278,9 +278,12 @@ export class Topic {
     }
   }
 
+  get consumers(): ReadonlyArray<Consumer> {
+    return [...this.subscriptions.values()].flatMap(({ consumers }) => consumers)
+  }
+
   get isIdle(): boolean {
-    return this.producers.size === 0 && this.waiting.length === 0 &&
-      [...this.subscriptions.values()].every(({ consumers }) => consumers.length === 0)
+    return this.producers.size === 0 && this.waiting.length === 0 && this.consumers.length === 0
   }
 
   /** The index before which no durable subscription needs any entry. 0 without a durable subscription. */

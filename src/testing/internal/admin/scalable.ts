@@ -9,9 +9,8 @@ import { layoutOf, scalableStatsOf, segmentStatsOf } from "./scalableStats.ts"
 import { answerSubscription } from "./subscriptions.ts"
 
 /** Whether a topic has a producer or consumer that doesn't say that it can follow a migration. */
-const hasClassicClients = ({ producers, subscriptions }: Topic): boolean =>
-  [...producers.values(), ...[...subscriptions.values()].flatMap(({ consumers }) => consumers)]
-    .some(({ metadata }) => metadata["__pulsar.v5.managed"] !== "true")
+const hasClassicClients = ({ consumers, producers }: Topic): boolean =>
+  [...producers.values(), ...consumers].some(({ metadata }) => metadata["__pulsar.v5.managed"] !== "true")
 
 const checkMigration = (cluster: Cluster, name: string, force: boolean): void => {
   const classic = classicNameOf(name)

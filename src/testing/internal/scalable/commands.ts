@@ -44,7 +44,7 @@ export const scalableCommands: Handlers = {
   SCALABLE_TOPIC_UNSUBSCRIBE: (connection, { scalableTopicUnsubscribe }) => {
     const { consumerId, requestId } = scalableTopicUnsubscribe!
     connection.broker.cluster.scalable.leave(connection, Uint64.toNumber(consumerId))
-    connection.send({ type: CommandType.SUCCESS, success: { requestId } })
+    connection.sendSuccess(requestId)
   },
 
   WATCH_SCALABLE_TOPICS: (connection, { watchScalableTopics }) => {

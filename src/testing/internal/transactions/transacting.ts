@@ -6,9 +6,8 @@ import { CommandType } from "../../../Protocol/frame.ts"
 import { type Long, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../../Protocol/uint64.ts"
 import type { Broker } from "../broker.ts"
-import type { Handler } from "../connection.ts"
+import type { Handlers } from "../connection.ts"
 import { type Refusal, refusal } from "../refusal.ts"
-import type { CommandName } from "../script.ts"
 import { nameOfTransaction, type Transaction, type TransactionFields } from "./coordinators.ts"
 
 const isElsewhere = (broker: Broker, id: number): boolean =>
@@ -47,7 +46,7 @@ const change = (
   return { requestId, txnidLeastBits, txnidMostBits, ...("_tag" in found ? found : undefined) }
 }
 
-export const transacting: { readonly [Name in CommandName]?: Handler } = {
+export const transacting: Handlers = {
   TC_CLIENT_CONNECT_REQUEST: (connection, { tcClientConnectRequest }) => {
     const { requestId, scalable, tcId } = tcClientConnectRequest!
     const { broker } = connection
