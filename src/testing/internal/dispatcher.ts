@@ -52,7 +52,6 @@ export interface Dispatcher {
   readonly takeFromConsumer: (index: number) => void
   /** Called when the transaction that had acknowledged these entries aborts. */
   readonly aborted: (indexes: ReadonlyArray<number>) => void
-  readonly redeliveryCount: (index: number) => number
   /** The number of entries that wait for their delivery time. */
   readonly delayed: () => number
   /** The number of entries that wait for redelivery. */
@@ -76,7 +75,7 @@ export const passOver = ({ cursor, pendingAcks, transactions }: DispatcherContex
   return cursor.isAcked(index) || pendingAcks.hides(index)
 }
 
-/** Sends one entry to a consumer. */
+/** Sends one entry to a consumer, and returns the number of permits that it has cost. */
 export const deliver = (
   context: DispatcherContext,
   consumer: Consumer,
@@ -194,19 +193,15 @@ export class SingleActiveDispatcher implements Dispatcher {
   // Redelivers all unacknowledged entries. The requested ids are ignored, to keep the order.
   redeliver(consumer: Consumer): void {
     if (consumer !== this.active) return
-    this.rewind()
+    this.reset()
     this.dispatch()
   }
 
   takeFromConsumer(): void {}
 
   aborted(): void {
-    this.rewind()
+    this.reset()
     this.dispatch()
-  }
-
-  redeliveryCount(): number {
-    return 0
   }
 
   delayed(): number {
@@ -224,10 +219,6 @@ export class SingleActiveDispatcher implements Dispatcher {
   forgetChunkOwners(): void {}
 
   reset(): void {
-    this.rewind()
-  }
-
-  private rewind(): void {
     this.readAt = this.context.cursor.mark + 1
   }
 
@@ -256,18 +247,14 @@ export class SingleActiveDispatcher implements Dispatcher {
 
   private takeOver(): void {
     const { failoverDelayMillis, schedule } = this.context
-    if (this.type === "Exclusive" || failoverDelayMillis === 0) {
-      for (const consumer of this.consumers) this.tellActive(consumer)
-      this.rewind()
-      this.dispatch()
-      return
-    }
-    // Wait for the previous active consumer's acknowledgements, so that fewer messages are delivered twice.
-    this.cancelTakeover ??= schedule(failoverDelayMillis, () => {
+    const start = () => {
       this.cancelTakeover = undefined
       for (const consumer of this.consumers) this.tellActive(consumer)
-      this.rewind()
+      this.reset()
       this.dispatch()
-    })
+    }
+    if (this.type === "Exclusive" || failoverDelayMillis === 0) return start()
+    // Wait for the previous active consumer's acknowledgements, so that fewer messages are delivered twice.
+    this.cancelTakeover ??= schedule(failoverDelayMillis, start)
   }
 }

@@ -105,7 +105,10 @@ export class SharedDispatcher implements Dispatcher {
   private nextConsumer = 0
   /** On Shared, the consumer that got each message's first chunk, and so gets the rest. */
   private readonly chunkOwners = new Map<string, Consumer>()
-  /** The consumers that have got a chunk in another's turn of the current read, which the broker counts against the other's permits. */
+  /**
+   * The consumers that got a chunk during another consumer's turn in the current read. A real broker counts such a chunk
+   * against the other consumer's permits.
+   */
   private readonly served = new Set<Consumer>()
   /** On Key_Shared, the consumer that holds unacknowledged entries of each slot, and their number. */
   private readonly slotHolders = new Map<number, { readonly consumer: Consumer; count: number }>()
@@ -214,7 +217,7 @@ export class SharedDispatcher implements Dispatcher {
     this.dispatch()
   }
 
-  redeliveryCount(index: number): number {
+  private redeliveryCount(index: number): number {
     return this.redeliveries.get(index) ?? 0
   }
 

@@ -125,9 +125,7 @@ export class Subscription {
     }
     for (const id of ids) {
       const position = positionOf(id)
-      const left = id.ackSet.length > 0
-        ? id.ackSet.map(({ high, low }) => (BigInt(high >>> 0) << 32n) | BigInt(low >>> 0))
-        : undefined
+      const left = id.ackSet.length > 0 ? id.ackSet.map(Uint64.toBigInt) : undefined
       this.acks.push({
         ...position,
         how: cumulative ? "cumulative" : "individual",
@@ -172,7 +170,7 @@ export class Subscription {
     if (aborted.length > 0) this.dispatcher?.aborted(aborted)
   }
 
-  private ackIndividual(position: { ledgerId: number; entryId: number }, left: AckSet | undefined): void {
+  private ackIndividual(position: Position, left: AckSet | undefined): void {
     const { cursor } = this
     const index = this.context.log.find(position)
     if (index === undefined) return
@@ -183,15 +181,14 @@ export class Subscription {
     }
   }
 
-  private ackCumulative(position: { ledgerId: number; entryId: number }, left: AckSet | undefined): void {
+  private ackCumulative(position: Position, left: AckSet | undefined): void {
     const { log } = this.context
     // An id past the end acknowledges nothing, and one in a deleted ledger is already acknowledged. The position before
     // a ledger's first entry means the previous ledger's last entry.
     const index = position.entryId < 0 ? log.ceiling(position) - 1 : log.find(position)
     if (index === undefined) return
-    const ackSet = this.batchIndexAcks ? left : undefined
-    if (left !== undefined && ackSet === undefined) this.cursor.ackUpTo(index - 1, undefined, 1)
-    else this.cursor.ackUpTo(index, ackSet, index >= log.first ? log.at(index).messages : 1)
+    if (left !== undefined && !this.batchIndexAcks) this.cursor.ackUpTo(index - 1, undefined, 1)
+    else this.cursor.ackUpTo(index, left, index >= log.first ? log.at(index).messages : 1)
     this.dispatcher?.acked(index)
   }
 
