@@ -4,7 +4,6 @@
  */
 import { assignTopic } from "../../Client/transactions/coordinatorSession.ts"
 import { CommandType } from "../../Protocol/frame.ts"
-import type { BaseCommandInput } from "../../Protocol/PulsarApiGenerated.js"
 import type { Link } from "./consumer.ts"
 import { topicsHash } from "./hash.ts"
 import { type Refusal, refusal } from "./refusal.ts"
@@ -33,10 +32,8 @@ interface Watcher {
 
 /** The parts of a full topic name, or of one that leaves out domain, tenant and namespace. */
 export const parseTopic = (name: string): { readonly full: string; readonly namespace: string } | undefined => {
-  const parts = name.includes("://")
-    ? /^(persistent|non-persistent|topic|segment):\/\/([^/]+)\/([^/]+)\/(.+)$/.exec(name)
-    : undefined
-  if (parts !== undefined) {
+  if (name.includes("://")) {
+    const parts = /^(persistent|non-persistent|topic|segment):\/\/([^/]+)\/([^/]+)\/(.+)$/.exec(name)
     return parts === null ? undefined : { full: name, namespace: `${parts[2]}/${parts[3]}` }
   }
   const pieces = name.split("/")
@@ -206,11 +203,10 @@ export class Cluster {
       const deletedTopics = watcher.known.filter((topic) => !now.includes(topic))
       watcher.known = now
       if (newTopics.length === 0 && deletedTopics.length === 0) continue
-      const command: BaseCommandInput = {
+      watcher.link.send({
         type: CommandType.WATCH_TOPIC_UPDATE,
         watchTopicUpdate: { watcherId: watcher.id, newTopics, deletedTopics, topicsHash: topicsHash(now) }
-      }
-      watcher.link.send(command)
+      })
     }
   }
 

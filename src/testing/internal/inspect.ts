@@ -176,7 +176,7 @@ export const topicStats = (topic: Topic): TopicStats => ({
   )
 })
 
-const total = <Field extends string>(records: ReadonlyArray<Record<Field, number>>, field: Field): number =>
+export const total = <Field extends string>(records: ReadonlyArray<Record<Field, number>>, field: Field): number =>
   records.reduce((sum, record) => sum + record[field], 0)
 
 /** The statistics of all segments of a topic together. A client appears once for each segment that it is attached to. */

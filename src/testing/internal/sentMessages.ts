@@ -17,7 +17,7 @@ import * as PulsarError from "../../PulsarError.ts"
 import type { Readable } from "../../Topic.ts"
 import { type StoredEntry, storedEntry } from "./inspect.ts"
 import type { SchemaRegistry } from "./schemaRegistry.ts"
-import type { Topic } from "./topic.ts"
+import { partitionOf, type Topic } from "./topic.ts"
 
 /** A message that a topic has stored. */
 export interface SentMessage<out A> {
@@ -75,7 +75,7 @@ const wholesOf = ({ part: { log, transactions }, segment, topic }: Source): Read
 const unpack = ({ entries, segment, topic }: Whole): Result.Result<ReadonlyArray<Encoded>, string> => {
   const { entryId, ledgerId, metadata } = entries.at(-1)!
   if (metadata.encryptionKeys.length > 0) return Result.fail("it is encrypted; use a Reader with the option encryption")
-  const partition = Number(/-partition-(\d+)$/.exec(topic)?.[1] ?? -1)
+  const partition = partitionOf(topic)
   const bytes = Buffer.concat(entries.map(({ payload }) => payload))
   const body = bytes.length === 0
     ? Result.succeed(bytes)

@@ -7,7 +7,7 @@ import type { EntryId } from "../../MessageId.ts"
 import { type MessageMetadataInput, pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { Readable } from "../../Topic.ts"
-import type { Broker, BrokerConnection } from "./broker.ts"
+import type { Broker } from "./broker.ts"
 import { fullName } from "./cluster.ts"
 import { encodeEntry, type EntryOptions } from "./entryBody.ts"
 import { segmentHash } from "./hash.ts"
@@ -202,13 +202,9 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
     const hash = segmentHash(Buffer.from(partitionKey ?? "", partitionKeyB64Encoded ? "base64" : "utf8"))
     return made(madeScalable(topic)?.active.find(({ end, start }) => start <= hash && hash <= end)?.topic ?? topic)
   }
-  const eachConnection = (id: number | undefined, action: (connection: BrokerConnection) => void) => {
-    for (const connection of [...broker.connections.values()]) {
-      if (id === undefined || connection.id === id) action(connection)
-    }
-  }
   /** Whether a value matches an optional filter. */
   const fits = <A>(wanted: A | undefined, is: A): boolean => wanted === undefined || wanted === is
+  const connections = (id?: number) => [...broker.connections.values()].filter((one) => fits(id, one.id))
   const fitsTopic = (wanted: string | undefined, { isSegment, name }: Topic): boolean =>
     fits(wanted && fullName(wanted), name) || (isSegment && wanted === scalableNameOf(name))
 
@@ -231,11 +227,8 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
     },
     createSubscription: (topic, subscription, from) => {
       const whole = madeScalable(topic)
-      for (
-        const one of whole !== undefined || cluster.partitioned.has(fullName(topic))
-          ? allOf(topic)
-          : [made(topic)]
-      ) {
+      const hasParts = whole !== undefined || cluster.partitioned.has(fullName(topic))
+      for (const one of hasParts ? allOf(topic) : [made(topic)]) {
         one.subscription(subscription, true, () => (from === "earliest" ? one.log.first : one.log.end) - 1)
       }
       whole?.declare(subscription, "QUEUE")
@@ -304,7 +297,7 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
     },
     closeProducer: (which, options) => {
       let closed = 0
-      eachConnection(which.connection, (connection) => {
+      for (const connection of connections(which.connection)) {
         for (const [id, { producer, topic }] of [...connection.producers]) {
           const isMeant = fits(which.name, producer.name) && fits(which.producerId, id) &&
             fitsTopic(which.topic, topic)
@@ -312,12 +305,12 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
           broker.closeProducer(connection, id, options?.assignedUrl)
           closed++
         }
-      })
+      }
       return closed
     },
     closeConsumer: (which, options) => {
       let closed = 0
-      eachConnection(which.connection, (connection) => {
+      for (const connection of connections(which.connection)) {
         for (const [id, { consumer, subscription, topic }] of [...connection.consumers]) {
           const isMeant = fits(which.name, consumer.name) && fits(which.consumerId, id) &&
             fits(which.subscription, subscription.name) && fitsTopic(which.topic, topic)
@@ -325,7 +318,7 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
           broker.closeConsumer(connection, id, options?.assignedUrl)
           closed++
         }
-      })
+      }
       return closed
     },
     redirect: (topic, target, options) => {
@@ -345,14 +338,14 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
     },
     unloadCoordinators: () => cluster.coordinators.loaded.clear(),
 
-    dropConnections: (id) => eachConnection(id, (connection) => connection.destroy()),
+    dropConnections: (id) => connections(id).forEach((connection) => connection.destroy()),
     stopReading: () => {
       broker.isReading = false
-      eachConnection(undefined, ({ wire }) => wire.pause())
+      connections().forEach(({ wire }) => wire.pause())
     },
     resumeReading: () => {
       broker.isReading = true
-      eachConnection(undefined, ({ wire }) => wire.resume())
+      connections().forEach(({ wire }) => wire.resume())
     },
     split: (bytes) => {
       broker.outgoing.pieceSize = bytes
@@ -361,7 +354,7 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
       broker.outgoing.isHeld = true
       return () => {
         broker.outgoing.isHeld = false
-        eachConnection(undefined, (connection) => connection.flush())
+        connections().forEach((connection) => connection.flush())
       }
     },
     withholdReceipts: (topic) => broker.receipts.withhold(topic === undefined ? undefined : fullName(topic)),
@@ -370,6 +363,6 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
     setToken: (token) => {
       broker.token = typeof token === "string" ? Redacted.make(token) : token
     },
-    authChallenge: (id) => eachConnection(id, (connection) => connection.challenge())
+    authChallenge: (id) => connections(id).forEach((connection) => connection.challenge())
   }
 }

@@ -1,4 +1,5 @@
 /** A scalable topic's layout and statistics in the form of the admin API. TestBroker computes no rates. */
+import { total } from "../inspect.ts"
 import type { ScalableTopic } from "../scalable/scalableTopic.ts"
 import { bucketSplitsOf, isLegacy, type Segment } from "../scalable/segments.ts"
 import type { Topic } from "../topic.ts"
@@ -8,9 +9,6 @@ const stateOf = ({ sealed }: Segment) => sealed === undefined ? "ACTIVE" : "SEAL
 
 const byId = <A>(segments: ReadonlyArray<Segment>, show: (segment: Segment) => A) =>
   Object.fromEntries(segments.map((segment) => [segment.id, show(segment)]))
-
-const sum = <Field extends string>(records: ReadonlyArray<Record<Field, number>>, field: Field): number =>
-  records.reduce((sum, record) => sum + record[field], 0)
 
 export const layoutOf = ({ autoScalePolicy, epoch, nextId, properties, segments }: ScalableTopic) => ({
   epoch,
@@ -78,9 +76,9 @@ const subscriptionStatsOf = (topic: ScalableTopic, parts: PartStats, name: strin
   const names = new Set([...shares?.keys() ?? [], ...attached.map(({ consumerName }) => consumerName)])
   return {
     type: topic.declared.get(name) ?? (group === undefined ? "QUEUE" : "STREAM"),
-    msgBacklog: sum(Object.values(segments), "msgBacklog"),
-    backlogSize: sum(Object.values(segments), "backlogSize"),
-    unackedMessages: sum(Object.values(segments), "unackedMessages"),
+    msgBacklog: total(Object.values(segments), "msgBacklog"),
+    backlogSize: total(Object.values(segments), "backlogSize"),
+    unackedMessages: total(Object.values(segments), "unackedMessages"),
     uncoveredSegmentIds: topic.segments.filter((segment) => !covered.includes(segment)).map(({ id }) => id),
     segments,
     consumers: Array.from(names, (consumerName) => {
@@ -89,8 +87,8 @@ const subscriptionStatsOf = (topic: ScalableTopic, parts: PartStats, name: strin
         consumerName,
         connected: sessions.length > 0 || group?.members.get(consumerName)?.link !== undefined,
         segmentIds: shares?.get(consumerName)?.map(({ segment }) => segment.id) ?? sessions.map((it) => it.segment),
-        unackedMessages: sum(sessions, "unackedMessages"),
-        availablePermits: sum(sessions, "availablePermits")
+        unackedMessages: total(sessions, "unackedMessages"),
+        availablePermits: total(sessions, "availablePermits")
       }
     })
   }
@@ -118,8 +116,8 @@ export const scalableStatsOf = (topic: ScalableTopic) => {
         entryBuckets: segment.buckets
       }))
     },
-    storageSize: sum(all, "storageSize"),
-    backlogSize: sum(all, "backlogSize"),
+    storageSize: total(all, "storageSize"),
+    backlogSize: total(all, "backlogSize"),
     producers: all.flatMap(({ publishers }) => publishers),
     subscriptions: Object.fromEntries(Array.from(names, (name) => [name, subscriptionStatsOf(topic, parts, name)]))
   }

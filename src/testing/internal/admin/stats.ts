@@ -21,7 +21,7 @@ export const statsOf = (topic: Topic) => {
       ...own,
       backlogSize: backlog.reduce((sum, { body }) => sum + body.length, 0),
       earliestMsgPublishTimeInBacklog: backlog.length === 0 ? 0 : Uint64.toNumber(backlog[0].metadata.publishTime),
-      msgOutCounter: own.consumers.reduce((sum, consumer) => sum + consumer.msgOutCounter, 0),
+      msgOutCounter: Inspect.total(own.consumers, "msgOutCounter"),
       lastAckedTimestamp: subscription.lastAckedAt,
       consumers: own.consumers.map((consumer) => ({
         ...consumer,

@@ -4,7 +4,6 @@
 import { versionOf } from "../../../Client/schemas/schemas.ts"
 import * as SchemaInfo from "../../../Codec/schemaInfo.ts"
 import { policiesOf } from "../../../PulsarAdmin/policies.ts"
-import * as TopicName from "../../../TopicName.ts"
 import { type Cluster, parseTopic } from "../cluster.ts"
 import type { Topic } from "../topic.ts"
 import { makeVerbs } from "../verbs.ts"
@@ -13,11 +12,8 @@ import { internalStatsOf, partitionedStatsOf, statsOf } from "./stats.ts"
 import { answerSubscription, peekAt } from "./subscriptions.ts"
 
 /** The partitions of a partitioned topic, or else the topic itself. */
-export const partsOf = (cluster: Cluster, name: string, mayCreate = false): ReadonlyArray<Topic> => {
-  const length = cluster.partitioned.get(name)
-  const names = length === undefined ? [name] : Array.from({ length }, (_, i) => TopicName.partitionOf(name, i))
-  return names.map((part) => cluster.topic(part, mayCreate) ?? refuse(404, `Topic ${part} not found`))
-}
+export const partsOf = (cluster: Cluster, name: string, mayCreate = false): ReadonlyArray<Topic> =>
+  cluster.partitionNames(name).map((part) => cluster.topic(part, mayCreate) ?? refuse(404, `Topic ${part} not found`))
 
 export const answerTopic = (
   request: AdminRequest,

@@ -35,7 +35,7 @@ export class Group {
   private readonly context: GroupContext
   /** A segment stays in here even if a seek gives it a backlog again. */
   private readonly drained = new Set<number>()
-  /** Each of these two holds for all members, from the first member of its type until the group is empty. */
+  /** Whether a member of each type has ever joined. That affects all members, until the group is empty. */
   private hadStreamMember = false
   private hadCheckpointMember = false
   private cancelLook: (() => void) | undefined
