@@ -546,10 +546,8 @@ export const reply = (answers: Answers | ((received: ReceivedCommand) => Answers
  *
  * @category actions
  */
-export const replyError = (error: ServerErrorName | number, message = ""): Action => ({
-  _tag: "Reply",
-  answers: (received) => errorAnswer(received, error, message)
-})
+export const replyError = (error: ServerErrorName | number, message = ""): Action =>
+  reply((received) => errorAnswer(received, error, message))
 
 /**
  * An action that ignores the command.

@@ -76,10 +76,6 @@ export class EntryLog {
     return { ledgerId: id, entryId: count - 1 }
   }
 
-  get messages(): number {
-    return this.messageCount
-  }
-
   at(index: number): Entry {
     return this.entries[index - this.offset]
   }

@@ -27,7 +27,7 @@ class Pipe implements Wire {
   private error: Socket.SocketError | undefined
   private waiter: ((effect: Effect.Effect<Bytes, Socket.SocketError>) => void) | undefined
   private isPaused = false
-  private backlog: Array<Uint8Array> = []
+  private readonly backlog: Array<Uint8Array> = []
   private backlogSize = 0
   private blocked: Array<() => void> = []
 
@@ -54,8 +54,7 @@ class Pipe implements Wire {
 
   resume(): void {
     this.isPaused = false
-    const backlog = this.backlog
-    this.backlog = []
+    const backlog = this.backlog.splice(0)
     this.backlogSize = 0
     for (const chunk of backlog) this.session?.receive(chunk)
     for (const unblock of this.blocked.splice(0)) unblock()
@@ -96,8 +95,7 @@ class Pipe implements Wire {
 
   /** Closes the connection from the client's end. */
   hangUp(): void {
-    this.inbox = []
-    this.finish(failure(new Socket.SocketCloseError({ code: 1006 })))
+    this.destroy()
     this.session?.closed()
   }
 
