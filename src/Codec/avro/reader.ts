@@ -34,6 +34,8 @@ import {
 } from "./type.ts"
 import { caseFor, isSameWord } from "./unionPairing.ts"
 
+const withoutScale = "the writer's bytes have no valid scale, so their number is unknown; use Schema.Uint8Array"
+
 const withoutUnit = "the writer's number has no unit of time; " +
   `use Schema.DateFromMillis, or annotate the Date with { avro: { type: "long", logicalType: "timestamp-micros" } }`
 
@@ -207,7 +209,7 @@ class Resolver {
         if (writer.kind !== "bytes") return Values.readString
         if (writer.decimal !== undefined) return Values.readBytes(undefined, writer.decimal)
         return writer[source]?.logicalType === "decimal" || reader.member?.meaning === "BigDecimal"
-          ? this.fail(path, "the writer's bytes have no valid scale, so their number is unknown; use Schema.Uint8Array")
+          ? this.fail(path, withoutScale)
           : Values.readString
       case "bytes":
       case "fixed":
@@ -275,10 +277,7 @@ class Resolver {
     if (reader.decimal === undefined) return Values.readBytes(size, undefined)
     if (!("decimal" in writer)) return this.fail(path, "a string can't be read as a decimal")
     if (writer.decimal === undefined && writer[source]?.logicalType === "decimal") {
-      return this.fail(
-        path,
-        "the writer's bytes have no valid scale, so their number is unknown; use Schema.Uint8Array"
-      )
+      return this.fail(path, withoutScale)
     }
     return Values.readBytes(size, writer.decimal ?? reader.decimal)
   }
