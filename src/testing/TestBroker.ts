@@ -202,7 +202,10 @@ export interface TestBroker extends Verbs {
   /** Removes all rules that `on` has added. */
   readonly clearScript: () => void
 
-  /** The commands that the broker has received, oldest first. Only the newest `logLimit` commands are kept. */
+  /**
+   * The commands that the broker has received, oldest first. Only the newest `logLimit` commands are kept. Neither this list nor a
+   * script sees the empty ACK with which an idle consumer asks for the topic's end.
+   */
   readonly commands: ReadonlyArray<ReceivedCommand>
   /** Clears `commands` and `violations`. */
   readonly clearLog: () => void
