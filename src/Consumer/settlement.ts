@@ -112,7 +112,7 @@ export class Settlement {
         message.received.decline(message.batchIndex)
         this.deps.messageDelivery.nack(message)
       },
-      (session, id) => session.settling.nackId(id),
+      (session, id) => session.settling.declineId(id),
       (session, id) => session.settling.unfitForNack(id)
     )
 

@@ -331,6 +331,18 @@ describe("a stranded message", () => {
     assert.include(world.handled, "a:1")
   })
 
+  test("a restart of long ago gets no permits at a close", function*({ broker, count, put, restarts, worker }) {
+    const { close } = yield* worker({ receiverQueueSize: 2, priorityLevel: 1 })
+    put("a", 0, 2)
+    yield* worker()
+    broker.publishRaw(topic.name, {}, "later")
+    broker.forgetChunkOwners(topic.name, "s")
+    yield* until(() => restarts() > 0)
+    put("a", 2)
+    const flows = yield* Effect.delay(Effect.sync(() => count("FLOW")), "2 minutes")
+    assert.deepStrictEqual([yield* close, count("FLOW")], [0, flows])
+  })
+
   for (const seed of Array.from({ length: Number(process.env["DEPLOYS"] ?? 10) }, (_, i) => i)) {
     test(
       `rolling restarts with random sizes and queues lose nothing, seed ${seed}`,

@@ -56,7 +56,8 @@ export interface Settling {
   unfitForNack(id: MessageId): string | undefined
   acknowledgeId(id: MessageId): Receipt | undefined
   acknowledgeUpToId(id: MessageId): Receipt | undefined
-  nackId(id: MessageId): void
+  /** Nacks for the application. */
+  declineId(id: MessageId): void
   acknowledgeIn(transaction: OpenTransaction, message: Envelope | MessageId, returns: AbortedMessages): void
   flushAcks(): void
   redeliverAll(): void
@@ -125,7 +126,7 @@ export interface Inquiry {
   markBeforeWithheld(first: EntryId): Answer<EntryId | undefined>
 }
 
-/** The end of a session's topic. The first two optional members are for a termination, and the last two for a seal. */
+/** The end of a session's topic. Only one of its two kinds, `Termination` or `Seal`, has each optional member. */
 export interface TopicEnd {
   /** Whether the topic takes no more messages, and all that it has are acknowledged. */
   readonly isReached: boolean

@@ -154,7 +154,7 @@ class WiredSession implements ConsumerSession {
       traps,
       holdMillis: assembler.options.config.expireIncompleteAfter,
       redeliverAll: () => this.epochs.redeliverAll(),
-      resubscribe: () => this.epochs.resubscribeBetweenMessages(),
+      resubscribeBetweenMessages: () => this.epochs.resubscribeBetweenMessages(),
       onRedelivery: () => this.end.onRedelivery?.()
     })
     this.chunks = new ChunkReceiver(core, { ackSender, assembler, buffer, emit, letters, redelivery, session: this })
@@ -200,7 +200,7 @@ class WiredSession implements ConsumerSession {
       unfitForNack: (id) => redelivery.unfitForNack(id),
       acknowledgeId: (id) => acks.acknowledgeId(id),
       acknowledgeUpToId: (id) => acks.acknowledgeUpToId(id),
-      nackId: (id) => redelivery.declineId(id),
+      declineId: (id) => redelivery.declineId(id),
       acknowledgeIn: (transaction, message, returns) => {
         const own = transaction.acks.get(this) as TransactionAcks | undefined ??
           new TransactionAcks(core, { ackSender, acks, redelivery, returns, transaction })

@@ -66,8 +66,8 @@ export class Subscribing extends SessionComponent<Deps> {
           return subscribeWith(autoConsume)
         })
     )
-    const moved = Effect.suspend(() => subscription.seekEnded)
-    const paused = lostCursor.pauseMillis === 0 ? moved : Effect.delay(moved, lostCursor.pauseMillis)
+    const afterSeek = Effect.suspend(() => subscription.awaitSeek)
+    const paused = lostCursor.pauseMillis === 0 ? afterSeek : Effect.delay(afterSeek, lostCursor.pauseMillis)
     return Effect.andThen(paused, withTimeLimit(subscribed, time, "subscribe", topic))
   }
 

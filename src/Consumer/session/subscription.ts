@@ -158,12 +158,12 @@ export class Subscription extends Component<Deps> {
   }
 
   /** Waits for the answer to a SEEK in flight, which may change the start position. */
-  get seekEnded(): Effect.Effect<void> {
+  get awaitSeek(): Effect.Effect<void> {
     return this.seekAnswered?.await ?? Effect.void
   }
 
   /**
-   * Whether the broker sent an entry before the last resubscribe or seek. Such an entry is dropped, because the broker
+   * Whether the broker sent an entry before the last resubscribe. Such an entry is dropped, because the broker
    * sends it again if it is still due.
    */
   isOutdated(command: CommandMessage): boolean {

@@ -133,7 +133,7 @@ export class SharedChunks extends SessionComponent<Deps> {
     const needs = {
       heldBytes,
       // Only with permits does a leaving consumer learn whether a restarted message is still tied to it.
-      chunks: chunks || (this.isLeaving ? ties.inDoubt[0]?.lacking ?? 0 : 0),
+      chunks: chunks || (this.awaitedRestarts[0]?.lacking ?? 0),
       // A streamed message must not outrun its reader, and without a queue nothing may be fetched ahead.
       mayExceedQueue: isFaulty && !settings.streaming && settings.receiverQueueSize > 0,
       maxGrantedBytes: isFaulty ? maxGrantedBytes : Infinity,
@@ -213,6 +213,10 @@ export class SharedChunks extends SessionComponent<Deps> {
 
   // ---- leaving -------------------------------------------------------------------------------------------------
 
+  private get awaitedRestarts(): ReadonlyArray<Tie> {
+    return this.isLeaving ? this.ties.inDoubtSince(this.deps.buffer.time.now() - leaving.abandoned) : []
+  }
+
   /** Whether leaving now could stall the subscription. */
   get mustWait(): boolean {
     return this.faulty !== undefined && this.ties.lastChunkAt > -Infinity
@@ -263,7 +267,7 @@ export class SharedChunks extends SessionComponent<Deps> {
     const untilQuiet = buffer.permits.isExhausted ? 0 : Math.min(choosyMillis, ties.lastChunkAt + leaving.quiet - now)
     return Math.max(
       untilQuiet,
-      ...[...ties.all, ...this.isLeaving ? ties.inDoubt : []].map(({ at }) => at + leaving.abandoned - now)
+      ...[...ties.all, ...this.awaitedRestarts].map(({ at }) => at + leaving.abandoned - now)
     )
   }
 }

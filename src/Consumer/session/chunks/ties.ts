@@ -47,11 +47,11 @@ export class Ties {
   private readonly open = new BoundedMap<string, Tie>(maxTies)
   /** The furthest chunk of each restarted message, until its first chunk comes back. */
   private readonly restarted = new BoundedMap<string, number>(maxTies)
-  /** The restarted messages that may still be tied, because they were only waiting behind a stranded one. They lack all their chunks. */
+  /** The restarted messages whose owner is unknown. One that was only waiting behind a stranded message is still tied to this consumer. */
   private readonly doubted = new BoundedMap<string, Tie>(maxTies)
 
-  get inDoubt(): ReadonlyArray<Tie> {
-    return [...this.doubted.values()]
+  inDoubtSince(time: number): ReadonlyArray<Tie> {
+    return [...this.doubted.values()].filter(({ at }) => at > time)
   }
 
   get all(): ReadonlyArray<Tie> {
@@ -67,8 +67,8 @@ export class Ties {
     const lacking = numChunksFromMsg - 1 - chunkId
     this.lastChunkAt = at
     this.chunksEach = numChunksFromMsg
-    // The broker redelivers in order, so an earlier message that hasn't come back has gone to another consumer.
-    for (const tie of chunkId === 0 ? this.inDoubt : []) {
+    // A first chunk ends the doubt about its own message. The broker redelivers in order, so earlier ones have gone to other consumers.
+    for (const tie of chunkId === 0 ? this.doubted.values() : []) {
       if (compareEntries(tie.entries[0], entry) <= 0) this.doubted.delete(tie.uuid)
     }
     if (lacking <= 0) return void this.open.delete(uuid)

@@ -27,7 +27,7 @@ export abstract class EndWatch<Deps = unknown> extends SessionComponent<EndDeps 
   abstract onAnnounced(): void
   abstract lastMessage(connection: Connection, wanted: Wanted): Answer<Last>
   /** Asks the broker whether the topic has really ended, and with which error for the application. */
-  protected abstract examine(connection: Connection): Effect.Effect<"goesOn" | PulsarError | undefined, unknown>
+  protected abstract examine(connection: Connection): Effect.Effect<"goesOn" | "ended" | PulsarError, unknown>
   /** Called for each entry that is neither redelivered nor delayed. */
   onEntry?(): void
   /** Called before the redelivery of a message is requested. */
@@ -60,7 +60,7 @@ export abstract class EndWatch<Deps = unknown> extends SessionComponent<EndDeps 
       // The backlog of a non-durable subscription lacks the nacked messages from before its last subscribe.
       if (position.passesUnsettled && redelivery.hasNacks) return
       this.reachedAt = movedAt
-      this.error = result
+      this.error = result === "ended" ? undefined : result
       buffer.onReadEnd()
       onEnded()
     }))

@@ -109,7 +109,7 @@ export class Termination extends EndWatch<Deps> {
       if (yield* this.hasBacklog(connection)) return "goesOn" as const
       yield* this.deps.pause(this.wasWritten ? pauseMillis.written : pauseMillis.idle)
       if (this.isReached || (yield* this.hasBacklog(connection))) return "goesOn" as const
-      return yield* errorAtEnd(connection, this.settings.topic)
+      return (yield* errorAtEnd(connection, this.settings.topic)) ?? "ended" as const
     })
   }
 

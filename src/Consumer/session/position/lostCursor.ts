@@ -26,35 +26,36 @@ export class LostCursor {
   private readonly settings: Settings
   private readonly isNameGenerated: boolean
   /** Whether a cursor that is too far must be an old one. Except on Exclusive, another consumer may have moved it. */
-  private isChecked: boolean
+  private ownsCursor: boolean
   /** The mark-delete position that is too far, and how many subscribes have found it. */
   private tooFar: { readonly mark: EntryId; attempts: number } | undefined
+  /** Whether no earlier cursor can be awaiting its deletion at the next subscribe. */
   private isNextSafe = true
 
   constructor(settings: Settings, reader: { readonly isNamed: boolean } | undefined) {
     const { generation = 1, subscribe: { subscription } } = this.settings = settings
     this.name = generation > 1 ? `${subscription}-${generation}` : subscription
     this.isNameGenerated = reader?.isNamed === false
-    this.isChecked = reader !== undefined
+    this.ownsCursor = reader !== undefined
   }
 
-  /** A non-persistent topic has nothing to go back for, and Pulsar 3.0.7 could delete the new subscription without any sign. */
+  /** Pulsar 3.0.7 deletes the subscription of a non-persistent topic late too, without any sign. A seek there needs no new one. */
   get resubscribesAfterSeek(): boolean {
     return this.settings.isPersistent
   }
 
   /** Judges where a subscribe has put the cursor. After `"old"` the session subscribes again, and `"ahead"` means that this hasn't helped. */
   judge(from: EntryId | undefined, mark: EntryId | undefined): "placed" | "old" | "ahead" {
-    const isPastStart = from !== undefined && mark !== undefined && !isEnd(from) && isEntry(mark) &&
+    const isPastStart = this.ownsCursor && from !== undefined && mark !== undefined && !isEnd(from) && isEntry(mark) &&
       !isBefore(mark, from)
-    const tooFar = this.tooFar ??= isPastStart && this.isChecked ? { mark, attempts: 0 } : undefined
+    const tooFar = this.tooFar ??= isPastStart ? { mark, attempts: 0 } : undefined
     const order = tooFar === undefined || mark === undefined ? -1 : comparePositions(mark, tooFar.mark)
-    if (order === 0 && ++tooFar!.attempts < maxAttemptsAt(mark!)) {
+    if ((isPastStart || order === 0) && ++tooFar!.attempts < maxAttemptsAt(mark!)) {
       this.pauseMillis = isEntry(mark!) ? Math.min(longestPauseMillis, 2 * this.pauseMillis || firstPauseMillis) : 0
       return "old"
     }
     this.forget()
-    return order < 0 ? "placed" : "ahead"
+    return isPastStart || order >= 0 ? "ahead" : "placed"
   }
 
   /** Notes that the broker has moved the cursor to this position, past unread messages. */
@@ -63,7 +64,7 @@ export class LostCursor {
   }
 
   onSubscribed(): void {
-    this.isChecked = this.settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Exclusive
+    this.ownsCursor = this.settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Exclusive
     this.isLikelyDeleted = !this.isNextSafe && this.isNameGenerated
     this.isNextSafe = false
   }

@@ -1,7 +1,7 @@
 /**
  * Where a session is on its topic, and what that means for the messages that it has received. It sends nothing.
  *
- * Each subscribe or redeliver-all request starts a new *epoch*. After a seek or a cluster switch, the messages of earlier
+ * Each subscribe, seek or redeliver-all request starts a new *epoch*. After a seek or a cluster switch, the messages of earlier
  * epochs are *void*: settling them does nothing.
  */
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"

@@ -26,7 +26,7 @@ const timeoutRoundingMillis = 1000
 interface Deps {
   readonly ackSender: AckSender
   readonly redeliverAll: () => void
-  readonly resubscribe: () => void
+  readonly resubscribeBetweenMessages: () => void
   readonly onRedelivery: () => void
   /** How long the chunks of an incomplete message wait for the remaining chunks, in milliseconds. */
   readonly holdMillis: number
@@ -168,7 +168,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
 
   /** Requests redelivery of these entries, which must be all entries of each message. Exclusive and Failover redeliver everything. */
   redeliver(entries: ReadonlyArray<EntryId>): void {
-    const { ackSender, position: { cursor }, resubscribe, subscription, subscription: { connection } } = this.deps
+    const { ackSender, position: { cursor }, subscription, subscription: { connection } } = this.deps
     // The broker takes an empty list as a request for all messages.
     if (entries.length === 0 || !this.settings.isPersistent) return
     cursor.want(entries)
@@ -176,7 +176,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     if (connection === undefined) return
     // Resubscribe if the broker can't redeliver single entries: on Exclusive and Failover, or if they are before the position
     // at which a non-durable subscription was recreated.
-    if (this.settings.singleActive || cursor.isBeforeStart(entries)) return resubscribe()
+    if (this.settings.singleActive || cursor.isBeforeStart(entries)) return this.deps.resubscribeBetweenMessages()
     // Send the pending acknowledgements first, so that acknowledged messages are not redelivered too.
     ackSender.flush()
     ackSender.duplicates.onAsked(entries)

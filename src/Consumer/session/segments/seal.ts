@@ -58,7 +58,7 @@ export class Seal extends EndWatch<Deps> {
   protected examine(connection: Connection) {
     return this.deps.subscription.last(connection).pipe(
       Effect.flatMap((answer) => this.showsBacklog(connection, answer)),
-      Effect.map((hasBacklog) => hasBacklog ? "goesOn" as const : undefined)
+      Effect.map((hasBacklog) => hasBacklog ? "goesOn" as const : "ended" as const)
     )
   }
 
