@@ -161,15 +161,6 @@ export const comparePositions = (a: EntryId, b: EntryId): number =>
  */
 export const isEntry = ({ entryId }: EntryId): boolean => signed(entryId) >= 0n
 
-/** @internal Whether one broker position comes before another. */
-export const isBefore = (a: EntryId, b: EntryId): boolean => comparePositions(a, b) < 0
-
-/** @internal Whether the id is `earliest` or `latest`, and so names no entry. */
-export const isEnd = ({ ledgerId }: EntryId): boolean => ledgerId >= latest.ledgerId || ledgerId < 0n
-
-/** @internal The next entry in the same ledger. */
-export const next = ({ entryId, ledgerId }: EntryId): EntryId => ({ ledgerId, entryId: entryId + 1n })
-
 const compare = (self: MessageId, that: MessageId): -1 | 0 | 1 => {
   const ledger = compareSigned(self.ledgerId, that.ledgerId)
   if (ledger !== 0) return ledger

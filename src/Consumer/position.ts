@@ -9,6 +9,7 @@
 import * as Duration from "effect/Duration"
 import * as Result from "effect/Result"
 import * as MessageId from "../MessageId.ts"
+import { isEnd, next } from "../MessageId/entryOrder.ts"
 import { choiceOf, durationOf } from "../options/rules.ts"
 import type { MessageIdDataInput } from "../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../Protocol/uint64.ts"
@@ -74,7 +75,7 @@ const signed = (value: bigint): bigint => BigInt.asIntN(64, value)
 
 /** The error text for a message id as a position on a non-persistent topic, where all messages have the same id. */
 export const unfitFor = (topic: string, position: TopicPosition | PublishTime | undefined): string | undefined =>
-  !TopicName.isPersistent(topic) && position?._tag === "Place" && !MessageId.isEnd(position.after)
+  !TopicName.isPersistent(topic) && position?._tag === "Place" && !isEnd(position.after)
     ? `${topic} stores no messages, so a message id names no position on it`
     : undefined
 
@@ -84,7 +85,7 @@ export const endOfEntry = ({ entryId, ledgerId }: MessageId.EntryId, partition: 
 
 /** The entry at which reading continues after this message: its own entry if its batch has more messages. */
 export const entryAfter = (id: MessageId.MessageId): MessageId.EntryId =>
-  MessageId.isEnd(id) || (id.batchIndex >= 0 && id.batchIndex !== id.batchSize - 1) ? id : MessageId.next(id)
+  isEnd(id) || (id.batchIndex >= 0 && id.batchIndex !== id.batchSize - 1) ? id : next(id)
 
 /** The id just before a message. */
 const justBefore = ({ batchIndex, batchSize, entryId, ledgerId, partition }: MessageId.MessageId) =>
@@ -104,7 +105,7 @@ const isContiguous = ({ chunks }: MessageId.MessageId): boolean =>
  * does so even for the position after the message, if chunks of other messages may lie between the message's chunks.
  */
 export const ofMessage = (id: MessageId.MessageId, inclusive: boolean): TopicPosition => {
-  if (MessageId.isEnd(id)) return { _tag: "Place", from: id, after: id }
+  if (isEnd(id)) return { _tag: "Place", from: id, after: id }
   const entryId = signed(id.entryId)
   // An empty topic reports entry -1 as its last message.
   const real = entryId < 0n ? new MessageId.MessageId(id.ledgerId, entryId, id.partition) : id

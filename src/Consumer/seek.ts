@@ -11,6 +11,7 @@ import * as Semaphore from "effect/Semaphore"
 import { isCheckpoint } from "../Checkpoint.ts"
 import { shownNameOf } from "../Client/parts.ts"
 import * as MessageId from "../MessageId.ts"
+import { isEnd } from "../MessageId/entryOrder.ts"
 import * as O from "../options/rules.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
@@ -37,7 +38,7 @@ export interface Move<S> {
 }
 
 const isOther = (id: MessageId.MessageId, partition: number): boolean =>
-  !MessageId.isEnd(id) && id.partition >= 0 && partition >= 0 && id.partition !== partition
+  !isEnd(id) && id.partition >= 0 && partition >= 0 && id.partition !== partition
 
 /** Works out which partitions a seek moves, and the target position of each. Pure. */
 export const movesOf = <S extends Partition>(
@@ -60,9 +61,9 @@ export const movesOf = <S extends Partition>(
     if (positions.every((position) => position === undefined)) {
       return Result.fail(`${destination.topic} is not consumed here`)
     }
-  } else if (MessageId.isMessageId(destination) && !MessageId.isEnd(destination) && hasSeveral) {
+  } else if (MessageId.isMessageId(destination) && !isEnd(destination) && hasSeveral) {
     return Result.fail(Topics.withoutTopic(destination))
-  } else if (MessageId.isMessageId(destination) && !MessageId.isEnd(destination) && sessions.length > 1) {
+  } else if (MessageId.isMessageId(destination) && !isEnd(destination) && sessions.length > 1) {
     if (destination.partition < 0) {
       return Result.fail(
         `message id ${destination} doesn't say which of the ${sessions.length} partitions it belongs to`

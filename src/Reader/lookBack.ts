@@ -8,7 +8,8 @@
  */
 import type { PublishTime, TopicPosition } from "../Consumer/position.ts"
 import { BoundedMap } from "../internal/boundedMap.ts"
-import { compareEntries, type EntryId, isEnd, isEntry } from "../MessageId.ts"
+import { compareEntries, type EntryId, isEntry } from "../MessageId.ts"
+import { isEnd } from "../MessageId/entryOrder.ts"
 import type { MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
 
 /**

@@ -13,7 +13,8 @@ import { Component } from "../Consumer/session/component.ts"
 import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
 import type { Located } from "../Consumer/session/position/readerHooks.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
-import { before, type EntryId, isBefore, isEnd, isEntry, keyOf } from "../MessageId.ts"
+import { before, type EntryId, isEntry, keyOf } from "../MessageId.ts"
+import { isBefore, isEnd } from "../MessageId/entryOrder.ts"
 import type { Gap, ReaderCursor } from "./readerCursor.ts"
 
 interface Deps {

@@ -12,6 +12,7 @@ import type { Last } from "../Client/inquiry/consumerQuestions.ts"
 import * as TopicPosition from "../Consumer/position.ts"
 import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
 import * as MessageId from "../MessageId.ts"
+import { isBefore, isEnd } from "../MessageId/entryOrder.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import type { ReaderPosition } from "./readerPosition.ts"
 
@@ -57,8 +58,8 @@ const askFor = (session: ConsumerSession, limit: Duration.Duration): Effect.Effe
  * stale.
  */
 const isAhead = ({ epoch, last, mark, session }: Target): boolean =>
-  epoch !== session.epoch || mark === undefined || MessageId.isEnd(mark) ||
-  MessageId.isBefore(mark, last) ||
+  epoch !== session.epoch || mark === undefined || isEnd(mark) ||
+  isBefore(mark, last) ||
   // A mark-delete position at a ledger's start proves nothing for a compacted read, whose messages may be older than that
   // ledger.
   (!MessageId.isEntry(mark) && session.reader!.readsCompacted)
@@ -72,7 +73,7 @@ export const isReached = (target: Target, isQueueEmpty: boolean): boolean => {
   const { cursor, lastRead } = session.reader as ReaderPosition
   if (session.end.isRetired === true && session.end.isReached) return true
   if (cursor.wantsUpTo(last)) return false
-  if (lastRead !== undefined && MessageId.isBefore(last, TopicPosition.entryAfter(lastRead))) return true
+  if (lastRead !== undefined && isBefore(last, TopicPosition.entryAfter(lastRead))) return true
   const isIdle = isQueueEmpty && session.isDrained
   return cursor.isPast(last, isIdle) || (isIdle && !isAhead(target))
 }

@@ -3,7 +3,8 @@
  * were loaded again.
  */
 import * as Effect from "effect/Effect"
-import { earliest, type EntryId, isBefore, isEnd, isEntry, next } from "../../MessageId.ts"
+import { earliest, type EntryId, isEntry } from "../../MessageId.ts"
+import { isBefore, isEnd, next } from "../../MessageId/entryOrder.ts"
 import * as BrokerVersion from "../brokerVersion.ts"
 import type { Answer } from "./answer.ts"
 import { openProbe, probe } from "./probe.ts"

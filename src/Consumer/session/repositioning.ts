@@ -8,6 +8,7 @@ import type { Connection } from "../../Client/connection/connection.ts"
 import { orFail } from "../../Client/inquiry/answer.ts"
 import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
 import * as MessageId from "../../MessageId.ts"
+import { isEnd } from "../../MessageId/entryOrder.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { ofAnotherCluster } from "../errors.ts"
 import type { DeliveryList } from "../messages/deliveryLog.ts"
@@ -46,7 +47,7 @@ const mayHaveLostSeek = (
   const isAtEnd = MessageId.comparePositions(now, last) >= 0
   if (!isAt(mark) && !(isAtEnd && MessageId.comparePositions(mark, last) >= 0)) return false
   if (to._tag === "Time") return true
-  if (!MessageId.isEnd(to.after)) return !isAt(MessageId.before(to.from))
+  if (!isEnd(to.after)) return !isAt(MessageId.before(to.from))
   return MessageId.compareEntries(to.after, MessageId.latest) === 0
     ? !isAtEnd
     : isAtEnd || MessageId.isEntry(now)
@@ -59,7 +60,7 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
       const { ackSender, buffer, position: { history }, shared, subscription } = this.deps
       const { switches } = history
       const send = (connection: Connection) =>
-        history.switches !== switches && to._tag === "Place" && !MessageId.isEnd(to.after)
+        history.switches !== switches && to._tag === "Place" && !isEnd(to.after)
           ? Effect.fail(PulsarError.notAllowed("seek", ofAnotherCluster))
           : this.send(connection, to)
       const move = Effect.andThen(subscription.ask(send), subscription.sessionState.ready)
@@ -129,7 +130,7 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
   onSwitch({ from, to }: ClusterSwitch): void {
     const { start } = this.settings
     // A session that has never subscribed keeps its start position, unless that is a message id of the old cluster.
-    if (this.deps.subscription.subscribedOn !== undefined || (start !== undefined && !MessageId.isEnd(start.after))) {
+    if (this.deps.subscription.subscribedOn !== undefined || (start !== undefined && !isEnd(start.after))) {
       this.forgetIds(from.key, to.key, false)
     }
   }

@@ -18,6 +18,7 @@ import { autoConsume } from "../../Client/schemas/schemas.ts"
 import { SessionState } from "../../Client/sessions/sessionState.ts"
 import { Completion } from "../../internal/completion.ts"
 import * as MessageId from "../../MessageId.ts"
+import { isBefore } from "../../MessageId/entryOrder.ts"
 import * as Frame from "../../Protocol/frame.ts"
 import { type CommandMessage, type MessageIdDataInput, pulsar, type Schema } from "../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../Protocol/uint64.ts"
@@ -116,7 +117,7 @@ export class Subscription extends Component<Deps> {
   /** Whether the topic had messages at the last subscribe, and the subscription stood after them. */
   get beganAtEnd(): boolean {
     const { lastAtStart: last, markAtStart: mark } = this
-    return mark !== undefined && last !== undefined && MessageId.isEntry(last) && !MessageId.isBefore(mark, last)
+    return mark !== undefined && last !== undefined && MessageId.isEntry(last) && !isBefore(mark, last)
   }
 
   /** Whether a SEEK is in flight. Commands sent meanwhile would apply to the new position. */

@@ -16,6 +16,7 @@ import { type Segments, warnOfPruned } from "../../Consumer/segments/segments.ts
 import type { ConsumerSession } from "../../Consumer/session/interfaces.ts"
 import type { Envelope } from "../../Message.ts"
 import * as MessageId from "../../MessageId.ts"
+import { isEnd } from "../../MessageId/entryOrder.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import * as TopicName from "../../TopicName.ts"
 import type { ReaderPosition } from "../readerPosition.ts"
@@ -50,7 +51,7 @@ const fromOf = (
     const place = yield* TopicPosition.resolve(position!, false, now)
     if (place._tag === "Time") return place
     const isLatest = isFinishedMark(place.after)
-    if (MessageId.isEnd(place.after) && !(isLatest && inclusive)) return isLatest ? "latest" : "earliest"
+    if (isEnd(place.after) && !(isLatest && inclusive)) return isLatest ? "latest" : "earliest"
     return yield* Result.fail(
       "one message is no position on a scalable topic, which has several segments; use a checkpoint or a time"
     )

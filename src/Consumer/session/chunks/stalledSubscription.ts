@@ -11,7 +11,8 @@ import { type StallCure, unloaderProperty } from "../../../Client/adminServices.
 import type { Connection } from "../../../Client/connection/connection.ts"
 import { orFail } from "../../../Client/inquiry/answer.ts"
 import { probe, type ProbedEntry } from "../../../Client/inquiry/probe.ts"
-import { comparePositions, type EntryId, isBefore, isEntry, keyOf, next } from "../../../MessageId.ts"
+import { comparePositions, type EntryId, isEntry, keyOf } from "../../../MessageId.ts"
+import { isBefore, next } from "../../../MessageId/entryOrder.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 
 export interface Deps {

@@ -8,7 +8,8 @@
  * acts on the verdict. docs/architecture.md has the table.
  */
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
-import { before, comparePositions, type EntryId, isBefore, isEnd, isEntry } from "../../../MessageId.ts"
+import { before, comparePositions, type EntryId, isEntry } from "../../../MessageId.ts"
+import { isBefore, isEnd } from "../../../MessageId/entryOrder.ts"
 
 export type Verdict =
   | "same"

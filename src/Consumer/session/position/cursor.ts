@@ -15,13 +15,12 @@ import {
   type EntryId,
   firstOf,
   further,
-  isEnd,
   isEntry,
   keyOf,
   lastOf,
-  MessageId,
-  next
+  MessageId
 } from "../../../MessageId.ts"
+import { isEnd, next } from "../../../MessageId/entryOrder.ts"
 import * as EntrySet from "../../../MessageId/entrySet.ts"
 import * as TopicPosition from "../../position.ts"
 import type { PositionKind } from "../../settings.ts"

@@ -5,7 +5,8 @@
  * get the old cursor, or lose its new one. A new name prevents both. But the application knows the name of a consumer or reader,
  * and a chosen name may be the only one that its role is granted. So these keep it, and subscribe again after a pause.
  */
-import { comparePositions, type EntryId, isBefore, isEnd, isEntry } from "../../../MessageId.ts"
+import { comparePositions, type EntryId, isEntry } from "../../../MessageId.ts"
+import { isBefore, isEnd } from "../../../MessageId/entryOrder.ts"
 import { pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import type { Settings } from "../../settings.ts"
 
