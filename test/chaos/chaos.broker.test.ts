@@ -52,7 +52,7 @@ describe.skipIf("missing" in given)("chaos", () => {
         // Others are at work on this machine, too.
         drainMillis: 90_000,
         log: (line) => lines.push(line)
-      }).catch((cause) => assert.fail(`${cause}\n${lines.join("\n")}`))
+      }).catch((cause) => assert.fail(`${lines.join("\n")}\n${cause}`))
       const story = () => `${lines.join("\n")}\n${format(report)}`
       assert.deepStrictEqual(report.violations, [], story())
       assert.isAbove(report.sent, 3000, story())

@@ -191,7 +191,7 @@ const startOnce = async (home: string, java: string, options: BrokerOptions): Pr
         ...["--bookkeeper-port", String(ports.bookie)]
       ]
       : ["--metadata-dir", join(dataDir, "metadata")]
-    const start = async () => {
+    const start = async (timeoutMs: number) => {
       process_.spawn(isDistribution ? join(home, "bin", "pulsar") : java, [
         ...(isDistribution ? ["standalone"] : standaloneArguments(home, dataDir, memory)),
         ...["--config", configuration],
@@ -201,9 +201,24 @@ const startOnce = async (home: string, java: string, options: BrokerOptions): Pr
         "--no-functions-worker",
         "--no-stream-storage"
       ], environment(home, dataDir, memory))
-      await process_.healthy(adminUrl, tokens?.admin, startTimeoutMs)
+      await process_.healthy(adminUrl, tokens?.admin, timeoutMs)
     }
-    await start()
+    const began = Date.now()
+    await start(startTimeoutMs)
+    const restartTimeoutMs = Math.max(60_000, 5 * (Date.now() - began))
+    // A broker that starts on old data can hang with its port open. Like a liveness probe, the launcher then kills it.
+    const startAgain = async (triesLeft = 2): Promise<void> => {
+      try {
+        await start(triesLeft === 0 ? startTimeoutMs : restartTimeoutMs)
+      } catch (error) {
+        if (triesLeft === 0 || !process_.alive) throw error
+        console.error(
+          `${error}\nIt is killed and started again. Its blocked threads:\n${await process_.blockedThreads()}`
+        )
+        await process_.end("SIGKILL")
+        await startAgain(triesLeft - 1)
+      }
+    }
     if (tokens) await grant(adminUrl, tokens)
 
     return {
@@ -234,13 +249,12 @@ const startOnce = async (home: string, java: string, options: BrokerOptions): Pr
       kill: () => process_.end("SIGKILL"),
       async restart() {
         await process_.end("SIGTERM")
-        const { killed } = process_
-        await start()
+        await startAgain()
         // A bookie that was killed deletes and makes its registration anew, for seconds or for ever, and in between the
         // broker can't find its ledgers. One that has ended leaves no registration to fight with.
-        while (killed && !await process_.fallsSilent("/ledgers/available/", 1000, 8000)) {
+        while (!await process_.fallsSilent("/ledgers/available/", 1000, 8000)) {
           await process_.end("SIGTERM")
-          await start()
+          await startAgain()
         }
       },
       pause: () => process_.signal("SIGSTOP"),
@@ -459,6 +473,15 @@ export class BrokerProcess {
       await sleep(100)
     }
     return true
+  }
+
+  /** The JVM writes its threads to the log at SIGQUIT. */
+  async blockedThreads(): Promise<string> {
+    this.signal("SIGQUIT")
+    await this.fallsSilent("java.lang.Thread.State", 1000, 5000)
+    const threads = readFileSync(this.logFile).subarray(this.logStart).toString().split("\n\n")
+    return threads.filter((thread) => /^"[^]*(State: BLOCKED|Class initialization monitor)|^"main"/.test(thread))
+      .map((thread) => thread.split("\n", 12).join("\n")).join("\n")
   }
 
   signal(signal: NodeJS.Signals): void {
