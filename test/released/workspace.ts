@@ -23,8 +23,6 @@ const edits: ReadonlyArray<readonly [RegExp, string]> = [
     `import { codes as allCodes }$1; const codes = allCodes.filter((code) => ` +
     `readFileSync(new URL("../docs/warnings.md", import.meta.url), "utf8").includes("### " + code + "\\n"))`
   ],
-  // The median of a heap's growth is too high on a busy machine, where compiled code comes late. Later releases measure like this.
-  [/round < 5(;[^]{0,300}rounds\.sort\(\(a, b\) => a - b\))\[2\]/, "round < 7$1[1]"],
   // The internal members of public objects that tests read.
   [/\.(internals)\b|(?<=\bmessage)\.(received)(?=\.|\)\))/g, `[usesInternal("$1$2")]`]
 ]
