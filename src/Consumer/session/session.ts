@@ -202,9 +202,11 @@ class WiredSession implements ConsumerSession {
       acknowledgeUpToId: (id) => acks.acknowledgeUpToId(id),
       declineId: (id) => redelivery.declineId(id),
       acknowledgeIn: (transaction, message, returns) => {
-        const own = transaction.acks.get(this) as TransactionAcks | undefined ??
-          new TransactionAcks(core, { ackSender, acks, redelivery, returns, transaction })
-        transaction.acks.set(this, own)
+        let own = transaction.acks.get(this) as TransactionAcks | undefined
+        if (own === undefined) {
+          own = new TransactionAcks(core, { ackSender, acks, redelivery, returns, transaction })
+          transaction.acks.set(this, own)
+        }
         return "received" in message ? own.noteMessage(message) : own.noteId(message)
       },
       flushAcks: ackSender.flush,

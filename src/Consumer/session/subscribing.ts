@@ -47,7 +47,7 @@ export class Subscribing extends SessionComponent<Deps> {
         attempt(schema, false) :
         Effect.catchIf(
           attempt(schema, true),
-          ({ reason }) => reason._tag === "TopicNotFoundError",
+          ServerError.isTopicNotFound,
           () => {
             reader.onDeleted!()
             return attempt(schema, false)

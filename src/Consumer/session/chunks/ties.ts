@@ -8,6 +8,7 @@
 import { BoundedMap } from "../../../internal/boundedMap.ts"
 import { compareEntries, type EntryId } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import { maxEntriesOfRead } from "../flow/permits.ts"
 
 export interface Tie {
   readonly uuid: string
@@ -29,7 +30,7 @@ export interface Tie {
 }
 
 /** What a broker reads at once by default. It can strand only chunks of the same read as the last one. */
-const oneRead = { entries: 100, bytes: 5 * 1024 * 1024 }
+const oneRead = { entries: maxEntriesOfRead, bytes: 5 * 1024 * 1024 }
 const maxTies = 1000
 /** A message without a chunk for this long has lost its producer. */
 const abandonedMillis = 60_000

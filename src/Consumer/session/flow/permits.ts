@@ -67,7 +67,7 @@ const untied: Tied = {
 /** The broker may use a chunk's permit for another message, which may lack chunks in turn. This ends that chain. */
 const maxIntruders = 20
 /** A broker reads at most this many entries at once, so a consumer with more permits is not short of them yet. */
-const maxEntriesOfRead = 100
+export const maxEntriesOfRead = 100
 
 export interface Account {
   readonly limits: Limits
