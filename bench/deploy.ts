@@ -59,6 +59,9 @@ const columns = [
   ...(["4.2.4", "5.0.1"] as const).map((version) => ({ client: own, version }))
 ]
 
+/** A row writes up to 60 GB, which a bookie would keep for minutes. */
+const freesDisk = { gcWaitTime: "10000", flushInterval: "10000", journalMaxBackups: "0", journalMaxSizeMB: "256" }
+
 const seconds = (all: ReadonlyArray<number>) => all.length === 0 ? "" : `${(Math.max(...all) / 1000).toFixed(1)} s`
 
 console.log(
@@ -68,8 +71,7 @@ console.log("| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---:
 for (const { client, version } of columns) {
   const label = `${client.label}, ${version}`
   for (const workload of workloads.filter(({ name }) => new RegExp(values.only).test(`${label}: ${name}`))) {
-    // A row writes gigabytes, which a new broker frees.
-    const broker = await startBroker({ version })
+    const broker = await startBroker({ version, settings: freesDisk })
     const command = [...client.command, broker.serviceUrl, ...client === own ? [broker.adminUrl] : []]
     const workers = Array.from({ length: 3 }, () => new Worker(command))
     const runs = Number(values.runs ?? (client === own && version === "4.0.8" ? workload.runs : 10))

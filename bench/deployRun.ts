@@ -123,7 +123,9 @@ export const runOnce = async (
     const sending = sendWhile(() => isRolling)
     // A deploy meets workers that are at work, and slow ones have full queues.
     const isSteady = () => working.size === workers.length && (handlerMillis === quickMillis || isFull())
-    for (const end = Date.now() + 15_000; !isSteady() && Date.now() < end;) await sleep(20)
+    // While one quick worker keeps up, the broker may give it every message.
+    const end = Date.now() + (handlerMillis === quickMillis ? 3000 : 15_000)
+    while (!isSteady() && Date.now() < end) await sleep(20)
     for (const worker of workers) {
       const began = await sleep(400).then(Date.now)
       await worker.tell("close")
