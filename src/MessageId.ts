@@ -235,6 +235,35 @@ export const fromBytes = (bytes: Uint8Array): Result.Result<MessageId, Error> =>
     catch: (cause) => new Error("not the bytes of a message id", { cause })
   })
 
+/**
+ * Parses the text of a message's id: that of `toString` and of Java, or `(ledger,entry,partition,batchIndex)` of the Node addon. Text
+ * lacks the size of a batch, so store `toBytes` to acknowledge later.
+ *
+ * @category encoding
+ */
+export const fromString = (text: string): Result.Result<MessageId, Error> => {
+  const own = String(text).trim().replace(/\((\d+),(\d+),(-?\d+),(-?\d+)\)/g, "$1:$2:$3:$4")
+  const [, classic, segment = -1] = /^(.*?)(?:@(\d{1,9}))?$/s.exec(own)!
+  const match =
+    /^(?:(\d{1,18}):(\d{1,18}):-?\d+(?::-1)?(?:;|\.\.))?(\d{1,19}):(\d{1,19})(?::(-1|\d{1,9})(?::(-1|\d{1,9}))?)?$/
+      .exec(classic)
+  if (match === null) return Result.fail(new Error("not the text of a message id, such as 12:3:-1 or (12,3,-1,-1)"))
+  const [, firstLedger, firstEntry, ledger, entry, partition = -1, index = -1] = match
+  const first = firstLedger === undefined ? undefined : { ledgerId: BigInt(firstLedger), entryId: BigInt(firstEntry) }
+  return Result.succeed(
+    new MessageId(
+      BigInt(ledger),
+      BigInt(entry),
+      Number(partition),
+      Number(index),
+      0,
+      undefined,
+      first,
+      Number(segment)
+    )
+  )
+}
+
 const fromClassicBytes = (bytes: Uint8Array, segment: number): MessageId => {
   const data = pulsar.proto.MessageIdData.decode(bytes)
   return fromProto(data, segment < 0 ? data.partition : -1, segment)

@@ -173,7 +173,7 @@ const tables = [
     sendTimeout: time,
     initialSequenceId: count,
     routing: [...choice, "CustomPartition"],
-    hashingScheme: [...choice, "BoostHash"],
+    hashingScheme: [...choice, "murmur2"],
     initialSubscription: name,
     partitionUpdateInterval: positiveTime,
     lazyPartitions: flag,

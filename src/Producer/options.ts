@@ -20,7 +20,7 @@ import * as PulsarError from "../PulsarError.ts"
 import type { Topic } from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Fields } from "./pipeline/pendingSend.ts"
-import type * as Router from "./router.ts"
+import * as Router from "./router.ts"
 
 /**
  * The settings of a producer on one topic or partition: `Producer.Options`, validated and with all defaults filled in.
@@ -422,7 +422,7 @@ export const commonRules = {
     O.or(routingRule, "a function", (value) => typeof value === "function" ? value as Router.Routing : undefined),
     "roundRobin"
   ),
-  hashingScheme: O.withDefault(O.oneOf(["javaStringHash", "murmur3"], { Murmur3_32Hash: "murmur3" }), "javaStringHash"),
+  hashingScheme: O.withDefault(O.oneOf(Router.hashingSchemes, { Murmur3_32Hash: "murmur3" }), "javaStringHash"),
   initialSubscription: O.nonEmptyText,
   partitionUpdateInterval: updateIntervalRule,
   lazyPartitions: O.withDefault(O.flag, false),

@@ -1,10 +1,16 @@
 /**
- * Chooses a message's partition. The hash functions match the Java client's bit for bit, so both clients send a key to
+ * Chooses a message's partition. The hash functions match other clients' bit for bit, so that they all send a key to
  * the same partition. The caller supplies the time and the random start.
  */
+import { boostHash, utf8StringHash } from "./addonHashes.ts"
 
-/** The hash function that maps a message key to a partition. Both are compatible with the Java client. */
-export type HashingScheme = "javaStringHash" | "murmur3"
+export const hashingSchemes = ["javaStringHash", "murmur3", "boostHash", "utf8StringHash"] as const
+
+/**
+ * The hash function that maps a message key to a partition. `"javaStringHash"` and `"murmur3"` are those of the Java client.
+ * `"boostHash"` and `"utf8StringHash"` are the `BoostHash` and the `JavaStringHash` of the Node addon `pulsar-client`.
+ */
+export type HashingScheme = typeof hashingSchemes[number]
 
 const positive = 0x7fffffff
 
@@ -57,9 +63,15 @@ export const murmur3BitsOfText = (key: string): number => {
   return murmur3Bits(scratch, key.length)
 }
 
+const hashes = {
+  javaStringHash,
+  murmur3: (key: string) => murmur3BitsOfText(key) & positive,
+  boostHash,
+  utf8StringHash
+}
+
 /** Hashes a text key with the given scheme. */
-export const hash = (scheme: HashingScheme, key: string): number =>
-  scheme === "murmur3" ? murmur3BitsOfText(key) & positive : javaStringHash(key)
+export const hash = (scheme: HashingScheme, key: string): number => hashes[scheme](key)
 
 /**
  * How a producer chooses partitions. `"roundRobin"` spreads keyless messages evenly. `"single"` sends them all to one

@@ -36,7 +36,16 @@ const rewordedCommands: ReadonlyArray<AcceptedFailure> = [
   ["cli/cli.broker", "a second exclusive consumer is refused", /already has a consumer/]
 ]
 
+const boostHashIsAccepted: ReadonlyArray<AcceptedFailure> = [
+  ["options", "producer", /actual: (Array )?\[ (Array )?\[ "hashingScheme", "BoostHash", "accepted", \], \]$/]
+]
+
 export const differences: ReadonlyArray<Difference> = [
+  {
+    kind: "decision",
+    reason: "The Node addon's BoostHash is a hashing scheme.",
+    failures: { ae51ba5: boostHashIsAccepted, c7c8f2d: boostHashIsAccepted }
+  },
   {
     kind: "decision",
     reason: "A text that members inside and outside a nested union can read goes to the narrowest one that writes it.",

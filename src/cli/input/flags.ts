@@ -6,6 +6,8 @@ import * as Flag from "effect/cli/Flag"
 import * as GlobalFlag from "effect/cli/GlobalFlag"
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
+import { choiceOf } from "../../options/rules.ts"
+import { hashingSchemes } from "../../Producer/router.ts"
 import * as Values from "./values.ts"
 
 /** A flag without a value. */
@@ -237,3 +239,11 @@ export const adminConnection = {
 }
 
 export type AdminConnection = Command.Command.Config.Infer<typeof adminConnection>
+
+export const hashingScheme = parsed(
+  "hashing-scheme",
+  "NAME",
+  `The hash that picks a key's partition: ${hashingSchemes.join(", ")}. Default: javaStringHash`,
+  (text) => choiceOf(hashingSchemes, text),
+  `one of ${hashingSchemes.join(", ")}`
+).pipe(Flag.withDefault(undefined))

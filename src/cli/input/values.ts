@@ -3,8 +3,9 @@
  */
 import * as ByteSize from "effect/ByteSize"
 import * as Option from "effect/Option"
+import * as Result from "effect/Result"
 import type { Position } from "../../Consumer.ts"
-import { compareEntries, MessageId } from "../../MessageId.ts"
+import { compareEntries, fromString, type MessageId } from "../../MessageId.ts"
 
 /** Bytes of `1048576`, `5MB`, `5 MiB`, `512k`. */
 export const parseSize = (text: string): number | undefined => {
@@ -33,28 +34,7 @@ export const parseDuration = (text: string): number | undefined => {
   return text === "" || rest !== "" || Number.isNaN(millis) ? undefined : Math.round(millis)
 }
 
-/**
- * Parses `LEDGER:ENTRY[:PARTITION[:BATCH_INDEX]]`. The id of a chunked message is `FIRST;LAST` or `FIRST..LAST`. On a scalable
- * topic `@SEGMENT` follows.
- */
-export const parseId = (text: string): MessageId | undefined => {
-  const [, classic, segment = -1] = /^(.*?)(?:@(\d{1,9}))?$/s.exec(text.trim())!
-  const match = /^(?:(\d{1,18}):(\d{1,18}):-?\d+(?:;|\.\.))?(\d{1,19}):(\d{1,19})(?::(-1|\d{1,9})(?::(-1|\d{1,9}))?)?$/
-    .exec(classic)
-  if (match === null) return undefined
-  const [, firstLedger, firstEntry, ledger, entry, partition = -1, index = -1] = match
-  const first = firstLedger === undefined ? undefined : { ledgerId: BigInt(firstLedger), entryId: BigInt(firstEntry) }
-  return new MessageId(
-    BigInt(ledger),
-    BigInt(entry),
-    Number(partition),
-    Number(index),
-    0,
-    undefined,
-    first,
-    Number(segment)
-  )
-}
+export const parseId = (text: string): MessageId | undefined => Result.getOrUndefined(fromString(text))
 
 /** Formats an id without the `;` of a chunked id, at which a shell would end the command. */
 export const formatId = (id: MessageId): string => String(id).replace(";", "..")

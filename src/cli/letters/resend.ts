@@ -31,6 +31,7 @@ const resendFlags = {
   ),
   wholeBatches: Flags.toggle("whole-batches", "Also send the letters that share a batch with a chosen letter"),
   force: Flags.toggle("force", "Also send to a topic where no subscription and no retention keeps the copy"),
+  hashingScheme: Flags.hashingScheme,
   ...changeFlags,
   json: Flags.toggle("json", "Write one JSON object a letter: messageId, topic, copyId"),
   ...Flags.adminConnection
@@ -61,7 +62,7 @@ const retryCopyOf = (letter: Envelope) =>
  * removed once it is acknowledged. Ends early if no dead letter arrives within `--timeout`.
  */
 const sendBack = Effect.fnUntraced(function*(input: ResendInput, subscription: string, targets: Map<string, string>) {
-  const sendCopies = yield* makeLetterCopier(Client.sendTimeoutOf(input))
+  const sendCopies = yield* makeLetterCopier(Client.sendTimeoutOf(input), input.hashingScheme)
   const consumer = yield* Consumer.make({
     ...patientOptions(input.timeout),
     topic: rawTopic(input.topic),

@@ -25,7 +25,9 @@ export const idOf = (receipt: Producer.SendReceipt): string | null =>
 
 /** Returns a function that sends copies in order, and returns their ids when all have a receipt. */
 export const makeCopier = Effect.fnUntraced(function*(
-  options: Producer.SendingOptions & Pick<Producer.Options<Codec.Encoded>, "compression" | "sendTimeout">
+  options:
+    & Producer.SendingOptions
+    & Pick<Producer.Options<Codec.Encoded>, "compression" | "hashingScheme" | "sendTimeout">
 ) {
   const producers = yield* RcMap.make({
     lookup: (name: string) =>
@@ -42,9 +44,12 @@ export const makeCopier = Effect.fnUntraced(function*(
  * Like {@link makeCopier}, for dead letters and their originals. Each is an entry of its own, so that one that fails again
  * doesn't redeliver others. One above the topic's own size limit is sent again, compressed or in chunks.
  */
-export const makeLetterCopier = Effect.fnUntraced(function*(sendTimeout: Duration.Input | undefined) {
+export const makeLetterCopier = Effect.fnUntraced(function*(
+  sendTimeout: Duration.Input | undefined,
+  hashingScheme?: Producer.HashingScheme
+) {
   const copiers = yield* RcMap.make({
-    lookup: (packing: Packing) => makeCopier({ ...packing, sending: "chunk", sendTimeout }),
+    lookup: (packing: Packing) => makeCopier({ ...packing, sending: "chunk", sendTimeout, hashingScheme }),
     idleTimeToLive: Infinity
   })
   const sendOne = (topic: string, copy: Copy) =>

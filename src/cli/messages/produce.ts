@@ -53,6 +53,7 @@ const flags = {
   ),
   summary: Flags.toggle("summary", "At the end write one JSON object: topic, messages, bytes, messageIds"),
   key: Flags.key("The messages' key: picks the partition, and the consumer of a key_shared subscription"),
+  hashingScheme: Flags.hashingScheme,
   property: Flags.property("A property of every message. Repeatable"),
   compression: Flag.Literals("compression", Compression.types).pipe(
     Flag.withDescription("How the messages are compressed. Default: none"),
@@ -133,6 +134,7 @@ const standardInput = Stream.unwrap(Effect.gen(function*() {
 
 const producerOptionsOf = (input: Input) => ({
   compression: input.compression,
+  hashingScheme: input.hashingScheme,
   sendTimeout: Client.sendTimeoutOf(input)
 })
 
