@@ -16,7 +16,10 @@ export const writeModules = (name: string, texts: ReadonlyArray<string>): Readon
   mkdirSync(folder, { recursive: true })
   return texts.map((text, i) => {
     const file = join(folder, `m${i}.ts`)
-    writeFileSync(file, text.replace(`from "effect-pulsar"`, `from "../../src/index.ts"`))
+    writeFileSync(
+      file,
+      text.replace(/from "effect-pulsar(\/promises)?"/, (_, path = "/index") => `from "../../src${path}.ts"`)
+    )
     return file
   })
 }

@@ -45,6 +45,15 @@ const shuffledSchema = (random: Random.Random, schema: Schema.Top): Schema.Codec
 /** A derived definition has one `long` for `Int` and `BigInt`, so 5 may come as 5n. */
 const asData = (value: unknown): unknown => parseJson(formatJson(value))
 
+/** An expression with the type of a value. */
+const sampleOf = (value: unknown): string => {
+  if (value instanceof Date || value instanceof Uint8Array) return `new ${value.constructor.name}(0)`
+  if (Array.isArray(value)) return `[${value.map(sampleOf)}]`
+  if (typeof value === "string") return JSON.stringify(value)
+  if (typeof value !== "object" || value === null) return typeof value === "bigint" ? "0n" : String(value)
+  return `{ ${Object.entries(value).map(([key, part]) => `${JSON.stringify(key)}: ${sampleOf(part)}`)} }`
+}
+
 describe.skipIf(missing)("a topic of a Java service", () => {
   let peer: Awaited<ReturnType<typeof startJavaGolden>>
   beforeAll(async () => void (peer = await startJavaGolden(serviceUrl)), 300_000)
@@ -81,6 +90,19 @@ describe.skipIf(missing)("a topic of a Java service", () => {
         { concurrency: 4 }
       )
       const modules = yield* Effect.promise(() => compileAndLoad("random-modules", cases.map(({ text }) => text)))
+      // The compiler checks what Java has written against the plain types.
+      const plainTexts = yield* Effect.forEach(
+        cases,
+        ({ definition, schema, topic, values }) =>
+          Effect.map(
+            Effect.scoped(read(topic, Codec.avro(definition, { register: false }), values.length)),
+            (got) =>
+              `${moduleOf(schema, { comment: "", topic, isPlain: true })}\n${
+                got.map((it) => `void (() => codec.encode(${sampleOf(it)}))`).join("\n")
+              }`
+          )
+      )
+      const plainModules = yield* Effect.promise(() => compileAndLoad("plain-modules", plainTexts))
       yield* Effect.forEach(
         cases,
         Effect.fnUntraced(function*({ definition, model, random, schema, seed, text, topic, values }, i) {
@@ -92,6 +114,11 @@ describe.skipIf(missing)("a topic of a Java service", () => {
           yield* write(topic, codec, ...got)
           const inJava = yield* java("get", definition, topic, 2 * values.length)
           assert.deepStrictEqual(inJava.map(parseJson), [...values, ...values], `seed ${seed}`)
+
+          const plain: Codec.Codec<unknown> = plainModules[i].codec
+          for (const value of yield* Effect.scoped(read(topic, plain, values.length))) {
+            assert.deepStrictEqual(yield* plain.decode(yield* plain.encode(value), { schema }), value, `seed ${seed}`)
+          }
 
           const root = shuffledSchema(random, modules[i][/Codec\.avro\((.*?), \{ definition/.exec(text)![1]])
           const reordered = Random.definitionOf(model, (items) => Random.shuffled(random, items))

@@ -9,6 +9,7 @@ import { saysSeparated, splitSchema } from "../../Codec/keyValue.ts"
 import { mismatch } from "../../Codec/mismatch.ts"
 import { isObject, utf8 } from "../../Codec/plainData.ts"
 import type { SchemaInfo } from "../../Codec/schemaInfo.ts"
+import { plainTypesOf } from "./plainTypes.ts"
 import { commentOf, Identifiers, listOf, literalOf, quoted } from "./schemaNames.ts"
 import { Declarations, type Format, typesIn } from "./schemaTypes.ts"
 
@@ -20,6 +21,8 @@ export interface Origin {
    * definition.
    */
   readonly topic?: string | undefined
+  /** Whether the module is for promises, and has interfaces in place of Effect Schemas. */
+  readonly isPlain?: boolean | undefined
 }
 
 /** The fields whose default would keep the codec from loading. Brokers take any default, and only a codec that registers checks all. */
@@ -46,8 +49,10 @@ class Module {
   usesBigDecimal = false
   private readonly identifiers = new Identifiers()
   private readonly isOfTopic: boolean
+  private readonly isPlain: boolean
 
-  constructor(isOfTopic: boolean) {
+  constructor(isOfTopic: boolean, isPlain: boolean) {
+    this.isPlain = isPlain
     this.isOfTopic = isOfTopic
   }
 
@@ -81,23 +86,21 @@ class Module {
   private ofDefinition(format: Format, data: Uint8Array, name: string): string {
     const type = parseType(data)
     if (type.kind === "union") mismatch("brokers refuse a union at the top of a definition")
-    const declarations = new Declarations(type, format, this.identifiers)
-    const { schema } = declarations.codeOf(type)
+    if (this.isPlain && format === "JSON") mismatch("--plain is for Avro; for JSON, use Codec.standard or Codec.auto")
+    const { blocks, code } = this.isPlain ? plainTypesOf(type, this.identifiers) : this.schemasOf(type, format)
     const refused = format === "AVRO" ? withRefusedDefaults(type, !this.isOfTopic) : []
     const json = withoutDefaults(parseDefinition(data), refused.map(({ field }) => field))
     const note = refused.length === 0 ? [] : commentOf(
       `Left out, because they don't fit their types: the defaults of ${refused.map(({ path }) => path).join(", ")}.`
     )
     const start = `export const ${name} = `
-    this.usesSchema = true
-    this.usesBigDecimal ||= declarations.usesBigDecimal
     this.blocks.push(
-      ...declarations.blocks,
+      ...blocks,
       [...note, start + literalOf(typeof json === "string" ? { type: json } : json, start.length)].join("\n")
     )
     const units = typesIn(type).map((it) => "unit" in it ? it.unit?.name : undefined)
     const options = [
-      name === "definition" ? name : `definition: ${name}`,
+      ...this.isPlain ? [] : [name === "definition" ? name : `definition: ${name}`],
       ...this.isOfTopic ? ["register: false"] : ["strict: true"],
       ...!this.isOfTopic && format === "JSON" ? ["javaForms: true"] : [],
       // Set `jsr310` for millisecond times, because Java chooses the conversion of an Instant by that property.
@@ -106,7 +109,16 @@ class Module {
         ? ["jsr310: true"]
         : []
     ]
-    return `Codec.${format.toLowerCase()}(${schema}, { ${options.join(", ")} })`
+    const call = this.isPlain ? `avro<${code}>(${name}` : `${format.toLowerCase()}(${code}`
+    return `Codec.${call}, { ${options.join(", ")} })`
+  }
+
+  private schemasOf(type: Type, format: Format) {
+    const declarations = new Declarations(type, format, this.identifiers)
+    const { schema } = declarations.codeOf(type)
+    this.usesSchema = true
+    this.usesBigDecimal ||= declarations.usesBigDecimal
+    return { blocks: declarations.blocks, code: schema }
   }
 
   private ofDescriptors(data: Uint8Array, name: string): string {
@@ -126,8 +138,8 @@ class Module {
 }
 
 /** Generates the source text of a TypeScript module for a schema. Throws a `Mismatch` if it can't. */
-export const moduleOf = (schema: SchemaInfo, { comment, topic }: Origin): string => {
-  const module = new Module(topic !== undefined)
+export const moduleOf = (schema: SchemaInfo, { comment, isPlain = false, topic }: Origin): string => {
+  const module = new Module(topic !== undefined, isPlain)
   const codec = module.codecOf(schema)
   const imports = [
     ...module.usesBufbuild
@@ -138,7 +150,7 @@ export const moduleOf = (schema: SchemaInfo, { comment, topic }: Origin): string
       ]
       : [],
     ...module.usesSchema ? [`import { ${module.usesBigDecimal ? "type BigDecimal, " : ""}Schema } from "effect"`] : [],
-    `import { Codec${topic === undefined ? "" : ", Topic"} } from "effect-pulsar"`
+    `import { Codec${topic === undefined ? "" : ", Topic"} } from "effect-pulsar${isPlain ? "/promises" : ""}"`
   ]
   return [
     [...commentOf(comment), ...imports].join("\n"),

@@ -79,7 +79,7 @@ const unitNotes: Readonly<Record<string, string>> = {
 }
 
 /** A comment for a generated field, with what its schema doesn't show, such as the unit of a time. */
-const noteOf = ({ type }: Field): string | undefined => {
+export const noteOf = ({ type }: Field): string | undefined => {
   const [only, ...others] = branchesOf(type).filter(({ kind }) => kind !== "null")
   const unit = only === undefined || others.length > 0 ? undefined : unitOf(only)?.name
   return unit?.startsWith("local") ? "A time without a zone, as if it were UTC." : unit && unitNotes[unit]

@@ -71,6 +71,10 @@ describe("effect-pulsar schema", () => {
       writeFileSync(file, JSON.stringify(order))
       writeFileSync(newer, JSON.stringify(order).replace(`"long"`, `"string"`))
       assert.strictEqual(String(yield* runOk(["schema", file, "--typescript"])), orderModule)
+      const plain = String(yield* runOk(["schema", file, "--typescript", "--plain"]))
+      assert.deepStrictEqual(plain.match(/^import .*/gm), [`import { Codec } from "effect-pulsar/promises"`])
+      assert.match(plain, /interface Order \{[^}]*id: bigint[^}]*pay: Card \| Cash[^]*avro<Order>\(definition/)
+      assertFailure(yield* run(["schema", file, "--typescript", "--plain", "--format", "json"]), 1, /is for Avro/)
       const [module] = writeModules("file-module", [orderModule])
       assert.strictEqual(
         String(yield* runOk(["schema", file, "--check", module])),
