@@ -26,6 +26,15 @@ const workloads = [
   }
 ]
 
+/** For each mode, the calls of the addon and of this client with promises. */
+const asyncCalls: Readonly<Record<string, Record<"addon" | "promises", ReadonlyArray<string>>>> = {
+  "produce": { addon: ["send"], promises: ["sendAll", "send"] },
+  "produce-nobatch": { addon: ["send"], promises: ["send"] },
+  "chunked-produce": { addon: ["send"], promises: ["send"] },
+  "consume": { addon: ["batchReceive", "receive", "listener"], promises: ["receiveBatch", "run"] },
+  "chunked-consume": { addon: ["receive"], promises: ["run"] }
+}
+
 const floors = [["no client", "stream"], ["a bare socket", "bare"]]
 
 const payload = join(buildFolder, "payload")
@@ -33,6 +42,7 @@ const payload = join(buildFolder, "payload")
 /** Without `broker` the URL is that of the stub broker. `prefix` goes in front of each driver's command. */
 export const compareBytes = async (settings: Settings, url: string, broker: Admin | undefined, prefix: Command) => {
   const { clients, maxPending, only, rounds, scale } = settings
+  const asyncDrivers = [["addon", await clients.addon()], ["promises", clients.bytesByPromises]] as const
   writeFileSync(payload, randomBytes(Math.max(...workloads.map(({ size }) => size))))
   for (const { mode, name, size, variants, ...workload } of workloads.filter(({ name }) => only.test(name))) {
     const count = Math.ceil(workload.count * scale)
@@ -42,7 +52,15 @@ export const compareBytes = async (settings: Settings, url: string, broker: Admi
         command: [...command, "--variant", variant]
       }))
     )
-    const drivers = [...clients.peers("bytes"), ...own]
+    const withPromises = asyncDrivers.flatMap(([name, command]) =>
+      command === undefined
+        ? []
+        : asyncCalls[mode][name].map((call) => ({
+          label: `${name}, \`${call}\``,
+          command: [...command, "--variant", call]
+        }))
+    )
+    const drivers = [...clients.peers("bytes"), ...own, ...withPromises]
     // The stub broker makes up messages from the topic's name.
     const topic = broker === undefined
       ? `nb-size${size}-${mode.startsWith("chunked") ? "chunk5000000" : "batch100"}`

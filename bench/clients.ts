@@ -5,6 +5,7 @@ import { cpSync, globSync, mkdirSync } from "node:fs"
 import { basename, delimiter, join, resolve } from "node:path"
 import { javaV5Args } from "../test/interop/peers.ts"
 import { javaCommand, maven, run } from "../test/pulsar/cache.ts"
+import { installNodePeers } from "./nodePeers.ts"
 import type { Client, Command } from "./table.ts"
 
 const root = join(import.meta.dirname, "..")
@@ -23,6 +24,10 @@ export interface Clients {
   readonly own: (driver: Driver) => ReadonlyArray<Client>
   /** The typed service of this checkout with `effect-pulsar/promises`. */
   readonly byPromises: Client
+  /** The byte workloads of this checkout with `effect-pulsar/promises`. */
+  readonly bytesByPromises: Command
+  /** The byte workloads with the Node addon, if it loads. Installed on demand. */
+  readonly addon: () => Promise<Command | undefined>
   /** A program that does the work without a client. */
   readonly floor: (driver: "chunks" | "service" | "scale") => Command
   readonly stubBroker: string | undefined
@@ -38,7 +43,7 @@ export interface Settings {
   readonly maxPending: number
 }
 
-const optional = async <A>(name: string, build: () => Promise<A>): Promise<A | undefined> => {
+export const optional = async <A>(name: string, build: () => Promise<A>): Promise<A | undefined> => {
   try {
     return await build()
   } catch (error) {
@@ -90,6 +95,8 @@ export const buildClients = async (checkouts: ReadonlyArray<string>): Promise<Cl
         command: [process.execPath, ...driver === "scale" ? ["--expose-gc"] : [], join(folder, `${driver}.js`)]
       })),
     byPromises: { label: "by promises", command: [process.execPath, join(drivers, "servicePromises.js")] },
+    bytesByPromises: [process.execPath, join(drivers, "bytesPromises.js")],
+    addon: () => optional("The addon", async () => [...(await installNodePeers()).node, join(drivers, "addon.js")]),
     floor: (driver) => [process.execPath, join(drivers, `${driver}Floor.js`)],
     stubBroker: await optional("The stub broker", () => buildGo("stub-broker"))
   }

@@ -9,7 +9,8 @@ import { admin } from "../test/pulsar/admin.ts"
 import { startBroker } from "../test/pulsar/broker.ts"
 import { exec } from "../test/pulsar/cache.ts"
 import { compareBytes } from "./bytesWorkloads.ts"
-import { buildClients, type Settings } from "./clients.ts"
+import { buildClients, optional, type Settings } from "./clients.ts"
+import { compareImports } from "./imports.ts"
 import { compareScale } from "./scaleWorkloads.ts"
 import { compareSegments } from "./segmentWorkloads.ts"
 import { compareServices } from "./serviceWorkloads.ts"
@@ -17,7 +18,7 @@ import { type Command, printHeader } from "./table.ts"
 
 const { values: args } = parseArgs({
   options: {
-    tables: { type: "string", default: "service,stub,real,scale,segments" },
+    tables: { type: "string", default: "imports,service,stub,real,scale,segments" },
     only: { type: "string", default: "" },
     rounds: { type: "string", default: "5" },
     scale: { type: "string", default: "1" },
@@ -58,6 +59,10 @@ const compareOnStub = async (stubBroker: string) => {
   } finally {
     stub.kill()
   }
+}
+
+if (tables.includes("imports")) {
+  await optional("The table of imports", () => compareImports(args.beside, 5 * settings.rounds))
 }
 
 if (tables.includes("service") || tables.includes("real")) {
