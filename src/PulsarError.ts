@@ -5,6 +5,7 @@
  * A failure to encode or decode a value is a reason too ({@link EncodeError}, {@link DecodeError}), so a send has a
  * single error type.
  */
+import { NodeInspectSymbol } from "effect/Inspectable"
 import * as Schema from "effect/Schema"
 
 const id = "effect-pulsar/PulsarError"
@@ -614,6 +615,11 @@ export class TransactionError extends Schema.TaggedError<TransactionError>(`${id
  * @category guards
  */
 export const isTransactionError = (u: unknown): u is TransactionError => u instanceof TransactionError
+
+// Effect's errors print as plain objects. Without its method, Node prints these two like any error, with their stack.
+for (const { prototype } of [PulsarError, TransactionError]) {
+  Object.defineProperty(prototype, NodeInspectSymbol, { value: undefined, writable: true, configurable: true })
+}
 
 /** @internal */
 export const make = (operation: string, reason: Reason, topic?: string): PulsarError =>

@@ -16,6 +16,7 @@ import type { Message } from "./Message.ts"
 import * as O from "./options/rules.ts"
 import * as PulsarError from "./PulsarError.ts"
 import { defaultLimit, outsideTransaction, within } from "./Sql/backgroundQuery.ts"
+import { InForeignTransaction, inTransaction } from "./Sql/foreignTransaction.ts"
 import { createTable, idProperty, openTable, reasonOf, tableRule } from "./Sql/table.ts"
 import { poolerAdvice, warnOfWaits } from "./Sql/warnings.ts"
 import { layout, makeIds, storedForm } from "./SqlInbox/ids.ts"
@@ -178,6 +179,10 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
         `Give each message its own id; Consumer.sentWith copies the input's ${idProperty}`
     )
 
+  /** The owner of a foreign transaction may catch the handler's error, and commit. */
+  const forgetIfForeign = (failed: ReadonlyArray<{ readonly id: string }>) =>
+    Effect.flatMap(InForeignTransaction, (it) => it ? Effect.ignore(forget(failed.map(({ id }) => id))) : Effect.void)
+
   const onceAll: SqlInbox<A>["onceAll"] = (handler) =>
     Effect.fnUntraced(function*(messages) {
       const ids = yield* Effect.forEach(messages, idOf)
@@ -185,13 +190,15 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
       yield* warnOfPulsarTransaction
       if (!isIdChecked && all.length > 0) yield* warnOfMessageId(ids[0], messages[0])
       const skipped = yield* withAdvice(warnOfWaits(subject, (waitsFor) => {
-        const inTransaction = Effect.gen(function*() {
+        const handleFresh = Effect.gen(function*() {
           yield* waitsFor(`the id ${ids[0]}${ids.length > 1 ? " and others" : ""}; ${heldId}`)
           const fresh = yield* record(ids)
           yield* waitsFor(undefined)
           const { first = [], later = [] } = Object.groupBy(all, ({ id }) => fresh.delete(id) ? "first" : "later")
           for (const { id, message } of first) payloads.remember(id, message.payload)
-          if (first.length > 0) yield* handler(first.map(({ message }) => message))
+          if (first.length > 0) {
+            yield* Effect.tapError(handler(first.map(({ message }) => message)), () => forgetIfForeign(first))
+          }
           yield* waitsFor("its commit; a synchronous standby may be down")
           // These will be redelivered although their handler has succeeded, and must not be skipped then.
           const declined = first.filter(({ message }) => message.isDeclined)
@@ -200,7 +207,7 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
         })
         return Effect.andThen(
           waitsFor("a connection; the pool may be too small, or the database mute"),
-          sql.withTransaction(inTransaction)
+          inTransaction(sql)(handleFresh)
         )
       }))
       duplicates += skipped.length

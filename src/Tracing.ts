@@ -15,6 +15,7 @@ import * as Option from "effect/Option"
 import * as Result from "effect/Result"
 import * as Tracer from "effect/Tracer"
 import * as ServiceUrl from "./Client/lookup/serviceUrl.ts"
+import { SentProperties } from "./internal/spanProperties.ts"
 import { unwrapUnknown } from "./internal/unwrapUnknown.ts"
 import { isPulsarError, isTransactionError } from "./PulsarError.ts"
 
@@ -67,6 +68,8 @@ const stateOf = (span: Tracer.AnySpan): string | undefined => {
 /** @internal The message properties that carry this span's context. Undefined if propagation is disabled. */
 export const propertiesOf = (span: Tracer.Span): Readonly<Record<string, string>> | undefined => {
   if (Context.get(span.annotations, Tracer.DisablePropagation)) return undefined
+  const own = Context.getOrUndefined(span.annotations, SentProperties)
+  if (own !== undefined) return own
   const { traceparent } = HttpTraceContext.toHeaders(span)
   const state = stateOf(span)
   return { [parentProperty]: traceparent, ...(state === undefined ? undefined : { [stateProperty]: state }) }

@@ -9,6 +9,7 @@ import * as Fiber from "effect/Fiber"
 import * as Queue from "effect/Queue"
 import * as Stream from "effect/Stream"
 import { useRunDetached } from "../internal/runDetached.ts"
+import { requireEffect } from "../internal/userResult.ts"
 import type { Content } from "./content.ts"
 import { ClaimStoreError, type StoreError } from "./errors.ts"
 import { shown } from "./framing.ts"
@@ -38,6 +39,10 @@ const typed = <E>(call: Call, cause: Cause.Cause<E>): E | ClaimStoreError => {
   return failure(call, `died: ${defect}`, defect)
 }
 
+const storeEffect = requireEffect(() =>
+  `it returned no Effect; for a store of async functions, use ClaimCheck from "effect-pulsar/promises"`
+)
+
 const inTime = <A, E, R>(call: Call, effect: Effect.Effect<A, E, R>): Effect.Effect<A, E | ClaimStoreError, R> =>
   Effect.timeoutOrElse(effect, { duration: call.timeout, orElse: () => Effect.fail(tookTooLong(call)) })
 
@@ -47,7 +52,10 @@ const start = <A, E, R, B, E2, R2>(
   work: () => Effect.Effect<A, E, R>,
   use: (fiber: Fiber.Fiber<A, E | ClaimStoreError>) => Effect.Effect<B, E2, R2>
 ): Effect.Effect<B, E2, R | R2> =>
-  useRunDetached(Effect.catchCause(Effect.suspend(work), (cause) => Effect.fail(typed(call, cause))), use)
+  useRunDetached(
+    Effect.catchCause(Effect.suspend(() => storeEffect(work())), (cause) => Effect.fail(typed(call, cause))),
+    use
+  )
 
 /** Runs one store operation within the call's time limit. */
 export const once = <A, E>(call: Call, work: () => Effect.Effect<A, E>): Effect.Effect<A, E | ClaimStoreError> =>

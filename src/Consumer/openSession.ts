@@ -90,7 +90,8 @@ export const sessionOpener = Effect.fnUntraced(
     const mayUnload = options.chunks?.unloadOnStall === true && options.type === "shared"
     const stallCure = mayUnload ? yield* findAdminService("stallCure") : undefined
     if (mayUnload && stallCure === undefined) {
-      const message = "chunks.unloadOnStall needs the admin client of the Effect API; provide PulsarAdmin.layer"
+      const message = "chunks.unloadOnStall needs the admin client; provide PulsarAdmin.layer, " +
+        "or with promises give the Client the option admin"
       return yield* PulsarError.invalidConfig("subscribe", message, topic)
     }
     const owner = options.dedicatedConnection ? yield* internals.clusters.newOwner : undefined

@@ -2,8 +2,10 @@
  * The tracing spans around handler calls. The span in which `run` is called is never their parent, because it lasts as
  * long as the consumer.
  */
+import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Tracer from "effect/Tracer"
+import { ReceivedProperties } from "../internal/spanProperties.ts"
 import type { Envelope } from "../Message.ts"
 import * as TopicName from "../TopicName.ts"
 import { attributesOf, parentOf, withErrorType } from "../Tracing.ts"
@@ -45,7 +47,8 @@ export const traceHandler = <A, E, R>(
     "messaging.message.id": message.messageId.toString(),
     ...(partition < 0 ? undefined : { "messaging.destination.partition.id": String(partition) })
   }
-  return inSpan(message, context, { parent: parentOf(message), attributes }, handler)
+  const annotations = Context.make(ReceivedProperties, message.properties)
+  return inSpan(message, context, { parent: parentOf(message), attributes, annotations }, handler)
 }
 
 /** Handles a group in a span that has a link to the span of each message. */

@@ -6,6 +6,7 @@ import * as Effect from "effect/Effect"
 import type { SqlClient } from "effect/sql/SqlClient"
 import { createHash } from "node:crypto"
 import { inIndexOrder, ownTransaction } from "../Sql/backgroundQuery.ts"
+import { InForeignTransaction } from "../Sql/foreignTransaction.ts"
 import { type Layout, notDeleted } from "../Sql/table.ts"
 
 export const layout: Layout = {
@@ -36,29 +37,29 @@ export const storedForm = (text: string): string => {
 /** All ids here are in their stored form. */
 export const makeIds = (sql: SqlClient, table: string, inbox: string) => {
   const [from, name] = [sql.literal(table), storedForm(inbox)]
+  const isOpen = Effect.map(InForeignTransaction, (condition) => condition ?? sql`true`)
 
   return {
     /**
      * Inserts the ids, and returns those that were not in the table yet. They are sorted, so that two transactions can't
      * deadlock.
      */
-    record: (ids: ReadonlyArray<string>) =>
-      Effect.map(
-        sql<{ id: string }>`
-          INSERT INTO ${from} (name, id)
-          SELECT ${name}::text, id FROM json_array_elements_text(${
-          JSON.stringify([...new Set(ids)].sort())
-        }::text::json) AS id
-          ON CONFLICT (name, id) DO NOTHING RETURNING id`,
-        (rows) => new Set(rows.map(({ id }) => id))
-      ),
+    record: Effect.fnUntraced(function*(ids: ReadonlyArray<string>) {
+      const sorted = JSON.stringify([...new Set(ids)].sort())
+      const rows = yield* sql<{ id: string }>`
+        INSERT INTO ${from} (name, id)
+        SELECT ${name}::text, id FROM json_array_elements_text(${sorted}::text::json) AS id WHERE ${yield* isOpen}
+        ON CONFLICT (name, id) DO NOTHING RETURNING id`
+      return new Set(rows.map(({ id }) => id))
+    }),
 
     /** Deletes ids that this transaction has recorded, and fails unless all are gone. */
-    forget: (ids: ReadonlyArray<string>) =>
-      Effect.flatMap(
-        sql`DELETE FROM ${from} WHERE name = ${name} AND id = ANY (${ids}::text[]) RETURNING 1`.unprepared,
-        ({ length }) => length === ids.length ? Effect.void : notDeleted(length, ids.length)
-      ),
+    forget: Effect.fnUntraced(function*(ids: ReadonlyArray<string>) {
+      const { length } = yield* sql`
+        DELETE FROM ${from} WHERE name = ${name} AND id = ANY (${ids}::text[]) AND ${yield* isOpen} RETURNING 1`
+        .unprepared
+      if (length !== ids.length) yield* notDeleted(length, ids.length)
+    }),
 
     /** Deletes the oldest of the ids that are older than `keep`. Gives whether there may be more. */
     deleteOld: (keep: Duration.Duration) =>

@@ -11,6 +11,7 @@ import type { SqlClient } from "effect/sql/SqlClient"
 import { Buffer } from "node:buffer"
 import { createHash } from "node:crypto"
 import { inIndexOrder, ownTransaction } from "../Sql/backgroundQuery.ts"
+import { InForeignTransaction, notInTransaction } from "../Sql/foreignTransaction.ts"
 import { notDeleted, refusal } from "../Sql/table.ts"
 import type { Row } from "./row.ts"
 
@@ -107,8 +108,17 @@ export const makeRows = (sql: SqlClient, table: string, topic: string) => {
     /** The latest count of a relay or a monitor of this outbox. */
     lastCount: undefined as Count | undefined,
 
-    insert: (rows: Arr.NonEmptyReadonlyArray<Row>) =>
-      sql`INSERT INTO ${from} ${sql.insert(Arr.map(rows, (row) => ({ topic, ...row })))}`,
+    insert: Effect.fnUntraced(function*(rows: Arr.NonEmptyReadonlyArray<Row>) {
+      const isOpen = yield* InForeignTransaction
+      if (isOpen === undefined) {
+        return yield* sql`INSERT INTO ${from} ${sql.insert(Arr.map(rows, (row) => ({ topic, ...row })))}`
+      }
+      const values = rows.map((it) => sql`(${it.format}::smallint, ${it.options}, ${it.schema}, ${it.payload}::bytea)`)
+      const inserted = yield* sql`
+        INSERT INTO ${from} (topic, format, options, schema, payload)
+        SELECT ${topic}::text, * FROM (VALUES ${sql.csv(values)}) AS sent WHERE ${isOpen} RETURNING 1`
+      return inserted.length > 0 ? inserted : yield* notInTransaction
+    }),
 
     /**
      * Begins a relay's round: takes the lock of table and topic for the current transaction, unless another relay holds it.

@@ -24,6 +24,7 @@ export const codes = [
   "redeliveries_not_counted",
   "event_loop_blocked",
   "option_unknown",
+  "tracing_not_exported",
   "time_in_other_unit",
   // Subscriptions and order
   "own_messages_skipped",

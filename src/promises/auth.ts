@@ -6,7 +6,10 @@ import * as Effect from "effect/Effect"
 import type { FileSystem } from "effect/FileSystem"
 import type { HttpClient } from "effect/http/HttpClient"
 import * as Redacted from "effect/Redacted"
+import { Buffer } from "node:buffer"
 import * as Core from "../Auth.ts"
+import { unavailable } from "../Auth/errors.ts"
+import * as O from "../options/rules.ts"
 import { type TlsSource, toEffectTls } from "./tls.ts"
 import { fromAsync } from "./userCode.ts"
 
@@ -68,3 +71,36 @@ export const oauth2KeyFile = (file: string, options?: Core.OAuth2KeyFileOptions)
 export const oauth2Certificate = (
   options: Omit<Core.OAuth2CertificateOptions, "tls"> & { readonly tls: TlsSource }
 ): Auth => method(Effect.orDie(Core.oauth2Certificate({ ...options, tls: toEffectTls(options?.tls) })))
+
+/** An authentication method of your own. */
+export interface CustomOptions {
+  /** The name of the broker's authentication provider. */
+  readonly method: string
+  /** Gives the credentials, for every connection and whenever the broker asks again. Text is sent as UTF-8. */
+  readonly data: () => string | Uint8Array | PromiseLike<string | Uint8Array>
+  /** Called with credentials that the broker has refused or wants renewed. Return true if you had cached them, and have dropped them. */
+  readonly forget?: ((data: Uint8Array) => boolean) | undefined
+}
+
+const customRules = O.struct<CustomOptions>()({
+  method: O.required(O.nonEmptyText),
+  // The error doesn't show the value, which may be the secret itself.
+  data: O.required(O.rule("a function", (it) => typeof it === "function" ? it : undefined, () => "not usable")),
+  forget: O.callback<CustomOptions["forget"]>()
+})
+
+/** Authenticates with a provider that this package doesn't know. Throws a `TypeError` for wrong options. */
+export const custom = (options: CustomOptions): Auth => {
+  const { data, forget, method: name } = O.checkSync(customRules, options, "Auth.custom")
+  return method(Effect.succeed({
+    method: name,
+    data: Effect.matchEffect(fromAsync<unknown>(() => data()), {
+      onFailure: (error) => Effect.fail(unavailable("the function data of Auth.custom failed", error)),
+      onSuccess: (secret) =>
+        typeof secret === "string" || secret instanceof Uint8Array
+          ? Effect.succeed(Redacted.make(new Uint8Array(Buffer.from(secret))))
+          : Effect.fail(unavailable("the function data of Auth.custom must give text or bytes"))
+    }),
+    forget: forget && ((secret) => forget(Redacted.value(secret)) === true)
+  }))
+}

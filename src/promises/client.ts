@@ -18,11 +18,15 @@ import * as CoreReader from "../Reader.ts"
 import * as Readiness from "../Readiness.ts"
 import * as CoreView from "../TableView.ts"
 import * as Transaction from "../Transaction.ts"
+import { withCallerStack } from "./callerStack.ts"
 import { type Cluster, toEffectCluster } from "./clusters.ts"
 import { Consumer, type ConsumerOptions } from "./consumer.ts"
 import type { HandlerContext } from "./handlers.ts"
 import { Lifetime } from "./lifetime.ts"
 import { type Plain, toEffectOptions } from "./options.ts"
+import type { Inbox, InboxOptions } from "./postgres/inbox.ts"
+import type { Outbox, OutboxOptions } from "./postgres/outbox.ts"
+import type { PooledConnection } from "./postgres/pool.ts"
 import { MultiProducer, type MultiProducerOptions, Producer, type ProducerOptions } from "./producer.ts"
 import { Reader, type ReaderOptions, TableView, type TableViewOptions } from "./reader.ts"
 import type { Connection } from "./resource.ts"
@@ -83,7 +87,7 @@ export class Client implements AsyncDisposable {
   async #use<A>(operation: string, work: (life: Lifetime) => Promise<A>): Promise<A> {
     if (this.#life === undefined && !this.#isShut) {
       await (this.#starting ??= this.#start().finally(() => this.#starting = undefined)).catch((error) => {
-        if (!this.#isShut) throw error
+        if (!this.#isShut) throw withCallerStack(error)
       })
     }
     if (this.#isShut) throw closedError(operation)
@@ -150,6 +154,20 @@ export class Client implements AsyncDisposable {
   /** Creates a table view. Resolves when it has read the topic to its end. */
   createTableView<A>(options: TableViewOptions<A>): Promise<TableView<A>> {
     return this.#open("createTableView", "table view", () => CoreView.make<A>(toEffectOptions(options)), TableView<A>)
+  }
+
+  /** Creates an outbox in PostgreSQL, and its table if that is missing. Only its relay needs a broker. */
+  async createOutbox<A, Read = A>(options: OutboxOptions<A, Read>): Promise<Outbox<A>> {
+    const { openOutbox, Outbox } = await import("./postgres/outbox.ts")
+    return this.#open("createOutbox", "outbox", () => openOutbox(options), Outbox<A>)
+  }
+
+  /** Creates an inbox in PostgreSQL, and its table if that is missing. It deletes old ids until it is closed. */
+  async createInbox<A = unknown, Db extends PooledConnection = PooledConnection>(
+    options: InboxOptions<A, Db>
+  ): Promise<Inbox<A, Db>> {
+    const { Inbox, openInbox } = await import("./postgres/inbox.ts")
+    return this.#open("createInbox", "inbox", () => openInbox(options), Inbox<A, Db>)
   }
 
   /**

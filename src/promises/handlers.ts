@@ -4,11 +4,13 @@
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
+import { retryPause } from "../Consumer/run/retryPause.ts"
 import type { Envelope } from "../Message.ts"
 import * as O from "../options/rules.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { logWarning } from "../Warnings/log.ts"
 import { handlerErrors } from "./logging.ts"
+import { spanOf } from "./tracing.ts"
 import { fromAsync } from "./userCode.ts"
 
 /** The second argument of a handler. */
@@ -97,12 +99,13 @@ export const toEffectHandler = Effect.fnUntraced(function*<Input extends Envelop
         Effect.flatMap(isWorthRetry(error, attempt), (isWorth) => {
           handlerErrors.set(Fiber.getCurrent()!, error)
           if (retry === undefined || !isWorth) return Effect.fail(error)
+          spanOf(Fiber.getCurrent()!)?.noteFailure(error)
           const growing = Duration.toMillis(retry.min) * retry.multiplier ** (attempt - 1)
           const pause = Math.round(Math.min(growing || 0, Duration.toMillis(retry.max)))
           const [{ messageId, topic }] = [input].flat() as ReadonlyArray<Envelope>
           const line = `${topic}: the handler failed on message ${messageId}; retry ${attempt} follows in ${pause} ms`
           return Effect.flatMap(
-            Effect.andThen(logWarning("handler_failed", topic, line), Effect.sleep(pause)),
+            Effect.andThen(logWarning("handler_failed", topic, line), retryPause(pause)),
             () => handle(input, attempt + 1)
           )
         })

@@ -15,25 +15,26 @@ import type { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { CurrentTransaction } from "../Transaction/openTransaction.ts"
 import { logWarning } from "../Warnings/log.ts"
+import { rejection, withCallerStack } from "./callerStack.ts"
 import { transactions, UserContext } from "./userCode.ts"
 
-type Work<A> = Effect.Effect<A, unknown, PulsarClient>
+type Work<A, R> = Effect.Effect<A, unknown, R>
 
 /** A `run` or a `for await` loop. Calling it stops the loop, and resolves when the application's code has left it. */
 type Stop = () => Promise<unknown>
 
 const done: IteratorReturnResult<undefined> = { done: true, value: undefined }
 
-export class Lifetime {
+export class Lifetime<R = PulsarClient> {
   readonly scope: Scope.Closeable
-  readonly kind: "client" | "producer" | "consumer" | "reader" | "table view"
-  readonly context: Context.Context<PulsarClient>
+  readonly kind: "client" | "producer" | "consumer" | "reader" | "table view" | "outbox" | "inbox" | "admin client"
+  readonly context: Context.Context<R>
   readonly drainTimeout: Duration.Duration
   /** Set while the consumer unsubscribes. The error that this gives its loops is no failure. */
   isLeaving = false
   /** Set when the client closes. A loop ends only after that, because the program may exit then. */
   ownerClosed: Promise<void> | undefined
-  readonly #runFork: <A>(effect: Work<A>) => Fiber.Fiber<A, unknown>
+  readonly #runFork: <A>(effect: Work<A, R>) => Fiber.Fiber<A, unknown>
   readonly #loops = new Set<Stop>()
   readonly #interruptible = new Set<Fiber.Fiber<unknown, unknown>>()
   readonly #closed = Promise.withResolvers<void>()
@@ -43,7 +44,7 @@ export class Lifetime {
 
   constructor(
     kind: Lifetime["kind"],
-    context: Context.Context<PulsarClient>,
+    context: Context.Context<R>,
     drainTimeout: Duration.Duration,
     scope = Scope.makeUnsafe()
   ) {
@@ -54,12 +55,16 @@ export class Lifetime {
     this.#runFork = Effect.runForkWith(Context.add(context, UserContext, isolated))
   }
 
+  get isClosing(): boolean {
+    return this.#closing !== undefined
+  }
+
   closedError(operation: string): PulsarError.PulsarError {
     return PulsarError.alreadyClosed(operation, `the ${this.kind} is closed`)
   }
 
   /** Starts an effect in the caller's transaction, if there is one. */
-  #fork<A>(effect: Work<A>): Fiber.Fiber<A, unknown> {
+  #fork<A>(effect: Work<A, R>): Fiber.Fiber<A, unknown> {
     const transaction = transactions.getStore()
     return this.#runFork(
       transaction === undefined ? effect : Effect.provideService(effect, CurrentTransaction, transaction)
@@ -70,24 +75,25 @@ export class Lifetime {
     return new Promise((resolve, reject) =>
       fiber.addObserver((exit) => {
         if (exit._tag === "Success") resolve(exit.value)
-        else if (!Cause.hasInterruptsOnly(exit.cause)) reject(Cause.squash(exit.cause))
-        else reject(signal?.aborted ? signal.reason : this.closedError(operation))
+        else if (!Cause.hasInterruptsOnly(exit.cause)) resolve(rejection(Cause.squash(exit.cause)))
+        else if (signal?.aborted) reject(signal.reason)
+        else resolve(rejection(this.closedError(operation)))
       })
     )
   }
 
   /** Runs an effect that the Effect API itself ends at a close. It starts at once, so calls keep their order. */
-  call<A>(effect: Work<A>): Promise<A> {
+  call<A>(effect: Work<A, R>): Promise<A> {
     return this.#resultOf(this.#fork(effect), "call")
   }
 
   /** Runs an effect that never waits. */
-  read<A>(effect: Work<A>): A {
+  read<A>(effect: Work<A, R>): A {
     return Effect.runSyncWith(this.context)(effect)
   }
 
   /** Runs an effect that `signal` and `close` interrupt. */
-  async interruptibly<A>(operation: string, effect: Work<A>, signal?: AbortSignal): Promise<A> {
+  async interruptibly<A>(operation: string, effect: Work<A, R>, signal?: AbortSignal): Promise<A> {
     signal?.throwIfAborted()
     const fiber = this.#fork(effect)
     const interrupt = () => fiber.interruptUnsafe()
@@ -118,7 +124,7 @@ export class Lifetime {
   }
 
   /** Runs `run`, `runBatches` or `runTransactions`. Interrupting those lets their handlers finish. */
-  async loop(operation: string, effect: Work<void>, drain: Duration.Duration, signal?: AbortSignal): Promise<void> {
+  async loop(operation: string, effect: Work<void, R>, drain: Duration.Duration, signal?: AbortSignal): Promise<void> {
     if (this.#draining !== undefined) throw this.closedError(operation)
     if (signal?.aborted) return
     const interrupt = () => fiber.interruptUnsafe()
@@ -136,14 +142,23 @@ export class Lifetime {
     signal?.removeEventListener("abort", interrupt)
     this.#loops.delete(stop)
     if (exit._tag === "Failure" && !Cause.hasInterruptsOnly(exit.cause) && !this.isLeaving) {
-      throw Cause.squash(exit.cause)
+      await rejection(Cause.squash(exit.cause))
     }
     await this.#afterClose()
   }
 
   /** A Stream for which a close doesn't wait, and which it makes fail. */
   iterate<A>(stream: Stream.Stream<A, unknown>): AsyncIterable<A> {
-    return Stream.toAsyncIterableWith(stream, this.context)
+    return {
+      [Symbol.asyncIterator]: () => {
+        const source = this.#iteratorOf(stream)
+        return { ...source, next: () => source.next().catch(rejection) }
+      }
+    }
+  }
+
+  #iteratorOf<A>(stream: Stream.Stream<A, unknown>): AsyncIterator<A> {
+    return Stream.toAsyncIterableWith(stream, this.context)[Symbol.asyncIterator]()
   }
 
   /**
@@ -151,7 +166,7 @@ export class Lifetime {
    * `hasEnd` it makes the loop throw, so that a part doesn't look like the whole.
    */
   follow<A>(stream: Stream.Stream<A, unknown>, hasEnd = false): AsyncIterable<A> {
-    return { [Symbol.asyncIterator]: () => this.#follow(this.iterate(stream)[Symbol.asyncIterator](), hasEnd) }
+    return { [Symbol.asyncIterator]: () => this.#follow(this.#iteratorOf(stream), hasEnd) }
   }
 
   #follow<A>(source: AsyncIterator<A>, hasEnd: boolean): AsyncIterator<A> {
@@ -184,7 +199,7 @@ export class Lifetime {
           if (isInBody) return result
         } catch (error) {
           await end()
-          if (!this.isLeaving) throw error
+          if (!this.isLeaving) throw withCallerStack(error)
         }
         const isCutShort = hasEnd && this.#draining !== undefined
         await end()

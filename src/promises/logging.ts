@@ -9,7 +9,7 @@ import { format } from "node:util"
 import { muteIfPromise } from "../internal/userResult.ts"
 import * as O from "../options/rules.ts"
 import { annotation, type Code } from "../Warnings.ts"
-import { UserContext } from "./userCode.ts"
+import { inContextOf } from "./userCode.ts"
 
 /** The level of a log line. */
 export type LogLevel = "debug" | "info" | "warn" | "error"
@@ -75,11 +75,10 @@ export const loggingContext = (logger: Logger, lowest: LogLevel | "silent"): Con
     const message = [parts].flat().map((part) => format("%s", part)).join(" ")
     try {
       muteIfPromise(
-        fiber.getRef(UserContext)(() =>
+        inContextOf(fiber, () =>
           typeof logger === "function"
             ? logger({ level, message, code, error })
-            : logger[level]({ [annotation]: code, err: error }, message)
-        )
+            : logger[level]({ [annotation]: code, err: error }, message))
       )
     } catch {
       // A broken logger must not stop the fiber that logs, which may be one that reconnects.

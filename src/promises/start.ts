@@ -6,14 +6,18 @@ import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
 import * as Metric from "effect/Metric"
+import * as Tracer from "effect/Tracer"
 import * as NodeTransport from "../NodeTransport.ts"
 import * as O from "../options/rules.ts"
 import * as PulsarClient from "../PulsarClient.ts"
 import * as Telemetry from "../Telemetry.ts"
 import * as Warnings from "../Warnings.ts"
+import { logWarning } from "../Warnings/log.ts"
+import { adminLayer, type AdminOptions } from "./adminLayer.ts"
 import { type Cluster, type ClusterSource, toEffectCluster, toEffectSource } from "./clusters.ts"
 import { loggingContext, type LogOptions, logRules } from "./logging.ts"
 import { type Plain, toEffectOptions } from "./options.ts"
+import { type OpenTelemetry, tracerOf, tracingRule } from "./tracing.ts"
 import { fromAsync, UserContext } from "./userCode.ts"
 
 /** The options that a {@link Client} has beside those of the Effect API. */
@@ -22,6 +26,10 @@ export interface OwnOptions extends LogOptions {
   readonly drainTimeout?: Duration.Input | undefined
   /** Gets the telemetry events, one after the other. A slow or failing function delays no message. */
   readonly onEvent?: ((event: Telemetry.Event) => unknown) | undefined
+  /** Your `import * as api from "@opentelemetry/api"`. Sends and handlers then have spans, and messages carry the trace. Default: none. */
+  readonly tracing?: OpenTelemetry | undefined
+  /** How to reach the admin API. Consumers need it to protect a scalable subscription, and for `chunks.unloadOnStall`. Default: none. */
+  readonly admin?: AdminOptions | undefined
 }
 
 /** The options of a {@link Client}. It needs `serviceUrl` or `clusters`. */
@@ -35,27 +43,40 @@ export const testServices = new Map<string | undefined, Context.Context<never>>(
 
 const rules = O.struct<OwnOptions>()({
   ...logRules,
+  tracing: tracingRule,
+  admin: O.shaped<AdminOptions>(
+    "the options of an admin client, such as { adminUrl }",
+    (it) => typeof it === "object" && !("topics" in it)
+  ),
   drainTimeout: O.withDefault(O.duration, "10 seconds"),
   onEvent: O.callback<NonNullable<OwnOptions["onEvent"]>>()
 })
 
+const notExported = "tracing: true sends the ids of spans that nobody exports; " +
+  `pass the module of import * as api from "@opentelemetry/api" instead`
+
 export const start = Effect.fnUntraced(function*(options: ClientOptions) {
-  const { clusters, drainTimeout, logger, logLevel, onEvent, silence, ...rest }:
+  const { admin, clusters, drainTimeout, logger, logLevel, onEvent, silence, tracing, ...rest }:
     & OwnOptions
     & Partial<Cluster>
     & { readonly clusters?: ClusterSource } = options ?? {}
-  const own = yield* O.check(rules, { drainTimeout, logger, logLevel, onEvent, silence }, { operation: "client" })
+  const given = { admin, drainTimeout, logger, logLevel, onEvent, silence, tracing }
+  const own = yield* O.check(rules, given, { operation: "client" })
   const client = Layer.unwrap(Effect.gen(function*() {
+    if (own.tracing === true) yield* logWarning("tracing_not_exported", undefined, notExported)
     const source = clusters && (yield* toEffectSource(clusters))
-    return PulsarClient.layer(toEffectOptions({ ...yield* toEffectCluster(rest), clusters: source }))
+    const cluster = yield* toEffectCluster(rest)
+    return PulsarClient.layer(toEffectOptions({ ...cluster, clusters: source, tracing: Boolean(own.tracing) }))
   }))
   const base = loggingContext(own.logger, own.logLevel).pipe(
     Context.add(UserContext, yield* UserContext),
+    Context.add(Tracer.Tracer, typeof own.tracing === "object" ? tracerOf(own.tracing) : Tracer.nativeTracer),
     Context.add(Metric.MetricRegistry, new Map()),
     Context.add(Telemetry.MetricConvention, "prometheus"),
     Context.merge(testServices.get(rest.serviceUrl) ?? Context.empty())
   )
   const context = yield* Layer.build(client.pipe(
+    Layer.provideMerge(own.admin === undefined ? Layer.empty : adminLayer(own.admin)),
     Layer.provideMerge(onEvent == null ? Layer.empty : Telemetry.layer((event) => fromAsync(() => onEvent(event)))),
     Layer.provideMerge(Warnings.silence(...own.silence as ReadonlyArray<Warnings.Code>)),
     Layer.provideMerge(Layer.succeedContext(base)),

@@ -7,6 +7,8 @@ import * as Fiber from "effect/Fiber"
 import { AsyncLocalStorage } from "node:async_hooks"
 import { type AsyncContext, isolated } from "../internal/asyncContext.ts"
 import { CurrentTransaction, type OpenTransaction } from "../Transaction/openTransaction.ts"
+import { keepAsItIs } from "./callerStack.ts"
+import { spanOf } from "./tracing.ts"
 
 /** Carries a fiber's transaction through the application's promises, to the sends and acknowledgements that they make. */
 export const transactions = new AsyncLocalStorage<OpenTransaction | undefined>()
@@ -18,6 +20,12 @@ export const transactions = new AsyncLocalStorage<OpenTransaction | undefined>()
 export const UserContext = Context.Reference<AsyncContext>("effect-pulsar/promises/UserContext", {
   defaultValue: () => isolated
 })
+
+/** Runs the application's code in the async context and the span of a fiber. */
+export const inContextOf = <A>(fiber: Fiber.Fiber<unknown, unknown>, work: () => A): A => {
+  const span = spanOf(fiber)
+  return fiber.getRef(UserContext)(span === undefined ? work : () => span.enter(work))
+}
 
 export class Call {
   #controller: AbortController | undefined
@@ -41,10 +49,13 @@ export class Call {
 export const fromAsync = <A>(work: (call: Call) => A | PromiseLike<A>, attempt = 1): Effect.Effect<A, unknown> =>
   Effect.callback<A, unknown>((resume) => {
     const call = new Call(attempt)
-    const fail = (error: unknown) => resume(Effect.fail(error))
+    const fail = (error: unknown) => {
+      keepAsItIs(error)
+      resume(Effect.fail(error))
+    }
     try {
       const fiber = Fiber.getCurrent()!
-      const result = fiber.getRef(UserContext)(() => transactions.run(fiber.getRef(CurrentTransaction), work, call))
+      const result = inContextOf(fiber, () => transactions.run(fiber.getRef(CurrentTransaction), work, call))
       Promise.resolve(result).then((value) => resume(Effect.succeed(value)), fail)
     } catch (error) {
       fail(error)

@@ -11,6 +11,7 @@ import { join } from "node:path"
 import { inspect } from "node:util"
 import { beforeAll, inject, onTestFinished } from "vitest"
 import { ClaimCheck, Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic } from "../../src/index.ts"
+import * as Promises from "../../src/promises.ts"
 import { exec, run } from "../pulsar/cache.ts"
 import { adminRequest } from "../servers/s3.ts"
 import { noSeaweed, startSeaweed, weedProgram } from "../servers/seaweed.ts"
@@ -52,6 +53,20 @@ describe.skipIf("missing" in broker || isMissing(givenServer?.name ?? weedProgra
 
   faults()
   buckets()
+
+  test("a store with promises shares its objects, and takes its credentials from a function", function*(prefix) {
+    const value = randomBytes(200_000)
+    const { consumer, topic } = yield* endsOf(ClaimCheck.wrap(Codec.bytes, { store: yield* storeOf({ prefix }) }))
+    yield* Effect.promise(async () => {
+      const credentials = async () => suite.server.accounts.service
+      const store = await Promises.ClaimCheck.s3Store({ bucketUrl: urlOf("claims"), prefix, credentials })
+      const codec = Promises.ClaimCheck.wrap(Codec.bytes, { store })
+      await using client = new Promises.Client({ serviceUrl: broker.serviceUrl })
+      await (await client.createProducer({ topic: Topic.make(topic.name, { codec }) })).send(value)
+    })
+    assert.isTrue(value.equals((yield* consumer.receive).value))
+    assert.lengthOf(yield* names(prefix), 1)
+  })
 
   for (const [name, http] of Object.entries(clients)) {
     contract(

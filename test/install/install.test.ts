@@ -30,6 +30,7 @@ import { findProgram } from "../servers/process.ts"
 import { isMissing, lacksOpenssl } from "../support/skipping.ts"
 import { testPromiseProgram } from "./manualProgram.ts"
 import { run, runWith, start } from "./shell.ts"
+import { shopPackages, testShop } from "./shop.ts"
 
 const root = join(import.meta.dirname, "../..")
 const home = mkdtempSync(join(tmpdir(), "effect-pulsar-install-"))
@@ -69,6 +70,7 @@ const installTarball = async () => {
     "effect",
     "@effect/platform-node",
     "zod@4",
+    ...shopPackages,
     "@types/node@24"
   ])
 }
@@ -278,6 +280,8 @@ describe.skipIf(isSkipped)("the set-ups of plain Node", () => {
 })
 
 describe.skipIf(isSkipped)("the page on promises", () => testPromiseProgram(fromTarball))
+
+describe.skipIf(isSkipped)("a copy of the shop example", () => testShop(fromTarball))
 
 describe.skipIf(isSkipped)("a copy of the service example", () => {
   it.each(["as it is", "bundled by the manual's command"])(

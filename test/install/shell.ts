@@ -55,8 +55,8 @@ export const start = (cwd: string, command: ReadonlyArray<string>, variables?: V
         if (match === null) throw new Error(`${pattern} is not in:\n${output.stdout}${output.stderr}`)
         return match[0]
       }, { timeout: 60_000 }),
-    stop: (): Promise<number | null> => {
-      child.kill("SIGTERM")
+    stop: (signal: NodeJS.Signals = "SIGTERM"): Promise<number | null> => {
+      child.kill(signal)
       return exit
     }
   }

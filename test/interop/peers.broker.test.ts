@@ -4,11 +4,9 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { spawnSync } from "node:child_process"
 import { randomBytes } from "node:crypto"
 import { Consumer, MessageId, Producer } from "../../src/index.ts"
-import { isMissing } from "../support/skipping.ts"
-import { compressions, hex, missing, newTopic, serviceUrl, sha256, withClient } from "./interop.ts"
+import { compressions, hex, lacksPython, missing, newTopic, serviceUrl, sha256, withClient } from "./interop.ts"
 import { javaPeer, type Peer, pythonPeer } from "./peers.ts"
 
 const chunkedSize = 12 * 1024 * 1024
@@ -20,12 +18,6 @@ const cases: ReadonlyArray<
   // Its ids leave the first chunk's partition out.
   { name: "Python 3.13.0", get: pythonPeer, idsAreWhole: false }
 ]
-
-const lacksPython = () =>
-  !missing && isMissing(
-    spawnSync("python3", ["-c", "import ensurepip, venv"]).status === 0,
-    "the Python client needs Python 3 with venv (Debian: apt-get install python3 python3-venv)"
-  )
 
 describe.skipIf(missing)("interop", () => {
   for (const { get, idsAreWhole, name } of cases) {

@@ -19,7 +19,6 @@ const src = `${import.meta.dirname}/../../src`
 type Table = Readonly<Record<string, string>>
 
 const ofEffectOnly = "only Effect has layers"
-const needsStore = "a store is a service of Effect"
 const forTools = "for tools and other transports, not for applications"
 
 /** A module's text stands for all its exports. */
@@ -27,8 +26,8 @@ const modules: Readonly<Record<string, Table | string>> = {
   Auth: {},
   Checkpoint: { TypeId: "isCheckpoint asks for it" },
   Chunking: forTools,
-  ClaimCheck: needsStore,
-  ClaimCheckStore: needsStore,
+  ClaimCheck: { putStream: "a producer's sendStream stores a stream", ClaimNoStoreError: "wrap requires a store" },
+  ClaimCheckStore: "ClaimCheck has fileStore, and takes a store of async functions",
   Clusters: "the option clusters takes { failover } and { poll }",
   Codec: {},
   ConnectionState: "it has only types, which connection.state gives",
@@ -40,20 +39,20 @@ const modules: Readonly<Record<string, Table | string>> = {
   NodeTransport: "the client always uses it",
   Producer: { make: "-> createProducer", makeMulti: "-> createMultiProducer", makeEncoder: "it serves the outbox" },
   Protocol: forTools,
-  PulsarAdmin: "the command line and the REST API do the same without Effect",
+  PulsarAdmin: { PulsarAdmin: "-> make", diagnose: "it is a method of the admin client" },
   PulsarClient: { make: "-> Client", PulsarClient: "-> Client", TypeId: "instanceof Client asks the same" },
   PulsarError: "PulsarError and TransactionError work with instanceof, and reason._tag names the reason",
   Reader: { make: "-> createReader" },
   Readiness: {},
-  S3ClaimStore: needsStore,
-  SqlInbox: "it joins the transactions of Effect's SqlClient",
-  SqlOutbox: "it joins the transactions of Effect's SqlClient",
+  S3ClaimStore: "ClaimCheck has s3Store",
+  SqlInbox: "the client has createInbox",
+  SqlOutbox: "the client has createOutbox",
   TableView: { make: "-> createTableView" },
   Telemetry: "the option onEvent gets the events, and metrics() has the convention of Prometheus",
   Topic: {},
   TopicName: forTools,
   TopicSchema: "effect-pulsar schema does these checks",
-  Tracing: "spans go to Effect's tracer; messageProperties can carry the context of another",
+  Tracing: "the client's option tracing takes OpenTelemetry, whose propagation.extract does what parentOf does",
   Transaction: { outside: "-> outsideTransaction" },
   Transport: "tls takes a function, which can read files",
   Warnings: "the option silence takes the codes, and a log line has its code",
@@ -166,12 +165,12 @@ describe("the counterparts of the Effect API", () => {
       .toEqualTypeOf<"added" | ".auth.data" | ".tls" | ".tls.key">()
   })
 
-  it("the wrapper stays thin: at most 800 lines of code, without imports, types and comments", () => {
-    const lines = globSync(["promises.ts", "promises/*.ts"], { cwd: src })
+  it("the wrapper stays thin: at most 1,400 lines of code, without imports, types and comments", () => {
+    const lines = globSync(["promises.ts", "promises/**/*.ts"], { cwd: src })
       // That clock is a part of the test broker.
       .filter((file) => !file.includes("skippingClock"))
       .map((file) => stripTypeScriptTypes(readFileSync(`${src}/${file}`, "utf8").replace(/^import [^]*?"$/gm, "")))
       .flatMap((code) => code.replace(/\/\*[^]*?\*\/|^\s*\/\/.*/gm, "").split("\n"))
-    assert.isAtMost(lines.filter((line) => /[^\s;]/.test(line)).length, 800)
+    assert.isAtMost(lines.filter((line) => /[^\s;]/.test(line)).length, 1400)
   })
 })

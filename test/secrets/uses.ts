@@ -163,6 +163,11 @@ export const usesIn = (
   const usePlainAuth = (auth: Promises.Auth.Auth) =>
     each([serviceUrl, refusing.serviceUrl], (serviceUrl) => withPromises({ serviceUrl, auth: see(auth) }))
   const plainClusters = plainTls.map((tls) => ({ ...secure, auth: Promises.Auth.token(secret), tls }))
+  const plainAdmins = [
+    ...adminUrls.map((adminUrl) => ({ adminUrl, auth: Promises.Auth.token(secret) })),
+    ...mistaken.map((auth) => ({ adminUrl: web, auth })),
+    ...plainTls.map((tls) => ({ adminUrl: tlsWeb, tls }))
+  ].map((options) => ({ ...options, maxRetries: 0 }))
   const plainReceivers = (
     make: (
       client: Promises.Client,
@@ -320,6 +325,35 @@ export const usesIn = (
       "secret",
       each([() => secret, ...mistaken], (given) => usePlainAuth(Promises.Auth.token(given)))
     ],
+    "promises.Auth.custom": [
+      "",
+      each(
+        [...mistaken.map((given) => () => given), ...mistaken],
+        (data) => usePlainAuth(Promises.Auth.custom({ method: "token", data }))
+      )
+    ],
+    "promises.PulsarAdmin.make": [
+      "auth tls",
+      each(plainAdmins, (options) =>
+        promised(async () => {
+          await using admin = see(await Promises.PulsarAdmin.make({ ...options, logger: see, logLevel: "debug" }))
+          return await admin.topics.list("public/default")
+        }))
+    ],
+    "promises.ClaimCheck.s3Store": [
+      "credentials secretAccessKey sessionToken",
+      each([...mistaken, `${secret}\n`], (given) =>
+        promised(async () => {
+          const store = see(
+            await Promises.ClaimCheck.s3Store({
+              bucketUrl: `${web}/bucket`,
+              credentials: () => ({ accessKeyId: "me", secretAccessKey: given, sessionToken: given }),
+              headers: { "x-amz-server-side-encryption-customer-key": given }
+            })
+          )
+          return [await store.get("k").catch(see), Promises.ClaimCheck.wrap(Codec.bytes, { store })]
+        }))
+    ],
     "promises.Auth.tokenFile": ["", each([fileOf(secret), jwt], (path) => usePlainAuth(Promises.Auth.tokenFile(path)))],
     "promises.Auth.basic": ["password", each(mistaken, (given) => usePlainAuth(Promises.Auth.basic("me", given)))],
     "promises.Auth.oauth2": [
@@ -338,6 +372,7 @@ export const usesIn = (
       "auth tls",
       each([
         ...plainClusters,
+        ...[...plainAdmins, withLogin(web) as never].map((admin) => ({ ...plainClusters[0], admin })),
         ...mistaken.map((auth) => ({ serviceUrl, auth })),
         { ...plainClusters[0], tls: () => plainTls[0] },
         { clusters: { failover: [plainClusters[0], { serviceUrl }] } },

@@ -8,6 +8,8 @@
  * A handler is the application's code, and may do what its type forbids. A worker that it takes down is replaced.
  */
 import * as Cause from "effect/Cause"
+import * as Clock from "effect/Clock"
+import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
@@ -18,6 +20,7 @@ import type { PulsarError } from "../../PulsarError.ts"
 import type { Taking } from "../delivery/delivery.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import { HandlerOrder } from "./handlerOrder.ts"
+import { DrainDeadline } from "./retryPause.ts"
 import type { Turn } from "./turn.ts"
 
 /**
@@ -262,14 +265,17 @@ export class WorkerPool<J, R> implements Loop {
       const { concurrency, drainMillis, ending, graceMillis } = this.settings
       this.hasBegun = true
       this.jobs.partitions?.onArrival.add(this.scheduleWake)
+      const drainEnd = Deferred.makeUnsafe<number>()
       const workers: Array<Fiber.Fiber<void>> = []
       for (let i = 0; i < concurrency; i++) {
         this.slots.push({ job: undefined })
-        workers.push(yield* Effect.forkChild(Effect.interruptible(this.worker(this.slots[i]))))
+        const worker = Effect.provideService(this.worker(this.slots[i]), DrainDeadline, Deferred.await(drainEnd))
+        workers.push(yield* Effect.forkChild(Effect.interruptible(worker)))
       }
       const all = Fiber.awaitAll(workers)
       const exit = yield* Effect.exit(restore(Effect.raceFirst(all, this.stopped.await)))
       this.stopTaking()
+      yield* Deferred.succeed(drainEnd, (yield* Clock.currentTimeMillis) + drainMillis)
       const deadline = yield* Effect.forkChild(
         Effect.interruptible(Effect.all([
           Effect.sleep(drainMillis),

@@ -66,7 +66,10 @@ export const keep = Effect.fnUntraced(function*(topic: string, subscription: str
       `the broker can lose messages of subscription ${subscription} when the topic splits or merges while no consumer runs; ${cure}`
     )
   if (keeper === undefined) {
-    warn(`provide PulsarAdmin, or run "effect-pulsar subscribe" once and silence this warning`)
+    warn(
+      `provide PulsarAdmin, or run "effect-pulsar subscribe" once and silence this warning; ` +
+        "with promises, give the Client the option admin"
+    )
     return Effect.void
   }
   yield* Effect.catch(

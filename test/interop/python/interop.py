@@ -5,13 +5,18 @@ comes again (C++ core up to 4.2.0).
 """
 
 import argparse
+import ctypes
+import glob
 import hashlib
 import json
+import os
 import sys
 from datetime import timedelta
 
+import _pulsar
 import pulsar
 
+HASHES = ["Murmur3_32Hash", "BoostHash", "JavaStringHash"]
 COMPRESSION = {
     "NONE": pulsar.CompressionType.NONE,
     "LZ4": pulsar.CompressionType.LZ4,
@@ -158,9 +163,33 @@ def consume(client, args):
     consumer.close()
 
 
+def route(client, args):
+    """Sends each key of the JSON list --key. Python can't choose the hash, so this calls the core."""
+    cores = glob.glob(os.path.join(os.path.dirname(_pulsar.__file__), "pulsar_client.libs", "libpulsar*"))
+    core = ctypes.CDLL(cores[0] if cores else _pulsar.__file__)
+
+    def call(name, *arguments):
+        function = getattr(core, f"pulsar_{name}")
+        function.restype = ctypes.c_void_p
+        return ctypes.c_void_p(function(*arguments))
+
+    options, producer = call("producer_configuration_create"), ctypes.c_void_p()
+    call("producer_configuration_set_hashing_scheme", options, HASHES.index(args.hash))
+    own = call("client_create", args.url.encode(), call("client_configuration_create"))
+    call("client_create_producer", own, args.topic.encode(), options, ctypes.byref(producer))
+    ignore = ctypes.CFUNCTYPE(None)(lambda: None)
+    for key in json.loads(args.key):
+        message = call("message_create")
+        call("message_set_partition_key", message, key.encode())
+        call("producer_send_async", producer, message, ignore, None)
+    call("producer_flush", producer)
+    call("client_close", own)
+
+
 def main():
     parser = argparse.ArgumentParser(allow_abbrev=False)
-    parser.add_argument("command", choices=["produce", "consume"])
+    parser.add_argument("command", choices=["produce", "consume", "route"])
+    parser.add_argument("--hash", choices=HASHES)
     for name in ["url", "topic"]:
         parser.add_argument(f"--{name}", required=True)
     for name in ["key", "ordering-key", "producer-name", "subscription", "token", "ca"]:
@@ -185,7 +214,7 @@ def main():
         logger=pulsar.FileLogger(pulsar.LoggerLevel.Warn, "/dev/stderr"),
     )
     try:
-        produce(client, args) if args.command == "produce" else consume(client, args)
+        {"produce": produce, "consume": consume, "route": route}[args.command](client, args)
     finally:
         client.close()
 

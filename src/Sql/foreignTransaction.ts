@@ -1,0 +1,37 @@
+/**
+ * Work in a transaction that another library has begun, and may end at any moment.
+ *
+ * A statement that came after its end would commit by itself. So each write names the transaction's id, and does nothing in another.
+ */
+import * as Context from "effect/Context"
+import * as Effect from "effect/Effect"
+import type { SqlClient } from "effect/sql/SqlClient"
+import type { Connection } from "effect/sql/SqlConnection"
+import type { Fragment } from "effect/sql/Statement"
+import { refusal } from "./table.ts"
+
+/** The condition that a statement runs in the foreign transaction. Undefined in one of Effect's. */
+export const InForeignTransaction = Context.Reference<Fragment | undefined>("effect-pulsar/Sql/InForeignTransaction", {
+  defaultValue: () => undefined
+})
+
+export const notInTransaction = Effect.suspend(() =>
+  refusal("there is no open SQL transaction; pass the transaction and not the pool, and await this call before it ends")
+)
+
+export const joinTransaction = (sql: SqlClient, connection: Connection) => <A, E, R>(work: Effect.Effect<A, E, R>) =>
+  Effect.flatMap(
+    sql<{ id: string }>`SELECT txid_current()::text AS id`,
+    ([{ id }]) => Effect.provideService(work, InForeignTransaction, sql`txid_current_if_assigned() = ${id}::bigint`)
+  ).pipe(Effect.provideService(sql.transactionService, [connection, 0]))
+
+/**
+ * Like `withTransaction`. A foreign transaction must still be sound after the work: following a statement that has failed, its COMMIT
+ * would roll back without an error.
+ */
+export const inTransaction = (sql: SqlClient) => <A, E, R>(work: Effect.Effect<A, E, R>) =>
+  Effect.flatMap(InForeignTransaction, (isOpen) =>
+    isOpen === undefined ? sql.withTransaction(work) : Effect.tap(
+      work,
+      Effect.flatMap(sql`SELECT 1 WHERE ${isOpen}`, ({ length }) => length > 0 ? Effect.void : notInTransaction)
+    ))

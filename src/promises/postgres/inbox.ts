@@ -1,0 +1,90 @@
+/**
+ * The inbox with promises. It opens a transaction for the handler, or joins that of the application.
+ */
+import * as Effect from "effect/Effect"
+import * as Option from "effect/Option"
+import type { Message } from "../../Message.ts"
+import * as Core from "../../SqlInbox.ts"
+import type { Handler, HandlerContext } from "../handlers.ts"
+import type { Lifetime } from "../lifetime.ts"
+import { fromAsync } from "../userCode.ts"
+import {
+  joining,
+  type OnPool,
+  openOnPool,
+  type OwnConnection,
+  type Pool,
+  type PooledConnection,
+  type SqlTransaction,
+  withPlainErrors
+} from "./pool.ts"
+
+/** The options of `client.createInbox`. */
+export interface InboxOptions<A = unknown, Db extends PooledConnection = PooledConnection> extends Core.Options<A> {
+  /** The pool for the transactions of `once`, and for deleting old ids. */
+  readonly pool: Pool<Db>
+}
+
+/** A handler that writes through `db`, the connection of its transaction. It must not commit, roll back or release it. */
+export type InboxHandler<Input, Db> = (input: Input, context: HandlerContext & { readonly db: Db }) => unknown
+
+/** @internal */
+export const openInbox = <A>(options: InboxOptions<A>) => {
+  const { pool, ...rest } = { ...options }
+  return openOnPool("createInbox", pool, Core.make<A>(rest))
+}
+
+/** Lets a handler's writes to the database happen once for each message, however often it arrives. */
+export class Inbox<A = unknown, Db = PooledConnection> implements AsyncDisposable {
+  readonly #core: Core.SqlInbox<A>
+  readonly #sql: OnPool<unknown>["sql"]
+  readonly #life: Lifetime
+
+  /** @internal */
+  constructor({ core, sql }: OnPool<Core.SqlInbox<A>>, life: Lifetime) {
+    this.#core = core
+    this.#sql = sql
+    this.#life = life
+  }
+
+  /** Wraps a handler for `consumer.run`. It calls the handler in a new transaction, unless the message is a duplicate. */
+  readonly once = <B extends A>(handler: InboxHandler<Message<B>, Db>): Handler<Message<B>> => {
+    const all = this.onceAll<B>(([message], context) => handler(message, context))
+    return (message, context) => all([message], context)
+  }
+
+  /** Like {@link once}, for `consumer.runBatches`. The handler gets the new messages, if there are any. */
+  readonly onceAll =
+    <B extends A>(handler: InboxHandler<ReadonlyArray<Message<B>>, Db>): Handler<ReadonlyArray<Message<B>>> =>
+    (messages, context) => {
+      const handle = this.#core.onceAll((fresh: typeof messages) =>
+        Effect.flatMap(Effect.serviceOption(this.#sql.transactionService), (transaction) => {
+          const { db } = Option.getOrThrow(transaction)[0] as OwnConnection
+          return fromAsync(({ attempt, signal }) => handler(fresh, { attempt, signal, db: db as Db }), context?.attempt)
+        })
+      )
+      return this.#life.interruptibly("inbox", withPlainErrors("inbox", handle(messages)), context?.signal)
+    }
+
+  /** Records the message in your open transaction, and calls `work` unless it is a duplicate. */
+  readonly join = (transaction: SqlTransaction, message: Message<A>, work: () => unknown): Promise<void> =>
+    this.joinAll(transaction, [message], () => work())
+
+  /** Like {@link join}, for several messages. `work` gets the new ones, if there are any. */
+  readonly joinAll = <B extends A>(
+    transaction: SqlTransaction,
+    messages: ReadonlyArray<Message<B>>,
+    work: (messages: ReadonlyArray<Message<B>>) => unknown
+  ): Promise<void> => {
+    const handle = this.#core.onceAll((fresh: typeof messages) => fromAsync(() => work(fresh)))
+    return this.#life.call(joining("inbox", this.#sql, transaction, handle(messages)))
+  }
+
+  /** Rolls back the open transactions of `once`, and stops deleting old ids. It leaves the pool open. */
+  readonly close = (): Promise<void> => this.#life.close();
+
+  /** Closes it at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+}

@@ -1,0 +1,118 @@
+/**
+ * Makes the client's spans with the application's own OpenTelemetry, whose sampler and propagator then decide.
+ */
+import * as Cause from "effect/Cause"
+import * as Context from "effect/Context"
+import type * as Exit from "effect/Exit"
+import type * as Fiber from "effect/Fiber"
+import * as Tracer from "effect/Tracer"
+import { ReceivedProperties, SentProperties } from "../internal/spanProperties.ts"
+import * as O from "../options/rules.ts"
+
+/** What the client uses of `import * as api from "@opentelemetry/api"`. */
+export interface OpenTelemetry {
+  /** The context without a span. */
+  readonly ROOT_CONTEXT: object
+  /** Carries the active span through promises. */
+  readonly context: { active(): object; with(context: object, work: () => unknown): unknown }
+  /** Writes a context into a message's properties, and reads it. */
+  readonly propagation: { inject(context: object, into: object): void; extract(context: object, from: object): object }
+  /** Makes spans. */
+  readonly trace: {
+    getTracer(name: string): { startSpan(name: string, options: any, context: any): object }
+    setSpan(context: object, span: object): object
+  }
+}
+
+interface Span {
+  setAttribute(name: string, value: unknown): void
+  /** Since version 1.9 of the API. */
+  addLinks?(links: ReadonlyArray<object>): void
+  recordException(error: unknown): void
+  setStatus(status: { readonly code: number; readonly message: string | undefined }): void
+  end(): void
+}
+
+export const tracingRule = O.or(
+  O.flag,
+  `the module of import * as api from "@opentelemetry/api"`,
+  (api) =>
+    ["ROOT_CONTEXT", "context", "propagation", "trace"].every((name) => name in Object(api))
+      ? api as OpenTelemetry
+      : undefined
+)
+
+/** In the order of OpenTelemetry's numbers. */
+const kinds = ["internal", "server", "client", "producer", "consumer"]
+const errorStatus = 2
+
+const linkOf = ({ attributes, span: { sampled, spanId, traceId } }: Tracer.SpanLink) => ({
+  context: { traceId, spanId, traceFlags: Number(sampled), isRemote: true },
+  attributes
+})
+
+class BridgedSpan extends Tracer.NativeSpan {
+  declare annotations: Context.Context<never>
+  readonly #api: OpenTelemetry
+  readonly #span: Span
+  readonly #context: object
+
+  constructor(api: OpenTelemetry, options: Parameters<Tracer.Tracer["span"]>[0]) {
+    super(options)
+    const { annotations, kind, links, name, parent } = options
+    const outer = kind === "consumer"
+      ? api.propagation.extract(api.ROOT_CONTEXT, Context.getOrUndefined(annotations, ReceivedProperties) ?? {})
+      : parent._tag === "Some" && parent.value instanceof BridgedSpan
+      ? parent.value.#context
+      : api.context.active()
+    const tracer = api.trace.getTracer("effect-pulsar")
+    this.#api = api
+    this.#span = tracer.startSpan(name, { kind: kinds.indexOf(kind), links: links.map(linkOf) }, outer) as Span
+    this.#context = api.trace.setSpan(outer, this.#span)
+    if (kind !== "producer") return
+    const properties = {}
+    api.propagation.inject(this.#context, properties)
+    this.annotations = Context.make(SentProperties, properties)
+  }
+
+  /** Runs the application's code with this span as the active one. */
+  enter<A>(work: () => A): A {
+    return this.#api.context.with(this.#context, work) as A
+  }
+
+  noteFailure(error: unknown): void {
+    this.#span.recordException(error)
+  }
+
+  override attribute(name: string, value: unknown): void {
+    this.#span.setAttribute(name, value)
+  }
+
+  override addLinks(links: ReadonlyArray<Tracer.SpanLink>): void {
+    this.#span.addLinks?.(links.map(linkOf))
+  }
+
+  override end(time: bigint, exit: Exit.Exit<unknown, unknown>): void {
+    super.end(time, exit)
+    if (exit._tag === "Failure" && !Cause.hasInterruptsOnly(exit.cause)) {
+      const error = Cause.squash(exit.cause)
+      this.noteFailure(error)
+      this.#span.setStatus({ code: errorStatus, message: error instanceof Error ? error.message : undefined })
+    }
+    this.#span.end()
+  }
+}
+
+/** @internal The OpenTelemetry span in which a fiber works. */
+export const spanOf = ({ context }: Fiber.Fiber<unknown, unknown>): BridgedSpan | undefined => {
+  const span = Context.getOrUndefined(context, Tracer.ParentSpan)
+  return span instanceof BridgedSpan ? span : undefined
+}
+
+/** Effect's own spans for HTTP and SQL are not exported, because the application's instrumentation covers those. */
+export const tracerOf = (api: OpenTelemetry): Tracer.Tracer => ({
+  span: (options) =>
+    options.kind === "producer" || options.kind === "consumer" || options.name === "transaction"
+      ? new BridgedSpan(api, options)
+      : new Tracer.NativeSpan(options)
+})

@@ -1,0 +1,48 @@
+/**
+ * A close during the pause before a handler's retry.
+ */
+import { assert, describe, it, vi } from "vitest"
+import { Topic } from "../../src/promises.ts"
+import { gate, input, setUp, work } from "./support.ts"
+
+describe("a close during a retry's pause", () => {
+  it.each([["run", "before"], ["run", "after"], ["runBatches", "before"]])(
+    "%s doesn't wait for a pause that begins %s the close and outlasts it, and makes no dead letter",
+    async (loop, when) => {
+      const { broker, client, codes, fill, sent } = await setUp({ drainTimeout: "1 hour" })
+      await fill("first", "second")
+      const consumer = await client.subscribe({ ...work, deadLetter: { topic: "dead", maxRedeliverCount: 1 } })
+      const [called, mayFail] = [gate(), gate()]
+      let calls = 0
+      const handler = async () => {
+        calls++
+        called.resolve()
+        if (when === "after") await mayFail.promise
+        throw new Error("down")
+      }
+      const options = {
+        retry: { times: 3, min: "2 hours", max: "2 hours" },
+        onFailure: () => "deadLetter" as const
+      } as const
+      const running = loop === "run"
+        ? consumer.run(handler, { ...options, concurrency: 2, ordering: "partition" })
+        : consumer.runBatches(handler, options)
+      await (when === "after" ? called.promise : vi.waitUntil(() => codes().includes("handler_failed"), 30_000))
+      await Promise.all([client.close(), mayFail.resolve(), running])
+      assert.deepStrictEqual([calls, broker.backlog(input.name, "work")], [1, 2])
+      assert.isEmpty(await sent(Topic.make("dead", { codec: input.codec })))
+      assert.notInclude(codes(), "drain_timed_out")
+    }
+  )
+
+  it("a retry that fits into the close still happens", async () => {
+    const { broker, client, fill } = await setUp()
+    await fill("first")
+    await (await client.subscribe(work)).run((_, { attempt }) => {
+      if (attempt > 1) return
+      void client.close()
+      throw new Error("down")
+    }, { retry: { times: 1, min: 20 } })
+    assert.strictEqual(broker.backlog(input.name, "work"), 0)
+  })
+})

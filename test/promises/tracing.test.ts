@@ -1,0 +1,92 @@
+/**
+ * Traces with the application's own OpenTelemetry.
+ */
+import * as api from "@opentelemetry/api"
+import { assert, describe, it, vi } from "vitest"
+import { activeHeaders, headersOf, inRequest, inSpan, startSdk, traceIdOf } from "./openTelemetry.ts"
+import { input, output, rejects, setUp, work } from "./support.ts"
+
+const until = (holds: () => boolean) => vi.waitUntil(holds, { timeout: 30_000, interval: 5 })
+
+describe("tracing", () => {
+  it.each(["a producer", "a producer for many topics"])(
+    "100 concurrent requests each reach their handler, with sampling, state and baggage: %s",
+    async (kind) => {
+      const { pathsTo } = startSdk()
+      const { client } = await setUp({ tracing: api })
+      const seen: Array<object> = []
+      const consumer = await client.subscribe(work)
+      void inSpan(
+        "start",
+        () =>
+          consumer.run(({ value }) => inSpan("child", async () => seen[Number(value)] = activeHeaders()), {
+            concurrency: 8
+          })
+      )
+      const send = kind === "a producer"
+        ? (await client.createProducer({ topic: input })).send
+        : (await client.createMultiProducer({ codec: input.codec })).send.bind(undefined, input.name)
+      const requests = Array.from({ length: 100 }, (_, i) => headersOf(i + 1, i % 2 === 0))
+      await Promise.all(requests.map((headers, i) => inRequest(headers, () => send(`${i}`))))
+      await until(() => Object.keys(seen).length === 100)
+      await client.close()
+      assert.deepStrictEqual(seen, requests)
+      assert.deepStrictEqual(pathsTo("child"), Array(50).fill("request > send > process > child"))
+    }
+  )
+
+  it("retries in place, a redelivery and the retry topic stay in the trace, and each failure is an event", async () => {
+    const { pathsTo, spans } = startSdk()
+    const { client, fill } = await setUp({ tracing: api })
+    const consumer = await client.subscribe({
+      ...work,
+      nackDelay: 1,
+      deadLetter: { maxRedeliverCount: 5, retryTopic: true }
+    })
+    await inRequest(headersOf(1), () => fill("a"))
+    const seen: Array<object> = []
+    void consumer.run(() => {
+      if (seen.push(activeHeaders()) < 6) throw new Error("not yet")
+    }, { retry: { times: 1, min: 1 }, onFailure: () => seen.length === 2 ? "nack" : { reconsumeLater: 1 } })
+    await until(() => spans("process").length === 3)
+    assert.deepStrictEqual(seen, Array(6).fill(headersOf(1)))
+    assert.deepStrictEqual(pathsTo("process"), Array(3).fill("request > send > process"))
+    const { ERROR, UNSET } = api.SpanStatusCode
+    assert.deepStrictEqual(spans("process").map((it) => [it.events.length, it.status.code]), [[2, ERROR], [2, ERROR], [
+      1,
+      UNSET
+    ]])
+    assert.deepStrictEqual([spans("send")[0].kind, spans("process")[0].kind], [
+      api.SpanKind.PRODUCER,
+      api.SpanKind.CONSUMER
+    ])
+  })
+
+  it("a transaction is the parent of its sends, and a group links to its messages", async () => {
+    const { pathsTo, spans } = startSdk()
+    const { client } = await setUp({ tracing: api })
+    const producer = await client.createProducer({ topic: input })
+    await inRequest(headersOf(1), () => client.withTransaction(() => producer.send("a")))
+    assert.deepStrictEqual(pathsTo("send"), ["request > transaction > send"])
+    const consumer = await client.subscribe(work)
+    void inSpan("start", () => consumer.runBatches(() => inSpan("child", async () => {})))
+    await until(() => spans("process").length === 1)
+    await client.close()
+    assert.deepStrictEqual(pathsTo("child"), ["process > child"])
+    assert.deepStrictEqual(spans("process")[0].links.map(({ context }) => context.traceId), [traceIdOf(1)])
+  })
+
+  it("without an SDK a message gets no property", async () => {
+    const { broker, fill } = await setUp({ tracing: api })
+    await fill("a")
+    assert.isEmpty((await broker.messages(input))[0].properties)
+  })
+
+  it("true still works and warns, and a tracer is refused", async () => {
+    const { codes, fill } = await setUp({ tracing: true as never })
+    await fill("a")
+    assert.include(codes(), "tracing_not_exported")
+    const { client } = await setUp({ tracing: api.trace.getTracer("a") as never })
+    await rejects(client.createProducer({ topic: output }), "InvalidConfigError", /import \* as api/)
+  })
+})
