@@ -242,7 +242,8 @@ export const fromBytes = (bytes: Uint8Array): Result.Result<MessageId, Error> =>
  * @category encoding
  */
 export const fromString = (text: string): Result.Result<MessageId, Error> => {
-  const own = String(text).trim().replace(/\((\d+),(\d+),(-?\d+),(-?\d+)\)/g, "$1:$2:$3:$4")
+  const own = String(text).trim().replace(/\((-?\d+),(-?\d+),(-?\d+),(-?\d+)\)/g, "$1:$2:$3:$4")
+  if (/^-1:-1(:-1){1,2}$/.test(own)) return Result.succeed(earliest)
   const [, classic, segment = -1] = /^(.*?)(?:@(\d{1,9}))?$/s.exec(own)!
   const match =
     /^(?:(\d{1,18}):(\d{1,18}):-?\d+(?::-1)?(?:;|\.\.))?(\d{1,19}):(\d{1,19})(?::(-1|\d{1,9})(?::(-1|\d{1,9}))?)?$/

@@ -16,7 +16,7 @@ import type { Message } from "./Message.ts"
 import * as O from "./options/rules.ts"
 import * as PulsarError from "./PulsarError.ts"
 import { defaultLimit, outsideTransaction, within } from "./Sql/backgroundQuery.ts"
-import { InForeignTransaction, inTransaction } from "./Sql/foreignTransaction.ts"
+import { foreignCondition, inTransaction } from "./Sql/foreignTransaction.ts"
 import { createTable, idProperty, openTable, reasonOf, tableRule } from "./Sql/table.ts"
 import { poolerAdvice, warnOfWaits } from "./Sql/warnings.ts"
 import { layout, makeIds, storedForm } from "./SqlInbox/ids.ts"
@@ -181,7 +181,7 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
 
   /** The owner of a foreign transaction may catch the handler's error, and commit. */
   const forgetIfForeign = (failed: ReadonlyArray<{ readonly id: string }>) =>
-    Effect.flatMap(InForeignTransaction, (it) => it ? Effect.ignore(forget(failed.map(({ id }) => id))) : Effect.void)
+    Effect.flatMap(foreignCondition, (it) => it ? Effect.ignore(forget(failed.map(({ id }) => id))) : Effect.void)
 
   const onceAll: SqlInbox<A>["onceAll"] = (handler) =>
     Effect.fnUntraced(function*(messages) {

@@ -63,6 +63,7 @@ export const onTopic = <A>(
   call: (target: Target) => Call<A>,
   scalable: (target: ScalableTarget) => Call<A> = noRoute
 ): Call<A> => {
+  if (typeof topic !== "string") return named(operation, invalid("the topic must be a name, such as topic.name"))
   const parsed = TopicName.parse(topic)
   if (parsed._tag === "Failure") return named(operation, invalid(parsed.failure))
   const { namespace, tenant, topic: local } = parsed.success

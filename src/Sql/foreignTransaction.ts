@@ -5,32 +5,44 @@
  */
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
+import * as Fiber from "effect/Fiber"
 import type { SqlClient } from "effect/sql/SqlClient"
 import type { Connection } from "effect/sql/SqlConnection"
+import type { SqlError } from "effect/sql/SqlError"
 import type { Fragment } from "effect/sql/Statement"
 import { refusal } from "./table.ts"
 
+const Condition = Context.Reference<Effect.Effect<Fragment | undefined, SqlError>>(
+  "effect-pulsar/Sql/ForeignTransaction",
+  {
+    defaultValue: () => Effect.undefined
+  }
+)
+
 /** The condition that a statement runs in the foreign transaction. Undefined in one of Effect's. */
-export const InForeignTransaction = Context.Reference<Fragment | undefined>("effect-pulsar/Sql/InForeignTransaction", {
-  defaultValue: () => undefined
-})
+export const foreignCondition = Effect.flatten(Condition)
 
 export const notInTransaction = Effect.suspend(() =>
   refusal("there is no open SQL transaction; pass the transaction and not the pool, and await this call before it ends")
 )
 
-export const joinTransaction = (sql: SqlClient, connection: Connection) => <A, E, R>(work: Effect.Effect<A, E, R>) =>
-  Effect.flatMap(
-    sql<{ id: string }>`SELECT txid_current()::text AS id`,
-    ([{ id }]) => Effect.provideService(work, InForeignTransaction, sql`txid_current_if_assigned() = ${id}::bigint`)
-  ).pipe(Effect.provideService(sql.transactionService, [connection, 0]))
+/** The work begins at once, so that it reads its arguments before they change. Its writes wait for `turn`. */
+export const joinTransaction =
+  (sql: SqlClient, connection: Connection, turn: Effect.Effect<unknown>) => <A, E, R>(work: Effect.Effect<A, E, R>) =>
+    Effect.gen(function*() {
+      const asked = yield* Effect.forkChild(sql<{ id: string }>`SELECT txid_current()::text AS id`, {
+        startImmediately: true
+      })
+      const condition = Effect.map(Fiber.join(asked), ([{ id }]) => sql`txid_current_if_assigned() = ${id}::bigint`)
+      return yield* Effect.provideService(work, Condition, Effect.andThen(turn, condition))
+    }).pipe(Effect.provideService(sql.transactionService, [connection, 0]))
 
 /**
  * Like `withTransaction`. A foreign transaction must still be sound after the work: following a statement that has failed, its COMMIT
  * would roll back without an error.
  */
 export const inTransaction = (sql: SqlClient) => <A, E, R>(work: Effect.Effect<A, E, R>) =>
-  Effect.flatMap(InForeignTransaction, (isOpen) =>
+  Effect.flatMap(foreignCondition, (isOpen) =>
     isOpen === undefined ? sql.withTransaction(work) : Effect.tap(
       work,
       Effect.flatMap(sql`SELECT 1 WHERE ${isOpen}`, ({ length }) => length > 0 ? Effect.void : notInTransaction)

@@ -6,7 +6,7 @@ import * as Effect from "effect/Effect"
 import type { SqlClient } from "effect/sql/SqlClient"
 import { createHash } from "node:crypto"
 import { inIndexOrder, ownTransaction } from "../Sql/backgroundQuery.ts"
-import { InForeignTransaction } from "../Sql/foreignTransaction.ts"
+import { foreignCondition } from "../Sql/foreignTransaction.ts"
 import { type Layout, notDeleted } from "../Sql/table.ts"
 
 export const layout: Layout = {
@@ -37,7 +37,7 @@ export const storedForm = (text: string): string => {
 /** All ids here are in their stored form. */
 export const makeIds = (sql: SqlClient, table: string, inbox: string) => {
   const [from, name] = [sql.literal(table), storedForm(inbox)]
-  const isOpen = Effect.map(InForeignTransaction, (condition) => condition ?? sql`true`)
+  const isOpen = Effect.map(foreignCondition, (condition) => condition ?? sql`true`)
 
   return {
     /**

@@ -11,7 +11,7 @@ import type { SqlClient } from "effect/sql/SqlClient"
 import { Buffer } from "node:buffer"
 import { createHash } from "node:crypto"
 import { inIndexOrder, ownTransaction } from "../Sql/backgroundQuery.ts"
-import { InForeignTransaction, notInTransaction } from "../Sql/foreignTransaction.ts"
+import { foreignCondition, notInTransaction } from "../Sql/foreignTransaction.ts"
 import { notDeleted, refusal } from "../Sql/table.ts"
 import type { Row } from "./row.ts"
 
@@ -109,7 +109,7 @@ export const makeRows = (sql: SqlClient, table: string, topic: string) => {
     lastCount: undefined as Count | undefined,
 
     insert: Effect.fnUntraced(function*(rows: Arr.NonEmptyReadonlyArray<Row>) {
-      const isOpen = yield* InForeignTransaction
+      const isOpen = yield* foreignCondition
       if (isOpen === undefined) {
         return yield* sql`INSERT INTO ${from} ${sql.insert(Arr.map(rows, (row) => ({ topic, ...row })))}`
       }

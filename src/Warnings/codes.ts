@@ -24,6 +24,7 @@ export const codes = [
   "redeliveries_not_counted",
   "event_loop_blocked",
   "option_unknown",
+  "hash_ambiguous",
   "tracing_not_exported",
   "time_in_other_unit",
   // Subscriptions and order

@@ -1,7 +1,7 @@
 /**
  * Gives an error the stack of the code that awaits it. The client makes its errors in fibers, whose stacks name no caller.
  */
-import { PulsarError, TransactionError } from "../PulsarError.ts"
+import { NodeInspectSymbol } from "effect/Inspectable"
 
 /** The errors that the application has seen or thrown. They keep their stack and their identity. */
 const known = new WeakSet<object>()
@@ -10,10 +10,15 @@ export const keepAsItIs = (error: unknown): void => {
   if (error instanceof Error) known.add(error)
 }
 
+const isOurs = (error: unknown): error is Error & { toJSON(): object } =>
+  error instanceof Error && String(error.name).startsWith("effect-pulsar/")
+
 /** Call it after an `await`, where V8 knows who waits. The result is a copy, because one error can fail many calls. */
 export const withCallerStack = (error: unknown): unknown => {
-  if (!(error instanceof PulsarError || error instanceof TransactionError) || known.has(error)) return error
-  const copy = error instanceof PulsarError ? new PulsarError({ ...error }) : new TransactionError({ ...error })
+  if (!isOurs(error) || known.has(error)) return error
+  const copy: Error = Reflect.construct(error.constructor, [error.toJSON()])
+  // Effect's errors print as plain objects. Without its method, Node prints the stack.
+  Object.defineProperty(copy, NodeInspectSymbol, { value: undefined })
   Error.captureStackTrace(copy, withCallerStack)
   known.add(copy)
   return copy

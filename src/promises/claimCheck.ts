@@ -38,15 +38,26 @@ export interface Options extends Omit<Core.Options, "store"> {
 }
 
 /** Adds a claim check to a codec. Throws a `TypeError` for wrong options. */
-export const wrap = <A, I = A>(codec: Codec<A, I>, options: Options): Core.ClaimCheck<A, I> =>
-  Core.wrap(codec, { ...options, store: toEffectStore(options?.store) } as Core.Options)
+export const wrap = <A, I = A>(codec: Codec<A, I>, options: Options): Core.ClaimCheck<A, I> => {
+  const store = toEffectStore(options?.store)
+  if (options.onSendFailed === "remove" && typeof options.store.remove !== "function") {
+    throw new TypeError(`ClaimCheck: onSendFailed: "remove" needs a store with the function remove`)
+  }
+  return Core.wrap(codec, { ...options, store } as Core.Options)
+}
 
 /** Reads the value behind a message's payload piece by piece. It is complete and unchanged only if the loop doesn't throw. */
-export const getStream = (
+export async function* getStream(
   payload: Uint8Array,
   { store, ...options }: Pick<Options, "store" | "timeout">
-): AsyncIterable<Uint8Array> =>
-  Stream.toAsyncIterable(Stream.provideService(Core.getStream(payload, options), ClaimCheckStore, toEffectStore(store)))
+): AsyncIterable<Uint8Array> {
+  const pieces = Stream.provideService(Core.getStream(payload, options), ClaimCheckStore, toEffectStore(store))
+  try {
+    yield* Stream.toAsyncIterable(pieces)
+  } catch (error) {
+    await rejection(error)
+  }
+}
 
 const folderRules = O.struct<{ readonly folder: string }>()({ folder: O.required(O.nonEmptyText) })
 

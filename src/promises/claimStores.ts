@@ -5,6 +5,7 @@ import * as Effect from "effect/Effect"
 import { ClaimStoreError } from "../ClaimCheck/errors.ts"
 import { shown } from "../ClaimCheck/framing.ts"
 import * as Core from "../ClaimCheckStore.ts"
+import { rejection } from "./callerStack.ts"
 import { fromAsync } from "./userCode.ts"
 
 /** The last argument of a store's functions. */
@@ -43,9 +44,9 @@ const failedIn = (operation: ClaimStoreError["operation"], key: string) =>
 
 export const toPlainStore = (core: Core.Store): BuiltInStore => {
   const plain: BuiltInStore = {
-    put: (key, bytes) => Effect.runPromise(core.put(key, bytes)),
-    get: (key) => Effect.runPromise(core.get(key)),
-    remove: (key) => Effect.runPromise(core.remove(key))
+    put: (key, bytes) => Effect.runPromise(core.put(key, bytes)).catch(rejection),
+    get: (key) => Effect.runPromise(core.get(key)).catch(rejection),
+    remove: (key) => Effect.runPromise(core.remove(key)).catch(rejection)
   }
   builtIn.set(plain, core)
   return plain

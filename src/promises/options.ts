@@ -5,6 +5,7 @@ import * as Effect from "effect/Effect"
 import * as Redacted from "effect/Redacted"
 import type { Lenient } from "../options/lenient.ts"
 import { invalidConfig } from "../PulsarError.ts"
+import { logWarning } from "../Warnings/log.ts"
 import type { KeySource, PrivateKeys, PublicKeys } from "./encryption.ts"
 import { fromAsync } from "./userCode.ts"
 
@@ -61,3 +62,14 @@ export const toEffectOptions = <Options>(given: object): Options => {
       { messageProperties: (topic: string) => fromAsync(() => messageProperties(topic)) }
   } as Options
 }
+
+/** Java and the addon give this name to different hashes. */
+export const warnOfHash = (options: { readonly hashingScheme?: unknown } | undefined): Effect.Effect<void> =>
+  options?.hashingScheme !== "JavaStringHash" ?
+    Effect.void :
+    logWarning(
+      "hash_ambiguous",
+      undefined,
+      `the hashingScheme "JavaStringHash" is Java's here, and that of pulsar-client differs for keys outside ASCII; ` +
+        `write "utf8StringHash" for that one, or "javaStringHash"`
+    )

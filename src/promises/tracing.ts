@@ -5,6 +5,7 @@ import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
 import type * as Exit from "effect/Exit"
 import type * as Fiber from "effect/Fiber"
+import * as Result from "effect/Result"
 import * as Tracer from "effect/Tracer"
 import { ReceivedProperties, SentProperties } from "../internal/spanProperties.ts"
 import * as O from "../options/rules.ts"
@@ -33,13 +34,13 @@ interface Span {
   end(): void
 }
 
-export const tracingRule = O.or(
-  O.flag,
+const isApi = (api: {}): api is OpenTelemetry =>
+  ["ROOT_CONTEXT", "context", "propagation", "trace"].every((name) => name in Object(api))
+
+/** A flag is the option of the Effect API, which plain JavaScript may pass. */
+export const tracingRule = O.rule(
   `the module of import * as api from "@opentelemetry/api"`,
-  (api) =>
-    ["ROOT_CONTEXT", "context", "propagation", "trace"].every((name) => name in Object(api))
-      ? api as OpenTelemetry
-      : undefined
+  (value) => isApi(value) ? value : Result.getOrUndefined(O.read(O.flag, value, "tracing"))
 )
 
 /** In the order of OpenTelemetry's numbers. */

@@ -6,7 +6,7 @@ import { Effect } from "effect"
 import { join } from "node:path"
 import { assert, describe, it } from "vitest"
 import { Client, MessageId, PulsarAdmin, Topic } from "../../src/promises.ts"
-import { jsonLines, runOk } from "../cli/runCli.ts"
+import { jsonLines, run as runCli } from "../cli/runCli.ts"
 import { activeHeaders, headersOf, inRequest, startSdk } from "../promises/openTelemetry.ts"
 import { collect, gate, rejectionOf, rejects } from "../promises/support.ts"
 import { ensureDistribution } from "../pulsar/broker.ts"
@@ -14,7 +14,11 @@ import { javaCommand, run } from "../pulsar/cache.ts"
 import { adminUrl, lacksPython, missing, newTopic, serviceUrl } from "./interop.ts"
 import { pythonPeer } from "./peers.ts"
 
-const cli = (...args: ReadonlyArray<string>) => Effect.runPromise(runOk([...args, "--url", serviceUrl]))
+const cli = async (...args: ReadonlyArray<string>) => {
+  const { code, stderr, stdout } = await Effect.runPromise(runCli([...args, "--url", serviceUrl]))
+  assert.strictEqual(code, 0, stderr)
+  return stdout
+}
 
 const withPartitions = async () => {
   await using admin = await PulsarAdmin.make({ adminUrl })
@@ -79,6 +83,7 @@ describe.skipIf(missing || lacksPython())("beside the C++ core", () => {
       [text, "(760,15,1,0)", "(7,1,2,-1);(7,3,2,-1)"].map((it) => String(MessageId.fromString(it))),
       [`${ledgerId}:${entryId}:-1`, "760:15:1:0", "7:1:2;7:3:2"]
     )
+    assert.strictEqual(MessageId.fromString("(-1,-1,-1,-1)"), MessageId.earliest)
     assert.throws(() => MessageId.fromString("(1,2)"), /not the text of a message id/)
     const hash = ["--hashing-scheme", "BoostHash"]
     await cli("produce", topic.name, "--message", "a", "--key", "订单", ...hash)

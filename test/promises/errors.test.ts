@@ -3,7 +3,7 @@
  */
 import { inspect } from "node:util"
 import { assert, describe, it } from "vitest"
-import { Client, PulsarAdmin } from "../../src/promises.ts"
+import { ClaimCheck, Client, PulsarAdmin } from "../../src/promises.ts"
 import { collect, input, rejectionOf, setUp, work } from "./support.ts"
 
 describe("errors", () => {
@@ -20,14 +20,17 @@ describe("errors", () => {
       await collect(consumer)
     },
     "a transaction": (client) => client.withTransaction(() => new Promise(() => {}), { timeout: 50 }),
-    "an admin call": async () => (await PulsarAdmin.make({ adminUrl: "http://127.0.0.1:1" })).topics.create("")
+    "a claim check's stream": () =>
+      collect(ClaimCheck.getStream(Uint8Array.of(0xac, 1, 9), { store: { put() {}, get: () => null } })),
+    "an admin call": async () =>
+      (await PulsarAdmin.make({ adminUrl: "http://127.0.0.1:1" })).topics.create(input as never)
   }
 
   it.each(Object.keys(calls))("%s", async (name) => {
     const { client } = await setUp()
     const placeOrder = async () => void await calls[name](client)
     const error = await rejectionOf(placeOrder()) as Error
-    assert.match(inspect(error), /^.*Error.*\n {4}at [^]*placeOrder[^]*reason:/)
+    assert.match(inspect(error), /^.*Error.*\n {4}at [^]*placeOrder[^]*_tag:/)
     assert.include(inspect(error), error.message)
   })
 

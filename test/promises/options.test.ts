@@ -254,3 +254,11 @@ describe("the test broker", () => {
     await rejects(seek(Result.getOrThrow(fromBytes(Uint8Array.of(1)))), "InvalidConfigError", /a checkpoint.*reader/)
   })
 })
+
+it("the name that Java and the addon give to different hashes is warned of", async () => {
+  const { client, codes } = await setUp()
+  for (const name of ["javaStringHash", "JavaStringHash"]) {
+    await client.createProducer({ topic: input, hashingScheme: name as never })
+  }
+  assert.deepStrictEqual(codes().filter((code) => code === "hash_ambiguous"), ["hash_ambiguous"])
+})

@@ -175,6 +175,40 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
     assert.strictEqual(await count("pulsar_inbox"), 0)
   })
 
+  it("a handler can neither commit nor release its connection", async () => {
+    const { count, inbox } = await setUp()
+    const nested = inbox.once((_, { db }) => drizzle(db).transaction((tx) => tx.execute(write)))
+    await expect(nested(withId("1"), context)).rejects.toMatchObject({
+      cause: { message: expect.stringContaining("use inbox.join") }
+    })
+    const releasing = inbox.once((_, { db }) => db.query(write).then(fail).finally(() => db.release()))
+    await expect(releasing(withId("1"), context)).rejects.toThrow("no credit")
+    await inbox.once(async (_, { db }) => {
+      for (const statement of ["SAVEPOINT a", write, "ROLLBACK TO a"]) await drizzle(db).execute(statement)
+    })(withId("2"), context)
+    assert.deepStrictEqual([await count("effects"), await count("pulsar_inbox")], [0, 1])
+    assert.throws(() => inbox.once(undefined as never), "must be a function")
+  })
+
+  it("sends that overlap keep their order, and read their values at once", async () => {
+    const { client, pool, subscribe, topic: { name } } = await setUp()
+    const encode = ({ text }: { text: string }) =>
+      text === "slow" ? pool.query("SELECT pg_sleep(0.1)").then(() => Buffer.from(text)) : Buffer.from(text)
+    const codec = Codec.make({ contentType: "text/plain", encode, decode: fail })
+    const [consumer, outbox] = [
+      await subscribe(),
+      await client.createOutbox({ pool, topic: Topic.make(name, { codec }) })
+    ]
+    await libraries.Drizzle(pool).transact((tx) => {
+      const values = [{ text: "quick" }]
+      const sends = [outbox.send(tx, { text: "slow" }), outbox.sendAll(tx, values)]
+      values.pop()!.text = "changed"
+      return Promise.all(sends)
+    })
+    void outbox.relay()
+    for (const text of ["slow", "quick"]) assert.strictEqual((await consumer.receive()).value, text)
+  })
+
   it("the Effect API shares its tables", async () => {
     const { inbox, outbox, pool, subscribe, topic, url } = await setUp()
     const consumer = await subscribe()

@@ -25,7 +25,7 @@ describe("a close during a retry's pause", () => {
         onFailure: () => "deadLetter" as const
       } as const
       const running = loop === "run"
-        ? consumer.run(handler, { ...options, concurrency: 2, ordering: "partition" })
+        ? consumer.run(handler, { ...options, concurrency: 8, ordering: "partition" })
         : consumer.runBatches(handler, options)
       await (when === "after" ? called.promise : vi.waitUntil(() => codes().includes("handler_failed"), 30_000))
       await Promise.all([client.close(), mayFail.resolve(), running])
@@ -34,6 +34,24 @@ describe("a close during a retry's pause", () => {
       assert.notInclude(codes(), "drain_timed_out")
     }
   )
+
+  it("after a stop by signal, the next run begins with the paused message", async () => {
+    const { client, fill } = await setUp()
+    await fill("first", "second")
+    const [consumer, stop] = [await client.subscribe(work), new AbortController()]
+    await consumer.run(async () => {
+      await Promise.resolve().then(() => stop.abort())
+      throw new Error("down")
+    }, {
+      concurrency: 8,
+      ordering: "partition",
+      retry: { times: 1, min: "1 hour", max: "1 hour" },
+      signal: stop.signal
+    })
+    const values: Array<string> = []
+    await consumer.run(({ value }) => void (values.push(value) === 2 && consumer.close()))
+    assert.deepStrictEqual(values, ["first", "second"])
+  })
 
   it("a retry that fits into the close still happens", async () => {
     const { broker, client, fill } = await setUp()

@@ -5,20 +5,19 @@ import * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 
-/** Waits until the handler's loop takes no more messages, and gives the time at which it will interrupt its handlers. */
-export const DrainDeadline = Context.Reference<Effect.Effect<number>>("effect-pulsar/DrainDeadline", {
-  defaultValue: () => Effect.never
-})
+/** What a handler can ask of the loop that has called it. */
+export const CurrentWorker = Context.Reference<{
+  /** Waits until the loop takes no more messages, and gives the time at which it will interrupt its handlers. */
+  readonly drainEnd: Effect.Effect<number>
+  /** Ends the handler, and puts its messages back. `Effect.interrupt` would count as their failure. */
+  readonly giveUp: Effect.Effect<never>
+}>("effect-pulsar/CurrentWorker", { defaultValue: () => ({ drainEnd: Effect.never, giveUp: Effect.interrupt }) })
 
-/** Interrupts the worker's own fiber, as the deadline would. `Effect.interrupt` would count as a failure of the message. */
 export const retryPause = Effect.fnUntraced(function*(millis: number) {
+  const { drainEnd, giveUp } = yield* CurrentWorker
   const end = (yield* Clock.currentTimeMillis) + millis
-  const tooLate = Effect.flatMap(
-    yield* DrainDeadline,
-    (deadline) => end < deadline ? Effect.never : Effect.succeed(true)
+  yield* Effect.raceFirst(
+    Effect.sleep(millis),
+    Effect.flatMap(drainEnd, (limit) => end < limit ? Effect.never : giveUp)
   )
-  if (!(yield* Effect.raceFirst(Effect.as(Effect.sleep(millis), false), tooLate))) return
-  const worker = yield* Effect.fiber
-  queueMicrotask(() => worker.interruptUnsafe())
-  return yield* Effect.never
 })

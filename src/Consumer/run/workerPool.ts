@@ -20,7 +20,7 @@ import type { PulsarError } from "../../PulsarError.ts"
 import type { Taking } from "../delivery/delivery.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import { HandlerOrder } from "./handlerOrder.ts"
-import { DrainDeadline } from "./retryPause.ts"
+import { CurrentWorker } from "./retryPause.ts"
 import type { Turn } from "./turn.ts"
 
 /**
@@ -85,6 +85,7 @@ export class WorkerPool<J, R> implements Loop {
   private readonly slots: Array<Slot<J>> = []
   private readonly idle = new Fifo<Completion>()
   private readonly stopped = new Completion()
+  private readonly drainEnd = Deferred.makeUnsafe<number>()
   private readonly finished = new Completion()
   /** Why the pool has stopped taking jobs. Undefined while it runs. */
   private end: Exit.Exit<void, PulsarError> | undefined
@@ -225,12 +226,24 @@ export class WorkerPool<J, R> implements Loop {
         this.scheduleWake()
         return handle(job)
       }
-      return Effect.onInterrupt(Effect.suspend(next), () =>
-        Effect.sync(() => {
-          if (slot.job === undefined) return
-          jobs.onInterrupted(slot.job)
-          this.release(slot)
-        }))
+      let hasGivenUp = false
+      const giveUp = Effect.callback<never>(() => {
+        hasGivenUp = true
+        queueMicrotask(() => fiber.interruptUnsafe())
+      })
+      const worker = { drainEnd: Deferred.await(this.drainEnd), giveUp }
+      return Effect.onInterrupt(
+        Effect.provideService(Effect.suspend(next), CurrentWorker, worker),
+        () =>
+          Effect.sync(() => {
+            if (slot.job === undefined) return
+            if (hasGivenUp) jobs.putBack([slot.job])
+            else jobs.onInterrupted(slot.job)
+            this.release(slot)
+            // The idle workers end only after the last job.
+            this.wakeAll()
+          })
+      )
     })
   }
 
@@ -265,17 +278,15 @@ export class WorkerPool<J, R> implements Loop {
       const { concurrency, drainMillis, ending, graceMillis } = this.settings
       this.hasBegun = true
       this.jobs.partitions?.onArrival.add(this.scheduleWake)
-      const drainEnd = Deferred.makeUnsafe<number>()
       const workers: Array<Fiber.Fiber<void>> = []
       for (let i = 0; i < concurrency; i++) {
         this.slots.push({ job: undefined })
-        const worker = Effect.provideService(this.worker(this.slots[i]), DrainDeadline, Deferred.await(drainEnd))
-        workers.push(yield* Effect.forkChild(Effect.interruptible(worker)))
+        workers.push(yield* Effect.forkChild(Effect.interruptible(this.worker(this.slots[i]))))
       }
       const all = Fiber.awaitAll(workers)
       const exit = yield* Effect.exit(restore(Effect.raceFirst(all, this.stopped.await)))
       this.stopTaking()
-      yield* Deferred.succeed(drainEnd, (yield* Clock.currentTimeMillis) + drainMillis)
+      yield* Deferred.succeed(this.drainEnd, (yield* Clock.currentTimeMillis) + drainMillis)
       const deadline = yield* Effect.forkChild(
         Effect.interruptible(Effect.all([
           Effect.sleep(drainMillis),

@@ -244,6 +244,6 @@ export const hashingScheme = parsed(
   "hashing-scheme",
   "NAME",
   `The hash that picks a key's partition: ${hashingSchemes.join(", ")}. Default: javaStringHash`,
-  (text) => choiceOf(hashingSchemes, text),
-  `one of ${hashingSchemes.join(", ")}`
+  (text) => text === "JavaStringHash" ? undefined : choiceOf(hashingSchemes, text),
+  `one of ${hashingSchemes.join(", ")}; the last is the Node addon's JavaStringHash`
 ).pipe(Flag.withDefault(undefined))

@@ -5,7 +5,7 @@ import * as ByteSize from "effect/ByteSize"
 import * as Option from "effect/Option"
 import * as Result from "effect/Result"
 import type { Position } from "../../Consumer.ts"
-import { compareEntries, fromString, type MessageId } from "../../MessageId.ts"
+import { compareEntries, earliest, fromString, type MessageId } from "../../MessageId.ts"
 
 /** Bytes of `1048576`, `5MB`, `5 MiB`, `512k`. */
 export const parseSize = (text: string): number | undefined => {
@@ -34,7 +34,11 @@ export const parseDuration = (text: string): number | undefined => {
   return text === "" || rest !== "" || Number.isNaN(millis) ? undefined : Math.round(millis)
 }
 
-export const parseId = (text: string): MessageId | undefined => Result.getOrUndefined(fromString(text))
+/** The text of `MessageId.earliest` names no message. */
+export const parseId = (text: string): MessageId | undefined => {
+  const id = Result.getOrUndefined(fromString(text))
+  return id === earliest ? undefined : id
+}
 
 /** Formats an id without the `;` of a chunked id, at which a shell would end the command. */
 export const formatId = (id: MessageId): string => String(id).replace(";", "..")

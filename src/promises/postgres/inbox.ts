@@ -4,6 +4,7 @@
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import type { Message } from "../../Message.ts"
+import { invalidConfig, notAllowed } from "../../PulsarError.ts"
 import * as Core from "../../SqlInbox.ts"
 import type { Handler, HandlerContext } from "../handlers.ts"
 import type { Lifetime } from "../lifetime.ts"
@@ -15,6 +16,7 @@ import {
   type OwnConnection,
   type Pool,
   type PooledConnection,
+  type Queryable,
   type SqlTransaction,
   withPlainErrors
 } from "./pool.ts"
@@ -25,13 +27,35 @@ export interface InboxOptions<A = unknown, Db extends PooledConnection = PooledC
   readonly pool: Pool<Db>
 }
 
-/** A handler that writes through `db`, the connection of its transaction. It must not commit, roll back or release it. */
+/** A handler that writes through `db`, the connection of its transaction. The inbox commits and releases it. */
 export type InboxHandler<Input, Db> = (input: Input, context: HandlerContext & { readonly db: Db }) => unknown
 
 /** @internal */
 export const openInbox = <A>(options: InboxOptions<A>) => {
   const { pool, ...rest } = { ...options }
   return openOnPool("createInbox", pool, Core.make<A>(rest))
+}
+
+const controlsTransaction = /^\s*(begin|start\s+transaction|commit|end|abort|rollback(?!(\s+\w+)?\s+to\b))\b/i
+
+/** The connection for a handler. Its own COMMIT or `release` would store the message's id without the rest of its writes. */
+const lend = (db: Queryable): unknown => {
+  const query = (...args: Parameters<Queryable["query"]>) => {
+    if (!controlsTransaction.test(Object(args[0]).text ?? args[0])) return db.query(...args)
+    throw notAllowed("inbox", "a handler of once is in a transaction already; for one of your own, use inbox.join")
+  }
+  const own = { query, release: () => {} }
+  return new Proxy(db, { get: (_, name) => Reflect.get(Object.hasOwn(own, name) ? own : db, name) })
+}
+
+/** Refuses before the first message, because every message would fail, and might become a dead letter. */
+const requireFunction = (handler: unknown): void => {
+  if (typeof handler !== "function") throw invalidConfig("inbox", "the handler must be a function")
+}
+
+const requireMessages = (messages: unknown): void => {
+  if (Array.isArray(messages) && messages.every((it) => it?.properties !== undefined)) return
+  throw invalidConfig("inbox", "once and join take a whole message, and onceAll and joinAll a list of them")
 }
 
 /** Lets a handler's writes to the database happen once for each message, however often it arrives. */
@@ -49,33 +73,42 @@ export class Inbox<A = unknown, Db = PooledConnection> implements AsyncDisposabl
 
   /** Wraps a handler for `consumer.run`. It calls the handler in a new transaction, unless the message is a duplicate. */
   readonly once = <B extends A>(handler: InboxHandler<Message<B>, Db>): Handler<Message<B>> => {
+    requireFunction(handler)
     const all = this.onceAll<B>(([message], context) => handler(message, context))
     return (message, context) => all([message], context)
   }
 
   /** Like {@link once}, for `consumer.runBatches`. The handler gets the new messages, if there are any. */
-  readonly onceAll =
-    <B extends A>(handler: InboxHandler<ReadonlyArray<Message<B>>, Db>): Handler<ReadonlyArray<Message<B>>> =>
-    (messages, context) => {
+  readonly onceAll = <B extends A>(
+    handler: InboxHandler<ReadonlyArray<Message<B>>, Db>
+  ): Handler<ReadonlyArray<Message<B>>> => {
+    requireFunction(handler)
+    return (messages, context) => {
+      requireMessages(messages)
       const handle = this.#core.onceAll((fresh: typeof messages) =>
         Effect.flatMap(Effect.serviceOption(this.#sql.transactionService), (transaction) => {
           const { db } = Option.getOrThrow(transaction)[0] as OwnConnection
-          return fromAsync(({ attempt, signal }) => handler(fresh, { attempt, signal, db: db as Db }), context?.attempt)
+          return fromAsync(
+            ({ attempt, signal }) => handler(fresh, { attempt, signal, db: lend(db) as Db }),
+            context?.attempt
+          )
         })
       )
       return this.#life.interruptibly("inbox", withPlainErrors("inbox", handle(messages)), context?.signal)
     }
+  }
 
   /** Records the message in your open transaction, and calls `work` unless it is a duplicate. */
   readonly join = (transaction: SqlTransaction, message: Message<A>, work: () => unknown): Promise<void> =>
     this.joinAll(transaction, [message], () => work())
 
   /** Like {@link join}, for several messages. `work` gets the new ones, if there are any. */
-  readonly joinAll = <B extends A>(
+  readonly joinAll = async <B extends A>(
     transaction: SqlTransaction,
     messages: ReadonlyArray<Message<B>>,
     work: (messages: ReadonlyArray<Message<B>>) => unknown
   ): Promise<void> => {
+    requireMessages(messages)
     const handle = this.#core.onceAll((fresh: typeof messages) => fromAsync(() => work(fresh)))
     return this.#life.call(joining("inbox", this.#sql, transaction, handle(messages)))
   }

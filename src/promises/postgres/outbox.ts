@@ -7,12 +7,13 @@ import * as Option from "effect/Option"
 import * as Stream from "effect/Stream"
 import * as Tracer from "effect/Tracer"
 import { PulsarClient } from "../../PulsarClient.ts"
+import { invalidConfig } from "../../PulsarError.ts"
 import * as Core from "../../SqlOutbox.ts"
 import { attributesOf, withErrorType } from "../../Tracing.ts"
 import type { HandlerOptions } from "../handlers.ts"
 import type { Lifetime } from "../lifetime.ts"
 import { type InMillis, inMillis } from "../millis.ts"
-import { type Plain, toEffectOptions } from "../options.ts"
+import { type Plain, toEffectOptions, warnOfHash } from "../options.ts"
 import { joining, type OnPool, openOnPool, type Pool, type SqlTransaction, withPlainErrors } from "./pool.ts"
 
 /** The options of `client.createOutbox`. */
@@ -33,6 +34,14 @@ export const openOutbox = <A, Read>(options: OutboxOptions<A, Read>) => {
   return openOnPool("createOutbox", pool, Core.make<A>(toEffectOptions(rest)))
 }
 
+const traced = <A>(topic: string, store: Effect.Effect<A, unknown>) =>
+  Effect.flatMap(PulsarClient, ({ internals, serviceUrl }) =>
+    !internals.tracing ? store : Effect.useSpan(
+      `send ${topic}`,
+      { kind: "producer", attributes: attributesOf("send", topic, serviceUrl) },
+      (span) => Effect.provideService(withErrorType(store, span), Tracer.ParentSpan, span)
+    ))
+
 /** The outbox doesn't see the application's commit. So after a send its relay looks for rows after each of these pauses. */
 const lookAfterMillis = [5, 20, 80, 320, 1280, 5120]
 
@@ -43,6 +52,8 @@ export class Outbox<A> implements AsyncDisposable {
   readonly #core: Core.SqlOutbox<A>
   readonly #sql: OnPool<unknown>["sql"]
   readonly #life: Lifetime
+  /** The end of the latest send of each transaction. Sends that overlap keep their order, however long each takes to encode. */
+  readonly #sending = new WeakMap<object, Promise<void>>()
   readonly #woken = Latch.makeUnsafe()
   #nextLook: { readonly step: number; readonly timer: NodeJS.Timeout } | undefined
 
@@ -61,17 +72,22 @@ export class Outbox<A> implements AsyncDisposable {
   /** Like {@link send}, for many messages in order. */
   readonly sendAll = async (
     transaction: SqlTransaction,
-    ...messages: Parameters<Core.SqlOutbox<A>["sendAll"]>
+    ...[values, options]: Parameters<Core.SqlOutbox<A>["sendAll"]>
   ): Promise<ReadonlyArray<string>> => {
-    const store = joining("send", this.#sql, transaction, this.#core.sendAll(...messages))
-    const ids = await this.#life.call(
-      Effect.flatMap(PulsarClient, ({ internals, serviceUrl }) =>
-        !internals.tracing ? store : Effect.useSpan(
-          `send ${this.topic}`,
-          { kind: "producer", attributes: attributesOf("send", this.topic, serviceUrl) },
-          (span) => Effect.provideService(withErrorType(store, span), Tracer.ParentSpan, span)
-        ))
+    if (!Array.isArray(values)) {
+      throw invalidConfig("send", "sendAll takes a transaction and a list of values", this.topic)
+    }
+    const earlier = this.#sending.get(transaction)
+    const store = joining(
+      "send",
+      this.#sql,
+      transaction,
+      this.#core.sendAll([...values], options),
+      Effect.promise(async () => earlier)
     )
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>()
+    this.#sending.set(Object(transaction), ended)
+    const ids = await this.#life.call(traced(this.topic, store)).finally(() => end(earlier))
     if (this.#nextLook?.step !== 0) this.#lookLater(0)
     return ids
   }
@@ -96,7 +112,7 @@ export class Outbox<A> implements AsyncDisposable {
     const wakeOn = Stream.fromEffectRepeat(Effect.andThen(this.#woken.await, this.#woken.close))
     // The relay makes no spans, because each message has that of its `send`.
     const relay = this.#core.relay({ ...rest, wakeOn, producer: toEffectOptions({ ...producer, tracing: false }) })
-    await this.#life.loop("relay", relay, this.#life.drainTimeout, signal)
+    await this.#life.loop("relay", Effect.andThen(warnOfHash(producer), relay), this.#life.drainTimeout, signal)
   }
 
   /** Exports the backlog in `client.metrics()` until the close, as a relay does. Run it in another process than the relay. */

@@ -58,13 +58,16 @@ export interface OwnConnection extends Connection {
 
 const connectionOf = (db: Queryable): OwnConnection => {
   const execute = (text: string, values: ReadonlyArray<unknown>) =>
-    Effect.flatMap(
-      attempt(() => db.query(text, [...values])),
-      ({ command, rows }) =>
-        text === "COMMIT" && command === "ROLLBACK"
-          ? refusal("the SQL transaction has rolled back, because a statement had failed; don't catch that error")
-          : Effect.succeed(rows)
-    )
+    // After a ROLLBACK the late writes of a failed handler would commit. `borrow` destroys the connection instead.
+    text === "ROLLBACK" ?
+      Effect.succeed([]) :
+      Effect.flatMap(
+        attempt(() => db.query(text, [...values])),
+        ({ command, rows }) =>
+          text === "COMMIT" && command === "ROLLBACK"
+            ? refusal("the SQL transaction has rolled back, because a statement had failed; don't catch that error")
+            : Effect.succeed(rows)
+      )
   const executeValues = (text: string, values: ReadonlyArray<unknown>) =>
     Effect.map(execute(text, values), (rows) => rows.map(Object.values))
   return {
@@ -141,9 +144,7 @@ export const openOnPool = Effect.fnUntraced(
       acquirer: borrow(pool),
       compiler,
       driver: "pg",
-      spanAttributes: [],
-      // Send no ROLLBACK, after which the late writes of a failed handler would commit.
-      isTransaction: () => false
+      spanAttributes: []
     }).pipe(Effect.provide(Reactivity.layer))
     return { sql, core: yield* withPlainErrors(operation, Effect.provideService(make, SqlClient.SqlClient, sql)) }
   }
@@ -166,11 +167,12 @@ export const joining = <A>(
   operation: string,
   sql: SqlClient.SqlClient,
   transaction: SqlTransaction,
-  work: Effect.Effect<A, unknown>
+  work: Effect.Effect<A, unknown>,
+  turn: Effect.Effect<unknown> = Effect.void
 ): Effect.Effect<A, unknown> => {
   const db = queryableOf(transaction)
   const wanted = "a client of pg, a transaction of Kysely or of Drizzle on pg, or an object with query(text, values)"
   return db === undefined
     ? PulsarError.invalidConfig(operation, `the first argument must be ${wanted}`)
-    : withPlainErrors(operation, joinTransaction(sql, connectionOf(db))(work))
+    : withPlainErrors(operation, joinTransaction(sql, connectionOf(db), turn)(work))
 }
