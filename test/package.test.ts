@@ -133,6 +133,12 @@ describe("the package", () => {
     assert.isBelow(files.split("\n").length, 90, files)
   })
 
+  it("the API with promises loads no SQL, S3, HTTP client or file system", { timeout: 30_000 }, () => {
+    const files = filesLoadedBy("effect-pulsar/promises")
+    assert.include(files, "dist/promises.js")
+    assert.notMatch(files, /Sql|S3|HttpClient|NodeFileSystem|opentelemetry/)
+  })
+
   it("the consumer and the claim check are loaded only by a program that imports them", { timeout: 30_000 }, () => {
     const bundlesOf = (...names: ReadonlyArray<string>) =>
       filesLoadedBy(...names.map((name) => `effect-pulsar/${name}`)).match(/(?<=bundled\/)\w+(?=\.js)/g)?.toSorted()

@@ -1,7 +1,6 @@
 /**
  * Authentication methods for the client's option `auth`. Secrets are plain strings, and a method doesn't print them.
  */
-import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import * as Effect from "effect/Effect"
 import type { FileSystem } from "effect/FileSystem"
 import type { HttpClient } from "effect/http/HttpClient"
@@ -10,6 +9,7 @@ import { Buffer } from "node:buffer"
 import * as Core from "../Auth.ts"
 import { unavailable } from "../Auth/errors.ts"
 import * as O from "../options/rules.ts"
+import { credentialFiles } from "./files.ts"
 import { type TlsSource, toEffectTls } from "./tls.ts"
 import { fromAsync } from "./userCode.ts"
 
@@ -29,7 +29,7 @@ export interface OAuth2Options extends Omit<Core.OAuth2Options, "clientSecret"> 
 /** Makes the method once, so that all its users share one token. */
 const method = (make: Effect.Effect<Core.Auth, never, FileSystem>): Auth => {
   let made: Core.Auth | undefined
-  const load = Effect.map(Effect.provide(make, NodeFileSystem.layer), (auth) => made ??= auth)
+  const load = Effect.map(Effect.provide(make, credentialFiles), (auth) => made ??= auth)
   return { _tag: "Auth", load: () => made === undefined ? load : Effect.succeed(made) }
 }
 

@@ -1,7 +1,6 @@
 /**
  * Claim checks with promises: a large value is written to a store, and the message carries only its key.
  */
-import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
 import * as Scope from "effect/Scope"
@@ -14,6 +13,7 @@ import { invalidConfig } from "../PulsarError.ts"
 import type * as S3 from "../S3ClaimStore.ts"
 import { rejection } from "./callerStack.ts"
 import { type BuiltInStore, type Store, toEffectStore, toPlainStore } from "./claimStores.ts"
+import { nodeFiles } from "./files.ts"
 import { fromAsync } from "./userCode.ts"
 
 export {
@@ -70,7 +70,7 @@ export const fileStore = async (options: { readonly folder: string }): Promise<B
       "PlatformError",
       ({ message }) => invalidConfig("fileStore", `the folder is not usable: ${message}`)
     ),
-    Effect.provide([NodeFileSystem.layer, path.layer])
+    Effect.provide([nodeFiles, path.layer])
   )
   return toPlainStore(await Effect.runPromise(store).catch(rejection))
 }

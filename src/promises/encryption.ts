@@ -1,11 +1,11 @@
 /**
  * The key sources for the option `encryption.keys`. Any object with the same functions is one too.
  */
-import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import * as Effect from "effect/Effect"
 import * as Record from "effect/Record"
 import * as Redacted from "effect/Redacted"
 import * as Encryption from "../Encryption.ts"
+import { credentialFiles } from "./files.ts"
 
 /** A source of public keys, for a producer. */
 export interface PublicKeys {
@@ -41,4 +41,4 @@ export const fromPem = (keys: KeysByName): KeySource =>
 
 /** Creates a key source from the paths of PEM files. A file is read each time its key is needed. */
 export const fromFiles = (paths: KeysByName): KeySource =>
-  plain(Effect.runSync(Effect.provide(Encryption.fromFiles(paths), NodeFileSystem.layer)))
+  plain(Effect.runSync(Effect.provide(Encryption.fromFiles(paths), credentialFiles)))
