@@ -2,10 +2,12 @@
  * The byte workloads with the official Node addon, `pulsar-client`.
  */
 import { createRequire } from "node:module"
-import { args, check, isChunked, maxPending, produce } from "./asyncBytes.ts"
+import { args, check, isChunked, maxPending, produce } from "./asyncBytes.js"
 
 const { Client } = createRequire(import.meta.url)("pulsar-client")
 const client = new Client({ serviceUrl: args.url })
+// The addon closes a client that is collected.
+Object.assign(globalThis, { client })
 const { subscription, topic, variant } = args
 
 if (args.mode.includes("produce")) {
@@ -33,7 +35,8 @@ const consumer = await client.subscribe({
   batchReceivePolicy: { maxNumMessages: 500, maxNumBytes: -1, timeoutMs: 100 },
   ...variant === "listener" && { listener: handle }
 })
-if (variant !== "listener") {
+if (variant === "listener") setInterval(() => consumer, 1000)
+else {
   while (true) {
     for (const message of variant === "receive" ? [await consumer.receive()] : await consumer.batchReceive()) {
       handle(message, consumer)

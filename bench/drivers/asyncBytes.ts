@@ -3,7 +3,7 @@
  */
 import { openSync, readSync } from "node:fs"
 import { parseArgs } from "node:util"
-import { startRound } from "./round.ts"
+import { startRound } from "./round.js"
 
 const names = [
   "url",

@@ -2,7 +2,7 @@
  * The byte workloads with `effect-pulsar/promises`.
  */
 import { Client, Codec, Topic } from "effect-pulsar/promises"
-import { args, check, isChunked, maxPending, produce } from "./asyncBytes.ts"
+import { args, check, isChunked, maxPending, produce } from "./asyncBytes.js"
 
 const client = new Client({ serviceUrl: args.url })
 const topic = Topic.make(args.topic, { codec: Codec.bytes })
