@@ -240,6 +240,19 @@ describe("a stranded message", () => {
     assert.deepStrictEqual(world.handled, ["a:0", "b:0"])
   })
 
+  // The title seeds the random delay.
+  for (const seed of [1, 2, 3, 4]) {
+    test(`is restarted within 2 seconds with chunks of 5 MB, seed ${seed}`, function*(world) {
+      yield* world.worker({ receiverQueueSize: 2 })
+      world.put("a", 0, 3, { count: 3, size: 5e6 })
+      world.broker.forgetChunkOwners(topic.name, "s")
+      yield* Effect.sleep("1 second")
+      assert.isEmpty(world.handled)
+      yield* Effect.sleep("1 second")
+      assert.deepStrictEqual(world.handled, ["a:0"])
+    })
+  }
+
   test("waits for an explicit stallTimeout", function*(world) {
     yield* strand(world, { stallTimeout: "5 seconds" })
     yield* Effect.sleep("9 seconds")

@@ -33,6 +33,8 @@ interface Deps extends WatchDeps {
 const strandedMillis = 300
 /** A large chunk gets the time to arrive at this rate too. */
 const slowBytesPerMilli = 5000
+/** The longest random delay of a restart. */
+const maxSpreadMillis = 640
 
 const silenceFor = ({ chunkBytes }: Tie): number => strandedMillis + chunkBytes / slowBytesPerMilli
 
@@ -165,7 +167,10 @@ export class SharedChunks extends SessionComponent<Deps> {
       for (const { uuid } of suspects) ties.onRestarted(uuid, buffer.time.now())
     })
     // One stranded message silences all consumers. At different times, its restart spares the others theirs.
-    const restarted = Effect.flatMap(Random.next, (random) => Effect.delay(restart, random * wait))
+    const restarted = Effect.flatMap(
+      Random.next,
+      (random) => Effect.delay(restart, random * Math.min(wait, maxSpreadMillis))
+    )
     timers.runUntilStopped(Effect.map(restarted, () => {
       this.isCheckingSuspects = false
       timers.startIn(this.checkSuspects, wait)
