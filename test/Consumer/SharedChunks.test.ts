@@ -95,6 +95,17 @@ describe("leaving", () => {
     }
   )
 
+  test("a close waits its whole time for a message that had already paused", function*({ handled, put, worker }) {
+    const first = yield* worker()
+    put("a", 0, 3)
+    yield* worker()
+    const closing = yield* Effect.forkChild(Effect.delay(first.close, "2 seconds"))
+    yield* Effect.sleep("5 seconds")
+    put("a", 3)
+    yield* Effect.andThen(Fiber.join(closing), Effect.sleep(10))
+    assert.deepStrictEqual(handled, ["a:0"])
+  })
+
   test("a closing consumer uses up its permits, and then leaves at once", function*({ handled, put, worker }) {
     const first = yield* worker({ receiverQueueSize: 8 })
     put("a")

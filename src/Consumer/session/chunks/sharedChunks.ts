@@ -49,8 +49,8 @@ const leaving = {
   choosyForAll: 5000,
   /** The time without a chunk after which a new message is unlikely to cross the close. */
   quiet: 2000,
-  /** The time without a chunk after which a message's producer counts as dead. */
-  abandoned: 4000
+  /** The time without a chunk after which a message's producer counts as dead. A chunk can wait seconds behind redeliveries. */
+  abandoned: 8000
 }
 
 /** Permits can't be taken back, and a consumer can leave safely only when they are used up. With much fewer, they would run out too often. */
