@@ -3,7 +3,8 @@
  *
  * Node spends more time on finding and linking small modules than on running them. So the code that the index imports goes
  * into three files, and each public module exports its part of them. Code behind an `import()` gets files of its own.
- * Dependencies are not bundled. Types are not checked here, because npm runs this script for every install from the sources.
+ * Of the dependencies, only `uuid` is bundled. Types are not checked here, because npm runs this script for every install from the
+ * sources.
  */
 import { spawnSync } from "node:child_process"
 import { chmodSync, copyFileSync, globSync, readFileSync, rmSync, writeFileSync } from "node:fs"
@@ -37,7 +38,8 @@ const bundles = {
     "Client/adminServices.ts"
   ],
   consumer: ["Consumer.ts", "Reader.ts", "TableView.ts", "Chunking.ts"],
-  extras: indexed
+  extras: indexed,
+  promises: ["promises.ts"]
 }
 
 rmSync(dist, { recursive: true, force: true })
@@ -47,7 +49,8 @@ await build({
     ...Object.fromEntries(entries.map((file) => [file.replace(/\.ts$/, ""), join(sources, file)])),
     "cli/main": join(sources, "cli/launcher.ts")
   },
-  external: (name) => !name.startsWith(".") && !isAbsolute(name),
+  // The one function of `uuid` that the client calls would load twenty files. Its licence is in commonjs/LICENSES.txt.
+  external: (name) => !name.startsWith(".") && !isAbsolute(name) && name !== "uuid",
   platform: "node",
   // package.json says that no module has side effects, but the command line consists of one.
   treeshake: { moduleSideEffects: (file) => file === join(sources, "cli/main.ts") || undefined },
