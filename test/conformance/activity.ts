@@ -24,7 +24,8 @@ const watched = Effect.fnUntraced(function*(options: Omit<Consumer.Options<strin
       Stream.runHead(
         Stream.filter(consumer.active, ({ partitions }) => String([...partitions].sort()) === String(numbers))
       ),
-    close: Effect.andThen(Scope.close(scope, Exit.void), Fiber.join(watching))
+    // A broker announces the active consumer a moment before it is ready for the next change, and never announces a change in between.
+    close: Effect.andThen(Effect.delay(Scope.close(scope, Exit.void), 250), Fiber.join(watching))
   }
 })
 

@@ -23,6 +23,11 @@ const edits: ReadonlyArray<readonly [RegExp, string]> = [
     `import { codes as allCodes }$1; const codes = allCodes.filter((code) => ` +
     `readFileSync(new URL("../docs/warnings.md", import.meta.url), "utf8").includes("### " + code + "\\n"))`
   ],
+  // A broker misses a close that follows its announcement of the active consumer at once. Today's test pauses there too.
+  [
+    /(?<=close: Effect\.andThen\()Scope\.close\(scope, Exit\.void\)(?=, Fiber\.join\(watching\))/,
+    "Effect.delay($&, 250)"
+  ],
   // The internal members of public objects that tests read.
   [/\.(internals)\b|(?<=\bmessage)\.(received)(?=\.|\)\))/g, `[usesInternal("$1$2")]`]
 ]
