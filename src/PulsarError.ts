@@ -7,6 +7,7 @@
  */
 import { NodeInspectSymbol } from "effect/Inspectable"
 import * as Schema from "effect/Schema"
+import { inspect, type InspectOptions } from "node:util"
 
 const id = "effect-pulsar/PulsarError"
 
@@ -616,9 +617,15 @@ export class TransactionError extends Schema.TaggedError<TransactionError>(`${id
  */
 export const isTransactionError = (u: unknown): u is TransactionError => u instanceof TransactionError
 
-// Effect's errors print as plain objects. Without its method, Node prints these two like any error, with their stack.
+/** Effect's errors print as plain objects. The reason's message is left out here, because the stack begins with it. */
+function printWithStack(this: PulsarError | TransactionError, _depth?: number, options?: InspectOptions): string {
+  const { message: _, ...reason } = this.reason.toJSON() as { readonly message?: string }
+  const head = this.stack?.includes(this.message) ? this.stack : `${this.message}\n${this.stack}`
+  return `${head} ${inspect({ ...this, reason }, options)}`
+}
+
 for (const { prototype } of [PulsarError, TransactionError]) {
-  Object.defineProperty(prototype, NodeInspectSymbol, { value: undefined, writable: true, configurable: true })
+  Object.defineProperty(prototype, NodeInspectSymbol, { value: printWithStack, writable: true, configurable: true })
 }
 
 /** @internal */

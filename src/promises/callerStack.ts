@@ -17,8 +17,8 @@ const isOurs = (error: unknown): error is Error & { toJSON(): object } =>
 export const withCallerStack = (error: unknown): unknown => {
   if (!isOurs(error) || known.has(error)) return error
   const copy: Error = Reflect.construct(error.constructor, [error.toJSON()])
-  // Effect's errors print as plain objects. Without its method, Node prints the stack.
-  Object.defineProperty(copy, NodeInspectSymbol, { value: undefined })
+  // Only a PulsarError prints its stack by itself. Node does that for the others, once they lack Effect's method.
+  if (!("reason" in copy)) Object.defineProperty(copy, NodeInspectSymbol, { value: undefined })
   Error.captureStackTrace(copy, withCallerStack)
   known.add(copy)
   return copy
