@@ -11,12 +11,14 @@ const fold = (value: bigint): bigint => {
   return BigInt.asUintN(64, product) ^ (product >> 64n)
 }
 
+const firstCounter = fold(step)
+
 /** The low 31 bits of the string hash of Boost 1.82 and later, in a 64-bit build. */
 export const boostHash = (key: string): number => {
   const length = Buffer.byteLength(key)
   const words = Buffer.allocUnsafe(length + 8 - length % 8).fill(0, length)
   words.write(key)
-  let counter = fold(step)
+  let counter = firstCounter
   let state = counter ^ BigInt(length)
   for (let at = 0; at < words.length; at += 8) {
     counter += step

@@ -48,6 +48,7 @@ export const make = async (options: AdminOptions & LogOptions): Promise<PulsarAd
   const services = await life.call(Layer.buildWithScope(adminLayer(rest), life.scope))
   const core = Context.get(services, Core.PulsarAdmin)
 
+  // A member is an Effect, a function or a group of them. `Calls` states the types that this walk keeps.
   const toPromises = (member: any): unknown =>
     Effect.isEffect(member)
       ? toPromises(() => member)

@@ -18,7 +18,7 @@ export interface OpenTelemetry {
   readonly context: { active(): object; with(context: object, work: () => unknown): unknown }
   /** Writes a context into a message's properties, and reads it. */
   readonly propagation: { inject(context: object, into: object): void; extract(context: object, from: object): object }
-  /** Makes spans. */
+  /** Makes spans. Only `any` fits the parameters of `startSpan` without an import of OpenTelemetry's types. */
   readonly trace: {
     getTracer(name: string): { startSpan(name: string, options: any, context: any): object }
     setSpan(context: object, span: object): object

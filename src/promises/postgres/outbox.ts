@@ -92,6 +92,7 @@ export class Outbox<A> implements AsyncDisposable {
     return ids
   }
 
+  /** A plain timer, because the database commits in real time, and a look must not keep the process alive. */
   #lookLater(step: number): void {
     clearTimeout(this.#nextLook?.timer)
     const look = () => {

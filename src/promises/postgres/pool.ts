@@ -150,6 +150,7 @@ export const openOnPool = Effect.fnUntraced(
   }
 )
 
+/** Untyped, because the package depends on none of the three libraries, and Drizzle's `client` is private. */
 const queryableOf = (transaction: any): Queryable | undefined => {
   if (typeof transaction?.executeQuery !== "function") {
     return [transaction, transaction?._?.session?.client].find((it) => typeof it?.query === "function")
