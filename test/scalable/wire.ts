@@ -35,6 +35,11 @@ const http = (broker: ScalableBroker, method: string, topic: string, rest = "", 
 
 const statusOf = (...request: Parameters<typeof http>) => Effect.map(http(...request), ({ status }) => status)
 
+const statsOf = (broker: ScalableBroker, topic: string) =>
+  Effect.flatMap(http(broker, "GET", topic, "/stats"), (it) => Effect.promise(() => it.json()))
+
+const withSchema = (type: number) => ({ schema: { name: "", schemaData: new Uint8Array(), type } })
+
 const inBuckets = (consumerName: string, count = 4) => ({
   consumerName,
   subType: 3,
@@ -100,6 +105,15 @@ export const wire: Suite = (title, getBroker) =>
         yield* consumer.ended
       }))
 
+    test("a seal refuses a producer that waits for exclusive access", (broker) =>
+      Effect.gen(function*() {
+        const { name, peer, split } = yield* start(broker)
+        yield* peer.producer(segmentOf(name), { producerAccessMode: 1 })
+        yield* peer.producer(segmentOf(name), { producerAccessMode: 2 })
+        yield* split()
+        assert.strictEqual(yield* peer.take(({ error }) => errorIn(error)), terminated)
+      }))
+
     test("only a subscription with a member, or one of the admin API, gets cursors on new segments", (broker) =>
       Effect.gen(function*() {
         const { name, peer, split } = yield* start(broker)
@@ -161,6 +175,20 @@ export const wire: Suite = (title, getBroker) =>
         assert.strictEqual(yield* again.nextShare, "0")
       }))
 
+    test("a member leaves by its name and newest id, on any connection where it has registered", (broker) =>
+      Effect.gen(function*() {
+        const { name, peer } = yield* start(broker, 2)
+        const other = yield* rawPeer(broker)
+        const sameId = yield* peer.member(name, "s", "a")
+        yield* other.member(name, "s", "a")
+        yield* sameId.leave
+        const olderId = yield* peer.member(name, "s", "b")
+        assert.strictEqual(olderId.firstShare, "0 1")
+        yield* other.member(name, "s", "b")
+        yield* olderId.leave
+        assert.strictEqual((yield* peer.member(name, "s", "c")).firstShare, "1")
+      }))
+
     test("children are assigned only when all their ancestors have no backlog", (broker) =>
       Effect.gen(function*() {
         const { name, peer, split } = yield* start(broker)
@@ -170,10 +198,7 @@ export const wire: Suite = (title, getBroker) =>
         yield* split(0)
         yield* split(1)
         assert.deepStrictEqual(yield* Effect.replicateEffect(member.nextShare, 2), ["0", "0"])
-        const stats = yield* Effect.flatMap(
-          http(broker, "GET", name, "/stats"),
-          (it) => Effect.promise(() => it.json())
-        )
+        const stats = yield* statsOf(broker, name)
         assert.containSubset(stats, {
           subscriptions: {
             s: { msgBacklog: 1, segments: { 0: { blocked: false }, 2: { blocked: true }, 3: { blocked: true } } }
@@ -208,6 +233,17 @@ export const wire: Suite = (title, getBroker) =>
         ])
       }))
 
+    test("buckets are dealt by name and then id, and the first of too many consumers gets none", (broker) =>
+      Effect.gen(function*() {
+        const { name, peer } = yield* start(broker)
+        const producer = yield* peer.producer(segmentOf(name))
+        const higherId = yield* peer.consumer(segmentOf(name), "s", inBuckets("a", 2))
+        yield* (yield* rawPeer(broker)).consumer(segmentOf(name), "s", inBuckets("a", 2))
+        const last = yield* peer.consumer(segmentOf(name), "s", inBuckets("b", 2))
+        for (const key of ["a", "hello"]) yield* producer.send(key, { partitionKey: key })
+        assert.deepStrictEqual([yield* higherId.values(1), yield* last.values(1)], [["a"], ["hello"]])
+      }))
+
     test("a bucket's new owner waits until the former one has acknowledged what it holds", (broker) =>
       Effect.gen(function*() {
         const { name, peer } = yield* start(broker)
@@ -226,7 +262,6 @@ export const wire: Suite = (title, getBroker) =>
     test("all segments share the topic's schema", (broker) =>
       Effect.gen(function*() {
         const { name, peer, split } = yield* start(broker)
-        const withSchema = (type: number) => ({ schema: { name: "", schemaData: new Uint8Array(), type } })
         const first = yield* peer.producer(segmentOf(name), withSchema(1))
         yield* split()
         assert.strictEqual((yield* peer.producer(segmentOf(name, 1, low), withSchema(8))).error, 18)
@@ -353,6 +388,60 @@ export const wire: Suite = (title, getBroker) =>
         assert.strictEqual((yield* peer.producer(partition)).error, terminated)
         yield* (yield* peer.producer(segmentOf(name, 2, low))).send("new")
         assert.strictEqual(yield* Effect.promise(() => broker.scalableBacklog(name, "s")), 0)
+      }))
+
+    test("a classic topic that is deleted after its migration holds nothing back, and leaves its schema", (broker) =>
+      Effect.gen(function*() {
+        const [peer, name] = [yield* rawPeer(broker), scalableName()]
+        const url = `${broker.adminUrl}/admin/v2/${classicOf(name).replace(":/", "")}`
+        yield* Effect.promise(() => fetch(url, { method: "PUT" }))
+        yield* peer.producer(classicOf(name), withSchema(1))
+        yield* Effect.promise(() => broker.migrate(classicOf(name)))
+        const member = yield* peer.member(name, "s", "a")
+        yield* Effect.promise(() => fetch(`${url}?force=true`, { method: "DELETE" }))
+        yield* member.gets("1")
+        assert.strictEqual((yield* peer.producer(segmentOf(name, 1), withSchema(8))).error, 18)
+      }))
+
+    test("a deleted subscription stays on the segments where it has consumers", (broker) =>
+      Effect.gen(function*() {
+        const { name, peer } = yield* start(broker, 2)
+        yield* http(broker, "PUT", name, "/subscriptions/s")
+        yield* peer.consumer(segmentOf(name, 0, low), "s")
+        assert.strictEqual(yield* statusOf(broker, "DELETE", name, "/subscriptions/s"), 204)
+        assert.isEmpty(yield* peer.others(200))
+        assert.deepNestedInclude(yield* statsOf(broker, name), { "subscriptions.s.uncoveredSegmentIds": [1] })
+      }))
+
+    test("statistics count a producer once, and show gaps and waits by the kind of subscription", (broker) =>
+      Effect.gen(function*() {
+        const { name, peer, split } = yield* start(broker)
+        yield* split()
+        for (const segment of [segmentOf(name, 1, low), segmentOf(name, 2, high)]) {
+          yield* peer.producer(segment, { producerName: "p" })
+        }
+        yield* http(broker, "PUT", name, "/subscriptions/queue?type=QUEUE")
+        for (const subscription of ["queue", "stream"]) yield* peer.member(name, subscription, "a")
+        yield* peer.member(name, "unordered", "a", checkpoint)
+        const stats = yield* statsOf(broker, name)
+        assert.deepNestedInclude(stats, {
+          "producers.length": 1,
+          "subscriptions.stream.uncoveredSegmentIds": [1, 2],
+          "subscriptions.queue.segments.1.blocked": false
+        })
+        assert.notNestedProperty(stats, "subscriptions.unordered.uncoveredSegmentIds")
+      }))
+
+    test("unloading a namespace closes its segments' clients", (broker) =>
+      Effect.gen(function*() {
+        const namespace = `public/n-${randomUUID()}`
+        yield* Effect.promise(() => broker.createKeeping(namespace))
+        const { name, peer } = yield* start(broker, 1, namespace)
+        const producer = yield* peer.producer(segmentOf(name))
+        yield* Effect.promise(() =>
+          fetch(`${broker.adminUrl}/admin/v2/namespaces/${namespace}/unload`, { method: "PUT" })
+        )
+        yield* producer.closed
       }))
 
     test("the admin API refuses what can't be done, and confirms calls on a missing subscription", (broker) =>

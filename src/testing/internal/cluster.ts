@@ -169,7 +169,9 @@ export class Cluster {
 
   remove(name: string): void {
     this.partitioned.delete(name)
-    if (partitionOf(name) < 0 && !isSegmentName(name)) this.schemas.delete(name, true)
+    const sharesSchemas = partitionOf(name) >= 0 || isSegmentName(name) ||
+      this.scalable.topics.has(scalableNameOf(name))
+    if (!sharesSchemas) this.schemas.delete(name, true)
     this.policies.delete(name)
     this.drop(name)
   }

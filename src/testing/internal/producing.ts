@@ -84,7 +84,10 @@ const onProducer: Handler = (connection, command) => {
   }
   const add = (): void => {
     if (creation.isCancelled) return
-    const added = topic.addProducer(options, open)
+    const added = topic.addProducer(
+      options,
+      (outcome) => typeof outcome === "number" ? open(outcome) : refuse(outcome.error, outcome.message)
+    )
     switch (added._tag) {
       case "Added":
         return open(added.topicEpoch)

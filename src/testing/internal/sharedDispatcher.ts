@@ -400,9 +400,8 @@ export class SharedDispatcher implements Dispatcher {
   private slotOwner(slot: number): Consumer | undefined {
     const { buckets, sticky } = this.policy
     if (buckets !== undefined) {
-      const byName = this.consumers.toSorted((a, b) => a.name < b.name ? -1 : a.name > b.name ? 1 : 0)
-      const owners = Math.min(byName.length, buckets.length)
-      return byName[Math.ceil((slot + 1) * owners / buckets.length) - 1]
+      const byName = this.consumers.toSorted((a, b) => a.name < b.name ? -1 : a.name > b.name ? 1 : a.id - b.id)
+      return byName[Math.ceil((slot + 1) * byName.length / buckets.length) - 1]
     }
     if (sticky) {
       return this.consumers.find((consumer) => consumer.ranges.some(({ end, start }) => slot >= start && slot <= end))

@@ -55,6 +55,9 @@ interface Sequence {
 /** The result of the deduplication check for a message. */
 export type Verdict = "new" | "duplicate" | "undecided"
 
+/** Gives a waiting producer the topic's new epoch, or refuses it. */
+type EndOfWait = (outcome: number | Refusal) => void
+
 export class Topic {
   readonly name: string
   readonly partition: number
@@ -73,7 +76,7 @@ export class Topic {
   firstLastMessage: ReturnType<Topic["lastMessage"]> | undefined
   private epoch: number | undefined
   private exclusive: Producer | undefined
-  private readonly waiting: Array<{ readonly producer: Producer; readonly ready: (topicEpoch: number) => void }> = []
+  private readonly waiting: Array<{ readonly producer: Producer; readonly ready: EndOfWait }> = []
   private readonly sequences = new Map<string, Sequence>()
   private readonly context: TopicContext
 
@@ -98,16 +101,14 @@ export class Topic {
    */
   addProducer(
     options: ProducerOptions,
-    ready: (topicEpoch: number) => void
+    ready: EndOfWait
   ):
     | { readonly _tag: "Added"; readonly topicEpoch: number | undefined }
     | { readonly _tag: "Waiting" }
     | { readonly _tag: "Held"; readonly by: Producer }
     | Refusal
   {
-    if (this.isTerminated) {
-      return refusal("TopicTerminatedError", `${javaException}TopicTerminatedException: Topic was already terminated`)
-    }
+    if (this.isTerminated) return terminated
     const producer: Producer = { ...options, messagesIn: 0 }
     const access = this.access(producer, ready)
     if (access !== undefined) return access
@@ -142,7 +143,7 @@ export class Topic {
     return this.epoch = producer.topicEpoch ?? (this.epoch === undefined ? 0 : this.epoch + 1)
   }
 
-  private access(producer: Producer, ready: (topicEpoch: number) => void) {
+  private access(producer: Producer, ready: EndOfWait) {
     const holder = this.exclusive
     const epochIsOld = producer.topicEpoch !== undefined && producer.topicEpoch < (this.epoch ?? 0)
     const epochMoved =
@@ -272,6 +273,7 @@ export class Topic {
 
   terminate(): void {
     this.isTerminated = true
+    if (this.isSegment) { for (const { ready } of this.waiting) ready(terminated) }
     this.dropProducers()
     for (const { consumers, dispatcher } of this.subscriptions.values()) {
       if (consumers.length > 0) dispatcher?.dispatch()
@@ -371,6 +373,11 @@ export class Topic {
 }
 
 const javaException = "org.apache.pulsar.broker.service.BrokerServiceException$"
+
+const terminated = refusal(
+  "TopicTerminatedError",
+  `${javaException}TopicTerminatedException: Topic was already terminated`
+)
 
 /** The partition index after `-partition-` in a topic name, or -1 if there is none. */
 export const partitionOf = (topic: string): number => {

@@ -60,7 +60,9 @@ const answerNamespace = (request: AdminRequest, namespace: string, verb: string)
       return topics.filter((topic) => mode === "ALL" || TopicName.isPersistent(topic) === (mode === "PERSISTENT"))
     }
     case "PUT unload":
-      return topics.forEach((topic) => makeVerbs(broker).unload(topic))
+      return [...topics, ...broker.cluster.scalable.namesIn(namespace)].forEach((topic) =>
+        makeVerbs(broker).unload(topic)
+      )
     case "DELETE ":
       if (topics.length + broker.cluster.scalable.namesIn(namespace).length > 0 && !isForced(request)) {
         refuse(409, "Cannot delete non empty namespace")

@@ -29,8 +29,7 @@ const answerOwnSubscription = (request: AdminRequest, topic: ScalableTopic, name
   const parts = topic.parts.filter(({ subscriptions }) => subscriptions.has(name))
   const onCursors = (...path: ReadonlyArray<string>) => {
     if (parts.length === 0) return
-    const forced = { ...request, query: new URLSearchParams({ force: "true" }), body: undefined }
-    answerSubscription(forced, parts, [encodeURIComponent(name), ...path])
+    answerSubscription({ ...request, body: undefined }, parts, [encodeURIComponent(name), ...path])
   }
   switch (`${method} ${verb}`) {
     case "PUT ":
@@ -38,7 +37,10 @@ const answerOwnSubscription = (request: AdminRequest, topic: ScalableTopic, name
     case "DELETE ":
       topic.declared.delete(name)
       topic.groups.get(name)?.close()
-      return onCursors()
+      // A cursor that has consumers stays, and the call succeeds all the same.
+      return parts.forEach(({ subscriptions }) => {
+        if (subscriptions.get(name)!.consumers.length === 0) subscriptions.delete(name)
+      })
     case "POST seek":
       return onCursors("resetcursor", query.get("timestamp") ?? "0")
     case "POST skip-all":

@@ -1,4 +1,5 @@
 /** A scalable topic's layout and statistics in the form of the admin API. TestBroker computes no rates. */
+import * as Arr from "effect/Array"
 import { total } from "../inspect.ts"
 import type { ScalableTopic } from "../scalable/scalableTopic.ts"
 import { bucketSplitsOf, isLegacy, type Segment } from "../scalable/segments.ts"
@@ -64,7 +65,9 @@ type PartStats = ReadonlyMap<string, ReturnType<typeof statsOf>>
 const subscriptionStatsOf = (topic: ScalableTopic, parts: PartStats, name: string) => {
   const group = topic.groups.get(name)
   const shares = group?.shares()
-  const heldBack = group?.heldBack()
+  const type = topic.declared.get(name) ?? (group === undefined ? "QUEUE" : "STREAM")
+  const isCheckpoint = group?.hadCheckpointMember === true
+  const heldBack = type === "STREAM" && !isCheckpoint ? group?.heldBack() : undefined
   const own = (segment: Segment) => parts.get(segment.topic)?.subscriptions[name]
   const covered = topic.segments.filter((segment) => own(segment) !== undefined)
   const segments = byId(covered, (segment) => {
@@ -75,11 +78,13 @@ const subscriptionStatsOf = (topic: ScalableTopic, parts: PartStats, name: strin
   const attached = covered.flatMap((segment) => own(segment)!.consumers.map((one) => ({ ...one, segment: segment.id })))
   const names = new Set([...shares?.keys() ?? [], ...attached.map(({ consumerName }) => consumerName)])
   return {
-    type: topic.declared.get(name) ?? (group === undefined ? "QUEUE" : "STREAM"),
+    type,
     msgBacklog: total(Object.values(segments), "msgBacklog"),
     backlogSize: total(Object.values(segments), "backlogSize"),
     unackedMessages: total(Object.values(segments), "unackedMessages"),
-    uncoveredSegmentIds: topic.segments.filter((segment) => !covered.includes(segment)).map(({ id }) => id),
+    uncoveredSegmentIds: isCheckpoint
+      ? undefined
+      : topic.active.filter((segment) => !covered.includes(segment)).map(({ id }) => id),
     segments,
     consumers: Array.from(names, (consumerName) => {
       const sessions = attached.filter((one) => one.consumerName === consumerName)
@@ -118,7 +123,7 @@ export const scalableStatsOf = (topic: ScalableTopic) => {
     },
     storageSize: total(all, "storageSize"),
     backlogSize: total(all, "backlogSize"),
-    producers: all.flatMap(({ publishers }) => publishers),
+    producers: Arr.dedupeWith(all.flatMap(({ publishers }) => publishers), (a, b) => a.producerName === b.producerName),
     subscriptions: Object.fromEntries(Array.from(names, (name) => [name, subscriptionStatsOf(topic, parts, name)]))
   }
 }

@@ -37,7 +37,7 @@ export class Group {
   private readonly drained = new Set<number>()
   /** Whether a member of each type has ever joined. That affects all members, until the group is empty. */
   private hadStreamMember = false
-  private hadCheckpointMember = false
+  hadCheckpointMember = false
   private cancelLook: (() => void) | undefined
 
   constructor(context: GroupContext) {
@@ -55,10 +55,12 @@ export class Group {
     return this.toWire(this.shares().get(name)!)
   }
 
+  /** The id must be the newest of its name, but the connection need not be. */
   leave(link: Link, id: number): void {
     for (const [name, member] of this.members) {
-      if (member.registrations.get(link) === id) member.registrations.delete(link)
-      if (member.link === link && member.id === id) this.remove(name)
+      if (member.registrations.get(link) !== id) continue
+      member.registrations.delete(link)
+      if (member.id === id) this.remove(name)
     }
   }
 
@@ -102,6 +104,7 @@ export class Group {
   }
 
   private remove(name: string): void {
+    this.members.get(name)?.cancelEviction?.()
     this.members.delete(name)
     if (this.members.size === 0) this.close()
     else this.tell()

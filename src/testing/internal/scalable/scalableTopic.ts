@@ -153,10 +153,11 @@ export class ScalableTopic {
     return group
   }
 
-  /** A segment without the subscription's cursor is not drained, even if it is empty. */
+  /** A segment without the subscription's cursor is not drained, even if it is empty. A deleted former partition is. */
   private isDrained(segment: Segment, subscription: string): boolean {
     const topic = this.cluster.topics.get(segment.topic)
-    return topic?.subscriptions.get(subscription)?.cursor.backlog(topic.log.end) === 0
+    if (topic === undefined) return isLegacy(segment)
+    return topic.subscriptions.get(subscription)?.cursor.backlog(topic.log.end) === 0
   }
 
   private activeSegment(verb: string, id: number): Segment {
