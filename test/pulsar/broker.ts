@@ -15,13 +15,7 @@ import { findJava } from "./java.ts"
 import { freePort, isFree } from "./ports.ts"
 import { makeTlsFiles, type TlsFiles } from "./tls.ts"
 import { signToken } from "./token.ts"
-import {
-  ensureJars,
-  javaVersionFor,
-  type PulsarVersion,
-  standaloneArguments,
-  standaloneConfiguration
-} from "./versions.ts"
+import { ensureJars, javaArguments, javaVersionFor, type PulsarVersion, standaloneConfiguration } from "./versions.ts"
 
 export const pulsarVersion = "4.0.8"
 
@@ -193,7 +187,9 @@ const startOnce = async (home: string, java: string, options: BrokerOptions): Pr
       : ["--metadata-dir", join(dataDir, "metadata")]
     const start = async (timeoutMs: number) => {
       process_.spawn(isDistribution ? join(home, "bin", "pulsar") : java, [
-        ...(isDistribution ? ["standalone"] : standaloneArguments(home, dataDir, memory)),
+        ...(isDistribution
+          ? ["standalone"]
+          : [...javaArguments(home, dataDir, memory), "org.apache.pulsar.PulsarStandaloneStarter"]),
         ...["--config", configuration],
         ...metadata,
         ...["--bookkeeper-dir", join(dataDir, "bookkeeper")],
@@ -322,12 +318,12 @@ const tlsSettings = (tls: BrokerTls): Record<string, string> => ({
   tlsTrustCertsFilePath: tls.caFile
 })
 
-const makeTokens = (secret: Buffer): BrokerTokens => {
+export const makeTokens = (secret: Buffer): BrokerTokens => {
   const sign = (role: string, expiresInSeconds?: number) => signToken(secret, role, expiresInSeconds)
   return { adminRole: "admin", admin: sign("admin"), clientRole: "client", client: sign("client"), sign }
 }
 
-const tokenSettings = (keyFile: string, tokens: BrokerTokens): Record<string, string> => ({
+export const tokenSettings = (keyFile: string, tokens: BrokerTokens): Record<string, string> => ({
   authenticationEnabled: "true",
   authenticationProviders: "org.apache.pulsar.broker.authentication.AuthenticationProviderToken",
   tokenSecretKey: `file://${keyFile}`,
@@ -341,7 +337,7 @@ const grant = (adminUrl: string, tokens: BrokerTokens): Promise<void> =>
   admin(adminUrl, tokens.admin).grantPermission("public/default", tokens.clientRole, ["produce", "consume"])
 
 /** A test's broker ends before the optimizing compiler has paid for itself, and verifying its classes is a quarter of its start. */
-const quickStart = "-XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=160m " +
+export const quickStart = "-XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=160m " +
   "-XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote"
 
 /** The environment of `bin/pulsar`: nothing that is set for another Pulsar, and nothing written outside `dataDir`. */

@@ -1,16 +1,19 @@
 /**
- * A real Pulsar cluster on this machine: ZooKeeper, one bookie, two brokers and a proxy of the distribution that
- * `broker.ts` fetches. Each is a process of its own; about 3 GB of memory in all, up in half a minute.
- * `node scripts/cluster.ts` runs one from a shell.
+ * A real Pulsar cluster on loopback: ZooKeeper, one bookie, two brokers and a proxy. Each is a process of its own; about 3 GB of
+ * memory in all, up in half a minute. The brokers can be of Pulsar 5. The other parts are always of the distribution that `broker.ts`
+ * fetches. `node scripts/cluster.ts` runs one from a shell.
  */
 import { realpathSync } from "node:fs"
 import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises"
 import { connect } from "node:net"
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
-import { BrokerProcess, edit, ensureDistribution, environment, startTimeoutMs } from "./broker.ts"
+import { admin } from "./admin.ts"
+import { BrokerProcess, edit, ensureDistribution, environment, quickStart, startTimeoutMs } from "./broker.ts"
 import { requireJava, run } from "./cache.ts"
+import { findJava } from "./java.ts"
 import { freePort } from "./ports.ts"
+import { ensureJars, javaArguments, javaVersionFor } from "./versions.ts"
 
 export interface ClusterBroker {
   readonly serviceUrl: string
@@ -32,11 +35,22 @@ export interface Cluster {
   stop(): Promise<void>
 }
 
+type Settings = Readonly<Record<string, string>>
+
 export interface ClusterOptions {
+  /** The brokers' version, if it is not the distribution's. */
+  readonly version?: "5.0.1" | undefined
+  /** The superuser's token, where the settings ask for one. */
+  readonly token?: string | undefined
+  /** Ports that the settings use. */
+  readonly taken?: ReadonlySet<number> | undefined
+  /** More settings of broker 0 or 1, which has this port for clients. */
+  readonly brokerSettings?: ((index: number, port: number) => Settings) | undefined
+  readonly proxySettings?: Settings | undefined
   /** Where data and logs go, and stay. By default a temporary folder, which is removed by `stop`. */
   readonly dataDir?: string | undefined
   /** Settings of both brokers' `broker.conf`. */
-  readonly settings?: Readonly<Record<string, string>> | undefined
+  readonly settings?: Settings | undefined
 }
 
 const listens = (port: number): Promise<boolean> =>
@@ -49,10 +63,6 @@ const listens = (port: number): Promise<boolean> =>
     socket.once("error", () => done(false))
   })
 
-const answers = (url: string): Promise<boolean> =>
-  fetch(url, { signal: AbortSignal.timeout(5000) })
-    .then(async (response) => (await response.arrayBuffer(), response.ok), () => false)
-
 export const startCluster = async (options: ClusterOptions = {}): Promise<Cluster> => {
   await requireJava(17)
   const home = await ensureDistribution()
@@ -61,7 +71,16 @@ export const startCluster = async (options: ClusterOptions = {}): Promise<Cluste
     ? await mkdtemp(join(realpathSync(tmpdir()), "effect-pulsar-cluster-"))
     : resolve(options.dataDir)
   const timeoutMs = startTimeoutMs
-  const taken = new Set<number>()
+  const answers = (adminUrl: string, path: string) =>
+    admin(adminUrl, options.token, "5 seconds").request("GET", path).then(() => true, () => false)
+  const jars = options.version &&
+    { home: await ensureJars(options.version), java: await findJava(javaVersionFor(options.version)) }
+  /** A command of `bin/pulsar`, or its main class in the brokers' own version. */
+  const commandLine = (command: string, main: ReadonlyArray<string> | undefined, own: string, memory: string) =>
+    jars && main
+      ? [jars.java, ...javaArguments(jars.home, own, `${memory} ${quickStart} -Dlog4j2.level=info`), ...main]
+      : [join(home, "bin", "pulsar"), command]
+  const taken = new Set(options.taken)
   const port = async () => {
     const free = await freePort(taken)
     taken.add(free)
@@ -72,18 +91,21 @@ export const startCluster = async (options: ClusterOptions = {}): Promise<Cluste
   /** A part of the cluster: its configuration, its process, how to see that it is ready. */
   const part = async (
     name: string,
-    conf: { readonly file: string; readonly variable: string; readonly settings: Readonly<Record<string, string>> },
+    conf: { readonly file: string; readonly variable: string; readonly settings: Settings; readonly main?: string },
     memory: string,
     isReady: () => Promise<boolean>
   ) => {
     const own = join(dir, name)
     await mkdir(join(own, "tmp"), { recursive: true })
     const configuration = join(own, conf.file)
-    await writeFile(configuration, edit(await readFile(join(home, "conf", conf.file), "utf8"), conf.settings))
+    const defaults = jars && conf.main ? "" : await readFile(join(home, "conf", conf.file), "utf8")
+    await writeFile(configuration, edit(defaults, conf.settings))
+    const main = conf.main === undefined ? undefined : [conf.main, "-c", configuration]
+    const [command, ...args] = commandLine(name.replace(/-.*/, ""), main, own, memory)
     const process_ = new BrokerProcess(undefined, join(own, "log"), false)
     processes.push(process_)
     const start = async () => {
-      process_.spawn(join(home, "bin", "pulsar"), [name.replace(/-.*/, "")], {
+      process_.spawn(command, args, {
         ...environment(home, own, memory),
         BOOKIE_MEM: memory,
         [conf.variable]: configuration
@@ -116,6 +138,8 @@ export const startCluster = async (options: ClusterOptions = {}): Promise<Cluste
         settings: {
           "dataDir": join(dir, "zookeeper", "data"),
           "clientPort": String(zk),
+          "clientPortAddress": "127.0.0.1",
+          "metricsProvider.httpHost": "127.0.0.1",
           "admin.enableServer": "false",
           "metricsProvider.httpPort": String(metrics)
         }
@@ -124,8 +148,14 @@ export const startCluster = async (options: ClusterOptions = {}): Promise<Cluste
       () => listens(zk)
     )
     const serviceUrl = `pulsar://127.0.0.1:${a.broker},127.0.0.1:${b.broker}`
-    await run(join(home, "bin", "pulsar"), [
+    const [command, ...args] = commandLine(
       "initialize-cluster-metadata",
+      ["org.apache.pulsar.PulsarClusterMetadataSetup"],
+      dir,
+      "-Xmx256m"
+    )
+    await run(command, [
+      ...args,
       ...["--cluster", name],
       ...["--metadata-store", store],
       ...["--configuration-metadata-store", store],
@@ -144,6 +174,9 @@ export const startCluster = async (options: ClusterOptions = {}): Promise<Cluste
           bookiePort: String(bookie),
           prometheusStatsHttpPort: String(bookieHttp),
           advertisedAddress: "127.0.0.1",
+          prometheusStatsHttpAddress: "127.0.0.1",
+          listeningInterface: process.platform === "darwin" ? "lo0" : "lo",
+          allowLoopback: "true",
           diskUsageThreshold: "0.99",
           diskUsageWarnThreshold: "0.98"
         }
@@ -158,6 +191,7 @@ export const startCluster = async (options: ClusterOptions = {}): Promise<Cluste
         {
           file: "broker.conf",
           variable: "PULSAR_BROKER_CONF",
+          main: "org.apache.pulsar.PulsarBrokerStarter",
           settings: {
             metadataStoreUrl: store,
             configurationMetadataStoreUrl: store,
@@ -172,13 +206,14 @@ export const startCluster = async (options: ClusterOptions = {}): Promise<Cluste
             // Of a broker that was killed the others learn when its session in the store ends.
             metadataStoreSessionTimeoutMillis: "6000",
             zooKeeperSessionTimeoutMillis: "6000",
-            ...options.settings
+            ...options.settings,
+            ...options.brokerSettings?.(index, ports.broker)
           }
         },
         "-Xms384m -Xmx768m -XX:MaxDirectMemorySize=768m",
         async () =>
-          await answers(`${adminUrl}/admin/v2/namespaces/public/default`) &&
-          await answers(`${adminUrl}/admin/v2/brokers/health`)
+          await answers(adminUrl, "namespaces/public/default") &&
+          await answers(adminUrl, "brokers/health")
       )
       return {
         serviceUrl: `pulsar://127.0.0.1:${ports.broker}`,
@@ -190,7 +225,7 @@ export const startCluster = async (options: ClusterOptions = {}): Promise<Cluste
         start
       }
     }
-    const brokers = [await broker(1, a), await broker(2, b)] as const
+    const brokers = [await broker(0, a), await broker(1, b)] as const
     await part(
       "proxy",
       {
@@ -206,11 +241,12 @@ export const startCluster = async (options: ClusterOptions = {}): Promise<Cluste
           servicePort: String(proxy),
           webServicePort: String(proxyWeb),
           bindAddress: "127.0.0.1",
-          advertisedAddress: "127.0.0.1"
+          advertisedAddress: "127.0.0.1",
+          ...options.proxySettings
         }
       },
       "-Xms128m -Xmx256m -XX:MaxDirectMemorySize=256m",
-      () => answers(`http://127.0.0.1:${proxyWeb}/admin/v2/clusters`)
+      () => listens(proxyWeb)
     )
     return { name, brokers, serviceUrl, proxy: { serviceUrl: `pulsar://127.0.0.1:${proxy}` }, dir, stop }
   } catch (error) {

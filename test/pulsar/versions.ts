@@ -116,14 +116,13 @@ const openedPackages = [
   "jdk.management/com.sun.management.internal"
 ]
 
-/** The arguments of `java` that do the work of `bin/pulsar standalone`. */
-export const standaloneArguments = (home: string, dataDir: string, memory: string): ReadonlyArray<string> => [
+/** The arguments of `java` that do the work of `bin/pulsar`, up to the main class. */
+export const javaArguments = (home: string, dataDir: string, memory: string): ReadonlyArray<string> => [
   ...memory.split(" "),
   ...openedPackages.flatMap((name) => ["--add-opens", `${name}=ALL-UNNAMED`]),
   "-XX:+PerfDisableSharedMem",
   "-Djava.net.preferIPv4Stack=true",
   "-Dzookeeper.4lw.commands.whitelist=*",
   `-Djava.io.tmpdir=${join(dataDir, "tmp")}`,
-  ...["-cp", join(home, "lib", "*")],
-  "org.apache.pulsar.PulsarStandaloneStarter"
+  ...["-cp", join(home, "lib", "*")]
 ]
