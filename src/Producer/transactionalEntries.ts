@@ -63,6 +63,10 @@ export class TransactionalEntries {
     this.pipeline = pipeline
   }
 
+  get isInFlight(): boolean {
+    return this.inFlight.peek() !== undefined
+  }
+
   /** Adds a send group to a transaction. Returns an error if the transaction has already ended. */
   join(group: SendGroup, transaction: OpenTransaction, mayJoin = transaction.isOpen): PulsarError | undefined {
     if (!mayJoin) return transaction.endedError("send", this.pipeline.topic)

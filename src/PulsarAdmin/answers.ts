@@ -159,8 +159,7 @@ export const ScalableStats = Schema.StructWithRest(
     subscriptions: byName(Schema.StructWithRest(
       Schema.Struct({
         consumers: or(Schema.Array(Fields), []),
-        segments: byName(Schema.Struct({ consumerCount: number })),
-        uncoveredSegmentIds: ids
+        segments: byName(Schema.Struct({ consumerCount: number }))
       }),
       [Fields]
     ))

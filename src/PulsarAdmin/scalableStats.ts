@@ -15,8 +15,9 @@ import { concurrency, decode, type Rest } from "./rest.ts"
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** These statistics don't say which subscriptions are durable. Readers have such names in this client and in Java. */
-const readerName = /-[0-9a-f]{8}-[0-9a-f]$|(^|-)reader-[0-9a-f]{10}$/
+/** These statistics don't say which subscriptions are durable. Readers have such names in this client and in Java, and so have this client's temporary subscriptions. */
+const readerName =
+  /-[0-9a-f]{8}-[0-9a-f]$|(^|-)reader-[0-9a-f]{10}$|-(name|probe|end|chunks|receipts|plan)-([0-9a-f]{8}){1,2}$/
 
 const timesOf = ({ lastAckedTime, lastConsumedTime }: Fields) => ({
   lastAckedTimestamp: Date.parse(String(lastAckedTime)) || 0,
@@ -86,9 +87,13 @@ export const scalableStatsOf = Effect.fnUntraced(function*(
     }),
     partitions,
     missingPartitions,
+    // The controller's own list is missing while a Shared or Exclusive consumer is a member.
     uncoveredSegments: Record.map(
       answer.subscriptions,
-      (own) => own.uncoveredSegmentIds.filter((id) => answer.layout.segments[id]?.state === "ACTIVE")
+      (_, subscription) =>
+        segments.filter(([, { name, state }]) =>
+          state === "ACTIVE" && name in partitions && !Object.hasOwn(partitions[name].subscriptions, subscription)
+        ).map(([id]) => Number(id))
     )
   }
 })

@@ -20,14 +20,21 @@ export interface Link {
 const socksVersion = 5
 const socksAnswers = [Buffer.of(socksVersion, 0), Buffer.of(socksVersion, 0, 0, 1, 0, 0, 0, 0, 0, 0)]
 
-export const makeLink = async (serviceUrl: string): Promise<Link> => {
-  const { hostname, port } = new URL(serviceUrl)
+/** With ports in place of a URL, a SOCKS5 client reaches the port of this machine that it asks for, if that is one of them. */
+export const makeLink = async (to: string | ReadonlyArray<number>): Promise<Link> => {
+  const targetOf = (asked: number) =>
+    typeof to === "string"
+      ? { host: new URL(to).hostname, port: Number(new URL(to).port) }
+      : to.includes(asked)
+      ? { host: "127.0.0.1", port: asked }
+      : undefined
   const bytesLeft = new Map<Net.Socket, number>()
   let isDown = false
 
-  const join = (near: Net.Socket, first: Buffer) => {
-    if (isDown) return void near.destroy()
-    const far = Net.connect({ host: hostname, port: Number(port), noDelay: true })
+  const join = (near: Net.Socket, first: Buffer, asked: number) => {
+    const target = targetOf(asked)
+    if (isDown || target === undefined) return void near.destroy()
+    const far = Net.connect({ ...target, noDelay: true })
     bytesLeft.set(near, Infinity)
     near.on("close", () => {
       bytesLeft.delete(near)
@@ -45,11 +52,11 @@ export const makeLink = async (serviceUrl: string): Promise<Link> => {
   }
 
   // Even in an outage the greeting is answered: Java never connects again after a broken one.
-  const greet = (near: Net.Socket, answers: ReadonlyArray<Buffer>) =>
+  const greet = (near: Net.Socket, answers: ReadonlyArray<Buffer>, asked = 0) =>
     near.once("data", (bytes: Buffer) => {
-      if (bytes[0] !== socksVersion) return join(near, bytes)
+      if (bytes[0] !== socksVersion) return join(near, bytes, asked)
       near.write(answers[0])
-      greet(near, answers.slice(1))
+      greet(near, answers.slice(1), bytes.readUInt16BE(bytes.length - 2))
     })
 
   const server = Net.createServer({ noDelay: true }, (near) => greet(near.on("error", () => {}), socksAnswers))

@@ -10,6 +10,7 @@ import { ofTestBroker5, type ScalableBroker } from "./broker.ts"
 import { commands } from "./cli.ts"
 import { consuming } from "./consuming.ts"
 import { layouts } from "./layouts.ts"
+import { members } from "./members.ts"
 import { reading } from "./reading.ts"
 import { sending } from "./sending.ts"
 import { transactions } from "./transactions.ts"
@@ -34,5 +35,6 @@ describe.concurrent("side by side", () => {
   admin("the admin client on the TestBroker", () => broker)
   commands("the command line on the TestBroker", () => broker)
   consuming("consuming on the TestBroker", () => broker)
+  members("members on the TestBroker", () => broker)
   reading("reading on the TestBroker", () => broker)
 })

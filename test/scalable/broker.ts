@@ -43,8 +43,8 @@ interface LayoutJson {
   readonly segments: Record<string, { segmentId: number; hashRange: { start: number; end: number }; sealed: boolean }>
 }
 
-export const ofPulsar5 = async (serviceUrl: string, adminUrl: string): Promise<ScalableBroker> => {
-  const api = admin(adminUrl)
+export const ofPulsar5 = async (serviceUrl: string, adminUrl: string, token?: string): Promise<ScalableBroker> => {
+  const api = admin(adminUrl, token)
   const ask = <A>(method: "GET" | "PUT" | "POST" | "DELETE", topic: string, rest = "", body?: unknown) =>
     api.request<A>(method, `scalable/${topic.replace(/^\w+:\/\//, "")}${rest}`, body)
   const createKeeping = async (namespace: string) => {

@@ -1,7 +1,7 @@
 import { assert, describe } from "@effect/vitest"
-import { Effect, Exit, Fiber, Layer, Scope } from "effect"
+import { Effect, Exit, Fiber, Layer, Scope, Stream } from "effect"
 import { randomUUID } from "node:crypto"
-import { Codec, Consumer, MessageId, Producer, PulsarAdmin, PulsarClient, Topic } from "../../src/index.ts"
+import { Codec, Consumer, MessageId, Producer, PulsarAdmin, PulsarClient, Reader, Topic } from "../../src/index.ts"
 import type { BaseCommand } from "../../src/Protocol/PulsarApiGenerated.js"
 import { eventually, nothingFor, rawProducer, receiveN } from "../conformance/support.ts"
 import { logged } from "../Warnings/support.ts"
@@ -399,6 +399,51 @@ export const consuming: Suite = (title, getBroker) =>
         assert.sameMembers(values, [...keyed(120)])
         assert.deepStrictEqual(log.codes(), ["subscription_unprotected"])
       })))
+
+    test(
+      "messages with only an orderingKey keep their order across a split",
+      Effect.fnUntraced(function*(broker) {
+        const topic = yield* scalableTopic(broker, 2)
+        const producer = yield* Producer.make({ topic, batching: false })
+        const sent = keyed(120, 5)
+        const ordered = (value: string) => ({ orderingKey: Buffer.from(byKey(value).key) })
+        yield* producer.sendAll(sent.slice(0, 60), ordered)
+        yield* Effect.promise(() =>
+          broker.split(topic.name, 0)
+        )
+        yield* producer.sendAll(sent.slice(60), ordered)
+        const consumer = yield* Consumer.make({
+          topic,
+          subscription: "s",
+          type: "keyShared",
+          initialPosition: "earliest"
+        })
+        const received = yield* Effect.forEach(sent, () =>
+          Effect.tap(consumer.receive, (message) => consumer.ack(message)))
+        assertWhole(
+          received.map(({ value }) =>
+            value
+          ),
+          sent
+        )
+      })
+    )
+
+    test(
+      "a classic topic that is deleted after its migration holds nothing back",
+      Effect.fnUntraced(function*(broker) {
+        const topic = Topic.make(scalableName(), { codec: Codec.string })
+        const classic = topic.name.replace("topic:", "persistent:")
+        yield* PulsarAdmin.PulsarAdmin.use(({ topics }) =>
+          Effect.all([topics.create(classic, { partitions: 2 }), topics.migrate(classic), topics.delete(classic)])
+        ).pipe(Effect.provide(adminOf(broker)))
+        yield* (yield* Producer.make({ topic })).send("a")
+        const consumer = yield* Consumer.make({ topic, subscription: "s", initialPosition: "earliest" })
+        assert.strictEqual((yield* receiveN(consumer, 1))[0].value, "a")
+        const reader = yield* Reader.make({ topic, start: "earliest" })
+        assert.strictEqual(yield* Stream.runCount(reader.messagesToEnd), 1)
+      })
+    )
 
     test("what can't work on a scalable topic is refused with the reason", (broker) =>
       Effect.gen(function*() {

@@ -3,6 +3,7 @@
  */
 import { Context, Effect } from "effect"
 import { spawn } from "node:child_process"
+import { once } from "node:events"
 import { createInterface } from "node:readline"
 import { fileURLToPath } from "node:url"
 import { makeLink } from "../differential/link.ts"
@@ -14,21 +15,33 @@ const source = fileURLToPath(new URL("../interop/java/ScalablePeer.java", import
 
 const OpenTransaction = Context.Reference<number | undefined>("test/JavaTransaction", { defaultValue: () => undefined })
 
+interface Access {
+  readonly token?: string
+  readonly caFile?: string | undefined
+  readonly listenerName?: string | undefined
+  readonly transactions?: boolean
+  /** The only ports that the client can reach. */
+  readonly ports?: ReadonlyArray<number>
+}
+
 /** With `through`, each connection goes to that URL, whichever address the broker names. */
-export const javaPeer = Effect.fnUntraced(function*(serviceUrl: string, through?: string) {
+export const javaPeer = Effect.fnUntraced(function*(serviceUrl: string, through?: string, access: Access = {}) {
   const args = [
     "-Xmx512m",
     "-XX:+UseSerialGC",
     "-XX:TieredStopAtLevel=1",
     ...yield* Effect.promise(() => javaV5Args(source))
   ]
-  if (through !== undefined) {
-    const link = yield* Effect.acquireRelease(Effect.promise(() => makeLink(through)), (it) => Effect.sync(it.close))
+  const reachable = through ?? access.ports
+  if (reachable !== undefined) {
+    const link = yield* Effect.acquireRelease(Effect.promise(() => makeLink(reachable)), (it) => Effect.sync(it.close))
     args.push(`-Dsocks5Proxy.address=http://127.0.0.1:${link.port}`)
   }
   const child = yield* Effect.acquireRelease(
     Effect.sync(() =>
-      spawn(javaCommand(), [...args, "ScalablePeer", serviceUrl], { stdio: ["pipe", "pipe", "inherit"] })
+      spawn(javaCommand(), [...args, "ScalablePeer", serviceUrl, JSON.stringify(access)], {
+        stdio: ["pipe", "pipe", "inherit"]
+      })
     ),
     (it) => Effect.sync(() => it.kill())
   )
@@ -39,12 +52,15 @@ export const javaPeer = Effect.fnUntraced(function*(serviceUrl: string, through?
     waiting.get(number)!(error === undefined ? Effect.succeed(result) : Effect.fail(new Error(error)))
     waiting.delete(number)
   })
+  const exit = once(child, "exit")
+  const ended = Effect.andThen(Effect.promise(() => exit), Effect.fail(new Error("the Java client has ended")))
+  child.stdin.on("error", () => {})
   let calls = 0
   const call = <A>(name: string, fields?: object) =>
     Effect.callback<unknown, Error>((resume) => {
       waiting.set(++calls, resume)
       child.stdin.write(`${JSON.stringify({ ...fields, do: name, number: calls })}\n`)
-    }).pipe(Effect.timeout("2 minutes")) as Effect.Effect<A, Error>
+    }).pipe(Effect.raceFirst(ended), Effect.timeout("2 minutes")) as Effect.Effect<A, Error>
   const make = (name: string, fields: object) =>
     Effect.acquireRelease(call<number>(name, fields), (on) => Effect.ignore(call("close", { on })))
 

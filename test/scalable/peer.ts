@@ -86,14 +86,15 @@ const formatOf = (name: string, { version }: Options) => ({
 
 const unsupported = Effect.die("this kind of consumer has no such call")
 
-/** This client, with the admin client that protects its subscriptions. */
-export const ownPeer = Effect.fnUntraced(function*(adminUrl: string) {
+/** This client, and with an `adminUrl` the admin client that protects its subscriptions. */
+export const ownPeer = Effect.fnUntraced(function*(adminUrl?: string) {
   const client = yield* PulsarClient.PulsarClient
-  const admin = yield* Effect.provide(PulsarAdmin.make({ adminUrl }), FetchHttpClient.layer)
+  const admin = adminUrl && (yield* Effect.provide(PulsarAdmin.make({ adminUrl }), FetchHttpClient.layer))
   const provided = <A, R>(self: Effect.Effect<A, unknown, R>) =>
-    self.pipe(
-      Effect.provideService(PulsarClient.PulsarClient, client),
-      Effect.provideService(PulsarAdmin.PulsarAdmin, admin)
+    Effect.provideService(
+      admin ? Effect.provideService(self, PulsarAdmin.PulsarAdmin, admin) : self,
+      PulsarClient.PulsarClient,
+      client
     )
 
   const producer = Effect.fnUntraced(function*(name: string, options: Options = {}) {

@@ -12,6 +12,7 @@ import { commands } from "./cli.ts"
 import { consuming } from "./consuming.ts"
 import { java } from "./java.ts"
 import { layouts } from "./layouts.ts"
+import { members } from "./members.ts"
 import { reading } from "./reading.ts"
 import { sending } from "./sending.ts"
 import { soak } from "./soak.ts"
@@ -38,6 +39,7 @@ describe.skipIf(isSkipped)("a real Pulsar 5", () => {
     wire("frames on Pulsar", () => broker)
     layouts("layouts on Pulsar", () => broker)
     consuming("consuming on Pulsar", () => broker)
+    members("members on Pulsar", () => broker)
     reading("reading on Pulsar", () => broker)
     admin("the admin client on Pulsar", () => broker)
     commands("the command line on Pulsar", () => broker)

@@ -10,11 +10,11 @@ import { logged } from "../Warnings/support.ts"
 import type { ScalableBroker } from "./broker.ts"
 import { assertWhole, byKey, cutConnection, keyed, scalableTopic, type Suite, testsOn } from "./support.ts"
 
-const minutes = Number(process.env["SCALABLE_MINUTES"] ?? 10)
-const seed = process.env["SCALABLE_SEED"] ?? "1"
+export const minutes = Number(process.env["SCALABLE_MINUTES"] ?? 10)
+export const seed = process.env["SCALABLE_SEED"] ?? "1"
 
 /** Splits or merges, so that the topic has up to six active segments. */
-const changeAtRandom = Effect.fnUntraced(function*(broker: ScalableBroker, topic: string) {
+export const changeAtRandom = Effect.fnUntraced(function*(broker: ScalableBroker, topic: string) {
   const all = yield* Effect.promise(() => broker.segments(topic))
   const active = all.filter(({ isSealed }) => !isSealed).sort((a, b) => a.start - b.start)
   const at = yield* Random.nextIntBetween(0, active.length - 1)

@@ -68,6 +68,8 @@ const followingLookup = (current: () => Lookup): Lookup => ({
   watchTopics: (...args) => Effect.suspend(() => current().watchTopics(...args)),
   assigned: (...args) => current().assigned(...args),
   named: (...args) => current().named(...args),
+  serviceHosts: () => current().serviceHosts(),
+  anyBroker: Effect.suspend(() => current().anyBroker),
   migrated: (...args) => current().migrated(...args)
 })
 

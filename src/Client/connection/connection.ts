@@ -160,7 +160,7 @@ export class Connection {
     this.runFork = runFork
     this.outbox = new Outbox(runFork, (cause) => this.die(Errors.lost(this.name, "writing failed", cause)))
     this.name = ServiceUrl.format(options.address) +
-      (options.proxyToBroker === undefined ? "" : ` (proxy to ${options.proxyToBroker})`)
+      (options.proxyToBroker === undefined ? "" : ` (proxy to ${options.proxyToBroker || "any broker"})`)
   }
 
   send(command: BaseCommandInput): void {

@@ -31,6 +31,7 @@ export interface Options extends Omit<Connection.ConnectionOptions, keyof Target
 /** How to reach a broker: the address to connect to and, if that address is a proxy, the broker behind it. */
 export interface Target {
   readonly address: ServiceUrl.HostPort
+  /** With an empty text, a proxy of Pulsar 5 chooses the broker. */
   readonly proxyToBroker: string | undefined
 }
 
@@ -48,6 +49,8 @@ export interface ConnectionPool {
   readonly size: () => number
   /** False while the pool has a connection to a broker that is too old to report a missing topic. */
   readonly reportsMissingTopics: () => boolean
+  /** The ways of the open connections to brokers that have scalable topics. */
+  readonly scalableBrokers: () => ReadonlyArray<Target>
   /** The connection to a broker, held until the caller's scope closes. Fails at once when the pool's scope has closed. */
   readonly get: (
     target: Target,
@@ -63,7 +66,7 @@ export interface ConnectionPool {
 }
 
 const nameOf = (target: Target, owner: Owner | undefined): string =>
-  `${owner ?? ""}/${target.proxyToBroker ?? ""}@${ServiceUrl.format(target.address)}`
+  `${owner ?? ""}/${target.proxyToBroker}@${ServiceUrl.format(target.address)}`
 
 /**
  * The RcMap key of one connection. A key is never reused, so the remains of an old connection (a cached failure, a slow
@@ -170,6 +173,9 @@ export const make = Effect.fnUntraced(function*(
     recheck: () => open.forEach((connection) => connection.recheck()),
     size: () => currentKeys.size,
     reportsMissingTopics: () => [...open].every((connection) => connection.reportsMissingTopics),
+    scalableBrokers: () =>
+      [...open].filter(({ knowsScalableTopics, lost }) => knowsScalableTopics && lost === undefined)
+        .map(({ options: { address, proxyToBroker } }) => ({ address, proxyToBroker })),
     explain,
     release: (owner) =>
       Effect.suspend(() =>

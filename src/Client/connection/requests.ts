@@ -42,18 +42,27 @@ const errorIn = (body: Exclude<Objection, "queued">) => Object.hasOwn(body, "err
 const errorCodeIn = (body: { readonly errorCode: number; readonly errorMessage: string }) =>
   Object.hasOwn(body, "errorCode") && { error: body.errorCode, message: body.errorMessage }
 
+const { ServiceNotReady, TopicNotFound } = pulsar.proto.ServerError
+
+/** Pulsar 5.0.1 reports each failure to make a layout as a missing topic, also a segment without a broker. Only the text tells them apart. */
+const layoutErrorIn: typeof errorIn = (body) =>
+  body.error === TopicNotFound && !/^$|(topic|namespace) not found|individual partition/i.test(body.message)
+    ? { error: ServiceNotReady, message: body.message } :
+    errorIn(body)
+
 /** The row of a request that the broker answers again at each change. The id of the watch serves as the request id. */
 const watchRow = <R extends keyof typeof CommandType, B extends Exclude<Objection, "queued">>(
   request: R,
   answer: keyof typeof CommandType,
   bodyOf: (command: BaseCommand) => B,
-  idOf: (body: B) => Long
+  idOf: (body: B) => Long,
+  objectionOf = errorIn
 ) => ({
   request: CommandType[request],
   answer: CommandType[answer] as number,
   read: (command: BaseCommand): Answer => {
     const body = bodyOf(command)
-    return { requestId: Uint64.toNumber(idOf(body)), objection: errorIn(body) || undefined }
+    return { requestId: Uint64.toNumber(idOf(body)), objection: objectionOf(body) || undefined }
   }
 })
 
@@ -81,7 +90,7 @@ const rows = [
   row("END_TXN", "END_TXN_RESPONSE", "endTxnResponse", errorIn),
   row("SCALABLE_TOPIC_SUBSCRIBE", "SCALABLE_TOPIC_SUBSCRIBE_RESPONSE", "scalableTopicSubscribeResponse", errorIn),
   row("SCALABLE_TOPIC_UNSUBSCRIBE", "SUCCESS", "success"),
-  watchRow("SCALABLE_TOPIC_LOOKUP", "SCALABLE_TOPIC_UPDATE", (it) => it.scalableTopicUpdate!, (it) => it.sessionId),
+  watchRow("SCALABLE_TOPIC_LOOKUP", "SCALABLE_TOPIC_UPDATE", (it) => it.scalableTopicUpdate!, (it) => it.sessionId, layoutErrorIn),
   watchRow("WATCH_SCALABLE_TOPICS", "WATCH_SCALABLE_TOPICS_UPDATE", (it) => it.watchScalableTopicsUpdate!, (it) => it.watchId),
   watchRow("WATCH_TC_ASSIGNMENTS", "WATCH_TC_ASSIGNMENTS_UPDATE", (it) => it.watchTcAssignmentsUpdate!, (it) => it.watchId)
 ]

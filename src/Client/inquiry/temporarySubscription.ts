@@ -24,6 +24,8 @@ export interface Asker {
 export interface Place {
   /** A word for the subscription's name, so that operators can tell what it is for. */
   readonly purpose: string
+  /** The end of the name. By default it is random. */
+  readonly id?: string
   /** The first entry to read. By default the subscription starts at the topic's end. */
   readonly from?: EntryId | undefined
   readonly readCompacted?: boolean | undefined
@@ -41,7 +43,7 @@ const { CommandAck, CommandSubscribe } = pulsar.proto
 /** Subscribes until the scope closes, and grants no permits. */
 export const subscribeTemporarily = Effect.fnUntraced(function*(
   { connection, nextConsumerId, subscription, topic }: Asker,
-  { from, purpose, readCompacted }: Place,
+  { from, id = randomUUID().slice(0, 8), purpose, readCompacted }: Place,
   { onEndOfTopic = constVoid, onLost = constVoid, onMessage = constVoid, onReadEnd = constVoid }: Listener = {}
 ) {
   const consumerId = nextConsumerId()
@@ -76,7 +78,7 @@ export const subscribeTemporarily = Effect.fnUntraced(function*(
       consumerId,
       readCompacted,
       startMessageId: from && entryToProto(from),
-      subscription: `${subscription}-${purpose}-${randomUUID().slice(0, 8)}`,
+      subscription: `${subscription}-${purpose}-${id}`,
       subType: CommandSubscribe.SubType.Exclusive,
       durable: false,
       forceTopicCreation: false,

@@ -14,6 +14,7 @@ import * as Frame from "../../Protocol/frame.ts"
 import { type BaseCommand, type CommandTopicMigrated, pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
 import * as TopicName from "../../TopicName.ts"
+import { isBefore } from "../brokerVersion.ts"
 import type * as Connection from "../connection/connection.ts"
 import type { ConnectionPool, Target } from "../connection/connectionPool.ts"
 import type { TopicWatcher } from "../connection/handlers.ts"
@@ -76,6 +77,10 @@ export interface Lookup {
   readonly assigned: (url: string | null | undefined, tlsUrl?: string | null) => Target | undefined
   /** Like `assigned`, for a broker that no lookup can find. So it is also used with an HTTP service URL. */
   readonly named: Lookup["assigned"]
+  /** The hosts of the service URL, unless they are known to be proxies or web servers. */
+  readonly serviceHosts: () => ReadonlyArray<Target>
+  /** Some broker, for a request that each broker of Pulsar 5 answers. It needs no permission, unless the service URL is HTTP. */
+  readonly anyBroker: Effect.Effect<Target, PulsarError.PulsarError>
   /** Resolves a TOPIC_MIGRATED command to the new cluster, or to an error if it names no usable address. */
   readonly migrated: (command: CommandTopicMigrated, topic: string) => {
     readonly migrated: Cluster | undefined
@@ -279,6 +284,18 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
       return proxied ? through(addresses[current], address) : { address, proxyToBroker: undefined }
     },
     named: (url, tlsUrl) => self.assigned(url, tlsUrl),
+    serviceHosts: () => proxied ? [] : home.hosts.addresses.map((address) => ({ address, proxyToBroker: undefined })),
+    anyBroker: anyHost(
+      home,
+      Effect.fnUntraced(function*(host: Target) {
+        const { knowsScalableTopics, serverVersion } = yield* pool.get(host)
+        if (knowsScalableTopics || isBefore(serverVersion, "5.0")) return host
+        // A proxy shows a broker's features only on a connection to that broker.
+        const paired = { ...host, proxyToBroker: "" }
+        if ((yield* pool.get(paired)).knowsScalableTopics) proxied = true
+        return paired
+      }, Effect.scoped)
+    ),
     migrated: ({ brokerServiceUrl, brokerServiceUrlTls }, topic) => {
       const hosts = pickHosts(brokerServiceUrl, brokerServiceUrlTls, false)
       if (hosts !== undefined) return { migrated: { hosts: ServiceHosts.make(hosts) }, error: undefined }

@@ -15,6 +15,7 @@ import { checkPartitions, type Lookup, type TopicQuery } from "../lookup/lookup.
 import * as ServiceHosts from "../lookup/serviceHosts.ts"
 import * as ServiceUrl from "../lookup/serviceUrl.ts"
 import { explainRefusal, needsPulsar5 } from "../segments/scalableTopics.ts"
+import { assignTopic } from "../transactions/coordinatorSession.ts"
 import * as Questions from "./questions.ts"
 import * as Request from "./request.ts"
 import { hasPlainName, readSchema, type SchemasByRest } from "./schemas.ts"
@@ -78,6 +79,30 @@ export const make = Effect.fnUntraced(function*(
         Effect.flip
       )
 
+  /** A scalable topic that the role may look up. */
+  let lastScalable: string | undefined
+
+  /**
+   * Any broker can give a layout. Where topics aren't created automatically, Pulsar 5.0.1 finds no `topic://` name by HTTP, but it finds
+   * every non-persistent one.
+   */
+  const brokerOfScalable = (pool: ConnectionPool, topic: string) =>
+    brokerOf(topic).pipe(
+      Effect.catchIf(isTopicNotFound, (missing) =>
+        Effect.mapError(brokerOf(`non-${classicOf(topic)}`), (error) => error.isRetryable ? error : missing)),
+      Effect.tap(() =>
+        Effect.sync(() => lastScalable = topic)
+      ),
+      Effect.catchIf((error) => !isHostFailure(error), (error) => explainMissing(pool, topic, error))
+    )
+
+  const systemBroker = Effect.mapError(brokerOf(assignTopic), (error) => {
+    if (error.reason._tag !== "AuthorizationError") return error
+    const message =
+      `${error.reason.message}; to find a broker by HTTP without that permission, make a producer or consumer first`
+    return PulsarError.make(error.operation, new PulsarError.AuthorizationError({ message }), error.topic)
+  })
+
   const partitions = (pool: ConnectionPool, mayCreate: boolean) => (topic: string) =>
     ask(Questions.partitions(topic, mayCreate)).pipe(
       Effect.flatMap((count) => checkPartitions(topic, count)),
@@ -91,11 +116,11 @@ export const make = Effect.fnUntraced(function*(
   return {
     lookup: (binary, pool) => ({
       broker: (topic, migrated) =>
-        migrated !== undefined ? binary.broker(topic, migrated) : Effect.catchIf(
-          brokerOf(topic),
-          (error) => topic.startsWith("topic://") && !isHostFailure(error),
-          (error) => explainMissing(pool, topic, error)
-        ),
+        migrated !== undefined
+          ? binary.broker(topic, migrated)
+          : topic.startsWith("topic://")
+          ? brokerOfScalable(pool, topic)
+          : brokerOf(topic),
       partitions: partitions(pool, true),
       existingPartitions: partitions(pool, false),
       // An old broker does report a missing topic here, but not one that it is still deleting.
@@ -110,6 +135,8 @@ export const make = Effect.fnUntraced(function*(
       // A gateway may rewrite the addresses of lookups, so the address that a broker announces may be unreachable.
       assigned: () => undefined,
       named: binary.named,
+      serviceHosts: () => [],
+      anyBroker: Effect.suspend(() => lastScalable === undefined ? systemBroker : brokerOfScalable(pool, lastScalable)),
       migrated: binary.migrated
     }),
     schema: (topic, version) =>

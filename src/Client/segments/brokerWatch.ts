@@ -33,11 +33,11 @@ export interface Options {
   /** Why this broker can't be asked, although it has scalable topics. */
   readonly refusal?: (connection: Connection) => PulsarError.PulsarError | undefined
   /** The request. Its id is also that of the watch. */
-  readonly start: (id: number) => Request
-  /** The command that ends the watch, if there is one. It has an id of its own for an answer that nobody awaits. */
-  readonly stop: (id: number, requestId: number) => BaseCommandInput | undefined
-  /** How long to wait before sending the stop command. */
-  readonly stopAfterMillis?: (() => number) | undefined
+  readonly start: (id: number, connection: Connection) => Request
+  /** The id that later answers carry, if it is not the request's. */
+  readonly updateId?: () => number
+  /** The command that ends the watch, if there is one. */
+  readonly stop?: (id: number) => BaseCommandInput
   readonly onState?: Supervisor.Options["onState"]
   /** Gets each answer without an error, the first one too. It must not throw. */
   readonly onUpdate: (command: BaseCommand) => void
@@ -49,6 +49,7 @@ export class BrokerWatch implements WatchHandler {
   readonly sessionState: SessionState
   private readonly options: Options
   private id = -1
+  private updateId = -1
 
   constructor(options: Options) {
     this.options = options
@@ -58,8 +59,8 @@ export class BrokerWatch implements WatchHandler {
       remove: (connection) => {
         if (this.id < 0) return
         connection.handlers.watches.delete(this.id)
-        const stop = options.stop(this.id, connection.takeRequestId())
-        if (stop !== undefined) connection.sendAfter(options.stopAfterMillis?.() ?? 0, stop)
+        connection.handlers.watches.delete(this.updateId)
+        if (options.stop !== undefined) connection.send(options.stop(this.id))
       }
     })
   }
@@ -95,7 +96,8 @@ export class BrokerWatch implements WatchHandler {
 
   /** Sends the request again, with the same id. */
   repeat(): void {
-    this.sessionState.connection?.send(this.options.start(this.id))
+    const { connection } = this.sessionState
+    connection?.send(this.options.start(this.id, connection))
   }
 
   /** Ends the watch on this connection, and asks again at once. */
@@ -131,7 +133,8 @@ export class BrokerWatch implements WatchHandler {
     if (refusal !== undefined) return Effect.fail(refusal)
     const request = (id: number) => {
       connection.handlers.watches.set(this.id = id, this)
-      return start(id)
+      connection.handlers.watches.set(this.updateId = this.options.updateId?.() ?? id, this)
+      return start(id, connection)
     }
     return this.sessionState.open(connection, connection.request(operation, topic, request, within), () => {})
   }

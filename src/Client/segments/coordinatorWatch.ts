@@ -12,8 +12,9 @@ import * as Uint64 from "../../Protocol/uint64.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import type { Target } from "../connection/connectionPool.ts"
 import * as Supervisor from "../sessions/supervisor.ts"
-import { assignTopic, noTransactions } from "../transactions/coordinatorSession.ts"
+import { assignTopic, connectTo, noTransactions } from "../transactions/coordinatorSession.ts"
 import { BrokerWatch, type Client } from "./brokerWatch.ts"
+import { findBroker } from "./namedBroker.ts"
 
 export class CoordinatorWatch {
   private readonly client: Omit<Client, "clusters">
@@ -37,20 +38,27 @@ export class CoordinatorWatch {
   locate(id: number): Effect.Effect<Target, PulsarError.PulsarError, Scope.Scope> {
     return Effect.flatMap(this.count, () => {
       const assignment = this.assignments.get(id)
-      const target = this.client.lookup.named(assignment?.brokerServiceUrl, assignment?.brokerServiceUrlTls)
-      if (target !== undefined) return Effect.succeed(target)
-      const message = assignment === undefined
-        ? `no broker runs coordinator ${id} yet`
-        : `coordinator ${id} has no address that fits the scheme of serviceUrl`
-      return Effect.fail(PulsarError.make("transaction", new PulsarError.ServiceNotReadyError({ message })))
+      if (assignment === undefined) {
+        const message = `no broker runs coordinator ${id} yet`
+        return Effect.fail(PulsarError.make("transaction", new PulsarError.ServiceNotReadyError({ message })))
+      }
+      return findBroker({
+        operation: "transaction",
+        topic: undefined,
+        role: `coordinator ${id}`,
+        url: assignment.brokerServiceUrl,
+        tlsUrl: assignment.brokerServiceUrlTls,
+        neighbours: [],
+        ask: (connection) => connection.request("transaction", undefined, connectTo(id, { scalable: true }))
+      }, this.client)
     })
   }
 
   private start(): Effect.Effect<void, PulsarError.PulsarError, Scope.Scope> {
     const watch = new BrokerWatch({
       operation: "transaction",
-      // Any broker can answer. A lookup finds one behind a proxy or an HTTP URL too.
       topic: assignTopic,
+      locate: this.client.lookup.anyBroker,
       refusal: (connection) => connection.knowsScalableCoordinators ? undefined : noTransactions(),
       start: (watchId) => ({ type: CommandType.WATCH_TC_ASSIGNMENTS, watchTcAssignments: { watchId } }),
       stop: (watchId) => ({ type: CommandType.WATCH_TC_ASSIGNMENTS_CLOSE, watchTcAssignmentsClose: { watchId } }),

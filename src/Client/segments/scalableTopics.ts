@@ -29,7 +29,7 @@ export const mayBeScalable = (connection: Connection, topic: string): boolean =>
 export const needsPulsar5 = (operation: string, topic: string): PulsarError.PulsarError =>
   PulsarError.notAllowed(
     operation,
-    "the broker has no scalable topics, which need Pulsar 5; use a persistent:// name",
+    "the broker has no scalable topics, which need Pulsar 5, also on a proxy in between; use a persistent:// name",
     topic
   )
 

@@ -34,7 +34,7 @@ export interface Kind {
   readonly scalable?: true
 }
 
-const connectTo = (tcId: number, kind?: Kind) => (requestId: number): Request => ({
+export const connectTo = (tcId: number, kind?: Kind) => (requestId: number): Request => ({
   type: Frame.CommandType.TC_CLIENT_CONNECT_REQUEST,
   tcClientConnectRequest: { requestId, tcId, ...kind }
 })

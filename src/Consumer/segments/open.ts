@@ -10,7 +10,7 @@ import * as Fiber from "effect/Fiber"
 import * as Scope from "effect/Scope"
 import { changes } from "../../Client/parts.ts"
 import { type LayoutWatch, watchLayout } from "../../Client/segments/layoutWatch.ts"
-import { join } from "../../Client/segments/membership.ts"
+import { Membership, uniqueName } from "../../Client/segments/membership.ts"
 import { watchScalableTopics } from "../../Client/segments/scalableTopicList.ts"
 import { allOrNothing, type Deadline, deadlineIn } from "../../Client/sessions/supervisor.ts"
 import * as ConnectionState from "../../ConnectionState.ts"
@@ -22,8 +22,9 @@ import type { MessageQueue } from "../messages/messageQueue.ts"
 import type { CheckedOptions } from "../optionRules.ts"
 import type { Sessions } from "../sessions.ts"
 import type { Selection } from "../topics.ts"
+import { claimName } from "./nameClaim.ts"
 import type { From } from "./plan.ts"
-import { keep, passiveMember, placeCursors } from "./protection.ts"
+import { joinPassively, keep, placeCursors } from "./protection.ts"
 import { Segments } from "./segments.ts"
 
 interface Deps {
@@ -59,6 +60,7 @@ const consume = Effect.fnUntraced(function*(
   const onState = yield* ConnectionState.entry([board, internals.board], topic, watch)
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const member = { subscription, name: deps.consumerName }
+  const unnamed = () => ({ subscription, name: uniqueName(member.name), type: "STREAM" }) as const
   const fromNow = deadlineIn(internals.operationTimeout)
   const segments: Segments = new Segments(
     type === "shared" ? "any" : type === "keyShared" ? new Set() : "parentsFirst",
@@ -71,22 +73,35 @@ const consume = Effect.fnUntraced(function*(
       onChange: onRead,
       // A new member makes the controller begin again with its shortest interval.
       remindController: Effect.ignore(
-        Effect.scoped(Effect.flatMap(fromNow, (soon) => join(layout, { ...member, type: "STREAM" }, soon, internals)))
+        Effect.scoped(Effect.flatMap(fromNow, (soon) => new Membership(layout, unnamed(), internals).join(soon)))
       )
     }
   )
   let isUnsubscribed = false
   let forget: Effect.Effect<void, PulsarError> = Effect.void
   const membership = yield* Scope.fork(yield* Effect.scope)
+  const joinForShare = Effect.gen(function*() {
+    const own = new Membership(layout, {
+      ...unnamed(),
+      onAssigned: (ids) => segments.assign(ids),
+      onState,
+      onFailed: (error) => layout.end(error)
+    }, internals)
+    const isNamed = (options.consumerName ?? options.name) !== undefined
+    if (isNamed) yield* claimName(layout, member, internals, (name) => own.rename(name))
+    yield* own.join(deadline)
+  })
   if (durable) {
     yield* placeCursors(layout, from === "earliest", segments.visitor(deadline))
-    forget = yield* keep(topic, subscription, type === "keyShared", once)
-    const role = type === "keyShared"
-      ? { type: "STREAM", onAssigned: (ids: ReadonlySet<number>) => segments.assign(ids) } as const
-      : passiveMember(() => isUnsubscribed)
-    const onFailed = (error: PulsarError) => layout.end(error)
-    yield* Scope.provide(join(layout, { ...member, ...role, onState, onFailed }, deadline, internals), membership)
-  } else onState({ _tag: "Connected" })
+    const kept = yield* keep(topic, subscription, type === "keyShared", once, internals.operationTimeout)
+    forget = kept.forget
+    const standing = { isKept: kept.isKept, isUnsubscribed: () => isUnsubscribed }
+    yield* Scope.provide(
+      type === "keyShared" ? joinForShare : joinPassively(layout, member, standing, internals),
+      membership
+    )
+  }
+  if (type !== "keyShared") onState({ _tag: "Connected" })
   // The sessions close before the member leaves. Those of a pattern's topic also close while the consumer goes on.
   yield* Effect.addFinalizer(() => segments.close)
   if (onRead === undefined) yield* segments.startAt(durable ? undefined : from, deadline)

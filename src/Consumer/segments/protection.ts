@@ -4,14 +4,24 @@
  * The controller knows a subscription only while it has a member, or for good after an admin call. For any other it gives new segments no
  * cursor, and it deletes sealed segments with their backlog.
  */
+import * as Clock from "effect/Clock"
+import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import { constVoid } from "effect/Function"
+import * as Latch from "effect/Latch"
 import type * as Scope from "effect/Scope"
 import { findAdminService } from "../../Client/adminServices.ts"
 import { viewOf } from "../../Client/inquiry/consumerQuestions.ts"
+import { whyOf } from "../../Client/observing/outages.ts"
+import type { Client } from "../../Client/segments/brokerWatch.ts"
 import { readable, type Segment } from "../../Client/segments/layout.ts"
 import type { LayoutWatch } from "../../Client/segments/layoutWatch.ts"
-import type { Member } from "../../Client/segments/membership.ts"
+import { type Member, Membership } from "../../Client/segments/membership.ts"
+import type { Change } from "../../ConnectionState.ts"
+import { monotonicMillis } from "../../internal/monotonicMillis.ts"
+import { withTimeLimit } from "../../internal/withTimeLimit.ts"
 import type { PulsarError } from "../../PulsarError.ts"
+import { logWarning } from "../../Warnings/log.ts"
 import type { Once } from "../../Warnings/once.ts"
 import type { ConsumerSession } from "../session/interfaces.ts"
 
@@ -47,34 +57,71 @@ export const placeCursors = Effect.fnUntraced(
   }
 )
 
+/** How long the controller keeps a member that has lost its connection. */
+const graceMillis = 60_000
+
 /**
- * Shared and Exclusive consumers need no assignment, and are members only so that the subscription is known. A closed one stays for as
- * long as the controller would wait for a lost one, which covers a restart.
+ * Shared and Exclusive consumers need no assignment, and are members only so that the subscription is known. So they work without the
+ * controller, and its absence is no outage. A closed one stays for as long as a lost one would, which covers a restart.
  */
-export const passiveMember = (isUnsubscribed: () => boolean): Pick<Member, "type" | "lingerMillis"> => ({
-  type: "CHECKPOINT",
-  lingerMillis: () => isUnsubscribed() ? 0 : 60_000
+export const joinPassively = Effect.fnUntraced(function*(
+  layout: LayoutWatch,
+  member: Pick<Member, "name" | "subscription">,
+  { isKept, isUnsubscribed }: { readonly isKept: boolean; readonly isUnsubscribed: () => boolean },
+  client: Client
+) {
+  const clock = yield* Clock.Clock
+  const runFork = Effect.runForkWith(yield* Effect.context<never>())
+  const answered = Latch.makeUnsafe(isKept)
+  let warnFrom = -Infinity
+  const onState = (change: Change) => {
+    answered.openUnsafe()
+    if (change._tag !== "Reconnecting" || isKept) return
+    if (!change.failed) warnFrom = monotonicMillis(clock) + graceMillis
+    if (monotonicMillis(clock) < warnFrom) return
+    warnFrom = Infinity
+    runFork(
+      logWarning(
+        "subscription_unprotected",
+        layout.topic,
+        `${layout.topic}: the broker can lose messages of subscription ${member.subscription} even while this consumer runs, unless ` +
+          `"effect-pulsar subscribe" has protected it. The consumer keeps trying to register: ${whyOf(change.error)}`
+      )
+    )
+  }
+  const lingerMillis = () => isUnsubscribed() ? 0 : graceMillis
+  const quiet = { ...client, outages: { ...client.outages, lost: constVoid } }
+  yield* new Membership(layout, { ...member, type: "CHECKPOINT", lingerMillis, onState }, quiet).join(undefined)
+  yield* Effect.timeoutOption(answered.await, Duration.times(client.operationTimeout, 0.25))
 })
 
-/** Makes the subscription known for good if there is an admin client, and warns otherwise. Returns the effect that undoes it. */
-export const keep = Effect.fnUntraced(function*(topic: string, subscription: string, isOrdered: boolean, once: Once) {
-  const keeper = yield* findAdminService("keeper")
-  const warn = (cure: string) =>
-    once.warn(
-      "subscription_unprotected",
-      topic,
-      `the broker can lose messages of subscription ${subscription} when the topic splits or merges while no consumer runs; ${cure}`
+/** Makes the subscription known for good if there is an admin client, and warns otherwise. `forget` undoes it. */
+export const keep = Effect.fnUntraced(
+  function*(topic: string, subscription: string, isOrdered: boolean, once: Once, operationTimeout: Duration.Duration) {
+    const keeper = yield* findAdminService("keeper")
+    const warn = (cure: string) =>
+      once.warn(
+        "subscription_unprotected",
+        topic,
+        `the broker can lose messages of subscription ${subscription} when the topic splits or merges while no consumer runs; ${cure}`
+      )
+    if (keeper === undefined) {
+      warn(
+        `provide PulsarAdmin, or run "effect-pulsar subscribe" once and silence this warning; ` +
+          "with promises, give the Client the option admin"
+      )
+      return { isKept: false, forget: Effect.void }
+    }
+    // The request is redirected to the controller's inner address. If that can't be reached, the rest of `make` still needs time.
+    const kept = yield* Effect.result(
+      withTimeLimit(
+        keeper.keep(topic, subscription, isOrdered ? "STREAM" : "QUEUE"),
+        Duration.times(operationTimeout, 0.4),
+        "subscribe",
+        topic
+      )
     )
-  if (keeper === undefined) {
-    warn(
-      `provide PulsarAdmin, or run "effect-pulsar subscribe" once and silence this warning; ` +
-        "with promises, give the Client the option admin"
-    )
-    return Effect.void
+    if (kept._tag === "Failure") warn(`PulsarAdmin could not protect it: ${kept.failure.reason.message}`)
+    return { isKept: kept._tag === "Success", forget: keeper.forget(topic, subscription) }
   }
-  yield* Effect.catch(
-    keeper.keep(topic, subscription, isOrdered ? "STREAM" : "QUEUE"),
-    (error) => Effect.sync(() => warn(`PulsarAdmin could not protect it: ${error.reason.message}`))
-  )
-  return keeper.forget(topic, subscription)
-})
+)

@@ -64,6 +64,8 @@ export class Segments {
   private readonly open = new Map<number, Open>()
   private readonly changed = Latch.makeUnsafe()
   private readonly turns = Semaphore.makeUnsafe(1)
+  /** Classic topics that were deleted after their migration. The layout keeps them, and the controller counts them as drained. */
+  private readonly deleted = new Set<number>()
   private isDoubted = false
 
   constructor(order: Plan.Order, deps: Deps) {
@@ -180,7 +182,7 @@ export class Segments {
       const { deps: { onChange, queue, sessions }, finished, open } = this
       if (sessions.isClosed || this.layout.error !== undefined) return
       for (const [id, { session }] of open) {
-        if (!session.end.isReached || finished.has(id)) continue
+        if (!(session.end.isReached || this.deleted.has(id)) || finished.has(id)) continue
         // A reader's message is acknowledged when it is read, and an interrupted read puts it back.
         if (session.flow.isEmpty && !queue.has(session)) yield* this.finish(id)
         else yield* this.fork(Effect.map(Effect.sleep("100 millis"), this.wake))
@@ -203,6 +205,7 @@ export class Segments {
   /** The controller looks for drained segments at intervals that grow to 15 minutes. It assigns one until it has noticed. */
   private finish(id: number): Effect.Effect<void> {
     this.finished.add(id)
+    if (this.deleted.has(id) && this.from !== undefined) return warnOfPruned(this.layout.topic, [id])
     const isUnnoticed = () => typeof this.order !== "string" && this.order.has(id)
     const remind = Effect.suspend(() => isUnnoticed() ? this.deps.remindController : Effect.void)
     return isUnnoticed() ? this.fork(Effect.delay(remind, "5 seconds")) : Effect.void
@@ -228,6 +231,7 @@ export class Segments {
       },
       onEnded: this.wake,
       onMissing: () => {
+        if (segment.isLegacy) this.deleted.add(segment.id)
         this.isDoubted = true
         this.wake()
       },

@@ -92,6 +92,10 @@ export class SendPipeline {
     return this.state.sends.size > 0
   }
 
+  get hasTransactionalInFlight(): boolean {
+    return this.state.transactional.isInFlight
+  }
+
   get isOldestTransactional(): boolean {
     return this.state.pending.peek()?.transaction !== undefined
   }

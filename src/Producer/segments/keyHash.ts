@@ -9,9 +9,11 @@ import { murmur3Bits, murmur3BitsOfText } from "../router.ts"
 const hashOf = (fields: Fields, key: string): number =>
   fields.keyHash ??= fields.partitionKeyB64Encoded ? murmur3Bits(Buffer.from(key, "base64")) : murmur3BitsOfText(key)
 
-/** Undefined for a message without a key, which may go to any segment. */
+/** The key decides, as in Java, or else the ordering key. Undefined for a message with neither, which may go to any segment. */
 export const segmentHashOf = (fields: Fields | undefined): number | undefined =>
-  fields?.partitionKey === undefined ? undefined : hashOf(fields, fields.partitionKey) >>> 16
+  fields?.partitionKey !== undefined
+    ? hashOf(fields, fields.partitionKey) >>> 16
+    : fields?.orderingKey && murmur3Bits(fields.orderingKey) >>> 16
 
 /** The broker routes a chunk by its ordering key, or else by its key. Batches must do the same, or one key would reach two consumers. */
 export const bucketHashOf = (fields: Fields | undefined): number =>

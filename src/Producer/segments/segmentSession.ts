@@ -7,7 +7,7 @@ import type { Lost } from "../../Client/sessions/sessionState.ts"
 import type { AutoProduce } from "../../Codec/model.ts"
 import { Completion } from "../../internal/completion.ts"
 import * as Frame from "../../Protocol/frame.ts"
-import { type CommandSendError, pulsar } from "../../Protocol/PulsarApiGenerated.js"
+import { type CommandSendError, type CommandSendReceipt, pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
 import type { Successor } from "../pipeline/leaving.ts"
 import type { Fields } from "../pipeline/pendingSend.ts"
@@ -29,8 +29,19 @@ export class SegmentSession extends ProducerSession {
     return this.succeeded?.isDone ?? super.isOver
   }
 
+  /** Pulsar 5.0.1 stores a transaction's entry only after a write to its metadata store, and any later entry can overtake it meanwhile. */
   protected override get mayWrite(): boolean {
-    return this.draining === undefined
+    return this.draining === undefined && !this.pipeline.hasTransactionalInFlight
+  }
+
+  private writeHeldEntries(): void {
+    this.pipeline.guard(() => this.pipeline.resending.writable())
+  }
+
+  override onReceipt(receipt: CommandSendReceipt): void {
+    const wasHeld = !this.mayWrite
+    super.onReceipt(receipt)
+    if (wasHeld) this.writeHeldEntries()
   }
 
   override get pendingMessages(): number {
@@ -65,6 +76,7 @@ export class SegmentSession extends ProducerSession {
     if (!isSeal) super.onSendError(command)
     // Such refusals go on after the broker has closed the producer, and must not end its next opening.
     else if (this.sessionState.connection !== undefined) this.drain(this.error(reason))
+    this.writeHeldEntries()
   }
 
   protected override giveUp(error: PulsarError.PulsarError): void {

@@ -51,6 +51,8 @@ const rig = Effect.fnUntraced(function*(
         topics: () => Effect.succeed({ topics: [], hash: "" }),
         watchTopics: () => Effect.void,
         assigned: () => undefined,
+        serviceHosts: () => [],
+        anyBroker: Effect.never,
         named: () => undefined,
         migrated: () => ({ migrated: undefined, error: undefined })
       },
@@ -59,6 +61,7 @@ const rig = Effect.fnUntraced(function*(
         abandon: () => {},
         reportsMissingTopics: () => true,
         explain: (_, error) => error,
+        scalableBrokers: () => [],
         recheck: () => {},
         release: () => Effect.void,
         size: () => 1,

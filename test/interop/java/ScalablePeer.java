@@ -5,11 +5,13 @@ import java.util.*;
 import java.util.concurrent.*;
 import java.util.function.*;
 import org.apache.pulsar.client.api.v5.*;
+import org.apache.pulsar.client.api.v5.auth.AuthenticationFactory;
 import org.apache.pulsar.client.api.v5.config.*;
 import org.apache.pulsar.client.api.v5.schema.Schema;
+import org.apache.pulsar.tls.TlsPolicy;
 
 /**
- * The Java v5 client by remote control, for test/scalable/javaPeer.ts: ScalablePeer URL.
+ * The Java v5 client by remote control, for test/scalable/javaPeer.ts: ScalablePeer URL ACCESS_AS_JSON.
  *
  * Each line of the input is a call in JSON, and gets a line with its number and a result or an error. Calls run side by side. The
  * number of a call that makes a producer, consumer or transaction names it in later calls. The program ends with its input.
@@ -33,8 +35,15 @@ public class ScalablePeer {
   static PulsarClient client;
 
   public static void main(String[] args) throws Exception {
-    client = PulsarClient.builder().serviceUrl(args[0])
-        .transactionPolicy(TransactionPolicy.builder().timeout(Duration.ofMinutes(1)).build()).build();
+    var builder = PulsarClient.builder().serviceUrl(args[0]);
+    JsonNode access = json.readTree(args[1]);
+    if (access.has("token")) builder.authentication(AuthenticationFactory.token(access.get("token").asText()));
+    if (access.has("caFile")) builder.tlsPolicy(TlsPolicy.builder().trustCertsFilePath(access.get("caFile").asText()).build());
+    if (access.has("listenerName")) builder.listenerName(access.get("listenerName").asText());
+    if (access.path("transactions").asBoolean(true)) {
+      builder.transactionPolicy(TransactionPolicy.builder().timeout(Duration.ofMinutes(1)).build());
+    }
+    client = builder.build();
     ExecutorService threads = Executors.newCachedThreadPool();
     BufferedReader input = new BufferedReader(new InputStreamReader(System.in, "UTF-8"));
     for (String line; (line = input.readLine()) != null;) {
