@@ -1,0 +1,38 @@
+/**
+ * Tests the last commit on the versions that `npm test` leaves out: the oldest Node of `engines`, and the newest Effect of the peer range.
+ *
+ *     npm run test:versions
+ *
+ * Each pair runs the quick tests and the conformance tests on TestBroker, in a clone with its own dependencies.
+ */
+import { execFileSync, spawnSync } from "node:child_process"
+import { mkdtempSync, readFileSync, rmSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+
+const root = join(import.meta.dirname, "../..")
+const manifestOf = (folder: string) => JSON.parse(readFileSync(join(folder, "package.json"), "utf8"))
+const { devDependencies, engines, peerDependencies } = manifestOf(root)
+const cwd = mkdtempSync(join(tmpdir(), "effect-pulsar-versions-"))
+process.on("exit", () => rmSync(cwd, { recursive: true, force: true }))
+const npm = (...args: ReadonlyArray<string>) => execFileSync("npm", args, { cwd, encoding: "utf8" })
+
+execFileSync("git", ["clone", "--quiet", root, cwd])
+npm("ci")
+const inRange: ReadonlyArray<string> = [
+  JSON.parse(npm("view", `effect@${peerDependencies.effect}`, "version", "--json"))
+].flat()
+const newest = inRange.toSorted(new Intl.Collator("en", { numeric: true }).compare).at(-1)
+const newestEffect = Object.keys(devDependencies).filter((name) => /^@?effect(\/|$)/.test(name)).map((name) =>
+  `${name}@${newest}`
+)
+
+// Each step changes one version.
+for (const packages of [[`node@${engines.node.replace(">=", "")}`], newestEffect, [`node@${devDependencies.node}`]]) {
+  npm("install", "--save-dev", "--legacy-peer-deps", ...packages)
+  const node = npm("exec", "--", "node", "--version").trim()
+  console.log(`Node ${node}, Effect ${manifestOf(join(cwd, "node_modules/effect")).version}`)
+  for (const args of [["test:quick"], ["test:unit", "--", "conformance/TestBroker"]]) {
+    if (spawnSync("npm", ["run", ...args], { cwd, stdio: "inherit" }).status !== 0) process.exitCode = 1
+  }
+}

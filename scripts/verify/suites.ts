@@ -1,0 +1,45 @@
+/**
+ * The suites of `npm run verify`, in their order. Each has the arguments of `npm run`.
+ */
+import { pulsarVersions } from "../../test/pulsar/versions.ts"
+
+export interface Suite {
+  readonly args: ReadonlyArray<string>
+  readonly env?: Readonly<Record<string, string>>
+}
+
+const scripts = (...names: ReadonlyArray<string>) =>
+  Object.fromEntries(names.map((name) => [name, { args: [`test:${name}`] }]))
+
+export const suites: Readonly<Record<string, Suite>> = {
+  "test": { args: ["test"] },
+  "package": { args: ["check:package"] },
+  ...scripts(
+    "versions",
+    "addon",
+    "streams",
+    "ledger",
+    "chunks",
+    "redelivery",
+    "transactions",
+    "differential",
+    "outbox",
+    "s3",
+    "chaos",
+    "cluster",
+    "scalable"
+  ),
+  ...Object.fromEntries(
+    pulsarVersions.map((version) => [`pulsar-${version}`, { args: ["test:brokers", "--", "--version", version] }])
+  ),
+  "http": { args: ["test:brokers", "--", "--http"] },
+  "full-size": {
+    args: ["test:broker", "--", "test/Clusters", "test/cli/operating", "tenants", "foreignTopics"],
+    env: { CLUSTER_LOAD: "full", FULL_SIZE: "1", TENANTS: "5000", DEFINITIONS: "500", DEFINITION_SEED: "1000" }
+  },
+  "generated": {
+    args: ["test:unit", "--", "SharedChunks", "GeneratedCodecs", "Codec/Memory"],
+    env: { DEPLOYS: "500", GENERATED_SCHEMAS: "3000", MEMORY_SHARES: "1,0.4,0.15,0.06,0.02" }
+  },
+  ...scripts("nightly", "released", "frames")
+}
