@@ -4,6 +4,7 @@
 import * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
+import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 
 /** What a handler can ask of the loop that has called it. */
 export const CurrentWorker = Context.Reference<{
@@ -15,7 +16,7 @@ export const CurrentWorker = Context.Reference<{
 
 export const retryPause = Effect.fnUntraced(function*(millis: number) {
   const { drainEnd, giveUp } = yield* CurrentWorker
-  const end = (yield* Clock.currentTimeMillis) + millis
+  const end = monotonicMillis(yield* Clock.Clock) + millis
   yield* Effect.raceFirst(
     Effect.sleep(millis),
     Effect.flatMap(drainEnd, (limit) => end < limit ? Effect.never : giveUp)

@@ -15,6 +15,7 @@ import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
 import { Completion } from "../../internal/completion.ts"
 import { Fifo } from "../../internal/fifo.ts"
+import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import type { Envelope } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { Taking } from "../delivery/delivery.ts"
@@ -286,7 +287,7 @@ export class WorkerPool<J, R> implements Loop {
       const all = Fiber.awaitAll(workers)
       const exit = yield* Effect.exit(restore(Effect.raceFirst(all, this.stopped.await)))
       this.stopTaking()
-      yield* Deferred.succeed(this.drainEnd, (yield* Clock.currentTimeMillis) + drainMillis)
+      yield* Deferred.succeed(this.drainEnd, monotonicMillis(yield* Clock.Clock) + drainMillis)
       const deadline = yield* Effect.forkChild(
         Effect.interruptible(Effect.all([
           Effect.sleep(drainMillis),
