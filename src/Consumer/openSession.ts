@@ -189,7 +189,7 @@ export const sessionOpener = Effect.fnUntraced(
             sessionState: session.state,
             open: session.attach,
             onState: ofSegment === undefined ? onState : (change) => {
-              if ("error" in change && change.error?.reason._tag === "TopicNotFoundError") ofSegment.onMissing()
+              if ("error" in change && change.error !== undefined) ofSegment.onError(change.error)
               onState(change)
             },
             fail: (error) => session.fail(error)

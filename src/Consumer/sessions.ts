@@ -55,8 +55,8 @@ export interface SegmentOpening extends Pick<Settings, "start" | "generation"> {
   readonly deadline: Deadline | undefined
   readonly subscribe: Partial<Settings["subscribe"]>
   readonly onEnded: () => void
-  /** Called when the broker doesn't find the segment, which was pruned or deleted. */
-  readonly onMissing: () => void
+  /** Called when the session is lost with an error, or can't be opened. */
+  readonly onError: (error: PulsarError.PulsarError) => void
   readonly onReset: () => void
 }
 

@@ -121,7 +121,7 @@ export class ProducerSession implements ProducerHandler {
         if (isTransactional && !this.hasTransactions) return this.enableTransactions()
         return this.sessionState.connection?.outbox.writeEntry(frame, onWritable) ?? false
       },
-      whyNoReceipt: (since) => whyNoReceipt(this.sessionState, this.outage, since, settings),
+      whyNoReceipt: (since) => this.whyNoReceipt(since),
       afterBatchDelay: (f) => this.deps.batchTimer.start(this, f),
       onSend: () => this.onSend()
     })
@@ -215,6 +215,10 @@ export class ProducerSession implements ProducerHandler {
 
   protected get isOver(): boolean {
     return this.sessionState.isClosed
+  }
+
+  protected whyNoReceipt(since: number): string {
+    return whyNoReceipt(this.sessionState, this.outage, since, this.settings)
   }
 
   protected get mayWrite(): boolean {

@@ -5,6 +5,7 @@
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Record from "effect/Record"
+import { isClaim } from "../Client/inquiry/temporarySubscription.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import type { Call, TopicStats } from "./admin.ts"
 import * as Answers from "./answers.ts"
@@ -15,9 +16,8 @@ import { concurrency, decode, type Rest } from "./rest.ts"
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** These statistics don't say which subscriptions are durable. Readers have such names in this client and in Java, and so have this client's temporary subscriptions. */
-const readerName =
-  /-[0-9a-f]{8}-[0-9a-f]$|(^|-)reader-[0-9a-f]{10}$|-(name|probe|end|chunks|receipts|plan)-([0-9a-f]{8}){1,2}$/
+/** These statistics don't say which subscriptions are durable. Readers have such names in this client and in Java. */
+const readerName = /-[0-9a-f]{8}-[0-9a-f]$|(^|-)reader-[0-9a-f]{10}$/
 
 const timesOf = ({ lastAckedTime, lastConsumedTime }: Fields) => ({
   lastAckedTimestamp: Date.parse(String(lastAckedTime)) || 0,
@@ -45,9 +45,16 @@ const asClassic = (stats: Answers.ScalableStats, now: number): Call<Answers.Part
     })
   })
 
+/** Leaves out the consumers' claims to their names, which would look like stalled subscriptions. */
+const getStats = (rest: Rest, route: string): Call<Answers.ScalableStats> =>
+  Effect.map(
+    rest.get(Answers.ScalableStats, route),
+    (stats) => ({ ...stats, subscriptions: Record.filter(stats.subscriptions, (_, name) => !isClaim(name)) })
+  )
+
 /** The controller's answer. Its consumers include those that have lost their connection and still hold their share. */
 export const sumsOf = (rest: Rest, topic: ScalableTarget): Call<Answers.ScalableStats> =>
-  orNotFound(rest, topic, rest.get(Answers.ScalableStats, `${topic.route}/stats`))
+  orNotFound(rest, topic, getStats(rest, `${topic.route}/stats`))
 
 export const scalableStatsOf = Effect.fnUntraced(function*(
   rest: Rest,
@@ -59,7 +66,7 @@ export const scalableStatsOf = Effect.fnUntraced(function*(
   const results = yield* Effect.forEach(
     segments,
     ([id]) =>
-      rest.get(Answers.ScalableStats, `${topic.route}/segments/${id}/stats`).pipe(
+      getStats(rest, `${topic.route}/segments/${id}/stats`).pipe(
         Effect.flatMap((stats) => asClassic(stats, now)),
         Effect.result
       ),

@@ -85,7 +85,7 @@ export const members: Suite = (title, getBroker) =>
     )
 
     test(
-      "the claim to a name is not durable, and keeps no backlog",
+      "the claim to a name keeps no backlog, and the admin client leaves it out",
       Effect.fnUntraced(function*(broker) {
         const topic = yield* scalableTopic(broker)
         const pod = yield* startPod(broker, topic)
@@ -94,7 +94,7 @@ export const members: Suite = (title, getBroker) =>
           String(Object.values(await subscriptionsOf(broker, topic)).map((it) => it.msgBacklog))
         yield* eventually("backlogs", backlogs, (all) => all === "0,0", 40)
         const { subscriptions } = yield* Effect.promise(() => admin(broker.adminUrl).stats(topic.name))
-        assert.deepStrictEqual(Object.keys(subscriptions).filter((name) => subscriptions[name].durable), ["s"])
+        assert.deepStrictEqual(Object.keys(subscriptions), ["s"])
         yield* pod.close
         yield* eventually("backlogs", backlogs, (all) => all === "0")
       })

@@ -2,7 +2,7 @@
  * TestBroker with the answers that a cluster of Pulsar 5.0.1 gives. The folder `cluster` has the real one.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Fiber } from "effect"
+import { Effect, Fiber, Scope } from "effect"
 import { TestClock } from "effect/testing"
 import { Codec, Consumer, Producer, PulsarClient, Topic, Transaction } from "../../src/index.ts"
 import { CommandType } from "../../src/Protocol/frame.ts"
@@ -124,3 +124,28 @@ describe("a broker of a cluster", () => {
     })
   )
 })
+
+it.effect(
+  "a consumer takes its name when a namesake of many minutes has closed",
+  program(function*(_, broker) {
+    const make = Consumer.make({ topic, subscription: "s", type: "keyShared", name: "pod" })
+    const scope = yield* Effect.scope
+    yield* Effect.scoped(Effect.all([make, Scope.provide(make, scope), TestClock.adjust("5 minutes")]))
+    yield* TestClock.adjust("21 seconds")
+    const registrations = yield* broker.received("SCALABLE_TOPIC_SUBSCRIBE")
+    assert.strictEqual(registrations.at(-1)!.command.scalableTopicSubscribe!.consumerName, "pod")
+  })
+)
+
+it.effect(
+  "a send that times out behind a transaction's entries says so",
+  program(function*(_, broker) {
+    const producer = yield* Producer.make({ topic, batching: false, sendTimeout: "2 seconds" })
+    broker.on("SEND", "always", TestBroker.delay("1 second"))
+    const sends = Effect.forEach("abcdef", (value) => producer.send(value), { concurrency: "unbounded" })
+    const sending = yield* Effect.forkChild(Effect.flip(Transaction.withTransaction(sends, { scalable: true })))
+    yield* broker.received("SEND")
+    yield* TestClock.adjust("10 seconds")
+    assert.include((yield* Fiber.join(sending)).message, "one at a time")
+  })
+)

@@ -3,7 +3,7 @@
  */
 import * as Effect from "effect/Effect"
 import { constVoid } from "effect/Function"
-import { randomUUID } from "node:crypto"
+import { createHash, randomUUID } from "node:crypto"
 import { type EntryId, entryToProto } from "../../MessageId.ts"
 import { CommandType } from "../../Protocol/frame.ts"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
@@ -30,6 +30,14 @@ export interface Place {
   readonly from?: EntryId | undefined
   readonly readCompacted?: boolean | undefined
 }
+
+/** The subscription by which a consumer of a scalable topic reserves its name. */
+export const claimOf = (name: string): Place => ({
+  purpose: "name-claim",
+  id: createHash("sha256").update(name).digest("hex").slice(0, 16)
+})
+
+export const isClaim = (subscription: string): boolean => /-name-claim-[0-9a-f]{16}$/.test(subscription)
 
 interface Listener {
   readonly onMessage?: ConsumerHandler["reader"]["onMessage"]

@@ -99,7 +99,7 @@ export const make = Effect.fnUntraced(function*(
   const systemBroker = Effect.mapError(brokerOf(assignTopic), (error) => {
     if (error.reason._tag !== "AuthorizationError") return error
     const message =
-      `${error.reason.message}; to find a broker by HTTP without that permission, make a producer or consumer first`
+      `${error.reason.message}; to find a broker by HTTP without that permission, first make a producer or consumer of a scalable topic`
     return PulsarError.make(error.operation, new PulsarError.AuthorizationError({ message }), error.topic)
   })
 

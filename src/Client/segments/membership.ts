@@ -36,7 +36,11 @@ export const uniqueName = (name: string): string => `${name}-${randomUUID().slic
  * The controller removes a member only for the id of its latest registration. A random id keeps one process from removing its successor
  * of the same name. The range is above that of request ids.
  */
-const identityOf = (consumerName: string) => ({ consumerName, consumerId: randomInt(2 ** 47, 2 ** 48) })
+const identityOf = (name: string) => ({
+  // The name becomes a part of a path in the metadata store.
+  consumerName: name.replace(/^\.{0,2}$/, "_$&"),
+  consumerId: randomInt(2 ** 47, 2 ** 48)
+})
 
 /** Names that spread over the brokers of the topic's namespace. A lookup creates no topic. */
 function* neighboursOf({ current, topic }: LayoutWatch): Generator<string> {
@@ -102,8 +106,9 @@ export class Membership {
 
   /** The former name leaves only after the new one has joined, because the controller forgets a subscription without members. */
   rename(name: string): void {
-    if (name === this.identity.consumerName) return
-    this.identity = identityOf(name)
+    const identity = identityOf(name)
+    if (identity.consumerName === this.identity.consumerName) return
+    this.identity = identity
     this.watch.restart()
   }
 

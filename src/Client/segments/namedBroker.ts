@@ -93,8 +93,8 @@ export const findBroker = Effect.fnUntraced(
         yield* Effect.timeoutOption(Fiber.await(attempts.at(-1)!), headStartMillis)
       }
       yield* Fiber.awaitAll(attempts)
-      const message = `${role}${url && ` (${url})`} is down, or is none of the brokers that this client can reach; ` +
-        `if it runs, add its address to serviceUrl (${[...failures].slice(0, 3).join("; ")})`
+      const message = `no broker that this client can reach has answered as ${role}${url && `, which is ${url}`} ` +
+        `(${[...failures].slice(0, 3).join("; ")}); if that broker runs, add its address to serviceUrl`
       yield* Deferred.fail(found, PulsarError.make(operation, new PulsarError.ServiceNotReadyError({ message }), topic))
     })
     return yield* Effect.raceFirst(Deferred.await(found), Effect.andThen(tryAll, Effect.never))

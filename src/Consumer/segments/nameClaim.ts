@@ -9,17 +9,16 @@
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
-import { createHash } from "node:crypto"
 import { orUnknown } from "../../Client/inquiry/answer.ts"
-import { subscribeTemporarily } from "../../Client/inquiry/temporarySubscription.ts"
+import { claimOf, subscribeTemporarily } from "../../Client/inquiry/temporarySubscription.ts"
 import type { LayoutWatch } from "../../Client/segments/layoutWatch.ts"
 import { type Member, uniqueName } from "../../Client/segments/membership.ts"
 import type { Internals } from "../../PulsarClient.ts"
 
 type Claimant = Pick<Member, "name" | "subscription">
 
-/** These take two minutes, in which a broker notices any dead connection. The holder is alive then. */
-const mostRefusals = 30
+/** The first 30 tries take two minutes, in which a broker notices any dead connection. After them, the holder is alive. */
+const pauseMillis = (failures: number) => failures < 30 ? Math.min(5000, 100 * 2 ** failures) : 20_000
 
 /** Takes the claim, and holds it until it is lost or its segment is sealed. */
 const hold = Effect.fnUntraced(
@@ -34,13 +33,13 @@ const hold = Effect.fnUntraced(
     const asker = { connection, topic, subscription, nextConsumerId: client.nextConsumerId }
     const claim = yield* subscribeTemporarily(
       asker,
-      { purpose: "name", id: createHash("sha256").update(name).digest("hex").slice(0, 16) },
+      claimOf(name),
       { onLost: () => over.openUnsafe() }
     )
     onHeld()
     // The claim reads nothing, so its backlog would grow until it raised an alarm. A segment's last id can be outdated, but a new
     // subscription begins at the real end.
-    const skip = subscribeTemporarily(asker, { purpose: "end" }).pipe(
+    const skip = subscribeTemporarily(asker, claimOf(uniqueName(name))).pipe(
       Effect.flatMap((atEnd) => atEnd.last),
       Effect.map(({ mark }) => mark && claim.acknowledgeUpTo(mark)),
       Effect.scoped
@@ -50,28 +49,38 @@ const hold = Effect.fnUntraced(
   Effect.scoped
 )
 
-/** Tells `rename` which name the member may use, until the scope closes. It waits briefly for the broker's first answer. */
+/**
+ * Tells `rename` which name the member may use, until the scope closes. It waits briefly for the broker's first answer. The claim counts
+ * towards a topic's limit of consumers, so it ends when `untilFull` does.
+ */
 export const claimName = Effect.fnUntraced(
-  function*(layout: LayoutWatch, claimant: Claimant, client: Internals, rename: (name: string) => void) {
+  function*(
+    layout: LayoutWatch,
+    claimant: Claimant,
+    client: Internals,
+    rename: (name: string) => void,
+    untilFull: Effect.Effect<void>
+  ) {
     const spareName = uniqueName(claimant.name)
     const answered = Latch.makeUnsafe()
-    let [failures, refusals] = [0, 0]
+    let failures = 0
     const onHeld = () => {
-      failures = refusals = 0
+      failures = 0
       rename(claimant.name)
       answered.openUnsafe()
     }
-    rename(spareName)
-    yield* Effect.forkScoped(Effect.gen(function*() {
-      while (refusals < mostRefusals && layout.error === undefined) {
-        const unknown = yield* Effect.catch(hold(layout, claimant, client, onHeld), Effect.succeed)
-        const isTaken = unknown && unknown.error.reason._tag === "BusyError"
-        if (isTaken) rename(spareName)
-        if (isTaken || (unknown && unknown.isFinal)) refusals++
+    const keepClaiming = Effect.gen(function*() {
+      while (layout.error === undefined) {
+        yield* Effect.catch(
+          hold(layout, claimant, client, onHeld),
+          ({ error }) => Effect.sync(() => error.reason._tag === "BusyError" && rename(spareName))
+        )
         answered.openUnsafe()
-        yield* Effect.sleep(Math.min(5000, 100 * 2 ** failures++))
+        yield* Effect.sleep(pauseMillis(failures++))
       }
-    }))
+    })
+    rename(spareName)
+    yield* Effect.forkScoped(Effect.raceFirst(keepClaiming, Effect.map(untilFull, () => rename(spareName))))
     yield* Effect.timeoutOption(answered.await, Duration.times(client.operationTimeout, 0.25))
   }
 )

@@ -87,8 +87,8 @@ const consume = Effect.fnUntraced(function*(
       onState,
       onFailed: (error) => layout.end(error)
     }, internals)
-    const isNamed = (options.consumerName ?? options.name) !== undefined
-    if (isNamed) yield* claimName(layout, member, internals, (name) => own.rename(name))
+    const isNamed = Boolean(options.consumerName ?? options.name)
+    if (isNamed) yield* claimName(layout, member, internals, (name) => own.rename(name), segments.full.await)
     yield* own.join(deadline)
   })
   if (durable) {

@@ -54,6 +54,8 @@ export class Segments {
   readonly layout: LayoutWatch
   /** The sealed segments of the layout that are read to their end. */
   readonly finished = new Set<number>()
+  /** Opens when a segment refuses a session, because it has as many consumers as it may have. */
+  readonly full = Latch.makeUnsafe()
   /** How often `startAt` was called. */
   starts = 0
   private order: Plan.Order
@@ -230,7 +232,10 @@ export class Segments {
         ...(this.isAssigned && { keySharedMeta: Plan.bucketDispatchOf(segment) })
       },
       onEnded: this.wake,
-      onMissing: () => {
+      onError: (error) => {
+        if (error.reason.message.includes("Topic reached max consumers limit")) this.full.openUnsafe()
+        // A missing segment was pruned or deleted.
+        if (!isTopicNotFound(error)) return
         if (segment.isLegacy) this.deleted.add(segment.id)
         this.isDoubted = true
         this.wake()

@@ -34,6 +34,12 @@ export class SegmentSession extends ProducerSession {
     return this.draining === undefined && !this.pipeline.hasTransactionalInFlight
   }
 
+  protected override whyNoReceipt(since: number): string {
+    return this.pipeline.hasTransactionalInFlight && this.sessionState.connection !== undefined
+      ? "a segment takes a transaction's entries one at a time; batch the messages, send fewer at once, or raise sendTimeout"
+      : super.whyNoReceipt(since)
+  }
+
   private writeHeldEntries(): void {
     this.pipeline.guard(() => this.pipeline.resending.writable())
   }

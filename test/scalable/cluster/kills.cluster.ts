@@ -84,7 +84,7 @@ const underFire = Effect.fnUntraced(function*({ access, brokers, dir }: SecuredC
       times: 3
     })
     if (layout?.controllerBrokerUrl === victim.serviceUrl) counts.controllerKills++
-    yield* Effect.log(`killing ${victim.serviceUrl}`, String(progress()), sent.length)
+    yield* Effect.log(`killing ${victim.serviceUrl}, with ${progress()} of ${sent.length} received`)
     yield* Effect.promise(victim.kill)
     // The other broker must carry the traffic alone.
     const enough = sent.length + 500

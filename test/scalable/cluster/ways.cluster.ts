@@ -3,14 +3,16 @@
  * results. `npm run test:cluster -- ways`; with PULSAR_CLUSTER, it uses the cluster of `scripts/cluster.ts --secured`.
  */
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
-import { Cause, Effect, Exit, type Scope } from "effect"
+import { Cause, Effect, Exit, Layer, type Scope } from "effect"
+import { HttpClient } from "effect/http"
 import { randomUUID } from "node:crypto"
 import { readFileSync } from "node:fs"
-import { Codec, Consumer, Producer, PulsarClient, Topic, Transaction } from "../../../src/index.ts"
+import { Codec, Consumer, Producer, PulsarAdmin, PulsarClient, Topic, Transaction } from "../../../src/index.ts"
 import * as Promises from "../../../src/promises.ts"
 import { receiveN } from "../../conformance/support.ts"
 import { type Access, type SecuredCluster, startSecuredCluster, type WayName } from "../../pulsar/securedCluster.ts"
 import { valuesOf } from "../../support/consuming.ts"
+import { logged } from "../../Warnings/support.ts"
 import { javaPeer } from "../javaPeer.ts"
 import { collect, type Kind, ownPeer, type Peer } from "../peer.ts"
 import { assertWhole, byKey, keyed, scalableTopic } from "../support.ts"
@@ -184,7 +186,7 @@ describe.each(ways)("%s", (way) => {
   test("a transaction is the first thing that the client does", function*() {
     const begun = Transaction.withTransaction(Effect.succeed("committed"), { scalable: true })
     const outcome = yield* Effect.catch(begun, ({ message }) => Effect.succeed(message))
-    assert.include(outcome, way.startsWith("http") ? "make a producer or consumer first" : "committed")
+    assert.include(outcome, way.startsWith("http") ? "first make a producer or consumer" : "committed")
   })
 
   if (way.startsWith("http")) {
@@ -210,3 +212,28 @@ it.live("a transaction's sends keep their order when they are made at once", () 
     yield* Transaction.withTransaction(producer.sendAll(sent, byKey), { scalable: true })
     assertWhole(valuesOf(yield* receiveN(consumer, sent.length)), sent)
   }).pipe(Effect.scoped, Effect.provide(clientOn(access, "tls"))))
+
+it.live.each(["pod", "", ".."])(
+  "a consumer named %j gets all messages where a topic may have one consumer",
+  (name) =>
+    Effect.gen(function*() {
+      const { apis, brokers, namespace } = yield* Effect.promise(() => operate(access))
+      yield* Effect.promise(() => apis[0].request("POST", `namespaces/${namespace}/maxConsumersPerTopic`, 1))
+      const topic = yield* scalableTopic(brokers[0], 2, namespace)
+      const consumer = yield* Consumer.make({ topic, subscription: "s", type: "keyShared", name })
+      yield* (yield* Producer.make({ topic })).sendAll(keyed(40), byKey)
+      assertWhole(valuesOf(yield* receiveN(consumer, 40)), keyed(40))
+    }).pipe(Effect.scoped, Effect.provide(clientOn(access, "tls")))
+)
+
+it.live("a consumer by the listener works and warns if its admin request is never answered", () =>
+  logged(Effect.fnUntraced(function*(log) {
+    const topic = yield* scalableTopic(operator.brokers[1], 2, operator.namespace)
+    const silent = Layer.succeed(HttpClient.HttpClient, HttpClient.make(() => Effect.never))
+    const consumer = yield* Consumer.make({ topic, subscription: "s", type: "keyShared" }).pipe(
+      Effect.provide(Layer.provide(PulsarAdmin.layer({ adminUrl: access.adminUrls[0] }), silent))
+    )
+    yield* (yield* Producer.make({ topic })).send("a")
+    yield* consumer.ack(yield* consumer.receive)
+    assert.include(log.codes(), "subscription_unprotected")
+  })).pipe(Effect.scoped, Effect.provide(clientOn(access, "listener"))))
