@@ -29,7 +29,7 @@ const newestEffect = Object.keys(devDependencies).filter((name) => /^@?effect(\/
 
 // Each step changes one version.
 for (const packages of [[`node@${engines.node.replace(">=", "")}`], newestEffect, [`node@${devDependencies.node}`]]) {
-  npm("install", "--save-dev", "--legacy-peer-deps", ...packages)
+  npm("install", "--save-dev", "--force", ...packages)
   const node = npm("exec", "--", "node", "--version").trim()
   console.log(`Node ${node}, Effect ${manifestOf(join(cwd, "node_modules/effect")).version}`)
   for (const args of [["test:quick"], ["test:unit", "--", "conformance/TestBroker"]]) {
