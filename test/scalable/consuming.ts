@@ -240,18 +240,20 @@ export const consuming: Suite = (title, getBroker) =>
       test(`${type} reads a finished segment again after an operator's reset`, (broker) =>
         Effect.gen(function*() {
           const topic = yield* scalableTopic(broker)
-          const { consumer, values } = yield* handled({ topic, subscription: "s", type })
-          yield* send(topic, keyed(20))
+          // A backlog of 0 can precede the ack receipt, and an unconfirmed acknowledgement is sent again after the reset.
+          const consumer = yield* Consumer.make({ topic, subscription: "s", type, ackReceipt: true })
+          const settle = Effect.flatMap(receiveN(consumer, 20), (messages) => consumer.ackAll(messages))
+          yield* Effect.andThen(send(topic, keyed(20)), settle)
           yield* Effect.promise(() => broker.split(topic.name, 0))
-          yield* send(topic, keyed(20, 20, 20))
-          yield* untilCount(values, 40)
-          yield* drained(broker, topic.name)
+          yield* Effect.andThen(send(topic, keyed(20, 20, 20)), settle)
           yield* eventually("sessions", () => Effect.runPromise(consumer.permits), ({ length }) => length === 2)
-          values.length = 0
           // `subscriptions.reset` refuses this, because a Key_Shared member would not get the segment again.
           const path = `scalable/${topic.name.slice("topic://".length)}/subscriptions/s/seek?timestamp=0`
           yield* (yield* PulsarAdmin.PulsarAdmin).request("POST", path)
-          yield* eventually("again", async () => new Set(values).size, (size) => size === 40, 20)
+          const again = new Set<string>()
+          yield* Effect.forkScoped(consumer.run(({ value }) => Effect.sync(() => again.add(value))))
+          const missing = async () => keyed(40).filter((value) => !again.has(value))
+          yield* eventually("missing", missing, ({ length }) => length === 0, 20)
         }).pipe(Effect.provide(adminOf(broker))))
     }
 
