@@ -27,12 +27,19 @@ const newestEffect = Object.keys(devDependencies).filter((name) => /^@?effect(\/
   `${name}@${newest}`
 )
 
+const runs = [
+  ["test:quick", "--", "--exclude", "test/promises/**"],
+  // These tests have `await using`, which Vite translates for Node 22.
+  ["test:quick", "--", "test/promises/", "--experimental.viteModuleRunner=true"],
+  ["test:unit", "--", "conformance/TestBroker"]
+]
+
 // Each step changes one version.
 for (const packages of [[`node@${engines.node.replace(">=", "")}`], newestEffect, [`node@${devDependencies.node}`]]) {
   npm("install", "--save-dev", "--force", ...packages)
   const node = npm("exec", "--", "node", "--version").trim()
   console.log(`Node ${node}, Effect ${manifestOf(join(cwd, "node_modules/effect")).version}`)
-  for (const args of [["test:quick"], ["test:unit", "--", "conformance/TestBroker"]]) {
+  for (const args of runs) {
     if (spawnSync("npm", ["run", ...args], { cwd, stdio: "inherit" }).status !== 0) process.exitCode = 1
   }
 }

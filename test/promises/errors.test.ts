@@ -42,7 +42,10 @@ describe("errors", () => {
       await client.partitions("a")
     }]
     const errors = await Promise.all([first(), second()].map(rejectionOf)) as Array<Error>
-    assert.deepStrictEqual(errors.map(({ stack }) => /at async (first|second)/.exec(stack!)?.[1]), ["first", "second"])
+    assert.deepStrictEqual(errors.map(({ stack }) => /at (?:async )?(first|second)/.exec(stack!)?.[1]), [
+      "first",
+      "second"
+    ])
   })
 
   it("a transaction rejects with the very error that its work has thrown", async () => {
