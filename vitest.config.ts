@@ -1,7 +1,7 @@
 import { join } from "node:path"
 import { defineConfig } from "vitest/config"
 import { BaseSequencer, type TestSpecification } from "vitest/node"
-import { startTimeoutMs } from "./test/pulsar/broker.ts"
+import { startTimeoutMs } from "./test/pulsar/versions.ts"
 import { sharingFiles } from "./test/support/quickFiles.ts"
 
 // Tests start hundreds of Node processes. With the cache, only the first one strips the types of the sources.

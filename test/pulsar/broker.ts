@@ -15,12 +15,16 @@ import { findJava } from "./java.ts"
 import { freePort, isFree } from "./ports.ts"
 import { makeTlsFiles, type TlsFiles } from "./tls.ts"
 import { signToken } from "./token.ts"
-import { ensureJars, javaArguments, javaVersionFor, type PulsarVersion, standaloneConfiguration } from "./versions.ts"
+import {
+  ensureJars,
+  javaArguments,
+  javaVersionFor,
+  type PulsarVersion,
+  standaloneConfiguration,
+  startTimeoutMs
+} from "./versions.ts"
 
 export const pulsarVersion = "4.0.8"
-
-/** How long a start may take. It needs about 15 seconds of CPU, which a busy machine spreads over minutes. */
-export const startTimeoutMs = 300_000
 
 export interface BrokerOptions {
   /** 4.0.8 by default. */
@@ -189,7 +193,10 @@ const startOnce = async (home: string, java: string, options: BrokerOptions): Pr
       process_.spawn(isDistribution ? join(home, "bin", "pulsar") : java, [
         ...(isDistribution
           ? ["standalone"]
-          : [...javaArguments(home, dataDir, memory), "org.apache.pulsar.PulsarStandaloneStarter"]),
+          : [
+            ...javaArguments(home, dataDir, isForTest ? `${memory} ${quickStart}` : memory),
+            "org.apache.pulsar.PulsarStandaloneStarter"
+          ]),
         ...["--config", configuration],
         ...metadata,
         ...["--bookkeeper-dir", join(dataDir, "bookkeeper")],
@@ -340,13 +347,15 @@ const grant = (adminUrl: string, tokens: BrokerTokens): Promise<void> =>
 export const quickStart = "-XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=160m " +
   "-XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote"
 
+const isForTest = Boolean(process.env["VITEST"] || process.env["npm_lifecycle_event"]?.startsWith("test"))
+
 /** The environment of `bin/pulsar`: nothing that is set for another Pulsar, and nothing written outside `dataDir`. */
 export const environment = (home: string, dataDir: string, memory: string): NodeJS.ProcessEnv => ({
   ...Object.fromEntries(
     Object.entries(process.env).filter(([key]) => !/^(PULSAR_|BOOKIE_|BK_)/.test(key) && key !== "OPTS")
   ),
   PULSAR_MEM: memory,
-  PULSAR_GC: `-XX:+UseG1GC -XX:+PerfDisableSharedMem ${process.env["VITEST"] ? quickStart : ""}`,
+  PULSAR_GC: `-XX:+UseG1GC -XX:+PerfDisableSharedMem ${isForTest ? quickStart : ""}`,
   PULSAR_GC_LOG: "-Xlog:disable -Xlog:all=warning:stderr",
   PULSAR_EXTRA_OPTS: `-Dpulsar.allocator.exit_on_oom=true -Djava.io.tmpdir=${join(dataDir, "tmp")}`,
   PULSAR_LOG_DIR: dataDir,

@@ -9,11 +9,11 @@ import { connect } from "node:net"
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
 import { admin } from "./admin.ts"
-import { BrokerProcess, edit, ensureDistribution, environment, quickStart, startTimeoutMs } from "./broker.ts"
+import { BrokerProcess, edit, ensureDistribution, environment, quickStart } from "./broker.ts"
 import { requireJava, run } from "./cache.ts"
 import { findJava } from "./java.ts"
 import { freePort } from "./ports.ts"
-import { ensureJars, javaArguments, javaVersionFor } from "./versions.ts"
+import { ensureJars, javaArguments, javaVersionFor, startTimeoutMs } from "./versions.ts"
 
 export interface ClusterBroker {
   readonly serviceUrl: string

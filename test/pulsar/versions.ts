@@ -10,6 +10,9 @@ export const pulsarVersions = ["2.10.5", "3.0.7", "4.0.8", "4.2.4", "5.0.1"] as 
 
 export type PulsarVersion = typeof pulsarVersions[number]
 
+/** How long a start may take. It needs about 15 seconds of CPU, which a busy machine spreads over minutes. */
+export const startTimeoutMs = 300_000
+
 /** Checks a version that a person typed. */
 export const parseVersion = (text: string): PulsarVersion => {
   const version = pulsarVersions.find((known) => known === text)
