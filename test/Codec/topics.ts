@@ -47,12 +47,13 @@ export interface SchemaAdmin {
 }
 
 export const pulsarSchemaAdmin = (adminUrl: string): SchemaAdmin => {
-  const { request } = admin(adminUrl)
+  const { request, setRetention } = admin(adminUrl)
   const made = new Set<string>()
   return {
     setSchemaPolicy: async (namespace, { autoUpdate, compatibility, validationEnforced }) => {
       const path = `namespaces/${namespace}`
-      if (!made.has(namespace)) await request("PUT", path)
+      // Without retention, the broker's periodic trim deletes the messages from before `changePolicy`, if no subscription has them.
+      if (!made.has(namespace)) await request("PUT", path).then(() => setRetention(namespace, -1, -1))
       made.add(namespace)
       if (compatibility) await request("PUT", `${path}/schemaCompatibilityStrategy`, `"${compatibility}"`)
       if (autoUpdate === false) await request("POST", `${path}/isAllowAutoUpdateSchema`, false)

@@ -141,8 +141,8 @@ describe.skipIf(missing)("dead letters and retry messages, with Java 4.2.4", () 
         const producer = yield* Producer.make({ topic, sending: "auto" })
         const payload = randomBytes(6 * 1024 * 1024)
         const id = String(yield* producer.send(payload, { key: "k", properties: { a: "b" } }))
-        // Longer than a consumer takes to leave: the broker sends no more to anybody when one leaves in mid-message.
-        const java = ["--count", "1", "--max-redeliver", "2", "--retry", "--later-ms", "2500"]
+        // The delay must outlast Java's close, because the broker withholds a message whose consumer has left between its chunks.
+        const java = ["--count", "1", "--max-redeliver", "2", "--retry", "--later-ms", "8000"]
         const [first] = yield* javaConsume(topic.name, "s", java)
         assert.strictEqual(first.sha256, sha256(payload))
         yield* Effect.scoped(Effect.gen(function*() {
@@ -150,7 +150,7 @@ describe.skipIf(missing)("dead letters and retry messages, with Java 4.2.4", () 
           const message = yield* consumer.receive
           assert.strictEqual(sha256(message.value), sha256(payload))
           assert.strictEqual(message.topic, `${topic.name}-s-RETRY`)
-          assert.deepInclude(message.properties, { RECONSUMETIMES: "1", DELAY_TIME: "2500", ORIGIN_MESSAGE_ID: id })
+          assert.deepInclude(message.properties, { RECONSUMETIMES: "1", DELAY_TIME: "8000", ORIGIN_MESSAGE_ID: id })
           yield* consumer.reconsumeLater(message, "1500 millis")
         }))
         const [third] = yield* javaConsume(topic.name, "s", java)
@@ -166,10 +166,8 @@ describe.skipIf(missing)("dead letters and retry messages, with Java 4.2.4", () 
           ORIGIN_MESSAGE_ID: id,
           ORIGIN_MESSAGE_IDY_TIME: id,
           RECONSUMETIMES: "3",
-          DELAY_TIME: "2500"
+          DELAY_TIME: "8000"
         })
-      })),
-    // Again when Java, or we, were too slow to leave: the broker keeps the message from everybody then (docs/chunking.md).
-    { timeout: 60_000, retry: 2 }
+      }))
   )
 })
