@@ -8,13 +8,13 @@
  */
 import { execFileSync, spawn, spawnSync } from "node:child_process"
 import { once } from "node:events"
-import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
+import { appendFileSync, copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { parseArgs } from "node:util"
 import { countTests, outcomeOf, readResults, withResults } from "./verify/results.ts"
 import { suites } from "./verify/suites.ts"
 
 const page = "docs/verification.md"
-const product = ["src", "package.json", "package-lock.json", "scripts/build*"]
+const product = ["src", "package.json", "package-lock.json", "tsconfig.json", "tsconfig.build.json", "scripts/build*"]
 const code = [".", ":!*.md"]
 const names = Object.keys(suites)
 
@@ -44,6 +44,7 @@ const run = async (name: string) => {
     output.on("data", (bytes) => appendFileSync(log, bytes)).pipe(process.stdout)
   }
   const [status] = await once(child, "close")
+  if (status !== 0) copyFileSync(log, `.cache/verify/${name}.failed.log`)
   return {
     hasPassed: status === 0,
     minutes: Math.ceil((Date.now() - began) / 60_000),
@@ -53,23 +54,34 @@ const run = async (name: string) => {
 
 const verify = async (chosen: ReadonlyArray<string>, isFresh: boolean) => {
   for (const name of chosen) if (!names.includes(name)) stop(`${name} is not one of ${names.join(", ")}`)
-  if (git("status", "--porcelain", "--", ...code) !== "") {
-    stop("A result belongs to a commit, so commit your changes first.")
-  }
+  const changes = git("status", "--porcelain", "--", ...code)
+  if (changes !== "") stop(`A result belongs to a commit, so commit your changes first:\n${changes}`)
   const commit = git("rev-parse", "--short", "HEAD")
-  const results = new Map([...readResults(readFileSync(page, "utf8"))].filter(([, it]) => isSameAs(it.commit, product)))
+  const results = new Map(readResults(readFileSync(page, "utf8")))
+  for (const [name, result] of results) {
+    const isOutdated = !isSameAs(result.commit, product)
+    if (isOutdated) console.log(`${name}: dropped, because ${result.commit} has other sources or is not in this clone`)
+    if (isOutdated || (isFresh && chosen.includes(name) && result.outcome === "passed")) results.delete(name)
+  }
   const save = () => writeFileSync(page, withResults(readFileSync(page, "utf8"), names, results))
   save()
   for (const name of chosen) {
     const before = results.get(name)
-    if (before?.outcome === "passed" && !isFresh) continue
+    if (before?.outcome === "passed") continue
+    if (before !== undefined) console.log(`${name} has failed at ${before.commit}. A pass doesn't explain that.`)
     const { hasPassed, ...figures } = await run(name)
     if (!isSameAs(commit, code)) stop(`The code has changed while ${name} ran, so its result doesn't count.`)
     const outcome = outcomeOf(hasPassed, before && isSameAs(before.commit, code) ? before.outcome : undefined)
     results.set(name, { outcome, commit, ...figures })
     save()
   }
-  for (const name of names) console.log(`${name}: ${results.get(name)?.outcome ?? "not run"}`)
+  for (const name of names) {
+    const result = results.get(name)
+    const note = result && !isSameAs(result.commit, code)
+      ? ` at ${result.commit}; tests or scripts have changed since`
+      : ""
+    console.log(`${name}: ${result?.outcome ?? "not run"}${note}`)
+  }
   process.exitCode = chosen.every((name) => results.get(name)?.outcome === "passed") ? 0 : 1
 }
 

@@ -12,6 +12,6 @@ const vitest = join(dirname(createRequire(import.meta.url).resolve("vitest/packa
 const { status } = spawnSync(
   process.execPath,
   [vitest, "run", "--project", "broker", "test/conformance/pulsar.broker.test.ts", "-t", "storms on Pulsar"],
-  { cwd: root, env: { ...process.env, CHUNK_STORM: "full" }, stdio: "inherit" }
+  { cwd: root, env: { ...process.env, CI: "true", CHUNK_STORM: "full" }, stdio: "inherit" }
 )
 process.exitCode = status ?? 1

@@ -43,6 +43,7 @@ const peakOf = async (child: ChildProcess): Promise<number> => {
   if (child.exitCode !== 0) {
     throw new Error(`${child.spawnargs.join(" ")} ended with ${child.exitCode ?? child.signalCode}`)
   }
+  if (peak === 0) throw new Error("ps has reported no memory; install it")
   return Math.round(peak / 1024)
 }
 

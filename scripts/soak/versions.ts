@@ -19,12 +19,11 @@ const npm = (...args: ReadonlyArray<string>) => execFileSync("npm", args, { cwd,
 
 execFileSync("git", ["clone", "--quiet", root, cwd])
 npm("ci")
-const inRange: ReadonlyArray<string> = [
-  JSON.parse(npm("view", `effect@${peerDependencies.effect}`, "version", "--json"))
-].flat()
-const newest = inRange.toSorted(new Intl.Collator("en", { numeric: true }).compare).at(-1)
+const newest = (name: string) =>
+  [JSON.parse(npm("view", `${name}@${peerDependencies.effect}`, "version", "--json"))].flat()
+    .toSorted(new Intl.Collator("en", { numeric: true }).compare).at(-1)
 const newestEffect = Object.keys(devDependencies).filter((name) => /^@?effect(\/|$)/.test(name)).map((name) =>
-  `${name}@${newest}`
+  `${name}@${newest(name)}`
 )
 
 const runs = [
