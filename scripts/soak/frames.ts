@@ -16,7 +16,7 @@ const vitest = join(dirname(createRequire(import.meta.url).resolve("vitest/packa
 const { status } = spawnSync(
   process.execPath,
   [
-    ...[vitest, "run", "--project", "unit*"],
+    ...[vitest, "run", "--project", "unit*", "--silent=passed-only"],
     ...["test/Protocol/MutatedFrames.test.ts", "test/Client/Leaks.test.ts"]
   ],
   {
@@ -25,7 +25,7 @@ const { status } = spawnSync(
     env: {
       ...process.env,
       RANDOM_FRAMES: String(Math.round(1_000_000 * share)),
-      MUTATED_FRAMES: String(Math.round(250_000 * share)),
+      MUTATED_FRAMES: String(Math.round(1_000_000 * share)),
       RECONNECTS: String(Math.max(3000, Math.round(10_000 * share)))
     }
   }

@@ -109,21 +109,22 @@ const mutate = (frame: Uint8Array, next: () => number): Uint8Array => {
 
 const ping = Frame.encodeCommand({ type: type.PING, ping: {} })
 
-/** Runs an effect that may need time, and gives it hours of it. */
+/** Runs an effect that may need time, and gives it ten minutes. */
 const patiently = <A, E, R>(effect: Effect.Effect<A, E, R>) =>
   Effect.gen(function*() {
     const fiber = yield* Effect.forkChild(effect, { startImmediately: true })
-    for (let minutes = 0; minutes < 10 && fiber.pollUnsafe() === undefined; minutes++) {
-      yield* TestClock.adjust("1 minute")
+    for (let seconds = 0; seconds < 600 && fiber.pollUnsafe() === undefined; seconds++) {
+      yield* TestClock.adjust("1 second")
     }
     assert.isDefined(fiber.pollUnsafe(), "it hangs")
     return yield* Fiber.join(fiber)
   })
 
-/** So many a seed, and so many for the parser alone. `npm run test:frames` runs a million of each kind. */
-const perSeed = Number(process.env["MUTATED_FRAMES"] ?? 500)
+/** The numbers of frames on live connections, and for the parser alone. `npm run test:frames` runs a million of each kind. */
+const live = Number(process.env["MUTATED_FRAMES"] ?? 2000)
 const alone = Number(process.env["RANDOM_FRAMES"] ?? 20_000)
-const patience = 60_000 + perSeed * 20
+/** The frames name a client's first producer, consumer and requests. So more frames take more clients, each with its seed. */
+const perSeed = 500
 
 describe("mutated frames", () => {
   it(
@@ -166,7 +167,7 @@ describe("mutated frames", () => {
     60_000 + alone
   )
 
-  it.effect.each([1, 2, 3, 4])(
+  it.effect.each(Array.from({ length: Math.ceil(live / perSeed) }, (_, i) => i + 1))(
     `the client survives ${perSeed} mutated frames on a live connection, seed %i`,
     (seed) =>
       Effect.gen(function*() {
@@ -206,13 +207,14 @@ describe("mutated frames", () => {
             outcomes.ended.set(lost!.reason._tag, (outcomes.ended.get(lost!.reason._tag) ?? 0) + 1)
             assert.strictEqual(connection.pendingRequests, 0)
           }
+          // Let the timeouts pass that these frames have started.
+          yield* TestClock.adjust("1 minute")
           yield* patiently(Scope.close(scope, Exit.void))
         }
         // All three ways were seen, and a broken stream is called one.
         assert.isAbove(outcomes.skipped, 50)
         assert.isAbove(outcomes.ended.get("ProtocolError") ?? 0, 50)
         assert.isAtMost(broker.connections.length, 1)
-      }),
-    patience
+      })
   )
 })
