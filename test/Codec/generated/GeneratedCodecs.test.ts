@@ -153,7 +153,7 @@ describe.each(["json", "avro"] as const)("the generated code of Codec.%s", (form
       }
     }
     assert.isAbove(compared, 80 * seeds)
-  }, 600_000)
+  }, 4000 * seeds)
 
   it("takes no member of a union for a value that a later member owns", () => {
     class Rule extends Schema.Class<Rule>("Rule")({ days: Schema.optionalKey(Schema.Int) }) {}
@@ -269,7 +269,7 @@ describe("the generated Avro reader", () => {
       }
     }
     assert.isAbove(read, 2 * seeds)
-  }, 600_000)
+  }, 4000 * seeds)
 
   it("reads a list in several blocks, also with their sizes", () => {
     const check = vi.fn(() => true)
