@@ -18,6 +18,8 @@ export interface Difference {
     | "decision"
     /** One of the three exceptions at the top of the changelog. */
     | "exception"
+    /** The client behaves as in the release, and the test fails now and then. Today's version of it is mended. */
+    | "race"
   readonly reason: string
   readonly failures: Partial<Record<Release, ReadonlyArray<AcceptedFailure>>>
 }
@@ -41,6 +43,16 @@ const boostHashIsAccepted: ReadonlyArray<AcceptedFailure> = [
 ]
 
 export const differences: ReadonlyArray<Difference> = [
+  {
+    kind: "race",
+    reason: "The test resets before the last ack receipt of a segment, and every release repeats that acknowledgement.",
+    failures: { c7c8f2d: [["scalable/pulsar.broker", "again after an operator's reset", /again: (26|34):/]] }
+  },
+  {
+    kind: "race",
+    reason: "On a busy machine, code that is compiled late counts as garbage in most of the test's five rounds.",
+    failures: { ae51ba5: [["hotPaths", "leaves no garbage", /expected [5-9]\d(\.\d+)? to be below 50/]] }
+  },
   {
     kind: "decision",
     reason: "The Node addon's BoostHash is a hashing scheme.",

@@ -65,7 +65,7 @@ export const runFiles = async (
       server: { deps: { external: [/\/released\/\w+\/(bridge|dist)\//, /\/released\/usage\.ts$/] } },
       testTimeout: 60_000,
       hookTimeout: 60_000,
-      maxWorkers: 2,
+      maxWorkers: 3,
       ...test
     }
   })
