@@ -2,7 +2,7 @@
  * Checks that hundreds of reconnects, and of producers and consumers that are opened and closed, leak nothing.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Fiber, Scope } from "effect"
+import { Effect, Fiber, Logger, Scope } from "effect"
 import { TestClock } from "effect/testing"
 import type * as Connection from "../../src/Client/connection/connection.ts"
 import type * as PulsarClient from "../../src/PulsarClient.ts"
@@ -58,6 +58,9 @@ const cycles = Number(process.env["RECONNECTS"] ?? 300)
 /** The number of reconnects after which caches are full and functions are compiled. */
 const warm = 2000
 
+/** The test console would keep the lines that each reconnect logs. */
+const forgettingLogs = Effect.provide(Logger.layer([]))
+
 describe("leaks", () => {
   it.effect(
     `${cycles} reconnects leak no connections, handlers, fibers, timers or requests`,
@@ -107,7 +110,7 @@ describe("leaks", () => {
         assert.isAbove(after.fibers, 0)
         assert.isBelow(timers(), 20)
         assert.strictEqual(broker.connections[0].producers.length, 1)
-      }).pipe(countingFibers),
+      }).pipe(countingFibers, forgettingLogs),
     60_000 + cycles * 50
   )
 

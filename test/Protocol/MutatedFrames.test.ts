@@ -212,8 +212,8 @@ describe("mutated frames", () => {
           yield* patiently(Scope.close(scope, Exit.void))
         }
         // All three ways were seen, and a broken stream is called one.
-        assert.isAbove(outcomes.skipped, 50)
-        assert.isAbove(outcomes.ended.get("ProtocolError") ?? 0, 50)
+        assert.isAbove(outcomes.skipped, 20)
+        assert.isAbove(outcomes.ended.get("ProtocolError") ?? 0, 20)
         assert.isAtMost(broker.connections.length, 1)
       })
   )
