@@ -25,6 +25,7 @@ jobs:
       - run: npm run check
       - run: npm run check:package
       - run: npm run check:workflows
+      - run: npm run docs
 
   tests:
     strategy:

@@ -16,7 +16,7 @@ const unexported = [
 ]
 
 /** Exported aliases that are made of unexported names. */
-const aliases = ["Change", "CommandName", "ServerErrorName"]
+const aliases = ["Change", "CommandName", "HashingScheme", "ServerErrorName"]
 
 /** Adds a tag to the comment of each type with one of these names. */
 const tag = (text: string, names: ReadonlyArray<string>, tag: string): string =>
