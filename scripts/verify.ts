@@ -85,9 +85,17 @@ const verify = async (chosen: ReadonlyArray<string>, isFresh: boolean) => {
   process.exitCode = chosen.every((name) => results.get(name)?.outcome === "passed") ? 0 : 1
 }
 
-const { positionals, values } = parseArgs({
-  allowPositionals: true,
-  options: { fresh: { type: "boolean", default: false }, list: { type: "boolean", default: false } }
-})
+const readArguments = () => {
+  try {
+    return parseArgs({
+      allowPositionals: true,
+      options: { fresh: { type: "boolean", default: false }, list: { type: "boolean", default: false } }
+    })
+  } catch {
+    return stop(`Usage: npm run verify -- [--fresh] [--list] [SUITE]...\nThe suites are ${names.join(", ")}.`)
+  }
+}
+
+const { positionals, values } = readArguments()
 if (values.list) console.log(JSON.stringify(names))
 else await verify(positionals.length > 0 ? positionals : names, values.fresh)
