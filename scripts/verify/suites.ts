@@ -34,7 +34,16 @@ export const suites: Readonly<Record<string, Suite>> = {
   ),
   "http": { args: ["test:brokers", "--", "--http"] },
   "full-size": {
-    args: ["test:broker", "--", "test/Clusters", "test/cli/operating", "tenants", "foreignTopics"],
+    // The files share a broker. Beside thousands of new topics, it can take longer to answer than the command line waits.
+    args: [
+      "test:broker",
+      "--",
+      "--no-file-parallelism",
+      "test/Clusters",
+      "test/cli/operating",
+      "tenants",
+      "foreignTopics"
+    ],
     env: { CLUSTER_LOAD: "full", FULL_SIZE: "1", TENANTS: "5000", DEFINITIONS: "500", DEFINITION_SEED: "1000" }
   },
   "generated": {
