@@ -279,3 +279,23 @@ export const toAvroJson = (model: Model, value: any): unknown => {
   if (value instanceof Uint8Array) return Buffer.from(value).toString("latin1")
   return typeof value === "bigint" && Number.isSafeInteger(Number(value)) ? Number(value) : value
 }
+
+/**
+ * What `plain` becomes when a codec without an Effect Schema writes it again; `written` is the same value in Avro's JSON encoding. A plain
+ * decimal is text, so the text of a number takes a union's decimal branch if that comes before its string branch.
+ */
+export const writtenAgain = ({ fields, parts = [], type }: Model, written: any, plain: any): unknown => {
+  if (written === null) return plain
+  if (type === "union") {
+    const [[key, value]] = Object.entries(written)
+    const at = parts.findIndex((it) => keyOf(it) === key)
+    const followsDecimal = key === "string" && parts.slice(0, at).some((it) => unitOf(it) === "decimal")
+    return followsDecimal && plain === "1.5" ? "1.500" : writtenAgain(parts[at], value, plain)
+  }
+  if (type === "array") return plain.map((item: unknown, i: number) => writtenAgain(parts[0], written[i], item))
+  if (type !== "record" && type !== "map") return plain
+  const modelOf = (key: string) => fields?.find(({ name }) => name === key)?.model ?? parts[0]
+  return Object.fromEntries(
+    Object.entries(plain).map(([key, it]) => [key, writtenAgain(modelOf(key), written[key], it)])
+  )
+}

@@ -116,8 +116,9 @@ describe.skipIf(missing)("a topic of a Java service", () => {
           assert.deepStrictEqual(inJava.map(parseJson), [...values, ...values], `seed ${seed}`)
 
           const plain: Codec.Codec<unknown> = plainModules[i].codec
-          for (const value of yield* Effect.scoped(read(topic, plain, values.length))) {
-            assert.deepStrictEqual(yield* plain.decode(yield* plain.encode(value), { schema }), value, `seed ${seed}`)
+          for (const [k, value] of (yield* Effect.scoped(read(topic, plain, values.length))).entries()) {
+            const back = yield* plain.decode(yield* plain.encode(value), { schema })
+            assert.deepStrictEqual(back, Random.writtenAgain(model, values[k], value), `seed ${seed}`)
           }
 
           const root = shuffledSchema(random, modules[i][/Codec\.avro\((.*?), \{ definition/.exec(text)![1]])

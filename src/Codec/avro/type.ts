@@ -123,9 +123,11 @@ export const takesNull = (type: Type): boolean => branchesOf(type).some(({ kind 
 export const unitOf = (type: Type): TimeUnit | undefined =>
   "unit" in type ? type.unit ?? connectUnitOf(type[source]?.["connect.name"]) : undefined
 
+export const isBinaryDecimal = (type: Type): boolean => "decimal" in type && type.decimal !== undefined
+
 /** Whether the type is a decimal, which other clients read as a `BigDecimal`. */
 export const isDecimal = (type: Type): boolean =>
-  ("decimal" in type && type.decimal !== undefined) ||
+  isBinaryDecimal(type) ||
   (type.kind === "string" && /^java\.math\.Big(Decimal|Integer)$/.test(String(type[source]?.["java-class"])))
 
 /** Describes a type in Avro's terms, for error messages. */
@@ -134,7 +136,7 @@ export const describe = (type: Type): string =>
     ? type.branches.map(describe).join(" or ")
     : "name" in type
     ? `the ${type.kind} ${type.name}`
-    : unitOf(type)?.name ?? ("decimal" in type && type.decimal ? "decimal" : type.kind)
+    : unitOf(type)?.name ?? (isBinaryDecimal(type) ? "decimal" : type.kind)
 
 /** Checks an Avro name. Like Java, it accepts letters of any script. */
 const checkName = (name: unknown): string =>

@@ -11,7 +11,9 @@ import { checkDefault, encodeDefault } from "./defaults.ts"
 import { decimalPattern, nanosPerMilli, parseDecimal, rescale } from "./logicalTypes.ts"
 import {
   type BytesType,
+  describe,
   type IntegerType,
+  isBinaryDecimal,
   nameOf,
   type RecordType,
   takesNull,
@@ -79,9 +81,10 @@ const fits = (type: Type, value: unknown, levels: number): boolean => {
   }
 }
 
-/** Whether a value that fits a union branch would be read back unchanged. */
+/** Whether a value that fits a union branch would be read back unchanged, apart from the spelling of a decimal. */
 const isExact = (type: Type, value: unknown): boolean => {
   if (type.adapter !== undefined) return true
+  if (isBinaryDecimal(type)) return typeof value === "string"
   if (!("as" in type)) return type.kind !== "float" || Object.is(Math.fround(value as number), value)
   if (!(value instanceof Date)) return type.as === typeof value
   return type.as === "Date" && (unitOf(type)!.name !== "date" || value.getTime() % 86_400_000 === 0)
@@ -134,7 +137,7 @@ const writeString: Write = (output, value) =>
 const isKeyed = ({ kind }: Type): boolean => kind === "record" || kind === "map"
 
 /** The index of the union branch for a non-null value. */
-const branchOf = (union: UnionType, value: unknown, onGuess: (problem: string) => void): number => {
+const branchOf = (union: UnionType, value: unknown, doubts: Doubts, path: string): number => {
   const { branches, isBound, members } = union
   const mark = markOf(value)
   if (typeof mark === "string" && !isBound) {
@@ -152,7 +155,14 @@ const branchOf = (union: UnionType, value: unknown, onGuess: (problem: string) =
   const best = fitting.find((branch) => branch.adapter !== undefined) ??
     fitting.find((branch) => isExact(branch, value)) ?? fitting[0]
   if (!isBound && fitting.length > 1 && isKeyed(best)) {
-    onGuess(`a value fits ${fitting.map(nameOf).join(" and ")}; name its branch with Codec.asBranch`)
+    doubts.raise(path, `a value fits ${fitting.map(nameOf).join(" and ")}; name its branch with Codec.asBranch`)
+  }
+  // A strict codec only warns too, because text is the usual way to send a decimal without an Effect Schema.
+  if (typeof value === "string" && fitting.some(isBinaryDecimal) && !fitting.every(isBinaryDecimal)) {
+    doubts.warn(
+      `${path || "the value"}: a text fits both a decimal and a string, and is written as ${describe(best)}; ` +
+        "to tell them apart, use an Effect Schema with a union of Schema.BigDecimal and Schema.String"
+    )
   }
   return branches.indexOf(best)
 }
@@ -168,9 +178,8 @@ const writeUnion = (type: UnionType, scope: Scope, path: string): Write => {
       if (value != null) write(output, value)
     }
   }
-  const onGuess = (problem: string) => scope.doubts.raise(path, problem)
   return (output, value) => {
-    const index = value == null && nullAt >= 0 ? nullAt : branchOf(type, value, onGuess)
+    const index = value == null && nullAt >= 0 ? nullAt : branchOf(type, value, scope.doubts, path)
     output.writeLong(index)
     writes[index](output, value)
   }

@@ -205,6 +205,42 @@ describe("union values without an Effect Schema", () => {
   })
 })
 
+describe("a decimal in a union", () => {
+  const decimal = { type: "bytes", logicalType: "decimal", precision: 9, scale: 3 }
+  const fixed = { type: "fixed", name: "Id", size: 1 }
+
+  it.each([[[decimal, fixed], "0207"], [[{ ...decimal, ...fixed, precision: 2, scale: 1 }, "bytes"], "020207"]])(
+    "the bytes of a later branch stay bytes, %#",
+    (op, hex) => {
+      const definition = recordOf({ op })
+      const typed = Codec.avro(eventOf(Schema.String, Schema.Uint8Array), { definition })
+      for (const codec of [Codec.avro<any>(definition), typed]) {
+        assert.strictEqual(encode(codec, decode(codec, hex)), hex)
+      }
+    }
+  )
+
+  it("bytes that fit no other branch are the decimal's", () => {
+    assert.strictEqual(encode(Codec.avro(recordOf({ op: [decimal, fixed] })), { op: fromHex("0100") }), "00040100")
+  })
+
+  it.each([[[decimal, "string"], "00041b58"], [["string", decimal], "0006303037"]])(
+    "a text that is also a decimal takes the first branch with a warning, even with strict, %#",
+    (op, hex) => {
+      const options = { definition: recordOf({ op }), strict: true }
+      const asText = Codec.avro(Schema.Struct({ op: Schema.String }), options)
+      for (const codec of [Codec.avro<any>(options.definition, { strict: true }), asText]) {
+        assert.isEmpty(warningsOf(() => codec.encode({ op: "seven" })))
+        assert.match(warningsOf(() => codec.encode({ op: "007" })).join(), /op: a text fits .* is written as/)
+        assert.strictEqual(encode(codec, { op: "007" }), hex)
+      }
+      const advised = Codec.avro(eventOf(Schema.BigDecimal, Schema.String), options)
+      assert.isEmpty(warningsOf(() => advised.encode({ op: "007" })))
+      assert.deepStrictEqual(decode(advised, encode(advised, { op: "007" })), { op: "007" })
+    }
+  )
+})
+
 describe("other unions", () => {
   it("a tag that names the branch tells int from double in a union", () => {
     const boxes = [
