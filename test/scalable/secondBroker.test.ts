@@ -146,6 +146,6 @@ it.effect(
     const sending = yield* Effect.forkChild(Effect.flip(Transaction.withTransaction(sends, { scalable: true })))
     yield* broker.received("SEND")
     yield* TestClock.adjust("10 seconds")
-    assert.include((yield* Fiber.join(sending)).message, "one at a time")
+    assert.match((yield* Fiber.join(sending)).message, /the broker is slow.*one at a time/)
   })
 )

@@ -35,9 +35,10 @@ export class SegmentSession extends ProducerSession {
   }
 
   protected override whyNoReceipt(since: number): string {
+    const why = super.whyNoReceipt(since)
     return this.pipeline.hasTransactionalInFlight && this.sessionState.connection !== undefined
-      ? "a segment takes a transaction's entries one at a time; batch the messages, send fewer at once, or raise sendTimeout"
-      : super.whyNoReceipt(since)
+      ? `${why}. A segment also takes a transaction's entries one at a time, so if there are many, batch them or raise sendTimeout`
+      : why
   }
 
   private writeHeldEntries(): void {
