@@ -205,6 +205,10 @@ export const isHostFailure = ({ reason }: PulsarError.PulsarError): boolean =>
 
 export const isTopicNotFound = ({ reason }: PulsarError.PulsarError): boolean => reason._tag === "TopicNotFoundError"
 
+/** Whether the topic has as many consumers as `maxConsumersPerTopic` allows. */
+export const isTopicFull = ({ reason }: PulsarError.PulsarError): boolean =>
+  reason.message.includes("Topic reached max consumers limit")
+
 export const isMissingListener = ({ reason }: PulsarError.PulsarError): boolean => missingListener.test(reason.message)
 
 /**

@@ -6,23 +6,51 @@
  * only while it holds a claim: an Exclusive, non-durable subscription on the first active segment, which the broker frees with a dead
  * connection. Even if two hold a name for a moment, the broker gives each key to one of them.
  */
+import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
+import * as Schedule from "effect/Schedule"
+import { isTopicFull } from "../../Client/connection/serverError.ts"
 import { orUnknown } from "../../Client/inquiry/answer.ts"
 import { claimOf, subscribeTemporarily } from "../../Client/inquiry/temporarySubscription.ts"
 import type { LayoutWatch } from "../../Client/segments/layoutWatch.ts"
 import { type Member, uniqueName } from "../../Client/segments/membership.ts"
+import type { Deadline } from "../../Client/sessions/supervisor.ts"
+import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import type { Internals } from "../../PulsarClient.ts"
+import type { PulsarError } from "../../PulsarError.ts"
 
 type Claimant = Pick<Member, "name" | "subscription">
 
 /** The first 30 tries take two minutes, in which a broker notices any dead connection. After them, the holder is alive. */
 const pauseMillis = (failures: number) => failures < 30 ? Math.min(5000, 100 * 2 ** failures) : 20_000
 
+/** How often the holder clears the claim's backlog, and so learns whether the segment has room for another consumer. */
+const checkSeconds = 15
+
+/** Repeats a subscribe that a full segment refuses, until other consumers' claims have had the time to make room. */
+export const outlastClaims =
+  (deadline: Deadline | undefined) =>
+  <A, R>(subscribe: Effect.Effect<A, PulsarError, R>): Effect.Effect<A, PulsarError, R> =>
+    Clock.clockWith((clock) =>
+      Effect.retry(subscribe, {
+        schedule: Schedule.spaced("1 second"),
+        times: checkSeconds + 2,
+        // The steps that follow need some of the time.
+        while: (error) => isTopicFull(error) && deadline !== undefined && deadline.at - monotonicMillis(clock) > 5000
+      })
+    )
+
 /** Takes the claim, and holds it until it is lost or its segment is sealed. */
 const hold = Effect.fnUntraced(
-  function*(layout: LayoutWatch, { name, subscription }: Claimant, client: Internals, onHeld: () => void) {
+  function*(
+    layout: LayoutWatch,
+    { name, subscription }: Claimant,
+    client: Internals,
+    full: Latch.Latch,
+    onHeld: () => void
+  ) {
     const [{ topic }] = layout.current.active
     const over = Latch.makeUnsafe()
     const forget = layout.listen(({ active }) => active[0].topic !== topic && over.openUnsafe())
@@ -42,16 +70,17 @@ const hold = Effect.fnUntraced(
     const skip = subscribeTemporarily(asker, claimOf(uniqueName(name))).pipe(
       Effect.flatMap((atEnd) => atEnd.last),
       Effect.map(({ mark }) => mark && claim.acknowledgeUpTo(mark)),
-      Effect.scoped
+      Effect.scoped,
+      Effect.catch(({ error }) => isTopicFull(error) ? full.open : Effect.void)
     )
-    yield* Effect.raceFirst(over.await, Effect.forever(Effect.delay(Effect.ignore(skip), "15 seconds")))
+    yield* Effect.raceFirst(over.await, Effect.forever(Effect.delay(skip, Duration.seconds(checkSeconds))))
   },
   Effect.scoped
 )
 
 /**
  * Tells `rename` which name the member may use, until the scope closes. It waits briefly for the broker's first answer. The claim counts
- * towards a topic's limit of consumers, so it ends when `untilFull` does.
+ * towards a topic's limit of consumers, so it ends when `full` opens.
  */
 export const claimName = Effect.fnUntraced(
   function*(
@@ -59,7 +88,7 @@ export const claimName = Effect.fnUntraced(
     claimant: Claimant,
     client: Internals,
     rename: (name: string) => void,
-    untilFull: Effect.Effect<void>
+    full: Latch.Latch
   ) {
     const spareName = uniqueName(claimant.name)
     const answered = Latch.makeUnsafe()
@@ -72,7 +101,7 @@ export const claimName = Effect.fnUntraced(
     const keepClaiming = Effect.gen(function*() {
       while (layout.error === undefined) {
         yield* Effect.catch(
-          hold(layout, claimant, client, onHeld),
+          hold(layout, claimant, client, full, onHeld),
           ({ error }) => Effect.sync(() => error.reason._tag === "BusyError" && rename(spareName))
         )
         answered.openUnsafe()
@@ -80,7 +109,7 @@ export const claimName = Effect.fnUntraced(
       }
     })
     rename(spareName)
-    yield* Effect.forkScoped(Effect.raceFirst(keepClaiming, Effect.map(untilFull, () => rename(spareName))))
+    yield* Effect.forkScoped(Effect.raceFirst(keepClaiming, Effect.map(full.await, () => rename(spareName))))
     yield* Effect.timeoutOption(answered.await, Duration.times(client.operationTimeout, 0.25))
   }
 )

@@ -88,7 +88,7 @@ const consume = Effect.fnUntraced(function*(
       onFailed: (error) => layout.end(error)
     }, internals)
     const isNamed = Boolean(options.consumerName ?? options.name)
-    if (isNamed) yield* claimName(layout, member, internals, (name) => own.rename(name), segments.full.await)
+    if (isNamed) yield* claimName(layout, member, internals, (name) => own.rename(name), segments.full)
     yield* own.join(deadline)
   })
   if (durable) {

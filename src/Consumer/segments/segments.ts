@@ -11,7 +11,7 @@ import * as Latch from "effect/Latch"
 import type * as Scope from "effect/Scope"
 import * as Semaphore from "effect/Semaphore"
 import { randomUUID } from "node:crypto"
-import { isTopicNotFound } from "../../Client/connection/serverError.ts"
+import { isTopicFull, isTopicNotFound } from "../../Client/connection/serverError.ts"
 import { lastEntryBefore } from "../../Client/inquiry/storedEntries.ts"
 import { partOfSegment } from "../../Client/parts.ts"
 import type { Layout, Segment } from "../../Client/segments/layout.ts"
@@ -27,6 +27,7 @@ import type { MessageQueue } from "../messages/messageQueue.ts"
 import * as TopicPosition from "../position.ts"
 import type { ConsumerSession } from "../session/interfaces.ts"
 import type { SegmentOpening, Sessions } from "../sessions.ts"
+import { outlastClaims } from "./nameClaim.ts"
 import * as Plan from "./plan.ts"
 import type { Visit } from "./protection.ts"
 
@@ -54,7 +55,7 @@ export class Segments {
   readonly layout: LayoutWatch
   /** The sealed segments of the layout that are read to their end. */
   readonly finished = new Set<number>()
-  /** Opens when a segment refuses a session, because it has as many consumers as it may have. */
+  /** Opens when a segment refuses a subscribe, because it has as many consumers as it may have. */
   readonly full = Latch.makeUnsafe()
   /** How often `startAt` was called. */
   starts = 0
@@ -138,6 +139,7 @@ export class Segments {
     return (segment, isFromEarliest) =>
       this.deps.sessions.visit(partOfSegment(this.known, segment), this.openingOf(segment, deadline, isFromEarliest))
         .pipe(
+          outlastClaims(deadline),
           // Java's members have a segment of their own as Exclusive consumers.
           Effect.catchIf(
             (error) => isTopicNotFound(error) || (this.isAssigned && error.reason._tag === "BusyError"),
@@ -156,7 +158,9 @@ export class Segments {
         start: TopicPosition.everything,
         subscribe: { subscription }
       }
-      const session = yield* this.deps.sessions.visit(partOfSegment(current, segment), opening)
+      const session = yield* this.deps.sessions.visit(partOfSegment(current, segment), opening).pipe(
+        outlastClaims(deadline)
+      )
       const { entryId, ledgerId } = yield* findTime(session, segment.isSealed, time, this.deps.operationTimeout)
       return [[segment.id, new MessageId.MessageId(ledgerId, entryId)] as const]
     })
@@ -233,7 +237,7 @@ export class Segments {
       },
       onEnded: this.wake,
       onError: (error) => {
-        if (error.reason.message.includes("Topic reached max consumers limit")) this.full.openUnsafe()
+        if (isTopicFull(error)) this.full.openUnsafe()
         // A missing segment was pruned or deleted.
         if (!isTopicNotFound(error)) return
         if (segment.isLegacy) this.deleted.add(segment.id)
@@ -252,6 +256,7 @@ export class Segments {
     const { sessions } = this.deps
     const add = (deadline: Deadline | undefined) =>
       sessions.addSegment(partOfSegment(this.known, segment), this.openingOf(segment, deadline, true))
+        .pipe(outlastClaims(deadline))
     // The former owner of an assigned segment may still have it.
     const added = Effect.catchIf(add(this.isAssigned ? undefined : deadline), isTopicNotFound, () => add(undefined))
     return Effect.map(added, (session) => {

@@ -226,6 +226,25 @@ it.live.each(["pod", "", ".."])(
     }).pipe(Effect.scoped, Effect.provide(clientOn(access, "tls")))
 )
 
+it.live.each(["shared", "exclusive", "keyShared"] as const)(
+  "a named consumer leaves the last of two places to a consumer of type %s, and a third is refused",
+  (type) =>
+    Effect.gen(function*() {
+      const { apis, brokers, namespace } = yield* Effect.promise(() => operate(access))
+      yield* Effect.promise(() => apis[0].request("POST", `namespaces/${namespace}/maxConsumersPerTopic`, 2))
+      const topic = yield* scalableTopic(brokers[0], 1, namespace)
+      const named = yield* Consumer.make({ topic, subscription: "a", type: "keyShared", name: "pod" })
+      const producer = yield* Producer.make({ topic })
+      yield* producer.send("first")
+      yield* named.ack(yield* named.receive)
+      const second = yield* Consumer.make({ topic, subscription: "b", type })
+      yield* producer.sendAll(keyed(40), byKey)
+      for (const consumer of [named, second]) assertWhole(valuesOf(yield* receiveN(consumer, 40)), keyed(40))
+      const { reason } = yield* Effect.flip(Consumer.make({ topic, subscription: "c" }))
+      assert.strictEqual(reason._tag, "BusyError")
+    }).pipe(Effect.scoped, Effect.provide(clientOn(access, "tls")))
+)
+
 it.live("a consumer by the listener works and warns if its admin request is never answered", () =>
   logged(Effect.fnUntraced(function*(log) {
     const topic = yield* scalableTopic(operator.brokers[1], 2, operator.namespace)
