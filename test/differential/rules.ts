@@ -132,5 +132,13 @@ export const rules: ReadonlyArray<Rule> = [
     explains: (it) =>
       it.observer === "view" && (hasLastValue(it) || it.ours === it.java) &&
       (it.lastMessage?.shape === "chunked" || it.lastMessage?.isEncrypted === true)
+  },
+  {
+    name: "a destroyed update is missed",
+    reason:
+      "A running view keeps an older value if the chunked update is compacted and trimmed in an outage. Whether Java's had the key by then is a race.",
+    explains: (it, { sent }) =>
+      it.observer === "view" && it.lastMessage?.shape === "chunked" && !it.isReadable && it.java === undefined &&
+      it.javaNew === undefined && sent.some(({ key, value }) => key === it.key && value === it.ours)
   }
 ]
