@@ -57,6 +57,7 @@ export interface Circumstances {
   readonly setup: Setup
   /** Whether the clients have had to subscribe again at some time. */
   readonly hasReconnected: boolean
+  readonly hadOutage: boolean
   /** Java's observers that gave nothing more, on a topic with chunked messages. */
   readonly stalledOnChunks: ReadonlySet<Observer>
   readonly sent: ReadonlyArray<Sent>

@@ -137,8 +137,9 @@ export const rules: ReadonlyArray<Rule> = [
     name: "a destroyed update is missed",
     reason:
       "A running view keeps an older value if the chunked update is compacted and trimmed in an outage. Whether Java's had the key by then is a race.",
-    explains: (it, { sent }) =>
-      it.observer === "view" && it.lastMessage?.shape === "chunked" && !it.isReadable && it.java === undefined &&
+    explains: (it, { hadOutage, sent }) =>
+      it.observer === "view" && hadOutage && it.lastMessage?.shape === "chunked" && !it.isReadable &&
+      it.java === undefined &&
       it.javaNew === undefined && sent.some(({ key, value }) => key === it.key && value === it.ours)
   }
 ]

@@ -78,6 +78,7 @@ class Play {
   private lastSendAt = 0
   private isDown = false
   private hasReconnected = false
+  private hadOutage = false
   private compared = 0
   /** By the difference in words, because each check finds the earlier ones again. */
   private readonly verdicts = new Map<string, string | undefined>()
@@ -127,6 +128,7 @@ class Play {
   private async step(step: Step): Promise<unknown> {
     const { operator } = this
     this.hasReconnected ||= ["unload", "trim", "recreate", "reset", "cut", "outage"].includes(step._tag)
+    this.hadOutage ||= step._tag === "outage"
     switch (step._tag) {
       case "send":
         return Promise.all(step.sends.map((send) => this.send(send)))
@@ -367,6 +369,7 @@ class Play {
     const circumstances = {
       setup: this.history.setup,
       hasReconnected: this.hasReconnected,
+      hadOutage: this.hadOutage,
       stalledOnChunks: this.stalledOnChunks,
       sent: [...this.sent.values()]
     }
