@@ -1,9 +1,9 @@
 /**
  * Checks that a schema reads the same from a value's JSON as from the value.
  *
- * JSON has only the text of a Date or a bigint, and only the fields of an instance. A schema may accept these and still give
- * another output: `z.date().catch(x)` gives `x` for every text. Such a fallback loses the value, so the send fails. Any other
- * difference may be meant, and gets a warning.
+ * JSON has only the text of a Date or a bigint, only the fields of an instance, and no field that is `undefined`. A schema may
+ * accept these and still give another output: `z.date().catch(x)` gives `x` for every text. Such a fallback loses the value, so the
+ * send fails. Any other difference may be meant, and gets a warning.
  */
 import * as Effect from "effect/Effect"
 import { isObjectOrArray } from "effect/Predicate"
@@ -14,11 +14,15 @@ import { type PlainObject, setOwn } from "../plainData.ts"
 import { type Difference, differencesOf } from "./differences.ts"
 import { type Conversion, isPlain, readJson, tagOf, type Written } from "./json.ts"
 import { outlineOf } from "./outline.ts"
-import { fieldPath, shownPath, valueAt } from "./paths.ts"
+import { fieldPath, type Keys, shownPath, valueAt } from "./paths.ts"
 import type { Validate } from "./validation.ts"
 
 /** How often a difference must recur. A random default with only two values then fails fewer than one send in a billion. */
 const rounds = 16
+
+const limitsOfJson = "has only the text of a Date or a bigint, the own fields of an instance, and no undefined field"
+
+const nameOf = (keys: Keys): string => String(keys.at(-1))
 
 const isDate = (value: unknown): value is Date => tagOf(value) === "Date"
 
@@ -48,14 +52,15 @@ const hasAllFields = (json: unknown, output: unknown, fields: ReadonlySet<string
 }
 
 /** A copy of the value with its original types. An instance that is written as text can't be copied, unless it is a Date. */
-const originalOf = ({ conversions, text }: Written): unknown => {
+const originalOf = ({ conversions, omissions, text }: Written): unknown => {
   const holder = { root: readJson(text) }
+  for (const keys of omissions) setOwn(valueAt(holder.root, keys.slice(0, -1)) as PlainObject, nameOf(keys), undefined)
   for (const { json, keys, original } of conversions) {
     const path = ["root", ...keys]
     if (isPlain(json)) Object.setPrototypeOf(valueAt(holder, path), Object.getPrototypeOf(original))
     else {
       const copy = isDate(original) ? new Date(original) : original
-      setOwn(valueAt(holder, path.slice(0, -1)) as PlainObject, String(path.at(-1)), copy)
+      setOwn(valueAt(holder, path.slice(0, -1)) as PlainObject, nameOf(path), copy)
     }
   }
   return holder.root
@@ -66,72 +71,84 @@ const placeOf = ({ keys }: Difference): string => JSON.stringify(keys)
 /** The check gets the schema's output for the JSON. */
 export const makeConversionCheck = (schema: object, validate: Validate<unknown>, doubts: Doubts) => {
   const { fallbackFields, fields } = outlineOf(schema)
-  const hasFallback = ({ keys }: Conversion | Difference): boolean =>
+  const hasFallback = (keys: Keys): boolean =>
     fallbackFields.has(undefined) || keys.some((key) => fallbackFields.has(String(key)))
   const warningOf = ({ keys }: Difference): string =>
-    `${fieldPath(schema, keys)} is read differently from JSON, which has only the text of a Date or a bigint, ` +
-    "and the own fields of an instance; send that form, or let the schema convert it first, as z.coerce.date() does"
+    `${fieldPath(schema, keys)} is read differently from JSON, which ${limitsOfJson}; ` +
+    "send that form, or let the schema convert it first, as z.coerce.date() does"
 
-  const compare = Effect.fnUntracedEager(function*(written: Written, output: unknown) {
-    const { conversions, json, text } = written
-    const wanted = yield* validate(originalOf(written), text.length)
-    // The schema takes only the JSON, as `z.iso.datetime()` does, so there is no other output.
-    if (wanted.problem !== undefined) return
-    const all = differencesOf(wanted.value, output)
-    if (all.length === 0) return
-
-    const originals = new Map(conversions.map((it) => [it.json, it.original]))
-    const keepsJson = ({ keys, left, right }: Difference): boolean => {
-      if (right === undefined) {
-        // The JSON of an instance lacks its getters.
-        const parent = valueAt(json, keys.slice(0, -1))
-        return isPlain(parent) && originals.has(parent) && inheritsField(originals.get(parent), keys.slice(-1))
+  const compare = Effect.fnUntracedEager(
+    function*(written: Written, output: unknown): Effect.fn.Return<void, EncodeError> {
+      const { conversions, json, omissions, text } = written
+      const wanted = yield* validate(originalOf(written), text.length)
+      // The schema takes only the JSON of some part, as `z.iso.datetime()` does. That part may be an undefined field alone.
+      if (wanted.problem !== undefined) {
+        return omissions.length === 0 ? undefined : yield* check({ ...written, omissions: [] }, output)
       }
-      // A transform may have moved a text to another key.
-      return isDeepStrictEqual(right, valueAt(json, keys)) ||
-        (originals.has(right) && (typeof left !== "bigint" || String(left) === right))
-    }
+      const all = differencesOf(wanted.value, output)
+      if (all.length === 0) return
 
-    // A transform may move a value before or after its fallback, so its place in the input counts too.
-    const mayBeReplaced = conversions.some((it) => hasFallback(it) && !isRestored(it, output, fields))
-    const isRefused = (it: Difference) => mayBeReplaced || hasFallback(it)
+      const originals = new Map(conversions.map((it) => [it.json, it.original]))
+      const keepsJson = ({ keys, left, right }: Difference): boolean => {
+        if (right === undefined) {
+          // The JSON of an instance lacks its getters.
+          const parent = valueAt(json, keys.slice(0, -1))
+          return isPlain(parent) && originals.has(parent) && inheritsField(originals.get(parent), keys.slice(-1))
+        }
+        // A transform may have moved a text to another key.
+        return isDeepStrictEqual(right, valueAt(json, keys)) ||
+          (originals.has(right) && (typeof left !== "bigint" || String(left) === right))
+      }
 
-    // A random id or the current time differs too, but not in the same way each time.
-    let lasting = all.filter((it) => !keepsJson(it) && (isRefused(it) || doubts.wouldWarn(warningOf(it))))
-    for (let round = 1; round < rounds && lasting.length > 0; round++) {
-      const read = yield* validate(readJson(text), text.length)
-      const again = yield* validate(originalOf(written), text.length)
-      if (read.problem !== undefined || again.problem !== undefined) break
-      const [differing, varying] = [read, again].map((it) =>
-        new Set(differencesOf(wanted.value, it.value).map(placeOf))
-      )
-      lasting = lasting.filter((it) => differing.has(placeOf(it)) && !varying.has(placeOf(it)))
-    }
-    const refused = lasting.find(isRefused)
-    if (refused !== undefined) {
-      const path = shownPath(schema, refused.keys, wanted.value)
-      return yield* Effect.fail(
-        new EncodeError({
-          message:
-            `consumers would read another value${path === "" ? "" : ` at ${path}`}, and a fallback may be the cause. ` +
-            "JSON has only the text of a Date or a bigint, and the own fields of an instance; " +
-            "let the schema convert these before any fallback, as z.coerce.date() does"
-        })
-      )
-    }
-    for (const it of lasting) doubts.warn(warningOf(it))
-    for (const { keys } of all.filter(keepsJson)) {
-      doubts.warn(
-        `${fieldPath(schema, keys)} arrives in its JSON form, ` +
-          "which is text for a Date or a bigint, and lacks getters; " +
-          "send that form, or let the schema convert it, as z.coerce.date() does"
-      )
-    }
-  })
+      // A transform may move a value before or after its fallback, so its place in the input counts too.
+      const mayBeReplaced = conversions.some((it) => hasFallback(it.keys) && !isRestored(it, output, fields))
+      // An undefined field itself has no value that a fallback could lose.
+      const omitted = new Set(omissions.map(nameOf))
+      const isRefused = ({ keys }: Difference) =>
+        mayBeReplaced || (hasFallback(keys) && !(omitted.has(nameOf(keys)) && valueAt(json, keys) === undefined))
 
-  return (written: Written, output: unknown): Effect.Effect<void, EncodeError> =>
-    written.conversions.length === 0 ||
-      (written.conversions.every((it) => isRestored(it, output, fields)) && hasAllFields(written.json, output, fields))
-      ? Effect.void
-      : compare(written, output)
+      // A random id or the current time differs too, but not in the same way each time.
+      let lasting = all.filter((it) => !keepsJson(it) && (isRefused(it) || doubts.wouldWarn(warningOf(it))))
+      for (let round = 1; round < rounds && lasting.length > 0; round++) {
+        const read = yield* validate(readJson(text), text.length)
+        const again = yield* validate(originalOf(written), text.length)
+        if (read.problem !== undefined || again.problem !== undefined) break
+        const [differing, varying] = [read, again].map((it) =>
+          new Set(differencesOf(wanted.value, it.value).map(placeOf))
+        )
+        lasting = lasting.filter((it) => differing.has(placeOf(it)) && !varying.has(placeOf(it)))
+      }
+      const refused = lasting.find(isRefused)
+      if (refused !== undefined) {
+        const path = shownPath(schema, refused.keys, wanted.value)
+        return yield* Effect.fail(
+          new EncodeError({
+            message:
+              `consumers would read another value${
+                path === "" ? "" : ` at ${path}`
+              }, and a fallback may be the cause. ` +
+              `JSON ${limitsOfJson}; ` +
+              "let the schema accept that form before any fallback, as z.coerce.date() and optional() do"
+          })
+        )
+      }
+      for (const it of lasting) doubts.warn(warningOf(it))
+      for (const { keys } of all.filter(keepsJson)) {
+        doubts.warn(
+          `${fieldPath(schema, keys)} arrives in its JSON form, ` +
+            "which is text for a Date or a bigint, and lacks getters and undefined fields; " +
+            "send that form, or let the schema convert it, as z.coerce.date() does"
+        )
+      }
+    }
+  )
+
+  const check = (written: Written, output: unknown): Effect.Effect<void, EncodeError> => {
+    const { conversions, json, omissions } = written
+    if (conversions.length + omissions.length === 0) return Effect.void
+    const isUnchanged = conversions.every((it) => isRestored(it, output, fields)) &&
+      omissions.every((keys) => fields.has(nameOf(keys)) && !hasFallback(keys)) && hasAllFields(json, output, fields)
+    return isUnchanged ? Effect.void : compare(written, output)
+  }
+  return check
 }

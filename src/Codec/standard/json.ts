@@ -29,11 +29,14 @@ export interface Written {
   readonly json: unknown
   /** Inner parts come before the parts around them. */
   readonly conversions: ReadonlyArray<Conversion>
+  /** The fields that are `undefined`, which JSON leaves out. */
+  readonly omissions: ReadonlyArray<Keys>
 }
 
 /** Copies a value as plain JSON data, so that a getter or a `toJSON` runs only once. */
 class Writer {
   readonly conversions: Array<Conversion> = []
+  readonly omissions: Array<Keys> = []
   /** The keys that lead to the current part. After a failure, they lead to its place. */
   readonly keys: Array<string | number> = []
 
@@ -85,7 +88,8 @@ class Writer {
     const fields: PlainObject = {}
     for (const key of Object.keys(value)) {
       const part = (value as PlainObject)[key]
-      if (part !== undefined) setOwn(fields, key, this.at(key, part))
+      if (part === undefined) this.omissions.push([...this.keys, key])
+      else setOwn(fields, key, this.at(key, part))
     }
     return isPlain(value) ? fields : this.converted(value, fields)
   }
@@ -96,7 +100,7 @@ export const writeJson = (value: unknown, schema: object): Written => {
   const writer = new Writer()
   try {
     const json = writer.write(value)
-    return { text: JSON.stringify(json), json, conversions: writer.conversions }
+    return { text: JSON.stringify(json), json, conversions: writer.conversions, omissions: writer.omissions }
   } catch (thrown) {
     // What a getter or a `toJSON` throws may quote the value.
     const failure = thrown instanceof Mismatch ? thrown : new Mismatch("a getter or toJSON threw, or has no end")

@@ -16,6 +16,8 @@ export interface Outline {
   readonly fallbackFields: ReadonlySet<string | undefined>
   /** Whether a fallback's callback may notice that the validation has stopped at the first issue. */
   readonly needsAllIssues: boolean
+  /** At most how often the unions of zod 4 or valibot validate one part of a value. `Infinity` if a union contains itself. */
+  readonly unionTrials: number
 }
 
 type Node = Readonly<Record<string, any>>
@@ -52,6 +54,18 @@ const fieldsAround = (starts: ReadonlyArray<Node>, owners: Owners, root: Node): 
   return found
 }
 
+/** A union tries each member, so nested unions multiply. Each union is given as its list of members. */
+const trialsOf = (unions: Iterable<Node>, parts: ReadonlyMap<Node, ReadonlyArray<unknown>>): number => {
+  let trials = 1
+  for (const members of unions) {
+    const inside = new Set(parts.get(members))
+    for (const it of inside) for (const part of parts.get(it as Node) ?? []) inside.add(part)
+    trials *= Math.max(1, members.length)
+    if (inside.has(members) || trials > maxNodes) return Infinity
+  }
+  return trials
+}
+
 const inspect = (schema: Node): Outline => {
   const fields = new Set<string>()
   let hasAsyncFunction = false
@@ -59,6 +73,8 @@ const inspect = (schema: Node): Outline => {
   let needsAllIssues = false
   const fallbacks: Array<Node> = []
   const owners: Owners = new Map()
+  const parts = new Map<Node, Array<Node>>()
+  const unions = new Set<Node>()
   const isArkType = schema["~standard"].vendor === "arktype"
   const nodes = new Set<Node>([isArkType ? schema.internal : schema])
   const visitArkType = (node: Node) => {
@@ -66,9 +82,10 @@ const inspect = (schema: Node): Outline => {
     if (typeof node.inner.key === "string") fields.add(node.inner.key)
     for (const part of node.kind === "alias" ? [node.resolution] : node.references) nodes.add(part)
   }
-  const add = (part: unknown, owner: Node | string) => {
+  const add = (part: unknown, node: Node, owner: Node | string = node) => {
     if (!isNode(part)) return
     nodes.add(part)
+    if (parts.get(node)?.push(part) === undefined) parts.set(node, [part])
     if (owners.get(part)?.push(owner) === undefined) owners.set(part, [owner])
   }
   const visitOther = (node: Node) => {
@@ -77,7 +94,9 @@ const inspect = (schema: Node): Outline => {
     const names = isNode(holder) ? Object.keys(holder) : []
     for (const name of names) fields.add(name)
     for (const part of [node.def, ...partsOf(node)]) if (part !== holder) add(part, node)
-    for (const name of names) add((holder as Node)[name], name)
+    for (const name of names) add((holder as Node)[name], node, name)
+    const { discriminator, options, type } = node.def ?? node
+    if (type === "union" && discriminator === undefined && Array.isArray(options)) unions.add(options)
     if (typeof node.catchValue === "function" || (node.kind === "schema" && "fallback" in node)) {
       fallbacks.push(node)
       needsAllIssues ||= mayReadArgument(node.catchValue ?? node.fallback) && !isScalar(node.innerType ?? node)
@@ -104,6 +123,7 @@ const inspect = (schema: Node): Outline => {
     hasAsyncFunction,
     hasTransform,
     needsAllIssues,
+    unionTrials: trialsOf(unions, parts),
     fallbackFields: fieldsAround(fallbacks, owners, schema)
   }
 }

@@ -17,8 +17,8 @@ export type Verdict<A> = { readonly value: A; readonly problem?: undefined } | {
 export type Validate<A> = (input: unknown, size: number) => Effect.Effect<Verdict<A>>
 
 /**
- * Each `{}` of a message can lack every field, and an issue takes hundreds of bytes. Up to this product of the size and the
- * number of fields, all issues fit into about 30 MB.
+ * Each `{}` of a message can lack every field, and an issue takes hundreds of bytes. Up to this product of the size, the
+ * number of fields and the trials of unions, all issues fit into about 30 MB.
  */
 const maxFullReport = 200_000
 
@@ -60,7 +60,8 @@ const threw = (thrown: unknown): Verdict<never> => ({
 })
 
 export const makeValidate = <A>(schema: StandardSchemaV1<unknown, A>): Validate<A> => {
-  const maxSize = maxFullReport / Math.max(minFields, outlineOf(schema).fields.size)
+  const { fields, unionTrials } = outlineOf(schema)
+  const maxSize = maxFullReport / Math.max(minFields, fields.size) / unionTrials
   const run = runnerOf(schema)
   return (input, size) => {
     const isLarge = size > maxSize

@@ -48,6 +48,7 @@ const libraries: Record<string, Library> = {
       [z.coerce.date().transform(Number), date],
       [z.union([z.date(), z.string()]), date, "text"],
       [z.unknown(), 5n, "text"],
+      [z.object({ u: z.number().default(5), n: z.number() }).catch({ u: 0, n: 0 }), { u: undefined, n: 7 }],
       [z.date().catch(epoch), date, "refused"],
       [z.date().optional().catch(undefined), date, "refused"]
     ],
@@ -138,6 +139,11 @@ describe("the values of Codec.standard", () => {
   it.each<[string, z.ZodType, unknown]>([
     ["a fallback that varies", z.date().catch(() => new Date()), date],
     ["a fallback of a whole list", z.array(z.date()).catch([]), [date]],
+    ["beside an undefined field", z.object({ u: z.undefined(), n: z.number() }).catch({ u: undefined, n: 0 }), {
+      u: undefined,
+      n: 7
+    }],
+    ["beside a refused undefined field", z.strictObject({ d: z.date().catch(epoch) }), { u: undefined, d: date }],
     ["a URL", z.instanceof(URL).nullable().catch(null), new URL("https://example.com")],
     ["an instance", z.instanceof(Point).nullable().catch(null), new Point()]
   ])("are refused with the field's name if they would change: %s", (_, at, value) => {
@@ -165,6 +171,12 @@ describe("the values of Codec.standard", () => {
       z.union([z.object({ d: z.date(), n: z.number() }), z.object({ d: z.coerce.date() })]),
       { d: date, n: 1 }
     ],
+    ["a member that needs an undefined field", z.union([z.object({ u: z.unknown(), n: z.number() }), z.object({})]), {
+      u: undefined,
+      n: 3
+    }],
+    ["an undefined entry with a default", v.record(v.string(), v.optional(v.number(), 5)), { u: undefined }],
+    ["an undefined field that is filled", v.object({ u: v.fallback(v.optional(v.number()), 5) }), { u: undefined }],
     ["beside a catch", z.object({ n: bigOrNumber, d: z.coerce.date().catch(epoch) }), { n: 5n, d: date }],
     [
       "beside a fallback",
