@@ -1,6 +1,7 @@
 /**
  * Writes values as the Avro bytes of a type. The writer refuses a value that doesn't fit, and converts nothing.
  */
+import * as Result from "effect/Result"
 import type { Doubts } from "../doubts.ts"
 import { isWhole, literalsOf } from "../effectSchema/members.ts"
 import { inField, mismatch, pathTo } from "../mismatch.ts"
@@ -81,10 +82,17 @@ const fits = (type: Type, value: unknown, levels: number): boolean => {
   }
 }
 
+const sizeOf = (type: BytesType): number | undefined => type.kind === "fixed" ? type.size : undefined
+
+const bytesOf = (type: BytesType, value: unknown): unknown =>
+  type.decimal && typeof value === "string" ? parseDecimal(value, type.decimal, sizeOf(type)) : value
+
 /** Whether a value that fits a union branch would be read back unchanged, apart from the spelling of a decimal. */
 const isExact = (type: Type, value: unknown): boolean => {
   if (type.adapter !== undefined) return true
-  if (isBinaryDecimal(type)) return typeof value === "string"
+  if (isBinaryDecimal(type)) {
+    return typeof value === "string" && Result.isSuccess(Result.try(() => bytesOf(type as BytesType, value)))
+  }
   if (!("as" in type)) return type.kind !== "float" || Object.is(Math.fround(value as number), value)
   if (!(value instanceof Date)) return type.as === typeof value
   return type.as === "Date" && (unitOf(type)!.name !== "date" || value.getTime() % 86_400_000 === 0)
@@ -121,9 +129,9 @@ const writeFloat = ({ member }: Type, { doubts }: Scope, path: string): Write =>
 }
 
 const writeBytes = (type: BytesType): Write => {
-  const size = type.kind === "fixed" ? type.size : undefined
+  const size = sizeOf(type)
   return (output, value) => {
-    const bytes = type.decimal && typeof value === "string" ? parseDecimal(value, type.decimal, size) : value
+    const bytes = bytesOf(type, value)
     if (!(bytes instanceof Uint8Array)) return expected(type.decimal ? "a decimal as text" : "a Uint8Array", value)
     if (size === undefined) output.writeLong(bytes.length)
     else if (bytes.length !== size) expected(`${size} bytes`, bytes.length)
@@ -152,13 +160,14 @@ const branchOf = (union: UnionType, value: unknown, doubts: Doubts, path: string
   if (byMark !== undefined) return byMark
   const fitting = branches.filter((branch) => fits(branch, value, 2))
   if (fitting.length === 0) expected(`one of ${nameOf(union)}`, value)
-  const best = fitting.find((branch) => branch.adapter !== undefined) ??
-    fitting.find((branch) => isExact(branch, value)) ?? fitting[0]
-  if (!isBound && fitting.length > 1 && isKeyed(best)) {
+  if (fitting.length === 1) return branches.indexOf(fitting[0])
+  const exact = fitting.filter((branch) => isExact(branch, value))
+  const best = exact.find((branch) => branch.adapter !== undefined) ?? exact[0] ?? fitting[0]
+  if (!isBound && isKeyed(best)) {
     doubts.raise(path, `a value fits ${fitting.map(nameOf).join(" and ")}; name its branch with Codec.asBranch`)
   }
   // A strict codec only warns too, because text is the usual way to send a decimal without an Effect Schema.
-  if (typeof value === "string" && fitting.some(isBinaryDecimal) && !fitting.every(isBinaryDecimal)) {
+  if (typeof value === "string" && exact.some(isBinaryDecimal) && !exact.every(isBinaryDecimal)) {
     doubts.warn(
       `${path || "the value"}: a text fits both a decimal and a string, and is written as ${describe(best)}; ` +
         "to tell them apart, use an Effect Schema with a union of Schema.BigDecimal and Schema.String"

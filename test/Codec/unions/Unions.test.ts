@@ -220,6 +220,16 @@ describe("a decimal in a union", () => {
     }
   )
 
+  it.each(["1.2345", "123456789012345", "1e7"])("%s is beyond the decimal, and takes a later branch", (op) => {
+    const codec = Codec.avro<any>(recordOf({ op: [decimal, "string"] }))
+    assert.deepStrictEqual(decode(codec, encode(codec, { op })), { op })
+    const wider = Codec.avro<any>(
+      recordOf({ op: [decimal, { ...decimal, ...fixed, size: 9, precision: 20, scale: 4 }] })
+    )
+    assert.strictEqual(Number(decode(wider, encode(wider, { op })).op), Number(op))
+    assert.match(whyNotEncoded(Codec.avro<any>(recordOf({ op: [decimal, "int"] })), { op }), /decimal places|digits/)
+  })
+
   it("bytes that fit no other branch are the decimal's", () => {
     assert.strictEqual(encode(Codec.avro(recordOf({ op: [decimal, fixed] })), { op: fromHex("0100") }), "00040100")
   })
