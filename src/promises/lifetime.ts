@@ -10,7 +10,7 @@ import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
 import * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
-import { isolated } from "../internal/asyncContext.ts"
+import { captureAsyncContext, isolated } from "../internal/asyncContext.ts"
 import type { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { CurrentTransaction } from "../Transaction/openTransaction.ts"
@@ -129,7 +129,8 @@ export class Lifetime<R = PulsarClient> {
     if (signal?.aborted) return
     const interrupt = () => fiber.interruptUnsafe()
     signal?.addEventListener("abort", interrupt)
-    const fiber = this.#fork(effect)
+    // A callback such as `onFailure` runs in the loop's fiber, and its `enterWith` must not reach later handlers.
+    const fiber = this.#fork(Effect.provideService(effect, UserContext, captureAsyncContext()))
     const ended = new Promise<Exit.Exit<void, unknown>>((resolve) => fiber.addObserver(resolve))
     const stop = () => {
       // Start the timer first, so that it fires before the loop's own.

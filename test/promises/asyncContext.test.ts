@@ -40,7 +40,7 @@ describe("async context", () => {
     assert.deepStrictEqual(seen, { logger: ["app"], onEvent: ["app"], token: ["app"], keys: ["app"] })
   })
 
-  it("a handler and the line about its failure see the context of run, not one that an earlier handler has entered", async () => {
+  it("a handler and the line about its failure see the context of run, not one that an earlier callback has entered", async () => {
     const { note, seen, storage } = watch()
     const { client, fill } = await setUp({ logger: ({ code }) => code === "handler_failed" && note("logger") })
     await fill("a", "b")
@@ -51,6 +51,9 @@ describe("async context", () => {
         storage.enterWith(value)
         if (value === "a") throw new Error("failed")
         done.resolve()
+      }, {
+        onFailure: () => (storage.enterWith("onFailure"), "nack"),
+        retry: { times: 1, min: 0, when: () => (storage.enterWith("when"), true) }
       }))
     await done.promise
     assert.deepStrictEqual(seen, { handler: ["loop"], logger: ["loop"] })
