@@ -89,7 +89,7 @@ export const runCommand = (argv: ReadonlyArray<string>) =>
   Command.runWith(root, { version })(normalize(argv)).pipe(
     Effect.tapCause((cause) => {
       const error = Cause.squash(cause)
-      // `presenter` has already printed the usage error.
+      // The presenter has already printed the usage error.
       return error instanceof Errors.Failure ? Output.report(error) : Effect.void
     }),
     Effect.catchTag("ShowHelp", () => Effect.fail(new Errors.Failure({ message: "", code: Errors.exitCode.usage }))),
@@ -97,5 +97,5 @@ export const runCommand = (argv: ReadonlyArray<string>) =>
       CliConfig.CliConfig,
       CliConfig.make({ builtIns: [GlobalFlag.Help, GlobalFlag.Version, GlobalFlag.Completions] })
     ),
-    Effect.provideService(CliOutput.Presenter, Output.presenter)
+    Effect.provideService(CliOutput.Presenter, Output.presenterOf(argv))
   )

@@ -20,14 +20,15 @@ export const secret = "m4rked-s3cret-Zq7"
 const answer: Intercept = async (request, response) => {
   const { headers: { authorization = "", ...headers }, url = "" } = request
   const login = authorization.startsWith("Basic ") ? atob(authorization.slice(6)) : ""
-  const quote = `${await text(request)} ${authorization} ${login} ${Object.values(headers)}`
+  const quote = `${await text(request)} ${authorization} ${login} ${login.split(":")[1]} ${Object.values(headers)}`
   if (url.startsWith("/cut")) response.destroy()
   else if (url === "/token") response.end(JSON.stringify({ access_token: secret, expires_in: 3600 }))
   else if (url.startsWith("/bucket")) {
     const own = Object.entries(headers).filter(([name]) => name.startsWith("x-amz"))
     response.writeHead(403).end(`<Error><Code>AccessDenied</Code><Message>${own}</Message></Error>`)
   } else if (url.startsWith("/page")) response.end(quote)
-  else response.writeHead(401).end(JSON.stringify({ error: quote, message: quote }))
+  // JSON may escape any character.
+  else response.writeHead(401).end(JSON.stringify({ error: quote, message: quote }).replaceAll("-", "\\u002d"))
 }
 
 export const makeWorld = Effect.gen(function*() {

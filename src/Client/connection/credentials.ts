@@ -6,6 +6,7 @@
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Redacted from "effect/Redacted"
+import * as Result from "effect/Result"
 import { Buffer } from "node:buffer"
 import type * as Auth from "../../Auth.ts"
 import { runDetached } from "../../internal/runDetached.ts"
@@ -16,6 +17,10 @@ export interface Shown {
   readonly authMethodName: string
   readonly authData?: Uint8Array
 }
+
+/** Writes a JSON text as `JSON.stringify` would, because servers differ in what they escape. Any other text stays. */
+const withUsualEscapes = (text: string): string =>
+  text.includes("\\") ? Result.getOrElse(Result.try(() => JSON.stringify(JSON.parse(text))), () => text) : text
 
 export class Credentials {
   private readonly auth: Auth.Auth
@@ -63,9 +68,11 @@ export class Credentials {
   /** Removes the credentials from a server's words. A gateway or a broker's plugin may quote those that it refuses. */
   hideIn(text: string): string {
     const sent = Buffer.from(this.last === undefined ? [] : Redacted.value(this.last))
+    const password = this.auth.method === "basic" ? sent.toString("utf8", sent.indexOf(":") + 1) : ""
     // A very short secret would match parts of ordinary words.
-    return [sent.toString("base64"), sent.toString()].filter(({ length }) => length >= 8)
-      .reduce((rest, form) => rest.replaceAll(form, "<redacted>"), text)
+    const forms = [sent.toString("base64"), sent.toString(), password].filter(({ length }) => length >= 8)
+    return forms.flatMap((form) => [form, JSON.stringify(form).slice(1, -1)])
+      .reduce((rest, form) => rest.replaceAll(form, "<redacted>"), withUsualEscapes(text))
   }
 
   /**

@@ -288,10 +288,21 @@ const causesOf = (cause: unknown): ReadonlyArray<string> => {
 export const hideSecrets = (text: string): string =>
   text.replace(/\beyJ[\w-]{8,}\.[\w.-]*/g, "<token>").replace(/((?:https?|pulsar|ssl):\/\/)[^\s/]+@/g, "$1<user>@")
 
-/** The messages for usage errors. An unknown flag hides the other errors, which might quote a secret that follows it. */
-export const usageMessages = (errors: ReadonlyArray<CliError.NonShowHelpErrors>): string => {
+/**
+ * The messages for usage errors. An unknown flag hides the other errors, which might quote a secret that follows it. A stray
+ * argument may be the second word of a secret, as in `--token Bearer TOKEN`.
+ */
+export const usageMessages = (
+  errors: ReadonlyArray<CliError.NonShowHelpErrors>,
+  argv: ReadonlyArray<string>
+): string => {
+  const secretFlag = argv.map((it) => it.split("=")[0]).find((it) => /^--(token|basic-auth|.*-secret)$/.test(it))
+  const messageOf = (error: CliError.NonShowHelpErrors) =>
+    error._tag === "UnexpectedArgument" && secretFlag !== undefined
+      ? `an argument is not expected here, and is not shown because it may be a part of ${secretFlag}`
+      : usageMessage(error)
   const unknown = errors.find(({ _tag }) => _tag === "UnrecognizedOption")
-  return (unknown === undefined ? errors : [unknown]).map(usageMessage).join("; ")
+  return (unknown === undefined ? errors : [unknown]).map(messageOf).join("; ")
 }
 
 /** What is wrong with a command line, without the command's help. */

@@ -72,18 +72,18 @@ export const logger: Logger.Logger<unknown, void> = Logger.make(({ fiber, logLev
  * Help goes to standard output when it was asked for. A command line that can't be read gets one line that says why,
  * not the help: that line is what a script's log needs to show.
  */
-export const presenter: CliOutput.Presenter = {
+export const presenterOf = (argv: ReadonlyArray<string>): CliOutput.Presenter => ({
   present: (event) => {
     if (event._tag === "InvalidInvocation") {
       const command = event.commandPath.join(" ")
-      const why = Errors.usageMessages(event.errors)
+      const why = Errors.usageMessages(event.errors, argv)
       return note(Errors.oneLine(`${name}: ${why}; see ${command} --help`))
     }
     return event._tag === "Help" && event.reason === "Implicit"
       ? Effect.flatMap(CliOutput.Formatter, (formatter) => Console.error(formatter.formatHelpDoc(event.helpDoc)))
       : CliOutput.defaultPresenter.present(event)
   }
-}
+})
 
 const stdout = 1
 
