@@ -106,7 +106,7 @@ describe.skipIf(lacksOpenssl())("secrets", () => {
         }
         yield* run(produce, { [`${flag}x`]: right })
       }
-      for (const start of ["--token Bearer", "--basic-auth me", "--basic-auth=me", "--oauth2-client-secret two"]) {
+      for (const start of ["--token JWT", "--basic-auth me", "--basic-auth=me", "--oauth2-client-secret two"]) {
         assert.include((yield* run(`topics public/default ${start} ${secret}`, {})).stderr, "is not expected here")
       }
       for (

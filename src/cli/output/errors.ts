@@ -290,7 +290,7 @@ export const hideSecrets = (text: string): string =>
 
 /**
  * The messages for usage errors. An unknown flag hides the other errors, which might quote a secret that follows it. A stray
- * argument may be the second word of a secret, as in `--token Bearer TOKEN`.
+ * argument may be the second word of a secret, as in `--basic-auth USER PASSWORD`.
  */
 export const usageMessages = (
   errors: ReadonlyArray<CliError.NonShowHelpErrors>,
