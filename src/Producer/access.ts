@@ -3,6 +3,7 @@
  *
  * A broker that is asked for fencing first drops the topic's producers, without telling them, and only then checks the topic
  * epoch. So a replaced leader must not ask for it again: a producer first asks without fencing, to learn who has the topic.
+ * Nor must it wait behind its successor, because a broker never checks the epoch of a producer that has waited.
  */
 import * as Effect from "effect/Effect"
 import type { Connection } from "../Client/connection/connection.ts"
@@ -13,7 +14,7 @@ import * as Uint64 from "../Protocol/uint64.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Settings } from "./options.ts"
 
-const { Exclusive, ExclusiveWithFencing, Shared } = pulsar.proto.ProducerAccessMode
+const { Exclusive, ExclusiveWithFencing, Shared, WaitForExclusive } = pulsar.proto.ProducerAccessMode
 
 /** Twice the time that a broker takes by default to notice a dead connection. */
 const lostConnectionMillis = 120_000
@@ -41,19 +42,22 @@ export class Access {
     this.heldSince = undefined
     if (connection !== this.onlyConnection) this.onlyConnection = undefined
     const hasFenced = accessMode === ExclusiveWithFencing && this.topicEpoch !== undefined
-    return Effect.catch(ask(hasFenced ? Exclusive : accessMode), (error) => {
-      if (hasFenced && isFencedByShared(error)) {
+    const hasWaited = accessMode === WaitForExclusive && this.topicEpoch !== undefined
+    const busy = ({ operation, reason: { message } }: PulsarError.PulsarError) =>
+      Effect.fail(PulsarError.make(operation, new PulsarError.BusyError({ message, holder: "producer" }), topic))
+    return Effect.catch(ask(hasFenced || hasWaited ? Exclusive : accessMode), (error) => {
+      if ((hasFenced || hasWaited) && isFencedByShared(error)) {
         return Effect.andThen(this.requireEpoch(connection, ask(Shared)), () => ask(accessMode))
       }
       if (hasFenced && isFencedByWaiting(error)) return ask(accessMode)
+      if (hasWaited && isFencedByWaiting(error)) return busy(error)
       if (!isFencedByName(error, name)) return Effect.fail(error)
       // The holder may be this producer on a lost connection. A successor that has chosen the same name gives the same refusal,
       // but to wait until the broker drops a dead connection would fail the sends of a leader without any rival.
       if (hasFenced && (chosenName === undefined || this.onlyConnection === undefined)) return ask(accessMode)
       if (hasFenced && this.now() - heldSince >= lostConnectionMillis) return Effect.fail(error)
       this.heldSince = heldSince
-      const busy = new PulsarError.BusyError({ message: error.reason.message, holder: "producer" })
-      return Effect.fail(PulsarError.make(error.operation, busy, topic))
+      return busy(error)
     })
   }
 

@@ -34,7 +34,7 @@ export const whyNoReceipt = (
 ): string => {
   if (connection === undefined) {
     const queued = accessMode === pulsar.proto.ProducerAccessMode.WaitForExclusive
-      ? ", or waits for another producer's exclusive access to end"
+      ? ", or waits for exclusive access"
       : ""
     return `the producer is not connected${queued}${outage === undefined ? "" : ` (${causeOf(outage)})`}`
   }

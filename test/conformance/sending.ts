@@ -284,7 +284,6 @@ export const sending = (name: string, getBroker: () => Broker) =>
         const next = yield* Fiber.join(waiting).pipe(Effect.timeout("20 seconds"))
         yield* next.send("the next one's")
         yield* Scope.close(second, Exit.void)
-        // Of one that waits for its place it isn't known which it hears first: that it lost it, or that it waits again.
         const last = yield* make("exclusive")
         if (yield* isBefore("2.11")) {
           assert.include((yield* Effect.flip(make("exclusiveWithFencing"))).message, "needs Pulsar 2.11")
@@ -358,6 +357,29 @@ export const sending = (name: string, getBroker: () => Broker) =>
           yield* successor.send("second")
         }))
     }
+
+    test("a leader that has waited for its access doesn't wait again behind its successor", (broker) =>
+      Effect.gen(function*() {
+        const options = { topic: textTopic(), accessMode: "waitForExclusive" } as const
+        const { leader, network } = yield* cutOff(broker, options)
+        const successor = yield* Producer.make(options)
+        yield* network.open
+        assert.strictEqual(yield* failureOf(leader), "ProducerFencedError")
+        yield* successor.send("text")
+      }))
+
+    test("a leader that has waited for its access gets it back when a shared producer has left", (broker) =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        const { leader, network } = yield* cutOff(broker, { topic, accessMode: "waitForExclusive" })
+        yield* Effect.scoped(Effect.gen(function*() {
+          yield* Effect.retry(Producer.make({ topic }), { times: 50 })
+          yield* network.open
+          // The broker refuses further shared producers once the leader waits.
+          yield* Effect.flip(Effect.forever(Effect.scoped(Producer.make({ topic }))))
+        }))
+        yield* leader.send("text")
+      }))
 
     test("a request for fencing with an old topic epoch is refused, and still drops the topic's producer", (broker) =>
       Effect.gen(function*() {

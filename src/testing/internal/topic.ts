@@ -158,8 +158,10 @@ export class Topic {
       }
       case "Exclusive":
       case "WaitForExclusive": {
-        if (holder === undefined && this.producers.size === 0 && !epochIsOld) return undefined
-        if (producer.accessMode === "WaitForExclusive" && !epochIsOld) {
+        const isFree = holder === undefined && this.producers.size === 0
+        if (isFree && !epochIsOld) return undefined
+        // Pulsar too never checks the epoch of a producer that has to wait.
+        if (producer.accessMode === "WaitForExclusive" && !isFree) {
           this.waiting.push({ producer, ready })
           return { _tag: "Waiting" as const }
         }
