@@ -21,6 +21,7 @@ import {
   type FlowLost,
   initial,
   type Output,
+  pendingMessages,
   type State,
   step,
   without
@@ -233,12 +234,13 @@ export interface ChunkAssembler<in out M> {
    * Registers a topic until the scope closes, and returns the function that feeds its events to the reducer.
    * `onOutputs` gets the outputs that no event of this topic caused: messages that expired, or were evicted to free
    * memory for other topics. Closing the scope drops the held chunks, which the broker redelivers. `now` replaces the
-   * clock for the expiry.
+   * clock for the expiry. `catchUp` waits until all that the broker has sent so far has arrived. While it fails, nothing expires.
    */
   readonly join: (
     topic: string,
     onOutputs: OnOutputs<M>,
-    now?: (() => number) | undefined
+    now?: (() => number) | undefined,
+    catchUp?: Effect.Effect<void, unknown> | undefined
   ) => Effect.Effect<Step<M>, never, Scope.Scope>
 }
 
@@ -273,7 +275,7 @@ export const make = <M>(options: Resolved): ChunkAssembler<M> => {
   return {
     options,
     state,
-    join: Effect.fnUntraced(function*(topic, onOutputs, now) {
+    join: Effect.fnUntraced(function*(topic, onOutputs, now, catchUp = Effect.void) {
       const clock = yield* Clock.Clock
       const time = now ?? (() => clock.currentTimeMillisUnsafe())
       const stepUnsafe = stepOf(topic)
@@ -286,8 +288,11 @@ export const make = <M>(options: Resolved): ChunkAssembler<M> => {
       )
       const { cleanupInterval } = options
       if (cleanupInterval !== undefined) {
-        const sweep = Effect.sync(() => {
-          const outputs = stepUnsafe({ _tag: "Sweep", topic, now: time() })
+        const sweep = Effect.gen(function*() {
+          // A chunk that the network holds up is not missing, so the time of the wait doesn't count.
+          const before = time()
+          if (pendingMessages(Ref.getUnsafe(state), topic) > 0 && (yield* Effect.isFailure(catchUp))) return
+          const outputs = stepUnsafe({ _tag: "Sweep", topic, now: before })
           if (outputs.length > 0) onOutputs(outputs)
         })
         // Log a defect in the handling of expired messages and go on. Otherwise no message would ever expire again.

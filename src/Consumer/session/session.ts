@@ -157,7 +157,16 @@ class WiredSession implements ConsumerSession {
       resubscribeBetweenMessages: () => this.epochs.resubscribeBetweenMessages(),
       onRedelivery: () => this.end.onRedelivery?.()
     })
-    this.chunks = new ChunkReceiver(core, { ackSender, assembler, buffer, emit, letters, redelivery, session: this })
+    this.chunks = new ChunkReceiver(core, {
+      ackSender,
+      assembler,
+      buffer,
+      emit,
+      letters,
+      pause,
+      redelivery,
+      session: this
+    })
     const { chunks } = this
     const shared = this.shared = settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Shared
       ? new SharedChunks(core, { assembler, buffer, chunks, redelivery, stallCure, traps })

@@ -32,6 +32,7 @@ interface Deps {
   readonly assembler: ChunkAssembler.ChunkAssembler<MessageMetadata>
   readonly emit: Emit | undefined
   readonly letters: LetterWriter | undefined
+  readonly pause: (millis: number) => Effect.Effect<void>
 }
 
 /**
@@ -63,13 +64,24 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   private isWaitingForChunks = false
   private readonly spare = this.settings.poolMessages ? new SpareBuffers() : undefined
 
+  /** Waits for all that the broker has sent. The pause ends only in memory on a TestClock, where an expiry must take no round trip. */
+  private readonly catchUp = Effect.raceFirst(
+    Effect.suspend(() => this.deps.pause(Infinity)),
+    Effect.suspend(() => Effect.flatMap(Effect.fromNullishOr(this.deps.subscription.connection), (it) => it.ping()))
+  )
+
   /** Registers the session with the chunk assembler and its expiry sweep, until the scope closes. */
   readonly assemble: Effect.Effect<void, never, Scope.Scope> = Effect.suspend(() =>
     Effect.map(
-      this.deps.assembler.join(this.settings.topic, (outputs) => {
-        this.onOutputs(outputs)
-        this.deps.buffer.onReadEnd()
-      }, () => this.deps.buffer.time.now()),
+      this.deps.assembler.join(
+        this.settings.topic,
+        (outputs) => {
+          this.onOutputs(outputs)
+          this.deps.buffer.onReadEnd()
+        },
+        () => this.deps.buffer.time.now(),
+        this.catchUp
+      ),
       (step) => void (this.stepUnsafe = step)
     )
   )
