@@ -58,6 +58,9 @@ export const reading: Record<string, Program> = {
   "read-chunks": reads("a1 a2 a3", function*(world) {
     yield* fill(world, "a1 a2 a3", chunked)
   }),
+  "read-chunks-short-expiry": reads("a1 a2", function*(world) {
+    yield* fill(world, "a1 a2", chunked)
+  }, { chunks: { expireIncompleteAfter: "3 seconds", cleanupInterval: "1 second" } }),
   "read-compacted": reads("b1 a2 d1", endsInTombstone, compacted),
   "read-marker-old-broker": { ...reads(five, endsInMarker), broker: oldBroker },
   "read-terminated": reads(five, terminated),
@@ -68,12 +71,22 @@ export const reading: Record<string, Program> = {
     terminateIdle(world)
   }),
   "read-terminated-last": reads("a5", terminated, { start: "latest", inclusive: true }),
+  "read-terminated-last-marker": reads("a5", terminatedAfterMarker, { start: "latest", inclusive: true }),
   "read-terminated-marker": reads(five, terminatedAfterMarker, compacted),
   "read-terminated-old-broker": { ...reads(five, terminatedAfterMarker), broker: oldBroker },
   "read-terminated-tombstone": reads("b1 a2 d1", function*(world) {
     yield* endsInTombstone(world)
     terminateIdle(world)
   }, compacted),
+
+  "read-terminated-latest": {
+    expected: "end",
+    *run(world) {
+      yield* terminated(world)
+      yield* readToEnd(world, { start: "latest" })
+      world.results.push("end")
+    }
+  },
 
   "has-next": {
     expected: five,

@@ -5,8 +5,19 @@ import * as api from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import type { Program } from "./program.ts"
 import { copy, crashInTransaction } from "./sending.ts"
-import { announceEnd, fill, five, note, openReader, subscribe, terminateIdle, until } from "./steps.ts"
-import { programs, runProgram } from "./sweep.ts"
+import {
+  announceEnd,
+  fill,
+  fillAborted,
+  five,
+  note,
+  openReader,
+  readToEnd,
+  subscribe,
+  terminateIdle,
+  until
+} from "./steps.ts"
+import { programs, runOnce, runProgram } from "./sweep.ts"
 
 const refuse = TestBroker.replyError("MetadataError", "no storage")
 const isTemporary = ({ command }: TestBroker.ReceivedCommand) => /-(end|probe)-/.test(command.subscribe!.subscription)
@@ -42,6 +53,34 @@ describe("a terminated topic without a last id", () => {
     false
   )
 
+  test(
+    "a read goes on when the broker has forgotten its permits",
+    scripted("read-terminated", (broker) => broker.on("FLOW", 1, TestBroker.drop)),
+    false
+  )
+
+  test("a reader at the end stays there after a reconnect", {
+    expected: "end",
+    *run(world) {
+      yield* fill(world, five)
+      terminateIdle(world)
+      const reader = yield* openReader(world, { start: "latest" })
+      world.broker.dropConnections()
+      yield* Stream.runForEach(reader.messagesToEnd, note(world))
+      world.results.push("end")
+    }
+  }, false)
+
+  test("the search for the last message ends with a warning among many aborted ones", {
+    expected: "end",
+    *run(world) {
+      yield* Effect.andThen(fill(world, five), Effect.replicateEffect(fillAborted(world), 10))
+      terminateIdle(world)
+      yield* readToEnd(world, { start: "latest", inclusive: true })
+      world.results.push("end")
+    }
+  }, true)
+
   test("a read warns when compaction may have removed the last entry", programs["read-terminated-tombstone"], true)
 
   test("a read warns of a refused temporary subscription, and the next read asks again", {
@@ -54,6 +93,12 @@ describe("a terminated topic without a last id", () => {
       yield* Effect.replicateEffect(Stream.runForEach(reader.messagesToEnd, note(world)), 2)
     }
   }, true)
+})
+
+it("no chunk expires while the network holds it up", async () => {
+  const name = "read-chunks-short-expiry"
+  const frame = (await runOnce(api, name)).frames.findLastIndex((it) => it.name === "MESSAGE")
+  assert.isUndefined((await runOnce(api, name, { frame, fault: "pause6" })).problem)
 })
 
 describe("an announced end", () => {

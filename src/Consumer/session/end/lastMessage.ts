@@ -4,7 +4,7 @@ import type { Connection } from "../../../Client/connection/connection.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import { findHiddenLast, readCompactedEntry, readEntry } from "../../../Client/inquiry/storedEntries.ts"
-import { type EntryId, isEntry, MessageId } from "../../../MessageId.ts"
+import { before, type EntryId, isEntry, MessageId } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 import { endOfEntry } from "../../position.ts"
 import type { Wanted } from "../interfaces.ts"
@@ -15,6 +15,9 @@ interface Search {
   readonly hidden: EntryId | undefined
   read?: Effect.Success<ReturnType<typeof readCompactedEntry>> | undefined
 }
+
+/** How many markers and aborted messages the search for the last message passes. Each takes a temporary subscription. */
+const maxMarkers = 8n
 
 /** The least number of entries after a mark-delete position, up to the last one. */
 const leastBetween = (mark: EntryId, last: EntryId): number =>
@@ -77,9 +80,20 @@ export class LastMessage extends SessionComponent {
         search.read = undefined
       }
       if (wanted === "unread") return endOfEntry(hidden, this.settings.partition)
-      const read = search.read ??= yield* readEntry(asker, hidden)
+      let [entry, read] = [hidden, search.read ??= yield* readEntry(asker, hidden)]
+      while (read === "skipped" && entry.entryId > 0n && hidden.entryId - entry.entryId < maxMarkers) {
+        entry = before(entry)
+        if (!isBefore(named, entry)) return undefined
+        read = yield* readEntry(asker, entry)
+      }
+      if (read === "skipped") {
+        this.warnOfDoubt(
+          "which message is the last of this terminated topic",
+          "it ends with the markers or aborted messages of transactions; to find that message, read from an earlier time"
+        )
+      }
       const batchIndex = typeof read === "object" && read.messages > 1 ? read.messages - 1 : -1
-      return new MessageId(hidden.ledgerId, hidden.entryId, this.settings.partition, batchIndex)
+      return new MessageId(entry.ledgerId, entry.entryId, this.settings.partition, batchIndex)
     })
   }
 }

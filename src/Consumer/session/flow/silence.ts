@@ -14,8 +14,9 @@ import type { Connection } from "../../../Client/connection/connection.ts"
 import * as ServerError from "../../../Client/connection/serverError.ts"
 import type { BrokerView, Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import { probe } from "../../../Client/inquiry/probe.ts"
+import { findHiddenLast } from "../../../Client/inquiry/storedEntries.ts"
 import type { SilenceCause } from "../../../ConnectionState.ts"
-import { comparePositions, type EntryId, further, isEntry } from "../../../MessageId.ts"
+import { comparePositions, earliest, type EntryId, further, isEntry } from "../../../MessageId.ts"
 import { isBefore, next } from "../../../MessageId/entryOrder.ts"
 import type { PulsarError } from "../../../PulsarError.ts"
 import { logWarning } from "../../../Warnings/log.ts"
@@ -31,6 +32,7 @@ const longestWaitMillis = 60_000
 const answerMillis = 500
 /** How many extra permits a silent broker gets before the consumer resubscribes. Reaching that takes about half a minute. */
 const nudgesToResubscribe = 5
+const searchAtMillis = 8000
 const probeMillis = 10_000
 /** The session warns when GET_LAST_MESSAGE_ID has failed for this long. */
 const failingMillis = 45_000
@@ -53,6 +55,8 @@ interface Deps {
   readonly onSilence: (cause: SilenceCause) => void
 }
 
+type End = Pick<Last, "mark"> & { readonly last: EntryId }
+
 /** A period in which no entry has arrived. */
 interface IdlePeriod {
   wait: number
@@ -60,6 +64,8 @@ interface IdlePeriod {
   last?: EntryId | undefined
   /** How many of the granted permits were missing from the broker's consumer statistics at the previous check. */
   lacking?: number
+  /** The last entry of a topic that names none, or `earliest` if it hides no backlog. */
+  hidden?: EntryId
   nudges: number
   nudge?: { readonly at: number; readonly last: EntryId }
   reported?: SilenceCause
@@ -137,11 +143,12 @@ export class SilenceWatch extends SessionComponent<Deps> {
       const isOver = () => this.idle !== idle || subscription.connection !== connection
       const { lacking, last } = idle
       idle.failingSince ??= this.deps.timers.now
-      const end = yield* Effect.tapError(
+      const named = yield* Effect.tapError(
         subscription.last(connection),
         ({ error }) => isOver() ? Effect.void : this.warnIfFailing(idle, error)
       )
       idle.failingSince = undefined
+      const end = isEntry(named.last) ? named : { ...named, last: yield* this.hiddenLast(idle, connection) }
       idle.last = this.hasBacklog(end) ? end.last : undefined
       idle.lacking = 0
       if (isOver()) return
@@ -167,11 +174,23 @@ export class SilenceWatch extends SessionComponent<Deps> {
     })
   }
 
+  /** A terminated topic may name no last message, and still have a backlog. Most such topics are just empty, so this asks late and once. */
+  private hiddenLast(idle: IdlePeriod, connection: Connection): Effect.Effect<EntryId> {
+    const { subscription } = this.deps
+    if (idle.hidden !== undefined || idle.wait < searchAtMillis) return Effect.succeed(idle.hidden ?? earliest)
+    return subscription.view(connection).pipe(
+      Effect.flatMap(({ backlog }) =>
+        backlog > 0 ? findHiddenLast(subscription.askerOn(connection), earliest) : Effect.undefined
+      ),
+      Effect.match({ onSuccess: (found) => idle.hidden = found ?? earliest, onFailure: () => earliest })
+    )
+  }
+
   /**
    * Whether the subscription has a backlog that this consumer may still get. Exclusive and Failover deliver in order, so
    * there nothing is left once the last entry has arrived.
    */
-  private hasBacklog({ last, mark }: Last): boolean {
+  private hasBacklog({ last, mark }: End): boolean {
     if (!isEntry(last) || (this.settings.singleActive && this.hasReceived(last))) return false
     return mark === undefined || isBefore(mark, last)
   }
@@ -184,7 +203,7 @@ export class SilenceWatch extends SessionComponent<Deps> {
    * Whether all received messages are acknowledged. The broker counts unacknowledged messages only on Shared and
    * Key_Shared.
    */
-  private holdsNothing({ mark }: Last, { unacknowledged }: BrokerView): boolean {
+  private holdsNothing({ mark }: End, { unacknowledged }: BrokerView): boolean {
     if (!this.settings.singleActive) return unacknowledged === 0
     return this.furthest === undefined || (mark !== undefined && !isBefore(mark, this.furthest))
   }

@@ -199,6 +199,8 @@ export class Continuity {
     ) {
       return true
     }
+    // At the end of such a topic, the broker first names the start of the empty ledger, and after a resubscribe the entry before it.
+    if (!this.durable && !isEntry(last) && isEntry(mark) && !isEntry(this.reach!)) return true
     // After a reset to earliest on a topic whose messages are all deleted, the mark-delete position is before the first entry
     // of the last ledger (seen on 4.0.8).
     return !isEntry(last) && mark.ledgerId === this.reach?.ledgerId && (this.durable || this.closedOn !== undefined)
