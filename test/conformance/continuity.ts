@@ -143,6 +143,9 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         }
         assert.strictEqual(yield* (yield* TableView.make({ topic })).size, 2)
         assert.deepStrictEqual(yield* readAll(yield* Reader.make({ topic, start: "latest", inclusive: true })), ["b"])
+        const atEnd = yield* Reader.make({ topic, start: "latest" })
+        yield* across(atEnd, Effect.promise(() => broker.unload(topic.name)))
+        assert.deepStrictEqual(yield* readAll(atEnd), [])
         assert.notInclude(log.codes(), "topic_replaced")
       })))
 

@@ -370,6 +370,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
 
     test("a leader that has waited for its access gets it back when a shared producer has left", (broker) =>
       Effect.gen(function*() {
+        yield* needs("4.0", "a waiting producer isn't told when shared ones leave")
         const topic = textTopic()
         const { leader, network } = yield* cutOff(broker, { topic, accessMode: "waitForExclusive" })
         yield* Effect.scoped(Effect.gen(function*() {

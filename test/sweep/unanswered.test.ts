@@ -59,18 +59,6 @@ describe("a terminated topic without a last id", () => {
     false
   )
 
-  test("a reader at the end stays there after a reconnect", {
-    expected: "end",
-    *run(world) {
-      yield* fill(world, five)
-      terminateIdle(world)
-      const reader = yield* openReader(world, { start: "latest" })
-      world.broker.dropConnections()
-      yield* Stream.runForEach(reader.messagesToEnd, note(world))
-      world.results.push("end")
-    }
-  }, false)
-
   test("the search for the last message ends with a warning among many aborted ones", {
     expected: "end",
     *run(world) {
