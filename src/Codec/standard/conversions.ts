@@ -70,7 +70,7 @@ const placeOf = ({ keys }: Difference): string => JSON.stringify(keys)
 
 /** The check gets the schema's output for the JSON. */
 export const makeConversionCheck = (schema: object, validate: Validate<unknown>, doubts: Doubts) => {
-  const { fallbackFields, fields } = outlineOf(schema)
+  const { fallbackFields, fields, hasTransform, unionTrials } = outlineOf(schema)
   const hasFallback = (keys: Keys): boolean =>
     fallbackFields.has(undefined) || keys.some((key) => fallbackFields.has(String(key)))
   const warningOf = ({ keys }: Difference): string =>
@@ -78,13 +78,11 @@ export const makeConversionCheck = (schema: object, validate: Validate<unknown>,
     "send that form, or let the schema convert it first, as z.coerce.date() does"
 
   const compare = Effect.fnUntracedEager(
-    function*(written: Written, output: unknown): Effect.fn.Return<void, EncodeError> {
-      const { conversions, json, omissions, text } = written
+    function*(written: Written, output: unknown, isRefused: (it: Difference) => boolean) {
+      const { conversions, json, text } = written
       const wanted = yield* validate(originalOf(written), text.length)
-      // The schema takes only the JSON of some part, as `z.iso.datetime()` does. That part may be an undefined field alone.
-      if (wanted.problem !== undefined) {
-        return omissions.length === 0 ? undefined : yield* check({ ...written, omissions: [] }, output)
-      }
+      // The schema takes only the JSON, as `z.iso.datetime()` does, so there is no other output.
+      if (wanted.problem !== undefined) return
       const all = differencesOf(wanted.value, output)
       if (all.length === 0) return
 
@@ -99,13 +97,6 @@ export const makeConversionCheck = (schema: object, validate: Validate<unknown>,
         return isDeepStrictEqual(right, valueAt(json, keys)) ||
           (originals.has(right) && (typeof left !== "bigint" || String(left) === right))
       }
-
-      // A transform may move a value before or after its fallback, so its place in the input counts too.
-      const mayBeReplaced = conversions.some((it) => hasFallback(it.keys) && !isRestored(it, output, fields))
-      // An undefined field itself has no value that a fallback could lose.
-      const omitted = new Set(omissions.map(nameOf))
-      const isRefused = ({ keys }: Difference) =>
-        mayBeReplaced || (hasFallback(keys) && !(omitted.has(nameOf(keys)) && valueAt(json, keys) === undefined))
 
       // A random id or the current time differs too, but not in the same way each time.
       let lasting = all.filter((it) => !keepsJson(it) && (isRefused(it) || doubts.wouldWarn(warningOf(it))))
@@ -143,12 +134,26 @@ export const makeConversionCheck = (schema: object, validate: Validate<unknown>,
     }
   )
 
-  const check = (written: Written, output: unknown): Effect.Effect<void, EncodeError> => {
-    const { conversions, json, omissions } = written
-    if (conversions.length + omissions.length === 0) return Effect.void
-    const isUnchanged = conversions.every((it) => isRestored(it, output, fields)) &&
-      omissions.every((keys) => fields.has(nameOf(keys)) && !hasFallback(keys)) && hasAllFields(json, output, fields)
-    return isUnchanged ? Effect.void : compare(written, output)
+  const checkConversions = (written: Written, output: unknown) => {
+    const { conversions, json } = written
+    const changed = conversions.filter((it) => !isRestored(it, output, fields))
+    if (conversions.length === 0 || (changed.length === 0 && hasAllFields(json, output, fields))) return Effect.void
+    // A transform may move a value before or after its fallback, so its place in the input counts too.
+    const mayBeReplaced = changed.some(({ keys }) => hasFallback(keys))
+    return compare({ ...written, omissions: [] }, output, ({ keys }) => mayBeReplaced || hasFallback(keys))
   }
-  return check
+
+  const checkOmissions = (written: Written, output: unknown) => {
+    const mayMatter = (keys: Keys) => hasTransform || unionTrials > 1 || hasFallback(keys) || !fields.has(nameOf(keys))
+    const { json, omissions } = written
+    if (omissions.length === 0 || (!omissions.some(mayMatter) && hasAllFields(json, output, fields))) return Effect.void
+    // A transform can tell an absent field from an undefined one too. So only the loss of a given value is blamed on a fallback.
+    return compare(written, output, ({ keys, left }) => {
+      const given = valueAt(json, keys)
+      return hasFallback(keys) && given !== undefined && (!hasTransform || differencesOf(left, given).length === 0)
+    })
+  }
+
+  return (written: Written, output: unknown): Effect.Effect<void, EncodeError> =>
+    Effect.flatMapEager(checkConversions(written, output), () => checkOmissions(written, output))
 }

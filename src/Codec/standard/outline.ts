@@ -55,15 +55,23 @@ const fieldsAround = (starts: ReadonlyArray<Node>, owners: Owners, root: Node): 
 }
 
 /** A union tries each member, so nested unions multiply. Each union is given as its list of members. */
-const trialsOf = (unions: Iterable<Node>, parts: ReadonlyMap<Node, ReadonlyArray<unknown>>): number => {
-  let trials = 1
-  for (const members of unions) {
+const trialsOf = (unions: ReadonlySet<Node>, parts: ReadonlyMap<Node, ReadonlyArray<Node>>): number => {
+  const trials = new Map<Node, number>()
+  const ofUnion = (members: Node): number => {
+    if (trials.has(members)) return trials.get(members)!
+    // A union that contains itself finds this value.
+    trials.set(members, Infinity)
+    let most = 1
     const inside = new Set(parts.get(members))
-    for (const it of inside) for (const part of parts.get(it as Node) ?? []) inside.add(part)
-    trials *= Math.max(1, members.length)
-    if (inside.has(members) || trials > maxNodes) return Infinity
+    for (const it of inside) {
+      if (unions.has(it)) most = Math.max(most, ofUnion(it))
+      else for (const part of parts.get(it) ?? []) inside.add(part)
+    }
+    trials.set(members, most * members.length)
+    return most * members.length
   }
-  return trials
+  // Inner unions were found later. Beginning with them keeps the recursion shallow.
+  return Math.max(1, ...[...unions].reverse().map(ofUnion))
 }
 
 const inspect = (schema: Node): Outline => {

@@ -177,6 +177,14 @@ describe("the values of Codec.standard", () => {
     }],
     ["an undefined entry with a default", v.record(v.string(), v.optional(v.number(), 5)), { u: undefined }],
     ["an undefined field that is filled", v.object({ u: v.fallback(v.optional(v.number()), 5) }), { u: undefined }],
+    ["a transform that sees an undefined field", z.object({ u: z.string().optional() }).transform((it) => "u" in it), {
+      u: undefined
+    }],
+    [
+      "such a transform after an unused catch",
+      z.record(z.string(), z.string().optional()).catch({}).transform((it) => Object.keys(it)),
+      { u: undefined, n: "1" }
+    ],
     ["beside a catch", z.object({ n: bigOrNumber, d: z.coerce.date().catch(epoch) }), { n: 5n, d: date }],
     [
       "beside a fallback",
@@ -185,6 +193,12 @@ describe("the values of Codec.standard", () => {
     ]
   ])("are sent with one warning if no fallback changes them: %s", (_, schema, value) => {
     assert.match(send(schema, value).warnings.join("\n"), /^.* is read differently from JSON.*$/)
+  })
+
+  it("are refused with all their problems beside many flat unions", () => {
+    const flat = Array.from({ length: 20 }, (_, i) => [`f${i}`, z.union([z.string(), z.number()]).optional()])
+    const codec = Codec.standard(z.object({ a: z.string(), b: z.string(), ...Object.fromEntries(flat) }) as AnySchema)
+    assert.match(whyNotEncoded(codec, {}), /a: is missing; b: is missing$/)
   })
 
   const numbers = v.fallback(v.array(v.number()), (it: any) => it.value.filter(Number.isFinite))
