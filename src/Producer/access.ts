@@ -55,7 +55,8 @@ export class Access {
       // The holder may be this producer on a lost connection. A successor that has chosen the same name gives the same refusal,
       // but to wait until the broker drops a dead connection would fail the sends of a leader without any rival.
       if (hasFenced && (chosenName === undefined || this.onlyConnection === undefined)) return ask(accessMode)
-      if (hasFenced && this.now() - heldSince >= lostConnectionMillis) return Effect.fail(error)
+      const mayBeSuccessor = (hasFenced || hasWaited) && chosenName !== undefined
+      if (mayBeSuccessor && this.now() - heldSince >= lostConnectionMillis) return Effect.fail(error)
       this.heldSince = heldSince
       return busy(error)
     })

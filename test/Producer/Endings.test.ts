@@ -44,7 +44,7 @@ describe("a final error of one partition", () => {
   }
 })
 
-describe("a fencing producer that reconnects, and finds its own name on the topic", () => {
+describe("an exclusive producer that reconnects, and finds its own name on the topic", () => {
   const accessMode = "exclusiveWithFencing"
 
   for (const name of [undefined, "leader"]) {
@@ -62,12 +62,16 @@ describe("a fencing producer that reconnects, and finds its own name on the topi
     })
   }
 
-  test("fences nobody if it has lost no connection, and ends as fenced", function*({ broker }) {
-    const old = yield* Producer.make({ topic, accessMode, name: "leader" })
-    const refusal = TestBroker.replyError("ProducerFenced", "Topic has an existing exclusive producer: leader")
-    broker.on("PRODUCER", "always", refusal, { where: ({ command }) => command.producer!.producerAccessMode === 1 })
-    broker.unload("t")
-    yield* pass(200)
-    assert.strictEqual(yield* outcomeOf(old.send("late")), "ProducerFencedError")
-  })
+  for (const mode of [accessMode, "waitForExclusive"] as const) {
+    test(`fences nobody if it has lost no connection, and ends as fenced: ${mode}`, function*({ broker }) {
+      const old = yield* Producer.make({ topic, accessMode: mode, name: "leader" })
+      const refusal = TestBroker.replyError("ProducerFenced", "Topic has an existing exclusive producer: leader")
+      broker.on("PRODUCER", "always", refusal, {
+        where: ({ command }) => command.producer!.producerAccessMode === 1
+      })
+      broker.unload("t")
+      yield* pass(200)
+      assert.strictEqual(yield* outcomeOf(old.send("late")), "ProducerFencedError")
+    })
+  }
 })
