@@ -15,6 +15,7 @@ export interface Sent extends Content, Receipt, Pick<Send, "shape" | "isEncrypte
   readonly splitOn: Set<string>
   /** Our acknowledgement of its entry had no receipt at a reset, or in an outage after it. */
   isAckedOverReset: boolean
+  precedesTrimInOutage: boolean
 }
 
 export type Observer = "consumer" | "reader" | "new reader" | "resumed reader"

@@ -101,6 +101,14 @@ export const rules: ReadonlyArray<Rule> = [
     explains: (it) => it.observer === "reader" && it.kind === "extra" && it.message.skippedOn.has("java-reader")
   },
   {
+    name: "compacted messages outlive a trim",
+    reason:
+      "After a trim in an outage, Java's running reader sometimes misses compacted messages that its new reader gets. Ours has them.",
+    explains: (it, { setup }) =>
+      it.observer === "reader" && it.kind === "extra" && setup.readCompacted && it.isReadable &&
+      it.message.precedesTrimInOutage
+  },
+  {
     name: "a view equals a new one",
     reason: "Java's running view keeps keys that a new view lacks. Ours agrees with Java's new view.",
     explains: (it) => it.observer === "view" && it.ours === it.javaNew

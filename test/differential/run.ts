@@ -143,8 +143,10 @@ class Play {
         return this.setDown(step._tag === "outage")
       case "compact":
       case "unload":
-      case "trim":
         return operator[step._tag]()
+      case "trim":
+        for (const message of this.stored) message.precedesTrimInOutage ||= this.isDown
+        return operator.trim()
       case "addPartition":
         return this.history.setup.partitions > 0 && operator.addPartition()
       case "recreate":
@@ -189,7 +191,7 @@ class Play {
   ): Promise<ReadonlyArray<Sent>> {
     const receipts = await this.sides[by].send(part, how, contents)
     this.lastSendAt = Date.now()
-    const fate = { isDeleted: false, wasReset: false, isAckedOverReset: false }
+    const fate = { isDeleted: false, wasReset: false, isAckedOverReset: false, precedesTrimInOutage: false }
     const stored = contents.map((it, i) => ({
       ...it,
       ...receipts[i],
