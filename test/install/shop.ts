@@ -20,7 +20,7 @@ export const shopPackages = Object.entries(manifest.devDependencies)
   .filter(([name]) => /^(fastify|pg|drizzle-orm|@opentelemetry\/.*)$/.test(name))
   .map(([name, range]) => `${name}@${range.replace("^", "")}`)
 
-const requests = 5000
+const requests = process.env["FULL_SIZE"] ? 5000 : 500
 const isRolledBack = (id: number) => id % 10 === 0
 const traceIdOf = (id: number) => String(id).padStart(32, "0")
 const callerId = "1".repeat(16)
@@ -39,7 +39,7 @@ export const testShop = (application: string) => {
     { signals: ["SIGTERM", "SIGTERM"] },
     { signals: ["SIGKILL", "SIGTERM", "SIGKILL", "SIGKILL"] }
   ] as ReadonlyArray<{ signals: ReadonlyArray<NodeJS.Signals> }>)(
-    "bills each committed one of 5,000 orders once, through $signals",
+    `bills each committed one of ${requests} orders once, through $signals`,
     async ({ signals }) => {
       if ("missing" in broker) return
       const spans: Array<Span> = []
@@ -99,7 +99,8 @@ export const testShop = (application: string) => {
       assert.strictEqual(await (await service).stop(), 0)
 
       const committed = await idsIn("orders")
-      assert.isAbove(accepted.length, 4400)
+      // A tenth is rolled back, and each stop can fail the requests in flight.
+      assert.isAbove(accepted.length, 0.9 * requests - 100)
       assert.includeMembers(committed, accepted)
       assert.isEmpty(committed.filter(isRolledBack))
       assert.deepStrictEqual(await idsIn("invoices"), committed)
