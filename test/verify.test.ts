@@ -14,10 +14,9 @@ const root = join(import.meta.dirname, "..")
 it("verify has every long suite, and the manual says what each shows", () => {
   const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"))
   const used = Object.values(suites).map(({ args }) => args[0])
-  // `npm test` includes the first two, and test:nightly the third.
+  // `npm test` includes the first, and test:nightly the second.
   assert.deepStrictEqual(Object.keys(scripts).filter((name) => name.startsWith("test") && !used.includes(name)), [
     "test:quick",
-    "test:install",
     "test:sweep"
   ])
   const methods = readFileSync(join(root, "docs/verification.md"), "utf8").split("## What")[1]
