@@ -94,6 +94,8 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
             const sent = Array.from({ length: count }, () =>
               noise(size))
             yield* producer.sendAll(sent)
+            // Otherwise the first message's ack timeout could pass before a slow broker has delivered the last.
+            yield* eventually("all queued", () => Effect.runPromise(consumer.queuedBytes), (n) => n >= count * size)
             let expected = sent
             for (let round = 0; round <= rounds; round++) {
               const messages = yield* receiveN(consumer, expected.length)
