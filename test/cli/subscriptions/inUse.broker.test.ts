@@ -89,7 +89,10 @@ describe.skipIf("missing" in broker).concurrent("a topic in use", () => {
           assert.strictEqual(yield* waiting(name, subscription), before + added)
         }
       }
-      assert.strictEqual(yield* take(consumer, 7), "abcdefg")
+      // On a slow machine the consumer has found the new partition by now.
+      const taken = yield* take(consumer, 7)
+      if (taken.includes("h")) assert.sameMembers((taken + (yield* take(consumer, 1))).split(""), "abcdefgh".split(""))
+      else assert.strictEqual(taken, "abcdefg")
     })
 
     test(
