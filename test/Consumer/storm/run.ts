@@ -87,7 +87,8 @@ export const run = async (options: Options): Promise<Report> => {
   const violations: Array<string> = []
   let last = Date.now()
   let isOver = false
-  const copies = new Set<string>()
+  /** The circumstances of each entry that a second consumer has handled. */
+  const copies = new Map<string, string>()
   /** The batches that had a nacked message. */
   const asked = new Set<string>()
   let neighbours = 0
@@ -117,8 +118,14 @@ export const run = async (options: Options): Promise<Report> => {
               `message ${n}, ${message.id}, was delivered ${after} ms after its acknowledgement was confirmed to another`
             )
           } else if (before.killed && !confirmed.has(n)) again++
+          // Each process has its own pipe, so a killed consumer's last reports can be read after those of its successor.
+          else if (worker.killed) again++
           else if (asked.has(message.entry)) neighbours++
-          else copies.add(message.entry)
+          else {
+            const receipt = confirmed.has(n) ? `${after} ms after` : "before"
+            const first = before.killed ? "killed" : "running"
+            copies.set(message.entry, `message ${n}, ${message.id}, ${receipt} the ack receipt of a ${first} consumer`)
+          }
         }
         if (worker.connected) worker.send(n, () => {})
       }
@@ -228,7 +235,9 @@ export const run = async (options: Options): Promise<Report> => {
     if (!handled.has(n) && !letters.has(n)) violations.push(`message ${n} was never handled`)
     if (handled.has(n) && letters.has(n)) both++
   }
-  if (copies.size > copiesOf(type, messages)) violations.push(`${copies.size} entries were with two consumers`)
+  if (copies.size > copiesOf(type, messages)) {
+    violations.push(`${copies.size} entries were with two consumers: ${[...copies.values()].join("; ")}`)
+  }
   const { cursors } = await api.internalStats(topic)
   return {
     handled: handled.size,
