@@ -342,6 +342,8 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
       yield* Effect.forkScoped(Transaction.withTransaction(Effect.andThen(producer.send("a"), Effect.never)))
       yield* eventually(topics.stats(name), ({ msgInCounter }) => msgInCounter > 0)
       yield* send(name, ["b"])
+      // The consumer asks once for the topic's end. The broker takes that for an acknowledgement, which is progress to `stats`.
+      yield* eventually(topics.stats(name), ({ subscriptions }) => subscriptions.s.consumers[0].lastAckedTimestamp > 0)
       const shown = `${yield* outputAs("sender", "stats", name, "--stalled-after", "0s", "--interval", "0")}`
       assert.match(shown, /^s .* open transaction$/m)
       assert.match((yield* as("admin", "read", name, "--last", "3")).stderr, /warn: a transaction is open, and hides/)

@@ -98,8 +98,8 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
             yield* eventually("all queued", () => Effect.runPromise(consumer.queuedBytes), (n) => n >= count * size)
             let expected = sent
             for (let round = 0; round <= rounds; round++) {
-              const messages = yield* receiveN(consumer, expected.length)
               const received = Date.now()
+              const messages = yield* receiveN(consumer, expected.length)
               for (const [i, message] of messages.entries()) {
                 assert.isTrue(Buffer.from(expected[i]).equals(message.value), `${kind} ${round} ${i}`)
                 // Where one consumer gets everything, brokers don't count.

@@ -42,7 +42,35 @@ const boostHashIsAccepted: ReadonlyArray<AcceptedFailure> = [
   ["options", "producer", /actual: (Array )?\[ (Array )?\[ "hashingScheme", "BoostHash", "accepted", \], \]$/]
 ]
 
+const clockStartsLate: ReadonlyArray<AcceptedFailure> = [
+  ["conformance/pulsar.broker", "not acknowledged in time", /plain came early/]
+]
+
+const emptyAckIsProgress: ReadonlyArray<AcceptedFailure> = [
+  ["cli/roles.broker", "an open transaction is named", / ok SUBSCRIPTION CONSUMER .* 0 s ago/]
+]
+
+const reportIsReadLate: ReadonlyArray<AcceptedFailure> = [
+  ["Consumer/Storm.broker", "keyShared", /expected \[ '\d entries were with two consumers' \] to/]
+]
+
 export const differences: ReadonlyArray<Difference> = [
+  {
+    kind: "race",
+    reason: "The test can read a killed consumer's report after its successor's, and takes the redelivery for a copy.",
+    failures: { "0fbd6d1": reportIsReadLate, ae51ba5: reportIsReadLate, c7c8f2d: reportIsReadLate }
+  },
+  {
+    kind: "race",
+    reason: "The test starts its clock at the third message, and the ack timeout has begun at the second.",
+    failures: { "0fbd6d1": clockStartsLate, ae51ba5: clockStartsLate, c7c8f2d: clockStartsLate }
+  },
+  {
+    kind: "decision",
+    reason: "As in c7c8f2d, an idle consumer asks once for the topic's end with an empty ACK. " +
+      "`stats --stalled-after 0s` takes it for progress if it arrives during the command.",
+    failures: { ae51ba5: emptyAckIsProgress, c7c8f2d: emptyAckIsProgress }
+  },
   {
     kind: "race",
     reason: "The test resets before the last ack receipt of a segment, and every release repeats that acknowledgement.",
