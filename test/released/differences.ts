@@ -43,7 +43,7 @@ const boostHashIsAccepted: ReadonlyArray<AcceptedFailure> = [
 ]
 
 const clockStartsLate: ReadonlyArray<AcceptedFailure> = [
-  ["conformance/pulsar.broker", "not acknowledged in time", /plain came early/]
+  ["conformance/pulsar.broker", "not acknowledged in time", /plain came early: expected 10\d\d to be at least 1100/]
 ]
 
 const emptyAckIsProgress: ReadonlyArray<AcceptedFailure> = [
@@ -58,18 +58,18 @@ export const differences: ReadonlyArray<Difference> = [
   {
     kind: "race",
     reason: "The test can read a killed consumer's report after its successor's, and takes the redelivery for a copy.",
-    failures: { "0fbd6d1": reportIsReadLate, ae51ba5: reportIsReadLate, c7c8f2d: reportIsReadLate }
+    failures: { ae51ba5: reportIsReadLate }
   },
   {
     kind: "race",
     reason: "The test starts its clock at the third message, and the ack timeout has begun at the second.",
-    failures: { "0fbd6d1": clockStartsLate, ae51ba5: clockStartsLate, c7c8f2d: clockStartsLate }
+    failures: { c7c8f2d: clockStartsLate }
   },
   {
     kind: "decision",
     reason: "As in c7c8f2d, an idle consumer asks once for the topic's end with an empty ACK. " +
       "`stats --stalled-after 0s` takes it for progress if it arrives during the command.",
-    failures: { ae51ba5: emptyAckIsProgress, c7c8f2d: emptyAckIsProgress }
+    failures: { ae51ba5: emptyAckIsProgress }
   },
   {
     kind: "race",

@@ -119,7 +119,7 @@ export const run = async (options: Options): Promise<Report> => {
             )
           } else if (before.killed && !confirmed.has(n)) again++
           // Each process has its own pipe, so a killed consumer's last reports can be read after those of its successor.
-          else if (worker.killed) again++
+          else if (worker.killed && after <= 0) again++
           else if (asked.has(message.entry)) neighbours++
           else {
             const receipt = confirmed.has(n) ? `${after} ms after` : "before"
