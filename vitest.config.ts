@@ -73,6 +73,7 @@ export default defineConfig({
           testTimeout: 300_000,
           hookTimeout: 480_000,
           maxWorkers: 2,
+          maxConcurrency: 3,
           // Alone, because `npm pack` builds `dist` again.
           sequence: { groupOrder: 1 }
         }

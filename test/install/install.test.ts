@@ -163,7 +163,7 @@ describe.skipIf(isSkipped).each([
   it("passes the smoke test", () => assertSmoke(folder, node, "smoke.ts"))
 })
 
-describe.skipIf(isSkipped)("the smoke test", () => {
+describe.skipIf(isSkipped).concurrent("the smoke test", () => {
   it("passes on Bun", () => assertSmoke(fromTarball, tool("bun"), "--no-install", "smoke.ts"))
 
   it("passes on Deno", () => assertSmoke(fromTarball, tool("deno"), "run", "--allow-all", "smoke.ts"))
@@ -176,7 +176,7 @@ describe.skipIf(isSkipped)("the smoke test", () => {
   })
 })
 
-describe.skipIf(isSkipped)("the set-ups of plain Node", () => {
+describe.skipIf(isSkipped).concurrent("the set-ups of plain Node", () => {
   const promised = read(import.meta.dirname, "promised.ts")
   const withEffect = read(import.meta.dirname, "withEffect.ts")
   const withBroker = (folder: string, ...command: ReadonlyArray<string>) =>

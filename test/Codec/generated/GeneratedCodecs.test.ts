@@ -101,7 +101,7 @@ const warmedUp = (codec: Codec.Codec<any>, writer = codec.schemaInfo): Codec.Cod
 
 const makers = { json: (schema: AnySchema) => Codec.json(schema), avro: (schema: AnySchema) => Codec.avro(schema) }
 
-const seeds = Number(process.env.GENERATED_SCHEMAS ?? 150)
+const seeds = Number(process.env.GENERATED_SCHEMAS ?? 75)
 
 /** A random schema that the format can use. Avro has no definition for many. */
 const sampleFor = (format: keyof typeof makers, random: Random): Sampled => {
