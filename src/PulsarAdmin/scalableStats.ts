@@ -5,7 +5,7 @@
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Record from "effect/Record"
-import { isClaim } from "../Client/inquiry/temporarySubscription.ts"
+import { isTemporary } from "../Client/inquiry/temporarySubscription.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import type { Call, TopicStats } from "./admin.ts"
 import * as Answers from "./answers.ts"
@@ -18,6 +18,8 @@ type Fields = Readonly<Record<string, unknown>>
 
 /** These statistics don't say which subscriptions are durable. Readers have such names in this client and in Java. */
 const readerName = /-[0-9a-f]{8}-[0-9a-f]$|(^|-)reader-[0-9a-f]{10}$/
+/** A seek, or the end of a view's load, adds a suffix. With other prefixes, too many names of applications would match. */
+const renamedReader = /^(reader|table-view|effect-pulsar)-[0-9a-f]{8}-[0-9a-f]-[0-9a-z]+$/
 
 const timesOf = ({ lastAckedTime, lastConsumedTime }: Fields) => ({
   lastAckedTimestamp: Date.parse(String(lastAckedTime)) || 0,
@@ -45,11 +47,11 @@ const asClassic = (stats: Answers.ScalableStats, now: number): Call<Answers.Part
     })
   })
 
-/** Leaves out the consumers' claims to their names, which would look like stalled subscriptions. */
+/** Leaves out this client's temporary subscriptions and name claims, which would look durable and stalled. */
 const getStats = (rest: Rest, route: string): Call<Answers.ScalableStats> =>
   Effect.map(
     rest.get(Answers.ScalableStats, route),
-    (stats) => ({ ...stats, subscriptions: Record.filter(stats.subscriptions, (_, name) => !isClaim(name)) })
+    (stats) => ({ ...stats, subscriptions: Record.filter(stats.subscriptions, (_, name) => !isTemporary(name)) })
   )
 
 /** The controller's answer. Its consumers include those that have lost their connection and still hold their share. */
@@ -90,7 +92,7 @@ export const scalableStatsOf = Effect.fnUntraced(function*(
       // The controller lists each consumer once, but also those that have left and still hold their share.
       const attached = new Set(own.consumers.map(({ consumerName }) => consumerName))
       const consumers = sum.consumers.filter(({ consumerName }) => attached.has(consumerName))
-      return { ...sum, ...own, consumers, durable: !readerName.test(name) }
+      return { ...sum, ...own, consumers, durable: !readerName.test(name) && !renamedReader.test(name) }
     }),
     partitions,
     missingPartitions,

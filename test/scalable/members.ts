@@ -3,7 +3,7 @@
  */
 import { assert, describe } from "@effect/vitest"
 import { Effect, Exit, Scope } from "effect"
-import { Consumer, Producer, PulsarClient, type Topic } from "../../src/index.ts"
+import { Consumer, Producer, PulsarClient, Reader, type Topic } from "../../src/index.ts"
 import { eventually } from "../conformance/support.ts"
 import { admin } from "../pulsar/admin.ts"
 import { tap } from "../Transaction/tap.ts"
@@ -97,6 +97,43 @@ export const members: Suite = (title, getBroker) =>
         assert.deepStrictEqual(Object.keys(subscriptions), ["s"])
         yield* pod.close
         yield* eventually("backlogs", backlogs, (all) => all === "0")
+      })
+    )
+
+    const questions = {
+      "a segment's end": (reader: Reader.Reader<string>) => Effect.asVoid(reader.lastMessageIds),
+      "a time": (reader: Reader.Reader<string>) => reader.seek(new Date())
+    }
+    for (const [question, ask] of Object.entries(questions)) {
+      test(
+        `the admin client leaves out the temporary subscription that looks for ${question}`,
+        Effect.fnUntraced(function*(broker) {
+          const topic = yield* scalableTopic(broker)
+          const similar = "front-end-20260101"
+          yield* Effect.scoped(Consumer.make({ topic, subscription: similar }))
+          yield* (yield* Producer.make({ topic })).send("one")
+          const wire = yield* tap(broker.serviceUrl)
+          const reader = yield* Reader.make({ topic, subscription: "s", start: "earliest" }).pipe(
+            Effect.provideService(PulsarClient.PulsarClient, wire.client)
+          )
+          const closing = wire.hold("CLOSE_CONSUMER")
+          yield* Effect.forkScoped(ask(reader))
+          yield* Effect.acquireRelease(closing, Effect.sync, { interruptible: true })
+          const others = (subscriptions: object) => Object.keys(subscriptions).filter((name) => name !== "s")
+          assert.isAbove(others(yield* Effect.promise(() => subscriptionsOf(broker, topic))).length, 1)
+          const { subscriptions } = yield* Effect.promise(() => admin(broker.adminUrl).stats(topic.name))
+          assert.deepStrictEqual(others(subscriptions), [similar])
+        })
+      )
+    }
+
+    test(
+      "the admin client knows a reader after its seek",
+      Effect.fnUntraced(function*(broker) {
+        const topic = yield* scalableTopic(broker)
+        yield* (yield* Reader.make({ topic, start: "latest" })).seek("earliest")
+        const { subscriptions } = yield* Effect.promise(() => admin(broker.adminUrl).stats(topic.name))
+        assert.deepStrictEqual(new Set(Object.values(subscriptions).map(({ durable }) => durable)), new Set([false]))
       })
     )
 

@@ -37,7 +37,13 @@ export const claimOf = (name: string): Place => ({
   id: createHash("sha256").update(name).digest("hex").slice(0, 16)
 })
 
-export const isClaim = (subscription: string): boolean => /-name-claim-[0-9a-f]{16}$/.test(subscription)
+/** The word "temporary" tells such a name from an application's, like `front-end-20260101`. */
+export const temporaryName = (subscription: string, { id, purpose }: Place): string =>
+  `${subscription}-${purpose}-${id ?? `temporary-${randomUUID().slice(0, 8)}`}`
+
+/** Whether a subscription has a `temporaryName`, to which a session may have added its generation. */
+export const isTemporary = (subscription: string): boolean =>
+  /-name-claim-[0-9a-f]{16}$|-[a-z]+-temporary-[0-9a-f]{8}(-\d+)?$/.test(subscription)
 
 interface Listener {
   readonly onMessage?: ConsumerHandler["reader"]["onMessage"]
@@ -51,9 +57,10 @@ const { CommandAck, CommandSubscribe } = pulsar.proto
 /** Subscribes until the scope closes, and grants no permits. */
 export const subscribeTemporarily = Effect.fnUntraced(function*(
   { connection, nextConsumerId, subscription, topic }: Asker,
-  { from, id = randomUUID().slice(0, 8), purpose, readCompacted }: Place,
+  place: Place,
   { onEndOfTopic = constVoid, onLost = constVoid, onMessage = constVoid, onReadEnd = constVoid }: Listener = {}
 ) {
+  const { from, readCompacted } = place
   const consumerId = nextConsumerId()
   const onConnectionLost = (error: PulsarError.PulsarError) => onLost(new Unknown(error))
   const onClosed = () =>
@@ -86,7 +93,7 @@ export const subscribeTemporarily = Effect.fnUntraced(function*(
       consumerId,
       readCompacted,
       startMessageId: from && entryToProto(from),
-      subscription: `${subscription}-${purpose}-${id}`,
+      subscription: temporaryName(subscription, place),
       subType: CommandSubscribe.SubType.Exclusive,
       durable: false,
       forceTopicCreation: false,

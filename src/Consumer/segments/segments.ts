@@ -10,9 +10,9 @@ import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
 import type * as Scope from "effect/Scope"
 import * as Semaphore from "effect/Semaphore"
-import { randomUUID } from "node:crypto"
 import { isTopicFull, isTopicNotFound } from "../../Client/connection/serverError.ts"
 import { lastEntryBefore } from "../../Client/inquiry/storedEntries.ts"
+import { temporaryName } from "../../Client/inquiry/temporarySubscription.ts"
 import { partOfSegment } from "../../Client/parts.ts"
 import type { Layout, Segment } from "../../Client/segments/layout.ts"
 import type { LayoutWatch } from "../../Client/segments/layoutWatch.ts"
@@ -151,7 +151,7 @@ export class Segments {
   /** Where the messages from a time on begin, on each segment that there is now. Later segments have only later messages. */
   positionsAt(time: TopicPosition.PublishTime, deadline: Deadline): Effect.Effect<Plan.From, PulsarError> {
     const { current } = this.layout
-    const subscription = `${this.deps.subscription}-${randomUUID().slice(0, 8)}`
+    const subscription = temporaryName(this.deps.subscription, { purpose: "time" })
     const find = Effect.fnUntraced({ self: this }, function*(segment: Segment) {
       const opening = {
         ...this.openingOf(segment, deadline, true),
