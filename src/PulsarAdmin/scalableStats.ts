@@ -16,10 +16,14 @@ import { concurrency, decode, type Rest } from "./rest.ts"
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** These statistics don't say which subscriptions are durable. Readers have such names in this client and in Java. */
-const readerName = /-[0-9a-f]{8}-[0-9a-f]$|(^|-)reader-[0-9a-f]{10}$/
-/** A seek, or the end of a view's load, adds a suffix. With other prefixes, too many names of applications would match. */
-const renamedReader = /^(reader|table-view|effect-pulsar)-[0-9a-f]{8}-[0-9a-f]-[0-9a-z]+$/
+/** The default names of readers, in this client and in Java. A seek, or the end of a view's load, adds a suffix. */
+const readerName = /^(reader|table-view|effect-pulsar)-[0-9a-f]{8}-[0-9a-f](-\d+|-live)?$|(^|-)reader-[0-9a-f]{10}$/
+/** A reader's name with a chosen prefix. An application's `billing-20260101-1` has the same form. */
+const prefixedReaderName = /-[0-9a-f]{8}-[0-9a-f]$/
+
+/** These statistics don't say which subscriptions are durable. One that isn't ends with its last consumer. */
+const isDurable = (name: string, hasConsumers: boolean): boolean =>
+  !readerName.test(name) && !(hasConsumers && prefixedReaderName.test(name))
 
 const timesOf = ({ lastAckedTime, lastConsumedTime }: Fields) => ({
   lastAckedTimestamp: Date.parse(String(lastAckedTime)) || 0,
@@ -92,7 +96,7 @@ export const scalableStatsOf = Effect.fnUntraced(function*(
       // The controller lists each consumer once, but also those that have left and still hold their share.
       const attached = new Set(own.consumers.map(({ consumerName }) => consumerName))
       const consumers = sum.consumers.filter(({ consumerName }) => attached.has(consumerName))
-      return { ...sum, ...own, consumers, durable: !readerName.test(name) && !renamedReader.test(name) }
+      return { ...sum, ...own, consumers, durable: isDurable(name, attached.size > 0) }
     }),
     partitions,
     missingPartitions,

@@ -7,6 +7,7 @@ import { Consumer, Producer, PulsarClient, Reader, type Topic } from "../../src/
 import { eventually } from "../conformance/support.ts"
 import { admin } from "../pulsar/admin.ts"
 import { tap } from "../Transaction/tap.ts"
+import { adminOf, sendEntries } from "./admin.ts"
 import type { ScalableBroker } from "./broker.ts"
 import { assertWhole, byKey, keyed, scalableTopic, type Suite, testsOn } from "./support.ts"
 
@@ -126,6 +127,24 @@ export const members: Suite = (title, getBroker) =>
         })
       )
     }
+
+    test(
+      "a durable subscription with a name like the client's own is reported, and keeps its backlog",
+      Effect.fnUntraced(function*(broker) {
+        const topic = yield* scalableTopic(broker)
+        const { subscriptions, topics } = yield* adminOf(broker)
+        const names = ["orders-backfill-temporary-20260101", "reader-20260101-1-prod", "billing-20260101-1"]
+        const create = Effect.forEach(names, (name) => subscriptions.create(topic.name, name, { at: "latest" }))
+        yield* create
+        yield* sendEntries(topic, keyed(3))
+        yield* create
+        const stats = (yield* topics.stats(topic.name)).subscriptions
+        assert.deepStrictEqual(
+          names.map((name) => [stats[name]?.durable, stats[name]?.msgBacklog]),
+          names.map(() => [true, 3])
+        )
+      })
+    )
 
     test(
       "the admin client knows a reader after its seek",

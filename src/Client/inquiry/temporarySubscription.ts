@@ -37,13 +37,13 @@ export const claimOf = (name: string): Place => ({
   id: createHash("sha256").update(name).digest("hex").slice(0, 16)
 })
 
-/** The word "temporary" tells such a name from an application's, like `front-end-20260101`. */
+/** The admin client hides these names, so they have words that no application would choose. */
 export const temporaryName = (subscription: string, { id, purpose }: Place): string =>
-  `${subscription}-${purpose}-${id ?? `temporary-${randomUUID().slice(0, 8)}`}`
+  `${subscription}-${purpose}-${id ?? `effect-pulsar-temporary-${randomUUID().slice(0, 8)}`}`
 
 /** Whether a subscription has a `temporaryName`, to which a session may have added its generation. */
 export const isTemporary = (subscription: string): boolean =>
-  /-name-claim-[0-9a-f]{16}$|-[a-z]+-temporary-[0-9a-f]{8}(-\d+)?$/.test(subscription)
+  /-name-claim-[0-9a-f]{16}$|-effect-pulsar-temporary-[0-9a-f]{8}(-\d+)?$/.test(subscription)
 
 interface Listener {
   readonly onMessage?: ConsumerHandler["reader"]["onMessage"]
