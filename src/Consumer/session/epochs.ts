@@ -27,6 +27,7 @@ interface Deps {
   readonly shared: SharedChunks | undefined
   readonly delivered: DeliveryList
   readonly stats: ReceiveStats
+  readonly onRedelivery: () => void
 }
 
 export class Epochs extends SessionComponent<Deps> {
@@ -64,6 +65,8 @@ export class Epochs extends SessionComponent<Deps> {
     const { ackSender, entryReader, position, position: { cursor }, redelivery, subscription } = this.deps
     const { connection } = subscription
     if (!this.settings.isPersistent) return
+    // The broker's backlog lacks these entries, so the topic may have ended without them.
+    if (subscription.isActive && cursor.isBeforeStart(cursor.passedEntries)) this.deps.onRedelivery()
     if (connection === undefined) return this.redeliverAfterReconnect()
     if (this.settings.singleActive) return position.passesUnsettled ? this.goBack(connection) : this.resubscribe()
     ackSender.flush()

@@ -192,7 +192,8 @@ class WiredSession implements ConsumerSession {
       entryReader,
       redelivery,
       shared,
-      stats
+      stats,
+      onRedelivery: () => this.end.onRedelivery?.()
     })
     const end = this.end = settings.endsWithSeal === true
       ? new Seal(core, { ackSender, buffer, chunks, onEnded, redelivery, stats })

@@ -53,11 +53,17 @@ export abstract class EndWatch<Deps = unknown> extends SessionComponent<EndDeps 
     const { buffer, onEnded, position, position: { movedAt }, redelivery, subscription } = this.deps
     const { lastConnection } = subscription
     return Effect.ignore(Effect.gen({ self: this }, function*() {
-      const connection = yield* subscription.positioned
-      // Another connection may lead to another cluster, where the topic goes on.
-      if (this.isReached || connection !== lastConnection) return
-      const result = yield* this.examine(connection)
-      if (result === "goesOn" || movedAt !== position.movedAt || this.isReached) return
+      let epoch: number
+      let result: "goesOn" | "ended" | PulsarError
+      // An answer holds for one subscribe. The next one may have gone back for a nacked message.
+      do {
+        const connection = yield* subscription.positioned
+        // Another connection may lead to another cluster, where the topic goes on.
+        if (this.isReached || connection !== lastConnection) return
+        epoch = position.epoch
+        result = yield* this.examine(connection)
+        if (result === "goesOn" || movedAt !== position.movedAt || this.isReached) return
+      } while (epoch !== position.epoch)
       // The backlog of a non-durable subscription lacks the nacked messages from before its last subscribe.
       if (position.passesUnsettled && redelivery.hasNacks) return
       this.reachedAt = movedAt
