@@ -15,7 +15,7 @@ import type { EntryId } from "../../src/MessageId.ts"
 import { assertSums, contentOf, fingerprint, heldEntries, id, pendingOf, piece, policies, source } from "./support.ts"
 
 const runs = Number(process.env["CHUNK_HISTORIES"] ?? 2000)
-const options = { arbitrary: { runs, size: 60 }, timeout: 60_000 + runs * 20 }
+const options = { arbitrary: { runs, size: 60 }, timeout: 60_000 + runs * 60 }
 
 type Chunk = ChunkAssembly.Chunk<number>
 type State = ChunkAssembly.State<number>

@@ -40,7 +40,8 @@ export const runWith = async (
 ): Promise<string> => {
   const { exit, output } = launch(cwd, command, variables)
   if (await exit !== 0) throw new Error(`${command.join(" ")} has failed:\n${output.stdout}${output.stderr}`)
-  return output.stdout.trim()
+  // On a busy machine the client rightly gives this warning, which says nothing about the installation.
+  return output.stdout.replace(/^.*pulsar_code: ["']event_loop_blocked["'].*\n/gm, "").trim()
 }
 
 /** Starts a program that runs until it is stopped, or until the test ends. */
