@@ -3,6 +3,7 @@ import { inject } from "vitest"
 import { admin } from "../pulsar/admin.ts"
 import { ofPulsar } from "./broker.ts"
 import { continuity } from "./continuity.ts"
+import { nonDurable } from "./nonDurable.ts"
 import { oldTopics } from "./oldTopics.ts"
 
 const given = inject("broker")
@@ -12,5 +13,6 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   const broker = ofPulsar(given.serviceUrl, given.adminUrl)
   const api = admin(given.adminUrl)
   continuity("continuity on Pulsar", () => broker, () => api)
+  nonDurable("non-durable redelivery on Pulsar", () => broker)
   oldTopics("old topics on Pulsar", () => broker, () => api)
 })

@@ -4,6 +4,7 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { admin } from "../pulsar/admin.ts"
 import { ofTestBroker } from "./broker.ts"
 import { continuity } from "./continuity.ts"
+import { nonDurable } from "./nonDurable.ts"
 import { oldTopics } from "./oldTopics.ts"
 
 const scope = Scope.makeUnsafe()
@@ -15,4 +16,5 @@ beforeAll(async () => {
 afterAll(() => Effect.runPromise(Scope.close(scope, Exit.void)))
 
 continuity("continuity on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
+nonDurable("non-durable redelivery on the TestBroker", () => ofTestBroker(broker))
 oldTopics("old topics on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))

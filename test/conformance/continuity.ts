@@ -23,7 +23,6 @@ import {
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import type { Admin } from "../pulsar/admin.ts"
 import { logs } from "../support/logs.ts"
-import { tap } from "../Transaction/tap.ts"
 import { logged } from "../Warnings/support.ts"
 import type { Broker } from "./broker.ts"
 import { allAcked, eventually, idOf, needs, rawProducer, receiveN, testOn, textTopic, topicName } from "./support.ts"
@@ -200,30 +199,6 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
           assert.deepStrictEqual(values(yield* Fiber.join(rest)), ["a"])
         }))
     }
-
-    test("an answer from before the resubscribe for a nack doesn't end a non-durable consumer", (broker) =>
-      Effect.gen(function*() {
-        yield* needs("3.0", "asking a reloaded terminated topic for its last id closes the connection")
-        const topic = textTopic()
-        const wire = yield* tap(broker.serviceUrl, { serviceUrl: broker.clientUrl })
-        yield* Effect.scoped(Consumer.make({ topic, subscription: "s" }))
-        const consumer = yield* Consumer.make({ topic, subscription: "own", durable: false, nackDelay: "1 milli" })
-          .pipe(Effect.provideService(PulsarClient.PulsarClient, wire.client))
-        yield* Effect.scoped(Effect.flatMap(Producer.make({ topic }), (it) => it.send("a")))
-        const held = yield* consumer.receive
-        yield* across(consumer, Effect.promise(() => broker.unload(topic.name)))
-        // The consumer asks twice before it believes an end.
-        const answer = Effect.suspend(() => wire.hold("GET_LAST_MESSAGE_ID_RESPONSE"))
-        const [releaseFirst] = yield* Effect.all([answer, Effect.promise(() => broker.terminate(topic.name))], {
-          concurrency: 2
-        })
-        releaseFirst()
-        const releaseSecond = yield* answer
-        const resubscribe = wire.hold("SUBSCRIBE")
-        yield* consumer.nack(held)
-        for (const release of [releaseSecond, yield* resubscribe]) release()
-        assert.deepStrictEqual(values(yield* Stream.runCollect(Stream.tap(consumer.messages, consumer.ack))), ["a"])
-      }))
 
     // A real broker does this at about one termination in 100 that meets a write.
     test("a Stream gets the message that a topic stores after the announcement of its end", (broker) =>

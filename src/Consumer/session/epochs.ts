@@ -33,6 +33,12 @@ interface Deps {
 export class Epochs extends SessionComponent<Deps> {
   /** Whether a redelivery of all messages was requested while a SEEK was in flight. */
   private isRedeliveryDeferred = false
+  private pendingGoBacks = 0
+
+  /** Whether a non-durable subscription is asking the broker how far to go back. */
+  get isGoingBack(): boolean {
+    return this.pendingGoBacks > 0
+  }
 
   /** Starts a new epoch. Drops and returns the undelivered messages, and frees their permits. */
   begin(hasMoved = this.deps.buffer.hasMoved): ReadonlyArray<Undecoded> {
@@ -113,7 +119,9 @@ export class Epochs extends SessionComponent<Deps> {
   private goBack(connection: Connection): void {
     const { ackSender, delivered, position, position: { cursor, movedAt }, subscription, timers } = this.deps
     ackSender.flush()
+    this.pendingGoBacks++
     timers.runUntilStopped(Effect.map(Effect.result(askTwice(subscription.last(connection))), (answer) => {
+      this.pendingGoBacks--
       if (position.movedAt !== movedAt) return
       if (subscription.connection !== connection || connection.lost !== undefined) return this.redeliverAfterReconnect()
       const reported = answer._tag === "Success" ? answer.success.mark : undefined
@@ -146,7 +154,10 @@ export class Epochs extends SessionComponent<Deps> {
     }
     ackSender.flush()
     // An inactive Failover consumer need not resubscribe, because the active consumer gets all messages.
-    if (!subscription.isActive) return void this.begin()
+    if (!subscription.isActive) {
+      if (cursor.wantedBeforeStart.length > 0) redelivery.onOutOfReach()
+      return void this.begin()
+    }
     subscription.leave()
     this.startOver(earlier)
     // The reader goes back for the first chunks of a message. Drop the pending acknowledgements, because they may cover those

@@ -196,12 +196,22 @@ class WiredSession implements ConsumerSession {
       onRedelivery: () => this.end.onRedelivery?.()
     })
     const end = this.end = settings.endsWithSeal === true
-      ? new Seal(core, { ackSender, buffer, chunks, onEnded, redelivery, stats })
-      : new Termination(core, { buffer, entryReader, onEnded, pause, queue, redelivery })
+      ? new Seal(core, { ackSender, buffer, chunks, epochs, onEnded, redelivery, stats })
+      : new Termination(core, { buffer, entryReader, epochs, onEnded, pause, queue, redelivery })
     const seeking = this.seeking = new Repositioning(core, { ackSender, buffer, clock, delivered, epochs, shared })
     const events = new BrokerEvents(core, { ackSender, buffer, end, entryReader, epochs, lookup, onActive })
     const watchers = [schemas, silence, end, shared, reader]
-    const subscribing = new Subscribing(core, { ackSender, acks, buffer, epochs, events, onReset, seeking, watchers })
+    const subscribing = new Subscribing(core, {
+      ackSender,
+      acks,
+      buffer,
+      epochs,
+      events,
+      onReset,
+      redelivery,
+      seeking,
+      watchers
+    })
 
     this.attach = (connection, time) => subscribing.attach(connection, time)
     this.inquiry = new PositionQuestions(core, { ackSender, buffer, end, entryReader })

@@ -15,6 +15,7 @@ import type { AckSender } from "./acknowledging/ackSender.ts"
 import type { BrokerEvents } from "./brokerEvents.ts"
 import type { Epochs } from "./epochs.ts"
 import type { SessionBuffer } from "./flow/sessionBuffer.ts"
+import type { Redelivery } from "./redelivering/redelivery.ts"
 import type { Repositioning } from "./repositioning.ts"
 import { SessionComponent } from "./sessionComponent.ts"
 import type { Acknowledgements } from "./settling/acknowledgements.ts"
@@ -25,6 +26,7 @@ interface Deps {
   readonly ackSender: AckSender
   readonly acks: Acknowledgements
   readonly epochs: Epochs
+  readonly redelivery: Redelivery
   readonly seeking: Repositioning
   readonly events: BrokerEvents
   /** The components that begin anew with each subscribe. */
@@ -109,7 +111,7 @@ export class Subscribing extends SessionComponent<Deps> {
 
   /** Acts on the verdicts of `Continuity` and `LostCursor`. Returns false if the session must subscribe again. */
   private accept(connection: Connection, from: EntryId | undefined, answer: Last | undefined): boolean {
-    const { acks, onReset, position, seeking, subscription, subscription: { wasCutOff } } = this.deps
+    const { acks, onReset, position, redelivery, seeking, subscription, subscription: { wasCutOff } } = this.deps
     const { serverVersion } = connection
     const mark = answer?.mark
     subscription.wasCutOff = false
@@ -129,6 +131,8 @@ export class Subscribing extends SessionComponent<Deps> {
     }
     const cursor = position.lostCursor.judge(from, mark)
     position.reader?.onLocated({ verdict, cursor, from, mark, wasCutOff, serverVersion })
-    return cursor !== "old"
+    if (cursor === "old") return false
+    if (mark !== undefined && position.cursor.missesWanted(mark)) redelivery.onOutOfReach()
+    return true
   }
 }

@@ -88,16 +88,19 @@ export class AckSender extends SessionComponent {
       if (!hasSkipped) this.duplicates.onDone(entries)
       return undefined
     }
+    const { position } = this.deps
+    if (position.passesUnsettled) position.cursor.onAcknowledged(entries)
     this.unconfirmed.add(entries)
     return this.schedule()
   }
 
   /**
    * Acknowledges entries that the broker had to send although they are before the session's position. On a non-durable consumer
-   * the application may still hold an earlier delivery of them, and must settle it itself.
+   * the application may still hold an earlier delivery of them, so only its own acknowledgements are repeated.
    */
   addDropped(entries: ReadonlyArray<MessageId.EntryId>): void {
-    if (!this.deps.position.passesUnsettled) this.addEntries(entries)
+    const { cursor, passesUnsettled } = this.deps.position
+    if (!passesUnsettled || cursor.wereAcknowledged(entries)) this.addEntries(entries)
   }
 
   /** Acknowledges unreadable entries at once, with a validation error. */

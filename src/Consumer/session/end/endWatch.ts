@@ -6,6 +6,7 @@ import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import { isEntry } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 import type { PulsarError } from "../../../PulsarError.ts"
+import type { Epochs } from "../epochs.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { TopicEnd, Wanted } from "../interfaces.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
@@ -13,6 +14,7 @@ import { SessionComponent } from "../sessionComponent.ts"
 
 export interface EndDeps {
   readonly redelivery: Redelivery
+  readonly epochs: Epochs
   readonly buffer: SessionBuffer
   readonly onEnded: () => void
 }
@@ -50,12 +52,12 @@ export abstract class EndWatch<Deps = unknown> extends SessionComponent<EndDeps 
 
   /** Reaches the end if the broker confirms it. Otherwise it announces the end again, after an acknowledgement or a reconnect. */
   protected confirm(): Effect.Effect<void> {
-    const { buffer, onEnded, position, position: { movedAt }, redelivery, subscription } = this.deps
+    const { buffer, epochs, onEnded, position, position: { movedAt }, redelivery, subscription } = this.deps
     const { lastConnection } = subscription
     return Effect.ignore(Effect.gen({ self: this }, function*() {
       let epoch: number
       let result: "goesOn" | "ended" | PulsarError
-      // An answer holds for one subscribe. The next one may have gone back for a nacked message.
+      // An answer holds for one subscribe. The next one may go back for a redelivery.
       do {
         const connection = yield* subscription.positioned
         // Another connection may lead to another cluster, where the topic goes on.
@@ -63,7 +65,7 @@ export abstract class EndWatch<Deps = unknown> extends SessionComponent<EndDeps 
         epoch = position.epoch
         result = yield* this.examine(connection)
         if (result === "goesOn" || movedAt !== position.movedAt || this.isReached) return
-      } while (epoch !== position.epoch)
+      } while (epoch !== position.epoch || epochs.isGoingBack)
       // The backlog of a non-durable subscription lacks the nacked messages from before its last subscribe.
       if (position.passesUnsettled && redelivery.hasNacks) return
       this.reachedAt = movedAt

@@ -31,7 +31,7 @@ export interface Forgotten {
   readonly received: { readonly entries: ReadonlyArray<EntryId> }
 }
 
-/** The most ranges of delivered entries to remember on a Shared or Key_Shared subscription. */
+/** The most ranges to remember of delivered entries, and of acknowledged ones. */
 const maxRuns = 4000
 /** The most passed entries to remember, so that an application that never acknowledges can't fill the memory. */
 const maxPassed = 10_000
@@ -65,6 +65,8 @@ export class Cursor {
    */
   private delivered = EntrySet.empty
   private deliveredBefore = EntrySet.empty
+  /** The acknowledged entries. A new cursor that goes back for an earlier entry has forgotten them. */
+  private acknowledged = EntrySet.empty
 
   constructor(kind: PositionKind, isShared = false) {
     this.isLocal = kind === "nonDurable"
@@ -82,7 +84,7 @@ export class Cursor {
     this.from = place?.from
     this.isFromEarliest = place !== undefined && compareEntries(place.from, earliest) === 0
     this.arrived = undefined
-    this.delivered = this.deliveredBefore = EntrySet.empty
+    this.delivered = this.deliveredBefore = this.acknowledged = EntrySet.empty
     this.wanted.clear()
     this.passed.clear()
   }
@@ -173,6 +175,22 @@ export class Cursor {
 
   get passedEntries(): ReadonlyArray<EntryId> {
     return [...this.passed.values()]
+  }
+
+  /** Whether the last subscribe went back for a passed entry, and the broker's mark-delete position is still past it. */
+  missesWanted(mark: EntryId): boolean {
+    return !isEnd(mark) &&
+      this.passedEntries.some((entry) =>
+        this.isWanted([entry]) && !this.isBeforeStart([entry]) && comparePositions(entry, mark) <= 0
+      )
+  }
+
+  onAcknowledged(entries: ReadonlyArray<EntryId>): void {
+    this.acknowledged = EntrySet.atMost(EntrySet.addAll(this.acknowledged, entries), maxRuns)
+  }
+
+  wereAcknowledged(entries: ReadonlyArray<EntryId>): boolean {
+    return entries.every((entry) => EntrySet.has(this.acknowledged, entry))
   }
 
   /** Records that these entries no longer await redelivery. */

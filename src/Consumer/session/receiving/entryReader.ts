@@ -226,9 +226,10 @@ export class EntryReader extends SessionComponent<Deps> {
       received,
       messages.success,
       (i) => position.cursor.isDropped(received.entries, i),
-      // A non-durable consumer drops messages that it delivered before a resubscribe. Don't count those as acknowledged,
-      // because the application may still nack them.
-      !position.passesUnsettled || !session.acks.mayRepeat(received)
+      // A non-durable consumer drops messages that it delivered before a resubscribe. Don't count those as acknowledged
+      // while the application may still nack them.
+      !position.passesUnsettled || !session.acks.mayRepeat(received) ||
+        position.cursor.wereAcknowledged(received.entries)
     )
     if (batchSize > 1) forbidTransfer(body.success.buffer)
     buffer.addBatch(new QueuedBatch(received, messages.success, wanted, weight - payload.length))

@@ -2,6 +2,7 @@
  * Gets single messages redelivered: nacked ones, those past their ack timeout, and the chunks of incomplete ones.
  * `epochs.ts` redelivers everything at once.
  */
+import * as Effect from "effect/Effect"
 import { type EntryId, lastOf, type MessageId } from "../../../MessageId.ts"
 import type { LetterWriter } from "../../deadLetter/writer.ts"
 import {
@@ -172,8 +173,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     // The broker takes an empty list as a request for all messages.
     if (entries.length === 0 || !this.settings.isPersistent) return
     cursor.want(entries)
-    // Without a connection, send nothing: the broker redelivers the entries after the next subscribe.
-    if (connection === undefined) return
+    if (connection === undefined) return this.redeliverAfterSubscribe(entries)
     // Resubscribe if the broker can't redeliver single entries: on Exclusive and Failover, or if they are before the position
     // at which a non-durable subscription was recreated.
     if (this.settings.singleActive || cursor.isBeforeStart(entries)) return this.deps.resubscribeBetweenMessages()
@@ -181,6 +181,23 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     ackSender.flush()
     ackSender.duplicates.onAsked(entries)
     subscription.redeliver(connection, entries)
+  }
+
+  /** The next subscribe brings the entries by itself, unless it is non-durable and already in flight with a later start. */
+  private redeliverAfterSubscribe(entries: ReadonlyArray<EntryId>): void {
+    const { position: { cursor, passesUnsettled }, subscription, timers } = this.deps
+    if (!passesUnsettled || !cursor.isBeforeStart(entries)) return
+    const again = Effect.map(subscription.positioned, () => this.redeliver(cursor.wantedBeforeStart))
+    timers.runUntilStopped(Effect.ignore(Effect.andThen(Effect.yieldNow, again)))
+  }
+
+  /** Called when a non-durable subscription could not go back to a message from before its last reconnect. */
+  onOutOfReach(): void {
+    this.warn(
+      "redelivery_failed",
+      "could not request redelivery of a message from before a reconnect, because the broker keeps the cursor past it, " +
+        "as it does while another consumer is connected; use a durable subscription"
+    )
   }
 
   /** Called when a transaction has sent acknowledgements for these messages, and has then not committed. */
