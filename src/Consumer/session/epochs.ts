@@ -35,9 +35,9 @@ export class Epochs extends SessionComponent<Deps> {
   private isRedeliveryDeferred = false
   private pendingGoBacks = 0
 
-  /** Whether a non-durable subscription is asking the broker how far to go back. */
-  get isGoingBack(): boolean {
-    return this.pendingGoBacks > 0
+  /** Whether an epoch is the current one, and no non-durable subscription is asking the broker how far to go back from it. */
+  isLasting(epoch: number): boolean {
+    return epoch === this.deps.position.epoch && this.pendingGoBacks === 0
   }
 
   /** Starts a new epoch. Drops and returns the undelivered messages, and frees their permits. */
@@ -104,11 +104,10 @@ export class Epochs extends SessionComponent<Deps> {
   }
 
   private redeliverAfterReconnect(): void {
-    const { position, position: { movedAt }, subscription, timers } = this.deps
+    const { position, position: { movedAt }, subscription } = this.deps
     if (position.passesUnsettled) {
       // A non-durable subscription resumes after the messages that the application holds, so the request must outlast the outage.
-      const again = Effect.map(subscription.positioned, () => position.movedAt === movedAt && this.redeliverAll())
-      timers.runUntilStopped(Effect.ignore(Effect.andThen(Effect.yieldNow, again)))
+      subscription.whenPositioned(() => position.movedAt === movedAt && this.redeliverAll())
     } else if (this.settings.singleActive) {
       // The next subscribe brings everything again. The queued messages would overtake the earlier ones until then.
       this.startOver()

@@ -146,6 +146,7 @@ class WiredSession implements ConsumerSession {
       needsSettling: settings.isPersistent && reader === undefined,
       isCovered: (entry) => ackSender.duplicates.isDone(entry)
     })
+    const onRedelivery = () => this.end.onRedelivery?.()
     const redelivery = this.redelivery = new Redelivery(core, {
       ackSender,
       delivered,
@@ -155,7 +156,7 @@ class WiredSession implements ConsumerSession {
       holdMillis: assembler.options.config.expireIncompleteAfter,
       redeliverAll: () => this.epochs.redeliverAll(),
       resubscribeBetweenMessages: () => this.epochs.resubscribeBetweenMessages(),
-      onRedelivery: () => this.end.onRedelivery?.()
+      onRedelivery
     })
     this.chunks = new ChunkReceiver(core, {
       ackSender,
@@ -193,7 +194,7 @@ class WiredSession implements ConsumerSession {
       redelivery,
       shared,
       stats,
-      onRedelivery: () => this.end.onRedelivery?.()
+      onRedelivery
     })
     const end = this.end = settings.endsWithSeal === true
       ? new Seal(core, { ackSender, buffer, chunks, epochs, onEnded, redelivery, stats })

@@ -109,6 +109,7 @@ export class Subscription extends Component<Deps> {
   private epoch = 0
   /** Set while a SEEK is in flight, and completed by its answer. */
   private seekAnswered: Completion | undefined
+  private readonly awaitingPosition = new Set<() => void>()
 
   get connection(): Connection | undefined {
     return this.sessionState.connection
@@ -135,6 +136,17 @@ export class Subscription extends Component<Deps> {
         ? Effect.succeed(connection)
         : Effect.andThen(this.seekAnswered.await, this.positioned))
   )
+
+  /** Calls a function after {@link positioned}, and never inside this call. A function that already waits is called once. */
+  whenPositioned(action: () => void): void {
+    if (this.awaitingPosition.has(action)) return
+    this.awaitingPosition.add(action)
+    const later = Effect.map(this.positioned, () => {
+      this.awaitingPosition.delete(action)
+      action()
+    })
+    this.deps.timers.runUntilStopped(Effect.ignore(Effect.andThen(Effect.yieldNow, later)))
+  }
 
   /**
    * Sends a request on the session's connection, and resends it if the connection is lost before the answer. A broker that

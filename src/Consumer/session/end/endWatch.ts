@@ -65,7 +65,7 @@ export abstract class EndWatch<Deps = unknown> extends SessionComponent<EndDeps 
         epoch = position.epoch
         result = yield* this.examine(connection)
         if (result === "goesOn" || movedAt !== position.movedAt || this.isReached) return
-      } while (epoch !== position.epoch || epochs.isGoingBack)
+      } while (!epochs.isLasting(epoch))
       // The backlog of a non-durable subscription lacks the nacked messages from before its last subscribe.
       if (position.passesUnsettled && redelivery.hasNacks) return
       this.reachedAt = movedAt

@@ -169,7 +169,7 @@ export class Termination extends EndWatch<Deps> {
 
   isReadToEnd(heldEntries: number | "uncounted"): Effect.Effect<boolean> {
     return Effect.gen({ self: this }, function*() {
-      const { buffer, entryReader, position, position: { epoch }, redelivery, subscription } = this.deps
+      const { buffer, entryReader, epochs, position, position: { epoch }, redelivery, subscription } = this.deps
       const { connection } = subscription
       if (connection === undefined || !this.settings.isPersistent) return false
       const hasAll = heldEntries === "uncounted"
@@ -186,7 +186,7 @@ export class Termination extends EndWatch<Deps> {
         return false
       }
       this.error = yield* errorAtEnd(connection, this.settings.topic)
-      return (yield* hasAll) && epoch === position.epoch && !redelivery.hasNacks
+      return (yield* hasAll) && epochs.isLasting(epoch) && !redelivery.hasNacks
     }).pipe(Effect.orElseSucceed(() => false))
   }
 }

@@ -66,7 +66,7 @@ export class Cursor {
   private delivered = EntrySet.empty
   private deliveredBefore = EntrySet.empty
   /** The acknowledged entries. A new cursor that goes back for an earlier entry has forgotten them. */
-  private acknowledged = EntrySet.empty
+  private acknowledged = EntrySet.makeMutable()
 
   constructor(kind: PositionKind, isShared = false) {
     this.isLocal = kind === "nonDurable"
@@ -84,7 +84,8 @@ export class Cursor {
     this.from = place?.from
     this.isFromEarliest = place !== undefined && compareEntries(place.from, earliest) === 0
     this.arrived = undefined
-    this.delivered = this.deliveredBefore = this.acknowledged = EntrySet.empty
+    this.delivered = this.deliveredBefore = EntrySet.empty
+    this.acknowledged = EntrySet.makeMutable()
     this.wanted.clear()
     this.passed.clear()
   }
@@ -186,7 +187,9 @@ export class Cursor {
   }
 
   onAcknowledged(entries: ReadonlyArray<EntryId>): void {
-    this.acknowledged = EntrySet.atMost(EntrySet.addAll(this.acknowledged, entries), maxRuns)
+    EntrySet.addInPlace(this.acknowledged, entries)
+    if (this.acknowledged.runs.length <= maxRuns) return
+    this.acknowledged = EntrySet.makeMutable(EntrySet.atMost(this.acknowledged, maxRuns))
   }
 
   wereAcknowledged(entries: ReadonlyArray<EntryId>): boolean {

@@ -2,7 +2,6 @@
  * Gets single messages redelivered: nacked ones, those past their ack timeout, and the chunks of incomplete ones.
  * `epochs.ts` redelivers everything at once.
  */
-import * as Effect from "effect/Effect"
 import { type EntryId, lastOf, type MessageId } from "../../../MessageId.ts"
 import type { LetterWriter } from "../../deadLetter/writer.ts"
 import {
@@ -185,11 +184,11 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
 
   /** The next subscribe brings the entries by itself, unless it is non-durable and already in flight with a later start. */
   private redeliverAfterSubscribe(entries: ReadonlyArray<EntryId>): void {
-    const { position: { cursor, passesUnsettled }, subscription, timers } = this.deps
-    if (!passesUnsettled || !cursor.isBeforeStart(entries)) return
-    const again = Effect.map(subscription.positioned, () => this.redeliver(cursor.wantedBeforeStart))
-    timers.runUntilStopped(Effect.ignore(Effect.andThen(Effect.yieldNow, again)))
+    const { position: { cursor, passesUnsettled }, subscription } = this.deps
+    if (passesUnsettled && cursor.isBeforeStart(entries)) subscription.whenPositioned(this.redeliverBeforeStart)
   }
+
+  private readonly redeliverBeforeStart = (): void => this.redeliver(this.deps.position.cursor.wantedBeforeStart)
 
   /** Called when a non-durable subscription could not go back to a message from before its last reconnect. */
   onOutOfReach(): void {
