@@ -24,7 +24,7 @@ export const common = {
   // Node loads the sources itself, which is faster than through Vite.
   experimental: { viteModuleRunner: false, nodeLoader: false },
   execArgv: ["--import", "./scripts/from-sources.ts"],
-  setupFiles: ["test/support/properties.ts"],
+  setupFiles: ["test/support/assertions.ts", "test/support/properties.ts"],
   testTimeout: 60_000,
   hookTimeout: 60_000,
   maxConcurrency: 4,

@@ -46,9 +46,9 @@ export const suites: Readonly<Record<string, Suite>> = {
     ],
     env: { CLUSTER_LOAD: "full", FULL_SIZE: "1", TENANTS: "5000", DEFINITIONS: "500", DEFINITION_SEED: "1000" }
   },
-  "shop": { args: ["test:install", "--", "-t", "shop example"], env: { FULL_SIZE: "1" } },
+  "install": { args: ["test:install"], env: { FULL_SIZE: "1" } },
   "generated": {
-    args: ["test:unit", "--", "SharedChunks", "GeneratedCodecs", "Codec/Memory"],
+    args: ["test:unit", "--", "SharedChunks", "GeneratedCodecs", "KeptKeys", "Codec/Memory"],
     env: { DEPLOYS: "500", GENERATED_SCHEMAS: "3000", MEMORY_SHARES: "1,0.4,0.15,0.06,0.02" }
   },
   ...scripts("nightly", "released", "frames")

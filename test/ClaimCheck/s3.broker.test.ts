@@ -16,12 +16,24 @@ import { exec, run } from "../pulsar/cache.ts"
 import { adminRequest } from "../servers/s3.ts"
 import { noSeaweed, startSeaweed, weedProgram } from "../servers/seaweed.ts"
 import { logs } from "../support/logs.ts"
-import { isMissing } from "../support/skipping.ts"
+import { because, isMissing } from "../support/skipping.ts"
 import { contract, keyFor } from "./contract.ts"
 import { buckets, customerKeyHeaders } from "./s3Buckets.ts"
 import { faults } from "./s3Faults.ts"
 import { proxy, skippingClock, webPage } from "./s3Proxy.ts"
-import { clients, givenServer, keyOf, limitedStore, MiB, names, storeOf, suite, test, urlOf } from "./s3Suite.ts"
+import {
+  clients,
+  givenServer,
+  isFull,
+  keyOf,
+  limitedStore,
+  MiB,
+  names,
+  storeOf,
+  suite,
+  test,
+  urlOf
+} from "./s3Suite.ts"
 
 const broker = inject("broker")
 const until = <A, E, R>(ask: Effect.Effect<A, E, R>, holds: (value: A) => boolean) =>
@@ -261,7 +273,8 @@ describe.skipIf("missing" in broker || isMissing(givenServer?.name ?? weedProgra
     assert.notMatch(inspect(errors, { depth: 10 }), /hidden|Signature=/)
   })
 
-  it("the S3 store doesn't buffer a whole stream in memory", async () => {
+  const skipsLarge = because(!isFull, "it streams 200 MB; `npm run test:s3` runs it")
+  it.skipIf(skipsLarge)("the S3 store doesn't buffer a whole stream in memory", async () => {
     const program = join(import.meta.dirname, "bigStream.ts")
     const { stdout } = await run(process.execPath, [program, JSON.stringify(suite.server), broker.serviceUrl, "200e6"])
     const { growthMiB, isEqual } = JSON.parse(stdout)

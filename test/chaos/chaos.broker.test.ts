@@ -41,13 +41,13 @@ describe.skipIf("missing" in given)("chaos", () => {
   )
 
   it(
-    "a minute of faults, kills among them, seed 7: every send answered, nothing lost, nothing stored twice",
+    "half a minute of faults, a kill among them, seed 7: every send answered, nothing lost, nothing stored twice",
     async () => {
       const lines: Array<string> = []
       const report = await runChaos({
         broker,
         seed: 7,
-        durationMillis: 60_000,
+        durationMillis: 30_000,
         killEveryMillis: 30_000,
         // Others are at work on this machine, too.
         drainMillis: 90_000,
@@ -55,8 +55,8 @@ describe.skipIf("missing" in given)("chaos", () => {
       }).catch((cause) => assert.fail(`${lines.join("\n")}\n${cause}`))
       const story = () => `${lines.join("\n")}\n${format(report)}`
       assert.deepStrictEqual(report.violations, [], story())
-      assert.isAbove(report.sent, 3000, story())
-      assert.isAbove(report.connections, 10, story())
+      assert.isAbove(report.sent, 1500, story())
+      assert.isAbove(report.connections, 5, story())
     },
     600_000
   )

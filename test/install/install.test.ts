@@ -1,7 +1,8 @@
 /**
  * A new user's first ten minutes, in empty folders outside the checkout. These tests need the npm registry.
  *
- * One application installs a tarball and the newest Effect. Another one installs a git URL and the oldest Effect.
+ * One application installs a tarball and the newest Effect. Another one installs the oldest Effect, and with `FULL_SIZE=1` a git URL,
+ * for which npm installs all development tools and builds the package again.
  */
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect, Exit, Scope } from "effect"
@@ -34,7 +35,8 @@ import { shopPackages, testShop } from "./shop.ts"
 
 const root = join(import.meta.dirname, "../..")
 const home = mkdtempSync(join(tmpdir(), "effect-pulsar-install-"))
-const [fromTarball, fromGit, clone, tools] = ["tarball", "git", "clone", "tools"].map((name) => join(home, name))
+const [fromTarball, withOldest, clone, tools] = ["tarball", "oldest", "clone", "tools"].map((name) => join(home, name))
+const usesGit = Boolean(process.env["FULL_SIZE"])
 const tool = (name: string) => join(tools, "node_modules/.bin", name)
 const read = (...path: ReadonlyArray<string>) => readFileSync(join(...path), "utf8")
 const oldest = (range: string) => range.replace(/^\D+/, "")
@@ -63,10 +65,14 @@ const install = async (folder: string, packages: ReadonlyArray<string>, settings
   await run(folder, "npm", "install", ...packages)
 }
 
-const installTarball = async () => {
+const pack = async () => {
   await run(root, "npm", "pack", "--pack-destination", home)
+  return join(home, `effect-pulsar-${manifest.version}.tgz`)
+}
+
+const installNewest = async (source: string) => {
   await install(fromTarball, [
-    join(home, `effect-pulsar-${manifest.version}.tgz`),
+    source,
     "effect",
     "@effect/platform-node",
     "zod@4",
@@ -76,15 +82,20 @@ const installTarball = async () => {
 }
 
 /** The repository is made from the working tree, so the test sees changes that are not committed yet. */
-const installGitUrl = async () => {
+const makeGitUrl = async () => {
   const isSource = (path: string) =>
     path === root || !/^(node_modules|dist|site|tmp|\.git|\.cache)$/.test(basename(path))
   cpSync(root, clone, { recursive: true, filter: isSource })
   const git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false"]
   for (const args of [["init"], ["add", "."], ["commit", "-m", "Sources"]]) await run(clone, ...git, ...args)
+  return `git+${pathToFileURL(clone)}`
+}
+
+const installOldest = async (source: string) => {
   const { "@effect/platform-node": platform, effect } = manifest.peerDependencies
-  await install(fromGit, [
-    `git+${pathToFileURL(clone)}`,
+  await install(withOldest, [
+    "--prefer-offline",
+    source,
     `effect@${oldest(effect)}`,
     `@effect/platform-node@${oldest(platform)}`,
     `@effect/platform-node-shared@${oldest(platform)}`
@@ -120,7 +131,7 @@ const hasRegistry = Boolean(process.env["CI"]) ||
     .then(() => true, () => false)
 const isSkipped = [
   isMissing(hasRegistry, "installing the package needs the npm registry"),
-  isMissing(findProgram("git", []), "installing from a git URL needs git"),
+  usesGit && isMissing(findProgram("git", []), "installing from a git URL needs git"),
   lacksOpenssl()
 ].includes(true)
 // Vitest runs no hook of a file whose tests are all skipped.
@@ -131,7 +142,13 @@ let broker: TestBroker.TestBroker
 let caFile: string
 
 beforeAll(async () => {
-  const [files] = await Promise.all([makeTlsFiles(home), installTarball(), installGitUrl(), installTools()])
+  const tarball = pack()
+  const [files] = await Promise.all([
+    makeTlsFiles(home),
+    tarball.then(installNewest),
+    (usesGit ? makeGitUrl() : tarball).then(installOldest),
+    installTools()
+  ])
   const tls = { cert: read(files.serverCertFile), key: read(files.serverKeyFile) }
   caFile = files.caFile
   broker = await Effect.runPromise(Scope.provide(TestBroker.make({ tls, adminPort: 0 }), scope))
@@ -149,7 +166,7 @@ const assertSmoke = async (folder: string, ...command: ReadonlyArray<string>) =>
 
 describe.skipIf(isSkipped).each([
   { name: "a tarball, the newest Effect and Node 24", folder: fromTarball, node: process.execPath },
-  { name: "a git URL, the oldest Effect and Node", folder: fromGit, node: tool("node") }
+  { name: `${usesGit ? "a git URL" : "a tarball"}, the oldest Effect and Node`, folder: withOldest, node: tool("node") }
 ])("$name", ({ folder, node }) => {
   it("the README's example receives its message from the command line's broker", async () => {
     const readme = read(folder, "node_modules/effect-pulsar/README.md")

@@ -26,7 +26,7 @@ import { testOn, topicName } from "../conformance/support.ts"
 import { adminUrl, missing, serviceUrl } from "./interop.ts"
 import { startJavaGolden } from "./javaGolden.ts"
 
-const count = Number(process.env["DEFINITIONS"] ?? 20)
+const count = Number(process.env["DEFINITIONS"] ?? 8)
 const firstSeed = Number(process.env["DEFINITION_SEED"] ?? 1)
 
 /** The same schema with its members and fields in another order. */

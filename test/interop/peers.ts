@@ -175,7 +175,7 @@ const hashOf = async (...files: ReadonlyArray<string>): Promise<string> => {
   return hash.digest("hex").slice(0, 12)
 }
 
-/** The payload of message `index` that both programs make from a seed; see `java/Interop.java`. */
+/** The payload of message `index` that the Java program makes from a seed; see `java/Interop.java`. */
 export const peerPayload = (seed: number, index: number, size: number): Buffer => {
   const bytes = Buffer.allocUnsafe((size + 3) & ~3)
   let x = (Math.imul(seed, 0x9e3779b1) ^ Math.imul(index, 0x85ebca77)) | 0

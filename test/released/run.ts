@@ -60,7 +60,10 @@ export const runFiles = async (
         { find: /^effect-pulsar$/, replacement: join(folder, "bridge/index.ts") },
         { find: /^effect-pulsar\/(.*)/, replacement: join(folder, "bridge/$1.ts") }
       ],
-      setupFiles: ["test/support/properties.ts", join(import.meta.dirname, "setup.ts")],
+      setupFiles: [
+        "test/support/properties.ts",
+        ...["../support/assertions.ts", "setup.ts"].map((file) => join(import.meta.dirname, file))
+      ],
       // Node loads these itself, which is faster than through Vite.
       server: { deps: { external: [/\/released\/\w+\/(bridge|dist)\//, /\/released\/usage\.ts$/] } },
       testTimeout: 60_000,

@@ -42,7 +42,7 @@ const factsOf = (value: unknown, path = ""): ReadonlyArray<string> => {
 }
 
 describe("random unions that overlap", () => {
-  const seeds = Number(process.env.GENERATED_SCHEMAS ?? 300)
+  const seeds = Number(process.env.GENERATED_SCHEMAS ?? 100)
 
   it("property: JSON that is written and read again has all its keys and primitive values", () => {
     // With 1078, a nested union gets a copy of the value that has lost a Date.

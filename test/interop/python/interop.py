@@ -1,7 +1,7 @@
 """The Python client (C++ core) on a command line, for interop tests: the options and lines of ../java/Interop.java.
 
-Unlike there: --max-chunk is refused, `sequenceId` is null, and a chunked message that was negatively acknowledged never
-comes again (C++ core up to 4.2.0).
+Unlike there: a seed gives other random bytes, --max-chunk is refused, `sequenceId` is null, and a chunked message that
+was negatively acknowledged never comes again (C++ core up to 4.2.0).
 """
 
 import argparse
@@ -33,15 +33,7 @@ TYPE = {
 
 
 def noise(seed, index, size):
-    mask = 0xFFFFFFFF
-    x = (seed * 0x9E3779B1 ^ index * 0x85EBCA77) & mask or 1
-    out = bytearray()
-    while len(out) < size:
-        x ^= x << 13 & mask
-        x ^= x >> 17
-        x ^= x << 5 & mask
-        out += x.to_bytes(4, "little")
-    return bytes(out[:size])
+    return hashlib.shake_128(b"%d %d" % (seed, index)).digest(size)
 
 
 def text(seed, index, size):
