@@ -188,6 +188,15 @@ export const upTo = (self: EntrySet, { entryId, ledgerId }: EntryId): EntrySet =
   return ofRuns(runs)
 }
 
+/** The entries of the set after the given entry. */
+export const after = (self: EntrySet, entry: EntryId): EntrySet => without(self, upTo(self, entry))
+
+/** Adds all entries between the first and the last one of each ledger. */
+export const withoutGaps = ({ runs }: EntrySet): EntrySet =>
+  ofRuns(
+    Array.from(Map.groupBy(runs, (run) => run.ledgerId).values(), (own) => ({ ...own[0], last: own.at(-1)!.last }))
+  )
+
 /**
  * Limits a set to `most` ranges of ids. A larger set keeps only its last `most / 2` ranges, so that it needn't be
  * trimmed again at the next addition.
@@ -199,11 +208,11 @@ export const atMost = (self: EntrySet, most: number): EntrySet =>
 export const first = ({ runs }: EntrySet): EntryId | undefined =>
   runs.length === 0 ? undefined : { ledgerId: runs[0].ledgerId, entryId: runs[0].first }
 
-/** All entries, in the order of the topic. */
-export const toArray = (self: EntrySet): Array<EntryId> => {
+/** All entries, or the first `most`, in the order of the topic. */
+export const toArray = (self: EntrySet, most = Infinity): Array<EntryId> => {
   const entries: Array<EntryId> = []
   for (const { first, last, ledgerId } of self.runs) {
-    for (let entryId = first; entryId <= last; entryId++) entries.push({ ledgerId, entryId })
+    for (let entryId = first; entryId <= last && entries.length < most; entryId++) entries.push({ ledgerId, entryId })
   }
   return entries
 }

@@ -172,12 +172,6 @@ export class DeliveryList {
     while (this.ends.next !== this.ends) this.forget(this.ends.next)
   }
 
-  get entries(): ReadonlyArray<EntryId> {
-    const all: Array<ReadonlyArray<EntryId>> = []
-    for (let link = this.ends.next; link !== this.ends; link = link.next) all.push(link.entries)
-    return all.filter((entries) => !this.deps.isCovered(lastOf(entries))).flat()
-  }
-
   get oldest(): Unsettled | undefined {
     this.forgetCovered()
     if (this.ends.next === this.ends) return undefined

@@ -7,6 +7,7 @@ import * as Effect from "effect/Effect"
 import type { Connection } from "../../Client/connection/connection.ts"
 import { askTwice } from "../../Client/inquiry/answer.ts"
 import * as MessageId from "../../MessageId.ts"
+import * as EntrySet from "../../MessageId/entrySet.ts"
 import { stateOf } from "../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../messages/deliveryLog.ts"
 import type { Undecoded } from "../messages/messageQueue.ts"
@@ -45,7 +46,6 @@ export class Epochs extends SessionComponent<Deps> {
     const { ackSender, buffer, entryReader, position, redelivery, stats } = this.deps
     position.epoch++
     stats.unsettled = 0
-    if (position.passesUnsettled && position.epoch > position.movedAt) position.cursor.pass(this.deps.delivered.entries)
     this.deps.delivered.clear()
     const forgotten = buffer.clear()
     // On a non-durable subscription a resubscribe doesn't bring back the messages that the application holds, so their ack
@@ -72,7 +72,7 @@ export class Epochs extends SessionComponent<Deps> {
     const { connection } = subscription
     if (!this.settings.isPersistent) return
     // The broker's backlog lacks these entries, so the topic may have ended without them.
-    if (subscription.isActive && cursor.isBeforeStart(cursor.passedEntries)) this.deps.onRedelivery()
+    if (subscription.isActive && cursor.isPastUnacknowledged) this.deps.onRedelivery()
     if (connection === undefined) return this.redeliverAfterReconnect()
     if (this.settings.singleActive) return position.passesUnsettled ? this.goBack(connection) : this.resubscribe()
     ackSender.flush()
@@ -84,7 +84,7 @@ export class Epochs extends SessionComponent<Deps> {
     // Remember the dropped entries. If the connection is lost before they are redelivered, the broker forgets the non-durable
     // subscription, and the next subscribe must start at them.
     cursor.want(forgotten.flatMap(({ received }) => received.entries))
-    cursor.want(cursor.passedEntries)
+    cursor.want(EntrySet.toArray(cursor.acks.unacknowledged))
     if (held !== undefined) cursor.want([held])
     // The broker can't redeliver entries before the start of the last subscribe. Schedule them separately, which resubscribes
     // further back.
@@ -116,7 +116,7 @@ export class Epochs extends SessionComponent<Deps> {
 
   /** Redelivers everything on a non-durable subscription, by resubscribing before its first unacknowledged entry. */
   private goBack(connection: Connection): void {
-    const { ackSender, delivered, position, position: { cursor, movedAt }, subscription, timers } = this.deps
+    const { ackSender, position, position: { cursor, movedAt }, subscription, timers } = this.deps
     ackSender.flush()
     this.pendingGoBacks++
     timers.runUntilStopped(Effect.map(Effect.result(askTwice(subscription.last(connection))), (answer) => {
@@ -124,10 +124,12 @@ export class Epochs extends SessionComponent<Deps> {
       if (position.movedAt !== movedAt) return
       if (subscription.connection !== connection || connection.lost !== undefined) return this.redeliverAfterReconnect()
       const reported = answer._tag === "Success" ? answer.success.mark : undefined
-      const marks = [...cursor.passedEntries, ...(reported === undefined ? delivered.entries : [])].map(
-        MessageId.before
+      const first = reported === undefined || cursor.isPastUnacknowledged
+        ? EntrySet.first(cursor.acks.unacknowledged)
+        : undefined
+      const [mark] = [first && MessageId.before(first), reported].filter((it) => it !== undefined).sort(
+        MessageId.comparePositions
       )
-      const [mark] = [...marks, ...(reported === undefined ? [] : [reported])].sort(MessageId.comparePositions)
       if (mark !== undefined || answer._tag === "Success") return this.resubscribe({ mark })
       this.warn(
         "redelivery_failed",

@@ -98,8 +98,8 @@ export class Subscribing extends SessionComponent<Deps> {
       ackSender.duplicates.halfDoneAtClose.clear()
       if (position.resumeAt !== undefined) seeking.resume(connection, position.resumeAt)
       else {
-        const chunks = position.reader?.deliveredChunks ?? []
-        if (chunks.length > 0) ackSender.addEntries(chunks)
+        const again = position.reader?.deliveredChunks ?? position.localAcks?.toRepeatFrom(from) ?? []
+        if (again.length > 0) ackSender.addEntries(again)
         ackSender.flush()
         buffer.open(connection)
         for (const watcher of watchers) watcher?.onSubscribed?.(connection)

@@ -88,8 +88,7 @@ export class AckSender extends SessionComponent {
       if (!hasSkipped) this.duplicates.onDone(entries)
       return undefined
     }
-    const { position } = this.deps
-    if (position.passesUnsettled) position.cursor.onAcknowledged(entries)
+    this.deps.position.localAcks?.onAcknowledged(entries)
     this.unconfirmed.add(entries)
     return this.schedule()
   }
@@ -100,11 +99,12 @@ export class AckSender extends SessionComponent {
    */
   addDropped(entries: ReadonlyArray<MessageId.EntryId>): void {
     const { cursor, passesUnsettled } = this.deps.position
-    if (!passesUnsettled || cursor.wereAcknowledged(entries)) this.addEntries(entries)
+    if (!passesUnsettled || cursor.acks.covers(entries)) this.addEntries(entries)
   }
 
   /** Acknowledges unreadable entries at once, with a validation error. */
   refuseEntries(entries: ReadonlyArray<MessageId.EntryId>, validationError: number): void {
+    this.deps.position.localAcks?.onAcknowledged(entries)
     const { connection } = this.deps.subscription
     if (connection === undefined) return
     const ids = entries.map((entry) => MessageId.entryToProto(entry, this.settings.partition))

@@ -24,6 +24,7 @@ import { isEnd, next } from "../../../MessageId/entryOrder.ts"
 import * as EntrySet from "../../../MessageId/entrySet.ts"
 import * as TopicPosition from "../../position.ts"
 import type { PositionKind } from "../../settings.ts"
+import { LocalAcks } from "./localAcks.ts"
 
 /** A queued message that was dropped before delivery, and must be read again. */
 export interface Forgotten {
@@ -31,10 +32,8 @@ export interface Forgotten {
   readonly received: { readonly entries: ReadonlyArray<EntryId> }
 }
 
-/** The most ranges to remember of delivered entries, and of acknowledged ones. */
+/** The most ranges of delivered entries to remember on a Shared or Key_Shared subscription. */
 const maxRuns = 4000
-/** The most passed entries to remember, so that an application that never acknowledges can't fill the memory. */
-const maxPassed = 10_000
 
 export class Cursor {
   /** Whether the session keeps the position, because the broker forgets it at a disconnect. */
@@ -45,6 +44,8 @@ export class Cursor {
   protected taken: MessageId | undefined
   /** The entry at which the last subscribe asked the broker to start. */
   private from: EntryId | undefined
+  /** The furthest start of all subscribes. The broker has counted the entries before it as acknowledged. */
+  private furthestFrom: EntryId | undefined
   /** The start position. Messages up to this id are never delivered. */
   start: MessageId | undefined
   /**
@@ -56,8 +57,6 @@ export class Cursor {
   protected arrived: EntryId | undefined
   /** The entries that await redelivery. Later entries may already have been delivered. */
   protected readonly wanted = new Map<string, EntryId>()
-  /** The entries that the application held at a resubscribe, and has not acknowledged since. The broker's new cursor is past them. */
-  private readonly passed = new Map<string, EntryId>()
   private readonly isShared: boolean
   /**
    * The entries delivered on a Shared or Key_Shared subscription. `deliveredBefore` is their snapshot at the last
@@ -65,12 +64,13 @@ export class Cursor {
    */
   private delivered = EntrySet.empty
   private deliveredBefore = EntrySet.empty
-  /** The acknowledged entries. A new cursor that goes back for an earlier entry has forgotten them. */
-  private acknowledged = EntrySet.makeMutable()
+  /** Stays empty for a reader and on a durable subscription. */
+  acks: LocalAcks
 
   constructor(kind: PositionKind, isShared = false) {
     this.isLocal = kind === "nonDurable"
     this.isShared = isShared
+    this.acks = new LocalAcks(isShared)
   }
 
   /**
@@ -83,11 +83,10 @@ export class Cursor {
     this.dropped = place?.after
     this.from = place?.from
     this.isFromEarliest = place !== undefined && compareEntries(place.from, earliest) === 0
-    this.arrived = undefined
+    this.arrived = this.furthestFrom = undefined
     this.delivered = this.deliveredBefore = EntrySet.empty
-    this.acknowledged = EntrySet.makeMutable()
+    this.acks = new LocalAcks(this.isShared)
     this.wanted.clear()
-    this.passed.clear()
   }
 
   /**
@@ -112,12 +111,14 @@ export class Cursor {
 
   /** Rewinds to redeliver all entries after the mark-delete position, but none before the start position. */
   goBack(mark: EntryId): void {
-    const { start } = this
+    const { acks, start } = this
     // Go back to the earliest message, because compacted messages may be older than the ledger of the mark-delete position.
     if (this.isFromEarliest && !isEntry(mark)) return this.moveTo(TopicPosition.everything)
     // Keep the position if the broker reports `earliest` or `latest` as the mark-delete position, since those name no entry.
     if (isEnd(mark)) return
     this.pin(mark)
+    this.acks = acks
+    acks.forgetHeld()
     if (start === undefined || isEnd(start) || compareEntries(start, this.start!) < 0) return
     this.start = this.taken = this.dropped = start
   }
@@ -170,41 +171,29 @@ export class Cursor {
     if (this.isLocal) { for (const entry of entries) this.wanted.set(keyOf(entry), entry) }
   }
 
-  pass(entries: ReadonlyArray<EntryId>): void {
-    if (this.passed.size < maxPassed) { for (const entry of entries) this.passed.set(keyOf(entry), entry) }
+  /** Whether the last subscribe has started past a message that the application has not acknowledged. */
+  get isPastUnacknowledged(): boolean {
+    return this.isBeforeStart(EntrySet.toArray(this.acks.unacknowledged, 1))
   }
 
-  get passedEntries(): ReadonlyArray<EntryId> {
-    return [...this.passed.values()]
-  }
-
-  /** Whether the last subscribe went back for a passed entry, and the broker's mark-delete position is still past it. */
+  /** Whether the last subscribe went back for a message, and the broker's mark-delete position is still past it. */
   missesWanted(mark: EntryId): boolean {
-    return !isEnd(mark) &&
-      this.passedEntries.some((entry) =>
-        this.isWanted([entry]) && !this.isBeforeStart([entry]) && comparePositions(entry, mark) <= 0
+    const { acks, furthestFrom } = this
+    return !isEnd(mark) && furthestFrom !== undefined &&
+      [...this.wanted.values()].some((entry) =>
+        EntrySet.has(acks.unacknowledged, entry) && compareEntries(entry, furthestFrom) < 0 &&
+        !this.isBeforeStart([entry]) && comparePositions(entry, mark) <= 0
       )
-  }
-
-  onAcknowledged(entries: ReadonlyArray<EntryId>): void {
-    EntrySet.addInPlace(this.acknowledged, entries)
-    if (this.acknowledged.runs.length <= maxRuns) return
-    this.acknowledged = EntrySet.makeMutable(EntrySet.atMost(this.acknowledged, maxRuns))
-  }
-
-  wereAcknowledged(entries: ReadonlyArray<EntryId>): boolean {
-    return entries.every((entry) => EntrySet.has(this.acknowledged, entry))
   }
 
   /** Records that these entries no longer await redelivery. */
   done(entries: ReadonlyArray<EntryId>): void {
     if (this.wanted.size > 0) { for (const entry of entries) this.wanted.delete(keyOf(entry)) }
-    if (this.passed.size > 0) { for (const entry of entries) this.passed.delete(keyOf(entry)) }
   }
 
   /** Records that no entry up to `end` awaits redelivery. */
   doneUpTo(end: EntryId): void {
-    this.done([...this.wanted.values(), ...this.passed.values()].filter((entry) => compareEntries(entry, end) <= 0))
+    this.done([...this.wanted.values()].filter((entry) => compareEntries(entry, end) <= 0))
   }
 
   onArrived(entry: EntryId): void {
@@ -217,7 +206,8 @@ export class Cursor {
   }
 
   onTaken(id: MessageId): void {
-    this.taken = id
+    // A redelivery doesn't move the position back, or the next subscribe would deliver the later messages again.
+    if (!isUpTo(id, id.batchIndex, this.taken) || !this.isWanted(id.chunks ?? [id])) this.taken = id
     // Only Shared and Key_Shared track single entries, and a batch counts as delivered only with its last message.
     if (!this.isShared || id.batchIndex + 1 < id.batchSize) return
     this.delivered = EntrySet.atMost(EntrySet.addAll(this.delivered, id.chunks ?? [id]), maxRuns)
@@ -268,6 +258,7 @@ export class Cursor {
     if (this.arrived !== undefined) candidates.push(next(this.arrived))
     else if (this.from !== undefined) candidates.push(this.from)
     this.from = candidates.sort(comparePositions)[0]
+    if (this.from !== undefined && !isEnd(this.from)) this.furthestFrom = further(this.furthestFrom, this.from)
     this.arrived = undefined
     return this.from
   }

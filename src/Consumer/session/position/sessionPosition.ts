@@ -13,6 +13,7 @@ import * as TopicPosition from "../../position.ts"
 import type { Settings } from "../../settings.ts"
 import { Continuity } from "./continuity.ts"
 import { Cursor } from "./cursor.ts"
+import type { LocalAcks } from "./localAcks.ts"
 import { LostCursor } from "./lostCursor.ts"
 import type { ReaderHooks } from "./readerHooks.ts"
 import { ResumeTime } from "./resumeTime.ts"
@@ -75,6 +76,11 @@ export class SessionPosition {
     return this.cursor.isLocal && this.reader === undefined
   }
 
+  /** Only a non-durable consumer has them. */
+  get localAcks(): LocalAcks | undefined {
+    return this.passesUnsettled && this.settings.isPersistent ? this.cursor.acks : undefined
+  }
+
   /**
    * Whether the session must adopt the mark-delete position that the broker reports. Not when it reads the compacted topic
    * from the start, because compacted messages may be older than that position.
@@ -111,6 +117,7 @@ export class SessionPosition {
     // Advance the cursor even for a message from before a reconnect: it may have been put back and delivered only now.
     if (this.cursor.isLocal && !this.isVoid(received)) {
       this.cursor.onTaken(message.messageId)
+      this.localAcks?.onTaken(received.entries)
       this.resumeTime.onTaken(received)
     }
     if (received.epoch === this.epoch) this.history.onTaken(received.entries[0].ledgerId)

@@ -108,6 +108,7 @@ export class EntryReader extends SessionComponent<Deps> {
       return subscription.connection && subscription.resubscribe(subscription.connection)
     }
     position.reader?.onArrived(entry)
+    position.localAcks?.onArrived(entry)
     position.cursor.onArrived(entry)
     this.firstArrived ??= entry
     const { duplicates } = ackSender
@@ -187,7 +188,11 @@ export class EntryReader extends SessionComponent<Deps> {
   }
 
   private onChunk(arrived: Arrived): void {
-    const step = this.deps.position.reader?.admitChunk(arrived.entry, arrived.metadata) ?? "read"
+    const { localAcks, reader } = this.deps.position
+    // A new cursor can start inside an acknowledged message, whose later chunks would never be assembled.
+    const step = localAcks?.covers([arrived.entry])
+      ? "drop"
+      : reader?.admitChunk(arrived.entry, arrived.metadata) ?? "read"
     if (step === "read") return this.deps.chunks.onChunk(arrived)
     if (step === "drop") return this.drop([arrived.entry], arrived.cost)
     this.deps.buffer.permits.giveBack(arrived.cost)
@@ -229,7 +234,7 @@ export class EntryReader extends SessionComponent<Deps> {
       // A non-durable consumer drops messages that it delivered before a resubscribe. Don't count those as acknowledged
       // while the application may still nack them.
       !position.passesUnsettled || !session.acks.mayRepeat(received) ||
-        position.cursor.wereAcknowledged(received.entries)
+        position.cursor.acks.covers(received.entries)
     )
     if (batchSize > 1) forbidTransfer(body.success.buffer)
     buffer.addBatch(new QueuedBatch(received, messages.success, wanted, weight - payload.length))

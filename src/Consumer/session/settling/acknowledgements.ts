@@ -87,8 +87,10 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
 
   /** Acknowledges cumulatively up to an entry, but leaves out earlier entries that the application has not received. */
   private addUpTo(entry: EntryId, own: ReadonlyArray<EntryId>, ackGuard?: CumulativeAckGuard): Receipt | undefined {
-    const { ackSender, redelivery } = this.deps
+    const { ackSender, position: { localAcks }, redelivery } = this.deps
     const { entries, upTo } = ackSender.unconfirmed.addUpTo(entry, own, ackGuard)
+    localAcks?.onAcknowledgedUpTo(upTo)
+    localAcks?.onAcknowledged(entries)
     redelivery.cancelUpTo(upTo)
     this.deps.delivered.onCumulativeAck()
     for (const one of entries) redelivery.cancel([one])

@@ -1,0 +1,83 @@
+/**
+ * Which entries a non-durable consumer has acknowledged, and which it has got and not acknowledged. The broker forgets both at a
+ * disconnect. Mutable, without an Effect runtime.
+ */
+import { before, compareEntries, type EntryId, further } from "../../../MessageId.ts"
+import * as EntrySet from "../../../MessageId/entrySet.ts"
+
+/** The most ranges to remember of each kind. */
+const maxRuns = 4000
+/** How far past a new cursor's start to look for the rest of a chunked message, in acknowledged entries. */
+const maxAhead = 10_000
+
+export class LocalAcks {
+  private readonly isShared: boolean
+  private held = EntrySet.makeMutable()
+  private maxHeldRuns = maxRuns
+  private acknowledged = EntrySet.makeMutable()
+  private upTo: EntryId | undefined
+  /** The furthest entry that has arrived. An id past it may be a mistake, and must not hide a later message. */
+  private reached: EntryId | undefined
+
+  constructor(isShared: boolean) {
+    this.isShared = isShared
+  }
+
+  onArrived(entry: EntryId): void {
+    this.reached = further(this.reached, entry)
+  }
+
+  private hasReached(entry: EntryId): boolean {
+    return this.reached !== undefined && compareEntries(entry, this.reached) <= 0
+  }
+
+  onTaken(entries: ReadonlyArray<EntryId>): void {
+    if (!this.covers(entries)) EntrySet.addInPlace(this.held, entries)
+    // The broker limits the unacknowledged messages of a Shared consumer. The other types only go back to the first one, so
+    // for them a filled gap costs duplicates at worst.
+    if (this.isShared || this.held.runs.length <= this.maxHeldRuns) return
+    this.held = EntrySet.makeMutable(EntrySet.withoutGaps(this.held))
+    this.maxHeldRuns = this.held.runs.length + maxRuns
+  }
+
+  onAcknowledged(entries: ReadonlyArray<EntryId>): void {
+    if (!entries.every((entry) => this.hasReached(entry))) return
+    EntrySet.removeInPlace(this.held, entries)
+    EntrySet.addInPlace(this.acknowledged, entries)
+    if (this.acknowledged.runs.length <= maxRuns) return
+    this.acknowledged = EntrySet.makeMutable(EntrySet.atMost(this.acknowledged, maxRuns))
+  }
+
+  onAcknowledgedUpTo(entry: EntryId): void {
+    if (!this.hasReached(entry)) return
+    this.upTo = further(this.upTo, entry)
+    this.held = EntrySet.makeMutable(EntrySet.after(this.held, entry))
+  }
+
+  /** Called when everything unacknowledged will be delivered again. */
+  forgetHeld(): void {
+    this.held = EntrySet.makeMutable()
+  }
+
+  /** The entries that the application has got and not acknowledged. */
+  get unacknowledged(): EntrySet.EntrySet {
+    return this.held
+  }
+
+  /** Whether all these entries are acknowledged. */
+  covers(entries: ReadonlyArray<EntryId>): boolean {
+    const { acknowledged, upTo } = this
+    return entries.every((entry) =>
+      (upTo !== undefined && compareEntries(entry, upTo) <= 0) || EntrySet.has(acknowledged, entry)
+    )
+  }
+
+  /**
+   * The acknowledgements to repeat for a new cursor. It can start inside an acknowledged message, whose later chunks a Shared
+   * subscription never sends, and so would keep in its backlog.
+   */
+  toRepeatFrom(from: EntryId | undefined): ReadonlyArray<EntryId> {
+    if (!this.isShared || from === undefined) return []
+    return EntrySet.toArray(EntrySet.after(this.acknowledged, before(from)), maxAhead)
+  }
+}
