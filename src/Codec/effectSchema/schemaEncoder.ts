@@ -19,7 +19,11 @@ const parseClass = (
 ): ReturnType<typeof node.run> => {
   const parseInstance = node.run(typeParameters)
   // A class has one type parameter, the struct of its fields.
-  const parseFields = effectParserOf(SchemaAST.toType(typeParameters[0]))
+  const copyFields = effectParserOf(SchemaAST.toType(typeParameters[0]))
+  // The class's encoding must get the value itself. In the copy, a union may have chosen a member that drops a part of it.
+  const parseFields: typeof copyFields = node.encoding === undefined
+    ? copyFields
+    : (input, options) => Effect.mapEager(copyFields(input, options), () => input)
   return (input, ast, options) => {
     const instance = parseInstance(input, ast, options)
     // The struct of a class without fields would take even a number.

@@ -154,7 +154,9 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
       const byName = isSorted ? named(input) : []
       const candidates = byName.length > 0 ? byName : all
       const whole = isSorted ? candidates.filter((i) => !drops(i, input)) : all
-      const order = [...whole, ...candidates.filter((i) => !whole.includes(i))]
+      // Effect sees no excess keys in a Set or a Map, so it would call a struct of optional keys an exact fit.
+      const mustBeWhole = options.onExcessProperty === "error" && (input instanceof Set || input instanceof Map)
+      const order = mustBeWhole ? whole : [...whole, ...candidates.filter((i) => !whole.includes(i))]
       const issues: Array<SchemaIssue.Issue> = []
       for (const [place, fitting] of order.entries()) {
         const result = yield* Effect.result(parsers[fitting](input, options))
