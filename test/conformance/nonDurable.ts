@@ -13,39 +13,42 @@ import { eventually, needs, rawProducer, receiveN, testOn, textTopic } from "./s
 type Type = "exclusive" | "failover" | "shared"
 
 /** A non-durable consumer of a new topic. `unload` holds its next SUBSCRIBE, and gives the effect that lets it resume. */
-const subscribed = Effect.fnUntraced(function*(broker: Broker, type: Type) {
-  yield* needs("3.0", "asking a reloaded terminated topic for its last id closes the connection")
-  const topic = textTopic()
-  const wire = yield* tap(broker.serviceUrl, { serviceUrl: broker.clientUrl })
-  yield* Effect.scoped(Consumer.make({ topic, subscription: "s" }))
-  const make = Consumer.make({
-    topic,
-    type,
-    subscription: "own",
-    durable: false,
-    nackDelay: "1 milli",
-    ackReceipt: true
-  })
-  const consumer = yield* Effect.provideService(make, PulsarClient.PulsarClient, wire.client)
-  const unload = Effect.gen(function*() {
-    const subscribe = wire.hold("SUBSCRIBE")
-    yield* Effect.promise(() => broker.unload(topic.name))
-    const release = yield* subscribe
-    return Effect.suspend(() => {
-      const flow = wire.hold("FLOW")
-      release()
-      return Effect.flatMap(flow, Effect.sync)
+const subscribed = Effect.fnUntraced(
+  function*(broker: Broker, type: Type, chunks?: Consumer.Options<string>["chunks"]) {
+    yield* needs("3.0", "asking a reloaded terminated topic for its last id closes the connection")
+    const topic = textTopic()
+    const wire = yield* tap(broker.serviceUrl, { serviceUrl: broker.clientUrl })
+    yield* Effect.scoped(Consumer.make({ topic, subscription: "s" }))
+    const make = Consumer.make({
+      topic,
+      type,
+      subscription: "own",
+      durable: false,
+      chunks,
+      nackDelay: "1 milli",
+      ackReceipt: true
     })
-  })
-  const rest = Stream.runCollect(Stream.tap(consumer.messages, consumer.ack)).pipe(
-    Effect.map(values),
-    Effect.timeout("20 seconds")
-  )
-  const send = (texts: ReadonlyArray<string>, batching?: false) =>
-    Effect.scoped(Effect.flatMap(Producer.make({ topic, batching }), (it) => it.sendAll(texts)))
-  const terminate = Effect.promise(() => broker.terminate(topic.name))
-  return { consumer, make, reconnect: Effect.flatten(unload), rest, send, terminate, topic, unload, wire }
-})
+    const consumer = yield* Effect.provideService(make, PulsarClient.PulsarClient, wire.client)
+    const unload = Effect.gen(function*() {
+      const subscribe = wire.hold("SUBSCRIBE")
+      yield* Effect.promise(() => broker.unload(topic.name))
+      const release = yield* subscribe
+      return Effect.suspend(() => {
+        const flow = wire.hold("FLOW")
+        release()
+        return Effect.flatMap(flow, Effect.sync)
+      })
+    })
+    const rest = Stream.runCollect(Stream.tap(consumer.messages, consumer.ack)).pipe(
+      Effect.map(values),
+      Effect.timeout("20 seconds")
+    )
+    const send = (texts: ReadonlyArray<string>, batching?: false) =>
+      Effect.scoped(Effect.flatMap(Producer.make({ topic, batching }), (it) => it.sendAll(texts)))
+    const terminate = Effect.promise(() => broker.terminate(topic.name))
+    return { consumer, make, reconnect: Effect.flatten(unload), rest, send, terminate, topic, unload, wire }
+  }
+)
 
 /** A consumer holds "a" and has acknowledged the `later` values. Its SUBSCRIBE after an unload waits for `resume`. */
 const unloaded = Effect.fnUntraced(
@@ -94,6 +97,23 @@ export const nonDurable = (title: string, getBroker: () => Broker) =>
         yield* Effect.andThen(resume, terminate)
         assert.isEmpty(yield* rest)
       }))
+
+    test("the policy for incomplete messages acknowledges no chunk of a message that the application holds", () =>
+      logged(Effect.fnUntraced(function*(log) {
+        const chunks = {
+          onIncomplete: "ack",
+          expireIncompleteAfter: "2 seconds",
+          cleanupInterval: "200 millis"
+        } as const
+        const { consumer, rest, terminate, topic } = yield* subscribed(getBroker(), "exclusive", chunks)
+        const raw = yield* rawProducer(getBroker(), topic.name)
+        yield* Effect.all([raw.chunk("k", 0, ["K", "k"]), raw.plain("a"), raw.chunk("k", 1, ["K", "k"])])
+        const [a, k] = yield* receiveN(consumer, 2)
+        yield* Effect.andThen(consumer.nack(a), Effect.flatMap(consumer.receive, consumer.ack))
+        yield* eventually("warnings", async () => log.codes(), (codes) => codes.includes("message_incomplete"))
+        yield* Effect.andThen(consumer.nack(k), terminate)
+        assert.deepStrictEqual(yield* rest, ["Kk"])
+      })))
 
     test("a second nack brings only the nacked message", () =>
       Effect.gen(function*() {

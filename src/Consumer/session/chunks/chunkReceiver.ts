@@ -175,9 +175,12 @@ export class ChunkReceiver extends SessionComponent<Deps> {
         case "FlowLost":
           this.streamed.onLost(output, this.why(output.reason, 0))
           break
-        case "AckStale":
-          ackSender.addEntries(output.entries)
+        case "AckStale": {
+          // A new non-durable cursor can start inside a whole message that the application holds, and may still nack.
+          const stale = this.settings.streaming ? output.entries : cursor.acks.withoutHeld(output.entries)
+          if (stale.length > 0) ackSender.addEntries(stale)
           break
+        }
         case "AskAgain":
           this.isWaitingForChunks = true
           cursor.want(output.entries)

@@ -111,14 +111,19 @@ export class Cursor {
 
   /** Rewinds to redeliver all entries after the mark-delete position, but none before the start position. */
   goBack(mark: EntryId): void {
-    const { acks, start } = this
+    const { acks } = this
+    this.moveAfter(mark)
+    if (this.acks !== acks) acks.forgetHeld()
+    this.acks = acks
+  }
+
+  private moveAfter(mark: EntryId): void {
+    const { start } = this
     // Go back to the earliest message, because compacted messages may be older than the ledger of the mark-delete position.
     if (this.isFromEarliest && !isEntry(mark)) return this.moveTo(TopicPosition.everything)
     // Keep the position if the broker reports `earliest` or `latest` as the mark-delete position, since those name no entry.
     if (isEnd(mark)) return
     this.pin(mark)
-    this.acks = acks
-    acks.forgetHeld()
     if (start === undefined || isEnd(start) || compareEntries(start, this.start!) < 0) return
     this.start = this.taken = this.dropped = start
   }

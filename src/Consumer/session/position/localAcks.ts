@@ -33,8 +33,8 @@ export class LocalAcks {
 
   onTaken(entries: ReadonlyArray<EntryId>): void {
     if (!this.covers(entries)) EntrySet.addInPlace(this.held, entries)
-    // The broker limits the unacknowledged messages of a Shared consumer. The other types only go back to the first one, so
-    // for them a filled gap costs duplicates at worst.
+    // Exclusive and Failover only go back to the first entry, so a filled gap costs duplicates at worst. On Shared, the gaps
+    // belong to other consumers.
     if (this.isShared || this.held.runs.length <= this.maxHeldRuns) return
     this.held = EntrySet.makeMutable(EntrySet.withoutGaps(this.held))
     this.maxHeldRuns = this.held.runs.length + maxRuns
@@ -62,6 +62,10 @@ export class LocalAcks {
   /** The entries that the application has got and not acknowledged. */
   get unacknowledged(): EntrySet.EntrySet {
     return this.held
+  }
+
+  withoutHeld(entries: ReadonlyArray<EntryId>): ReadonlyArray<EntryId> {
+    return entries.filter((entry) => !EntrySet.has(this.held, entry))
   }
 
   /** Whether all these entries are acknowledged. */
