@@ -121,7 +121,7 @@ describe.skipIf(missing)("chunked messages between us and Java 4.2.4", () => {
       })
       yield* java(
         ...["produce", "--topic", topic.name, "--size", "100000000", "--chunking", "--max-chunk", "5000"],
-        ...["--die-after", "200"]
+        "--die"
       )
       const [incomplete] = yield* consumer.deliveries.pipe(
         Stream.take(1),

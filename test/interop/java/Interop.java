@@ -41,9 +41,9 @@ import org.apache.pulsar.client.api.TypedMessageBuilder;
  * <pre>
  * produce --url U --topic T [--count N] [--size BYTES] [--seed S] [--text] [--chunking] [--max-chunk BYTES]
  *         [--compression NONE|LZ4|ZLIB|ZSTD|SNAPPY] [--batching] [--key K] [--ordering-key K] [--property a=b]...
- *         [--event-time MS] [--producer-name NAME] [--sequence-id FIRST] [--deliver-after MS] [--die-after MS]
- *   prints {index, sha256, size, messageId, idBytesHex}; with --die-after the program ends so long after it began to
- *   send, whatever is on its way
+ *         [--event-time MS] [--producer-name NAME] [--sequence-id FIRST] [--deliver-after MS] [--die]
+ *   prints {index, sha256, size, messageId, idBytesHex}; with --die the program sends one chunk at a time, and ends
+ *   as soon as the first one is stored
  * consume --url U --topic T --subscription S [--count N] [--type Exclusive|Shared|Failover|Key_Shared]
  *         [--timeout-ms MS] [--nack-first] [--no-ack] [--queue N] [--seek ID] [--inclusive] [--cumulative]
  *         [--max-pending N] [--auto-ack-oldest] [--expire-ms MS] [--linger-ms MS] [--max-redeliver N [--retry]]
@@ -72,10 +72,10 @@ import org.apache.pulsar.client.api.TypedMessageBuilder;
 public final class Interop {
     private static final Set<String> FLAGS =
             Set.of("text", "chunking", "batching", "nack-first", "nack-all", "no-ack", "inclusive", "cumulative",
-                    "auto-ack-oldest", "retry", "whole-batch-acks");
+                    "auto-ack-oldest", "retry", "whole-batch-acks", "die");
     private static final Set<String> OPTIONS = Set.of("url", "topic", "count", "size", "seed", "max-chunk",
             "max-redeliver", "later-ms", "compression", "key", "ordering-key", "property", "event-time", "producer-name", "sequence-id",
-            "deliver-after", "die-after", "subscription", "type", "timeout-ms", "queue", "seek", "max-pending",
+            "deliver-after", "subscription", "type", "timeout-ms", "queue", "seek", "max-pending",
             "expire-ms", "linger-ms", "id", "token", "ca", "encrypt", "key-dir", "crypto-failure");
 
     private final Map<String, String> options = new LinkedHashMap<>();
@@ -148,6 +148,9 @@ public final class Interop {
                 .batchingMaxPublishDelay(1, TimeUnit.SECONDS)
                 .blockIfQueueFull(true)
                 .sendTimeout(60, TimeUnit.SECONDS);
+        if (has("die")) {
+            builder.maxPendingMessages(1);
+        }
         if (has("max-chunk")) {
             builder.chunkMaxMessageSize((int) number("max-chunk", 0));
         }
@@ -164,9 +167,11 @@ public final class Interop {
         int size = (int) number("size", 100);
         int seed = (int) number("seed", 1);
         try (Producer<byte[]> producer = builder.create()) {
-            if (has("die-after")) {
-                message(producer, 0, noise(seed, 0, size)).sendAsync();
-                Thread.sleep(number("die-after", 0));
+            if (has("die")) {
+                new Thread(message(producer, 0, noise(seed, 0, size))::sendAsync).start();
+                while (producer.getLastSequenceId() < 0) {
+                    Thread.sleep(1);
+                }
                 Runtime.getRuntime().halt(0);
             }
             List<CompletableFuture<MessageId>> receipts = new ArrayList<>();
