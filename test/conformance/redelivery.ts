@@ -328,6 +328,8 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
     test("shared, non-durable: a message from before an unload is redelivered on request", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
+        // Without a durable subscription, the broker may delete the ledger when it loads the topic again.
+        yield* Effect.scoped(Consumer.make({ topic, subscription: "keep" }))
         const consumer = yield* Consumer.make({
           topic,
           subscription: "s",

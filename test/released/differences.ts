@@ -54,7 +54,29 @@ const reportIsReadLate: ReadonlyArray<AcceptedFailure> = [
   ["Consumer/Storm.broker", "keyShared", /expected \[ '\d entries were with two consumers' \] to/]
 ]
 
+const ledgerIsDeleted: ReadonlyArray<AcceptedFailure> = [
+  ["conformance/pulsar.broker", "shared, non-durable: a message from before an unload", /timed out after '30s'/]
+]
+
 export const differences: ReadonlyArray<Difference> = [
+  {
+    kind: "race",
+    reason:
+      "The topic has no durable subscription, so the broker may delete its messages when it loads the topic again.",
+    failures: { ae51ba5: ledgerIsDeleted, c7c8f2d: ledgerIsDeleted }
+  },
+  {
+    kind: "race",
+    reason: "The test's ack timeout can pass before a slow broker has delivered the last message.",
+    failures: {
+      ae51ba5: [["conformance/pulsar.broker", "not acknowledged in time", /plain 0 1: expected false to be true/]]
+    }
+  },
+  {
+    kind: "race",
+    reason: "The test expects no warning, and a busy machine blocks the event loop.",
+    failures: { "0fbd6d1": [["Inspector", "serves a topic to this machine only", /the event loop was blocked/]] }
+  },
   {
     kind: "race",
     reason: "The test can read a killed consumer's report after its successor's, and takes the redelivery for a copy.",
