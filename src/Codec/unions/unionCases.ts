@@ -144,6 +144,8 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
     if (format === "JSON" || members.length !== 1 || !isKeyed(members[0])) return output
     // A nested union may have a Date or bytes beside its one struct.
     if (isNested && !isKeyedValue(input) && !isKeyedValue(output)) return output
+    // A mere check returns the caller's own object, where a mark would outlive a change of its fields.
+    if (output === input) return output
     const mark = markOf(input)
     return marked(output, typeof mark === "object" && isSideOf(members[0].node, mark) ? mark : members[0].node)
   }
