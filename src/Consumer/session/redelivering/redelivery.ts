@@ -195,7 +195,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     this.warn(
       "redelivery_failed",
       "could not request redelivery of a message from before a reconnect, because the broker keeps the cursor past it, " +
-        "as it does while another consumer is connected; use a durable subscription"
+        "as it does while another consumer is connected or once the message is deleted; use a durable subscription"
     )
   }
 
