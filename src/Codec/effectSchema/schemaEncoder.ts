@@ -12,6 +12,21 @@ import { isAmbiguous, unionBy } from "../unions/overlap.ts"
 import { mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
 import { effectParserOf, makeParser, type Parse } from "./schemaParser.ts"
 
+type Run = SchemaAST.Declaration["run"]
+
+const encodingKey = Symbol("encoding")
+const whileEncoding = { [encodingKey]: true }
+
+/**
+ * The decoder of a union. Effect also runs it to check the fields of a plain object, and the result of that check is what gets
+ * encoded. So there the union must choose as its encoder does.
+ */
+export const unlessEncoding = (decoder: Run, encoder: Run): Run => (types) => {
+  const decode = decoder(types)
+  let encode: typeof decode | undefined
+  return (input, ast, options) => (encodingKey in options ? encode ??= encoder(types) : decode)(input, ast, options)
+}
+
 /** Accepts an instance as it is, with its getters and methods. Of any other object it checks the class's fields. */
 const parseClass = (
   node: SchemaAST.Declaration,
@@ -19,15 +34,13 @@ const parseClass = (
 ): ReturnType<typeof node.run> => {
   const parseInstance = node.run(typeParameters)
   // A class has one type parameter, the struct of its fields.
-  const copyFields = effectParserOf(SchemaAST.toType(typeParameters[0]))
-  // The class's encoding must get the value itself. In the copy, a union may have chosen a member that drops a part of it.
-  const parseFields: typeof copyFields = node.encoding === undefined
-    ? copyFields
-    : (input, options) => Effect.mapEager(copyFields(input, options), () => input)
+  const parseFields = effectParserOf(SchemaAST.toType(typeParameters[0]))
   return (input, ast, options) => {
     const instance = parseInstance(input, ast, options)
     // The struct of a class without fields would take even a number.
-    return isObject(input) ? Effect.catchEager(instance, () => parseFields(input, options)) : instance
+    return isObject(input)
+      ? Effect.catchEager(instance, () => parseFields(input, { ...options, ...whileEncoding }))
+      : instance
   }
 }
 
@@ -43,7 +56,7 @@ const openDeclaration = (node: SchemaAST.Declaration): SchemaAST.AST => {
  * Chooses a union's member. An open class would also take an instance of another member's class, so instances come first. And
  * a member that has all fields of the value wins over one that would drop some.
  */
-const parseUnion: SchemaAST.Declaration["run"] = (versions) => {
+const parseUnion: Run = (versions) => {
   const [parseInstances, parseOpen] = versions.map(effectParserOf)
   const parse = (input: unknown, options: SchemaAST.ParseOptions) =>
     Effect.catchEager(parseInstances(input, options), () => parseOpen(input, options))

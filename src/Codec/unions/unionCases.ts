@@ -17,6 +17,7 @@ import { copy, isClass } from "../../internal/effectInternals.ts"
 import type { Doubts } from "../doubts.ts"
 import {
   areTagged,
+  declaredAs,
   isKeyed,
   isObjectLike,
   literalsOf,
@@ -26,6 +27,7 @@ import {
   propertiesOf,
   titleOf
 } from "../effectSchema/members.ts"
+import { unlessEncoding } from "../effectSchema/schemaEncoder.ts"
 import { flatten, mapChildren, mapEncoding, oncePerNode } from "../effectSchema/schemaNodes.ts"
 import { effectParserOf } from "../effectSchema/schemaParser.ts"
 import { hasFields, type PlainObject } from "../plainData.ts"
@@ -112,6 +114,8 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
   const owners = cases.flatMap((it, i) => it.members.map(() => i))
   const all = cases.map((_, i) => i)
   const isSorted = mixesObjects(union)
+  const declared = union.types.flatMap(membersOf).map(({ node }) => node._tag === "Declaration" && declaredAs(node))
+  const [hasSet, hasMap] = ["ReadonlySet", "ReadonlyMap"].map((name) => declared.includes(name))
   // Avro's records are branches, which other clients tell apart, so there a value that fits two of them gets a warning instead.
   // But the sorting can't see which member of a nested union takes the value.
   const comparesKeys = format === "JSON" || cases.some((it) => it.isNested && it.members.length > 0)
@@ -119,7 +123,9 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
   const named = (input: unknown): ReadonlyArray<number> => {
     const identifier = hasFields(input) ? Object.getPrototypeOf(input)?.constructor?.identifier : undefined
     const byClass = members.flatMap((it, i) => it.isClass && it.identifier === identifier ? [i] : [])
-    return [...new Set((byClass.length > 0 ? byClass : placesOf(markOf(input), members)).map((i) => owners[i]))]
+    const found = [...new Set((byClass.length > 0 ? byClass : placesOf(markOf(input), members)).map((i) => owners[i]))]
+    // An object may have gained keys since it got its mark.
+    return isDecoding || byClass.length > 0 ? found : found.filter((i) => !drops(i, input))
   }
 
   /** Whether a union member would drop a part of the input that another member keeps. */
@@ -144,8 +150,6 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
     if (format === "JSON" || members.length !== 1 || !isKeyed(members[0])) return output
     // A nested union may have a Date or bytes beside its one struct.
     if (isNested && !isKeyedValue(input) && !isKeyedValue(output)) return output
-    // A mere check returns the caller's own object, where a mark would outlive a change of its fields.
-    if (output === input) return output
     const mark = markOf(input)
     return marked(output, typeof mark === "object" && isSideOf(members[0].node, mark) ? mark : members[0].node)
   }
@@ -156,8 +160,8 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
       const byName = isSorted ? named(input) : []
       const candidates = byName.length > 0 ? byName : all
       const whole = isSorted ? candidates.filter((i) => !drops(i, input)) : all
-      // Effect sees no excess keys in a Set or a Map, so it would call a struct of optional keys an exact fit.
-      const mustBeWhole = options.onExcessProperty === "error" && (input instanceof Set || input instanceof Map)
+      // Effect sees no keys in a Set or a Map, so a struct of optional keys would take one that its own member refuses.
+      const mustBeWhole = (input instanceof Set && hasSet) || (input instanceof Map && hasMap)
       const order = mustBeWhole ? whole : [...whole, ...candidates.filter((i) => !whole.includes(i))]
       const issues: Array<SchemaIssue.Issue> = []
       for (const [place, fitting] of order.entries()) {
@@ -166,7 +170,8 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
           issues.push(result.failure)
           continue
         }
-        const kept = comparesKeys ? new KeptKeys(options, !isDecoding, doubts) : undefined
+        const isLossy = !isDecoding && !whole.includes(fitting)
+        const kept = comparesKeys || isLossy ? new KeptKeys(options, !isDecoding, doubts) : undefined
         let [i, output] = [fitting, result.success]
         let keepsAll = kept?.isKnownWhole(input, output)
         // An earlier member may have failed only because a plain object stands for its class.
@@ -234,7 +239,7 @@ export const withExactCases = (root: SchemaAST.AST, format: "AVRO" | "JSON", dou
         .map((run) => needsMemo(node) ? withMemo(run) : run)
       return new SchemaAST.Declaration(
         flat.types.map(change),
-        withTextChoice(node, flat.types, decode),
+        unlessEncoding(withTextChoice(node, flat.types, decode), encode),
         { ...node.annotations, ...asUnion },
         node.checks,
         encoding,

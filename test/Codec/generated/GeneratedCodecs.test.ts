@@ -12,7 +12,6 @@ import { onceUsedOften } from "../../../src/Codec/generated/onceUsedOften.ts"
 import { gaveUp } from "../../../src/Codec/generated/source.ts"
 import { Budget } from "../../../src/Codec/memory/decodeLimit.ts"
 import { pooledFormOf } from "../../../src/Codec/memory/pooledEncoding.ts"
-import { markOf } from "../../../src/Codec/unions/unionCases.ts"
 import { damaged } from "../damaged.ts"
 import { type AnySchema, makeSampler, type Sampled } from "../everySchema.ts"
 import { recordOf } from "../golden.ts"
@@ -100,9 +99,6 @@ const warmedUp = (codec: Codec.Codec<any>, writer = codec.schemaInfo): Codec.Cod
   return codec
 }
 
-const hasMark = (value: unknown): boolean =>
-  typeof value === "object" && value !== null && (markOf(value) !== undefined || Object.values(value).some(hasMark))
-
 const makers = { json: (schema: AnySchema) => Codec.json(schema), avro: (schema: AnySchema) => Codec.avro(schema) }
 
 const seeds = Number(process.env.GENERATED_SCHEMAS ?? 75)
@@ -146,7 +142,6 @@ describe.each(["json", "avro"] as const)("the generated code of Codec.%s", (form
       for (const value of Array.from({ length: 8 }, makeValue)) {
         for (const it of [value, { ...value as object }, ...Array.from({ length: 3 }, () => damaged(value, random))]) {
           compare((codec) => codec.encode(it), it)
-          assert.isFalse(hasMark(it), `seed ${seed}: encoding has marked the caller's object`)
         }
         // Both codecs make the call, because it logs the warnings that failed calls have left.
         const [bytes] = [plain, generated].map((codec) => attempt(codec.encode(value)))

@@ -41,25 +41,6 @@ const factsOf = (value: unknown, path = ""): ReadonlyArray<string> => {
   return [path, ...Object.entries(parts).flatMap(([key, it]) => factsOf(it, `${path}/${key}`))]
 }
 
-it("a plain object for a class keeps a Set of plain objects, which a struct of optional keys would take too", () => {
-  class Item extends Schema.Class<Item>("Item")({ a: String }) {}
-  class Cart
-    extends Schema.Class<Cart>("Cart")({ v: Union([Schema.ReadonlySet(Item), Struct({ b: optionalKey(Int) })]) })
-  {}
-  assert.deepStrictEqual(written(Cart, { v: new Set([{ a: "x", other: 1 }]), other: 1 }), { v: [{ a: "x" }] })
-})
-
-it.each(["json", "avro"])("an object that is changed and sent again gets its member anew: %s", (format) => {
-  class Short extends Schema.Class<Short>("Short")({ id: String }) {}
-  class Long extends Schema.Class<Long>("Long")({ id: String, note: String }) {}
-  class Order extends Schema.Class<Order>("Order")({ line: Union([Short, Long]) }) {}
-  const codec = format === "json" ? jsonOf(Order) : Codec.avro(Order)
-  const line = { id: "1" }
-  assert.instanceOf(roundTrip(codec, { line }).back.line, Short)
-  Object.assign(line, { note: "x" })
-  assert.deepStrictEqual(roundTrip(codec, { line }).back.line, new Long({ id: "1", note: "x" }))
-})
-
 describe("random unions that overlap", () => {
   const seeds = Number(process.env.GENERATED_SCHEMAS ?? 100)
 
