@@ -115,6 +115,31 @@ export const nonDurable = (title: string, getBroker: () => Broker) =>
         assert.deepStrictEqual(yield* rest, ["Kk"])
       })))
 
+    test("the last chunks of a message that the application holds are not delivered as an incomplete one", () =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        const consumer = yield* Consumer.make({
+          topic,
+          subscription: "own",
+          durable: false,
+          nackDelay: "1 milli",
+          deliverIncomplete: true,
+          chunks: { expireIncompleteAfter: "2 seconds", cleanupInterval: "200 millis" }
+        })
+        const next = Effect.flatMap(Stream.runHead(consumer.deliveries), Effect.fromOption).pipe(
+          Effect.timeout("20 seconds")
+        )
+        const raw = yield* rawProducer(getBroker(), topic.name)
+        yield* Effect.all([raw.chunk("k", 0, ["K", "k"]), raw.plain("a"), raw.chunk("k", 1, ["K", "k"])])
+        const [a, k] = yield* receiveN(consumer, 2)
+        yield* Effect.andThen(consumer.nack(a), Effect.flatMap(consumer.receive, consumer.ack))
+        yield* raw.chunk("lost", 1, ["L", "l"])
+        const incomplete = yield* Effect.tap(next, consumer.ack)
+        assert.include(incomplete.chunk?.uuid, "lost")
+        yield* consumer.nack(k)
+        assert.deepStrictEqual(values(yield* receiveN(consumer, 1)), ["Kk"])
+      }))
+
     test("a second nack brings only the nacked message", () =>
       Effect.gen(function*() {
         const { consumer, send } = yield* subscribed(getBroker(), "exclusive")

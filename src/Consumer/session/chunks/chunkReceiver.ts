@@ -200,7 +200,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
 
   private onIncomplete(parts: ChunkAssembly.Incomplete<MessageMetadata>): void {
     const { entries, heldBytes, numChunks, payloads, reason, settledBy, totalSize, uuid } = parts
-    const { assembler, buffer, letters } = this.deps
+    const { assembler, buffer, letters, position, session } = this.deps
     if (assembler.options.config.onIncomplete !== "handOver") {
       this.warn(
         "message_incomplete",
@@ -209,6 +209,10 @@ export class ChunkReceiver extends SessionComponent<Deps> {
       )
     }
     if (settledBy === "policy") return
+    // A new non-durable cursor can start inside a held message. Acknowledging its last chunks would prevent its redelivery.
+    if (!this.settings.streaming && parts.chunkIds[0] > 0 && position.cursor.isHeld(entries)) {
+      return session.acks.ackGuard?.release(entries)
+    }
     const received = this.receivedParts(parts, reason)
     const payload = this.join(payloads, received)
     if (payload === undefined) return

@@ -155,6 +155,11 @@ export class Cursor {
     return [...this.wanted.values()].filter((entry) => this.isBeforeStart([entry]))
   }
 
+  /** Whether the application has got all these entries, and has neither acknowledged them nor asked for them again. */
+  isHeld(entries: ReadonlyArray<EntryId>): boolean {
+    return this.acks.withoutHeld(entries).length === 0 && !this.isWanted(entries)
+  }
+
   private isWanted(entries: ReadonlyArray<EntryId>): boolean {
     return this.wanted.size > 0 && entries.some((entry) => this.wanted.has(keyOf(entry)))
   }
