@@ -14,8 +14,11 @@ import { effectParserOf, makeParser, type Parse } from "./schemaParser.ts"
 
 type Run = SchemaAST.Declaration["run"]
 
-const encodingKey = Symbol("encoding")
-const whileEncoding = { [encodingKey]: true }
+const plainKey = Symbol("plain")
+const inPlainObject = { [plainKey]: true }
+
+/** Whether a parser is checking the fields of a plain object that is encoded as a class. */
+export const isInPlainObject = (options: SchemaAST.ParseOptions): boolean => plainKey in options
 
 /**
  * The decoder of a union. Effect also runs it to check the fields of a plain object, and the result of that check is what gets
@@ -24,7 +27,7 @@ const whileEncoding = { [encodingKey]: true }
 export const unlessEncoding = (decoder: Run, encoder: Run): Run => (types) => {
   const decode = decoder(types)
   let encode: typeof decode | undefined
-  return (input, ast, options) => (encodingKey in options ? encode ??= encoder(types) : decode)(input, ast, options)
+  return (input, ast, options) => (isInPlainObject(options) ? encode ??= encoder(types) : decode)(input, ast, options)
 }
 
 /** Accepts an instance as it is, with its getters and methods. Of any other object it checks the class's fields. */
@@ -39,7 +42,7 @@ const parseClass = (
     const instance = parseInstance(input, ast, options)
     // The struct of a class without fields would take even a number.
     return isObject(input)
-      ? Effect.catchEager(instance, () => parseFields(input, { ...options, ...whileEncoding }))
+      ? Effect.catchEager(instance, () => parseFields(input, { ...options, ...inPlainObject }))
       : instance
   }
 }

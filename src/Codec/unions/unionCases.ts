@@ -27,7 +27,7 @@ import {
   propertiesOf,
   titleOf
 } from "../effectSchema/members.ts"
-import { unlessEncoding } from "../effectSchema/schemaEncoder.ts"
+import { isInPlainObject, unlessEncoding } from "../effectSchema/schemaEncoder.ts"
 import { flatten, mapChildren, mapEncoding, oncePerNode } from "../effectSchema/schemaNodes.ts"
 import { effectParserOf } from "../effectSchema/schemaParser.ts"
 import { hasFields, type PlainObject } from "../plainData.ts"
@@ -125,7 +125,8 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
     const byClass = members.flatMap((it, i) => it.isClass && it.identifier === identifier ? [i] : [])
     const found = [...new Set((byClass.length > 0 ? byClass : placesOf(markOf(input), members)).map((i) => owners[i]))]
     // An object may have gained keys since it got its mark.
-    return isDecoding || byClass.length > 0 ? found : found.filter((i) => !drops(i, input))
+    const isOutgrown = !isDecoding && byClass.length === 0 && found.length > 0 && found.every((i) => drops(i, input))
+    return isOutgrown ? [...new Set([...found, ...all])] : found
   }
 
   /** Whether a union member would drop a part of the input that another member keeps. */
@@ -188,8 +189,10 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
           if (kept?.keepsMore(types[i], types[rival], input)) continue
           const [first, second] = [i, rival].map((k) => titleOf(cases[k].members[0]))
           const message = `a value fits both ${first} and ${second}; give each member of the union a _tag`
-          if (doubts.isStrict) return yield* Effect.fail(new SchemaIssue.InvalidValue({ message }))
-          doubts.raise("", message)
+          if (!doubts.isStrict) doubts.raise("", message)
+          // Released strict codecs accept two such structs in a plain object, so that must keep working.
+          else if (isInPlainObject(options) && !cases[i].isClass && !cases[rival].isClass) doubts.warn(message)
+          else return yield* Effect.fail(new SchemaIssue.InvalidValue({ message }))
           break
         }
         return markLike(input, output, cases[i])

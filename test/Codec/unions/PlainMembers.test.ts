@@ -2,7 +2,7 @@
  * Plain objects that stand for classes lose no declared field in a union.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Option, Schema } from "effect"
+import { Effect, Logger, Option, Schema } from "effect"
 import * as Codec from "../../../src/Codec.ts"
 import type { AnySchema } from "../everySchema.ts"
 
@@ -63,4 +63,28 @@ describe.each(["json", "avro"])("Codec.%s", (format) => {
     const roundTrip = roundTripOf(Schema.Array(Short).check(Schema.isUnique()))
     assert.throws(() => roundTrip([fields, { id: "1" }]), /the value doesn't fit.*unique/)
   })
+})
+
+describe("two Avro records with the same fields, in a strict codec", () => {
+  const Twin = Struct(Short.fields).annotate({ identifier: "Twin" })
+  class Outer
+    extends Class<Outer>("Outer")({ v: Union([ShortStruct, Twin, Struct({ count: Schema.Int, note: String })]) })
+  {}
+  const codec = Codec.avro(Outer, { strict: true })
+  const bytesOf = (branch: number) => [2 * branch, 2, "1".charCodeAt(0)]
+
+  it.effect("a decoded object keeps its branch if no member can take its new key", () =>
+    Effect.gen(function*() {
+      const decoded = yield* codec.decode(Uint8Array.from(bytesOf(1)), { schema: codec.schemaInfo })
+      Object.assign(decoded.v, { note: "x" })
+      assert.deepStrictEqual([...(yield* codec.encode(decoded))!], bytesOf(1))
+    }))
+
+  it.effect("a plain object for the class around them takes the first, with a warning", () =>
+    Effect.gen(function*() {
+      const lines: Array<unknown> = []
+      const logger = Logger.layer([Logger.make(({ message }) => lines.push(message))])
+      assert.deepStrictEqual([...(yield* Effect.provide(codec.encode({ v: { id: "1" } }), logger))!], bytesOf(0))
+      assert.include(lines.join(), "fits both ShortStruct and Twin")
+    }))
 })
