@@ -71,7 +71,8 @@ describe("two Avro records with the same fields, in a strict codec", () => {
     extends Class<Outer>("Outer")({ v: Union([ShortStruct, Twin, Struct({ count: Schema.Int, note: String })]) })
   {}
   const codec = Codec.avro(Outer, { strict: true })
-  const bytesOf = (branch: number) => [2 * branch, 2, "1".charCodeAt(0)]
+  // Both fields have null as their first branch.
+  const bytesOf = (member: number) => [2 * (member + 1), 2, 2, "1".charCodeAt(0)]
 
   it.effect("a decoded object keeps its branch if no member can take its new key", () =>
     Effect.gen(function*() {
