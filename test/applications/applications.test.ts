@@ -3,7 +3,7 @@
  * ones. One ledger judges them once all is calm again:
  *
  * - every send is answered, and every message with a receipt was handled, with its own bytes;
- * - a consumer that is alone handles nothing again that it has acknowledged;
+ * - a consumer that is alone handles nothing again that it has acknowledged, except a part of a batch after an unload;
  * - sends of one moment share entries, whoever flushes;
  * - a deleted topic ends everything on it with its reason, and doesn't come back;
  * - no backlog, memory, fiber or timer is left.
@@ -80,6 +80,7 @@ const live = Effect.fnUntraced(function*(application: Application, broker: TestB
 
   let failsIn = -1
   let deployments = 0
+  let unloads = 0
   const start = Effect.fnUntraced(function*(index: number) {
     const instance = ++deployments
     const worker = application.workers[index]
@@ -88,8 +89,10 @@ const live = Effect.fnUntraced(function*(application: Application, broker: TestB
       Effect.flatMap(payload!.length % 3 === 0 ? Effect.sleep(40) : Effect.void, () => {
         if (failsIn-- === 0) return Effect.fail("failed" as const)
         ledger.delivered(topicName, "s", payload!)
+        // An unload looks like a reset, which brings back the acknowledged parts of a batch (docs/resilience.md).
+        const mayRepeat = messageId.batchIndex >= 0 && unloads > 0
         // A Stream may hold two deliveries of a message, or be interrupted between handler and acknowledgement.
-        if (type === "exclusive" && worker === "run" && !steps.some(({ act }) => act === "interrupt")) {
+        if (type === "exclusive" && worker === "run" && !mayRepeat && !steps.some(({ act }) => act === "interrupt")) {
           ledger.acknowledged(topicName, `${messageId} of consumer ${instance}`)
         }
         return Effect.void
@@ -145,6 +148,7 @@ const live = Effect.fnUntraced(function*(application: Application, broker: TestB
         yield* pass(n * n * 10)
         break
       case "unload":
+        unloads++
         broker.unload(topicName)
         break
       case "cut": {
