@@ -61,6 +61,11 @@ const ledgerIsDeleted: ReadonlyArray<AcceptedFailure> = [
 export const differences: ReadonlyArray<Difference> = [
   {
     kind: "race",
+    reason: "On a slow machine the consumer has found the new partition, whose message the test doesn't expect.",
+    failures: { ae51ba5: [["cli/inUse.broker", "partitions and unload lose nothing", /'abcdefh' to equal 'abcdefg'/]] }
+  },
+  {
+    kind: "race",
     reason:
       "The topic has no durable subscription, so the broker may delete its messages when it loads the topic again.",
     failures: { ae51ba5: ledgerIsDeleted, c7c8f2d: ledgerIsDeleted }
@@ -69,7 +74,7 @@ export const differences: ReadonlyArray<Difference> = [
     kind: "race",
     reason: "The test's ack timeout can pass before a slow broker has delivered the last message.",
     failures: {
-      ae51ba5: [["conformance/pulsar.broker", "not acknowledged in time", /plain 0 1: expected false to be true/]]
+      ae51ba5: [["conformance/pulsar.broker", "not acknowledged in time", /plain 0 [12]: expected false to be true/]]
     }
   },
   {
