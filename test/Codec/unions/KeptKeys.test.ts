@@ -41,6 +41,14 @@ const factsOf = (value: unknown, path = ""): ReadonlyArray<string> => {
   return [path, ...Object.entries(parts).flatMap(([key, it]) => factsOf(it, `${path}/${key}`))]
 }
 
+it("a plain object for a class keeps a Set of plain objects, which a struct of optional keys would take too", () => {
+  class Item extends Schema.Class<Item>("Item")({ a: String }) {}
+  class Cart
+    extends Schema.Class<Cart>("Cart")({ v: Union([Schema.ReadonlySet(Item), Struct({ b: optionalKey(Int) })]) })
+  {}
+  assert.deepStrictEqual(written(Cart, { v: new Set([{ a: "x", other: 1 }]), other: 1 }), { v: [{ a: "x" }] })
+})
+
 describe("random unions that overlap", () => {
   const seeds = Number(process.env.GENERATED_SCHEMAS ?? 100)
 

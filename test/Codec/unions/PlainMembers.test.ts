@@ -2,8 +2,9 @@
  * Plain objects that stand for classes lose no declared field in a union.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Logger, Option, Schema } from "effect"
+import { Effect, Option, Schema } from "effect"
 import * as Codec from "../../../src/Codec.ts"
+import { logged } from "../../Warnings/support.ts"
 import type { AnySchema } from "../everySchema.ts"
 
 const { Class, String, Struct, Union } = Schema
@@ -82,10 +83,8 @@ describe("two Avro records with the same fields, in a strict codec", () => {
     }))
 
   it.effect("a plain object for the class around them takes the first, with a warning", () =>
-    Effect.gen(function*() {
-      const lines: Array<unknown> = []
-      const logger = Logger.layer([Logger.make(({ message }) => lines.push(message))])
-      assert.deepStrictEqual([...(yield* Effect.provide(codec.encode({ v: { id: "1" } }), logger))!], bytesOf(0))
-      assert.include(lines.join(), "fits both ShortStruct and Twin")
-    }))
+    logged(Effect.fnUntraced(function*({ lines }) {
+      assert.deepStrictEqual([...(yield* codec.encode({ v: { id: "1" } }))!], bytesOf(0))
+      assert.include(lines.map(({ text }) => text).join(), "fits both ShortStruct and Twin")
+    })))
 })
