@@ -179,6 +179,8 @@ export const run = async (options: Options): Promise<Report> => {
   )
 
   const workers = await Promise.all(Array.from({ length: consumers }, start))
+  // Nothing is sent while the processes start, so that time is no silence.
+  last = Date.now()
   try {
     const sending = Effect.runPromise(
       Effect.gen(function*() {
