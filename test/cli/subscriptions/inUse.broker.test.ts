@@ -1,10 +1,10 @@
 /** The changing commands on topics of each kind, with connected consumers: what happens equals the plan. */
 import { assert, describe } from "@effect/vitest"
-import { Effect } from "effect"
+import { Duration, Effect } from "effect"
 import { inject } from "vitest"
 import { Consumer, PulsarAdmin } from "../../../src/index.ts"
 import { clientsOf } from "../../PulsarAdmin/real.ts"
-import { eventually, send, tester, texts } from "../../PulsarAdmin/suite.ts"
+import { eventually, send, tester, texts, waitFor } from "../../PulsarAdmin/suite.ts"
 import { assertFailure, jsonLines, run, runOk } from "../runCli.ts"
 import { initialsOf, kinds, stage, take } from "./inUse.ts"
 
@@ -106,14 +106,18 @@ describe.skipIf("missing" in broker).concurrent("a topic in use", () => {
         const plan = yield* planOf(...ttl)
         assert.deepStrictEqual([lossOf(plan, "s"), lossOf(plan, "other")], [backlog, backlog], plan)
         yield* change(...ttl, "-y")
-        yield* Effect.andThen(isEmptied(name), isEmptied(name, "other"))
+        assert.deepStrictEqual((yield* topics.policies(name)).ttl, Duration.seconds(1))
+        // A broker expires messages once when a policy is set, and otherwise only every five minutes.
+        const setAgain = Effect.forever(Effect.delay(topics.setPolicies(name, { ttl: "1 second" }), "20 seconds"))
+        const expiry = Effect.andThen(isEmptied(name), isEmptied(name, "other"))
+        yield* waitFor("the expiry", Effect.raceFirst(expiry, setAgain))
         yield* change("policies", name, "--remove", "ttl", "-y")
 
         yield* sendLetters("gh")
         assertFailure(yield* attempt("delete", name, "-y"), 1, /2 clients are connected/)
         const left = yield* subscriptions.backlog(name, "other")
         assert.deepStrictEqual([lossOf(yield* planOf("delete", name, "--force"), "other"), left > 0], [left, true])
-        assert.strictEqual((yield* attempt("delete", name, "--force", "-y")).code, 0)
+        assert.strictEqual((yield* waitFor("the deletion", attempt("delete", name, "--force", "-y"))).code, 0)
         // The clients may have made the topic again.
         const now = yield* Effect.catchIf(topics.stats(name), PulsarAdmin.isNotFound, () => Effect.undefined)
         assert.notProperty(now?.subscriptions ?? {}, "other")
