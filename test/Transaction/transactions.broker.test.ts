@@ -136,6 +136,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   test("a transaction survives when its coordinator and its topics move", () =>
     Effect.gen(function*() {
       const { consumer, feed, input, move, output } = yield* pipeline()
+      yield* Effect.scoped(Consumer.make({ topic: output, subscription: "keeps everything" }))
       yield* feed("a")
       yield* committed(Effect.gen(function*() {
         yield* move(yield* consumer.receive)

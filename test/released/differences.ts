@@ -54,7 +54,12 @@ const reportIsReadLate: ReadonlyArray<AcceptedFailure> = [
   ["Consumer/Storm.broker", "keyShared", /expected \[ '\d entries were with two consumers' \] to/]
 ]
 
+const outputIsDeleted: ReadonlyArray<AcceptedFailure> = [
+  ["Transaction/transactions.broker", "its coordinator and its topics move", /expected \[\] to deeply equal \[ 'a' \]/]
+]
+
 const ledgerIsDeleted: ReadonlyArray<AcceptedFailure> = [
+  ...outputIsDeleted,
   ["conformance/pulsar.broker", "shared, non-durable: a message from before an unload", /timed out after '30s'/]
 ]
 
@@ -68,7 +73,7 @@ export const differences: ReadonlyArray<Difference> = [
     kind: "race",
     reason:
       "The topic has no durable subscription, so the broker may delete its messages when it loads the topic again.",
-    failures: { ae51ba5: ledgerIsDeleted, c7c8f2d: ledgerIsDeleted }
+    failures: { "0fbd6d1": outputIsDeleted, ae51ba5: ledgerIsDeleted, c7c8f2d: ledgerIsDeleted }
   },
   {
     kind: "race",
