@@ -10,7 +10,7 @@ process.env.NODE_COMPILE_CACHE ??= join(import.meta.dirname, ".cache/node")
 /** Vitest starts the largest files first. These are small and take minutes, so they would end the run alone. */
 const longFiles = /(conformance|scalable)\/(pulsar|TestBroker)\.|(chaos|transactions)\.broker|cli\/cli\./
 /** The files of `unit` are the shortest, and keep all workers busy until the end. */
-const projectOrder = ["broker", "unit-alone", "unit", "install"]
+const projectOrder = ["broker", "install", "unit-alone", "unit"]
 
 class LongFilesFirst extends BaseSequencer {
   override async sort(files: Array<TestSpecification>) {
@@ -72,10 +72,8 @@ export default defineConfig({
           globalSetup: ["test/support/globalSetup.ts"],
           testTimeout: 300_000,
           hookTimeout: 480_000,
-          maxWorkers: 2,
-          maxConcurrency: 3,
-          // Alone, because `npm pack` builds `dist` again.
-          sequence: { groupOrder: 1 }
+          maxWorkers: common.maxWorkers,
+          maxConcurrency: 2
         }
       }
     ]

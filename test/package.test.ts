@@ -22,6 +22,12 @@ const modules = Object.keys(manifest.exports).filter((name) => name !== "." && n
 const node = (...args: ReadonlyArray<string>) => spawnSync(process.execPath, args, { cwd: folder, encoding: "utf8" })
 const tsc = join(dirname(createRequire(import.meta.url).resolve("typescript/package.json")), "bin/tsc")
 
+const copyFiles = (patterns: ReadonlyArray<string>, from: string, to: string) => {
+  for (const file of globSync([...patterns], { cwd: from })) {
+    cpSync(join(from, file), join(to, file), { recursive: true })
+  }
+}
+
 /** What the compiler says of the programs in a folder. */
 const compile = (name: string, options: Readonly<Record<string, unknown>>): string => {
   const compilerOptions = {
@@ -61,11 +67,13 @@ describe("the package", () => {
   beforeAll(() => {
     rmSync(folder, { recursive: true, force: true })
     mkdirSync(folder, { recursive: true })
-    const built = node(join(root, "scripts/build.ts"))
+    // The build runs in a copy, because the test of the installation packs the checkout at the same time.
+    const copy = join(folder, "copy")
+    const published = ["package.json", "README.md", ...manifest.files]
+    copyFiles([...published.filter((it) => !it.startsWith("dist/")), "scripts/build*", "tsconfig*.json"], root, copy)
+    const built = node(join(copy, "scripts/build.ts"))
     assert.strictEqual(built.stdout + built.stderr, "")
-    for (const file of ["package.json", "README.md", ...globSync([...manifest.files], { cwd: root })]) {
-      cpSync(join(root, file), join(installed, file), { recursive: true })
-    }
+    copyFiles(published, copy, installed)
     // Without it these programs would be part of the package itself.
     writeFileSync(join(folder, "package.json"), JSON.stringify({ name: "programs", type: "module" }))
     for (const name of ["library", "programs"]) mkdirSync(join(folder, name))
