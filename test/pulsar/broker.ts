@@ -343,9 +343,13 @@ export const tokenSettings = (keyFile: string, tokens: BrokerTokens): Record<str
 const grant = (adminUrl: string, tokens: BrokerTokens): Promise<void> =>
   admin(adminUrl, tokens.admin).grantPermission("public/default", tokens.clientRole, ["produce", "consume"])
 
-/** A test's broker ends before the optimizing compiler has paid for itself, and verifying its classes is a quarter of its start. */
+/**
+ * A test's broker ends before the optimizing compiler has paid for itself, and verifying its classes is a quarter of its start.
+ * Huge pages save page faults, which are slow in a virtual machine.
+ */
 export const quickStart = "-XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=160m " +
-  "-XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote"
+  "-XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote" +
+  (process.platform === "linux" ? " -XX:+UseTransparentHugePages" : "")
 
 const isForTest = Boolean(process.env["VITEST"] || process.env["npm_lifecycle_event"]?.startsWith("test"))
 
