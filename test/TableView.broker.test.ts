@@ -26,14 +26,7 @@ describe.skipIf("missing" in given)("a table view on a real broker", () => {
       const keys = Array.from({ length: 100 }, (_, i) => `key-${i}`)
       for (const round of ["old", "new"]) yield* producer.sendAll(keys.map(() => round), (_, i) => ({ key: keys[i] }))
       yield* producer.send(null, { key: "key-0" })
-      const path = `${topic.name.replace("://", "/")}/compaction`
-      yield* Effect.promise(() => api.request("PUT", path))
-      yield* eventually(
-        "compaction",
-        () => api.request<{ readonly status: string }>("GET", path),
-        ({ status }) => status === "SUCCESS",
-        30
-      )
+      yield* Effect.promise(() => api.compact(topic.name))
       yield* producer.send("newest", { key: "key-1" })
 
       const reader = yield* Reader.make({ topic, start: "earliest", readCompacted: true })

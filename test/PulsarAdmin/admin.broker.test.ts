@@ -10,6 +10,7 @@ import * as Producer from "../../src/Producer.ts"
 import * as PulsarAdmin from "../../src/PulsarAdmin.ts"
 import * as Reader from "../../src/Reader.ts"
 import * as TableView from "../../src/TableView.ts"
+import { compactTopic } from "../pulsar/compaction.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
 import { clientsOf } from "./real.ts"
 import { assertRefused, eventually, send, suite, tester, texts } from "./suite.ts"
@@ -34,7 +35,7 @@ describe.skipIf("missing" in broker)("PulsarAdmin on a real broker", () => {
   test("compacts a topic and waits for the end", function*({ topics }, name) {
     const topic = texts(name)
     yield* (yield* Producer.make({ topic, sending: "chunk" })).sendAll(["old", "new"], { key: "k" })
-    yield* topics.compact(name)
+    yield* compactTopic(topics, name)
     const reader = yield* Reader.make({ topic, start: "earliest", readCompacted: true })
     assert.deepStrictEqual((yield* Stream.runCollect(reader.messagesToEnd)).map(({ value }) => value), ["new"])
   })
@@ -44,7 +45,7 @@ describe.skipIf("missing" in broker)("PulsarAdmin on a real broker", () => {
     const producer = yield* Producer.make({ topic, encryption: { keyNames: ["a"], keys } })
     yield* producer.sendAll(["a", "b", "c"], (key) => ({ key }))
     yield* producer.send("new", { key: "a" })
-    yield* topics.compact(name)
+    yield* compactTopic(topics, name)
     const view = yield* TableView.make({ topic, encryption: { keys } })
     assert.deepStrictEqual(Object.fromEntries(yield* view.entries), { a: "new", b: "b", c: "c" })
   })

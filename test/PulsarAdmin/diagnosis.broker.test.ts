@@ -3,6 +3,7 @@ import { assert, describe } from "@effect/vitest"
 import { Effect, Schedule, Stream } from "effect"
 import { inject } from "vitest"
 import { Consumer, Producer, PulsarAdmin } from "../../src/index.ts"
+import { compactTopic } from "../pulsar/compaction.ts"
 import { clientsOf } from "./real.ts"
 import { eventually, send, tester, texts } from "./suite.ts"
 
@@ -119,7 +120,7 @@ describe.skipIf("missing" in broker).concurrent("the diagnosis on a real broker"
   test("the broker's own subscription raises no alarm", function*({ topics }, name) {
     const producer = yield* Producer.make({ topic: texts(name) })
     yield* producer.send("a", { key: "a" })
-    yield* topics.compact(name)
+    yield* compactTopic(topics, name)
     yield* producer.send("b", { key: "b" })
     const { findings, verdicts } = yield* look(name)
     assert.isEmpty(findings)

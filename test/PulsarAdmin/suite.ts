@@ -19,10 +19,6 @@ export const texts = (name: string) => Topic.make(name, { codec: Codec.string })
 export const eventually = <A, E, R>(ask: Effect.Effect<A, E, R>, until: (answer: A) => boolean) =>
   Effect.repeat(ask, { until, schedule: Schedule.spaced("50 millis") })
 
-/** Names a step that waits for the broker without a limit, because the test's own time-out doesn't say where it stood. */
-export const waitFor = <A, E, R>(what: string, step: Effect.Effect<A, E, R>) =>
-  Effect.timeoutOrElse(step, { duration: "90 seconds", orElse: () => Effect.die(new Error(`${what} did not end`)) })
-
 export const assertRefused = (call: PulsarAdmin.Call<unknown>, guard: (error: PulsarError.PulsarError) => boolean) =>
   Effect.map(Effect.flip(call), (error) => assert.isTrue(guard(error), `${error.reason._tag}: ${error.message}`))
 

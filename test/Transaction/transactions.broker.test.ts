@@ -8,7 +8,7 @@ import { afterAll, beforeAll, inject } from "vitest"
 import { Consumer, NodeTransport, Producer, PulsarClient, Reader, TableView, Transaction } from "../../src/index.ts"
 import { commandLine } from "../cli/topics/transactions.ts"
 import { type Broker, ofPulsar } from "../conformance/broker.ts"
-import { eventually, needs, testOn, textTopic } from "../conformance/support.ts"
+import { needs, testOn, textTopic } from "../conformance/support.ts"
 import { transactions } from "../conformance/transactions.ts"
 import { javaTransactions } from "../interop/peers.ts"
 import { generatedPrograms } from "../model/onPulsar.ts"
@@ -93,14 +93,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
       yield* Consumer.make({ topic, subscription: "keeps everything" })
       const producer = yield* Producer.make({ topic, batching: false })
       yield* producer.sendAll(["1", "2"], () => ({ key: "a" }))
-      const compaction = `${topic.name.replace("://", "/")}/compaction`
-      yield* Effect.promise(() => api.request("PUT", compaction))
-      yield* eventually(
-        "compaction",
-        () => api.request<{ status: string }>("GET", compaction),
-        ({ status }) => status === "SUCCESS",
-        40
-      )
+      yield* Effect.promise(() => api.compact(topic.name))
       // The commit and the abort are markers.
       yield* Transaction.withTransaction(producer.send("3", { key: "b" }))
       const aborted = Transaction.withTransaction(

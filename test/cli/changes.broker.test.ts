@@ -21,6 +21,7 @@ import {
   Topic
 } from "../../src/index.ts"
 import { caseOf, fromHex } from "../Codec/golden.ts"
+import { compactTopic } from "../pulsar/compaction.ts"
 import { clientsOf } from "../PulsarAdmin/real.ts"
 import { eventually, send, tester, texts } from "../PulsarAdmin/suite.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
@@ -39,7 +40,7 @@ const stored = (name: string) =>
 /** Compacts a topic, runs `sendMore`, and waits until the broker has deleted the originals of the compacted messages. */
 const compactAndTrim = Effect.fnUntraced(function*<E, R>(name: string, sendMore: Effect.Effect<unknown, E, R>) {
   const { request, topics } = yield* PulsarAdmin.PulsarAdmin
-  yield* topics.compact(name)
+  yield* compactTopic(topics, name)
   yield* topics.unload(name)
   yield* sendMore
   yield* request("POST", `${name.replace(":/", "")}/trim`)
@@ -121,7 +122,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
         const time = new Date(Date.now() + 1)
         yield* topics.unload(name)
         const [, [sixth]] = yield* sendSome
-        if (kind === "compacted") yield* topics.compact(name)
+        if (kind === "compacted") yield* compactTopic(topics, name)
         for (let left = values.length; left > 0;) {
           const message = yield* consumer.receive
           if (`${message.messageId}`.split(":", 2).join() !== `${second}`.split(":", 2).join()) continue

@@ -22,6 +22,7 @@ import {
   Transaction
 } from "../../src/index.ts"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
+import { compactTopic } from "../pulsar/compaction.ts"
 import { eventually, send, type Services, texts } from "../PulsarAdmin/suite.ts"
 import { assertFailure, begin, folder, jsonLines, run, runOk, until } from "./runCli.ts"
 import { kinds, stage, take } from "./subscriptions/inUse.ts"
@@ -260,7 +261,7 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
       yield* check(
         "owner",
         (a) => a.schemas.isCompatible(topic, schema),
-        (a) => a.topics.compact(topic),
+        (a) => compactTopic(a.topics, topic),
         (a) => a.topics.terminate(topic),
         (a) => a.schemas.delete(topic),
         (a) => a.topics.delete(topic)

@@ -30,7 +30,7 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
         topic,
         put,
         remove: (key: string) => producer.send(null, { key }),
-        compact: Effect.promise(() => getAdmin().run((api) => api.topics.compact(topic.name))),
+        compact: Effect.promise(() => getAdmin().compact(topic.name)),
         trimClosed,
         trim: Effect.andThen(Effect.promise(() => getAdmin().unload(topic.name)), trimClosed)
       }

@@ -3,7 +3,6 @@
  *
  * A subscription without consumers keeps all messages, so the broker trims nothing between the reads of the two clients.
  */
-import { Effect } from "effect"
 import { setTimeout as sleep } from "node:timers/promises"
 import type { Admin } from "../pulsar/admin.ts"
 import type { Position } from "./side.ts"
@@ -68,14 +67,8 @@ export class Operator {
     await this.keep()
   }
 
-  /** A compaction of Pulsar 4.0.8 can stay "running" for ever. An unload ends it. */
   compact(): Promise<void> {
-    return this.each((part) =>
-      this.admin.run(({ topics }) => {
-        const again = Effect.andThen(topics.unload(part), topics.compact(part))
-        return Effect.timeoutOrElse(topics.compact(part), { duration: "30 seconds", orElse: () => again })
-      })
-    )
+    return this.each((part) => this.admin.compact(part))
   }
 
   unload(): Promise<void> {

@@ -35,7 +35,7 @@ import {
   write
 } from "../Codec/topics.ts"
 import { ofPulsar } from "../conformance/broker.ts"
-import { eventually, testOn, topicName } from "../conformance/support.ts"
+import { testOn, topicName } from "../conformance/support.ts"
 import { AllSchema } from "../fixtures/schemas/all_pb.js"
 import { EventSchema } from "../fixtures/schemas/event_pb.js"
 import { OrderSchema } from "../fixtures/schemas/shop_pb.js"
@@ -221,17 +221,7 @@ describe.skipIf(missing)("topics shared with Java", () => {
         new Set(yield* Stream.runCollect(Stream.take(Stream.mergeAll(places, { concurrency: 3 }), 100))).size,
         10
       )
-      const { request } = admin(adminUrl)
-      const path = topic.name.replace("://", "/")
-      yield* Effect.promise(() => request("PUT", `${path}/compaction`))
-      for (let i = 0; i < 4; i++) {
-        yield* eventually(
-          "compaction",
-          () => request<{ status: string }>("GET", `${path}-partition-${i}/compaction`),
-          (it) => it.status === "SUCCESS",
-          60
-        )
-      }
+      yield* Effect.promise(() => admin(adminUrl).compact(topic.name))
       const reader = yield* Reader.make({ topic, start: "earliest", readCompacted: true })
       assert.sameDeepMembers((yield* Stream.runCollect(reader.messagesToEnd)).map(outcomeOf), pairs.slice(90))
     })

@@ -6,6 +6,7 @@ import * as Redacted from "effect/Redacted"
 import * as Auth from "../../src/Auth.ts"
 import type { MessageId } from "../../src/MessageId.ts"
 import * as PulsarAdmin from "../../src/PulsarAdmin.ts"
+import { compactTopic } from "./compaction.ts"
 
 export type Admin = ReturnType<typeof admin>
 
@@ -54,6 +55,7 @@ export const admin = (adminUrl: string, token?: string, operationTimeout: Durati
     updatePartitions: (topic: string, partitions: number) => run((api) => api.topics.setPartitions(topic, partitions)),
     deleteTopic: (topic: string, force = false) => run((api) => api.topics.delete(topic, { force })),
     unload: (topic: string) => run((api) => api.topics.unload(topic)),
+    compact: (topic: string) => run((api) => compactTopic(api.topics, topic)),
     unloadNamespace: (namespace: string) => run((api) => api.namespaces.unload(namespace)),
     terminate: (topic: string) => run((api) => api.topics.terminate(topic)).then(only).then(asNumbers),
 

@@ -5,18 +5,16 @@ import { markOf } from "../../src/ClaimCheck/fileSystemStore.ts"
 import { Codec, Consumer, Producer, Reader, Topic } from "../../src/index.ts"
 import { assertFailure, begin, folder, jsonLines, type Options, run, runOk, until } from "../cli/runCli.ts"
 import { receiveN } from "../conformance/support.ts"
+import { waitFor } from "../support/waitFor.ts"
 import { adminOf, sendEntries } from "./admin.ts"
 import { keepingNamespace, type ScalableBroker } from "./broker.ts"
 import { assertWhole, keyed, scalableName, scalableTopic, type Suite, testsOn } from "./support.ts"
-
-const inTime = <A>(what: string, wait: Effect.Effect<A>) =>
-  Effect.timeoutOrElse(wait, { duration: "30 seconds", orElse: () => Effect.die(`${what} does not end`) })
 
 /** Each function takes a command line, whose words are split at spaces. */
 const cliOf = ({ adminUrl, clientUrl }: ScalableBroker) => {
   const env = { PULSAR_URL: clientUrl, PULSAR_ADMIN_URL: adminUrl }
   const ok = (line: string, options?: Options) =>
-    inTime(line, runOk([...line.split(" "), "--quiet"], { ...options, env }))
+    waitFor(line, runOk([...line.split(" "), "--quiet"], { ...options, env }))
   return {
     text: (line: string, options?: Options) => Effect.map(ok(line, options), String),
     lines: (line: string) => Effect.map(ok(line), (output) => String(output).split("\n").filter(Boolean)),
@@ -149,7 +147,7 @@ export const commands: Suite = (title, getBroker) =>
         assertWhole(yield* lines(`read ${name} --from ${between}`), keyed(10, 4, 10))
         assertWhole(yield* lines(`read ${name} --until ${between}`), keyed(10, 4))
         assert.deepStrictEqual(yield* lines(`read ${name} --last 3 --key key1`), ["key1:9", "key1:13", "key1:17"])
-        const { stderr, stdout } = yield* inTime("consume", (yield* begin(`consume ${name} -s s -n 20`)).ended)
+        const { stderr, stdout } = yield* waitFor("consume", (yield* begin(`consume ${name} -s s -n 20`)).ended)
         assertWhole(String(stdout).trim().split("\n"), keyed(20, 4))
         assert.include(stderr, `effect-pulsar subscribe ${name} -s s`)
         assert.notInclude(stderr, "PulsarAdmin")
@@ -158,12 +156,12 @@ export const commands: Suite = (title, getBroker) =>
         assert.deepStrictEqual(claims.map((one) => one.messageId), [messageId])
 
         const following = yield* begin(`read ${name} --last 1 --key key1 --follow -n 2`)
-        yield* inTime("--last", until(() => following.written() !== ""))
+        yield* waitFor("--last", until(() => following.written() !== ""))
         yield* text(`produce ${name} -k key1 -m later`)
-        assert.strictEqual(String((yield* inTime("--follow", following.ended)).stdout), "key1:17\nlater\n")
+        assert.strictEqual(String((yield* waitFor("--follow", following.ended)).stdout), "key1:17\nlater\n")
 
         const inspecting = yield* begin(`inspect ${name}`)
-        yield* inTime("inspect", until(() => inspecting.written() !== ""))
+        yield* waitFor("inspect", until(() => inspecting.written() !== ""))
         const page: any = yield* Effect.promise(async () => (await fetch(`${inspecting.written().trim()}?json`)).json())
         assert.deepInclude(page.topics[0], { topic: name })
         assert.include(page.topics[0].subscriptions.map(({ name }: any) => name), "s")

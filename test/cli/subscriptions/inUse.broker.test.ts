@@ -4,7 +4,8 @@ import { Duration, Effect } from "effect"
 import { inject } from "vitest"
 import { Consumer, PulsarAdmin } from "../../../src/index.ts"
 import { clientsOf } from "../../PulsarAdmin/real.ts"
-import { eventually, send, tester, texts, waitFor } from "../../PulsarAdmin/suite.ts"
+import { eventually, send, tester, texts } from "../../PulsarAdmin/suite.ts"
+import { waitFor } from "../../support/waitFor.ts"
 import { assertFailure, jsonLines, run, runOk } from "../runCli.ts"
 import { initialsOf, kinds, stage, take } from "./inUse.ts"
 
@@ -107,17 +108,15 @@ describe.skipIf("missing" in broker).concurrent("a topic in use", () => {
         assert.deepStrictEqual([lossOf(plan, "s"), lossOf(plan, "other")], [backlog, backlog], plan)
         yield* change(...ttl, "-y")
         assert.deepStrictEqual((yield* topics.policies(name)).ttl, Duration.seconds(1))
-        // A broker expires messages once when a policy is set, and otherwise only every five minutes.
-        const setAgain = Effect.forever(Effect.delay(topics.setPolicies(name, { ttl: "1 second" }), "20 seconds"))
-        const expiry = Effect.andThen(isEmptied(name), isEmptied(name, "other"))
-        yield* waitFor("the expiry", Effect.raceFirst(expiry, setAgain))
+        yield* waitFor("the expiry", Effect.andThen(isEmptied(name), isEmptied(name, "other")), "1 minute")
         yield* change("policies", name, "--remove", "ttl", "-y")
 
         yield* sendLetters("gh")
         assertFailure(yield* attempt("delete", name, "-y"), 1, /2 clients are connected/)
         const left = yield* subscriptions.backlog(name, "other")
         assert.deepStrictEqual([lossOf(yield* planOf("delete", name, "--force"), "other"), left > 0], [left, true])
-        assert.strictEqual((yield* waitFor("the deletion", attempt("delete", name, "--force", "-y"))).code, 0)
+        const deletion = yield* waitFor("the deletion", attempt("delete", name, "--force", "-y"), "1 minute")
+        assert.strictEqual(deletion.code, 0)
         // The clients may have made the topic again.
         const now = yield* Effect.catchIf(topics.stats(name), PulsarAdmin.isNotFound, () => Effect.undefined)
         assert.notProperty(now?.subscriptions ?? {}, "other")

@@ -1,7 +1,8 @@
 /** Topics of each kind with a connected consumer, for the tests of the changing commands. */
 import { Effect, Stream } from "effect"
 import { Consumer, Producer, PulsarAdmin } from "../../../src/index.ts"
-import { texts, waitFor } from "../../PulsarAdmin/suite.ts"
+import { compactTopic } from "../../pulsar/compaction.ts"
+import { texts } from "../../PulsarAdmin/suite.ts"
 
 export const kinds = ["batched", "chunked", "partitioned", "compacted"] as const
 
@@ -22,7 +23,7 @@ export const stage = Effect.fnUntraced(
         kind === "compacted" ? { key: "k" } : {}
       )
     for (const letters of ["ab", "cd", "ef"]) yield* sendLetters(letters)
-    if (kind === "compacted") yield* waitFor("the compaction", topics.compact(name))
+    if (kind === "compacted") yield* compactTopic(topics, name)
     return { consumer, sendLetters }
   }
 )
