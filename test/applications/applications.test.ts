@@ -3,7 +3,7 @@
  * ones. One ledger judges them once all is calm again:
  *
  * - every send is answered, and every message with a receipt was handled, with its own bytes;
- * - a consumer that is alone handles nothing again that it has acknowledged, except a part of a batch after an unload;
+ * - a consumer that is alone handles nothing again that it has acknowledged, except a part of a batch from before an unload;
  * - sends of one moment share entries, whoever flushes;
  * - a deleted topic ends everything on it with its reason, and doesn't come back;
  * - no backlog, memory, fiber or timer is left.
@@ -11,7 +11,7 @@
  * `APPLICATIONS=2000 PROPERTY_SEED=2` runs more of them, and others.
  */
 import { assert, it } from "@effect/vitest"
-import { Effect, Exit, Fiber, References, Scheduler, Schema, Scope } from "effect"
+import { Clock, Effect, Exit, Fiber, References, Scheduler, Schema, Scope } from "effect"
 import { TestClock } from "effect/testing"
 import { Codec, Consumer, type Message, Producer, PulsarClient, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
@@ -80,17 +80,17 @@ const live = Effect.fnUntraced(function*(application: Application, broker: TestB
 
   let failsIn = -1
   let deployments = 0
-  let unloads = 0
+  let unloadedAt = -Infinity
   const start = Effect.fnUntraced(function*(index: number) {
     const instance = ++deployments
     const worker = application.workers[index]
     const scope = yield* Scope.fork(yield* Effect.scope)
-    const handle = ({ messageId, payload }: Message.Envelope) =>
+    const handle = ({ messageId, payload, publishTime }: Message.Envelope) =>
       Effect.flatMap(payload!.length % 3 === 0 ? Effect.sleep(40) : Effect.void, () => {
         if (failsIn-- === 0) return Effect.fail("failed" as const)
         ledger.delivered(topicName, "s", payload!)
         // An unload looks like a reset, which brings back the acknowledged parts of a batch (docs/resilience.md).
-        const mayRepeat = messageId.batchIndex >= 0 && unloads > 0
+        const mayRepeat = messageId.batchIndex >= 0 && publishTime <= unloadedAt
         // A Stream may hold two deliveries of a message, or be interrupted between handler and acknowledgement.
         if (type === "exclusive" && worker === "run" && !mayRepeat && !steps.some(({ act }) => act === "interrupt")) {
           ledger.acknowledged(topicName, `${messageId} of consumer ${instance}`)
@@ -148,7 +148,7 @@ const live = Effect.fnUntraced(function*(application: Application, broker: TestB
         yield* pass(n * n * 10)
         break
       case "unload":
-        unloads++
+        unloadedAt = yield* Clock.currentTimeMillis
         broker.unload(topicName)
         break
       case "cut": {
