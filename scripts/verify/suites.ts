@@ -21,14 +21,11 @@ export const suites: Readonly<Record<string, Suite>> = {
     "ledger",
     "chunks",
     "redelivery",
-    "transactions",
-    "differential",
-    "outbox",
-    "s3",
-    "chaos",
-    "cluster",
-    "scalable"
+    "transactions"
   ),
+  // A history depends on timing, so its seed may not fail again.
+  "differential": { args: ["test:differential", "--", "--trace"] },
+  ...scripts("outbox", "s3", "chaos", "cluster", "scalable"),
   ...Object.fromEntries(
     pulsarVersions.map((version) => [`pulsar-${version}`, { args: ["test:brokers", "--", "--version", version] }])
   ),

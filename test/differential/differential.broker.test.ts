@@ -20,4 +20,21 @@ describe.skipIf("missing" in given)("beside the Java client", () => {
       assert.isAbove(compared, 50)
     }
   )
+
+  it.concurrent("a reset in the middle of a batch causes only known differences", async () => {
+    const { seed, setup, steps: [, batchOfSix] } = makeHistory(179)
+    const { trace, unexplained } = await bench.play({
+      seed,
+      setup: { ...setup, queueSize: 1000 },
+      steps: [
+        { _tag: "check" },
+        batchOfSix,
+        { _tag: "take", count: 2 },
+        { _tag: "reset", to: "earliest" },
+        { _tag: "take", count: 4 },
+        { _tag: "check" }
+      ]
+    })
+    assert.deepStrictEqual(unexplained, [], trace.join("\n"))
+  })
 })

@@ -15,6 +15,8 @@ export interface Sent extends Content, Receipt, Pick<Send, "shape" | "isEncrypte
   readonly splitOn: Set<string>
   /** Our acknowledgement of its entry had no receipt at a reset, or in an outage after it. */
   isAckedOverReset: boolean
+  /** At a reset, Java had delivered it, but not the whole of its batch. */
+  wasInOpenBatchOfJava: boolean
   precedesTrimInOutage: boolean
 }
 

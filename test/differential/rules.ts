@@ -41,6 +41,13 @@ export const rules: ReadonlyArray<Rule> = [
       it.observer === "consumer" && it.kind === "extra" && it.message.wasReset && setup.isCumulative
   },
   {
+    name: "a reset brings the whole batch",
+    reason:
+      "On partitions, Java finishes a batch from its queue after a reset, and so acknowledges the entry. It loses the first part, which we deliver.",
+    explains: (it, { setup }) =>
+      it.observer === "consumer" && it.kind === "extra" && it.message.wasInOpenBatchOfJava && setup.partitions > 0
+  },
+  {
     name: "acknowledgements survive an outage",
     reason:
       "We repeat unconfirmed acknowledgements, and Java drops them. A reset in the outage that leaves the mark is invisible.",

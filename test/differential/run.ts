@@ -191,7 +191,13 @@ class Play {
   ): Promise<ReadonlyArray<Sent>> {
     const receipts = await this.sides[by].send(part, how, contents)
     this.lastSendAt = Date.now()
-    const fate = { isDeleted: false, wasReset: false, isAckedOverReset: false, precedesTrimInOutage: false }
+    const fate = {
+      isDeleted: false,
+      wasReset: false,
+      isAckedOverReset: false,
+      wasInOpenBatchOfJava: false,
+      precedesTrimInOutage: false
+    }
     const stored = contents.map((it, i) => ({
       ...it,
       ...receipts[i],
@@ -257,12 +263,15 @@ class Play {
     const { given, operator, stored } = this
     const target = to === "earliest" ? undefined : stored[Math.floor(to * stored.length)]
     const unconfirmed = this.unconfirmedEntries
+    const ofJava = new Set(numbersOf(given.consumer.java))
+    const openInJava = new Set(stored.filter(({ n }) => !ofJava.has(n)).map(({ last }) => String(last)))
     for (const part of target === undefined ? operator.parts : [target.part]) {
       await onBoth((side) => operator.reset(part, side, target?.first))
       const messages = stored.filter((message) => message.part === part)
       for (const message of messages) {
         for (const side of sideNames) message.skippedOn.delete(side)
         message.wasReset = true
+        message.wasInOpenBatchOfJava ||= ofJava.has(message.n) && openInJava.has(String(message.last))
         message.isAckedOverReset = unconfirmed.includes(String(message.last))
       }
       await this.noteMarks(part, sideNames)
