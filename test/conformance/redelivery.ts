@@ -292,7 +292,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
           concurrency: "unbounded",
           discard: true
         }).pipe(Effect.timeout("30 seconds"))
-        yield* Effect.timeout(Effect.sync(() => unloading), "10 seconds")
+        yield* Fiber.join(unloading)
         yield* allAcked(broker, topic.name)
         yield* nothingFor(consumer, 500)
       }))

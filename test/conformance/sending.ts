@@ -59,6 +59,8 @@ export const sending = (name: string, getBroker: () => Broker) =>
           Effect.gen(function*() {
             if (bytes < next) return
             next += 10 * MiB
+            // Pulsar 2.10.5 refuses an unload during another one.
+            yield* Effect.forEach(unloads, Fiber.join)
             unloads.push(yield* Effect.forkDetach(Effect.promise(() => broker.unload(topic.name))))
             // The stream goes on while the topic is away.
             yield* Effect.sleep("50 millis")
