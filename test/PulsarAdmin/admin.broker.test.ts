@@ -35,7 +35,7 @@ describe.skipIf("missing" in broker)("PulsarAdmin on a real broker", () => {
   test("compacts a topic and waits for the end", function*({ topics }, name) {
     const topic = texts(name)
     yield* (yield* Producer.make({ topic, sending: "chunk" })).sendAll(["old", "new"], { key: "k" })
-    yield* compactTopic(topics, name)
+    yield* topics.compact(name)
     const reader = yield* Reader.make({ topic, start: "earliest", readCompacted: true })
     assert.deepStrictEqual((yield* Stream.runCollect(reader.messagesToEnd)).map(({ value }) => value), ["new"])
   })
