@@ -6,6 +6,7 @@ import { Effect, Fiber, Stream } from "effect"
 import { Consumer, Producer, PulsarClient, type PulsarError, Reader, TableView, Topic } from "../../src/index.ts"
 import { run } from "../cli/runCli.ts"
 import { admin } from "../pulsar/admin.ts"
+import { waitFor } from "../support/waitFor.ts"
 import type { Broker } from "./broker.ts"
 import { needs, testOn, textTopic } from "./support.ts"
 
@@ -29,7 +30,7 @@ export const migrations = (title: string, getBroker: () => Broker & { readonly a
       effect: Effect.Effect<A, PulsarError.PulsarError, R>
     ) =>
       Effect.map(
-        Effect.flip(Effect.timeoutOrElse(effect, { duration: "20 seconds", orElse: () => Effect.die("hangs") })),
+        Effect.flip(waitFor("the refused call", effect, "20 seconds")),
         (error) => {
           namesIt(topic, error.message)
           assert.strictEqual(error.reason._tag, tag)

@@ -14,6 +14,7 @@ import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import * as Topic from "../../../src/Topic.ts"
 import { admin } from "../../pulsar/admin.ts"
 import { consumer, producer } from "../../support/memoryClient.ts"
+import { waitFor } from "../../support/waitFor.ts"
 
 const given = inject("broker")
 
@@ -80,10 +81,7 @@ describe.skipIf("missing" in given)("sessions with a real Pulsar", () => {
       yield* sender.send("last")
       yield* Effect.promise(() => ask.terminate(name))
       const error = yield* Effect.flip(
-        Effect.timeoutOrElse(sender.send("too late"), {
-          duration: "2 seconds",
-          orElse: () => Effect.die("still waiting")
-        })
+        waitFor("the send", sender.send("too late"), "2 seconds")
       )
       assert.strictEqual(error.reason._tag, "TopicTerminatedError")
       const again = yield* Effect.flip(Effect.scoped(producer(mine, { topic: topicOf(name) })))
