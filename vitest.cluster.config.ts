@@ -4,6 +4,7 @@ import { defineConfig } from "vitest/config"
 export default defineConfig({
   test: {
     include: ["test/**/*.cluster.ts"],
+    silent: "passed-only",
     testTimeout: 300_000,
     hookTimeout: 600_000,
     fileParallelism: false

@@ -42,6 +42,7 @@ const sharing = sharingFiles()
 export default defineConfig({
   test: {
     reporters: ["default", "./test/support/skipReporter.ts"],
+    silent: "passed-only",
     sequence: { sequencer: LongFilesFirst },
     projects: [
       { test: { ...common, name: "unit", include: sharing, isolate: false } },

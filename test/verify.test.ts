@@ -3,15 +3,14 @@
  */
 import { assert, it, onTestFinished } from "@effect/vitest"
 import { execFileSync, spawnSync } from "node:child_process"
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { readResults } from "../scripts/verify/results.ts"
-import { suites } from "../scripts/verify/suites.ts"
+import { nightlySuites, releaseSuites, suites } from "../scripts/verify/suites.ts"
 
 const root = join(import.meta.dirname, "..")
 
-it("verify has every long suite, and the manual says what each shows", () => {
+it("verify has every long suite, and the manual says what each shows and when it runs", () => {
   const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"))
   const used = Object.values(suites).map(({ args }) => args[0])
   // `npm test` includes the first, and test:nightly the second.
@@ -19,45 +18,50 @@ it("verify has every long suite, and the manual says what each shows", () => {
     "test:quick",
     "test:sweep"
   ])
-  const methods = readFileSync(join(root, "docs/verification.md"), "utf8").split("## What")[1]
-  for (const name of Object.keys(suites)) assert.include(methods, `\`${name}\``)
+  const [release, nightly] = readFileSync(join(root, "docs/verification.md"), "utf8").split("## The nightly suites")
+  for (const name of Object.keys(releaseSuites)) assert.include(release, `\`${name}\``)
+  for (const name of Object.keys(nightlySuites)) assert.include(nightly, `\`${name}\``)
 })
 
-it("verify resumes, shows a rerun, and drops the results of other sources", () => {
+const verify = (cwd: string, ...args: Array<string>) =>
+  spawnSync(process.execPath, [join(root, "scripts/verify.ts"), ...args], { cwd, encoding: "utf8" })
+
+it("verify chooses the release check, unless its arguments name other suites", () => {
+  const list = (...args: Array<string>) => JSON.parse(verify(root, "--list", ...args).stdout)
+  assert.deepStrictEqual(list(), Object.keys(releaseSuites))
+  assert.deepStrictEqual(list("--nightly"), Object.keys(nightlySuites))
+  assert.deepStrictEqual(list("--release", "--nightly", "s3"), Object.keys(suites))
+  const { status, stderr } = verify(root, "--list", "s4")
+  assert.deepStrictEqual([status, stderr.split("\n")[0]], [1, "There is no suite s4."])
+})
+
+it("verify goes on after a failure, keeps its log, and names the code that it has tested", () => {
   const cwd = mkdtempSync(join(tmpdir(), "verify-"))
   onTestFinished(() => rmSync(cwd, { recursive: true }))
   const write = (file: string, text = "") => writeFileSync(join(cwd, file), text)
   const git = (...args: Array<string>) =>
-    execFileSync("git", ["-c", "user.name=test", "-c", "user.email=", ...args], { cwd, stdio: "pipe" })
-  const commit = () => [git("add", "."), git("commit", "-m", "change")]
-  const verify = (...args: Array<string>) => {
-    const { status } = spawnSync(process.execPath, [join(root, "scripts/verify.ts"), ...args], { cwd })
-    const results = readResults(readFileSync(join(cwd, "docs/verification.md"), "utf8"))
-    return [status, ...Array.from(results, ([name, { outcome, tests }]) => `${name}: ${outcome} ${tests}`.trim())]
+    execFileSync("git", ["-c", "user.name=test", "-c", "user.email=", ...args], { cwd, stdio: "pipe" }).toString()
+  const run = (...names: Array<string>) => {
+    const { status, stdout } = verify(cwd, ...names)
+    return [status, ...stdout.trim().split("\n").slice(-names.length)]
   }
-  mkdirSync(join(cwd, "docs"))
-  write("docs/verification.md", "| suite | result |\n")
   write(".gitignore", ".cache")
-  // The first suite would fail if it ran twice.
-  write(
-    "package.json",
-    JSON.stringify({
-      scripts: { "test": "mkdir .cache/once && echo '3 passed, 0 failed'", "test:s3": "ls .cache/lucky" }
-    })
-  )
+  write("package.json", JSON.stringify({ scripts: { "test": "echo '3 passed, 0 failed'", "test:s3": "ls mended" } }))
   git("init")
-  commit()
+  git("add", ".")
+  git("commit", "-m", "first")
+  const commit = git("rev-parse", "--short", "HEAD").trim()
 
-  assert.deepStrictEqual(verify("test", "s3"), [1, "test: passed 3 passed", "s3: FAILED"])
-  write(".cache/lucky")
-  assert.deepStrictEqual(verify("test", "s3"), [1, "test: passed 3 passed", "s3: passed only on a RERUN"])
+  assert.deepStrictEqual(run("s3", "test"), [
+    1,
+    `s3: FAILED at ${commit}; 1 min`,
+    `test: passed at ${commit}; 1 min; 3 passed`
+  ])
+  assert.strictEqual(git("status", "--porcelain"), "")
+  write("mended")
+  assert.deepStrictEqual(run("s3"), [
+    0,
+    `s3: passed at ${commit} with uncommitted changes; 1 min; an earlier failure is in .cache/verify/s3.failed.log`
+  ])
   assert.include(readFileSync(join(cwd, ".cache/verify/s3.failed.log"), "utf8"), "No such file")
-  write("mended.test.ts")
-  assert.strictEqual(verify("test")[0], 1, "a change is not committed")
-  commit()
-  assert.deepStrictEqual(verify("test", "s3"), [0, "test: passed 3 passed", "s3: passed"])
-  assert.deepStrictEqual(verify("--fresh", "test"), [1, "test: FAILED", "s3: passed"])
-  write("src")
-  commit()
-  assert.deepStrictEqual(verify("s3"), [0, "s3: passed"])
 })

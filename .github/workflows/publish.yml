@@ -9,11 +9,10 @@ permissions:
   contents: read
 
 jobs:
-  test:
-    uses: ./.github/workflows/test.yml
-
   verify:
     uses: ./.github/workflows/verify.yml
+    with:
+      suites: --release
 
   pack:
     runs-on: ubuntu-24.04
@@ -34,7 +33,7 @@ jobs:
 
   # Only this job has the right to publish, and it runs no code of a dependency.
   publish:
-    needs: [test, verify, pack]
+    needs: [verify, pack]
     environment: npm
     permissions:
       contents: read

@@ -1,11 +1,19 @@
-# `npm run verify`, with a job for each suite, because all of them together take hours.
+# `npm run verify`, with a job for each suite. At night it runs all suites, and otherwise the chosen ones.
 name: verify
 
 on:
   schedule:
     - cron: "17 1 * * *"
   workflow_dispatch:
+    inputs:
+      suites:
+        description: Names of suites, --release or --nightly. Leave it empty for all suites.
+        type: string
   workflow_call:
+    inputs:
+      suites:
+        type: string
+        required: true
 
 permissions:
   contents: read
@@ -24,7 +32,11 @@ jobs:
         with:
           node-version: 24
       - id: list
-        run: echo "suites=$(npm run -s verify -- --list)" >> "$GITHUB_OUTPUT"
+        run: |
+          names=$(xargs npm run -s verify -- --list <<< "$SUITES")
+          echo "suites=$names" >> "$GITHUB_OUTPUT"
+        env:
+          SUITES: ${{ inputs.suites || '--release --nightly' }}
 
   suite:
     needs: list
@@ -47,4 +59,4 @@ jobs:
           distribution: temurin
           java-version: 17
       - run: .ci/install
-      - run: npm run verify -- --fresh ${{ matrix.suite }}
+      - run: npm run verify -- ${{ matrix.suite }}

@@ -36,8 +36,7 @@ for (const { isHttp, version } of runs) {
       "broker",
       "test/conformance",
       "test/Transaction",
-      "--reporter=verbose",
-      "--silent=passed-only"
+      "--reporter=verbose"
     ],
     ...(values.test === undefined ? [] : ["-t", values.test])
   ], {

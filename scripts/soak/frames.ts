@@ -16,7 +16,7 @@ const vitest = join(dirname(createRequire(import.meta.url).resolve("vitest/packa
 const { status } = spawnSync(
   process.execPath,
   [
-    ...[vitest, "run", "--project", "unit*", "--silent=passed-only"],
+    ...[vitest, "run", "--project", "unit*"],
     ...["test/Protocol/MutatedFrames.test.ts", "test/Client/Leaks.test.ts"]
   ],
   {

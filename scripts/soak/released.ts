@@ -1,7 +1,7 @@
 /**
  * Runs the tests of earlier releases that use only the public API against a build of today's sources:
  *
- *     npm run test:released -- [--release 0fbd6d1|ae51ba5|c7c8f2d]... [--no-broker] [-t PATTERN] [PART_OF_A_PATH]...
+ *     npm run test:released -- [--release COMMIT]... [--no-broker] [-t PATTERN] [PART_OF_A_PATH]...
  *
  * The tests come from git's history. `test/released/selection.ts` chooses them, and `test/released/differences.ts` names
  * the accepted failures. Any other failure gives exit code 1. The tests on a real broker use the one that PULSAR_URL and

@@ -4,7 +4,7 @@
  *
  *     npm run test:scalable -- [-t PATTERN]
  *
- * The tests "beside the Java client" print what each client has lost, doubled or reordered.
+ * With `--silent=false`, the tests "beside the Java client" print what each client has lost, doubled or reordered.
  */
 import { spawn } from "node:child_process"
 import { once } from "node:events"

@@ -9,7 +9,8 @@ export const compactTopic = (topics: PulsarAdmin.PulsarAdmin["topics"], name: st
     duration: "30 seconds",
     orElse: Effect.fnUntraced(function*() {
       // Tests silence or check Effect's log.
-      console.warn(`The compaction of ${name} did not end, so it starts again after an unload.`)
+      // Vitest hides the console of a test that passes.
+      process.stderr.write(`The compaction of ${name} did not end, so it starts again after an unload.\n`)
       yield* topics.unload(name)
       // If the first one was only slow, its reader reconnects and holds the subscription until it ends.
       yield* Effect.retry(topics.compact(name), { schedule: Schedule.spaced("1 second"), times: 30 })

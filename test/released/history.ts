@@ -5,7 +5,8 @@ import { execFileSync, spawnSync } from "node:child_process"
 import { mkdirSync, rmSync } from "node:fs"
 import { join } from "node:path"
 
-export const releases = ["0fbd6d1", "ae51ba5", "c7c8f2d"] as const
+/** The oldest release comes first. */
+export const releases = ["0fbd6d1", "ae51ba5", "c7c8f2d", "203e16d"] as const
 
 export type Release = typeof releases[number]
 
