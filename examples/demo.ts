@@ -163,4 +163,4 @@ const demo = Command.make(
   )
 ).pipe(Command.withDescription("Send a 25 MB file through Pulsar in chunks, and look at what happens"))
 
-Command.run(demo, { version: "0.2.0" }).pipe(Effect.provide(NodeServices.layer), NodeRuntime.runMain)
+Command.run(demo, { version: "0.3.0" }).pipe(Effect.provide(NodeServices.layer), NodeRuntime.runMain)

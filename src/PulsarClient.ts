@@ -258,7 +258,7 @@ const rules = O.struct<Options | ClustersOptions>()({
   messageProperties: messagePropertiesRule
 })
 
-const clientVersion = "effect-pulsar-0.2.0"
+const clientVersion = "effect-pulsar-0.3.0"
 
 /**
  * Creates a client. It opens no connection before the first producer or consumer, except for the probes of automatic

@@ -1,4 +1,4 @@
-# Publishes the version of a tag such as v0.2.0 to npm. CONTRIBUTING.md has the steps of a release.
+# Publishes the version of a tag such as v0.3.0 to npm. CONTRIBUTING.md has the steps of a release.
 name: publish
 
 on:
@@ -51,5 +51,3 @@ jobs:
         with:
           name: package
       - run: .ci/publish "$GITHUB_REF_NAME"
-        env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}

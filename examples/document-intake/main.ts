@@ -144,4 +144,4 @@ const command = Command.make("document-intake", {
     yield* Effect.provide(service(folder, once), resources)
   }).pipe(Effect.scoped))
 
-Command.run(command, { version: "0.2.0" }).pipe(Effect.provide(NodeServices.layer), NodeRuntime.runMain())
+Command.run(command, { version: "0.3.0" }).pipe(Effect.provide(NodeServices.layer), NodeRuntime.runMain())
