@@ -1,24 +1,22 @@
 /**
- * The relay's rate beside a bare loop of select, `sendAll` and delete, or beside the relay of release ae51ba5. Both drain the
+ * The relay's rate beside a bare loop of select, `sendAll` and delete. Both drain the
  * same rows, in turns, on a PostgreSQL that this program starts:
  *
- *     node bench/outbox.ts pulsar://127.0.0.1:6650 [ROWS] [REPETITIONS] [--released] [--bytes 200] [--keys 50] [--strict]
+ *     node bench/outbox.ts pulsar://127.0.0.1:6650 [ROWS] [REPETITIONS] [--bytes 200] [--keys 50] [--strict]
  *
  * The bare loop sends the same keys, properties and batches. It takes no lock, and reads no schema from a row.
  */
 import { Effect, Layer } from "effect"
 import { SqlClient } from "effect/sql"
 import { parseArgs } from "node:util"
-import { Codec, Producer, type PulsarClient, Topic } from "../src/index.ts"
+import { Codec, Producer, Topic } from "../src/index.ts"
 import * as SqlOutbox from "../src/SqlOutbox.ts"
 import { startPostgres } from "../test/servers/postgres.ts"
-import { loadReleased } from "../test/Sql/released.ts"
 import { database, pulsar, until } from "../test/Sql/support.ts"
 
 const { positionals: [serviceUrl, rows = "50000", repetitions = "5"], values: options } = parseArgs({
   allowPositionals: true,
   options: {
-    released: { type: "boolean", default: false },
     strict: { type: "boolean", default: false },
     bytes: { type: "string", default: "200" },
     keys: { type: "string", default: "50" }
@@ -56,22 +54,18 @@ const program = Effect.gen(function*() {
     return values.length / (performance.now() - since) * 1000
   })
 
-  const name = options.released ? "ae51ba5" : "bare loop"
-  const rival: Effect.Effect<never, unknown, PulsarClient.PulsarClient> = options.released
-    ? (yield* Effect.flatMap(loadReleased(serviceUrl), (released) => released.relayOf(topic.name)))
-    : bareLoop
   const ours = outbox.relay({ strictOrder: options.strict })
   // The two take turns in going first.
   const pair = (index: number) =>
     index % 2 === 0
-      ? Effect.all([measure(rival), measure(ours)])
-      : Effect.map(Effect.all([measure(ours), measure(rival)]), ([relay, other]) => [other, relay] as const)
+      ? Effect.all([measure(bareLoop), measure(ours)])
+      : Effect.map(Effect.all([measure(ours), measure(bareLoop)]), ([relay, other]) => [other, relay] as const)
   yield* pair(0)
   const runs = yield* Effect.forEach(Array.from({ length: Number(repetitions) }), (_, index) => pair(index))
   const median = (of: (run: readonly [number, number]) => number) =>
     runs.map(of).sort((a, b) => a - b)[runs.length >> 1]
   const ratios = runs.map(([other, relay]) => (relay / other).toFixed(2)).sort()
-  console.log(`| ${name}, rows/s | relay, rows/s | relay / ${name} | range |\n|---:|---:|---:|---:|`)
+  console.log(`| bare loop, rows/s | relay, rows/s | relay / bare loop | range |\n|---:|---:|---:|---:|`)
   console.log(
     `| ${median(([other]) => other).toFixed(0)} | ${median(([, relay]) => relay).toFixed(0)} | ` +
       `${median(([other, relay]) => relay / other).toFixed(2)} | ${ratios[0]} to ${ratios.at(-1)} |`

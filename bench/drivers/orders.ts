@@ -36,13 +36,12 @@ interface OrderMessage {
 export const makeHandler = (count: number, onEnd: Effect.Effect<unknown>) => {
   let seen = 0
   let endRound = () => {}
-  return (message: OrderMessage) =>
-    Effect.gen(function*() {
-      const isRight = message.value.customer === message.key && message.properties.tenant === "north"
-      if (!(yield* Effect.promise(async () => isRight))) process.exit(1)
-      if (++seen === count) endRound = startRound(count)
-      if (seen !== 2 * count) return
-      endRound()
-      yield* onEnd
-    })
+  return Effect.fnUntraced(function*(message: OrderMessage) {
+    const isRight = message.value.customer === message.key && message.properties.tenant === "north"
+    if (!(yield* Effect.promise(async () => isRight))) process.exit(1)
+    if (++seen === count) endRound = startRound(count)
+    if (seen !== 2 * count) return
+    endRound()
+    yield* onEnd
+  })
 }

@@ -17,7 +17,7 @@ import { count, database, newDatabase, until } from "./support.ts"
 const root = join(import.meta.dirname, "../..")
 
 /** Its modules are typed as today's, which have all that it has. */
-export const loadReleased = Effect.fnUntraced(function*(serviceUrl: string) {
+const loadReleased = Effect.fnUntraced(function*(serviceUrl: string) {
   const folder = join(root, ".cache/outbox-ae51ba5")
   unpack(root, "ae51ba5", folder)
   const load = <A>(name: string) => Effect.promise((): Promise<A> => import(join(folder, `src/${name}.ts`)))
