@@ -59,7 +59,7 @@ const trialsOf = (unions: ReadonlySet<Node>, parts: ReadonlyMap<Node, ReadonlyAr
   const trials = new Map<Node, number>()
   const ofUnion = (members: Node): number => {
     if (trials.has(members)) return trials.get(members)!
-    // A union that contains itself finds this value.
+    // Store Infinity first, so that a recursive union counts as unbounded.
     trials.set(members, Infinity)
     let most = 1
     const inside = new Set(parts.get(members))
