@@ -11,9 +11,15 @@ import type { Client, Command } from "./table.ts"
 const root = join(import.meta.dirname, "..")
 export const buildFolder = join(root, ".cache/bench")
 
-type Driver = "bytes" | "service" | "scale" | "worker"
+type Driver = "bytes" | "service" | "scale" | "worker" | "overlap"
 
-const javaClasses: Record<Driver, string> = { bytes: "Bytes", service: "Service", scale: "Scale", worker: "Worker" }
+const javaClasses: Record<Driver, string> = {
+  bytes: "Bytes",
+  service: "Service",
+  scale: "Scale",
+  worker: "Worker",
+  overlap: "Overlap"
+}
 
 export interface Clients {
   /** Java first, because the other rows are compared with it. */
