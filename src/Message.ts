@@ -229,10 +229,18 @@ export class Envelope {
   }
 
   /**
-   * The broker's count of earlier deliveries of this message. For a chunked message, the highest count of its chunks.
+   * The broker's count of earlier deliveries of this message. For a chunked message, the count of its last chunk.
    */
   get redeliveryCount(): number {
     return this.received.redeliveryCount
+  }
+
+  /**
+   * The highest redelivery count of a message's chunks. It exceeds `redeliveryCount` if the first chunks were redelivered alone, as to
+   * end a stall. For a message without chunks the two are equal.
+   */
+  get highestRedeliveryCount(): number {
+    return this.received.highestRedeliveryCount ?? this.received.redeliveryCount
   }
 
   /** Details of a chunked message's chunks. `undefined` if the message was not chunked. */

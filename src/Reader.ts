@@ -94,9 +94,8 @@ export interface Options<A> {
   readonly encryption?: Encryption.ConsumerOptions | undefined
   /**
    * How chunked messages are assembled. `onIncomplete` decides what `readNext` and `messages` do with an incomplete
-   * message: `"ack"` skips it, and `"redeliver"` requests redelivery, without limit. By default a message is
-   * redelivered if the reader lacked capacity for it. It is skipped with a warning if it is invalid or its chunks don't
-   * arrive.
+   * message: `"ack"` skips it, and `"redeliver"` requests redelivery, without limit. By default a message that
+   * is invalid or whose chunks don't arrive is skipped with a warning, but still delivered if its producer finishes it later.
    */
   readonly chunks?: ChunkAssembler.ChunkOptions | undefined
   /**
@@ -140,12 +139,13 @@ export interface Reader<out A> {
   readonly messages: Stream.Stream<Message<A>, PulsarError.PulsarError>
   /**
    * Streams the messages up to the end that each partition has when the stream starts, and then ends. With several
-   * partitions it may also emit some messages that were published later.
+   * partitions it may also emit some messages that were published later. It doesn't wait for a chunked message that is
+   * unfinished at the start.
    */
   readonly messagesToEnd: Stream.Stream<Message<A>, PulsarError.PulsarError>
-  /** Like `messages`, but also emits undecodable and incomplete messages. */
+  /** Like `messages`, but also emits undecodable and incomplete messages. A chunked message without room counts as incomplete. */
   readonly deliveries: Stream.Stream<Delivery<A>, PulsarError.PulsarError>
-  /** Like `deliveries`, but ends as `messagesToEnd` does. */
+  /** Like `deliveries`, but ends as `messagesToEnd` does. If the topic ends inside a chunked message, it waits for that or its expiry. */
   readonly deliveriesToEnd: Stream.Stream<Delivery<A>, PulsarError.PulsarError>
   /**
    * Moves the reader to another position; see `Consumer.seek`. It completes when reading continues from there. With
@@ -242,7 +242,7 @@ const open = Effect.fnUntraced(function*<A>(
   /** One callback per stream that waits for the topic's end. Each checks whether the end has been reached. */
   const endChecks = new Set<() => void>()
   const afterSubscribe = new Set<() => void>()
-  const { consumer, deadline, messageDelivery, queue, segments, sessions } = yield* openConsumer<A>({
+  const { consumer, deadline, messageDelivery, queue, segments, sessions, showIncomplete } = yield* openConsumer<A>({
     ...Struct.pick(options, Struct.keys(receivingRules)),
     topic: given.topic,
     subscription,
@@ -354,10 +354,17 @@ const open = Effect.fnUntraced(function*<A>(
         const why = isRemnant
           ? "only its last chunk is left, probably because compaction has removed the others"
           : `incomplete (${reason}): ${ChunkAssembler.explain(reason, size, maxChunkedMessageSize)}`
-        // A message above `maxChunkedMessageSize` can never be assembled, so redelivery would not help as it does when memory
-        // is only short at the moment.
-        const lacksCapacity = reason === "queue_full" || (reason === "memory_limit" && size <= maxChunkedMessageSize)
-        if (lacksCapacity ? onIncomplete !== "ack" : onIncomplete === "redeliver") {
+        if (
+          ChunkAssembler.isForRoom(reason, size, maxChunkedMessageSize) && onIncomplete !== "ack" &&
+          delivery.received.session.settings.isPersistent
+        ) {
+          // Every later read must fail too, or it would pass over this message.
+          messageDelivery.putBack([delivery])
+          const message = `message ${messageId} is ${why}. It can't be read again in its place; raise that option, ` +
+            "or let the broker accept further Exclusive subscriptions"
+          return PulsarError.make("read", new PulsarError.IncompleteError({ message, reason }), topic)
+        }
+        if (onIncomplete === "redeliver") {
           void runFork(
             logWarning("reader_redelivers", topic, `${topic}: message ${messageId} will be redelivered: ${why}`)
           )
@@ -395,9 +402,11 @@ const open = Effect.fnUntraced(function*<A>(
 
   const stream = <B>(
     admit: (delivery: Delivery<A>) => Admitted<B>,
-    toEnd: boolean
+    toEnd: boolean,
+    showsIncomplete = false
   ): Stream.Stream<B, PulsarError.PulsarError> =>
     Stream.unwrap(Effect.gen(function*() {
+      if (showsIncomplete) yield* showIncomplete
       // Messages are taken from the queue in groups, but emitted one at a time, so that the next read continues exactly where
       // this stream stopped.
       let taken: ReadonlyArray<Delivery<A>> = []
@@ -413,7 +422,7 @@ const open = Effect.fnUntraced(function*<A>(
           const position = emitted.get(session)
           return (position !== undefined && MessageId.Order(last, position) <= 0 &&
             !session.reader!.cursor.wantsUpTo(last)) ||
-            (at === taken.length && Targets.isReached(end, queue.isEmpty))
+            (at === taken.length && Targets.isReached(end, queue.isEmpty && !(showsIncomplete && session.isAssembling)))
         })
 
       const updateTargets = Effect.suspend(() =>
@@ -502,8 +511,8 @@ const open = Effect.fnUntraced(function*<A>(
     hasNext,
     messages: stream(admitDecoded, false),
     messagesToEnd: stream(admitDecoded, true),
-    deliveries: stream(all, false),
-    deliveriesToEnd: stream(all, true),
+    deliveries: stream(all, false, true),
+    deliveriesToEnd: stream(all, true, true),
     seek,
     checkpoint,
     lastMessageIds: consumer.lastMessageIds,

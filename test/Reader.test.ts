@@ -173,24 +173,21 @@ describe("the end of a topic", () => {
       assert.isFalse(yield* reader.hasNext)
     }))
 
-  it.effect("an unfinished chunked message is skipped when it expires, and the Stream then ends", () =>
+  it.effect("a read to the end doesn't wait for an unfinished message, which arrives however late it is finished", () =>
     Effect.gen(function*() {
-      const { chunk, plain, read } = yield* start()
+      const { broker, chunk, plain, read } = yield* start()
       const reader = yield* read()
       plain("a")
       chunk("u", 0, abc)
-      const reading = yield* Effect.forkChild(Effect.map(Stream.runCollect(reader.messagesToEnd), valuesOf), {
-        startImmediately: true
-      })
-      yield* TestClock.adjust("50 seconds")
-      // It may still be finished.
-      assert.isUndefined(reading.pollUnsafe())
-      assert.isTrue(yield* reader.hasNext)
-      yield* TestClock.adjust("1 minute")
-      yield* settle
-      assert.isDefined(reading.pollUnsafe())
-      assert.deepStrictEqual(yield* Fiber.join(reading), ["a"])
+      assert.deepStrictEqual(yield* toEnd(reader), ["a"])
       assert.isFalse(yield* reader.hasNext)
+      for (const id of [1, 2]) {
+        yield* TestClock.adjust("10 minutes")
+        broker.dropConnections()
+        yield* TestClock.adjust("1 second")
+        chunk("u", id, abc)
+      }
+      assert.deepStrictEqual(yield* toEnd(reader), ["abc"])
     }))
 
   it.effect("an oversized chunked message is skipped, and is not redelivered forever", () =>
@@ -261,7 +258,7 @@ describe("unreadable messages", () => {
       assert.deepStrictEqual(deliveries.map(({ _tag }) => _tag), ["Message", "Undecodable", "Message"])
     }))
 
-  it.effect("evicted chunked messages arrive once after a reconnect, and no others repeat", () =>
+  it.effect("a chunked message without room arrives in its place, and a reconnect repeats nothing", () =>
     Effect.gen(function*() {
       const { broker, chunk, plain, read } = yield* start()
       const reader = yield* read({ chunks: { maxPendingChunkedMessages: 1 } })
@@ -271,33 +268,11 @@ describe("unreadable messages", () => {
       chunk("u", 1, abc)
       chunk("u", 2, abc)
       plain("end")
-      assert.deepStrictEqual(yield* rest(reader), ["between", "xyz", "end"])
-      // Everything behind it was read; it was not.
-      assert.isTrue(yield* reader.hasNext)
-      broker.dropConnections()
-      yield* TestClock.adjust("2 minutes")
-      assert.deepStrictEqual(yield* rest(reader), ["abc"])
+      assert.deepStrictEqual(yield* rest(reader), ["between", "xyz", "abc", "end"])
       assert.isFalse(yield* reader.hasNext)
       broker.dropConnections()
       yield* TestClock.adjust("2 minutes")
       assert.deepStrictEqual(yield* rest(reader), [])
-    }))
-
-  it.effect("without a reconnect, evicted chunked messages are redelivered after a while", () =>
-    Effect.gen(function*() {
-      const { broker, chunk, plain, read } = yield* start()
-      const reader = yield* read({ chunks: { maxPendingChunkedMessages: 1 } })
-      chunk("u", 0, abc)
-      for (const id of [0, 1, 2]) chunk("v", id, ["x", "y", "z"])
-      for (const id of [1, 2]) chunk("u", id, abc)
-      plain("end")
-      assert.deepStrictEqual(yield* rest(reader), ["xyz", "end"])
-      yield* TestClock.adjust("2 minutes")
-      assert.deepStrictEqual(yield* rest(reader), ["abc"])
-      assert.isFalse(yield* reader.hasNext)
-      yield* TestClock.adjust("5 minutes")
-      assert.deepStrictEqual(yield* rest(reader), [])
-      assert.strictEqual(broker.backlog(topicName, "r"), 0)
     }))
 })
 

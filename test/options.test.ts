@@ -278,6 +278,7 @@ const tables = [
     expireIncompleteAfter: time,
     maxIncompleteAge: time,
     stallTimeout: time,
+    rescueAfter: time,
     unloadOnStall: flag,
     cleanupInterval: positiveTime,
     onIncomplete: choice,

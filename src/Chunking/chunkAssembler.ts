@@ -24,8 +24,11 @@ import {
   pendingMessages,
   type State,
   step,
+  type Verdict,
   without
 } from "./reducer.ts"
+
+export { isForRoom } from "./internal/setbacks.ts"
 
 /**
  * The limits and policies with which a consumer or reader assembles chunked messages.
@@ -34,31 +37,30 @@ import {
  */
 export interface ChunkOptions {
   /**
-   * The most chunked messages that may be under assembly at once, per partition. Beyond that, the message that has
-   * waited longest for a chunk is given up with reason `queue_full`. 0 means no limit. Default 10.
+   * The most unfinished messages whose bytes are in memory, per partition. Beyond that, the message that has waited longest for a
+   * chunk is parked: it keeps only its ids, and is read again when it is complete. 0 means no limit. Default 10.
    */
   readonly maxPendingChunkedMessages?: number | undefined
   /**
-   * The memory limit for the chunks of incomplete messages, in bytes, for all partitions together. Beyond that, the
-   * messages that have waited longest are given up with reason `memory_limit`. One message per partition is always
-   * kept, however large. 0 means no limit. Default 64 MiB.
+   * The memory limit for unfinished messages, in bytes, for all partitions together. Beyond that, the messages that have waited
+   * longest are parked. One message that is larger than the limit is held beside the others. 0 means no limit. Default 64 MiB.
    */
   readonly maxPendingChunkBytes?: number | undefined
   /**
-   * How long a message may wait for its next chunk before it is given up with reason `expired`. 0 means no limit.
+   * How long a message may wait for its next chunk before it expires; see `onIncomplete`. 0 means no limit.
    * Default 60 seconds.
    */
   readonly expireIncompleteAfter?: Duration.Input | undefined
   /**
-   * How long the assembly of a message may take in total, counted from its first chunk. After that it is given up with
-   * reason `expired`. Default: no limit.
+   * How long the assembly of a message may take in total, counted from its first chunk. After that it expires.
+   * Default: no limit.
    */
   readonly maxIncompleteAge?: Duration.Input | undefined
   /**
-   * How long a consumer of a Shared subscription waits when the broker stops delivering in the middle of a chunked
-   * message, although the topic has more entries. The broker may have lost track of the message, so the consumer then
-   * requests redelivery of the received chunks. Detection takes up to twice this time. 0 turns it off. By default it is 5
-   * seconds, and much less for a message that has stopped just where the consumer's permits ran out.
+   * How long a consumer of a Shared or Key_Shared subscription waits when the broker stops delivering in the middle of a chunked
+   * message whose next chunk is stored. It then requests redelivery of the received chunks. Detection takes two to three times this
+   * time. With 0 it waits for the expiry. The default is adaptive: 5 seconds, and much less for a message that has stopped just where
+   * the consumer's permits ran out.
    */
   readonly stallTimeout?: Duration.Input | undefined
   /**
@@ -68,15 +70,23 @@ export interface ChunkOptions {
    */
   readonly unloadOnStall?: boolean | undefined
   /**
+   * How long a Shared subscription may stand at a message that this consumer doesn't hold. One consumer then reads that message from the
+   * topic and handles it, because the broker may be keeping it for a consumer that was killed. It needs no admin right. A message that
+   * another consumer holds for longer is handled twice. 0 turns it off. Default: off.
+   */
+  readonly rescueAfter?: Duration.Input | undefined
+  /**
    * How often the consumer checks for incomplete chunked messages that have expired. With `false` or
-   * `Duration.infinity` no message expires. Default 30 seconds.
+   * `Duration.infinity` no message expires. Default: half the time after which one expires, and at most 30 seconds, or with
+   * streaming 1 second.
    */
   readonly cleanupInterval?: Duration.Input | false | undefined
   /**
-   * What happens to a chunked message that was given up before all its chunks arrived:
+   * What happens to a chunked message that has expired, is invalid or is too large. By default an expired one is parked until its
+   * producer finishes it or has evidently given it up, and the others are redelivered.
    *
-   * - `"redeliver"`, the default, requests its chunks again, after `nackDelay` and then with growing delays.
-   * - `"ack"` acknowledges its chunks, so the message is lost.
+   * - `"redeliver"` requests its chunks again, after `nackDelay` and then with growing delays.
+   * - `"ack"` acknowledges its chunks, so the message is lost. It also hits the longest-waiting message when room is short.
    * - `"deadLetter"` writes the received chunks to the dead letter topic, and then acknowledges them.
    */
   readonly onIncomplete?: "redeliver" | "ack" | "deadLetter" | undefined
@@ -129,7 +139,7 @@ export interface Resolved {
 }
 
 /**
- * The default of `cleanupInterval`, in milliseconds.
+ * The longest default of `cleanupInterval`, in milliseconds.
  *
  * @category constants
  */
@@ -142,6 +152,8 @@ export const defaultCleanupInterval = 30_000
  */
 export const defaultStallTimeout = 5_000
 
+/** With streaming, a handler waits for the expiry. */
+const streamingCleanupInterval = 1000
 const maxStreamedSize = 0x7fff_ffff
 
 /** @internal */
@@ -152,7 +164,8 @@ export const chunkRules = O.struct<ChunkOptions>()({
   maxIncompleteAge: O.withDefault(O.duration, defaultConfig.maxIncompleteAge),
   stallTimeout: O.duration,
   unloadOnStall: O.withDefault(O.flag, false),
-  cleanupInterval: O.withDefault(O.orFalse(O.positiveDuration), defaultCleanupInterval),
+  rescueAfter: O.duration,
+  cleanupInterval: O.orFalse(O.positiveDuration),
   onIncomplete: O.oneOf(["redeliver", "ack", "deadLetter"], { nack: "redeliver" }),
   maxChunks: O.withDefault(O.integer(2), defaultConfig.maxChunks),
   maxChunkedMessageSize: O.byteSize(1),
@@ -170,6 +183,8 @@ export const resolve = (
   options: ChunkOptions,
   context: {
     readonly handOver: boolean
+    /** Whether the application sees incomplete messages only during `ChunkAssembler.showIncomplete`, as a reader's does. */
+    readonly hidesIncomplete?: boolean
     readonly streaming: boolean
     readonly shared: boolean
     readonly telemetry: boolean
@@ -180,7 +195,7 @@ export const resolve = (
     onSuccess: (checked) => {
       const millisOrNever = (duration: Duration.Duration | false) =>
         (duration && Duration.toMillis(duration)) || Infinity
-      const interval = millisOrNever(checked.cleanupInterval)
+      const isShown = context.handOver && context.hidesIncomplete !== true
       const config: Config = {
         maxPendingChunkedMessages: checked.maxPendingChunkedMessages,
         maxPendingChunkBytes: checked.maxPendingChunkBytes,
@@ -193,8 +208,14 @@ export const resolve = (
         onIncomplete: context.handOver ? "handOver" : checked.onIncomplete ?? defaultConfig.onIncomplete,
         streaming: context.streaming,
         gathersCopies: context.shared,
-        telemetry: context.telemetry
+        telemetry: context.telemetry,
+        waitsForRoom: !isShown && checked.onIncomplete !== "ack",
+        keepsExpired: !isShown && checked.onIncomplete === undefined
       }
+      const interval = checked.cleanupInterval !== undefined ? millisOrNever(checked.cleanupInterval) : Math.min(
+        context.streaming ? streamingCleanupInterval : defaultCleanupInterval,
+        Math.max(10, Math.min(config.expireIncompleteAfter, config.maxIncompleteAge) / 2)
+      )
       const stallTimeout = checked.stallTimeout === undefined
         ? defaultStallTimeout
         : millisOrNever(checked.stallTimeout)
@@ -218,7 +239,7 @@ export type OnOutputs<M> = (outputs: ReadonlyArray<Output<M>>) => void
  *
  * @category models
  */
-export type Step<M> = (event: Event<M>) => ReadonlyArray<Output<M>>
+export type Step<M> = (event: Event<M> | Verdict) => ReadonlyArray<Output<M>>
 
 /**
  * Assembles the chunks of all topics and partitions of one consumer. The topics share only the memory limit
@@ -235,13 +256,17 @@ export interface ChunkAssembler<in out M> {
    * `onOutputs` gets the outputs that no event of this topic caused: messages that expired, or were evicted to free
    * memory for other topics. Closing the scope drops the held chunks, which the broker redelivers. `now` replaces the
    * clock for the expiry. `catchUp` waits until all that the broker has sent so far has arrived. While it fails, nothing expires.
+   * `except` gives `Sweep.except`.
    */
   readonly join: (
     topic: string,
     onOutputs: OnOutputs<M>,
     now?: (() => number) | undefined,
-    catchUp?: Effect.Effect<void, unknown> | undefined
+    catchUp?: Effect.Effect<void, unknown> | undefined,
+    except?: () => ReadonlySet<string>
   ) => Effect.Effect<Step<M>, never, Scope.Scope>
+  /** Until the scope closes, a message that expires or lacks room is given up, so that the application gets its chunks. */
+  readonly showIncomplete: Effect.Effect<void, never, Scope.Scope>
 }
 
 const topicOf = (output: Output<unknown>): string => {
@@ -262,10 +287,15 @@ const topicOf = (output: Output<unknown>): string => {
  */
 export const make = <M>(options: Resolved): ChunkAssembler<M> => {
   const state = Ref.makeUnsafe<State<M>>(initial)
-  const run = step(options.config)
+  const usual = step(options.config)
+  const showing = step({ ...options.config, waitsForRoom: false, keepsExpired: false })
+  let shows = 0
+  const run = (event: Event<M> | Verdict) => (shows > 0 ? showing : usual)(Ref.getUnsafe(state), event)
+  /** For each topic: gives up what was parked before `showIncomplete`. */
+  const onShow = new Set<() => void>()
   const topics = new Map<string, OnOutputs<M>>()
   const stepOf = (topic: string): Step<M> => (event) => {
-    const [next, outputs] = run(Ref.getUnsafe(state), event)
+    const [next, outputs] = run(event)
     setUnsafe(state, next)
     if (outputs.every((output) => topicOf(output) === topic)) return outputs
     const byTopic = Map.groupBy(outputs, topicOf)
@@ -275,14 +305,26 @@ export const make = <M>(options: Resolved): ChunkAssembler<M> => {
   return {
     options,
     state,
-    join: Effect.fnUntraced(function*(topic, onOutputs, now, catchUp = Effect.void) {
+    showIncomplete: Effect.acquireRelease(
+      Effect.sync(() => shows++ === 0 ? onShow.forEach((sweepAgain) => sweepAgain()) : undefined),
+      () => Effect.sync(() => shows--)
+    ),
+    join: Effect.fnUntraced(function*(topic, onOutputs, now, catchUp = Effect.void, except) {
       const clock = yield* Clock.Clock
       const time = now ?? (() => clock.currentTimeMillisUnsafe())
       const stepUnsafe = stepOf(topic)
+      let sweptAt = -Infinity
+      const sweepAt = (now: number) => ({ _tag: "Sweep", topic, now, except: except?.() }) as const
+      const applySweep = () => {
+        const outputs = stepUnsafe(sweepAt(sweptAt))
+        if (outputs.length > 0) onOutputs(outputs)
+      }
       topics.set(topic, onOutputs)
+      onShow.add(applySweep)
       yield* Effect.addFinalizer(() =>
         Effect.sync(() => {
           topics.delete(topic)
+          onShow.delete(applySweep)
           setUnsafe(state, without(topic)(Ref.getUnsafe(state)))
         })
       )
@@ -291,9 +333,10 @@ export const make = <M>(options: Resolved): ChunkAssembler<M> => {
         const sweep = Effect.gen(function*() {
           // A chunk that the network holds up is not missing, so the time of the wait doesn't count.
           const before = time()
-          if (pendingMessages(Ref.getUnsafe(state), topic) > 0 && (yield* Effect.isFailure(catchUp))) return
-          const outputs = stepUnsafe({ _tag: "Sweep", topic, now: before })
-          if (outputs.length > 0) onOutputs(outputs)
+          const isDue = pendingMessages(Ref.getUnsafe(state), topic) > 0 && run(sweepAt(before))[1].length > 0
+          if (isDue && (yield* Effect.isFailure(catchUp))) return
+          sweptAt = before
+          applySweep()
         })
         // Log a defect in the handling of expired messages and go on. Otherwise no message would ever expire again.
         const guarded = Effect.catchCause(

@@ -7,11 +7,10 @@
  *
  * A duplicate chunk never overwrites the first copy in the buffer. The reducer decides later which of the two counts.
  */
-import * as HashMap from "effect/HashMap"
-import * as Option from "effect/Option"
 import { Buffer } from "node:buffer"
 import { standalone } from "../internal/bytes.ts"
-import { isSound, keyOf, ofTopic } from "./internal/partialMessage.ts"
+import { isParked } from "./internal/assemblyState.ts"
+import { find, isSound, keyOf, ofTopic } from "./internal/partialMessage.ts"
 import * as Slots from "./internal/slots.ts"
 import type { Chunk, Config, State } from "./reducer.ts"
 import type { SpareBuffers } from "./spareBuffers.ts"
@@ -54,8 +53,8 @@ const bufferFor = (
 export const place = <M>(config: Config, state: State<M>, chunk: Chunk<M>, spare?: SpareBuffers): Uint8Array => {
   const { chunkId, payload, totalSize } = chunk
   if (!isSound(config, chunk) || totalSize > config.maxTotalSize) return payload
-  const { pending } = ofTopic(state, chunk.source.topic)
-  const assembly = Option.getOrUndefined(HashMap.get(pending, keyOf(chunk.producerName, chunk.uuid)))
+  const assembly = find(ofTopic(state, chunk.source.topic), keyOf(chunk.producerName, chunk.uuid))
+  if (assembly === undefined ? chunk.lacksRoom === true : isParked(assembly)) return payload
   const slotOf = (id: number) => assembly && id >= 0 ? Slots.get(assembly.slots, id) : undefined
   if (slotOf(chunkId) !== undefined) return payload
   const before = slotOf(chunkId - 1)?.payload.buffer

@@ -8,6 +8,7 @@ import * as Data from "effect/Data"
 import * as Result from "effect/Result"
 import { encodeMetadata } from "../Protocol/frame.ts"
 import type { MessageMetadata, MessageMetadataInput } from "../Protocol/PulsarApiGenerated.js"
+import { originOf } from "./origin.ts"
 
 /**
  * The largest chunked message in bytes. The protocol's `total_chunk_msg_size` is a signed 32-bit number.
@@ -57,9 +58,6 @@ export class ChunkSplitError extends Data.TaggedError("ChunkSplitError")<{
  */
 export const uuid = (producerName: string, sequenceId: number, instance: string): string =>
   `${producerName}-${sequenceId}-${instance}`
-
-/** Extracts the producer name from a {@link uuid} whose random part is a standard UUID. */
-const nameInUuid = /^(.*)-\d+-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/s
 
 /**
  * Computes the largest size in bytes that the metadata of any chunk of this message can have. `metadata` is that of the
@@ -243,6 +241,6 @@ export const chunkMetadata = (
 export const restore = (metadata: MessageMetadata): void => {
   const { orderingKey, producerName, uuid } = metadata
   const own: { -readonly [name in keyof MessageMetadata]?: MessageMetadata[name] } = metadata
-  if (producerName === "") own.producerName = nameInUuid.exec(uuid)?.[1] ?? ""
+  if (producerName === "") own.producerName = originOf(uuid)?.name ?? ""
   if (Object.hasOwn(metadata, "orderingKey") && decoder.decode(orderingKey) === uuid) delete own.orderingKey
 }

@@ -60,6 +60,13 @@ export interface Config {
   readonly gathersCopies: boolean
   /** Whether the reducer produces telemetry events, as {@link Emit} outputs. */
   readonly telemetry: boolean
+  /**
+   * Whether a lack of room only delays a message. The reducer then parks it (see `Chunk.isStored`), or else requests its
+   * redelivery, also with `onIncomplete: "deadLetter"`. Default false: the message is given up.
+   */
+  readonly waitsForRoom?: boolean | undefined
+  /** Whether an expired message that lacks only its last chunks is parked, and not given up. Default false. */
+  readonly keepsExpired?: boolean | undefined
 }
 
 /**
@@ -102,6 +109,12 @@ export interface Chunk<out M> {
    * last chunk arrives first is then given up at once.
    */
   readonly isCompactedRead?: boolean | undefined
+  /**
+   * Whether the caller can read the entry again. The reducer may then *park* the message: it drops the bytes, and keeps the ids.
+   */
+  readonly isStored?: boolean | undefined
+  /** Whether the caller has no room for another message, so that one which begins with this stored chunk is parked. */
+  readonly lacksRoom?: boolean | undefined
   /** Whether the payload is neither compressed nor encrypted. */
   readonly isPlain: boolean
   /**
@@ -131,6 +144,8 @@ export interface Chunk<out M> {
  */
 export interface Sweep {
   readonly _tag: "Sweep"
+  /** The uuids of the messages that don't wait for their producer, and so don't reach `expireIncompleteAfter`. */
+  readonly except?: ReadonlySet<string> | undefined
   /** The full name of the topic or partition. */
   readonly topic: string
   /** The time of the event, in milliseconds. */
@@ -145,6 +160,8 @@ export interface Sweep {
  */
 export interface Epoch {
   readonly _tag: "Epoch"
+  /** Whether the messages that were kept after their expiry stay, because the broker won't redeliver them. */
+  readonly sparesExpired?: boolean | undefined
   /** The full name of the topic or partition. */
   readonly topic: string
 }
@@ -224,6 +241,28 @@ export interface Cut {
 }
 
 /**
+ * What the caller has learnt of a message by reading the topic.
+ *
+ * @category events
+ */
+export interface Verdict {
+  readonly _tag: "Verdict"
+  /** The full name of the topic or partition. */
+  readonly topic: string
+  /** The name of the message's producer. */
+  readonly producerName: string
+  /** The id that all chunks of the message share. */
+  readonly uuid: string
+  /**
+   * `"expired"` and `"memory_limit"` act as if that limit were reached. `"dead"` means that no further chunk will come, and leaves
+   * the entries to the caller.
+   */
+  readonly verdict: "expired" | "memory_limit" | "dead"
+  /** The time of the event, in milliseconds. */
+  readonly now: number
+}
+
+/**
  * An input of the reducer.
  *
  * @category events
@@ -249,6 +288,8 @@ export interface Parts<out M> {
   readonly totalSize: number
   /** The payload of each chunk. */
   readonly payloads: ReadonlyArray<Uint8Array>
+  /** For a parked message, whose `payloads` are empty: the size of each payload that the caller must read again. */
+  readonly parkedSizes?: ReadonlyArray<number> | undefined
   /** The entry id of each chunk. */
   readonly entries: ReadonlyArray<EntryId>
   /** The data that the caller attached to each chunk as `Chunk.metadata`. Use the first for the whole message. */
@@ -259,6 +300,8 @@ export interface Parts<out M> {
   readonly heldBytes: number
   /** The redelivery count of the last chunk, or for an incomplete message the highest of any chunk. */
   readonly redeliveryCount: number
+  /** The highest redelivery count of any chunk. */
+  readonly highestRedeliveryCount?: number | undefined
   /** The arrival time of the message's first chunk, in milliseconds. */
   readonly firstArrival: number
   /** The time since `firstArrival`, in milliseconds. */
@@ -295,6 +338,8 @@ export interface Incomplete<out M> extends Parts<M> {
    * {@link AskAgain} output for them. With `"shell"` it has none, and the reducer's caller must do it.
    */
   readonly settledBy: "policy" | "shell"
+  /** `"kept"`: nothing is settled, because of `keepsExpired`. `"dead"`: the cause is that {@link Verdict}. */
+  readonly fate?: "kept" | "dead" | undefined
 }
 
 /**
@@ -312,6 +357,10 @@ export interface Flow<out M> {
   readonly flow: number
   /** The chunk, with its payload. */
   readonly chunk: Chunk<M>
+  /**
+   * For a parked message: the payload's size. The reducer doesn't keep the payload, which is empty unless the chunk has just arrived.
+   */
+  readonly parkedSize?: number | undefined
   /** The arrival time of the message's first chunk, in milliseconds. */
   readonly firstArrival: number
   /** The flow permits to give back to the broker when the application reads the chunk. */

@@ -1,8 +1,10 @@
-/** The progress of a topic's messages under assembly, for metrics and the inspector. Pure. */
-import * as HashMap from "effect/HashMap"
-import { type Assembly, ofTopic } from "./internal/partialMessage.ts"
+/** The progress of a topic's messages under assembly, for metrics, the inspector and the session. Pure. */
+import type { EntryId } from "../MessageId.ts"
+import * as EntrySet from "../MessageId/entrySet.ts"
+import { type AssemblyState, isOpen, isParked } from "./internal/assemblyState.ts"
+import { allEntriesOf, assembliesOf, type Assembly, collect, find, keyOf, ofTopic } from "./internal/partialMessage.ts"
 import * as Slots from "./internal/slots.ts"
-import type { State } from "./reducer.ts"
+import type { Chunk, State } from "./reducer.ts"
 
 const missingOf = ({ numChunks, slots }: Assembly<unknown>): ReadonlyArray<readonly [number, number]> => {
   const missing: Array<readonly [number, number]> = []
@@ -18,8 +20,8 @@ const missingOf = ({ numChunks, slots }: Assembly<unknown>): ReadonlyArray<reado
 
 /** Describes a topic's messages under assembly, oldest first. Chunks of completed or given-up messages are left out. */
 export const progressOf = (state: State<unknown>, topic: string, now: number) =>
-  Array.from(HashMap.values(ofTopic(state, topic).pending))
-    .filter(({ isCopy, isTail }) => !isCopy && !isTail)
+  Array.from(assembliesOf(ofTopic(state, topic)))
+    .filter(isOpen)
     .sort((a, b) => a.begun - b.begun)
     .map((assembly) => ({
       uuid: assembly.uuid,
@@ -27,6 +29,40 @@ export const progressOf = (state: State<unknown>, topic: string, now: number) =>
       receivedChunks: assembly.slots.count,
       missing: missingOf(assembly),
       size: assembly.totalSize,
-      heldBytes: assembly.heldBytes,
+      heldBytes: isParked(assembly) ? 0 : assembly.heldBytes,
       ageMillis: Math.max(0, now - assembly.firstArrival)
     }))
+
+/** The chunks that a consumer holds of one message. */
+export interface Held<M> {
+  readonly producerName: string
+  readonly uuid: string
+  readonly state: AssemblyState
+  /** In the order of their chunk ids. Empty in the state `copies`. */
+  readonly chunks: ReadonlyArray<Chunk<M>>
+  /** In the order of the topic, with duplicates. Never empty. */
+  readonly entries: ReadonlyArray<EntryId>
+  readonly lastProgress: number
+}
+
+export const heldOf = <M>(state: State<M>, topic: string): ReadonlyArray<Held<M>> =>
+  Array.from(assembliesOf(ofTopic(state, topic)), (assembly) => ({
+    producerName: assembly.producerName,
+    uuid: assembly.uuid,
+    state: assembly.state,
+    chunks: collect(assembly, (chunk) => chunk),
+    entries: EntrySet.toArray(allEntriesOf(assembly)),
+    lastProgress: assembly.lastProgress
+  })).filter(({ entries }) => entries.length > 0)
+
+/** The state of this chunk's message. Undefined if the reducer doesn't hold it. */
+export const stateOf = <M>(state: State<M>, { producerName, source, uuid }: Chunk<M>): AssemblyState | undefined =>
+  find(ofTopic(state, source.topic), keyOf(producerName, uuid))?.state
+
+/** Whether a message waits for chunks, and has not expired. */
+export const hasUnfinished = (state: State<unknown>, topic: string): boolean => {
+  for (const one of assembliesOf(ofTopic(state, topic))) {
+    if (one.state !== "copies" && one.state !== "expired") return true
+  }
+  return false
+}

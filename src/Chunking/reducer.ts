@@ -20,6 +20,9 @@
  * **Streaming.** With `streaming`, an uncompressed and unencrypted message is emitted chunk by chunk as {@link Flow}.
  * It ends with {@link FlowEnd} or {@link FlowLost}, and its entries are settled together.
  *
+ * **Parking.** If the caller can read entries again (`Chunk.isStored`), a message without room drops its bytes and keeps its ids. It
+ * completes in its place, and its output has `parkedSizes` instead of payloads.
+ *
  * **Late chunks.** Copies of a completed message are acknowledged together, at their last chunk or when they expire.
  * Late chunks of a given-up message get the same policy as the message, until a chunk 0 restarts it. `"redeliver"` and
  * `"ack"` apply at once. For the other policies the late chunks are collected until they expire, so the caller gets
@@ -30,10 +33,14 @@ import { type EntryId, further, lastOf } from "../MessageId.ts"
 import * as EntrySet from "../MessageId/entrySet.ts"
 import type { MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../Protocol/uint64.ts"
+import { arrive, taken } from "./internal/arrivals.ts"
+import { isOpen } from "./internal/assemblyState.ts"
 import { AssemblyStep } from "./internal/assemblyStep.ts"
-import * as Budget from "./internal/budget.ts"
-import { allEntriesOf, keyOf, ofTopic, type State } from "./internal/partialMessage.ts"
-import type { Chunk, Config, Event, Output } from "./model.ts"
+import { acknowledged } from "./internal/copies.ts"
+import { allEntriesOf, assembliesOf, keyOf, ofTopic, type State } from "./internal/partialMessage.ts"
+import { fit, giveUpSurplus } from "./internal/room.ts"
+import { cut, epoch, judged, stalled, sweep } from "./internal/setbacks.ts"
+import type { Chunk, Config, Event, Output, Verdict } from "./model.ts"
 
 export type { OfTopic, State } from "./internal/partialMessage.ts"
 export type {
@@ -58,7 +65,8 @@ export type {
   Permits,
   Stalled,
   Sweep,
-  Taken
+  Taken,
+  Verdict
 } from "./model.ts"
 
 /**
@@ -136,7 +144,14 @@ export const chunk = <M>(
  *
  * @category constructors
  */
-export const initial: State<never> = { topics: HashMap.empty(), bytes: 0, turn: 0 }
+export const initial: State<never> = {
+  topics: HashMap.empty(),
+  bytes: 0,
+  reservedBytes: 0,
+  parkedBytes: 0,
+  idBytes: 0,
+  turn: 0
+}
 
 /**
  * Counts a topic's messages under assembly. Late chunks of completed or given-up messages don't count.
@@ -145,7 +160,7 @@ export const initial: State<never> = { topics: HashMap.empty(), bytes: 0, turn: 
  */
 export const pendingMessages = <M>(state: State<M>, topic: string): number => {
   let count = 0
-  for (const { isTail } of HashMap.values(ofTopic(state, topic).pending)) if (!isTail) count++
+  for (const assembly of assembliesOf(ofTopic(state, topic))) if (isOpen(assembly)) count++
   return count
 }
 
@@ -155,7 +170,7 @@ export const pendingMessages = <M>(state: State<M>, topic: string): number => {
  * @category getters
  */
 export const isIdle = <M>(state: State<M>, topic: string): boolean => {
-  for (const { isCopy } of HashMap.values(ofTopic(state, topic).pending)) if (!isCopy) return false
+  for (const assembly of assembliesOf(ofTopic(state, topic))) if (assembly.state !== "copies") return false
   return true
 }
 
@@ -173,7 +188,7 @@ export const pendingBytes = <M>(state: State<M>): number => state.bytes
  */
 export const furthest = <M>(state: State<M>, topic: string): EntryId | undefined => {
   let last: EntryId | undefined
-  for (const assembly of HashMap.values(ofTopic(state, topic).pending)) {
+  for (const assembly of assembliesOf(ofTopic(state, topic))) {
     const entries = EntrySet.toArray(allEntriesOf(assembly))
     if (entries.length > 0) last = further(last, lastOf(entries))
   }
@@ -186,9 +201,9 @@ export const furthest = <M>(state: State<M>, topic: string): EntryId | undefined
  * @category reducing
  */
 export const without = (topic: string) => <M>(state: State<M>): State<M> => {
-  let { bytes } = state
-  for (const { heldBytes } of HashMap.values(ofTopic(state, topic).pending)) bytes -= heldBytes
-  return { ...state, topics: HashMap.remove(state.topics, topic), bytes }
+  const emptied = new AssemblyStep(defaultConfig, state, topic, [])
+  for (const { key } of emptied.byProgress()) emptied.drop(key)
+  return { ...emptied.end(), topics: HashMap.remove(state.topics, topic) }
 }
 
 /**
@@ -200,8 +215,8 @@ export const pendingOf = <M>(
   state: State<M>,
   topic: string
 ): ReadonlyArray<{ readonly producerName: string; readonly uuid: string; readonly entry: EntryId }> =>
-  Array.from(HashMap.values(ofTopic(state, topic).pending))
-    .filter(({ isCopy }) => !isCopy)
+  Array.from(assembliesOf(ofTopic(state, topic)))
+    .filter((assembly) => assembly.state !== "copies")
     .map((assembly) => ({
       producerName: assembly.producerName,
       uuid: assembly.uuid,
@@ -215,39 +230,48 @@ export const pendingOf = <M>(
  *
  * @category reducing
  */
-export const step =
-  (config: Config) => <M>(state: State<M>, event: Event<M>): readonly [State<M>, ReadonlyArray<Output<M>>] => {
-    const outputs: Array<Output<M>> = []
-    const turn = new AssemblyStep(config, state, event._tag === "Chunk" ? event.source.topic : event.topic, outputs)
-    switch (event._tag) {
-      case "Chunk": {
-        turn.chunk(event)
-        return [Budget.fit(config, turn.end(), event.now, outputs), outputs]
-      }
-      case "Sweep": {
-        turn.sweep(event.now)
-        break
-      }
-      case "Epoch": {
-        turn.epoch()
-        break
-      }
-      case "Stalled": {
-        turn.stalled(event.before, event.uuids)
-        break
-      }
-      case "Taken": {
-        turn.taken(keyOf(event.producerName, event.uuid), event)
-        break
-      }
-      case "Cut": {
-        turn.cut(keyOf(event.producerName, event.uuid))
-        break
-      }
-      case "Acknowledged": {
-        turn.acknowledged(keyOf(event.producerName, event.uuid))
-        break
-      }
+export const step = (config: Config) =>
+<M>(
+  state: State<M>,
+  event: Event<M> | Verdict
+): readonly [State<M>, ReadonlyArray<Output<M>>] => {
+  const outputs: Array<Output<M>> = []
+  const turn = new AssemblyStep(config, state, event._tag === "Chunk" ? event.source.topic : event.topic, outputs)
+  switch (event._tag) {
+    case "Chunk": {
+      arrive(turn, event)
+      return [fit(config, turn.end(), event.source.topic, event.now, outputs), outputs]
     }
-    return [turn.end(), outputs]
+    case "Sweep": {
+      sweep(turn, event)
+      if (HashMap.isEmpty(turn.parked)) break
+      giveUpSurplus(turn, event.now)
+      return [fit(config, turn.end(), event.topic, event.now, outputs), outputs]
+    }
+    case "Verdict": {
+      judged(turn, event)
+      break
+    }
+    case "Epoch": {
+      epoch(turn, event.sparesExpired === true)
+      break
+    }
+    case "Stalled": {
+      stalled(turn, event.before, event.uuids)
+      break
+    }
+    case "Taken": {
+      taken(turn, keyOf(event.producerName, event.uuid), event)
+      break
+    }
+    case "Cut": {
+      cut(turn, keyOf(event.producerName, event.uuid))
+      break
+    }
+    case "Acknowledged": {
+      acknowledged(turn, keyOf(event.producerName, event.uuid))
+      break
+    }
   }
+  return [turn.end(), outputs]
+}

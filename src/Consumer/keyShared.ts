@@ -3,7 +3,10 @@
  * hash ranges overlap those of another consumer.
  */
 import * as Result from "effect/Result"
-import { type KeySharedMetaInput, pulsar } from "../Protocol/PulsarApiGenerated.js"
+import { Buffer } from "node:buffer"
+import { murmur3 } from "../Producer/router.ts"
+import { type KeySharedMetaInput, type MessageMetadata, pulsar } from "../Protocol/PulsarApiGenerated.js"
+import * as Uint64 from "../Protocol/uint64.ts"
 
 /** The size of the Key_Shared hash space. A key's slot is its murmur3 hash modulo this number. */
 export const slots = 65_536
@@ -48,3 +51,16 @@ export const resolve = (options: KeySharedOptions): Result.Result<KeySharedMetaI
     ...order
   })
 }
+
+const stickyKeyOf = (metadata: MessageMetadata): Uint8Array => {
+  const { orderingKey, partitionKey, partitionKeyB64Encoded, producerName, sequenceId, uuid } = metadata
+  if (Object.hasOwn(metadata, "orderingKey")) return orderingKey
+  if (Object.hasOwn(metadata, "partitionKey")) {
+    return Buffer.from(partitionKey, partitionKeyB64Encoded ? "base64" : "utf8")
+  }
+  // This client's chunks have their uuid as the ordering key on the topic, and other clients' uuids are name and sequence id.
+  return Buffer.from(uuid || `${producerName}-${Uint64.toBigInt(sequenceId)}`)
+}
+
+/** The hash slot by which a broker chooses an entry's consumer. */
+export const slotOf = (metadata: MessageMetadata): number => murmur3(stickyKeyOf(metadata)) % 65_536

@@ -57,6 +57,10 @@ const assemblingAge = gauge(
 )
 const completed = counter("pulsar_consumer_assemblies_completed", "Chunked messages that were assembled")
 const givenUp = counter("pulsar_consumer_assemblies_given_up", "Chunked messages that were given up, by reason")
+const abandoned = counter(
+  "pulsar_consumer_assemblies_abandoned",
+  "Chunked messages that were removed, because they can never be complete"
+)
 const assemblySeconds = Metric.histogram("pulsar_consumer_assembly_duration_seconds", {
   description: "The time from the first to the last chunk of a whole message",
   boundaries: [0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300]
@@ -70,12 +74,14 @@ const meterChunks = (shared: SharedMeter<Member>): ReceiveStats["onAssembled"] =
     ({ session }) => session.assemblies.reduce((sum, { heldBytes }) => sum + heldBytes, 0)
   )
   shared.gauge(assemblingAge, ({ session }) => (session.assemblies.at(0)?.ageMillis ?? 0) / 1000, Math.max)
-  let whole = 0
+  let [whole, dead] = [0, 0]
   const failures = { expired: 0, invalid: 0, memory_limit: 0, queue_full: 0 }
   meter.counter(completed, () => whole)
+  meter.counter(abandoned, () => dead)
   meter.counters(givenUp, "reason", failures)
   const seconds = meter.histogram(assemblySeconds)
   return (outcome, millis) => {
+    if (outcome === "abandoned") return void dead++
     if (outcome !== "completed") return void failures[outcome]++
     whole++
     seconds(millis / 1000)

@@ -56,6 +56,7 @@ export interface Opened<A> {
   readonly segments: ReadonlyArray<Segments>
   readonly queue: MessageQueue
   readonly messageDelivery: MessageDelivery<A>
+  readonly showIncomplete: ChunkAssembler.ChunkAssembler<MessageMetadata>["showIncomplete"]
   /** The deadline for creating the consumer or reader. */
   readonly deadline: Supervisor.Deadline
 }
@@ -78,6 +79,7 @@ export const open = Effect.fnUntraced(function*<A>(
   const assembler = ChunkAssembler.make<MessageMetadata>(
     yield* Effect.fromResult(ChunkAssembler.resolve(options.chunks ?? {}, {
       handOver: options.deliverIncomplete,
+      hidesIncomplete: reading !== undefined,
       streaming,
       shared: options.type === "shared" || policy?.retryTopic !== undefined,
       telemetry: emit !== undefined
@@ -123,7 +125,16 @@ export const open = Effect.fnUntraced(function*<A>(
   const once = new Once(internals.traps, `${topic} ${reading?.name ?? options.subscription}`, context)
   const isReader = reading !== undefined
   const traps = new ReceiveTraps(options, { clock, isReader, once, selection, sentTo: internals.traps.sentTo })
-  const runs = new Runs(options, selection, { clock, messageDelivery, internals, letters, queue, traps, context })
+  const runs = new Runs(options, selection, {
+    clock,
+    messageDelivery,
+    internals,
+    letters,
+    queue,
+    traps,
+    context,
+    maxReceiveBytes: settings.maxReceiveBytes
+  })
   const activity = new Activity()
   const openSession = yield* sessionOpener(options, reading, {
     activity,
@@ -226,7 +237,15 @@ export const open = Effect.fnUntraced(function*<A>(
     ...sessionCallsOf(sessions, scalable, letters, shut, topic)
   }, () => ({ _id: "Consumer", topic, subscription: options.subscription, connection: board }))
   const segments = Array.from(scalable, (one) => one.segments)
-  return { consumer, sessions: sessions.all, segments, queue, messageDelivery, deadline }
+  return {
+    consumer,
+    sessions: sessions.all,
+    segments,
+    queue,
+    messageDelivery,
+    showIncomplete: assembler.showIncomplete,
+    deadline
+  }
 })
 
 /** The error text for an option that can't be used with several partitions, if there is one. */

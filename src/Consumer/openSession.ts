@@ -22,6 +22,7 @@ import * as PulsarError from "../PulsarError.ts"
 import type { Emit } from "../Telemetry.ts"
 import type { Activity } from "./activeState.ts"
 import { LetterWriter } from "./deadLetter/writer.ts"
+import { ChunkMemory } from "./messages/chunkMemory.ts"
 import { type DeliveryLog, oldestOf } from "./messages/deliveryLog.ts"
 import { MessageQueue } from "./messages/messageQueue.ts"
 import { SchemaCache } from "./messages/schemaCache.ts"
@@ -85,6 +86,7 @@ export const sessionOpener = Effect.fnUntraced(
     const clock = yield* Clock.Clock
     const runFork = yield* makeRunFork()
     const cache = new SchemaCache(clock)
+    const memory = new ChunkMemory(settings.maxReceiveBytes)
     const starts = reading?.startOf(main)
     if (starts?._tag === "Failure") return yield* PulsarError.invalidConfig("createReader", starts.failure, topic)
     const mayUnload = options.chunks?.unloadOnStall === true && options.type === "shared"
@@ -161,6 +163,7 @@ export const sessionOpener = Effect.fnUntraced(
           runFork,
           schemas: { cache, isNeeded, backoff: internals.backoff, operationTimeout: internals.operationTimeout },
           queue,
+          memory,
           log: shared.log,
           traps: shared.traps,
           letters,

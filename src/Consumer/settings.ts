@@ -93,6 +93,8 @@ export interface Settings extends Part {
   readonly spareBytes: number
   /** Whether a stalled chunked message may be restarted before `stallTimeout`, because the application has chosen none. */
   readonly restartsEarly: boolean
+  /** The option `chunks.rescueAfter`. */
+  readonly rescueMillis: number | undefined
   /** How encrypted messages are decrypted. Undefined if the consumer has no keys, so that they stay encrypted. */
   readonly decryption: DecryptionSettings | undefined
   /** The largest payload after decompression, in bytes. */
@@ -212,6 +214,7 @@ export const settingsOf = <A>(
     durable
   })
   if (policy?._tag === "Failure") return invalid(policy.failure)
+  const rescueMillis = Duration.toMillis(options.chunks?.rescueAfter ?? Duration.zero)
   return Effect.succeed({
     policy: policy?.success,
     receiverQueueSize: options.receiverQueueSize,
@@ -244,6 +247,7 @@ export const settingsOf = <A>(
     ackGroupSize: ackGrouping.maxMessages,
     writesIncomplete: options.chunks?.onIncomplete === "deadLetter" && !options.deliverIncomplete,
     restartsEarly: options.chunks?.stallTimeout === undefined,
+    rescueMillis: rescueMillis > 0 && rescueMillis < Infinity ? rescueMillis : undefined,
     spareBytes: (options.chunks?.maxPendingChunkBytes ?? ChunkAssembly.defaultConfig.maxPendingChunkBytes) || Infinity,
     decryption: options.encryption,
     maxUncompressedSize: Math.min(options.maxUncompressedSize ?? Infinity, largestUncompressedSize)

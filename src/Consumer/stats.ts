@@ -25,7 +25,7 @@ export class ReceiveStats {
   /** Dead letters and retry messages, by outcome. */
   readonly letters = { dead_lettered: 0, reconsumed_later: 0, failed: 0 }
   /** Called when a chunked message is whole or given up, with the time since its first chunk. */
-  onAssembled: ((outcome: "completed" | IncompleteReason, millis: number) => void) | undefined
+  onAssembled: ((outcome: "completed" | "abandoned" | IncompleteReason, millis: number) => void) | undefined
   /** Reports an incident to the inspector. The text must contain no message data. */
   onIncident: ((text: string) => void) | undefined
   /** Called when a handler has ended, with how long it took. */

@@ -21,18 +21,11 @@ export class ReaderCursor extends Cursor {
   gap: Gap | undefined
   /** The entries that awaited redelivery when the reader last subscribed, and that have not arrived since. */
   private outstanding = new Set<string>()
-  /**
-   * The chunks that arrived while an earlier entry awaited redelivery. They are acknowledged after a
-   * resubscribe. Otherwise the broker would resend them, and they could push the awaited message out of the chunk buffer
-   * each time.
-   */
-  readonly deliveredAfterWanted = new Map<string, EntryId>()
 
   override moveTo(place: TopicPosition | undefined): void {
     super.moveTo(place)
     this.gap = undefined
     this.outstanding.clear()
-    this.deliveredAfterWanted.clear()
   }
 
   /**
@@ -43,16 +36,6 @@ export class ReaderCursor extends Cursor {
     const { arrived, gap } = this
     return gap === undefined && arrived !== undefined && compareEntries(entry, arrived) < 0 &&
       this.outstanding.has(keyOf(entry))
-  }
-
-  override want(entries: ReadonlyArray<EntryId>): void {
-    super.want(entries)
-    for (const entry of entries) this.deliveredAfterWanted.delete(keyOf(entry))
-  }
-
-  override done(entries: ReadonlyArray<EntryId>): void {
-    super.done(entries)
-    if (this.wanted.size === 0 && this.deliveredAfterWanted.size > 0) this.deliveredAfterWanted.clear()
   }
 
   override onArrived(entry: EntryId): void {
@@ -66,11 +49,6 @@ export class ReaderCursor extends Cursor {
   }
 
   override onTaken(id: MessageId): void {
-    if (this.wanted.size > 0 && id.chunks !== undefined) {
-      for (const entry of id.chunks) {
-        if (!this.wanted.has(keyOf(entry))) this.deliveredAfterWanted.set(keyOf(entry), entry)
-      }
-    }
     if (!isUpTo(id, id.batchIndex, this.taken)) super.onTaken(id)
   }
 

@@ -32,10 +32,6 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
   private readonly skips = new SkipWatch(this.settings, { ...this.deps, cursor: this.cursor })
   private lookBack = LookBack.of(this.settings.start)
 
-  get deliveredChunks(): ReadonlyArray<EntryId> {
-    return [...this.cursor.deliveredAfterWanted.values()]
-  }
-
   onLocated(located: Located): void {
     this.skips.onLocated(located)
   }

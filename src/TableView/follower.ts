@@ -209,7 +209,8 @@ export class Follower<A> {
     const result = yield* Effect.result(this.isReloading ? this.load : this.source.forEach(this.apply, true))
     if (result._tag === "Success") return this.isOutdated ? undefined : this.answer(waiting, Exit.void)
     const error = result.failure
-    const isFinal = error.reason._tag === "DecodeError" || error.reason._tag === "TopicTerminatedError" ||
+    const isFinal = error.reason._tag === "DecodeError" || error.reason._tag === "IncompleteError" ||
+      error.reason._tag === "TopicTerminatedError" ||
       error.reason._tag === "TopicNotFoundError" && error.operation === "layout" ||
       this.source.sessions.some(({ state }) => state.isClosed)
     if (isFinal) return yield* error

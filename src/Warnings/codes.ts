@@ -85,10 +85,13 @@ export const codes = [
   "dead_letter_failed",
   // Large messages
   "message_incomplete",
+  "message_abandoned",
+  "chunks_not_reread",
   "chunks_on_shared",
   "chunks_spread",
   "chunks_stalled",
   "subscription_stalled",
+  "message_rescued",
   "stall_unload",
   "claim_not_encrypted",
   "claim_not_sent",

@@ -137,7 +137,7 @@ describe("ChunkAssembler", () => {
 describe("the chunks option", () => {
   it("the chunk options default to 10 messages, 64 MiB, 60 seconds and redeliver", () => {
     assert.deepStrictEqual(resolved({}), {
-      config: ChunkAssembly.defaultConfig,
+      config: { ...ChunkAssembly.defaultConfig, waitsForRoom: true, keepsExpired: true },
       cleanupInterval: 30_000,
       stallTimeout: 5_000
     })
@@ -174,7 +174,9 @@ describe("the chunks option", () => {
         rememberedMessages: 0,
         streaming: false,
         gathersCopies: false,
-        telemetry: false
+        telemetry: false,
+        waitsForRoom: true,
+        keepsExpired: false
       },
       cleanupInterval: 5000,
       stallTimeout: Infinity

@@ -8,7 +8,7 @@ import { assert, describe, it } from "@effect/vitest"
 import * as Schema from "effect/Schema"
 import * as ChunkSplitter from "../../src/Chunking/chunkSplitter.ts"
 import type * as ChunkTelemetry from "../../src/Chunking/chunkTelemetry.ts"
-import { isRead, isUntaken } from "../../src/Chunking/internal/partialMessage.ts"
+import { awaitsReading, isRead } from "../../src/Chunking/internal/partialMessage.ts"
 import * as Slots from "../../src/Chunking/internal/slots.ts"
 import * as ChunkAssembly from "../../src/Chunking/reducer.ts"
 import type { EntryId } from "../../src/MessageId.ts"
@@ -245,9 +245,9 @@ const assertWhole = (message: ChunkAssembly.Deliver<number>): void => {
  * Messages being read are excluded.
  */
 const withoutProgressForLongest = (state: State, topic: string): ReadonlyArray<string> =>
-  [false, true].flatMap((isTail) =>
+  ["assembling", "late"].flatMap((kind) =>
     pendingOf(state)
-      .filter((one) => one.source.topic === topic && one.isTail === isTail && !one.isCopy && !isRead(one))
+      .filter((one) => one.source.topic === topic && one.state === kind && !isRead(one))
       .sort((a, b) => a.turn - b.turn)
       .slice(0, 1)
       .map(({ producerName, uuid }) => `${topic}/${producerName}/${uuid}`)
@@ -347,8 +347,8 @@ describe("random chunk histories", () => {
       if (event._tag === "Stalled") {
         for (const left of pendingOf(state)) {
           // After a stall, a group of duplicates keeps only its waiting time.
-          if (left.isCopy && left.stale.size === 0) continue
-          assert.isTrue(left.source.topic !== event.topic || left.lastProgress > event.before || isUntaken(left))
+          if (left.state === "copies" && left.stale.size === 0) continue
+          assert.isTrue(left.source.topic !== event.topic || left.lastProgress > event.before || awaitsReading(left))
         }
         assert.isTrue(
           outputs.every((output) => output._tag !== "AskAgain" || output.source.topic === event.topic)
@@ -366,11 +366,11 @@ describe("random chunk histories", () => {
       const isOver = maxPendingChunkBytes > 0 && ChunkAssembly.pendingBytes(state) > maxPendingChunkBytes
       for (const { topic } of [source, otherSource]) {
         const all = pendingOf(state).filter((assembly) => assembly.source.topic === topic)
-        const held = all.filter(({ isCopy }) => !isCopy)
+        const held = all.filter((one) => one.state !== "copies")
         assert.isTrue(maxPendingChunkedMessages === 0 || all.length - held.length <= maxPendingChunkedMessages)
         const pending = ChunkAssembly.pendingMessages(state, topic)
         const tails = held.length - pending
-        assert.isFalse(held.some(({ isTail, slots }) => isTail && Slots.get(slots, 0) !== undefined))
+        assert.isFalse(held.some(({ slots, state }) => state === "late" && Slots.get(slots, 0) !== undefined))
         assert.isTrue(maxPendingChunkedMessages === 0 || pending <= maxPendingChunkedMessages)
         assert.isTrue(maxPendingChunkedMessages === 0 || tails <= maxPendingChunkedMessages)
         assert.isTrue(tails === 0 || config.onIncomplete === "deadLetter" || config.onIncomplete === "handOver")

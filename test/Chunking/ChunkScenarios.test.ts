@@ -224,7 +224,7 @@ describe("limits", () => {
       assert.strictEqual(broker.backlog(topicName, "s"), 2)
     }))
 
-  it.effect("an evicted message is redelivered after nackDelay, and both messages arrive", () =>
+  it.effect("a message without room arrives in its place, without a redelivery", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({
@@ -233,12 +233,9 @@ describe("limits", () => {
         chunks: { maxPendingChunkedMessages: 1 }
       })
       for (const id of [0, 1]) for (const uuid of ["u0", "u1"]) chunk(uuid, id, [`${uuid}/`, "end"])
-      assert.deepStrictEqual(yield* rest(consumer), ["u1/end"])
-      assert.deepStrictEqual(acksOf(broker), [])
+      assert.deepStrictEqual(yield* rest(consumer), ["u0/end", "u1/end"])
       yield* TestClock.adjust("1 second")
-      assert.deepStrictEqual(redeliveriesOf(broker)[0], [0, 2])
-      const message = yield* consumer.receive
-      assert.strictEqual(message.value, "u0/end")
+      assert.deepStrictEqual([acksOf(broker), redeliveriesOf(broker)], [[], []])
       assertPermits(broker, 1000)
     }))
 

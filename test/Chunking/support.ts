@@ -6,6 +6,7 @@ import { assert } from "@effect/vitest"
 import * as HashMap from "effect/HashMap"
 import * as ChunkSplitter from "../../src/Chunking/chunkSplitter.ts"
 import type { ConsumerChunkEvent, ConsumerSource } from "../../src/Chunking/chunkTelemetry.ts"
+import { isOpen } from "../../src/Chunking/internal/assemblyState.ts"
 import { type Assembly, isRead } from "../../src/Chunking/internal/partialMessage.ts"
 import * as Slots from "../../src/Chunking/internal/slots.ts"
 import * as ChunkAssembly from "../../src/Chunking/reducer.ts"
@@ -233,7 +234,7 @@ export class Consumer {
   }
 
   get pending(): number {
-    return pendingOf(this.state).filter(({ isTail }) => !isTail).length
+    return pendingOf(this.state).filter(isOpen).length
   }
 
   /** The payloads of the delivered messages, as text. */

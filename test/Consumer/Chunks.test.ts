@@ -311,10 +311,14 @@ describe("reconnecting during assembly", () => {
 })
 
 describe("expiry and eviction", () => {
-  it.effect("by default an expired message's chunks are redelivered after nackDelay", () =>
+  it.effect("with onIncomplete redeliver an expired message's chunks are redelivered after nackDelay", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
-      const consumer = yield* consume({ type: "shared", nackDelay: "10 seconds" })
+      const consumer = yield* consume({
+        type: "shared",
+        nackDelay: "10 seconds",
+        chunks: { onIncomplete: "redeliver" }
+      })
       for (const id of [0, 1]) chunk("u", id, abc)
       yield* TestClock.adjust("89 seconds")
       // Sweeps run every 30 seconds. The one at 60 seconds finds the message expired.

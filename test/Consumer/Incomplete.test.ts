@@ -195,11 +195,11 @@ describe("chunks whose message never becomes whole", () => {
   }
 
   it.effect(
-    "on Exclusive, an incomplete message causes only a few full redeliveries per hour",
+    "on Exclusive, onIncomplete redeliver causes only a few full redeliveries per hour",
     () =>
       Effect.gen(function*() {
         const { broker, chunk, consume, plain } = yield* stage()
-        const consumer = yield* consume()
+        const consumer = yield* consume({ chunks: { onIncomplete: "redeliver" } })
         chunk("u", 0, abc)
         plain("a long job")
         const job = yield* consumer.receive

@@ -3,9 +3,8 @@
  * when permits are short, and then deliver nothing until a redelivery request.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Schema } from "effect"
+import { Effect } from "effect"
 import { TestClock } from "effect/testing"
-import { StallWatch } from "../../src/Consumer/session/chunks/stalls.ts"
 import { assertAllAcked, assertPermits, redeliveriesOf, rest, settle, stage } from "../support/consuming.ts"
 import { topicName } from "../support/memoryClient.ts"
 
@@ -72,44 +71,4 @@ describe("stalls of a Shared subscription", () => {
       yield* TestClock.adjust("50 seconds")
       assert.deepStrictEqual(redeliveriesOf(broker), [])
     }))
-})
-
-describe("StallWatch", () => {
-  it("StallWatch reports a stall after two quiet checks, and doubles its wait until an entry arrives", () => {
-    const watch = new StallWatch(100)
-    assert.strictEqual(watch.begin(), 100)
-    assert.strictEqual(watch.begin(), undefined)
-    assert.deepStrictEqual(watch.check(true), { next: 100, stalledSince: undefined })
-    assert.deepStrictEqual(watch.check(true), { next: 200, stalledSince: 100 })
-    assert.deepStrictEqual(watch.check(true), { next: 400, stalledSince: 200 })
-    watch.onEntry()
-    assert.deepStrictEqual(watch.check(true), { next: 100, stalledSince: undefined })
-    assert.deepStrictEqual(watch.check(false), { next: undefined, stalledSince: undefined })
-    assert.strictEqual(watch.begin(), 100)
-    assert.strictEqual(new StallWatch(Infinity).begin(), undefined)
-  })
-
-  it.prop("StallWatch reports a stall only after that much silence, and keeps checking while a message is pending", {
-    events: Schema.Array(Schema.Literals(["heard", "begin", "look", "empty"]))
-  }, ({ events }) => {
-    const watch = new StallWatch(100)
-    let due: number | undefined
-    let quietFor = 0
-    for (const event of events) {
-      if (event === "heard") {
-        watch.onEntry()
-        quietFor = 0
-      } else if (event === "begin") {
-        const next = watch.begin()
-        assert.strictEqual(next === undefined, due !== undefined)
-        due ??= next
-      } else if (due !== undefined) {
-        quietFor += due
-        const { next, stalledSince } = watch.check(event === "look")
-        assert.strictEqual(next === undefined, event === "empty")
-        if (stalledSince !== undefined) assert.isAtLeast(quietFor, stalledSince)
-        due = next
-      }
-    }
-  })
 })

@@ -438,10 +438,10 @@ describe("streamed messages", () => {
       yield* Fiber.join(fiber)
     }))
 
-  it.effect("eviction spares a message that is being read, and redelivers unread ones", () =>
+  it.effect("with onIncomplete ack, eviction spares a message that is being read", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* streamStage()
-      const consumer = yield* consume({ chunks: { maxPendingChunkedMessages: 2 } })
+      const consumer = yield* consume({ chunks: { maxPendingChunkedMessages: 2, onIncomplete: "ack" } })
       chunk("u", 0, abc)
       const message = yield* consumer.receive
       const { fiber, parts } = yield* reading(message)
@@ -451,7 +451,7 @@ describe("streamed messages", () => {
       yield* Fiber.join(fiber)
       assert.deepStrictEqual(parts, abc)
       yield* TestClock.adjust("1 second")
-      assert.strictEqual(redeliveriesOf(broker).flat().length, 2)
+      assert.deepStrictEqual(acksOf(broker), [{ ids: [1, 2] }])
     }))
 
   it.effect("plain, batched, compressed and null messages are streams too", () =>

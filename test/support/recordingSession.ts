@@ -54,7 +54,8 @@ export const recordingSession = (topic = "persistent://public/default/t") => {
     },
     onWhole: () => {},
     onUnread: () => {},
-    onTaken: () => {}
+    onTaken: () => {},
+    onWaiting: () => {}
   }
   return { calls, session }
 }

@@ -37,6 +37,12 @@ export const claimOf = (name: string): Place => ({
   id: createHash("sha256").update(name).digest("hex").slice(0, 16)
 })
 
+/** A subscription that only one consumer can have at a time, for this subject. */
+export const lockOf = (purpose: string, subject: string): Place => ({
+  purpose,
+  id: `effect-pulsar-temporary-${createHash("sha256").update(subject).digest("hex").slice(0, 8)}`
+})
+
 /** The admin client hides these names, so they have words that no application would choose. */
 export const temporaryName = (subscription: string, { id, purpose }: Place): string =>
   `${subscription}-${purpose}-${id ?? `effect-pulsar-temporary-${randomUUID().slice(0, 8)}`}`

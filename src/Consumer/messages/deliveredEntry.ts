@@ -133,6 +133,8 @@ export interface Session {
   onUnread(received: DeliveredEntry, error: CompressionError): void
   /** Called when a message has left the receiver queue. */
   onTaken(message: EntryMessage): void
+  /** Called with a message's bytes when it begins to wait behind its key, and with their negative when it stops. */
+  onWaiting(received: DeliveredEntry, bytes: number): void
 }
 
 export const halfKnown = "it names only the first and the last chunk of its message"
@@ -165,6 +167,8 @@ export class DeliveredEntry {
   /** The schema version with which the producer wrote the entry. Undefined until it is first needed. */
   schemaSource: SchemaSource | undefined
   redeliveryCount: number
+  /** Only a chunked message has it. */
+  declare highestRedeliveryCount?: number | undefined
   chunk: ChunkInfo | undefined
   /** The payload of a streamed message. `entries` then has only the chunks that have arrived so far. */
   readonly streamed: StreamedMessage | undefined
@@ -240,7 +244,10 @@ export class DeliveredEntry {
 
   /** Updates a streamed message after another chunk has arrived. */
   arrived(
-    parts: Pick<DeliveredEntry, "entries" | "stale" | "metadata" | "redeliveryCount" | "chunk">
+    parts: Pick<
+      DeliveredEntry,
+      "entries" | "stale" | "metadata" | "redeliveryCount" | "highestRedeliveryCount" | "chunk"
+    >
   ): void {
     Object.assign(this, parts)
   }

@@ -4,7 +4,7 @@
  *
  * A chunk's permit and bytes are freed when the chunk is read, so the broker stops sending if the application reads
  * slowly. A Stream that waits for a chunk gets extra permits, because that chunk may follow messages that are not being
- * read.
+ * read. A chunk without room is *parked*: its bytes stay on the topic until the Stream gets to it.
  *
  * The Stream emits copies, or with `reuseBuffers` views that are valid until its next pull. Either way, a chunk's frame
  * buffer is reused once the chunk is fully read.
@@ -16,40 +16,42 @@ import * as Stream from "effect/Stream"
 import { forbidTransfer } from "../../internal/bytes.ts"
 import { Fifo } from "../../internal/fifo.ts"
 import * as PulsarError from "../../PulsarError.ts"
+import type { StoredChunk } from "./storedChunk.ts"
 
 /** The permits and bytes that a read or dropped chunk frees. */
 export interface Freed {
   readonly permits: number
   readonly bytes: number
+  readonly parkedBytes: number
 }
 
-interface Item {
-  readonly chunkId: number
-  readonly payload: Uint8Array
-  permits: number
-  bytes: number
+const nothing: Freed = { permits: 0, bytes: 0, parkedBytes: 0 }
+
+export interface Item extends StoredChunk {
+  /** Undefined while the chunk is parked. */
+  payload: Uint8Array | undefined
+  freed: Freed
   /** The offset of the first unread byte. */
   at: number
 }
 
 /** The largest array that the Stream emits, in bytes. */
 const pieceBytes = 256 * 1024
+/** The most parked chunks to read again at once. */
+const atOnce = { chunks: 256, bytes: 4 * 1024 * 1024 }
 
 /** The callbacks by which a streamed message reports to its session. */
 export interface StreamEvents {
-  /** The session's flow control, which counts the bytes of unread chunks and the Streams that wait for a chunk. */
-  readonly buffer: {
-    readonly permits: {
-      hold(bytes: number): void
-      raise(event: { readonly _tag: "WaitingReaders"; readonly change: 1 | -1 }): void
-    }
-  }
+  /** Called when the Stream begins and ceases to wait for a chunk. */
+  onWaiting(change: 1 | -1): void
+  /** Sets the payloads of parked chunks. */
+  readAgain(items: ReadonlyArray<Item>): Effect.Effect<void, PulsarError.PulsarError>
   /** Called when the application starts to read a chunk, or when the chunk is dropped. */
   onTaken(chunkId: number): void
   /** Called for each array that the application reads. */
   onRead(): void
   /** Called when a chunk is fully read or dropped, so that its payload buffer can be reused. */
-  onFreed(payload: Uint8Array, freed: Freed): void
+  onFreed(payload: Uint8Array | undefined, freed: Freed): void
   /** Called when the read has failed or was interrupted, so that the message is nacked. */
   onAbandoned(): void
 }
@@ -58,6 +60,8 @@ export class StreamedMessage {
   readonly id: number
   readonly topic: string
   readonly numChunks: number
+  /** How many chunks were added. Those that were found ahead of the subscription have not arrived yet. */
+  known = 0
   private readonly events: StreamEvents
   private readonly reuseBuffers: boolean
   private readonly items = new Fifo<Item>()
@@ -95,10 +99,23 @@ export class StreamedMessage {
     return this.isWhole && this.items.length === 0
   }
 
-  /** Adds the next chunk, which counts `bytes` against `maxReceiveBytes` until it is read. */
-  push(chunkId: number, payload: Uint8Array, permits: number, bytes: number): void {
-    this.events.buffer.permits.hold(bytes)
-    this.items.push({ chunkId, payload, permits, bytes, at: 0 })
+  /** Whether the Stream waits for a chunk. */
+  get isWaiting(): boolean {
+    return this.wake !== undefined
+  }
+
+  get hasUnread(): boolean {
+    return this.items.length > 0
+  }
+
+  /** Adds the next chunk. */
+  push(chunk: StoredChunk, payload?: Uint8Array, freed = nothing): void {
+    if (chunk.metadata.chunkId < this.known) {
+      this.events.onTaken(chunk.metadata.chunkId)
+      return this.events.onFreed(payload, freed)
+    }
+    this.known++
+    this.items.push({ ...chunk, payload, freed, at: 0 })
     if (this.isSkipped) this.drop()
     else this.wakeReader()
   }
@@ -123,15 +140,14 @@ export class StreamedMessage {
    * nothing then.
    */
   forfeit(): Freed {
-    let permits = 0
-    let bytes = 0
+    const all = { ...nothing }
     for (const item of this.items) {
-      permits += item.permits
-      bytes += item.bytes
-      item.permits = 0
-      item.bytes = 0
+      all.permits += item.freed.permits
+      all.bytes += item.freed.bytes
+      all.parkedBytes += item.freed.parkedBytes
+      item.freed = nothing
     }
-    return { permits, bytes }
+    return all
   }
 
   /**
@@ -152,18 +168,18 @@ export class StreamedMessage {
 
   private drop(): void {
     for (let item = this.items.peek(); item !== undefined; item = this.items.peek()) {
-      if (item.at === 0) this.events.onTaken(item.chunkId)
+      if (item.at === 0) this.events.onTaken(item.metadata.chunkId)
       this.free(item)
     }
   }
 
-  private free({ bytes, payload, permits }: Item): void {
+  private free({ freed, payload }: Item): void {
     this.items.shift()
-    this.events.onFreed(payload, { permits, bytes })
+    this.events.onFreed(payload, freed)
   }
 
-  private piece(item: Item): Uint8Array {
-    const { at, chunkId, payload } = item
+  private piece(item: Item, payload: Uint8Array): Uint8Array {
+    const { at, metadata: { chunkId } } = item
     item.at = Math.min(at + pieceBytes, payload.length)
     if (at === 0) this.events.onTaken(chunkId)
     this.events.onRead()
@@ -182,9 +198,19 @@ export class StreamedMessage {
    */
   private next(): Item | undefined {
     const item = this.items.peek()
-    if (item === undefined || item.at < item.payload.length || item.at === 0) return item
+    if (item === undefined || item.at < item.size || item.at === 0) return item
     this.free(item)
     return this.items.peek()
+  }
+
+  private get nextParked(): ReadonlyArray<Item> {
+    const parked: Array<Item> = []
+    let bytes = 0
+    for (const item of this.items) {
+      if (item.payload === undefined) parked.push(item)
+      if (parked.length === atOnce.chunks || (bytes += item.size) >= atOnce.bytes) break
+    }
+    return parked
   }
 
   private wakeReader(): void {
@@ -199,9 +225,10 @@ export class StreamedMessage {
   > = Effect.suspend(() => {
     if (this.error !== undefined) return Effect.fail(this.error)
     const item = this.next()
-    if (item !== undefined) return Effect.succeed([this.piece(item)])
+    if (item?.payload !== undefined) return Effect.succeed([this.piece(item, item.payload)])
+    if (item !== undefined) return Effect.flatMap(this.events.readAgain(this.nextParked), () => this.pull)
     if (this.isSkipped) return Effect.fail(this.settledError)
-    if (this.isWhole) return Cause.done()
+    if (this.known === this.numChunks) return Cause.done()
     return Effect.flatMap(
       Effect.callback<void>((resume) => {
         // Check again before waiting. A chunk may have arrived since the first check, and nothing would wake this Stream for
@@ -210,14 +237,15 @@ export class StreamedMessage {
           return resume(Effect.void)
         }
         this.wake = () => {
-          this.events.buffer.permits.raise({ _tag: "WaitingReaders", change: -1 })
+          this.events.onWaiting(-1)
           // Resume in a microtask: the application may close the consumer while the session is still processing the chunk.
           queueMicrotask(() => resume(Effect.void))
         }
-        this.events.buffer.permits.raise({ _tag: "WaitingReaders", change: 1 })
+        this.events.onWaiting(1)
         return Effect.sync(() => {
+          if (this.wake === undefined) return
           this.wake = undefined
-          this.events.buffer.permits.raise({ _tag: "WaitingReaders", change: -1 })
+          this.events.onWaiting(-1)
         })
       }),
       () => this.pull

@@ -50,6 +50,7 @@ interface Deps<A> {
   readonly internals: Internals
   readonly letters: LetterWriter | undefined
   readonly traps: ReceiveTraps
+  readonly maxReceiveBytes: number
   /** The services that the consumer was made with. */
   readonly context: Context.Context<never>
 }
@@ -195,6 +196,7 @@ export class Runs<A> {
       const loop = new WorkerPool(jobs, {
         ...shutdown,
         maxWaiting: messageDelivery.most,
+        maxWaitingBytes: deps.maxReceiveBytes || Infinity,
         ending: internals.ending,
         turn
       })

@@ -4,6 +4,7 @@ import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
 import { handlerEffect } from "../../internal/userResult.ts"
 import type { Envelope, Message } from "../../Message.ts"
+import { fetchedBytesOf } from "../delivery/decoding.ts"
 import { raise } from "../messages/deliveredEntry.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import { Event } from "../messages/messageState.ts"
@@ -40,6 +41,10 @@ export const messageJobs = <A, E, R>(
     next: messageDelivery.next,
     poll: () => messageDelivery.poll(),
     laneOf: laneOf[ordering],
+    scale: {
+      bytesOf: (message) => (message.payload?.length ?? 0) + fetchedBytesOf(message),
+      onWaiting: ({ received }, bytes) => received.session.onWaiting(received, bytes)
+    },
     partitions: ordering === "partition" ? deps.queue : undefined,
     messagesOf: (message) => [message],
     // Each worker builds the effects that call the handler only once, so that a message allocates none.

@@ -20,7 +20,7 @@ import type { Envelope } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { Taking } from "../delivery/delivery.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
-import { HandlerOrder } from "./handlerOrder.ts"
+import { HandlerOrder, type Scale } from "./handlerOrder.ts"
 import { CurrentWorker } from "./retryPause.ts"
 import type { Turn } from "./turn.ts"
 
@@ -36,6 +36,7 @@ export interface Jobs<J, R> {
   /** Returns the next message or group of messages to handle, if one is available without waiting. */
   readonly poll: () => J | undefined
   readonly laneOf: (job: J) => string | undefined
+  readonly scale?: Scale<J> | undefined
   /** Set if the lanes are partitions. Idle workers then skip the queued messages of busy partitions, however many they are. */
   readonly partitions?: Pick<MessageQueue, "onArrival" | "skipTo"> | undefined
   readonly messagesOf: (job: J) => ReadonlyArray<Envelope>
@@ -57,6 +58,7 @@ export interface PoolSettings {
   readonly concurrency: number
   /** The most jobs that may wait for an earlier job of their key or partition. */
   readonly maxWaiting: number
+  readonly maxWaitingBytes?: number | undefined
   /** How long running handlers may continue at shutdown before they are interrupted. */
   readonly drainMillis: number
   /** How long a closing consumer waits for the handlers after it has interrupted them. */
@@ -97,7 +99,7 @@ export class WorkerPool<J, R> implements Loop {
   constructor(jobs: Jobs<J, R>, settings: PoolSettings) {
     this.jobs = jobs
     this.settings = settings
-    this.order = new HandlerOrder(jobs.laneOf, settings.maxWaiting)
+    this.order = new HandlerOrder(jobs.laneOf, settings.maxWaiting, jobs.scale, settings.maxWaitingBytes)
     this.take = Effect.matchCause(jobs.next, {
       onSuccess: (job) => this.admit(job),
       onFailure: (cause) => {

@@ -46,8 +46,10 @@ export interface Lifetime {
 export interface Observing {
   readonly permits: PermitAccount
   readonly assemblies: ConsumerView["assemblies"]
-  /** Whether all that has arrived is in the receiver queue, or has left it. */
+  /** Whether all whole messages that have arrived are in the receiver queue, or have left it. */
   readonly isDrained: boolean
+  /** Whether a message waits for chunks, and has not expired. */
+  readonly isAssembling: boolean
 }
 
 /** Settles by id, in a transaction, or everything at once. An `unfit` method gives the error text for an id that is refused. */

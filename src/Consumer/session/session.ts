@@ -21,6 +21,7 @@ import type { Emit } from "../../Telemetry.ts"
 import type { PermitAccount } from "../consumer.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
 import { closedError } from "../errors.ts"
+import type { ChunkMemory } from "../messages/chunkMemory.ts"
 import { allOf, type DeliveredEntry, type EntryMessage } from "../messages/deliveredEntry.ts"
 import { DeliveryList, type DeliveryLog } from "../messages/deliveryLog.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
@@ -31,11 +32,11 @@ import { AckSender } from "./acknowledging/ackSender.ts"
 import { BrokerEvents } from "./brokerEvents.ts"
 import { ChunkReceiver } from "./chunks/chunkReceiver.ts"
 import { SharedChunks } from "./chunks/sharedChunks.ts"
+import { StoredChunks } from "./chunks/storedChunks.ts"
 import type { EndWatch } from "./end/endWatch.ts"
 import { Termination } from "./end/termination.ts"
 import { Epochs } from "./epochs.ts"
 import { SessionBuffer } from "./flow/sessionBuffer.ts"
-import { SilenceWatch } from "./flow/silence.ts"
 import { type SchemaSettings, WriterSchemas } from "./flow/writerSchemas.ts"
 import type { ConsumerSession, Inquiry, Lifetime, Seeking, Settling } from "./interfaces.ts"
 import type { ReaderHooks } from "./position/readerHooks.ts"
@@ -51,6 +52,7 @@ import { TransactionAcks } from "./settling/transactionAcks.ts"
 import { Subscribing } from "./subscribing.ts"
 import { Subscription } from "./subscription.ts"
 import { Timers } from "./timers.ts"
+import { Watch } from "./watch/watch.ts"
 
 interface Deps {
   readonly clock: Clock.Clock
@@ -58,6 +60,7 @@ interface Deps {
   readonly assembler: ChunkAssembler.ChunkAssembler<MessageMetadata>
   readonly runFork: RunFork
   readonly queue: MessageQueue
+  readonly memory: ChunkMemory
   readonly log: DeliveryLog
   readonly traps: ReceiveTraps
   readonly schemas: SchemaSettings
@@ -106,6 +109,7 @@ class WiredSession implements ConsumerSession {
   private readonly entryReader: EntryReader
   private readonly epochs: Epochs
   private readonly queue: MessageQueue
+  private readonly memory: ChunkMemory
 
   // Each component gets the earlier ones that it uses, and a function for each call to a later one.
   constructor(settings: Settings, deps: Deps) {
@@ -114,6 +118,7 @@ class WiredSession implements ConsumerSession {
     const { consumerId } = this.settings = settings
     const { stats } = this
     const queue = this.queue = deps.queue
+    const memory = this.memory = deps.memory
     const timers = this.timers = new Timers(clock, runFork)
     const reader = this.reader = deps.readerOf(this)
     const position = this.position = new SessionPosition(settings, clock.currentTimeMillisUnsafe(), reader)
@@ -131,13 +136,15 @@ class WiredSession implements ConsumerSession {
     })
     const core: Core = { position, runFork, settings, subscription, timers }
     const schemas = this.schemas = new WriterSchemas(core, deps.schemas)
-    const buffer = this.flow = new SessionBuffer(core, { clock, emit, onRead, queue, schemas, session: this, traps })
-    const silence = new SilenceWatch(core, {
-      buffer,
-      onSilence,
-      onIdleBacklog: () => this.shared?.watchSubscription(),
-      // Ask only while the application waits, because it can't seek after the end.
-      onNothingToReceive: () => queue.isAwaited && this.end.askForAnnouncement()
+    const buffer = this.flow = new SessionBuffer(core, {
+      clock,
+      emit,
+      onRead,
+      queue,
+      schemas,
+      session: this,
+      traps,
+      onExhausted: () => this.chunks.streamed?.onExhausted()
     })
     const ackSender = this.ackSender = new AckSender(core, {})
     const delivered = this.delivered = new DeliveryList({
@@ -156,22 +163,44 @@ class WiredSession implements ConsumerSession {
       holdMillis: assembler.options.config.expireIncompleteAfter,
       redeliverAll: () => this.epochs.redeliverAll(),
       resubscribeBetweenMessages: () => this.epochs.resubscribeBetweenMessages(),
-      onRedelivery
+      onRedelivery,
+      onRequested: (entries) => watch.onRedeliveryRequested(entries)
     })
+    const stored = new StoredChunks(core, { decrypt: (entry) => this.entryReader.decryption.decryptApart(entry) })
     this.chunks = new ChunkReceiver(core, {
       ackSender,
       assembler,
       buffer,
       emit,
       letters,
+      memory,
       pause,
+      queue,
       redelivery,
-      session: this
+      session: this,
+      stored,
+      resubscribe: () => this.epochs.resubscribe(),
+      withheld: () => watch.withheld
     })
     const { chunks } = this
     const shared = this.shared = settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Shared
-      ? new SharedChunks(core, { assembler, buffer, chunks, redelivery, stallCure, traps })
+      ? new SharedChunks(core, { assembler, buffer, chunks, redelivery, traps, onSuspect: () => watch.onSuspect() })
       : undefined
+    const watch: Watch = new Watch(core, {
+      ackSender,
+      buffer,
+      chunks,
+      onSilence,
+      redelivery,
+      shared,
+      stallCure,
+      stats,
+      stored,
+      stallTimeout: assembler.options.stallTimeout,
+      adopt: (found, redeliveryCount) => this.entryReader.adopt(found, redeliveryCount),
+      // Ask only while the application waits, because it can't seek after the end.
+      onNothingToReceive: () => queue.isAwaited && this.end.askForAnnouncement()
+    })
     const entryReader = this.entryReader = new EntryReader(core, {
       ackSender,
       buffer,
@@ -180,8 +209,8 @@ class WiredSession implements ConsumerSession {
       redelivery,
       session: this,
       shared,
-      silence,
       traps,
+      watch,
       onFreshEntry: () => this.end.onEntry?.(),
       resubscribeFrom: (earlier) => this.epochs.resubscribe({ earlier })
     })
@@ -201,7 +230,7 @@ class WiredSession implements ConsumerSession {
       : new Termination(core, { buffer, entryReader, epochs, onEnded, pause, queue, redelivery })
     const seeking = this.seeking = new Repositioning(core, { ackSender, buffer, clock, delivered, epochs, shared })
     const events = new BrokerEvents(core, { ackSender, buffer, end, entryReader, epochs, lookup, onActive })
-    const watchers = [schemas, silence, end, shared, reader]
+    const watchers = [schemas, watch, end, shared, reader]
     const subscribing = new Subscribing(core, {
       ackSender,
       acks,
@@ -253,7 +282,11 @@ class WiredSession implements ConsumerSession {
   }
 
   get isDrained(): boolean {
-    return this.flow.isEmpty && this.entryReader.isIdle
+    return this.flow.isEmpty && !this.entryReader.decryption.isHolding
+  }
+
+  get isAssembling(): boolean {
+    return !this.chunks.isIdle
   }
 
   onTaken(message: EntryMessage): void {
@@ -262,12 +295,20 @@ class WiredSession implements ConsumerSession {
     // have frozen it.
     if (permits > 0) message.permits = 0
     if (heldBytes > 0) message.heldBytes = 0
+    if (received.chunk !== undefined) this.memory.free(received)
     this.position.onTaken(message)
     this.delivered.onTaken()
     // A message from before a resubscribe or redeliver-all request frees no permits, because they were all freed then.
     if (received.epoch !== this.epoch) return
     received.ackGuard?.onDelivered(allOf(received))
     this.flow.permits.giveBack(permits, heldBytes)
+  }
+
+  onWaiting(received: DeliveredEntry, bytes: number): void {
+    this.flow.permits.countWaiting(bytes)
+    if (received.chunk === undefined) return
+    if (bytes > 0) this.memory.hold(received, bytes)
+    else this.memory.free(received)
   }
 
   onWhole(received: DeliveredEntry, size: number): void {
@@ -287,7 +328,10 @@ class WiredSession implements ConsumerSession {
       shared.beginLeaving()
       // Forget all messages, so that no timer nacks or acknowledges one during the wait.
       this.epochs.begin()
-      return Effect.flatMap(shared.betweenMessages, () => this.stop(this.timers.now - now))
+      return Effect.flatMap(shared.betweenMessages, () => {
+        shared.leavePermitsBehind()
+        return this.stop(this.timers.now - now)
+      })
     })
   )
 

@@ -93,12 +93,13 @@ export class Subscribing extends SessionComponent<Deps> {
     return subscription.sessionState.open(connection, placed, () => {
       if (subscription.subscribedOn === undefined) connection.options.closeRequests.onOpened()
       subscription.subscribedOn = connection
+      subscription.subscribedAt = this.deps.timers.now
       position.seeks.onSubscribed(subscription.markAtStart)
       position.lostCursor.onSubscribed()
       ackSender.duplicates.halfDoneAtClose.clear()
       if (position.resumeAt !== undefined) seeking.resume(connection, position.resumeAt)
       else {
-        const again = position.reader?.deliveredChunks ?? position.localAcks?.toRepeatFrom(from) ?? []
+        const again = position.localAcks?.toRepeatFrom(from) ?? []
         if (again.length > 0) ackSender.addEntries(again)
         ackSender.flush()
         buffer.open(connection)

@@ -102,6 +102,8 @@ export class Subscription extends Component<Deps> {
   isSchemaless = false
   /** The connection of the last subscribe that succeeded. */
   subscribedOn: Connection | undefined
+  /** Its monotonic time. */
+  subscribedAt = 0
   /**
    * The protocol's consumer epoch. The broker repeats it on every message, which identifies messages sent before a
    * resubscribe.

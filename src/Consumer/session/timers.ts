@@ -48,10 +48,11 @@ export class Timers {
   }
 
   /** Runs a background request, which `stop` interrupts. */
-  runUntilStopped(effect: Effect.Effect<void>): void {
+  runUntilStopped(effect: Effect.Effect<void>): Fiber.Fiber<void> {
     const fiber = this.runFork(effect)
     this.work.add(fiber)
     fiber.addObserver(() => this.work.delete(fiber))
+    return fiber
   }
 
   /** Stops all timers for good. */

@@ -150,12 +150,12 @@ export class ReceiveTraps {
 
   onFirstChunk(topic: string, serverVersion: string): void {
     if (this.options.type !== "shared" || !BrokerVersion.stallsOnSharedChunks(serverVersion)) return
-    if (this.options.chunks?.unloadOnStall === true) return
+    if (this.options.chunks?.unloadOnStall === true || this.options.chunks?.rescueAfter !== undefined) return
     this.deps.once.warn(
       "chunks_on_shared",
       topic,
       `subscription ${this.options.subscription} is Shared and gets chunked messages. The broker (${serverVersion}) can ` +
-        `stall it when a consumer is killed in the middle of one; use the type "failover" or "keyShared", or in the Effect API set chunks.unloadOnStall`
+        `stall it when a consumer is killed in the middle of one; use the type "failover" or "keyShared", or set chunks.rescueAfter or chunks.unloadOnStall`
     )
   }
 

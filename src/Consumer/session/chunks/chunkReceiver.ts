@@ -8,6 +8,7 @@ import type * as Scope from "effect/Scope"
 import * as ChunkAssembler from "../../../Chunking/chunkAssembler.ts"
 import * as ChunkPlacement from "../../../Chunking/chunkPlacement.ts"
 import * as ChunkTelemetry from "../../../Chunking/chunkTelemetry.ts"
+import { hasUnfinished, type Held, heldOf, stateOf } from "../../../Chunking/progress.ts"
 import * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import { SpareBuffers } from "../../../Chunking/spareBuffers.ts"
 import { pinsMore } from "../../../internal/bytes.ts"
@@ -16,22 +17,23 @@ import * as MessageId from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import type { Emit } from "../../../Telemetry.ts"
 import type { LetterWriter } from "../../deadLetter/writer.ts"
-import { allOf, type Arrived, DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
+import { allOf, type Arrived, DeliveredEntry, type Receipt, type Session } from "../../messages/deliveredEntry.ts"
+import type { Undecoded } from "../../messages/messageQueue.ts"
 import { Event, State } from "../../messages/messageState.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
-import type { SessionBuffer } from "../flow/sessionBuffer.ts"
-import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
+import { cureForUnfinished } from "./advice.ts"
+import { type Deps as ParkedDeps, ParkedMessages } from "./parkedMessages.ts"
 import { StreamedMessages } from "./streamingAssembly.ts"
 
-interface Deps {
+interface Deps extends ParkedDeps {
   readonly session: Session
   readonly ackSender: AckSender
-  readonly redelivery: Redelivery
-  readonly buffer: SessionBuffer
   readonly assembler: ChunkAssembler.ChunkAssembler<MessageMetadata>
   readonly emit: Emit | undefined
   readonly letters: LetterWriter | undefined
+  /** The uuids of the messages whose next chunk is stored, and held up by the broker. They don't expire. */
+  readonly withheld: () => ReadonlyArray<string>
   readonly pause: (millis: number) => Effect.Effect<void>
 }
 
@@ -43,25 +45,24 @@ const yieldAfterBytes = 4 * 1024 * 1024
 
 export class ChunkReceiver extends SessionComponent<Deps> {
   /** The chunked messages that the application reads as streams. */
-  private readonly streamed: StreamedMessages = new StreamedMessages({
-    settings: this.settings,
-    session: this.deps.session,
-    subscription: this.deps.subscription,
-    buffer: this.deps.buffer,
-    chunks: this
-  })
+  readonly streamed: StreamedMessages | undefined = this.settings.streaming
+    ? new StreamedMessages(this.deps, {
+      ...this.deps,
+      expiryMillis: this.expiryMillis,
+      chunks: this
+    })
+    : undefined
+  private parked: ParkedMessages | undefined
   private readonly source: ChunkTelemetry.ConsumerSource = {
     ...ChunkTelemetry.topicSourceOf(this.settings),
     subscriptionName: this.settings.subscribe.subscription,
     consumerId: this.settings.consumerId
   }
   private stepUnsafe: ChunkAssembler.Step<MessageMetadata> = () => []
-  /**
-   * The earliest entry that waits for chunk assembly or redelivery. A non-durable resubscribe must not start after it.
-   */
-  heldFrom: MessageId.EntryId | undefined
-  /** Whether chunks or unreadable entries await redelivery. If so, `heldFrom` is kept until the next resubscribe. */
-  private isWaitingForChunks = false
+  /** The earliest chunk or unreadable entry that awaits redelivery. It is kept until the next resubscribe. */
+  private awaitedFrom: MessageId.EntryId | undefined
+  /** Whether a reader has acknowledged chunks of a message that may still complete. */
+  private hasAcknowledgedExpired = false
   private readonly spare = this.settings.poolMessages ? new SpareBuffers() : undefined
 
   /** Waits for all that the broker has sent. The pause ends only in memory on a TestClock, where an expiry must take no round trip. */
@@ -80,7 +81,8 @@ export class ChunkReceiver extends SessionComponent<Deps> {
           this.deps.buffer.onReadEnd()
         },
         () => this.deps.buffer.time.now(),
-        this.catchUp
+        this.catchUp,
+        () => new Set([...this.streamed?.busy ?? [], ...this.deps.withheld()])
       ),
       (step) => void (this.stepUnsafe = step)
     )
@@ -90,25 +92,79 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     return Ref.getUnsafe(this.deps.assembler.state)
   }
 
+  get config(): ChunkAssembly.Config {
+    return this.deps.assembler.options.config
+  }
+
+  /** How long after its latest chunk a message expires. */
+  get expiryMillis(): number {
+    return this.deps.assembler.options.cleanupInterval === undefined ? Infinity : this.config.expireIncompleteAfter
+  }
+
+  get held(): ReadonlyArray<Held<MessageMetadata>> {
+    return heldOf(this.assembly, this.settings.topic)
+  }
+
+  /** Without a reader's expired messages, which outlast a resubscribe, so that an orphan doesn't pin the reader's position. */
+  private get unfinished(): ReadonlyArray<Held<MessageMetadata>> {
+    return this.held.filter(({ state }) =>
+      state !== "copies" && (state !== "expired" || this.deps.position.reader === undefined)
+    )
+  }
+
+  /** The earliest entry that waits for chunk assembly or redelivery. A non-durable resubscribe must not start after it. */
+  get heldFrom(): MessageId.EntryId | undefined {
+    const firsts = this.unfinished.map(({ entries }) => entries[0]).concat(this.awaitedFrom ?? [])
+    return firsts.length === 0 ? undefined : MessageId.firstOf(firsts)
+  }
+
   onChunk({ checksum, command, entry, metadata, payload, weight }: Arrived): void {
-    const { buffer, position: { reader } } = this.deps
-    const chunk = ChunkAssembly.chunk(metadata, {
-      source: this.source,
-      entry,
-      payload,
-      heldBytes: weight,
-      metadata,
-      redeliveryCount: command.redeliveryCount,
-      now: buffer.time.now()
-    })
+    const { buffer, memory, position: { reader }, session, stored: { isAvailable: isStored } } = this.deps
+    const chunk = {
+      ...ChunkAssembly.chunk(metadata, {
+        source: this.source,
+        entry,
+        payload,
+        heldBytes: weight,
+        metadata,
+        redeliveryCount: command.redeliveryCount,
+        now: buffer.time.now()
+      }),
+      checksum,
+      isCompactedRead: reader?.readsCompacted === true,
+      isStored,
+      lacksRoom: isStored && memory.isFull
+    }
     // A chunk of a streamed message is read directly from its frame, and is not copied into an assembly buffer.
-    const placed = this.settings.streaming && chunk.isPlain
-      ? payload
-      : ChunkPlacement.place(this.deps.assembler.options.config, this.assembly, chunk, this.spare)
-    const kept = placed === payload && pinsMore(payload) ? new Uint8Array(payload) : placed
-    this.holdEntry(entry)
-    this.step({ ...chunk, checksum, isCompactedRead: reader?.readsCompacted === true, payload: kept })
-    if (kept !== payload) this.deps.subscription.recycle(payload)
+    const isStreamed = this.settings.streaming && chunk.isPlain
+    const placed = isStreamed ? payload : ChunkPlacement.place(this.config, this.assembly, chunk, this.spare)
+    chunk.payload = placed === payload && pinsMore(payload) ? new Uint8Array(payload) : placed
+    session.acks.ackGuard?.hold([entry])
+    const outputs = this.stepUnsafe(chunk)
+    const state = stateOf(this.assembly, chunk)
+    this.onOutputs(outputs)
+    const isDropped = !isStreamed &&
+      (state === "parked" || state === "expired" ||
+        outputs.some((it) => it._tag === "Deliver" && it.parkedSizes !== undefined))
+    if (isDropped || chunk.payload !== payload) this.deps.subscription.recycle(payload)
+    if (reader !== undefined && state !== undefined) this.afterReaderChunk(chunk, state === "expired")
+  }
+
+  private afterReaderChunk(chunk: ChunkAssembly.Chunk<MessageMetadata>, hasExpired: boolean): void {
+    const { chunkId, entry, numChunks, producerName, uuid } = chunk
+    if (hasExpired) return this.acknowledgeExpired([entry])
+    // A resubscribe for one message can begin inside another, which the reader has already delivered.
+    if (
+      chunkId !== numChunks - 1 || !this.deps.position.cursor.isDropped([entry], -1) ||
+      this.deps.position.cursor.wantsUpTo(MessageId.latest)
+    ) return
+    this.step({ _tag: "Cut", topic: this.settings.topic, producerName, uuid })
+  }
+
+  /** A broker tells a reader of the topic's end only when all is acknowledged. */
+  private acknowledgeExpired(entries: ReadonlyArray<MessageId.EntryId>): void {
+    this.hasAcknowledgedExpired = true
+    this.deps.ackSender.addEntries(entries)
   }
 
   private lendBuffer(received: DeliveredEntry, payload: Uint8Array): void {
@@ -121,7 +177,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     if (connection !== undefined && payload.length >= yieldAfterBytes) connection.yieldsAfterRead = true
   }
 
-  private step(event: ChunkAssembly.Event<MessageMetadata>): void {
+  private step(event: ChunkAssembly.Event<MessageMetadata> | ChunkAssembly.Verdict): void {
     this.onOutputs(this.stepUnsafe(event))
   }
 
@@ -134,46 +190,41 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     this.deps.buffer.onReadEnd()
   }
 
+  judge(
+    { producerName, uuid }: { readonly producerName: string; readonly uuid: string },
+    verdict: ChunkAssembly.Verdict["verdict"]
+  ): void {
+    const { buffer } = this.deps
+    this.step({ _tag: "Verdict", topic: this.settings.topic, producerName, uuid, verdict, now: buffer.time.now() })
+    buffer.onReadEnd()
+  }
+
+  /** Drops the chunks of these messages, and requests their redelivery at once. */
+  restart(uuids: ReadonlySet<string>): void {
+    this.stepOutsideRead({ _tag: "Stalled", topic: this.settings.topic, before: Infinity, uuids })
+  }
+
   private onOutputs(outputs: ReadonlyArray<ChunkAssembly.Output<MessageMetadata>>): void {
     const { ackSender, buffer, position: { cursor }, redelivery } = this.deps
     for (const output of outputs) {
-      if ("age" in output) {
-        this.deps.session.stats.onAssembled?.(output._tag === "Incomplete" ? output.reason : "completed", output.age)
-      }
-      if (output._tag === "Incomplete" && (!cursor.isLocal || !lacksOnlyBeginning(output))) {
-        this.deps.session.stats.onIncident?.(`a chunked message was given up (${output.reason})`)
+      if (output._tag === "Deliver" || output._tag === "FlowEnd") {
+        this.deps.session.stats.onAssembled?.("completed", output.age)
       }
       switch (output._tag) {
-        case "Deliver": {
-          if (cursor.isDropped(output.entries, -1)) {
-            cursor.done(output.entries)
-            ackSender.addDropped(allOf(output))
-            buffer.permits.giveBack(output.permits)
-            break
-          }
-          const received = this.receivedParts(output, undefined)
-          const payload = this.join(output.payloads, received)
-          if (payload === undefined) {
-            buffer.permits.giveBack(output.permits)
-            break
-          }
-          received.ackGuard?.release(allOf(received))
-          this.lendBuffer(received, payload)
-          this.yieldAfter(payload)
-          buffer.addMessage(new Message<never>(received, -1, payload, undefined, -1, output.permits), output.heldBytes)
+        case "Deliver":
+          this.onComplete(output)
           break
-        }
         case "Incomplete":
           this.onIncomplete(output)
           break
         case "Flow":
-          this.streamed.onFlow(output)
+          this.streamed!.onFlow(output)
           break
         case "FlowEnd":
-          this.streamed.onEnd(output)
+          this.streamed!.onEnd(output)
           break
         case "FlowLost":
-          this.streamed.onLost(output, this.why(output.reason, 0))
+          this.streamed!.onLost(output, this.why(output.reason, 0))
           break
         case "AckStale": {
           // A new non-durable cursor can start inside a whole message that the application holds, and may still nack.
@@ -182,7 +233,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
           break
         }
         case "AskAgain":
-          this.isWaitingForChunks = true
+          this.await(output.entries)
           cursor.want(output.entries)
           if (output.when === "now") redelivery.redeliver(output.entries)
           else redelivery.scheduleIncomplete(output.entries, output.redeliveryCount)
@@ -195,37 +246,102 @@ export class ChunkReceiver extends SessionComponent<Deps> {
           break
       }
     }
-    if (this.heldFrom !== undefined && this.isIdle) this.heldFrom = undefined
+  }
+
+  private onComplete(parts: ChunkAssembly.Deliver<MessageMetadata>): void {
+    const { ackSender, buffer, position: { cursor } } = this.deps
+    if (cursor.isDropped(parts.entries, -1)) {
+      cursor.done(parts.entries)
+      ackSender.addDropped(allOf(parts))
+      return buffer.permits.giveBack(parts.permits)
+    }
+    const received = this.receivedParts(parts, undefined)
+    const payload = this.join(parts, received)
+    if (payload === undefined) return buffer.permits.giveBack(parts.permits)
+    received.ackGuard?.release(allOf(received))
+    if (payload !== null) {
+      this.lendBuffer(received, payload)
+      this.yieldAfter(payload)
+    }
+    this.enqueue(new Message<never>(received, -1, payload, undefined, -1, parts.permits), parts)
+  }
+
+  private enqueue(message: Undecoded, { heldBytes, parkedSizes }: ChunkAssembly.Parts<MessageMetadata>): void {
+    const { buffer, memory } = this.deps
+    if (parkedSizes === undefined) {
+      memory.hold(message.received, heldBytes)
+      return buffer.addMessage(message, heldBytes)
+    }
+    buffer.addParked(message, heldBytes)
+    this.restore(message, parkedSizes, () => buffer.unpark(message))
+  }
+
+  private restore(message: Undecoded, sizes: ReadonlyArray<number>, onEnd: () => void): void {
+    this.parked ??= new ParkedMessages(this.deps, this.deps)
+    this.parked.restore(message, sizes, onEnd)
   }
 
   private onIncomplete(parts: ChunkAssembly.Incomplete<MessageMetadata>): void {
-    const { entries, heldBytes, numChunks, payloads, reason, settledBy, totalSize, uuid } = parts
-    const { assembler, buffer, letters, position, session } = this.deps
-    if (assembler.options.config.onIncomplete !== "handOver") {
-      this.warn(
-        "message_incomplete",
-        `chunked message ${uuid} is incomplete (${reason}), ${entries.length} of ` +
-          `${numChunks} chunks arrived: ${this.why(reason, totalSize)}`
-      )
-    }
+    const { entries, fate, parkedSizes, reason, settledBy } = parts
+    const { ackSender, letters, memory, position, session } = this.deps
+    this.reportIncomplete(parts)
+    if (fate === "kept" && position.reader !== undefined) this.acknowledgeExpired(allOf(parts))
     if (settledBy === "policy") return
+    if (fate === "dead" && letters === undefined) {
+      position.cursor.done(allOf(parts))
+      return void ackSender.addEntries(allOf(parts))
+    }
     // A new non-durable cursor can start inside a held message. Acknowledging its last chunks would prevent its redelivery.
     if (!this.settings.streaming && parts.chunkIds[0] > 0 && position.cursor.isHeld(entries)) {
       return session.acks.ackGuard?.release(entries)
     }
     const received = this.receivedParts(parts, reason)
-    const payload = this.join(payloads, received)
+    const payload = this.join(parts, received)
     if (payload === undefined) return
     received.ackGuard?.spare(received, -1)
     const incomplete = new IncompleteMessage(received, -1, payload, undefined, -1, 0)
-    if (!this.settings.writesIncomplete) buffer.addMessage(incomplete, heldBytes)
-    else if (letters?.write(incomplete, "incomplete") !== true) received.raise(-1, Event.nack)
+    if (!this.settings.writesIncomplete && fate !== "dead") return this.enqueue(incomplete, parts)
+    const write = () => {
+      if (incomplete.payload !== null && letters?.write(incomplete, "incomplete") !== true) {
+        received.raise(-1, Event.nack)
+      }
+      memory.free(received)
+    }
+    if (parkedSizes === undefined) write()
+    else this.restore(incomplete, parkedSizes, write)
   }
 
-  /** Joins the chunks into one payload. If memory runs out, the message is redelivered. */
-  private join(payloads: ReadonlyArray<Uint8Array>, received: DeliveredEntry): Uint8Array | undefined {
+  private reportIncomplete(parts: ChunkAssembly.Incomplete<MessageMetadata>): void {
+    const { age, entries, fate, numChunks, reason, totalSize, uuid } = parts
+    const { letters, position, session: { stats } } = this.deps
+    stats.onAssembled?.(fate === "dead" ? "abandoned" : reason, age)
+    if (!position.cursor.isLocal || !lacksOnlyBeginning(parts)) {
+      stats.onIncident?.(`a chunked message was given up (${reason})`)
+    }
+    const arrived = `${entries.length} of ${numChunks} chunks arrived`
+    const text = `chunked message ${uuid} is incomplete (${reason}), ${arrived}: ${this.why(reason, totalSize)}`
+    if (fate === "dead") {
+      this.warn(
+        "message_abandoned",
+        `chunked message ${uuid} at ${
+          MessageId.keyOf(entries[0])
+        } was broken off: ${arrived}, and its producer has sent later ` +
+          `messages. Its chunks ${letters === undefined ? "are acknowledged" : "go to the dead letter topic"}`
+      )
+    } else if (fate === "kept" && position.reader !== undefined) {
+      this.warn("message_skipped", `${text}. It is skipped, unless its producer finishes it`)
+    } else if (fate === "kept") {
+      this.warn("message_incomplete", `${text}. ${cureForUnfinished(this.settings, entries[0])}`)
+    } else if (this.config.onIncomplete !== "handOver") this.warn("message_incomplete", text)
+  }
+
+  /** Joins the chunks into one payload, which is null for a parked message. If memory runs out, the message is redelivered. */
+  private join(
+    { parkedSizes, payloads }: ChunkAssembly.Parts<unknown>,
+    received: DeliveredEntry
+  ): Uint8Array | null | undefined {
     try {
-      return ChunkPlacement.join(payloads)
+      return parkedSizes === undefined ? ChunkPlacement.join(payloads) : null
     } catch (cause) {
       this.warnNoMemory("could not be assembled, and will be redelivered", cause as Error)
       received.raise(-1, Event.nack)
@@ -234,14 +350,14 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   }
 
   private why(reason: ChunkAssembly.FlowLost["reason"], totalSize: number): string {
-    return ChunkAssembler.explain(reason, totalSize, this.deps.assembler.options.config.maxTotalSize)
+    return ChunkAssembler.explain(reason, totalSize, this.config.maxTotalSize)
   }
 
   private receivedParts(
     parts: ChunkAssembly.Parts<MessageMetadata>,
     reason: ChunkAssembly.IncompleteReason | undefined
   ): DeliveredEntry {
-    return new DeliveredEntry(this.deps.session, {
+    const received = new DeliveredEntry(this.deps.session, {
       entries: parts.entries,
       stale: parts.stale,
       metadata: parts.metadata,
@@ -256,6 +372,8 @@ export class ChunkReceiver extends SessionComponent<Deps> {
       },
       batchSize: 0
     })
+    received.highestRedeliveryCount = parts.highestRedeliveryCount
+    return received
   }
 
   /**
@@ -271,6 +389,21 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     else if (state === State.delivered) session.redelivery.startAckTimeout(received)
   }
 
+  /** Acknowledges a streamed message whose last chunks were read ahead of the subscription, which may never deliver them. */
+  acknowledgeIfReadAhead(received: DeliveredEntry): Receipt | undefined {
+    const { ackSender } = this.deps
+    const rest = this.streamed!.restOf(received.streamed!)
+    if (rest === undefined) return undefined
+    const [{ producerName, totalChunkMsgSize, uuid }] = received.metadata
+    this.onWhole(received, totalChunkMsgSize)
+    // Some of those chunks may be on their way.
+    const all = [...received.entries, ...rest]
+    ackSender.duplicates.onAsked(all)
+    const receipt = ackSender.addEntries(all)
+    this.stepOutsideRead({ _tag: "Cut", topic: this.settings.topic, producerName, uuid })
+    return receipt
+  }
+
   /** Emits the telemetry event for a chunked message that is assembled and decompressed. */
   onWhole({ chunk, firstArrival }: DeliveredEntry, size: number): void {
     const { emit, buffer } = this.deps
@@ -282,12 +415,12 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     }))
   }
 
-  /** Emits the telemetry event for a chunked message that fails to decompress. */
-  onUndecodable({ chunk }: DeliveredEntry): void {
+  /** Emits the telemetry event for a chunked message whose bytes are dropped. */
+  onDiscarded({ chunk }: DeliveredEntry, reason: ChunkTelemetry.DiscardReason): void {
     if (chunk === undefined) return
     const measurements = { received_chunks: chunk.receivedChunks, num_chunks: chunk.numChunks }
     this.deps.emit?.(
-      ChunkTelemetry.consumerEvent("ConsumerChunkDiscarded", this.source, chunk.uuid, measurements, "undecodable")
+      ChunkTelemetry.consumerEvent("ConsumerChunkDiscarded", this.source, chunk.uuid, measurements, reason)
     )
   }
 
@@ -299,7 +432,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     const { chunk, isDone, metadata } = received
     if (chunk?.complete !== true || !isDone) return
     this.forgetChunks(metadata[0].producerName, chunk.uuid)
-    if (this.deps.session.acks.mayRepeat(received)) this.streamed.dropSettled()
+    if (this.deps.session.acks.mayRepeat(received)) this.streamed?.dropSettled()
   }
 
   /** Stops assembling redelivered chunked messages whose earlier delivery the application has now acknowledged. */
@@ -308,34 +441,44 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     for (const { entry, producerName, uuid } of ChunkAssembly.pendingOf(this.assembly, this.settings.topic)) {
       if (duplicates.isDone(entry)) this.forgetChunks(producerName, uuid)
     }
-    this.streamed.dropSettled()
+    this.streamed?.dropSettled()
   }
 
   private forgetChunks(producerName: string, uuid: string): void {
     this.step({ _tag: "Acknowledged", topic: this.settings.topic, producerName, uuid })
   }
 
-  private holdEntry(entry: MessageId.EntryId): void {
-    this.heldFrom = MessageId.firstOf([entry, this.heldFrom ?? entry])
-    this.deps.session.acks.ackGuard?.hold([entry])
+  private await(entries: ReadonlyArray<MessageId.EntryId>): void {
+    this.awaitedFrom = MessageId.firstOf(entries.concat(this.awaitedFrom ?? []))
   }
 
   /** Remembers an unread entry until its redelivery, because it may be a chunk. */
   holdUnread(entry: MessageId.EntryId): void {
-    this.holdEntry(entry)
-    if (this.deps.session.acks.ackGuard !== undefined) this.isWaitingForChunks = true
+    const { ackGuard } = this.deps.session.acks
+    ackGuard?.hold([entry])
+    if (ackGuard !== undefined) this.await([entry])
   }
 
   /** Whether no entry waits for assembly or for the redelivery of chunks. */
   get isIdle(): boolean {
-    return !this.isWaitingForChunks && ChunkAssembly.isIdle(this.assembly, this.settings.topic)
+    return this.awaitedFrom === undefined && !hasUnfinished(this.assembly, this.settings.topic)
   }
 
   forgetEpoch(): void {
-    this.heldFrom = undefined
-    this.isWaitingForChunks = false
-    this.step({ _tag: "Epoch", topic: this.settings.topic })
-    this.streamed.forgetEpoch()
+    const { ackSender, position: { epoch, movedAt, reader } } = this.deps
+    this.awaitedFrom = undefined
+    // The reader may go back for such a message, and then needs its chunks.
+    if (this.hasAcknowledgedExpired) ackSender.void()
+    this.hasAcknowledgedExpired = false
+    this.step({ _tag: "Epoch", topic: this.settings.topic, sparesExpired: reader !== undefined && epoch !== movedAt })
+    this.stop()
+  }
+
+  /** Frees the session's share of the consumer's memory. */
+  stop(): void {
+    this.streamed?.forgetEpoch()
+    this.parked?.forgetEpoch()
+    this.deps.memory.freeAllOf(this.deps.session)
   }
 }
 

@@ -1,27 +1,26 @@
 /**
- * Keeps chunked messages flowing on a Shared subscription: it gets permits for the messages that are tied to this consumer, restarts
- * those that the broker has stranded, and finds a moment between messages to leave. `ties.ts` has the broker's rule.
+ * Keeps chunked messages flowing on a Shared subscription: it gets permits for the messages that are tied to this consumer, names
+ * those that the broker may have stranded, and finds a moment between messages to leave. `ties.ts` has the broker's rule.
  */
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
-import * as Random from "effect/Random"
 import type * as ChunkAssembler from "../../../Chunking/chunkAssembler.ts"
 import * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import * as BrokerVersion from "../../../Client/brokerVersion.ts"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import { sleepOnEitherClock } from "../../../internal/sleepOnEitherClock.ts"
-import { compareEntries, type EntryId, lastOf } from "../../../MessageId.ts"
+import { type EntryId } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import type { ReceiveTraps } from "../../watch/traps.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { ChunkReceiver } from "./chunkReceiver.ts"
-import { type Deps as WatchDeps, StalledSubscription } from "./stalledSubscription.ts"
-import { StallWatch } from "./stalls.ts"
 import { type Tie, Ties } from "./ties.ts"
 
-interface Deps extends WatchDeps {
+interface Deps {
+  /** Called when a grant has run out while a message is open. */
+  readonly onSuspect: () => void
   readonly buffer: SessionBuffer
   readonly redelivery: Pick<Redelivery, "redeliver">
   readonly assembler: Pick<ChunkAssembler.ChunkAssembler<MessageMetadata>, "options">
@@ -30,7 +29,7 @@ interface Deps extends WatchDeps {
 }
 
 /** The silence after which a suspect message is restarted. Each redelivery doubles it, so that a rate limit causes no loop. */
-const strandedMillis = 300
+export const strandedMillis = 300
 /** A large chunk gets the time to arrive at this rate too. */
 const slowBytesPerMilli = 5000
 /** The longest random delay of a restart. */
@@ -58,12 +57,11 @@ const maxGrantedBytes = 24 * 1024 * 1024
 
 export class SharedChunks extends SessionComponent<Deps> {
   /** Whether the consumer is closing, and drops all entries unread. */
-  private isLeaving = false
+  isLeaving = false
   private readonly ties = new Ties()
-  private readonly stalls = new StallWatch(this.deps.assembler.options.stallTimeout)
-  private readonly stalled = new StalledSubscription(this.deps, { stallCure: this.deps.stallCure })
   private readonly changed = Latch.makeUnsafe()
-  private isCheckingSuspects = false
+  /** The number of chunks that expired messages had when the consumer began to leave. */
+  private expiredEntries = 0
   private hasFaults = false
   private hasSeenChunk = false
 
@@ -80,9 +78,7 @@ export class SharedChunks extends SessionComponent<Deps> {
     redeliveryCount: number,
     endsGrant: boolean
   ): boolean {
-    const { deps: { buffer, timers }, ties } = this
-    if (redeliveryCount === 0) this.stalls.onEntry()
-    this.watchSubscription()
+    const { deps: { buffer }, ties } = this
     if (ChunkAssembly.isChunk(metadata)) {
       if (!this.hasSeenChunk) this.onFirstChunk()
       if (ties.hasCrossedRestart(metadata) && this.faulty !== undefined) {
@@ -90,13 +86,11 @@ export class SharedChunks extends SessionComponent<Deps> {
         return false
       }
       ties.onChunk(entry, metadata, bytes, redeliveryCount, buffer.time.now())
-      timers.startIn(this.checkForStall, this.stalls.begin())
-      if (metadata.chunkId === 0) this.stalled.onFirstChunk(entry)
     } else if (ties.isEmpty) return !this.isLeaving
     ties.lastEntryAt = buffer.time.now()
     if (endsGrant) ties.onGrantUsedUp(ties.lastEntryAt)
     this.reportNeeds(metadata.chunkId === 0)
-    if (endsGrant && !ties.isEmpty) timers.startIn(this.checkSuspects, strandedMillis)
+    if (endsGrant && !ties.isEmpty && this.hasFaults && this.settings.restartsEarly) this.deps.onSuspect()
     this.changed.openUnsafe()
     return !this.isLeaving
   }
@@ -119,13 +113,6 @@ export class SharedChunks extends SessionComponent<Deps> {
 
   onSubscribed({ serverVersion }: Connection): void {
     this.hasFaults = this.settings.isPersistent && BrokerVersion.strandsChunks(serverVersion)
-    if (this.deps.stallCure !== undefined) this.watchSubscription()
-  }
-
-  /** Called for each entry, because the chunks may all go to other consumers, and for a backlog that doesn't arrive. */
-  watchSubscription(): void {
-    const { faulty } = this
-    if (faulty !== undefined) this.stalled.watch(faulty)
   }
 
   private reportNeeds(isNewMessage = false): void {
@@ -146,74 +133,34 @@ export class SharedChunks extends SessionComponent<Deps> {
 
   // ---- stalls --------------------------------------------------------------------------------------------------
 
-  /** Restarts the messages that have stopped just where a grant ran out, if the broker has new permits and sends nothing. */
-  private readonly checkSuspects = (): void => {
-    const { deps: { assembler, buffer, timers }, faulty, ties } = this
+  /**
+   * The messages that have stopped just where a grant ran out. They are `due` once the broker has new permits and sends nothing, and
+   * `millis` says when to ask again. `spread`, from 0 to 1, lengthens the wait.
+   */
+  suspects(spread: number): { readonly due: ReadonlyArray<Tie>; readonly millis?: number } {
+    const { deps: { assembler, buffer }, ties } = this
     const suspects = ties.all.filter(({ isSuspect }) => isSuspect)
-    if (faulty === undefined || suspects.length === 0 || this.isCheckingSuspects || !this.settings.restartsEarly) {
-      return
-    }
     const wait = Math.min(...suspects.map((tie) => silenceFor(tie) * 2 ** tie.redeliveryCount))
     const silence = buffer.time.now() - ties.lastEntryAt
-    if (Math.max(wait, silence) > assembler.options.stallTimeout) return
-    if (buffer.permits.isExhausted || silence < wait) {
-      return timers.startIn(this.checkSuspects, Math.max(50, wait - silence))
-    }
-    this.isCheckingSuspects = true
-    const restart = this.ifStalled(faulty, lastOf(suspects.map(({ entries }) => entries.at(-1)!)), () => {
-      if (!this.isLeaving) return this.restart(Infinity, new Set(suspects.map(({ uuid }) => uuid)))
-      // A leaving consumer assembles nothing. It must still restart, or its other messages would wait behind the stranded one.
-      this.deps.redelivery.redeliver(suspects.flatMap(({ entries }) => entries))
-      for (const { uuid } of suspects) ties.onRestarted(uuid, buffer.time.now())
-    })
-    // One stranded message silences all consumers. At different times, its restart spares the others theirs.
-    const restarted = Effect.flatMap(
-      Random.next,
-      (random) => Effect.delay(restart, random * Math.min(wait, maxSpreadMillis))
-    )
-    timers.runUntilStopped(Effect.map(restarted, () => {
-      this.isCheckingSuspects = false
-      timers.startIn(this.checkSuspects, wait)
-    }))
+    const isOver = suspects.length === 0 || Math.max(wait, silence) > assembler.options.stallTimeout
+    if (this.faulty === undefined || !this.settings.restartsEarly || isOver) return { due: [] }
+    const left = wait + spread * Math.min(wait, maxSpreadMillis) - silence
+    return buffer.permits.isExhausted || left > 0
+      ? { due: [], millis: Math.max(50, left) }
+      : { due: suspects, millis: wait }
   }
 
-  /** Checks for any other stall: a message is half assembled, nothing has arrived, and the topic has later entries. */
-  private readonly checkForStall = (): void => {
-    const { buffer, chunks, subscription: { connection }, timers } = this.deps
-    const furthest = ChunkAssembly.furthest(chunks.assembly, this.settings.topic)
-    const { next, stalledSince } = this.stalls.check(furthest !== undefined)
-    if (stalledSince === undefined || connection === undefined || buffer.permits.isExhausted) {
-      return timers.startIn(this.checkForStall, next)
-    }
-    const before = buffer.time.now() - stalledSince
-    const checked = this.ifStalled(connection, furthest!, () => {
-      this.restart(before)
-      this.warn(
-        "chunks_stalled",
-        "the broker has stalled in the middle of a chunked message; its chunks will be redelivered"
-      )
-    })
-    timers.runUntilStopped(Effect.map(checked, () => timers.startIn(this.checkForStall, next)))
-  }
-
-  /** Calls `cure` if the topic goes on after `furthest`, and nothing arrives before the broker says so. Without an answer the next check asks again. */
-  private ifStalled(connection: Connection, furthest: EntryId, cure: () => void): Effect.Effect<void> {
-    const { deps: { subscription }, ties, ties: { lastEntryAt } } = this
-    return Effect.ignore(Effect.map(subscription.last(connection), ({ last }) => {
-      if (compareEntries(furthest, last) >= 0 || ties.lastEntryAt !== lastEntryAt) return
-      cure()
-      this.reportNeeds()
-    }))
-  }
-
-  /** Lets the assembler request redelivery of the messages without a chunk since `before`. */
-  private restart(before: number, uuids?: ReadonlySet<string>): void {
-    const { deps: { buffer, chunks }, settings: { topic } } = this
+  /** Requests redelivery of the received chunks of these messages. */
+  restart(uuids: ReadonlySet<string>): void {
+    const { deps: { buffer, chunks, redelivery }, settings: { topic }, ties } = this
     const pending = () => new Set(ChunkAssembly.pendingOf(chunks.assembly, topic).map(({ uuid }) => uuid))
-    const earlier = pending()
-    chunks.stepOutsideRead({ _tag: "Stalled", topic, before, uuids })
+    const earlier = this.isLeaving ? uuids : pending()
+    // A leaving consumer assembles nothing. It must still restart, or its other messages would wait behind the stranded one.
+    if (this.isLeaving) redelivery.redeliver(ties.all.flatMap(({ entries, uuid }) => uuids.has(uuid) ? entries : []))
+    else chunks.restart(uuids)
     const left = pending()
-    for (const uuid of earlier) if (!left.has(uuid)) this.ties.onRestarted(uuid, buffer.time.now())
+    for (const uuid of earlier) if (!left.has(uuid)) ties.onRestarted(uuid, buffer.time.now())
+    this.reportNeeds()
   }
 
   // ---- leaving -------------------------------------------------------------------------------------------------
@@ -234,10 +181,26 @@ export class SharedChunks extends SessionComponent<Deps> {
 
   /** Grants no more permits than the tied messages lack. The broker redelivers what arrives from now on after the close. */
   beginLeaving(): void {
+    this.expiredEntries = this.deps.chunks.held.reduce(
+      (sum, { entries, state }) => state === "expired" ? sum + entries.length : sum,
+      0
+    )
     this.isLeaving = true
     this.deps.buffer.permits.raise({ _tag: "Leaving" })
     this.reportNeeds()
     this.deps.buffer.permits.refill()
+  }
+
+  /**
+   * Called just before the close. The broker keeps the messages that are still tied to this consumer, such as an orphan. With permits
+   * it passes over their chunks, and without it delivers nothing more.
+   */
+  leavePermitsBehind(): void {
+    const permits = this.ties.all.reduce(
+      (sum, { entries, lacking }) => sum + entries.length + lacking,
+      this.expiredEntries
+    )
+    if (permits > 0) this.deps.subscription.grant(Math.min(permits, this.deps.chunks.config.maxChunks))
   }
 
   /** Waits, for a limited time, until no message is tied to this consumer, and none is likely to be on its way. */

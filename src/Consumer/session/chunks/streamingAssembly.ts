@@ -2,30 +2,43 @@
  * The streamed chunked messages of one session. A message is queued with its first chunk, and gets further chunks from the
  * chunk assembler until it is complete or given up.
  *
- * This file sends nothing. The session's buffer grants the permits, and `ackSender.ts` sends the acknowledgements.
+ * The session's buffer grants the permits, and `ackSender.ts` sends the acknowledgements.
  */
+import * as Effect from "effect/Effect"
 import type * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import { Message } from "../../../Message.ts"
 import type { EntryId } from "../../../MessageId.ts"
+import { isBefore } from "../../../MessageId/entryOrder.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../../PulsarError.ts"
+import type { ChunkMemory } from "../../messages/chunkMemory.ts"
 import { DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
 import { Event, State } from "../../messages/messageState.ts"
-import { type Freed, StreamedMessage, type StreamEvents } from "../../messages/streamedMessage.ts"
-import type { Settings } from "../../settings.ts"
+import type { StoredChunk } from "../../messages/storedChunk.ts"
+import { type Freed, type Item, StreamedMessage, type StreamEvents } from "../../messages/streamedMessage.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
-import type { Subscription } from "../subscription.ts"
+import { type Core, SessionComponent } from "../sessionComponent.ts"
+import { LookAhead } from "./lookAhead.ts"
+import type { StoredChunks } from "./storedChunks.ts"
 
 interface Deps {
-  readonly settings: Settings
   readonly session: Session
-  readonly subscription: Subscription
+  readonly memory: ChunkMemory
+  readonly stored: StoredChunks
+  readonly expiryMillis: number
   readonly buffer: SessionBuffer
   readonly chunks: {
     stepOutsideRead(event: ChunkAssembly.Event<MessageMetadata>): void
+    judge(message: Pick<OpenMessage, "producerName" | "uuid">, verdict: ChunkAssembly.Verdict["verdict"]): void
+    onDiscarded(received: DeliveredEntry, reason: "memory_limit"): void
     onStreamedWhole(received: DeliveredEntry, size: number): void
   }
 }
+
+/** The heap that a parked chunk takes. It counts as queued, which limits their number. */
+const parkedChunkBytes = 600
+const lookAheadMillis = 1000
+const overdueMillis = 250
 
 /**
  * A streamed message from its first chunk on. It collects the chunks' entry ids, and reports how far the application has
@@ -38,13 +51,23 @@ class OpenMessage implements StreamEvents {
   readonly entries: Array<EntryId> = []
   readonly metadata: Array<MessageMetadata> = []
   readonly uuid: string
+  readonly producerName: string
+  /** The bytes of the known chunks, and the entry of the last one. */
   size = 0
-  private readonly producerName: string
+  end: EntryId
+  /** The entries of the chunks that were found ahead of the subscription. */
+  readonly foundAhead: Array<EntryId> = []
+  /** Whether the broker holds up its chunks although it has permits. */
+  isWithheld = false
+  waitingSince = 0
+  hasParked = false
+  isLookingAhead = false
   private readonly owner: StreamedMessages
 
   constructor(owner: StreamedMessages, { chunk, firstArrival, flow: id }: ChunkAssembly.Flow<MessageMetadata>) {
     const { buffer, session, settings: { reuseBuffers, topic } } = owner.deps
     this.owner = owner
+    this.end = chunk.entry
     this.buffer = buffer
     this.uuid = chunk.uuid
     this.producerName = chunk.producerName
@@ -57,6 +80,45 @@ class OpenMessage implements StreamEvents {
       streamed: this.streamed,
       batchSize: 0
     })
+  }
+
+  push(chunk: StoredChunk, payload?: Uint8Array, freed?: Freed): void {
+    if (chunk.metadata.chunkId === this.streamed.known) {
+      this.size += chunk.size
+      this.end = chunk.entry
+    }
+    this.streamed.push(chunk, payload, freed)
+  }
+
+  /** Whether a chunk that was found ahead is the next one of this message, as the reducer will judge it. */
+  continuesWith({ metadata: { chunkId, numChunksFromMsg, totalChunkMsgSize }, size }: StoredChunk): boolean {
+    const { known, numChunks } = this.streamed
+    return chunkId === known && numChunksFromMsg === numChunks &&
+      totalChunkMsgSize === this.metadata[0].totalChunkMsgSize &&
+      (known < numChunks - 1 || this.size + size === totalChunkMsgSize)
+  }
+
+  onWaiting(change: 1 | -1): void {
+    this.buffer.permits.raise({ _tag: "WaitingReaders", change })
+    if (change < 0) return
+    this.waitingSince = this.owner.deps.timers.now
+    this.owner.lookAheadFor(this)
+  }
+
+  readAgain(items: ReadonlyArray<Item>): Effect.Effect<void, PulsarError.PulsarError> {
+    const message =
+      `chunked message ${this.uuid} had no room (chunks.maxPendingChunkBytes), and could not be read again`
+    return Effect.flatMap(
+      this.owner.deps.stored.readPayloads(items, (item, payload) => item.payload = payload),
+      (hasAll) =>
+        hasAll
+          ? Effect.void
+          : PulsarError.make(
+            "receive",
+            new PulsarError.IncompleteError({ message, reason: "memory_limit" }),
+            this.streamed.topic
+          )
+    )
   }
 
   onRead(): void {
@@ -76,9 +138,9 @@ class OpenMessage implements StreamEvents {
     })
   }
 
-  onFreed(payload: Uint8Array, { bytes, permits }: Freed): void {
-    if (permits > 0 || bytes > 0) this.buffer.permits.giveBack(permits, bytes)
-    this.owner.deps.subscription.recycle(payload)
+  onFreed(payload: Uint8Array | undefined, freed: Freed): void {
+    this.owner.giveBack(freed)
+    if (payload !== undefined) this.owner.deps.subscription.recycle(payload)
     this.owner.forgetIfDrained(this.streamed.id)
   }
 
@@ -87,23 +149,19 @@ class OpenMessage implements StreamEvents {
   }
 }
 
-export class StreamedMessages {
-  readonly deps: Deps
+export class StreamedMessages extends SessionComponent<Deps> {
+  declare readonly deps: Core & Deps
   /** The streamed messages that still expect chunks or have unread ones, by the id that the chunk assembler gave them. */
   private readonly open = new Map<number, OpenMessage>()
-
-  constructor(deps: Deps) {
-    this.deps = deps
-  }
+  private lookAhead = new LookAhead(this.deps, this.deps)
 
   onFlow(output: ChunkAssembly.Flow<MessageMetadata>): void {
-    const { chunk, flow: id, permits } = output
+    const { chunk, flow: id } = output
     const open = this.open.get(id) ?? this.beginMessage(output)
     open.entries.push(chunk.entry)
     // Every chunk repeats the message's properties, which may be large. Share the first chunk's copy.
     if (open.metadata.length > 0) Object.assign(chunk.metadata, { properties: open.metadata[0].properties })
     open.metadata.push(chunk.metadata)
-    open.size += chunk.payload.length
     const { received } = open
     received.arrived({
       entries: open.entries,
@@ -112,7 +170,30 @@ export class StreamedMessages {
       redeliveryCount: Math.max(received.redeliveryCount, chunk.redeliveryCount),
       chunk: { uuid: open.uuid, numChunks: chunk.numChunks, receivedChunks: open.entries.length, complete: false }
     })
-    open.streamed.push(chunk.chunkId, chunk.payload, permits, chunk.heldBytes)
+    this.keepOrPark(open, output)
+  }
+
+  private keepOrPark(open: OpenMessage, { chunk, parkedSize, permits }: ChunkAssembly.Flow<MessageMetadata>): void {
+    const { buffer, chunks, memory, stored, subscription } = this.deps
+    const { entry, heldBytes, metadata, payload } = chunk
+    const size = parkedSize ?? payload.length
+    const hasRoom =
+      memory.streamedBytes + heldBytes <= Math.max(this.settings.spareBytes, this.settings.maxReceiveBytes)
+    const isNeeded = parkedSize === undefined || open.streamed.isWaiting || memory.streamedBytes === 0
+    const isKept = payload.length === size && (hasRoom || isNeeded || !stored.isAvailable)
+    const freed = {
+      permits,
+      bytes: isKept ? heldBytes : Math.min(parkedChunkBytes, heldBytes),
+      parkedBytes: isKept ? 0 : size
+    }
+    buffer.permits.hold(freed.bytes)
+    buffer.permits.countParked(freed.parkedBytes)
+    memory.streamedBytes += freed.bytes
+    open.push({ entry, metadata, size }, isKept ? payload : undefined, freed)
+    if (isKept) return
+    subscription.recycle(payload)
+    if (!open.hasParked) chunks.onDiscarded(open.received, "memory_limit")
+    open.hasParked = true
   }
 
   private beginMessage(first: ChunkAssembly.Flow<MessageMetadata>): OpenMessage {
@@ -131,6 +212,7 @@ export class StreamedMessages {
       stale,
       metadata,
       redeliveryCount,
+      highestRedeliveryCount: end.highestRedeliveryCount,
       chunk: { uuid, numChunks, receivedChunks: numChunks, complete: true }
     })
     open.streamed.complete()
@@ -167,10 +249,108 @@ export class StreamedMessages {
   forgetEpoch(): void {
     for (const { streamed } of this.open.values()) this.giveBack(streamed.forfeit())
     this.open.clear()
+    this.lookAhead = new LookAhead(this.deps, this.deps)
+    this.deps.memory.onLongWait.delete(this.onLongWait)
   }
 
-  private giveBack({ bytes, permits }: Freed): void {
-    this.deps.buffer.permits.giveBack(permits, bytes)
+  giveBack({ bytes, parkedBytes, permits }: Freed): void {
+    const { buffer, memory } = this.deps
+    memory.streamedBytes -= bytes
+    buffer.permits.countParked(-parkedBytes)
+    if (permits > 0 || bytes > 0) buffer.permits.giveBack(permits, bytes)
+  }
+
+  /** The uuids of the messages whose chunks the application has yet to read, or that go on ahead of the subscription. */
+  get busy(): ReadonlyArray<string> {
+    return [...this.open.values()].filter(({ entries, received, streamed }) =>
+      streamed.known > entries.length || (streamed.hasUnread && received.stateOf(-1) === State.delivered)
+    ).map(({ uuid }) => uuid)
+  }
+
+  /** Lets a message that the application is reading go on ahead of the subscription. Returns false if there is no such message. */
+  bypassBroker(uuid: string): boolean {
+    const open = [...this.open.values()].find((one) =>
+      one.uuid === uuid && one.streamed.isBegun && one.received.stateOf(-1) === State.delivered
+    )
+    if (open === undefined || !this.deps.stored.isAvailable) return false
+    open.isWithheld = true
+    this.lookAheadFor(open)
+    return true
+  }
+
+  /** The entries that a message still lacks, if all of them were found ahead of the subscription. */
+  restOf({ id, known, numChunks }: StreamedMessage): ReadonlyArray<EntryId> | undefined {
+    return known === numChunks ? this.open.get(id)?.foundAhead : undefined
+  }
+
+  /** Called when the broker has no permits left. */
+  onExhausted(): void {
+    this.deps.memory.onLongWait.add(this.onLongWait)
+    for (const open of this.open.values()) this.lookAheadFor(open)
+  }
+
+  /** Behind a full queue the reducer's time stands still. Without the age of those entries, each orphan would hold a handler anew. */
+  private readonly onLongWait = (): void => {
+    if (this.deps.buffer.permits.isExhausted) this.lookAhead.noteEnd()
+  }
+
+  private readonly lookAtWaiting = (now: number): void => {
+    const waiting = [...this.open.values()].filter(({ streamed }) => streamed.isWaiting)
+    if (waiting.some(({ waitingSince }) => now - waitingSince >= lookAheadMillis)) {
+      for (const listener of this.deps.memory.onLongWait) listener()
+    }
+    for (const open of waiting) this.lookAheadFor(open)
+  }
+
+  private isStarving(open: OpenMessage): boolean {
+    const { buffer: { permits }, expiryMillis, timers } = this.deps
+    const isOverdue = this.deps.stored.isAvailable && timers.now - open.waitingSince >= overdueMillis &&
+      this.lookAhead.ageOf(open.end) >= expiryMillis
+    return open.streamed.isWaiting && (open.isWithheld || permits.isExhausted || isOverdue) &&
+      !permits.accountUnsafe.isPaused
+  }
+
+  lookAheadFor(open: OpenMessage): void {
+    if (!open.streamed.isWaiting) return
+    this.deps.timers.startIn(this.lookAtWaiting, overdueMillis)
+    if (open.isLookingAhead || !this.isStarving(open)) return
+    open.isLookingAhead = true
+    this.deps.timers.runUntilStopped(Effect.gen({ self: this }, function*() {
+      yield* Effect.yieldNow
+      const { end } = open
+      const found = this.deps.stored.isAvailable
+        ? yield* Effect.catch(this.findNext(open), () => Effect.as(Effect.sleep(lookAheadMillis), undefined))
+        : "memory_limit"
+      open.isLookingAhead = false
+      if (found === undefined || open.end !== end || open.streamed.isLost) return this.lookAheadFor(open)
+      if (typeof found === "string") return this.deps.chunks.judge(open, found)
+      open.foundAhead.push(found.entry)
+      open.push(found)
+    }))
+  }
+
+  /** The delivery clock stands still without permits, so the expiry is judged here. Undefined if the Stream no longer starves. */
+  private findNext(open: OpenMessage) {
+    return Effect.gen({ self: this }, function*() {
+      const { deps: { expiryMillis }, lookAhead } = this
+      const { end } = open
+      let after = end
+      while (this.isStarving(open) && open.end === end) {
+        const last = yield* lookAhead.last
+        const age = lookAhead.ageOf(end)
+        while (last !== undefined && isBefore(after, last)) {
+          const found = yield* lookAhead.nextChunk(open.uuid, after, last)
+          after = "entry" in found ? found.entry : found
+          if (!("entry" in found)) break
+          if (open.continuesWith(found)) return found
+          // The producer has begun again, so these chunks get no further one.
+          if (found.metadata.chunkId === 0) return "expired" as const
+        }
+        if (last !== undefined && age >= expiryMillis) return "expired" as const
+        yield* Effect.sleep(lookAheadMillis)
+      }
+      return undefined
+    })
   }
 
   forgetIfDrained(id: number): void {

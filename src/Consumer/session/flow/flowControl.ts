@@ -27,6 +27,10 @@ export class FlowControl extends SessionComponent<Deps> {
   private returned = 0
   private returnedBytes = 0
   private returnsUntilGrant = 0
+  /** The bytes that parked messages and chunks will have. */
+  private parkedBytes = 0
+  /** The bytes of the messages that have left the queue, and wait for an earlier one of their key. */
+  private waitingBytes = 0
   /** The permits that are left of each grant, the oldest first. The broker may have been without permits between two grants. */
   private grants: Array<number> = []
 
@@ -64,6 +68,7 @@ export class FlowControl extends SessionComponent<Deps> {
    * event has granted to the broker.
    */
   raise(event: Exclude<Permits.Event, { _tag: "Spent" | "Returned" | "Tied" }>): number {
+    if (Ref.getUnsafe(this.state).outsideBytes !== this.parkedBytes + this.waitingBytes) this.refill()
     if (event._tag === "Opened" || event._tag === "Closed") {
       this.returned = this.returnedBytes = 0
       this.grants = []
@@ -90,6 +95,15 @@ export class FlowControl extends SessionComponent<Deps> {
     this.returnedBytes -= bytes
   }
 
+  countParked(change: number): void {
+    this.parkedBytes += change
+  }
+
+  countWaiting(change: number): void {
+    this.waitingBytes += change
+    if (change < 0) this.giveBack(0)
+  }
+
   /** Frees the permits and bytes of messages that were taken or dropped, so that the broker may send more. */
   giveBack(permits: number, bytes = 0): void {
     this.returned += permits
@@ -101,7 +115,7 @@ export class FlowControl extends SessionComponent<Deps> {
   refill(): void {
     const { returned: permits, returnedBytes: bytes } = this
     this.returned = this.returnedBytes = 0
-    this.step({ _tag: "Returned", permits, bytes })
+    this.step({ _tag: "Returned", permits, bytes, outsideBytes: this.parkedBytes + this.waitingBytes })
   }
 
   resize(share: Share): void {
@@ -119,7 +133,7 @@ export class FlowControl extends SessionComponent<Deps> {
       partition: this.settings.partition,
       available: this.deps.subscription.connection === undefined ? 0 : available,
       queued: queued - this.returned,
-      queuedBytes: queuedBytes - this.returnedBytes,
+      queuedBytes: queuedBytes - this.returnedBytes + this.waitingBytes,
       receiverQueueSize: limits.queueSize,
       isPaused
     }

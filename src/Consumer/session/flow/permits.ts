@@ -13,7 +13,7 @@
  * - A queue size of zero grants one permit for each waiting receive.
  *
  * A Stream that waits for the next chunk of a streamed message enlarges the window, because that chunk may follow
- * messages that are not being read. It gets one entry at a time, up to a second byte limit.
+ * messages that are not being read. It gets one entry at a time, up to a second byte limit. Beyond that it reads ahead of the subscription.
  *
  * Chunks under assembly have their own memory limit. Their permits are freed on arrival, so a message may have more
  * chunks than the window.
@@ -82,6 +82,8 @@ export interface Account {
   /** The permits that the broker has used for messages which the application has not yet taken from the receiver queue. */
   readonly queued: number
   readonly queuedBytes: number
+  /** The bytes of parked messages, and of messages that wait behind a key. They stop usual grants, but not those for missing chunks. */
+  readonly outsideBytes: number
   /** The average size of recent messages or chunks, which estimates how many permits fit into the byte limit. */
   readonly bytesEach: number | undefined
   readonly receivers: number
@@ -100,7 +102,7 @@ export type Event =
    * Messages were taken or dropped, which frees their permits and bytes. `bytes` is a net change, and is negative if more
    * bytes were queued meanwhile than freed.
    */
-  | { readonly _tag: "Returned"; readonly permits: number; readonly bytes: number }
+  | { readonly _tag: "Returned"; readonly permits: number; readonly bytes: number; readonly outsideBytes?: number }
   /** The limits have changed. Permits already granted beyond a smaller limit are used up first. */
   | { readonly _tag: "Resized"; readonly limits: Limits }
   | { readonly _tag: "Tied"; readonly needs: Needs; readonly isNewMessage: boolean }
@@ -125,6 +127,7 @@ export const initial = (limits: Limits, isPaused: boolean): Account => ({
   available: 0,
   queued: 0,
   queuedBytes: 0,
+  outsideBytes: 0,
   bytesEach: undefined,
   receivers: 0,
   waitingReaders: 0,
@@ -158,7 +161,10 @@ const granting = (account: Account, permits: number): Transition =>
 /** The most permits that the receiver queue has room for. */
 const roomOf = (account: Account): number => {
   const { limits: { maxBytes, queueSize, spareBytes }, queued, queuedBytes } = account
-  const most = Math.min((queueSize || account.receivers) - queued, grantable(account, maxBytes - queuedBytes))
+  const most = Math.min(
+    (queueSize || account.receivers) - queued,
+    grantable(account, maxBytes - queuedBytes - account.outsideBytes)
+  )
   return isStarving(account) && queuedBytes < maxBytes + spareBytes ? Math.max(most, 1) : most
 }
 
@@ -215,7 +221,8 @@ export const step = (account: Account, event: Event): Transition => {
       return refill({
         ...account,
         queued: account.queued - event.permits,
-        queuedBytes: account.queuedBytes - event.bytes
+        queuedBytes: account.queuedBytes - event.bytes,
+        outsideBytes: event.outsideBytes ?? 0
       })
     case "Resized":
       return refill({ ...account, limits: event.limits })

@@ -28,6 +28,8 @@ interface Deps {
   readonly queue: MessageQueue
   readonly traps: ReceiveTraps
   readonly emit: Emit | undefined
+  /** Called when the broker has used the last permit, and gets no new one. */
+  readonly onExhausted: () => void
   /** Called when arrived entries have been processed, even if none became a message. */
   readonly onRead?: (() => void) | undefined
 }
@@ -51,10 +53,12 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   private awaitsPermitsOn: Connection | undefined
   private readonly onSchema = () => this.onReadEnd()
   /**
-   * The messages that are not yet in the receiver queue. They wait for the end of the socket read, for their schema, or
-   * for the check of a gap in the entry ids.
+   * The messages that are not yet in the receiver queue. They wait for the end of the socket read, for their schema, for a parked
+   * message, or for the check of a gap in the entry ids.
    */
   private gathered: Array<Queued> = []
+  /** The messages that have no payload yet, with the bytes that they will hold. */
+  private readonly parked = new Map<Queued, number>()
   /** Delayed messages that arrived before their delivery time. Only Shared and Key_Shared delay messages. */
   private early: Array<{ readonly message: Queued; readonly due: number }> = []
   /** The messages set aside during a seek. They are delivered if the seek fails, and dropped if it succeeds. */
@@ -66,6 +70,27 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   addMessage(message: Undecoded, heldBytes: number): void {
     message.heldBytes = heldBytes
     this.add(message, 1)
+  }
+
+  /** Buffers a message without its payload. It holds up the later ones until {@link unpark}. */
+  addParked(message: Undecoded, heldBytes: number): void {
+    this.parked.set(message, heldBytes)
+    this.permits.countParked(heldBytes)
+    this.add(message, 1)
+  }
+
+  unpark(message: Undecoded): void {
+    const heldBytes = this.parked.get(message)
+    if (heldBytes === undefined) return
+    this.parked.delete(message)
+    this.permits.countParked(-heldBytes)
+    this.permits.hold(message.heldBytes = heldBytes)
+    this.onReadEnd()
+  }
+
+  /** Whether only its payload keeps a message from leaving the session. */
+  isNext(message: Undecoded): boolean {
+    return !this.parked.has(message) || (this.aside === undefined && this.gathered[0] === message)
   }
 
   addBatch(batch: QueuedBatch): void {
@@ -111,15 +136,27 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
 
   onReadEnd(): void {
     this.permits.refill()
-    if (this.permits.isExhausted) this.time.stop()
+    if (this.permits.isExhausted) {
+      this.time.stop()
+      this.deps.onExhausted()
+    }
     this.deps.onRead?.()
     if (this.gathered.length === 0) return
-    const ready = Math.min(this.deps.schemas.countReady(this.gathered, this.onSchema), this.countBeforeGap())
+    const ready = Math.min(
+      this.deps.schemas.countReady(this.gathered, this.onSchema),
+      this.countBeforeGap(),
+      this.countBeforeParked()
+    )
     if (ready === 0) return
     const messages = this.gathered
     this.gathered = messages.splice(ready)
     if (this.aside === undefined) this.deps.queue.offer(messages)
     else for (const message of messages) this.aside.push(message)
+  }
+
+  private countBeforeParked(): number {
+    const count = this.parked.size === 0 ? -1 : this.gathered.findIndex((queued) => this.parked.has(queued))
+    return count < 0 ? this.gathered.length : count
   }
 
   private countBeforeGap(): number {
@@ -140,6 +177,8 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     const early = this.early.splice(0).map(({ message }) => message)
     const all = unpack([...this.deps.queue.clear(this.deps.session), ...(this.aside ?? []), ...this.gathered, ...early])
     this.gathered = []
+    for (const bytes of this.parked.values()) this.permits.countParked(-bytes)
+    this.parked.clear()
     this.deps.schemas.stopWaiting()
     if (this.aside !== undefined) this.aside = []
     let permits = 0

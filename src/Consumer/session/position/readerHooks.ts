@@ -31,8 +31,6 @@ export interface ReaderHooks {
   readonly seeksItself?: boolean
   /** If present, a resubscribe first refuses to create the topic, which would look like a trimmed one. Called if it is missing. */
   onDeleted?(): void
-  /** The chunks to acknowledge after a subscribe, before the first permits. */
-  readonly deliveredChunks: ReadonlyArray<EntryId>
   onLocated(located: Located): void
   /** Called when the session has subscribed and is at its position. */
   onSubscribed(): void

@@ -20,6 +20,7 @@ import type { ConsumerDecryptionFailed } from "../../../Encryption/encryptionTel
 import { BoundedMap } from "../../../internal/boundedMap.ts"
 import { Fifo } from "../../../internal/fifo.ts"
 import type { EntryId } from "../../../MessageId.ts"
+import type { Entry } from "../../../Protocol/frame.ts"
 import { type EncryptionKeys, type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import { EncryptionError } from "../../../PulsarError.ts"
 import type { Arrived } from "../../messages/deliveredEntry.ts"
@@ -84,6 +85,25 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
   forgetEpoch(): ReadonlyArray<Arrived> {
     this.broken.clear()
     return this.waiting.clear()
+  }
+
+  /** Decrypts an entry that was read beside the subscription, and so has no place in the order. */
+  decryptApart({ metadata, payload }: Entry): Effect.Effect<Uint8Array | undefined> {
+    const { decryption } = this.settings
+    if (decryption === undefined) return Effect.undefined
+    const id = idOf(metadata.encryptionKeys)
+    const keys = EncryptionContext.keysOf(metadata.encryptionKeys)
+    const known = this.known.use(id)
+    return Effect.match(
+      known ? Effect.succeed(known.dataKey) : DataKey.recover(keys, decryption.keys, decryption.timeout),
+      {
+        onFailure: () => undefined,
+        onSuccess: (dataKey) => {
+          this.known.set(id, { dataKey, keys })
+          return Result.getOrUndefined(Cipher.open(dataKey, metadata.encryptionParam, payload))
+        }
+      }
+    )
   }
 
   stop(): void {

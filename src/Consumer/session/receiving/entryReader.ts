@@ -2,6 +2,8 @@
  * Turns a session's entries into messages. An entry is verified and decrypted, and becomes a message, the messages of a
  * batch, or a chunk for `chunkReceiver.ts`. An entry that yields no message is acknowledged or redelivered here.
  */
+import * as Effect from "effect/Effect"
+import * as Schedule from "effect/Schedule"
 import * as ChunkSplitter from "../../../Chunking/chunkSplitter.ts"
 import * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import { forbidTransfer } from "../../../internal/bytes.ts"
@@ -19,10 +21,11 @@ import { QueuedBatch, weightOf } from "../../messages/queuedBatch.ts"
 import type { ReceiveTraps } from "../../watch/traps.ts"
 import { ChunkReceiver } from "../chunks/chunkReceiver.ts"
 import type { SharedChunks } from "../chunks/sharedChunks.ts"
-import type { SilenceWatch } from "../flow/silence.ts"
+import type { Found } from "../chunks/storedChunks.ts"
 import type { Lifetime } from "../interfaces.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
+import type { Watch } from "../watch/watch.ts"
 import { Decryption, type DecryptionDeps, failureMillis } from "./decryption.ts"
 
 /**
@@ -78,7 +81,7 @@ interface Deps extends Omit<DecryptionDeps, "reader"> {
   /** `fail` ends the session, because it can't consume the entries that arrive. */
   readonly session: Session & Pick<Lifetime, "fail">
   readonly redelivery: Redelivery
-  readonly silence: SilenceWatch
+  readonly watch: Watch
   readonly chunks: ChunkReceiver
   readonly shared: SharedChunks | undefined
   readonly traps: ReceiveTraps
@@ -92,7 +95,7 @@ const validation = pulsar.proto.CommandAck.ValidationError
 export class EntryReader extends SessionComponent<Deps> {
   /** The first entry that has arrived in this epoch. */
   firstArrived: MessageId.EntryId | undefined
-  private readonly decryption: Decryption = new Decryption(this.deps, {
+  readonly decryption: Decryption = new Decryption(this.deps, {
     ackSender: this.deps.ackSender,
     buffer: this.deps.buffer,
     emit: this.deps.emit,
@@ -128,7 +131,7 @@ export class EntryReader extends SessionComponent<Deps> {
     if (ChunkAssembly.isChunk(metadata)) ChunkSplitter.restore(metadata)
     const isFresh = command.redeliveryCount === 0 && !Object.hasOwn(metadata, "deliverAtTime")
     if (isFresh) this.deps.onFreshEntry()
-    this.deps.silence.onEntry(entry, isFresh)
+    this.deps.watch.onEntry(entry, metadata, isFresh)
     const cost = costOf(command, metadata)
     const weight = weightOf(body!.length, metadata.properties.length)
     // A batch is decompressed before it is queued, so its uncompressed size counts against `maxReceiveBytes`.
@@ -139,11 +142,38 @@ export class EntryReader extends SessionComponent<Deps> {
     if (this.deps.shared?.admit(entry, metadata, payload.length, command.redeliveryCount, endsGrant) === false) {
       return buffer.permits.giveBack(cost)
     }
+    this.open({ command, entry, metadata, payload, brokerEntryMetadata, checksum, cost, weight })
+  }
+
+  /** Takes in an entry that was read beside the subscription, and waits while entries await their data key. */
+  adopt({ bytes, command, content, id: entry }: Found, redeliveryCount: number): Effect.Effect<void> {
+    const { buffer } = this.deps
+    const { metadata } = content
+    if (ChunkAssembly.isChunk(metadata)) ChunkSplitter.restore(metadata)
+    const cost = costOf(command, metadata)
+    // The entry takes a place in the queue, although the broker has used no permit for it.
+    buffer.permits.giveBack(-cost)
+    const weight = weightOf(bytes, metadata.properties.length)
+    this.open({
+      checksum: undefined,
+      ...content,
+      command: Object.assign(command, { redeliveryCount }),
+      entry,
+      cost,
+      weight
+    })
+    buffer.onReadEnd()
+    return Effect.asVoid(
+      Effect.repeat(Effect.void, { while: () => this.decryption.isHolding, schedule: Schedule.spaced(10) })
+    )
+  }
+
+  private open(arrived: Arrived): void {
+    const { cost, entry, metadata } = arrived
     const { length } = metadata.properties
     if (length > SingleMessage.maxProperties) {
       return this.discard([entry], validation.BatchDeSerializeError, SingleMessage.tooManyProperties(length), cost)
     }
-    const arrived = { command, entry, metadata, payload, brokerEntryMetadata, checksum, cost, weight }
     if (metadata.encryptionKeys.length > 0 || this.decryption.isHolding) this.decryption.decryptEntry(arrived)
     else this.onEntry(arrived)
   }
@@ -156,7 +186,7 @@ export class EntryReader extends SessionComponent<Deps> {
   /** Counts the permits that the broker has used for a skipped or corrupt entry, and returns their number. */
   private spendUnread(command: CommandMessage, body: Uint8Array | undefined): number {
     const cost = costOfUnread(command, body)
-    this.deps.silence.onEntry(MessageId.entryFromProto(command.messageId), false)
+    this.deps.watch.onEntry(MessageId.entryFromProto(command.messageId), undefined, false)
     this.deps.buffer.permits.spend(cost, body?.length ?? 0)
     return cost
   }
@@ -290,7 +320,7 @@ export class EntryReader extends SessionComponent<Deps> {
       return void received.raise(-1, Event.nack)
     }
     received.skip(-1)
-    this.deps.chunks.onUndecodable(received)
+    this.deps.chunks.onDiscarded(received, "undecodable")
     received.ackGuard?.settled(allOf(received))
     this.discard(allOf(received), error.validationError, error.message, 0)
   }
@@ -313,10 +343,12 @@ export class EntryReader extends SessionComponent<Deps> {
   forgetEpoch(): void {
     this.firstArrived = undefined
     this.deps.chunks.forgetEpoch()
+    this.deps.watch.forgetEpoch()
     for (const { cost, weight } of this.decryption.forgetEpoch()) this.deps.buffer.permits.giveBack(cost, weight)
   }
 
   stop(): void {
     this.decryption.stop()
+    this.deps.chunks.stop()
   }
 }

@@ -28,6 +28,8 @@ interface Deps {
   readonly redeliverAll: () => void
   readonly resubscribeBetweenMessages: () => void
   readonly onRedelivery: () => void
+  /** Called after a request for single entries. */
+  readonly onRequested: (entries: ReadonlyArray<EntryId>) => void
   /** How long the chunks of an incomplete message wait for the remaining chunks, in milliseconds. */
   readonly holdMillis: number
   readonly delivered: DeliveryList
@@ -180,6 +182,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     ackSender.flush()
     ackSender.duplicates.onAsked(entries)
     subscription.redeliver(connection, entries)
+    this.deps.onRequested(entries)
   }
 
   /** The next subscribe brings the entries by itself, unless it is non-durable and already in flight with a later start. */
@@ -206,6 +209,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     if (this.settings.singleActive) return this.deps.redeliverAll()
     for (const entries of messages) this.stopAckTimeout(entries)
     this.deps.ackSender.duplicates.onAsked(messages.flat())
+    this.deps.onRequested(messages.flat())
   }
 
   /** Cancels the pending redelivery and the ack timeout of an acknowledged message. */

@@ -57,8 +57,8 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
     if (position.isVoid(received)) return undefined
     const { entries, streamed } = received
     streamed?.skip()
-    // A streamed message is acknowledged only when its last chunk has arrived, so that no chunk is left out.
-    if (streamed?.isComplete === false) return undefined
+    // A streamed message is acknowledged only when its last chunk is known, so that no chunk is left out.
+    if (streamed?.isComplete === false) return chunks.acknowledgeIfReadAhead(received)
     redelivery.cancel(entries)
     if (received.batchSize > 1) this.duplicates.onBatchDone(entries[0])
     const receipt = ackSender.addEntries(allOf(received), received.hasSkipped)

@@ -16,12 +16,15 @@ import type { BrokerView, Last } from "../../../Client/inquiry/consumerQuestions
 import { probe } from "../../../Client/inquiry/probe.ts"
 import { findHiddenLast } from "../../../Client/inquiry/storedEntries.ts"
 import type { SilenceCause } from "../../../ConnectionState.ts"
-import { comparePositions, earliest, type EntryId, further, isEntry } from "../../../MessageId.ts"
+import { comparePositions, earliest, type EntryId, firstOf, isEntry } from "../../../MessageId.ts"
 import { isBefore, next } from "../../../MessageId/entryOrder.ts"
 import type { PulsarError } from "../../../PulsarError.ts"
 import { logWarning } from "../../../Warnings/log.ts"
+import { cureForUnfinished } from "../chunks/advice.ts"
+import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
+import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
-import type { SessionBuffer } from "./sessionBuffer.ts"
+import type { Check, Sight, Watching } from "./check.ts"
 
 const firstWaitMillis = 1000
 const longestWaitMillis = 60_000
@@ -46,7 +49,9 @@ const explanations: Record<SilenceCause, string> = {
     "the broker delivers no more until messages are acknowledged; acknowledge sooner, or raise maxUnackedMessagesPerConsumer"
 }
 
-interface Deps {
+export interface Deps {
+  readonly watch: Watching
+  readonly chunks: ChunkReceiver
   readonly buffer: SessionBuffer
   /** Called at each check that finds no backlog, until an entry arrives. */
   readonly onNothingToReceive: () => void
@@ -76,23 +81,23 @@ interface IdlePeriod {
   failingSince?: number | undefined
 }
 
-export class SilenceWatch extends SessionComponent<Deps> {
+export class Silence extends SessionComponent<Deps> implements Check {
   private idle: IdlePeriod | undefined
-  private furthest: EntryId | undefined
+
+  private get furthest(): EntryId | undefined {
+    return this.deps.watch.furthest
+  }
 
   onSubscribed(): void {
-    this.furthest = undefined
-    // A non-persistent topic has no backlog, so there is no stalled delivery to check for.
-    if (this.settings.isPersistent) this.checkIn(firstWaitMillis)
+    this.deps.watch.lookIn(this, firstWaitMillis)
   }
 
   /** Records an arrived entry. `isFresh` means that it is neither a redelivery nor a delayed message. */
   onEntry(entry: EntryId, isFresh: boolean): void {
-    this.furthest = further(this.furthest, entry)
     const { idle } = this
     if (idle === undefined) return
     this.idle = undefined
-    this.checkIn(firstWaitMillis)
+    this.deps.watch.lookIn(this, firstWaitMillis)
     const { nudge } = idle
     if (
       isFresh && nudge !== undefined && this.deps.timers.now - nudge.at < answerMillis &&
@@ -102,49 +107,40 @@ export class SilenceWatch extends SessionComponent<Deps> {
     }
   }
 
-  private checkIn(millis: number): void {
-    this.deps.timers.setAt(this.check, this.deps.timers.now + millis)
-  }
-
-  private readonly check = (): void => {
-    const { buffer, subscription, timers } = this.deps
-    const { connection } = subscription
-    // Without a connection, stop checking. The next subscribe starts the checks again.
-    if (connection === undefined) return
+  look({ connection, last }: Sight): Effect.Effect<number> {
+    const { buffer, subscription } = this.deps
     const { idle } = this
     if (idle === undefined) {
       this.idle = { wait: firstWaitMillis, nudges: 0 }
-      return this.checkIn(firstWaitMillis)
+      return Effect.succeed(firstWaitMillis)
     }
     idle.wait = Math.min(longestWaitMillis, 2 * idle.wait)
     if (buffer.permits.isExhausted || subscription.isSeeking || !subscription.isActive) {
       idle.last = undefined
-      return this.checkIn(idle.wait)
+      return Effect.succeed(idle.wait)
     }
-    timers.runUntilStopped(
-      this.examine(idle, connection).pipe(
-        // Act only if the broker no longer knows the consumer. Other failures of the check are temporary, or end in a
-        // reconnect.
-        Effect.catch(({ error }) =>
-          Effect.sync(() => {
-            if (!ServerError.isOfUnknownConsumer(error) || subscription.connection !== connection) return
-            this.report(idle, "consumer_forgotten")
-            subscription.resubscribe(connection)
-          })
-        ),
-        Effect.map(() => this.checkIn(idle.wait))
-      )
+    return this.examine(idle, connection, last).pipe(
+      // Act only if the broker no longer knows the consumer. Other failures of the check are temporary, or end in a
+      // reconnect.
+      Effect.catch(({ error }) =>
+        Effect.sync(() => {
+          if (!ServerError.isOfUnknownConsumer(error) || subscription.connection !== connection) return
+          this.report(idle, "consumer_forgotten")
+          subscription.resubscribe(connection)
+        })
+      ),
+      Effect.map(() => idle.wait)
     )
   }
 
-  private examine(idle: IdlePeriod, connection: Connection) {
+  private examine(idle: IdlePeriod, connection: Connection, positions: Sight["last"]) {
     return Effect.gen({ self: this }, function*() {
       const { buffer, subscription } = this.deps
       const isOver = () => this.idle !== idle || subscription.connection !== connection
       const { lacking, last } = idle
       idle.failingSince ??= this.deps.timers.now
       const named = yield* Effect.tapError(
-        subscription.last(connection),
+        positions,
         ({ error }) => isOver() ? Effect.void : this.warnIfFailing(idle, error)
       )
       idle.failingSince = undefined
@@ -157,7 +153,7 @@ export class SilenceWatch extends SessionComponent<Deps> {
       const granted = Math.max(0, buffer.permits.accountUnsafe.available)
       const view = yield* subscription.view(connection)
       if (isOver()) return
-      if (view.isBlocked) return this.report(idle, "too_many_unacknowledged")
+      if (view.isBlocked) return this.report(idle, "too_many_unacknowledged", this.explainBlock(view))
       // The broker is silent with good reason: this consumer has already received the whole backlog.
       if (this.hasReceived(end.last) && view.unacknowledged >= view.backlog) return
       if (view.permits > 0) {
@@ -269,13 +265,24 @@ export class SilenceWatch extends SessionComponent<Deps> {
     )
   }
 
-  private report(idle: IdlePeriod, cause: SilenceCause): void {
+  /** Each chunk counts as a message, and no application can acknowledge those of an unfinished one. */
+  private explainBlock({ unacknowledged }: BrokerView): string | undefined {
+    const entries = this.deps.chunks.held.flatMap(({ entries }) => entries)
+    return entries.length === 0 || 2 * entries.length < unacknowledged
+      ? undefined
+      : `${entries.length} chunks of unfinished messages fill the broker's limit of unacknowledged messages; raise ` +
+        `maxUnackedMessagesPerConsumer, or look at the oldest such message. ${
+          cureForUnfinished(this.settings, firstOf(entries))
+        }`
+  }
+
+  private report(idle: IdlePeriod, cause: SilenceCause, explanation = explanations[cause]): void {
     if (idle.reported === cause) return
     idle.reported = cause
     this.deps.onSilence(cause)
     this.warn(
       "broker_silent",
-      `subscription ${this.settings.subscribe.subscription} was silent: ${explanations[cause]}`
+      `subscription ${this.settings.subscribe.subscription} was silent: ${explanation}`
     )
   }
 }

@@ -1,0 +1,86 @@
+/**
+ * The memory of a consumer's complete chunked messages, over all its partitions. Mutable, without an Effect runtime.
+ *
+ * Permits can't limit it: each partition needs at least one, and those granted for small messages may bring large ones. So new messages
+ * are parked while this memory is full, and parked ones are read again as it empties, in the order of their arrival.
+ */
+import type { DeliveredEntry, Session } from "./deliveredEntry.ts"
+
+interface Claim {
+  readonly bytes: number
+  readonly onRoom: () => void
+}
+
+export class ChunkMemory {
+  /** The bytes of the streamed chunks that the application has yet to read. */
+  streamedBytes = 0
+  /** How many sessions are reading parked messages again. */
+  readings = 0
+  /** A function of each streaming session, which is called while a handler waits long for a chunk, and so frees nothing. */
+  readonly onLongWait = new Set<() => void>()
+  private readonly limit: number
+  private bytes = 0
+  /** The size of the newest message, which may exceed the limit. */
+  private newestBytes = 0
+  private readonly sizes = new Map<DeliveredEntry, number>()
+  /** The parked messages that have got room. One always does, because the messages behind it can't free theirs. */
+  private readonly admitted = new Set<DeliveredEntry>()
+  private readonly claims = new Map<DeliveredEntry, Claim>()
+
+  constructor(maxReceiveBytes: number) {
+    this.limit = maxReceiveBytes || Infinity
+  }
+
+  get isFull(): boolean {
+    return this.bytes - this.newestBytes > this.limit
+  }
+
+  /** Counts a message until `free`. */
+  hold(received: DeliveredEntry, bytes: number): void {
+    this.bytes += bytes - (this.sizes.get(received) ?? 0)
+    this.newestBytes = bytes
+    this.sizes.set(received, bytes)
+  }
+
+  /** Asks for room for a parked message, which it then has until `free`. */
+  claim(received: DeliveredEntry, bytes: number, onRoom: () => void): void {
+    this.claims.set(received, { bytes, onRoom })
+    this.admitInTurn()
+  }
+
+  /** Gives a message the room that it has claimed, whatever the limit says. */
+  admit(received: DeliveredEntry): void {
+    const claim = this.claims.get(received)
+    if (claim === undefined) return
+    this.claims.delete(received)
+    this.admitted.add(received)
+    this.hold(received, claim.bytes)
+    claim.onRoom()
+  }
+
+  free(received: DeliveredEntry): void {
+    this.forget(received)
+    this.admitInTurn()
+  }
+
+  freeAllOf(session: Session): void {
+    for (const received of [...this.sizes.keys(), ...this.claims.keys()]) {
+      if (received.session === session) this.forget(received)
+    }
+    this.admitInTurn()
+  }
+
+  private forget(received: DeliveredEntry): void {
+    this.bytes -= this.sizes.get(received) ?? 0
+    this.sizes.delete(received)
+    this.admitted.delete(received)
+    this.claims.delete(received)
+  }
+
+  private admitInTurn(): void {
+    for (const [received, { bytes }] of this.claims) {
+      if (this.admitted.size > 0 && this.bytes + bytes > this.limit) return
+      this.admit(received)
+    }
+  }
+}

@@ -1,0 +1,186 @@
+/**
+ * Reads a session's entries from the topic beside its subscription, and knows whether the broker allows that. It acknowledges and
+ * redelivers nothing.
+ */
+import * as Effect from "effect/Effect"
+import * as ChunkSplitter from "../../../Chunking/chunkSplitter.ts"
+import { isChunk } from "../../../Chunking/reducer.ts"
+import { type Answer, orUnknown } from "../../../Client/inquiry/answer.ts"
+import { readEntries, type StoredEntry } from "../../../Client/inquiry/readEntries.ts"
+import type { Asker } from "../../../Client/inquiry/temporarySubscription.ts"
+import { compareEntries, type EntryId, keyOf } from "../../../MessageId.ts"
+import { isBefore, next } from "../../../MessageId/entryOrder.ts"
+import type { Entry } from "../../../Protocol/frame.ts"
+import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import * as Uint64 from "../../../Protocol/uint64.ts"
+import type { StoredChunk } from "../../messages/storedChunk.ts"
+import { SessionComponent } from "../sessionComponent.ts"
+
+interface Deps {
+  /** Succeeds with undefined if the entry can't be decrypted. */
+  readonly decrypt: (entry: Entry) => Effect.Effect<Uint8Array | undefined>
+}
+
+export type Found = StoredEntry & { readonly content: Entry }
+
+/** One temporary subscription reads adjacent entries until it has this many bytes. */
+const runBytes = 8 * 1024 * 1024
+const maxSubscriptions = 8
+/** How often in a row a broker may refuse a temporary subscription with an error that could pass, and with one that won't. */
+const maxRefusals = { retryable: 6, final: 2 }
+const retryMillis = 500
+/** How long after a refusal no message is parked. */
+const refusedMillis = 600_000
+
+const runsOf = <A extends StoredChunk>(chunks: ReadonlyArray<A>): ReadonlyArray<ReadonlyArray<A>> => {
+  const runs: Array<Array<A>> = []
+  let bytes = Infinity
+  for (const chunk of chunks.toSorted((a, b) => compareEntries(a.entry, b.entry))) {
+    if (bytes >= runBytes || compareEntries(next(runs.at(-1)!.at(-1)!.entry), chunk.entry) !== 0) {
+      runs.push([])
+      bytes = 0
+    }
+    runs.at(-1)!.push(chunk)
+    bytes += chunk.size
+  }
+  return runs
+}
+
+/** An id can name another entry after a topic was recreated, or on another cluster. */
+const isSame = (a: MessageMetadata, b: MessageMetadata): boolean =>
+  a.uuid === b.uuid && a.chunkId === b.chunkId && Uint64.toNumber(a.publishTime) === Uint64.toNumber(b.publishTime)
+
+export class StoredChunks extends SessionComponent<Deps> {
+  private refusedAt: number | undefined
+  /** A topic's limit of consumers may leave room for only one temporary subscription. */
+  private isCrowded = false
+  /** The first entry that the last failed reading has not found. */
+  private missed: string | undefined
+
+  /** Whether entries can be read again, as far as the session knows. */
+  get isAvailable(): boolean {
+    const { refusedAt } = this
+    return this.settings.isPersistent && (refusedAt === undefined || this.deps.timers.now - refusedAt > refusedMillis)
+  }
+
+  /** Reads the decrypted payloads of chunks, in any order. Succeeds with whether `use` has got them all. */
+  readPayloads<A extends StoredChunk>(
+    chunks: ReadonlyArray<A>,
+    use: (chunk: A, payload: Uint8Array) => void
+  ): Effect.Effect<boolean> {
+    const runs = runsOf(chunks)
+    const bytesEach = chunks.reduce((sum, { size }) => sum + size, 1) / runs.length
+    const concurrency = Math.min(maxSubscriptions, Math.max(2, Math.floor(runBytes / bytesEach)))
+    return this.read(chunks, concurrency, (chunk, { content }) => {
+      const isOpened = content.metadata.encryptionKeys.length > 0 && chunk.metadata.encryptionKeys.length === 0
+      return Effect.map(isOpened ? this.deps.decrypt(content) : Effect.succeed(content.payload), (payload) => {
+        if (payload?.length !== chunk.size) return false
+        use(chunk, payload)
+        return true
+      })
+    })
+  }
+
+  /** Reads entries by their ids, through reconnects. Succeeds with whether all were found, and `use` has accepted them. */
+  read<A extends StoredChunk>(
+    chunks: ReadonlyArray<A>,
+    concurrency: number,
+    use: (chunk: A, found: Found) => Effect.Effect<boolean>
+  ): Effect.Effect<boolean> {
+    const left = new Set(chunks)
+    const readRun = Effect.fnUntraced(function*(asker: Asker, run: ReadonlyArray<A>, readCompacted: boolean) {
+      const found = new Map<string, StoredEntry>()
+      const stretch = {
+        from: run[0].entry,
+        until: run.at(-1)!.entry,
+        count: run.length,
+        purpose: "chunks",
+        readCompacted
+      }
+      yield* readEntries(asker, stretch, (stored) => found.set(keyOf(stored.id), stored).size === run.length)
+      for (const chunk of run) {
+        const stored = found.get(keyOf(chunk.entry))
+        if (stored?.content === undefined || !isSame(stored.content.metadata, chunk.metadata)) continue
+        if (yield* use(chunk, { ...stored, content: stored.content })) left.delete(chunk)
+      }
+    })
+    const readLeft = (readCompacted: boolean) =>
+      this.insist((asker) =>
+        Effect.forEach(runsOf([...left]), (run) => readRun(asker, run, readCompacted), {
+          concurrency: this.isCrowded ? 1 : concurrency,
+          discard: true
+        })
+      ).pipe(Effect.retry({
+        while: ({ error: { reason } }) => {
+          if (reason._tag !== "TimeoutError") return false
+          this.warnOfDoubt(
+            "the second reading of a chunked message",
+            `${reason.message}; later messages wait while the consumer tries again`
+          )
+          return true
+        }
+      }))
+    return Effect.gen({ self: this }, function*() {
+      yield* readLeft(false)
+      if (left.size > 0 && this.deps.position.readsCompacted) yield* readLeft(true)
+      if (left.size === 0) return true
+      // A deleted entry isn't redelivered. So one that is missed twice is hidden only from temporary subscriptions.
+      const [{ entry }] = left
+      if (this.missed === keyOf(entry)) this.refuse(`entry ${keyOf(entry)} doesn't arrive, or can't be decrypted`)
+      this.missed = keyOf(entry)
+      return false
+    }).pipe(Effect.orElseSucceed(() => false))
+  }
+
+  /** Like `readEntries`, for a caller that keeps no payload. */
+  scan(after: EntryId, until: EntryId, visit: (stored: StoredEntry) => boolean): Answer<EntryId> {
+    return this.insist((asker) =>
+      !isBefore(after, until) ?
+        Effect.succeed(after) :
+        readEntries(asker, { from: next(after), until, purpose: "probe" }, (stored) => {
+          const { content } = stored
+          after = stored.id
+          if (content !== undefined && isChunk(content.metadata)) ChunkSplitter.restore(content.metadata)
+          const isEnough = visit(stored)
+          if (content !== undefined) asker.connection.recycle(content.payload)
+          return isEnough
+        })
+    )
+  }
+
+  /** Repeats a reading after a reconnect, and a few times after a refusal. */
+  private insist<A>(reading: (asker: Asker) => Answer<A>): Answer<A> {
+    return Effect.gen({ self: this }, function*() {
+      const { subscription } = this.deps
+      for (let refusals = 0;;) {
+        const connection = yield* orUnknown(subscription.positioned)
+        const lost = Effect.as(subscription.sessionState.untilLost(), true)
+        const result = yield* Effect.result(reading(subscription.askerOn(connection)))
+        if (result._tag === "Success") return result.success
+        // A broker that unloads the topic answers with all kinds of errors.
+        if (yield* Effect.raceFirst(lost, Effect.as(Effect.sleep(retryMillis), false))) {
+          yield* Effect.yieldNow
+          continue
+        }
+        const { failure, failure: { error: { reason } } } = result
+        this.isCrowded = true
+        if (!failure.isRefused) return yield* Effect.fail(failure)
+        if (++refusals >= maxRefusals[failure.isFinal ? "final" : "retryable"]) {
+          this.refuse(reason.message)
+          return yield* Effect.fail(failure)
+        }
+      }
+    })
+  }
+
+  private refuse(why: string): void {
+    if (!this.isAvailable) return
+    this.refusedAt = this.deps.timers.now
+    this.warn(
+      "chunks_not_reread",
+      `subscription ${this.settings.subscribe.subscription} can't read chunks again with a temporary subscription (${why}). ` +
+        "So a chunked message without room is redelivered, which can change the order and raise redelivery counts, and a reader fails. " +
+        "Allow further Exclusive subscriptions, or raise chunks.maxPendingChunkedMessages and chunks.maxPendingChunkBytes"
+    )
+  }
+}

@@ -1,0 +1,62 @@
+/**
+ * What a gapless reading from the mark-delete position shows: the oldest message, and the *tails*. Those are chunks whose first chunk is
+ * not in the reading, and so is deleted, or lies at or before that position. Mutable, without an Effect runtime.
+ */
+import { isChunk } from "../../../Chunking/reducer.ts"
+import type { StoredEntry } from "../../../Client/inquiry/readEntries.ts"
+import type { EntryId } from "../../../MessageId.ts"
+import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import { Trace } from "./trace.ts"
+
+export class BacklogStart {
+  reached: EntryId
+  first: { readonly entry: EntryId; readonly metadata: MessageMetadata | undefined } | undefined
+  /** The oldest message, unless the first entry is a tail or is damaged. */
+  oldest: Trace | undefined
+  /** The tails that are not acknowledged yet, by their uuids. */
+  readonly tails = new Map<string, Array<EntryId>>()
+  /** What was read since the start or the latest tail. */
+  readonly sinceTail = { entries: 0, bytes: 0 }
+  /** The number of entries of each message that has begun, or 0 once it is whole. */
+  private readonly begun = new Map<string, number>()
+  private readonly openTails = new Set<string>()
+  private hasGap = false
+
+  constructor(mark: EntryId) {
+    this.reached = mark
+  }
+
+  /** Whether a tail's last chunk is yet to come. */
+  get hasOpenTail(): boolean {
+    return this.openTails.size > 0
+  }
+
+  get unfinishedEntries(): number {
+    return [...this.begun.values()].reduce((sum, count) => sum + count, 0)
+  }
+
+  visit(stored: StoredEntry): void {
+    const { bytes, id } = stored
+    const metadata = stored.content?.metadata
+    if (this.first === undefined && metadata?.chunkId === 0) this.oldest = new Trace(metadata, this.reached)
+    this.first ??= { entry: id, metadata }
+    this.reached = id
+    this.oldest?.visit(stored)
+    this.sinceTail.entries++
+    this.sinceTail.bytes += bytes
+    this.hasGap ||= metadata === undefined
+    if (metadata === undefined || !isChunk(metadata)) return
+    const { chunkId, numChunksFromMsg, uuid } = metadata
+    const isLast = chunkId >= numChunksFromMsg - 1
+    this.openTails.delete(uuid)
+    // A producer may resend the whole message, so a uuid can be that of a tail first, and of a whole copy later.
+    if (chunkId <= 0 || this.begun.has(uuid)) {
+      return void this.begun.set(uuid, isLast ? 0 : (this.begun.get(uuid) ?? 0) + 1)
+    }
+    if (this.hasGap) return
+    if (!isLast) this.openTails.add(uuid)
+    if (!this.tails.has(uuid)) this.tails.set(uuid, [])
+    this.tails.get(uuid)!.push(id)
+    this.sinceTail.entries = this.sinceTail.bytes = 0
+  }
+}

@@ -1,0 +1,26 @@
+/** What the watch and its checks know of each other. Types only. */
+import type * as Effect from "effect/Effect"
+import type { Connection } from "../../../Client/connection/connection.ts"
+import type { Answer } from "../../../Client/inquiry/answer.ts"
+import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
+import type { EntryId } from "../../../MessageId.ts"
+
+export interface Sight {
+  readonly connection: Connection
+  /** The broker is asked at the first use, once for all checks that are due together. */
+  readonly last: Answer<Last>
+}
+
+export interface Check {
+  /** Succeeds with the milliseconds until the next look, if one is needed. It is interrupted when the subscribe ends. */
+  look(sight: Sight): Effect.Effect<number | undefined>
+}
+
+export interface Watching {
+  /** The furthest entry that has arrived since the subscribe. */
+  readonly furthest: EntryId | undefined
+  /** Counts the arrived entries. */
+  readonly arrivals: number
+  /** Plans a look, unless an earlier one is planned. */
+  lookIn(check: Check, millis: number): void
+}

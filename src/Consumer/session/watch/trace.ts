@@ -1,0 +1,83 @@
+/** What a gapless reading of the topic shows of one chunked message. Mutable, without an Effect runtime. */
+import { originOf } from "../../../Chunking/origin.ts"
+import { isChunk } from "../../../Chunking/reducer.ts"
+import type { StoredEntry } from "../../../Client/inquiry/readEntries.ts"
+import type { EntryId } from "../../../MessageId.ts"
+import { isBefore } from "../../../MessageId/entryOrder.ts"
+import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import * as Uint64 from "../../../Protocol/uint64.ts"
+import type { StoredChunk } from "../../messages/storedChunk.ts"
+
+/** How far past a message's latest chunk the topic is read. Without a limit, an orphan would double the traffic for ever. */
+const maxBytesPast = 1024 * 1024 * 1024
+/** A chunk that reached the broker damaged is stored after the producer's later messages, but within its bytes in flight. */
+const bytesPastSuccessor = 64 * 1024 * 1024
+
+export class Trace {
+  readonly head: MessageMetadata
+  /** The position up to which the topic is read. */
+  reached: EntryId
+  /** The message's entries that the reading has found. */
+  readonly found: Array<StoredChunk> = []
+  hasLastChunk = false
+  /** A successor that the consumer has received itself. It is worth reading that far. */
+  private hint: EntryId | undefined
+  private readonly instance: string | undefined
+  private hasGap = false
+  private bytesPast = 0
+  /** The value of `bytesPast` at the first successor. */
+  private successorAt: number | undefined
+
+  constructor(head: MessageMetadata, after: EntryId) {
+    this.head = head
+    this.reached = after
+    this.instance = originOf(head.uuid)?.instance
+  }
+
+  /**
+   * Whether the message's producer has written this entry later. This client's producer writes nothing between two chunks, and other
+   * clients do.
+   */
+  private isSuccessor(later: MessageMetadata): boolean {
+    const { head, instance } = this
+    return instance !== undefined && later.producerName === head.producerName &&
+      later.replicatedFrom === head.replicatedFrom &&
+      Uint64.toBigInt(later.sequenceId) > Uint64.toBigInt(head.sequenceId) &&
+      (!isChunk(later) || originOf(later.uuid)?.instance === instance)
+  }
+
+  /** `isKnown` leaves out an entry of the message that the consumer has. */
+  visit({ bytes, content, id }: StoredEntry, isKnown = false): void {
+    if (!isBefore(this.reached, id)) return
+    this.reached = id
+    this.bytesPast += bytes
+    if (content === undefined) return void (this.hasGap = true)
+    const { metadata, payload } = content
+    if (this.hasLastChunk) return
+    if (metadata.uuid !== this.head.uuid) {
+      return void (this.isSuccessor(metadata) && (this.successorAt ??= this.bytesPast))
+    }
+    this.bytesPast = 0
+    this.successorAt = undefined
+    if (isKnown) return
+    this.found.push({ entry: id, metadata, size: payload.length })
+    this.hasLastChunk = metadata.chunkId >= metadata.numChunksFromMsg - 1
+  }
+
+  onReceived(entry: EntryId, metadata: MessageMetadata): void {
+    if (this.hint === undefined && this.isSuccessor(metadata)) this.hint = entry
+  }
+
+  /** Whether the message can never be complete, on a topic that ends with `last`. */
+  isDead(last: EntryId): boolean {
+    return this.successorAt !== undefined && !this.hasGap && !this.hasLastChunk &&
+      (!isBefore(this.reached, last) || this.bytesPast - this.successorAt >= bytesPastSuccessor)
+  }
+
+  /** Whether the reading has gone far enough without a result. */
+  get isCold(): boolean {
+    const hasLead = !this.hasGap &&
+      (this.successorAt !== undefined || (this.hint !== undefined && isBefore(this.reached, this.hint)))
+    return this.bytesPast > maxBytesPast && !hasLead
+  }
+}

@@ -1,0 +1,123 @@
+/**
+ * The one watch of a session for messages that don't arrive. It has the timer, and asks the broker for its positions. Three checks
+ * gather facts and apply remedies, and `verdicts.ts` judges the facts about chunked messages.
+ *
+ * | check | question |
+ * | --- | --- |
+ * | `silence.ts` | Does the broker know this consumer and its permits? |
+ * | `unfinished.ts` | Why does a message that this consumer holds get no further chunk? |
+ * | `oldestEntry.ts` | Why does the subscription not get past its oldest entry? |
+ */
+import * as Effect from "effect/Effect"
+import { isChunk } from "../../../Chunking/reducer.ts"
+import * as BrokerVersion from "../../../Client/brokerVersion.ts"
+import type { Connection } from "../../../Client/connection/connection.ts"
+import { type EntryId, further } from "../../../MessageId.ts"
+import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import { SessionComponent } from "../sessionComponent.ts"
+import type { Check, Watching } from "./check.ts"
+import { type Deps as OldestDeps, OldestEntry } from "./oldestEntry.ts"
+import { type Deps as SilenceDeps, Silence } from "./silence.ts"
+import { type Deps as UnfinishedDeps, Unfinished } from "./unfinished.ts"
+
+type Deps = Omit<OldestDeps & SilenceDeps & UnfinishedDeps, "watch" | "onIdleBacklog" | "onTail" | "withheld">
+
+export class Watch extends SessionComponent<Deps> implements Watching {
+  furthest: EntryId | undefined
+  arrivals = 0
+  private readonly silence: Silence = new Silence(this.deps, {
+    ...this.deps,
+    watch: this,
+    onIdleBacklog: () => this.deps.shared && this.oldestEntry.want()
+  })
+  /** Most sessions never need these two. */
+  private unfinished: Unfinished | undefined
+  private oldest: OldestEntry | undefined
+  /** Whether the broker may withhold a message while others flow. */
+  private mayWithhold = false
+  private readonly due = new Map<Check, number>()
+  private readonly looking = new Set<Check>()
+
+  private get oldestEntry(): OldestEntry {
+    return this.oldest ??= new OldestEntry(this.deps, { ...this.deps, watch: this, withheld: () => this.withheld })
+  }
+
+  /** The uuids of this consumer's unfinished messages whose next chunk is stored. */
+  get withheld(): ReadonlyArray<string> {
+    return this.unfinished?.withheld ?? []
+  }
+
+  onSubscribed({ serverVersion }: Connection): void {
+    const { deps: { shared, stallCure }, settings: { isPersistent, rescueMillis } } = this
+    this.furthest = undefined
+    // A non-persistent topic has no backlog.
+    if (!isPersistent) return
+    this.silence.onSubscribed()
+    this.mayWithhold = shared !== undefined &&
+      (BrokerVersion.strandsChunks(serverVersion) || rescueMillis !== undefined)
+    if (this.mayWithhold && (stallCure ?? rescueMillis) !== undefined) this.oldestEntry.want()
+  }
+
+  /** `metadata` is undefined for a skipped or corrupt entry. `isFresh` means that it is neither a redelivery nor a delayed message. */
+  onEntry(entry: EntryId, metadata: MessageMetadata | undefined, isFresh: boolean): void {
+    this.furthest = further(this.furthest, entry)
+    this.arrivals++
+    this.silence.onEntry(entry, isFresh)
+    if (metadata === undefined) return
+    if (this.mayWithhold) this.oldestEntry.want()
+    if (
+      this.unfinished === undefined && isChunk(metadata) && this.settings.isPersistent &&
+      this.deps.position.reader === undefined
+    ) {
+      this.unfinished = new Unfinished(this.deps, { ...this.deps, watch: this, onTail: () => this.oldestEntry.want() })
+    }
+    this.unfinished?.onEntry(entry, metadata, isFresh)
+    if (this.deps.shared !== undefined && (this.mayWithhold || isChunk(metadata))) {
+      this.oldestEntry.onEntry(entry, metadata)
+    }
+  }
+
+  onSuspect(): void {
+    this.unfinished?.onSuspect()
+  }
+
+  onRedeliveryRequested(entries: ReadonlyArray<EntryId>): void {
+    this.oldest?.onRedeliveryRequested(entries)
+  }
+
+  forgetEpoch(): void {
+    this.oldest?.forgetEpoch()
+  }
+
+  lookIn(check: Check, millis: number): void {
+    const due = Math.min(this.deps.timers.now + millis, this.due.get(check) ?? Infinity)
+    this.due.set(check, due)
+    if (!this.looking.has(check)) this.deps.timers.setAt(this.look, due)
+  }
+
+  private readonly look = (now: number): void => {
+    const { subscription, subscription: { connection, sessionState }, timers } = this.deps
+    const idle = [...this.due].filter(([check]) => !this.looking.has(check))
+    // A timer can fire a moment early.
+    const first = Math.max(now, Math.min(now + 2, ...idle.map(([, due]) => due)))
+    const sight = connection &&
+      { connection, last: Effect.runSync(Effect.cached(Effect.suspend(() => subscription.last(connection)))) }
+    for (const [check, due] of idle) {
+      if (due > first) timers.setAt(this.look, due)
+      else if (sight === undefined) subscription.whenPositioned(this.lookAgain)
+      else {
+        this.due.delete(check)
+        this.looking.add(check)
+        const look = Effect.raceFirst(check.look(sight), Effect.as(sessionState.untilLost(), afterLossMillis))
+        timers.runUntilStopped(Effect.map(look, (millis) => {
+          this.looking.delete(check)
+          this.lookIn(check, millis ?? Infinity)
+        }))
+      }
+    }
+  }
+
+  private readonly lookAgain = (): void => this.deps.timers.startIn(this.look, afterLossMillis)
+}
+
+const afterLossMillis = 1000
