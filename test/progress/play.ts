@@ -1,0 +1,210 @@
+/** Plays a history with the whole client on TestBroker, and records what was sent and what has arrived. */
+import { Clock, Deferred, Effect, Fiber, Stream } from "effect"
+import { Codec, Consumer, MessageId, Producer, PulsarClient, Reader, TableView, Topic } from "../../src/index.ts"
+import type { Envelope } from "../../src/Message.ts"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
+import { clientOf, topicName } from "../support/memoryClient.ts"
+import { until } from "../sweep/steps.ts"
+import { entryLimit, type History, mebi, type Send, type Trouble } from "./history.ts"
+
+export interface Sent extends Send {
+  readonly at: number
+  readonly id: MessageId.MessageId
+}
+
+export interface Arrival {
+  readonly name: string
+  readonly topic: string
+  readonly bytes: Uint8Array
+  readonly redeliveryCount: number
+  readonly at: number
+}
+
+export class Record {
+  /** The sends that have succeeded, in that order. */
+  readonly sent: Array<Sent> = []
+  readonly arrivals: Array<Arrival> = []
+  view: ReadonlyMap<string, Uint8Array> | undefined
+  /** The last entry of each partition when the subscription was created. */
+  readonly before: Array<MessageId.EntryId | undefined> = []
+  /** The entries of killed producers. */
+  orphans = 0
+  writtenAt = 0
+  beganAt = 0
+  endedAt = 0
+  mostQueuedBytes = 0
+  backlog = 0
+}
+
+/** The length of the pattern shares no factor with that of a chunk, so a chunk in the wrong place shows. */
+export const bytesOf = ({ name, size }: Send): Buffer => Buffer.alloc(size, name.padEnd(101, "."))
+
+export const isBeforeStart = ({ before }: Record, partition: number, entry: MessageId.EntryId): boolean => {
+  const last = before[Math.max(0, partition)]
+  return last !== undefined && MessageId.compareEntries(entry, last) <= 0
+}
+
+const topic = Topic.make(topicName, { codec: Codec.bytes })
+const limits = { maxReceiveBytes: 64 * mebi, chunks: { maxPendingChunkBytes: 64 * mebi } }
+const patience = "10 minutes"
+
+const write = Effect.fnUntraced(function*(sends: ReadonlyArray<Send>, record: Record) {
+  const producer = yield* Producer.make({ topic, sending: "chunk", sendTimeout: 0, lazyPartitions: true })
+  for (const send of sends) {
+    const { key, mishap, name, pause, size } = send
+    const bytes = bytesOf(send)
+    const count = Math.ceil(size / entryLimit)
+    const pieceOf = (i: number) =>
+      Effect.as(
+        i !== count - (count >> 1) || mishap === undefined
+          ? Effect.sleep(pause)
+          : mishap === "longPause"
+          ? Effect.sleep("100 seconds")
+          : Effect.delay(Effect.fail(mishap), pause),
+        bytes.subarray(i * entryLimit, (i + 1) * entryLimit)
+      )
+    const sending: Effect.Effect<Producer.SendReceipt, unknown> = size < entryLimit
+      ? Effect.delay(producer.send(bytes, { key, properties: { name } }), pause)
+      : producer.sendStream(Stream.mapEffect(Stream.range(0, count - 1), pieceOf), {
+        key,
+        properties: { name, mishap: mishap ?? "" },
+        length: size
+      })
+    if (mishap === "cancel" || mishap === "kill") yield* Effect.flip(sending)
+    else record.sent.push({ ...send, id: (yield* sending) as MessageId.MessageId, at: yield* Clock.currentTimeMillis })
+  }
+  record.writtenAt = yield* Clock.currentTimeMillis
+})
+
+export const play = Effect.fnUntraced(function*(history: History, record: Record) {
+  const {
+    concurrency,
+    handlerMillis,
+    isBacklog,
+    isStreamed,
+    partitions,
+    removesByAge,
+    startsAfter,
+    strandsChunks,
+    way
+  } = history
+  const broker = yield* TestBroker.make({
+    transport: "memory",
+    maxMessageSize: entryLimit,
+    maxEntriesPerLedger: 50,
+    quirks: { strandsChunks },
+    serverVersion: strandsChunks ? "Pulsar Server4.0.8" : undefined
+  })
+  if (partitions > 0) broker.createPartitionedTopic(topicName, partitions)
+  const parts = partitions === 0
+    ? [topicName]
+    : Array.from({ length: partitions }, (_, i) => `${topicName}-partition-${i}`)
+  for (const part of parts) broker.createSubscription(part, "retention", "earliest")
+  const created = yield* Deferred.make<void>()
+  const create = () => {
+    if (!Deferred.doneUnsafe(created, Effect.void)) return
+    for (const part of parts) {
+      broker.createSubscription(part, "s", "latest")
+      record.before.push(broker.entries(part).at(-1))
+    }
+  }
+  if (startsAfter === 0) create()
+  else broker.on("SEND", startsAfter, TestBroker.run(({ handle }) => (handle(), create())))
+  const withClient = Effect.provideServiceEffect(PulsarClient.PulsarClient, clientOf([broker]))
+  const backlog = () => parts.reduce((sum, part) => sum + broker.backlog(part, "s"), 0)
+
+  const handle = Effect.fnUntraced(function*(message: Envelope, bytes: Uint8Array, queued: Effect.Effect<number>) {
+    const { properties: { name }, redeliveryCount, topic } = message
+    record.arrivals.push({ name, topic, bytes, redeliveryCount, at: yield* Clock.currentTimeMillis })
+    if (handlerMillis > 0) yield* Effect.sleep(handlerMillis)
+    record.mostQueuedBytes = Math.max(record.mostQueuedBytes, yield* queued)
+  })
+
+  const chunks = {
+    ...limits.chunks,
+    rescueAfter: strandsChunks ? "20 seconds" : undefined,
+    onIncomplete: removesByAge ? "deadLetter" : undefined
+  } as const
+  const work = Effect.fnUntraced(
+    function*(consumerName: string) {
+      const options = {
+        topic,
+        subscription: "s",
+        type: way as Consumer.SubscriptionType,
+        ...limits,
+        chunks,
+        consumerName,
+        deadLetter: removesByAge ? { initialSubscription: "letters" } : undefined
+      }
+      const how = { concurrency, ordering: "key", drainTimeout: 0 } as const
+      if (!isStreamed) {
+        const { queuedBytes, run } = yield* Consumer.make(options)
+        return yield* run((message) => handle(message, message.value, queuedBytes), how)
+      }
+      const { queuedBytes, run } = yield* Consumer.make({
+        ...options,
+        assembly: "stream",
+        maxReceiveBytes: 8 * mebi
+      })
+      yield* run(
+        (it) => Effect.flatMap(Stream.runCollect(it.value), (pieces) => handle(it, Buffer.concat(pieces), queuedBytes)),
+        how
+      )
+    },
+    withClient,
+    Effect.scoped
+  )
+  const workers: Array<{ readonly name: string; readonly fiber: Fiber.Fiber<unknown, unknown> }> = []
+  let started = 0
+  const consume = Effect.gen(function*() {
+    const name = `c${started++}`
+    workers.push({ name, fiber: yield* Effect.forkScoped(work(name)) })
+  })
+  const replace = Effect.suspend(() => {
+    const victim = workers.shift()
+    broker.on("SUBSCRIBE", "always", TestBroker.drop, {
+      where: ({ command }) => command.subscribe!.consumerName === victim?.name
+    })
+    if (victim !== undefined) broker.closeConsumer({ name: victim.name })
+    victim?.fiber.interruptUnsafe()
+    return victim === undefined ? Effect.void : consume
+  })
+
+  const cause = ({ kind }: Trouble) =>
+    kind === "join" ? consume : kind === "kill" ? replace : Effect.sync(() => {
+      if (kind === "reconnect") broker.dropConnections()
+      else for (const part of parts) broker.unload(part)
+    })
+
+  const writing = yield* Effect.forkScoped(
+    withClient(Effect.forEach(history.writers, (sends) => write(sends, record), { concurrency: "unbounded" }))
+  )
+  const written = Fiber.join(writing)
+  yield* isBacklog ? written : Effect.raceFirst(written, Effect.andThen(Deferred.await(created), Effect.yieldNow))
+  create()
+  record.beganAt = yield* Clock.currentTimeMillis
+  for (const trouble of history.troubles) yield* Effect.forkScoped(Effect.delay(cause(trouble), trouble.at))
+
+  const read = Effect.gen(function*() {
+    if (way === "view") {
+      const view = yield* TableView.make({ topic, ...limits })
+      if (!isBacklog) yield* Effect.andThen(written, view.refresh)
+      record.view = yield* view.entries
+    } else if (way === "reader") {
+      const { messages, messagesToEnd, queuedBytes } = yield* Reader.make({ topic, start: "earliest", ...limits })
+      const all = Stream.runForEach(isBacklog ? messagesToEnd : messages, (it) => handle(it, it.value, queuedBytes))
+      const hasAll = () => new Set(record.arrivals.map(({ name }) => name)).size >= record.sent.length
+      yield* isBacklog ? all : Effect.raceFirst(all, Effect.andThen(written, until(hasAll)))
+    } else {
+      yield* Effect.replicateEffect(consume, history.consumers)
+      yield* written
+      const ofKilled = parts.flatMap((part, i) => broker.entries(part).filter((it) => !isBeforeStart(record, i, it)))
+        .filter(({ metadata }) => metadata.properties.some(({ value }) => value === "kill"))
+      const heads = new Set(ofKilled.flatMap(({ metadata: { chunkId, uuid } }) => chunkId === 0 ? uuid : []))
+      record.orphans = removesByAge ? 0 : ofKilled.filter(({ metadata }) => heads.has(metadata.uuid)).length
+      yield* until(() => (record.backlog = backlog()) <= record.orphans)
+    }
+  })
+  yield* Effect.raceFirst(withClient(read), Effect.andThen(written, Effect.sleep(patience)))
+  record.endedAt = yield* Clock.currentTimeMillis
+}, Effect.scoped)
