@@ -58,6 +58,7 @@ export const nightlySuites: Readonly<Record<string, Suite>> = {
     args: ["test:unit", "--", "SharedChunks", "GeneratedCodecs", "KeptKeys", "Codec/Memory"],
     env: { DEPLOYS: "500", GENERATED_SCHEMAS: "3000", MEMORY_SHARES: "1,0.4,0.15,0.06,0.02" }
   },
+  "progress": { args: ["test:unit", "--", "test/progress"], env: { HISTORIES: "5000" } },
   "histories": { args: ["test:nightly"] },
   "older-releases": testsOf(releases.slice(0, -1)),
   ...scripts("frames")

@@ -153,7 +153,11 @@ export class StreamedMessages extends SessionComponent<Deps> {
   declare readonly deps: Core & Deps
   /** The streamed messages that still expect chunks or have unread ones, by the id that the chunk assembler gave them. */
   private readonly open = new Map<number, OpenMessage>()
-  private lookAhead = new LookAhead(this.deps, this.deps)
+  private ahead: LookAhead | undefined
+
+  private get lookAhead(): LookAhead {
+    return this.ahead ??= new LookAhead(this.deps, this.deps)
+  }
 
   onFlow(output: ChunkAssembly.Flow<MessageMetadata>): void {
     const { chunk, flow: id } = output
@@ -249,7 +253,7 @@ export class StreamedMessages extends SessionComponent<Deps> {
   forgetEpoch(): void {
     for (const { streamed } of this.open.values()) this.giveBack(streamed.forfeit())
     this.open.clear()
-    this.lookAhead = new LookAhead(this.deps, this.deps)
+    this.ahead = undefined
     this.deps.memory.onLongWait.delete(this.onLongWait)
   }
 
