@@ -394,3 +394,23 @@ describe("cost", () => {
     assert.strictEqual(run(state, chunk(16_383))[1][0]._tag, "Deliver")
   })
 })
+
+describe("parking", () => {
+  const parking = () => new Consumer({ waitsForRoom: true, maxPendingChunkBytes: 100 })
+  const parkedOf = ({ events }: Consumer) =>
+    events.flatMap(({ _tag, attributes }) => _tag === "ConsumerChunkDiscarded" ? attributes.uuid : [])
+
+  it("one oversized message has a place beside the limit, over all topics", () => {
+    const consumer = parking()
+    for (const [topic, totalSize] of [["a", 500], ["b", 60], ["c", 40], ["d", 30], ["e", 101]] as const) {
+      consumer.chunk(topic, 0, 9, { topic, totalSize, isStored: true })
+    }
+    assert.deepStrictEqual([parkedOf(consumer), consumer.askedAgain], [["b", "a"], []])
+  })
+
+  it("the oldest parked messages are redelivered when their metadata exceeds 64 MiB", () => {
+    const consumer = parking()
+    for (let i = 0; i < 8; i++) consumer.chunk(`u${i}`, 0, 9, { heldBytes: 10e6, isStored: true })
+    assert.deepStrictEqual(consumer.askedAgain, ["1:0"])
+  })
+})

@@ -99,6 +99,7 @@ export interface ChunkInput {
   readonly checksum?: number | undefined
   readonly batchSize?: number
   readonly isPlain?: boolean
+  readonly isStored?: boolean
   readonly redeliveryCount?: number
   readonly heldBytes?: number
   readonly topic?: string
@@ -148,6 +149,7 @@ export class Consumer {
       publishTime: input.publishTime ?? 1000,
       checksum: input.checksum,
       isPlain: input.isPlain ?? true,
+      isStored: input.isStored,
       batchSize: input.batchSize ?? 1,
       entry,
       payload,

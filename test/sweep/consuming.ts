@@ -10,9 +10,11 @@ import {
   chunked,
   drain,
   fill,
+  fillOverlapping,
   five,
   note,
   noteStored,
+  roomForOne,
   scalable,
   subscribe,
   terminateIdle,
@@ -69,6 +71,14 @@ export const consuming: Record<string, Program> = {
   "key-shared": consumes("a1 b1 a2 b2 a3", { type: "keyShared" }),
   "exclusive-chunks": consumes("a1 a2 a3", { type: "exclusive" }, chunked),
   "shared-chunks": consumes("a1 b1 c1", { type: "shared" }, chunked),
+  "parked-chunks": {
+    expected: "a1 a2 a3",
+    mayRepeat: true,
+    *run(world) {
+      yield* fillOverlapping(world, "a1 a2 a3")
+      yield* drain(world, (yield* subscribe(world, roomForOne)).run(note(world)))
+    }
+  },
   "nack-shared": nacks({ type: "shared" }),
   "nack-exclusive": nacks({ type: "exclusive" }),
   "nack-non-durable": nacks({ durable: false }),

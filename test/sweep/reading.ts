@@ -7,10 +7,12 @@ import {
   chunked,
   fill,
   fillAborted,
+  fillOverlapping,
   five,
   note,
   openReader,
   readToEnd,
+  roomForOne,
   scalable,
   send,
   storedTopic,
@@ -61,6 +63,9 @@ export const reading: Record<string, Program> = {
   "read-chunks-short-expiry": reads("a1 a2", function*(world) {
     yield* fill(world, "a1 a2", chunked)
   }, { chunks: { expireIncompleteAfter: "3 seconds", cleanupInterval: "1 second" } }),
+  "read-parked-chunks": reads("a1 a2 a3", function*(world) {
+    yield* fillOverlapping(world, "a1 a2 a3")
+  }, roomForOne),
   "read-compacted": reads("b1 a2 d1", endsInTombstone, compacted),
   "read-marker-old-broker": { ...reads(five, endsInMarker), broker: oldBroker },
   "read-terminated": reads(five, terminated),

@@ -23,6 +23,18 @@ export const send = ({ api, topic }: World, values: string, options: SendOptions
 
 export const fill = (world: World, values: string, options?: SendOptions) => world.aside(send(world, values, options))
 
+export const roomForOne = { chunks: { maxPendingChunkedMessages: 1 } }
+
+/** Stores values of two letters as two chunks each, all first chunks before the second ones. */
+export const fillOverlapping = ({ broker, topic }: World, values: string) =>
+  Effect.sync(() => {
+    for (const chunkId of [0, 1]) {
+      for (const uuid of values.split(" ")) {
+        broker.publishRaw(topic.name, { uuid, chunkId, numChunksFromMsg: 2, totalChunkMsgSize: 2 }, uuid[chunkId])
+      }
+    }
+  })
+
 /** Stores an entry that no consumer gets, as a marker is. */
 export const fillAborted = (world: World) =>
   world.aside(Effect.flip(world.api.Transaction.withTransaction(Effect.andThen(send(world, "x1"), Effect.fail("no")))))

@@ -124,6 +124,14 @@ export class ParkedMessages extends SessionComponent<Deps> {
 
   /** On Exclusive and Failover no later message has left the session yet, so a resubscribe keeps the order. */
   private redeliver(unread: ReadonlyArray<Parked>): void {
+    const { position: { reader }, stored } = this.deps
+    for (const { message } of stored.isAvailable ? unread.filter(({ message }) => !isFinal(stateOf(message))) : []) {
+      this.warn(
+        reader === undefined ? "message_incomplete" : "reader_missed_messages",
+        `chunked message ${message.messageId} was parked, and its second reading lacks chunks. It is redelivered, unless the broker ` +
+          "has deleted them; then raise the topic's retention or TTL"
+      )
+    }
     if (this.settings.singleActive) return this.deps.resubscribe()
     for (const { message, onEnd } of unread) {
       message.received.onRedelivered()

@@ -1,0 +1,230 @@
+/** Chunked messages without room: their second reading, what comes in between, and a broker that refuses it. */
+import { assert, describe, it } from "@effect/vitest"
+import { Effect, Fiber, type Scope, Stream } from "effect"
+import { isTemporary } from "../../src/Client/inquiry/temporarySubscription.ts"
+import { Codec, Consumer, Producer, type PulsarClient, Reader, TableView, Topic } from "../../src/index.ts"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
+import { receive, valuesOf } from "../support/consuming.ts"
+import { makePair, sourceOf } from "../support/keys.ts"
+import { topic } from "../support/memoryClient.ts"
+import { until } from "../sweep/steps.ts"
+import { runToEnd } from "../sweep/time.ts"
+import { type Log, logged, numbered } from "../Warnings/support.ts"
+
+const from = { topic, subscription: "s", initialPosition: "earliest" } as const
+const bytes = Topic.make(topic.name, { codec: Codec.bytes })
+const roomForOne = { chunks: { maxPendingChunkedMessages: 1 } }
+const keys = sourceOf({ a: makePair("P-256") })
+const temporary = {
+  where: ({ command }: TestBroker.ReceivedCommand) => isTemporary(command.subscribe?.subscription ?? "")
+}
+const thrice = (name: string) => name.repeat(3)
+
+const worldOf = (broker: TestBroker.TestBroker, log: Log) => {
+  /** Stores these chunks of each message in turn. A message is its name three times. */
+  const put = (names: Iterable<string>, chunkIds = [0, 1, 2]) => {
+    for (const chunkId of chunkIds) {
+      for (const uuid of names) {
+        const metadata = { uuid, partitionKey: uuid, chunkId, numChunksFromMsg: 3, totalChunkMsgSize: 3 * uuid.length }
+        broker.publishRaw(topic.name, metadata, uuid)
+      }
+    }
+  }
+  return {
+    broker,
+    log,
+    put,
+    readings: () => broker.commands.filter(temporary.where).length,
+    refuse: () => broker.on("SUBSCRIBE", "always", TestBroker.replyError("NotAllowedError", "too many"), temporary),
+    holdUp: () => broker.on("SUBSCRIBE", 1, TestBroker.delay("5 seconds"), temporary),
+    cleared: until(() => broker.backlog(topic.name, "s") === 0)
+  }
+}
+
+type Step = Effect.Effect<unknown, unknown, PulsarClient.PulsarClient | Scope.Scope>
+
+const test = (
+  title: string,
+  body: (world: ReturnType<typeof worldOf>) => Generator<Step>,
+  options?: TestBroker.Options
+) =>
+  it(title, async () => {
+    const exit = await runToEnd(logged((log) =>
+      TestBroker.TestBroker.use((broker) => Effect.gen(() => body(worldOf(broker, log)))).pipe(
+        Effect.scoped,
+        Effect.provide(TestBroker.layer(options))
+      )
+    ))
+    assert.isDefined(exit, "the test never ends")
+    await Effect.runPromise(exit)
+  })
+
+/** Sends 3,000 times a letter, with a second between two chunks. */
+const upload = Effect.fnUntraced(function*(letter: string, options?: Pick<Producer.Options<Uint8Array>, "encryption">) {
+  const producer = yield* Producer.make({ topic: bytes, sending: "chunk", maxMessageSize: 1000, ...options })
+  const pieces = Stream.mapEffect(Stream.range(1, 3), () => Effect.as(Effect.sleep(1000), Buffer.alloc(1000, letter)))
+  yield* producer.sendStream(pieces, { length: 3000 })
+})
+
+const textOf = (stream: Consumer.ByteStream) =>
+  Effect.map(Stream.runCollect(stream), (all) => Buffer.concat(all).toString())
+
+describe("a parked message", () => {
+  test("is read together with its neighbours, without a warning", function*({ broker, log, put, readings }) {
+    put(numbered(200))
+    const messages = yield* receive(yield* Consumer.make({ ...from, maxReceiveBytes: 0 }), 200)
+    assert.deepStrictEqual(valuesOf(messages), numbered(200).map(thrice))
+    yield* until(() => Object.keys(broker.stats(topic.name).subscriptions).length === 1)
+    assert.deepStrictEqual([readings(), log.codes()], [3, []])
+  })
+
+  test("doesn't arise from one writer, however slow the application is", function*({ readings }) {
+    const producer = yield* Producer.make({ topic: bytes, sending: "chunk" })
+    for (const size of [20_000, 200_000]) yield* Effect.replicateEffect(producer.send(new Uint8Array(size)), 8)
+    const consumer = yield* Consumer.make({
+      ...from,
+      maxReceiveBytes: 64_000,
+      chunks: { maxPendingChunkBytes: 64_000 }
+    })
+    yield* Effect.replicateEffect(Effect.delay(consumer.receive, "1 second"), 16)
+    assert.strictEqual(readings(), 0)
+  }, { maxMessageSize: 5000 })
+
+  test("is decrypted again", function*({ readings }) {
+    yield* Effect.forEach("abc", (letter) => upload(letter, { encryption: { keyNames: ["a"], keys } }), {
+      concurrency: 3
+    })
+    const messages = yield* receive(yield* Consumer.make({ ...from, ...roomForOne, encryption: { keys } }), 3)
+    assert.sameMembers([...valuesOf(messages)], [..."abc"].map((letter) => letter.repeat(3000)))
+    assert.isAbove(readings(), 0)
+  })
+
+  test("is not covered by the cumulative acknowledgement of an earlier one", function*({ broker, holdUp, put }) {
+    holdUp()
+    put("a", [0])
+    put("b")
+    put("a", [1, 2])
+    const consumer = yield* Consumer.make({ ...from, ...roomForOne, ackReceipt: true })
+    yield* consumer.ackCumulative(yield* consumer.receive)
+    assert.strictEqual(broker.backlog(topic.name, "s"), 3)
+  })
+
+  test("is void after a seek during its reading", function*({ broker, holdUp, put, readings }) {
+    holdUp()
+    put("ab")
+    const reader = yield* Reader.make({ topic, start: "earliest", ...roomForOne })
+    yield* Effect.andThen(until(() => readings() > 0), reader.seek("latest"))
+    broker.publishRaw(topic.name, {}, "later")
+    assert.strictEqual((yield* reader.readNext).value, "later")
+  })
+
+  test("that the broker deletes is reported, and the reader goes on", function*({ broker, log, put }) {
+    const reader = yield* Reader.make({ topic, start: "earliest", ...roomForOne })
+    put("a", [0, 1])
+    put("b", [0])
+    yield* Effect.sleep(100)
+    broker.broker.cluster.topics.get(topic.name)!.trim()
+    put("a", [2])
+    put("b", [1, 2])
+    assert.strictEqual((yield* reader.readNext).value, "bbb")
+    assert.include(log.codes(), "reader_missed_messages")
+  }, { maxEntriesPerLedger: 2 })
+
+  test("becomes a dead letter only at its expiry, and then with its bytes", function*({ broker, cleared, put }) {
+    put("x", [0, 1])
+    put("abc")
+    const consumer = yield* Consumer.make({
+      ...from,
+      type: "shared",
+      deadLetter: {},
+      chunks: { ...roomForOne.chunks, onIncomplete: "deadLetter" }
+    })
+    yield* Effect.andThen(consumer.ackAll(yield* receive(consumer, 3)), cleared)
+    assert.deepStrictEqual(valuesOf(yield* broker.messages({ ...topic, name: `${topic.name}-s-DLQ` })), ["xx"])
+  })
+
+  test("is given up when a reader's deliveries begin", function*({ put }) {
+    put("ab", [0])
+    const reader = yield* Reader.make({ topic, start: "earliest", ...roomForOne })
+    const [{ chunk, payload }] = yield* Effect.delay(Stream.runCollect(Stream.take(reader.deliveries, 1)), 100)
+    assert.deepStrictEqual([chunk?.reason, String(Buffer.from(payload!))], ["queue_full", "a"])
+  })
+})
+
+test("highestRedeliveryCount shows the restart that redeliveryCount leaves out", function*({ broker, put }) {
+  const consumer = yield* Consumer.make({ ...from, type: "shared" })
+  put("a", [0])
+  yield* Effect.sleep(100)
+  broker.forgetChunkOwners(topic.name, "s")
+  put("a", [1, 2])
+  const { highestRedeliveryCount, redeliveryCount } = yield* consumer.receive
+  assert.deepStrictEqual([redeliveryCount, highestRedeliveryCount], [0, 1])
+})
+
+describe("a broker that refuses temporary subscriptions", () => {
+  for (const type of ["exclusive", "shared", "keyShared"] as const) {
+    test(`costs a consumer no message, and makes no dead letter: ${type}`, function*({ cleared, log, put, refuse }) {
+      refuse()
+      put(numbered(24))
+      const consumer = yield* Consumer.make({ ...from, type, deadLetter: {}, chunks: { onIncomplete: "deadLetter" } })
+      const handled = new Set<string>()
+      yield* Effect.raceFirst(consumer.run(({ value }) => Effect.sync(() => handled.add(value))), cleared)
+      assert.sameMembers([...handled], numbered(24).map(thrice))
+      assert.include(log.codes(), "chunks_not_reread")
+    })
+  }
+
+  test("fails every read of a reader, and a view", function*({ put, refuse }) {
+    refuse()
+    put(numbered(12))
+    const { readNext } = yield* Reader.make({ topic, start: "earliest" })
+    for (const read of [readNext, readNext, TableView.make({ topic })] as ReadonlyArray<Step>) {
+      assert.match(String(yield* Effect.flip(read)), /maxPendingChunkedMessages.*raise that option/)
+    }
+  })
+})
+
+describe("a stream whose next chunk lies behind a full queue", () => {
+  const small = {
+    ...from,
+    topic: bytes,
+    assembly: "stream",
+    maxReceiveBytes: 1000,
+    chunks: { maxPendingChunkBytes: 5000 }
+  } as const
+
+  for (const type of ["exclusive", "shared"] as const) {
+    for (const isRefused of [false, true]) {
+      test(
+        `is handled once: ${type}${isRefused ? ", without temporary subscriptions" : ""}`,
+        function*({ broker, cleared, refuse }) {
+          if (isRefused) refuse()
+          const uploading = yield* Effect.forkChild(upload("a", { encryption: { keyNames: ["a"], keys } }))
+          yield* until(() => broker.topics().length > 0 && broker.entries(topic.name).length > 0)
+          for (let i = 0; i < 30; i++) broker.publishRaw(topic.name, {}, "-".repeat(500))
+          yield* Fiber.join(uploading)
+          const handled: Array<string> = []
+          const { run } = yield* Consumer.make({ ...small, type, encryption: { keys } })
+          yield* Effect.raceFirst(run(({ value }) => Effect.map(textOf(value), (text) => handled.push(text))), cleared)
+          assert.deepStrictEqual([handled.length, handled.indexOf("a".repeat(3000))], [31, isRefused ? 30 : 0])
+        }
+      )
+    }
+  }
+})
+
+test(
+  "messages behind a key count towards maxReceiveBytes, and other keys wait at that limit",
+  function*({ broker, cleared }) {
+    for (const partitionKey of `${"a".repeat(45)}b`) broker.publishRaw(topic.name, { partitionKey }, "-".repeat(1000))
+    const { queuedBytes, run } = yield* Consumer.make({ ...from, maxReceiveBytes: 10_000 })
+    const begun: Array<string | undefined> = []
+    yield* Effect.forkChild(
+      run(({ key }) => Effect.sleep(begun.push(key) === 1 ? 5000 : 0), { concurrency: 2, ordering: "key" })
+    )
+    assert.closeTo(yield* Effect.delay(queuedBytes, 1000), 10_000, 4000)
+    assert.deepStrictEqual(begun, ["a"])
+    assert.strictEqual(yield* Effect.andThen(cleared, queuedBytes), 0)
+  },
+  { maxMessageSize: 2000 }
+)
