@@ -1,5 +1,5 @@
 /**
- * What a consumer needs of the admin API. The admin client lies above the consumer, so these are narrow views of that service, under
+ * What producers and consumers need of the admin API. The admin client lies above them, so these are narrow views of that service, under
  * its key.
  */
 import * as Context from "effect/Context"
@@ -37,6 +37,7 @@ export const adminKey = "effect-pulsar/PulsarAdmin"
 interface Services {
   readonly keeper?: Keeper
   readonly stallCure?: StallCure
+  readonly isCompacted?: (partition: string) => Effect.Effect<boolean, PulsarError>
 }
 
 const Admin = Context.Service<Services>(adminKey)

@@ -3,10 +3,12 @@
  */
 import type * as Clock from "effect/Clock"
 import type * as Context from "effect/Context"
+import * as Deferred from "effect/Deferred"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import * as Framing from "../ClaimCheck/framing.ts"
+import { findAdminService } from "../Client/adminServices.ts"
 import { shownNameOf } from "../Client/parts.ts"
 import { listSchemas } from "../Client/schemas/schemas.ts"
 import type { Codec } from "../Codec.ts"
@@ -26,6 +28,8 @@ export class SendTraps {
   private readonly internals: Internals
   private readonly clock: Clock.Clock
   private readonly once: Once
+  /** The partition of the first chunked message with a key. */
+  private readonly chunksWithKey = Deferred.makeUnsafe<string>()
   private hasKeys = false
   private hasOwnIds = false
 
@@ -36,8 +40,32 @@ export class SendTraps {
     this.once = new Once(internals.traps, settings.topic, context)
   }
 
-  /** A broker takes any bytes from a producer without a schema, so only the client can tell that they don't fit. */
   onOpened<A>(codec: Codec<A>, sessions: ReadonlyArray<ProducerSession>): Effect.Effect<void, never, Scope.Scope> {
+    return Effect.andThen(this.checkCodec(codec, sessions), this.checkCompaction())
+  }
+
+  /** Only the admin API shows compaction. No send waits for its answer, or fails without one. */
+  private checkCompaction(): Effect.Effect<void, never, Scope.Scope> {
+    const text =
+      "a chunked message has a key, and the topic is compacted. Compaction keeps only its last chunk, so the key " +
+      "loses its value; send large values with a claim check, or to another topic"
+    return Effect.flatMap(
+      findAdminService("isCompacted"),
+      (isCompacted) =>
+        isCompacted === undefined ? Effect.void : Deferred.await(this.chunksWithKey).pipe(
+          Effect.flatMap(isCompacted),
+          Effect.map((isSo) => isSo && this.warn("chunks_on_compacted", text)),
+          Effect.ignore,
+          Effect.forkScoped
+        )
+    )
+  }
+
+  /** A broker takes any bytes from a producer without a schema, so only the client can tell that they don't fit. */
+  private checkCodec<A>(
+    codec: Codec<A>,
+    sessions: ReadonlyArray<ProducerSession>
+  ): Effect.Effect<void, never, Scope.Scope> {
     const { autoProduce, contentType, schemaInfo } = codec
     if (schemaInfo !== undefined || autoProduce !== undefined) return Effect.void
     if (contentType === "application/json") {
@@ -124,6 +152,9 @@ export class SendTraps {
     switch (news) {
       case "firstReceipt":
         return void this.internals.traps.sentTo.set(shownNameOf(settings), true)
+      case "chunksWithKey":
+        // Yield, because the request must not begin in the middle of the pipeline's step.
+        return void Deferred.doneUnsafe(this.chunksWithKey, Effect.as(Effect.yieldNow, settings.topic))
       case "duplicate": {
         if (!settings.isPersistent) {
           return this.warn(

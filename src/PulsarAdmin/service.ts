@@ -7,6 +7,7 @@ import { withInspection } from "../internal/withInspection.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import type { Clusters, DeleteOptions, Namespaces, Options, Service, Tenants } from "./admin.ts"
 import * as Answers from "./answers.ts"
+import { isCompacted } from "./compaction.ts"
 import { named, onName, onNamespace, segmentOf } from "./names.ts"
 import { checkDelete, checkNewTenant } from "./optionRules.ts"
 import * as Policies from "./policies.ts"
@@ -96,6 +97,7 @@ export const makeService = Effect.fnUntraced(function*(
     schemas: makeSchemas(rest),
     keeper: makeKeeper(rest),
     stallCure: makeStallCure(rest),
+    isCompacted: isCompacted(rest),
     request: (method, path, body) =>
       named(
         `${method} ${path}`,

@@ -46,6 +46,7 @@ export const codes = [
   "sequence_id_of_open_partitions",
   "deduplication_off",
   "sequence_ids_by_key",
+  "chunks_on_compacted",
   "message_dropped",
   "close_waits",
   // Connections and clusters

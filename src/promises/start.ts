@@ -28,7 +28,10 @@ export interface OwnOptions extends LogOptions {
   readonly onEvent?: ((event: Telemetry.Event) => unknown) | undefined
   /** Your `import * as api from "@opentelemetry/api"`. Sends and handlers then have spans, and messages carry the trace. Default: none. */
   readonly tracing?: OpenTelemetry | undefined
-  /** How to reach the admin API. Consumers need it to protect a scalable subscription, and for `chunks.unloadOnStall`. Default: none. */
+  /**
+   * How to reach the admin API. Consumers need it to protect a scalable subscription, and for `chunks.unloadOnStall`. Producers need it
+   * for the warning `chunks_on_compacted`. Default: none.
+   */
   readonly admin?: AdminOptions | undefined
 }
 
