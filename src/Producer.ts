@@ -18,7 +18,9 @@ import {
   type SendingOptions,
   type SendOptions,
   type SendStreamOptions,
-  settingsOf
+  settingsOf,
+  type SpooledSendOptions,
+  type SpoolingOptions
 } from "./Producer/options.ts"
 import type { Deduplicated, SendReceipt } from "./Producer/pipeline/pendingSend.ts"
 import type { Producer } from "./Producer/producer.ts"
@@ -33,7 +35,15 @@ export { type EncodedMessage, type Encoder, type EncoderOptions, makeEncoder } f
 export type { HashingScheme, Routing } from "./Producer/router.ts"
 export type { CompressionType } from "./Protocol/compression.ts"
 
-export type { BatchOptions, Options, SendingOptions, SendOptions, SendStreamOptions }
+export type {
+  BatchOptions,
+  Options,
+  SendingOptions,
+  SendOptions,
+  SendStreamOptions,
+  SpooledSendOptions,
+  SpoolingOptions
+}
 
 export type { MultiOptions, MultiProducer, Producer }
 

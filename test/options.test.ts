@@ -167,6 +167,7 @@ const tables = [
     accessMode: choice,
     compression: choice,
     encryption: object,
+    spooling: object,
     maxPendingMessages: count,
     onQueueFull: choice,
     onSwitch: choice,
@@ -193,6 +194,11 @@ const tables = [
     maxDelay: time,
     byKey: flag
   }, "batching."),
+  table<Producer.SpoolingOptions>("producer", (spooling) => producer({ spooling }), {
+    folder: name,
+    maxBytes: positiveSize,
+    maxTotalBytes: positiveSize
+  }, "spooling."),
   table<Encryption.ProducerOptions>(
     "producer",
     (it) => producer({ encryption: { keyNames: ["a"], keys, ...it } }),
@@ -212,7 +218,8 @@ const tables = [
       deliverAfter: timeLeft,
       sequenceId: count,
       replicateTo: ["east", [{}]],
-      length: count
+      length: count,
+      spool: flag
     }
   ),
   table<Consumer.Options<string> | Consumer.StreamOptions>("consumer", consumer, {

@@ -124,6 +124,12 @@ const maxSpare = 2
 export class ByteStreamSource {
   /** The stream's declared length, in bytes. */
   readonly length: number
+  /** Whether the stream comes from the spool, where all its bytes are at hand. */
+  readonly isSpooled: boolean
+  /** Set if the stream has the producer's compression. */
+  readonly uncompressedSize: number | undefined
+  /** Whether the pipeline has taken a chunk. */
+  hasBegun = false
   /** The number of bytes read from the stream so far. */
   received = 0
   /** Whether the stream has ended with exactly its declared length. */
@@ -141,7 +147,9 @@ export class ByteStreamSource {
   private held = 0
   private wanted = -1
 
-  constructor(length: number) {
+  constructor(length: number, spooled?: Pick<ByteStreamSource, "isSpooled" | "uncompressedSize">) {
+    this.isSpooled = spooled?.isSpooled === true
+    this.uncompressedSize = spooled?.uncompressedSize
     this.length = length
   }
 
@@ -212,6 +220,7 @@ export class ByteStreamSource {
   /** Removes and returns the next `bytes` bytes, which must already be buffered. */
   take(bytes: number): Uint8Array {
     this.seal()
+    this.hasBegun = true
     this.wanted = -1
     this.held -= bytes
     const [first] = this.parts

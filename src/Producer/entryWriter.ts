@@ -343,8 +343,9 @@ export class EntryWriter {
       // Always set the uncompressed size: consumers check it even without compression.
       uncompressedSize: item?.alone ?? item?.payload?.length ?? 0xffffffff,
       // An empty payload is not compressed, because the C++ client can't read an empty zlib stream. A streamed payload
-      // is not either, because its first chunk must state the total size.
-      ...(this.settings.compression === "none" || (item !== undefined && payloadOf(item).length === 0)
+      // is compressed only by the spool, because its first chunk must state the total size.
+      ...(this.settings.compression === "none" ||
+          (item !== undefined && payloadOf(item).length === 0 && item.source?.uncompressedSize === undefined)
         ? undefined
         : { compression: Compression.toWire(this.settings.compression) })
     }

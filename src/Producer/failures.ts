@@ -39,9 +39,13 @@ export const whyNoReceipt = (
     return `the producer is not connected${queued}${outage === undefined ? "" : ` (${causeOf(outage)})`}`
   }
   if (outage !== undefined && outage.until > since) return `the producer had to reconnect (${causeOf(outage)})`
-  return "the producer is connected, so the broker is slow or has stopped reading the connection. A publish rate limit " +
+  return "the producer is connected, so the broker is slow or has stopped reading the connection, or the link is narrow. A publish rate limit " +
     `on one topic stops all topics of its connection; ${advice.dedicateConnection}`
 }
+
+/** Added to a timeout's explanation if the connection has taken the bytes only slowly. */
+export const narrowLink =
+  ". The bytes were leaving slowly: on a narrow link, send chunks that take only a few seconds each (maxMessageSize)"
 
 /**
  * Recognizes a rejection by the topic's own size limit. Brokers neither announce that limit nor give it an error code.

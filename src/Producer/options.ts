@@ -21,6 +21,7 @@ import type { Topic } from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Fields } from "./pipeline/pendingSend.ts"
 import * as Router from "./router.ts"
+import { Spool } from "./spool/spool.ts"
 
 /**
  * The settings of a producer on one topic or partition: `Producer.Options`, validated and with all defaults filled in.
@@ -86,6 +87,20 @@ export interface BatchOptions {
 }
 
 /**
+ * Where `sendStream` with `spool: true` keeps its streams, and how large they may be.
+ *
+ * @category models
+ */
+export interface SpoolingOptions {
+  /** An existing folder for the temporary files. Default: the system's, as `os.tmpdir()` gives it. */
+  readonly folder?: string | undefined
+  /** The most bytes of one stream, before compression. A longer one fails with a `MessageTooLargeError`. Default 1 GiB. */
+  readonly maxBytes?: number | undefined
+  /** The most bytes of all streams of this producer. A stream that finds no room fails with a retryable `EncodeError`. Default 4 GiB. */
+  readonly maxTotalBytes?: number | undefined
+}
+
+/**
  * The option `sending` decides whether small messages are batched, and whether large ones are chunked:
  *
  * - `"batch"` (the default): messages are batched. A message above the broker's size limit fails.
@@ -137,6 +152,8 @@ export type Options<A, Read = A> = SendingOptions & {
   readonly compression?: Compression.CompressionType | undefined
   /** End-to-end encryption. Default: none. */
   readonly encryption?: Encryption.ProducerOptions | undefined
+  /** The folder and the limits of `sendStream` with `spool: true`. Default: 1 GiB for one stream, and 4 GiB for all. */
+  readonly spooling?: SpoolingOptions | undefined
   /** The limit on messages that await receipts, per partition. 0 means no limit. Default 1000. */
   readonly maxPendingMessages?: number | undefined
   /**
@@ -238,6 +255,20 @@ export interface SendOptions {
 export interface SendStreamOptions extends SendOptions {
   /** The exact number of bytes in the stream. At most 2 GiB - 1. */
   readonly length: number
+  /** Reads the stream into a temporary file first. See {@link SpooledSendOptions}. Default false. */
+  readonly spool?: boolean | undefined
+}
+
+/**
+ * The options of a `sendStream` that reads its whole stream before it sends.
+ *
+ * @category models
+ */
+export interface SpooledSendOptions extends SendOptions {
+  /** Reads the stream into a temporary file first, within the limits of the producer's `spooling`. Default false. */
+  readonly spool: true
+  /** The exact number of bytes in the stream, if you know it. Default: any number. */
+  readonly length?: number | undefined
 }
 
 const accessModes = {
@@ -264,7 +295,7 @@ const isTime = (millis: number | undefined) =>
   millis === undefined || (millis >= 0 && millis <= Number.MAX_SAFE_INTEGER)
 const aTime = "a Date after 1970, or milliseconds since then; for text use new Date(text)"
 
-export const wholeNumber = O.required(O.integer(0))
+const wholeNumber = O.required(O.integer(0))
 
 const sendOptionNames = Object.keys(
   {
@@ -277,7 +308,8 @@ const sendOptionNames = Object.keys(
     deliverAfter: 0,
     sequenceId: 0,
     replicateTo: 0,
-    length: 0
+    length: 0,
+    spool: 0
   } satisfies Record<keyof SendStreamOptions, 0>
 )
 
@@ -371,6 +403,8 @@ export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): 
 
 export interface Checked extends Omit<Settings, "producerId" | "instance"> {
   readonly encryptionSettings: EncryptionSettings | undefined
+  /** @internal A producer for many topics has one spool for all. */
+  readonly spool: Spool
   readonly routing: Router.Routing
   readonly hashingScheme: Router.HashingScheme
   readonly partitionUpdateInterval: Duration.Duration
@@ -399,6 +433,12 @@ const batchRules = O.struct<BatchOptions>()({
 })
 const defaultBatching = O.defaultsOf(batchRules)
 
+const spoolingRules = O.struct<SpoolingOptions>()({
+  folder: O.nonEmptyText,
+  maxBytes: O.withDefault(O.byteSize(1), "1 GiB"),
+  maxTotalBytes: O.withDefault(O.byteSize(1), "4 GiB")
+})
+
 const routingRule = O.oneOf(["roundRobin", "single"], {
   RoundRobinPartition: "roundRobin",
   RoundRobinDistribution: "roundRobin",
@@ -414,6 +454,7 @@ export const commonRules = {
   maxMessageSize: O.byteSize(1),
   compression: O.withDefault(O.oneOf(Compression.types), "none"),
   encryption: encryptionRules,
+  spooling: spoolingRules,
   maxPendingMessages: O.withDefault(O.integer(0), 1000),
   onQueueFull: O.withDefault(O.oneOf(["wait", "fail"]), "wait"),
   onSwitch: O.oneOf(["resend", "fail"]),
@@ -446,7 +487,7 @@ type Common = Omit<Checked, keyof Part | "schema" | "autoProduce">
 
 /** Checks the options against each other, and converts them. */
 export const commonSettingsOf = (
-  { batching, encryption, sending, sendTimeout, ...options }:
+  { batching, encryption, sending, sendTimeout, spooling, ...options }:
     & O.Fields<typeof commonRules>
     & { readonly accessMode: keyof typeof accessModes; readonly initialSequenceId?: number | undefined },
   longestGathering: Duration.Duration,
@@ -465,6 +506,7 @@ export const commonSettingsOf = (
     ...options,
     initialSequenceId: options.initialSequenceId,
     encryptionSettings: encryption && { ...encryption, renewMillis: Duration.toMillis(encryption.renewAfter) },
+    spool: new Spool(spooling ?? O.defaultsOf(spoolingRules), encryption !== undefined),
     encrypted: encryption?.onFailure === "fail",
     accessMode: accessModes[options.accessMode],
     properties: pairsOf(options.properties),

@@ -17,6 +17,7 @@ import * as CodecRun from "../Codec/codecRun.ts"
 import { ownBytes } from "../Codec/memory/ownBytes.ts"
 import { pooledFormOf } from "../Codec/memory/pooledEncoding.ts"
 import { asBuffer, isTransferred } from "../internal/bytes.ts"
+import { Completion } from "../internal/completion.ts"
 import { immediateExit } from "../internal/effectInternals.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import * as O from "../options/rules.ts"
@@ -33,7 +34,7 @@ import {
   optionWarner,
   type SendOptions,
   type SendStreamOptions,
-  wholeNumber
+  type SpooledSendOptions
 } from "./options.ts"
 import { first, isItem, type Prepared, SendParts, submit, submitOne } from "./partitionFanOut.ts"
 import { changedError, hasChanged, protect } from "./payloadGuard.ts"
@@ -43,6 +44,7 @@ import type { Producer } from "./producer.ts"
 import * as Router from "./router.ts"
 import type { Segments } from "./segments/segments.ts"
 import type { ProducerSession } from "./session.ts"
+import { sendSpooled } from "./spool/sendSpooled.ts"
 import type { SendTraps } from "./traps.ts"
 
 /** Payloads of at least this size are compressed on another thread, so that pings and other traffic aren't blocked. */
@@ -241,30 +243,56 @@ export const makeSender = Effect.fnUntraced(
       ? (value, sendOptions) => sendOne(value, sendOptions, plainCall)
       : (value, sendOptions) => withCall((call) => sendOne(value, sendOptions, call))
 
+    const closed = new Completion<never, PulsarError.PulsarError>()
+    yield* Effect.addFinalizer(() =>
+      Effect.sync(() =>
+        closed.resolve(
+          Effect.suspend(() => PulsarError.alreadyClosed("send", "the producer is closed", settings.topic))
+        )
+      )
+    )
+
     const sendBytes = <E, R>(
       stream: Stream.Stream<Uint8Array, E, R>,
-      sendOptions: SendStreamOptions,
+      sendOptions: SendStreamOptions | SpooledSendOptions,
       encode: typeof encodeStream,
       { added, kept }: Call
+    ): Effect.Effect<SendReceipt, PulsarError.PulsarError | E, R> => {
+      if (!settings.isPersistent) {
+        const message = "a stream can't be sent to a non-persistent topic, which may lose single chunks; use send"
+        return PulsarError.notAllowed("send", message, settings.topic)
+      }
+      const spool = O.read(O.flag, sendOptions?.spool, "spool")
+      if (spool._tag === "Failure") return invalid(spool.failure)
+      const checked = O.read(O.integer(0), sendOptions?.length, "length")
+      if (checked._tag === "Failure") return invalid(checked.failure)
+      const length = checked.success
+      const fields = fieldsOfSend(sendOptions)
+      if (typeof fields === "string") return invalid(fields)
+      if (spool.success === true) {
+        return sendSpooled(stream, length, settings, {
+          encode: encode && ((value) => encode(value, kept)),
+          send: (bytes, source) => sendSource(bytes, source, fields, added),
+          untilClosed: closed.await
+        })
+      }
+      if (length === undefined) return invalid("length is missing; give the stream's exact length, or set spool: true")
+      if (encode === undefined) return sendSource(stream, new ByteStreamSource(length), fields, added)
+      return Effect.flatMap(
+        encode({ bytes: exactly(stream, length, settings.topic), length }, kept),
+        ({ bytes, length }) => sendBytes(bytes, { ...sendOptions, length }, undefined, { added, kept })
+      )
+    }
+
+    const sendSource = <E, R>(
+      stream: Stream.Stream<Uint8Array, E, R>,
+      source: ByteStreamSource,
+      fields: Fields | undefined,
+      added: AddedProperties | undefined
     ): Effect.Effect<SendReceipt, PulsarError.PulsarError | E, R> =>
       Effect.withFiber((fiber) => {
         const transaction = fiber.getRef(CurrentTransaction)
-        const { length } = sendOptions
-        if (!settings.isPersistent) {
-          const message = "a stream can't be sent to a non-persistent topic, which may lose single chunks; use send"
-          return PulsarError.notAllowed("send", message, settings.topic)
-        }
-        const checked = O.read(wholeNumber, length, "length")
-        if (checked._tag === "Failure") return invalid(checked.failure)
-        const fields = fieldsOfSend(sendOptions)
-        if (typeof fields === "string") return invalid(fields)
-        if (encode !== undefined) {
-          const value = { bytes: exactly(stream, length, settings.topic), length }
-          return Effect.flatMap(
-            encode(value, kept),
-            ({ bytes, length }) => sendBytes(bytes, { ...sendOptions, length }, undefined, { added, kept })
-          )
-        }
+        const { length, uncompressedSize = length } = source
         if (length > ChunkSplitter.maxTotalSize) {
           return fail(
             new PulsarError.MessageTooLargeError({
@@ -278,9 +306,8 @@ export const makeSender = Effect.fnUntraced(
         }
         const session = sessionFor(fields, transaction)
         if (session instanceof PulsarError.PulsarError) return Effect.fail(session)
-        const source = new ByteStreamSource(length)
         const itemWith = (fields: Fields | undefined): Effect.Effect<Item, PulsarError.PulsarError> => {
-          const item: Item = { payload: new Uint8Array(0), fields, alone: length, source }
+          const item: Item = { payload: new Uint8Array(0), fields, alone: uncompressedSize, source }
           const tooLarge = session.entries.checkSize(length, fields, item)
           return tooLarge === undefined ? Exit.succeed(item) : Exit.fail(tooLarge)
         }

@@ -6,7 +6,7 @@ import type * as Sink from "effect/Sink"
 import type * as Stream from "effect/Stream"
 import type * as ConnectionState from "../ConnectionState.ts"
 import type * as PulsarError from "../PulsarError.ts"
-import type { SendOptions, SendStreamOptions } from "./options.ts"
+import type { SendOptions, SendStreamOptions, SpooledSendOptions } from "./options.ts"
 import type { SendReceipt } from "./pipeline/pendingSend.ts"
 
 /**
@@ -58,7 +58,7 @@ export interface Producer<A> {
   /**
    * Sends one message from a stream of known length, such as a file. Each chunk is sent as soon as its bytes arrive.
    * Memory holds only the chunks that await receipts (12 MiB) and the next chunk. The bytes must already be encoded as
-   * the topic's codec would encode them. They are never compressed, because the first chunk must state the total size.
+   * the topic's codec would encode them. They are not compressed, because the first chunk must state the total size.
    *
    * The producer sends nothing else meanwhile: other sends wait, and their timeouts keep running. So give streams their
    * own producer. The send timeout restarts with each receipt, and whenever the stream delivers bytes.
@@ -67,6 +67,10 @@ export interface Producer<A> {
    * fails with the stream's own error, with a `StreamError` if the length differs from `length`, and with a
    * `MessageTooLargeError` above 2 GiB - 1 byte. A failure or interruption midway leaves the first chunks on the topic,
    * and consumers drop them as incomplete.
+   *
+   * With `spool: true` the stream is first read into a temporary file, so it needs no `length`, holds up no other send, and
+   * leaves no chunk if it fails or is interrupted. It is then compressed if the producer has `"zstd"` or `"zlib"`. Use that for
+   * uploads.
    *
    * With a claim check, the bytes must be encoded for the wrapped codec. A stream at or above the threshold is written
    * to the store, whatever its size, while other sends continue. Then the message with its key is sent.
@@ -86,7 +90,7 @@ export interface Producer<A> {
    */
   readonly sendStream: <E, R>(
     stream: Stream.Stream<Uint8Array, E, R>,
-    options: SendStreamOptions
+    options: SendStreamOptions | SpooledSendOptions
   ) => Effect.Effect<SendReceipt, PulsarError.PulsarError | E, R>
   /**
    * A Sink that sends its input in order, with up to `maxPendingMessages` in flight. It fails with the first failed

@@ -10,6 +10,7 @@ import * as Effect from "effect/Effect"
 import * as BrokerVersion from "../Client/brokerVersion.ts"
 import type { Connection } from "../Client/connection/connection.ts"
 import type { ProducerHandler } from "../Client/connection/handlers.ts"
+import { type LinkShare, LinkWatch } from "../Client/connection/linkWatch.ts"
 import * as ServerError from "../Client/connection/serverError.ts"
 import type { Lookup } from "../Client/lookup/lookup.ts"
 import type { MemoryBudget } from "../Client/memoryBudget.ts"
@@ -38,7 +39,7 @@ import { Access } from "./access.ts"
 import { ChunkEvents } from "./chunkEvents.ts"
 import type { PayloadEncryption } from "./encryption.ts"
 import { EntryWriter } from "./entryWriter.ts"
-import { isQuotaException, type Outage, whyNoReceipt } from "./failures.ts"
+import { isQuotaException, narrowLink, type Outage, whyNoReceipt } from "./failures.ts"
 import { longestClose, type Settings } from "./options.ts"
 import { SendPipeline } from "./pipeline/pipeline.ts"
 import { ProducerSchemas, type Registered } from "./schemas.ts"
@@ -69,6 +70,7 @@ interface Deps {
   readonly runFork: RunFork
   readonly emit: ((event: TelemetryEvent) => void) | undefined
   readonly encryption?: PayloadEncryption | undefined
+  readonly linkShare?: LinkShare | undefined
   /** Called when the session fails for good, before any caller hears of it. */
   readonly onFailure?: ((error: PulsarError.PulsarError) => void) | undefined
 }
@@ -85,6 +87,7 @@ export class ProducerSession implements ProducerHandler {
   readonly schemas: ProducerSchemas
   private epoch = 0
   private readonly access: Access
+  private readonly link: LinkWatch
   private requestedSchema: Schema | undefined
   private opened = false
   /** Whether the producer has reopened for a transactional entry, and whether its last PRODUCER command enabled transactions. */
@@ -107,6 +110,7 @@ export class ProducerSession implements ProducerHandler {
     this.settings = settings
     this.deps = deps
     this.access = new Access(settings, () => monotonicMillis(deps.clock))
+    this.link = new LinkWatch(() => monotonicMillis(deps.clock), deps.linkShare)
     this.entries = new EntryWriter(settings, () => deps.clock.currentTimeMillisUnsafe(), deps.encryption)
     const onWritable = () => this.pipeline.guard(() => this.pipeline.resending.writable())
     this.pipeline = new SendPipeline({
@@ -119,7 +123,11 @@ export class ProducerSession implements ProducerHandler {
       write: (frame, isTransactional) => {
         if (!this.mayWrite) return false
         if (isTransactional && !this.hasTransactions) return this.enableTransactions()
-        return this.sessionState.connection?.outbox.writeEntry(frame, onWritable) ?? false
+        const { connection } = this.sessionState
+        if (connection === undefined) return false
+        const isTaken = connection.outbox.writeEntry(frame, onWritable)
+        this.link.onOffered(frame.payload.length, isTaken)
+        return isTaken
       },
       whyNoReceipt: (since) => this.whyNoReceipt(since),
       afterBatchDelay: (f) => this.deps.batchTimer.start(this, f),
@@ -168,13 +176,14 @@ export class ProducerSession implements ProducerHandler {
   private sweep(): void {
     this.isSweepDue = false
     if (this.pipeline.hasSends) this.onSend()
-    this.pipeline.sweep()
+    this.pipeline.sweep(this.link.look())
     this.reopenIfDue()
   }
 
   // ---- receipts ------------------------------------------------------------------------------------------------
 
   onReceipt(receipt: CommandSendReceipt): void {
+    this.link.onAnswer()
     const { messageId } = receipt
     const isDuplicate = messageId == null || Uint64.isMax(messageId.ledgerId)
     if (this.pipeline.receipts.onReceipt(Uint64.toNumber(receipt.sequenceId), isDuplicate ? undefined : messageId)) {
@@ -188,6 +197,7 @@ export class ProducerSession implements ProducerHandler {
   }
 
   onSendError(command: CommandSendError): void {
+    this.link.onAnswer()
     const error = this.error(ServerError.toMessageReason(command.error, command.message))
     if (ServerError.sendErrorOutcome(error) === "ends") return this.endWith(error)
     if (this.pipeline.receipts.onRefusal(Uint64.toNumber(command.sequenceId), command.error, error)) {
@@ -218,7 +228,7 @@ export class ProducerSession implements ProducerHandler {
   }
 
   protected whyNoReceipt(since: number): string {
-    return whyNoReceipt(this.sessionState, this.outage, since, this.settings)
+    return whyNoReceipt(this.sessionState, this.outage, since, this.settings) + (this.link.isNarrow ? narrowLink : "")
   }
 
   protected get mayWrite(): boolean {
@@ -444,6 +454,7 @@ export class ProducerSession implements ProducerHandler {
     const success = answer.producerSuccess!
     this.entries.producerName = success.producerName
     this.access.onlyConnection = connection
+    this.link.onOpened(connection)
     this.entries.schemaVersion = success.schemaVersion.length > 0 ? success.schemaVersion : undefined
     if (success.topicEpoch != null && Object.hasOwn(success, "topicEpoch")) this.access.topicEpoch = success.topicEpoch
     if (!this.opened) {

@@ -9,6 +9,7 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Scope from "effect/Scope"
 import { v4 as uuidV4 } from "uuid"
+import type { LinkShare } from "../Client/connection/linkWatch.ts"
 import * as Parts from "../Client/parts.ts"
 import { SharedTimer } from "../Client/sessions/sharedTimer.ts"
 import * as Supervisor from "../Client/sessions/supervisor.ts"
@@ -18,6 +19,7 @@ import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { emitter } from "../Telemetry.ts"
 import { logWarning } from "../Warnings/log.ts"
+import { Once } from "../Warnings/once.ts"
 import { makePayloadEncryption } from "./encryption.ts"
 import * as Metrics from "./metrics.ts"
 import { type Checked, type Settings, sweepMillisOf } from "./options.ts"
@@ -108,7 +110,32 @@ export const openSessions = Effect.fnUntraced(
       begun.forEach((session) => session.fail(error))
     }
 
-    const shared = { batchTimer, sweepTimer, budget, clock, lookup, throttle, runFork, emit, encryption, onFailure }
+    // One warning is enough for all producers of the client.
+    const once = new Once(internals.traps, "", yield* Effect.context<never>())
+    const linkShare: LinkShare = {
+      ownLarge: 0,
+      onDelayed: (millis, bytes) =>
+        once.warn(
+          "receipts_delayed",
+          settings.topic,
+          `a receipt took ${Math.round(millis)} ms, behind ${bytes} bytes of large messages on the same connection; ` +
+            "give dedicatedConnection: true to the producers and consumers of those messages, or to this producer"
+        )
+    }
+
+    const shared = {
+      linkShare,
+      batchTimer,
+      sweepTimer,
+      budget,
+      clock,
+      lookup,
+      throttle,
+      runFork,
+      emit,
+      encryption,
+      onFailure
+    }
 
     /** Makes a session that accepts sends, and isn't connected yet. */
     const makeSession = Effect.fnUntraced(function*<S extends ProducerSession>(

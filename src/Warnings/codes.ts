@@ -48,6 +48,7 @@ export const codes = [
   "sequence_ids_by_key",
   "chunks_on_compacted",
   "message_dropped",
+  "receipts_delayed",
   "close_waits",
   // Connections and clusters
   "not_connected",

@@ -15,6 +15,7 @@ type SizeOption =
   | "maxBytes"
   | "maxMessageSize"
   | "maxReceiveBytes"
+  | "maxTotalBytes"
   | "maxUncompressedSize"
   | "maxPendingChunkBytes"
   | "maxChunkedMessageSize"
@@ -27,7 +28,7 @@ type SizeOption =
  */
 export type Lenient<Options> = {
   readonly [K in keyof Options]: K extends SizeOption ? (number extends Options[K] ? Size | undefined : Options[K])
-    : K extends "chunks" | "batching" ? Lenient<Options[K]>
+    : K extends "chunks" | "batching" | "spooling" ? Lenient<Options[K]>
     : K extends "onIncomplete" ? Options[K] | "nack"
     : K extends "backoff" ? Options[K] | { readonly min: Duration.Input; readonly max: Duration.Input }
     : Options[K]

@@ -2,27 +2,13 @@
  * A producer with promises.
  */
 import * as Effect from "effect/Effect"
-import * as Stream from "effect/Stream"
-import { Readable } from "node:stream"
 import type * as Core from "../Producer.ts"
+import { withStream } from "./byteSource.ts"
 import type { Plain } from "./options.ts"
 import { Resource } from "./resource.ts"
 
 /** The options of `client.createProducer`. `A` is the type that is sent, and `Read` the type that consumers get. */
 export type ProducerOptions<A, Read = A> = Plain<Core.Options<A, Read>>
-
-const withStream = <A>(
-  bytes: AsyncIterable<Uint8Array>,
-  send: (stream: Stream.Stream<Uint8Array, unknown>) => Effect.Effect<A, unknown>
-) => {
-  // A Node stream that fails before the send reads it would end the process. Reading it throws the same error.
-  const file = bytes instanceof Readable ? bytes.on("error", () => {}) : undefined
-  const destroy = Effect.sync(() => file?.destroy())
-  const stream = Stream.fromAsyncIterable(bytes, (error) => error)
-  // Destroy it as soon as the send stops reading, because leaving its iterator would wait for its next piece.
-  const source = Stream.transformPull(stream, (pull) => Effect.succeed(Effect.onInterrupt(pull, () => destroy)))
-  return Effect.ensuring(Effect.suspend(() => send(source)), destroy)
-}
 
 /** Sends values of type `A` to one topic. It reconnects and sends again by itself. */
 export class Producer<A> extends Resource {
@@ -46,12 +32,13 @@ export class Producer<A> extends Resource {
     this.life.call(Effect.suspend(() => this.core.sendAll(values, options)))
 
   /**
-   * Sends one message from a stream of known length, such as `createReadStream(path)`. The bytes must be encoded already. A
-   * message above the broker's limit needs `sending: "chunk"` or `"auto"`.
+   * Sends one message from a stream, such as `createReadStream(path)` with its `length`, or a server's request with `spool: true`.
+   * The bytes must be encoded already. A message above the broker's limit needs `sending: "chunk"` or `"auto"`. A Node stream is
+   * destroyed afterwards, but a request stays open for your answer.
    */
   readonly sendStream = (
     bytes: AsyncIterable<Uint8Array>,
-    options: Core.SendStreamOptions
+    options: Core.SendStreamOptions | Core.SpooledSendOptions
   ): Promise<Core.SendReceipt> => this.life.call(withStream(bytes, (stream) => this.core.sendStream(stream, options)))
 
   /** Waits until all earlier sends have their receipts. Rejects if one of them fails meanwhile. */
@@ -90,7 +77,7 @@ export class MultiProducer<A> extends Resource<undefined> {
   readonly sendStream = (
     topic: string,
     bytes: AsyncIterable<Uint8Array>,
-    options: Core.SendStreamOptions
+    options: Core.SendStreamOptions | Core.SpooledSendOptions
   ): Promise<Core.SendReceipt> =>
     this.life.call(withStream(bytes, (stream) => this.core.sendStream(topic, stream, options)))
 

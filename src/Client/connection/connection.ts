@@ -46,6 +46,9 @@ const autoConsumeSince = 21
 /** The first protocol version with ACK_RESPONSE. */
 const ackReceiptsSince = 17
 
+/** From this size on, an entry counts towards `largeBytes`. */
+export const largeEntryBytes = 64 * 1024
+
 /** The address, credentials and timeouts for connecting to one broker. */
 export interface ConnectionOptions {
   readonly address: ServiceUrl.HostPort
@@ -128,6 +131,8 @@ export class Connection {
    * the next read.
    */
   yieldsAfterRead = false
+  /** The bytes of the large entries that have arrived, or that the broker has answered. */
+  largeBytes = 0
 
   readonly handlers = new Handlers((command) => this.onCommand(command))
   readonly outbox: Outbox
@@ -305,6 +310,7 @@ export class Connection {
 
   private readonly onFrame = (frame: Uint8Array): void => {
     if (this.state === "Lost") return
+    if (frame.length >= largeEntryBytes) this.largeBytes += frame.length
     const decoded = Frame.decodeFrame(frame)
     if (decoded._tag === "Failure") return this.die(Errors.nonsense(this.name, decoded.failure.message))
     const { body, command } = decoded.success
@@ -461,11 +467,15 @@ export class Connection {
     return Effect.andThen(half, half)
   }
 
-  /** Waits for the given time, and closes the connection if no bytes have arrived meanwhile. */
+  /**
+   * Waits for the given time, and closes the connection if no bytes have arrived meanwhile. On a narrow link a ping waits behind a
+   * large entry, so it is also enough that the peer takes more of that.
+   */
   private requireTrafficWithin(millis: number, occasion: string): Effect.Effect<void> {
-    const { reads } = this
+    const { outbox: { accepted, isInLargePart }, reads } = this
     return Effect.gen({ self: this }, function*() {
       yield* Effect.sleep(millis)
+      if (isInLargePart && this.outbox.accepted > accepted) return
       if (this.reads === reads) yield* Effect.sleep(silenceGraceMillis)
       if (this.reads === reads) this.die(Errors.lost(this.name, `no sign of life for ${millis} ms ${occasion}`))
     })

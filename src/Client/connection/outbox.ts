@@ -17,6 +17,8 @@ import type * as Frame from "../../Protocol/frame.ts"
 const highWaterBytes = 1024 * 1024
 /** Frame parts up to this size are copied into one buffer before writing, which is cheaper than a longer writev. */
 const smallPart = 2048
+/** A larger part is written in slices, because a socket reports no progress within one write. */
+const sliceBytes = 512 * 1024
 
 export class Outbox {
   private writer: Socket.Writer | undefined
@@ -24,6 +26,10 @@ export class Outbox {
   private flushing = false
   /** The bytes in `queued`, plus those of the write in flight. */
   private unwritten = 0
+  /** The bytes that the socket has accepted so far. */
+  accepted = 0
+  /** Whether the write in flight is a slice, and more of its part waits. */
+  isInLargePart = false
   /** The callbacks of producers whose entries were refused because the queue was full. */
   private readonly blockedWriters = new Set<() => void>()
   private readonly runFork: (effect: Effect.Effect<unknown>) => unknown
@@ -32,6 +38,11 @@ export class Outbox {
   constructor(runFork: Outbox["runFork"], onFailure: Outbox["onFailure"]) {
     this.runFork = runFork
     this.onFailure = onFailure
+  }
+
+  /** The bytes that were queued so far. */
+  get total(): number {
+    return this.accepted + this.unwritten
   }
 
   /** Starts accepting frames. Earlier frames are dropped, because nothing may precede CONNECT. */
@@ -82,18 +93,28 @@ export class Outbox {
     }
   }
 
+  /** Removes the parts of the next write from the queue. */
+  private takeParts(): Array<Uint8Array> {
+    const parts = this.queued
+    const at = parts.findIndex(({ length }) => length > sliceBytes)
+    this.isInLargePart = at >= 0
+    this.queued = at < 0 ? [] : [parts[at].subarray(sliceBytes), ...parts.splice(at + 1)]
+    if (at >= 0) parts[at] = parts[at].subarray(0, sliceBytes)
+    return parts
+  }
+
   private readonly flush = (): void => {
     if (this.queued.length === 0 || this.writer === undefined) {
       this.flushing = false
       return
     }
-    const parts = join(this.queued)
-    const bytes = this.unwritten
-    this.queued = []
+    const parts = join(this.takeParts())
+    const bytes = parts.reduce((sum, { length }) => sum + length, 0)
     this.runFork(
       Effect.onExit(this.writer.writeAll(parts), (exit) => {
         if (Exit.isFailure(exit)) this.onFailure(exit.cause)
         this.unwritten -= bytes
+        this.accepted += bytes
         this.resumeWriters()
         this.flush()
         return Effect.void

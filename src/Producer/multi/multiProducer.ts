@@ -7,7 +7,7 @@ import type * as Stream from "effect/Stream"
 import type { Codec } from "../../Codec.ts"
 import type * as ConnectionState from "../../ConnectionState.ts"
 import type { PulsarError } from "../../PulsarError.ts"
-import type { Options, SendingOptions, SendOptions, SendStreamOptions } from "../options.ts"
+import type { Options, SendingOptions, SendOptions, SendStreamOptions, SpooledSendOptions } from "../options.ts"
 import type { SendReceipt } from "../pipeline/pendingSend.ts"
 
 /**
@@ -56,7 +56,7 @@ export interface MultiProducer<A> {
   readonly sendStream: <E, R>(
     topic: string,
     stream: Stream.Stream<Uint8Array, E, R>,
-    options: SendStreamOptions
+    options: SendStreamOptions | SpooledSendOptions
   ) => Effect.Effect<SendReceipt, PulsarError | E, R>
   /** Waits until all earlier sends have completed, on every topic. Fails if one of them fails during the wait. */
   readonly flush: Effect.Effect<void, PulsarError>

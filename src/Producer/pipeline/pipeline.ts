@@ -37,7 +37,7 @@ import {
 import { Receipts } from "./receipts.ts"
 import { Resending } from "./resending.ts"
 import { type Deps, SendState } from "./state.ts"
-import { failLateSends } from "./timeout.ts"
+import { creditProgress, failLateSends } from "./timeout.ts"
 
 export class SendPipeline {
   readonly receipts: Receipts
@@ -301,6 +301,7 @@ export class SendPipeline {
     const { current } = this.state
     if (current?.source !== source) return
     current.group.progressedAt = this.deps.now()
+    if (!source.isSpooled) this.state.progressedAt = current.group.progressedAt
     if (source.error !== undefined || current.hasNext) this.run()
   }
 
@@ -532,8 +533,9 @@ export class SendPipeline {
     queueMicrotask(() => this.run())
   }
 
-  /** Fails the sends that have timed out. The session's timer calls it periodically. */
-  sweep(): void {
+  /** Fails the sends that have timed out. The session's timer calls it periodically, and says whether its bytes flow. */
+  sweep(isFlowing = false): void {
+    creditProgress(this.state, isFlowing ? this.deps.now() : -Infinity)
     if (failLateSends(this.deps, this.state, this.batch)) this.run()
   }
 

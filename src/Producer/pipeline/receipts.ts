@@ -97,7 +97,7 @@ export class Receipts {
   private complete(entry: Entry, id: MessageIdData | undefined): void {
     this.state.transactional.onReceipt(entry, id !== undefined)
     this.state.limits.release(entry)
-    const now = this.deps.now()
+    const now = this.state.progressedAt = this.deps.now()
     const { unbatched } = entry
     if (unbatched !== undefined) {
       // The chunk is confirmed and won't be resent, so its buffer can be reused.

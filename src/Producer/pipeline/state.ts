@@ -59,6 +59,8 @@ export class SendState {
    * senders.
    */
   answers: Array<() => void> = []
+  /** When the pipeline last got a receipt, or bytes from an application's stream. */
+  progressedAt = -Infinity
   private readonly topic: string
 
   constructor({ budget, settings, write }: Deps, transactional: TransactionalEntries, run: () => void) {

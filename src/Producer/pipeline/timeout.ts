@@ -6,6 +6,28 @@ import * as PulsarError from "../../PulsarError.ts"
 import type { OpenBatch } from "./openBatch.ts"
 import type { Deps, SendState } from "./state.ts"
 
+/**
+ * Restarts the timeouts that depend on more than a send's own receipts. Flowing bytes are progress for a chunked or streamed message.
+ * All progress of the pipeline counts for a spooled message, and for the sends behind it.
+ */
+export const creditProgress = (state: SendState, flowedAt: number): void => {
+  if (flowedAt > -Infinity) {
+    for (const message of [state.current, ...Array.from(state.pending, ({ unbatched }) => unbatched)]) {
+      if (message !== undefined && (message.isChunked || message.source !== undefined)) {
+        message.group.progressedAt = flowedAt
+      }
+    }
+  }
+  let isPatient = false
+  for (const group of state.sends.all) {
+    isPatient ||= group.items?.[0]?.source?.isSpooled === true
+    // A codec that hangs must still time out.
+    if (isPatient && group.items !== undefined) {
+      group.progressedAt = Math.max(group.progressedAt, state.progressedAt, flowedAt)
+    }
+  }
+}
+
 /** Fails the sends that have made no progress within the timeout. Returns false if there are none. */
 export const failLateSends = (
   { budget, now, settings, whyNoReceipt }: Deps,
@@ -28,7 +50,7 @@ export const failLateSends = (
   if (expired.length === 0 && waiting.length === 0 && !batched && stuck.length === 0) return false
   const late = (message: string) => state.error(new PulsarError.TimeoutError({ message, afterMillis: timeout }))
   // Share one error per cause, because a thousand sends may time out at once.
-  if (stuck.length > 0 && stuck[0].isIncomplete) {
+  if (stuck.length > 0 && stuck[0].isIncomplete && !stuck[0].hasNext) {
     state.failEntries([], late(`the stream gave nothing for ${timeout} ms`), stuck)
   }
   const noReceipt = late(`no receipt within ${timeout} ms: ${whyNoReceipt(deadline)}`)
@@ -40,8 +62,10 @@ export const failLateSends = (
     : noReceipt
   state.failEntries(expired, noReceipt)
   state.failEntries([], noRoom, stuck)
-  const behind = current?.source !== undefined
-    ? late(`waited ${timeout} ms behind a message that comes from a stream; give streams a producer of their own`)
+  const behind = current?.source?.isSpooled === false
+    ? late(
+      `waited ${timeout} ms behind a message that comes from a stream; give streams a producer of their own, or spool: true`
+    )
     : isBehindEncoding
     ? late(`waited ${timeout} ms behind a value that is being encoded`)
     : noRoom

@@ -1,0 +1,74 @@
+/**
+ * Compresses and decompresses a Stream in constant memory, in the formats of `compression.ts`. Only zlib and Zstandard allow that,
+ * because Pulsar's LZ4 and Snappy are single blocks.
+ */
+import * as Cause from "effect/Cause"
+import * as Effect from "effect/Effect"
+import * as Latch from "effect/Latch"
+import * as Pull from "effect/Pull"
+import * as Scope from "effect/Scope"
+import * as Stream from "effect/Stream"
+import type { Transform } from "node:stream"
+import * as zlib from "node:zlib"
+import type { CompressionType } from "./compression.ts"
+
+export type StreamableType = "zlib" | "zstd"
+
+export const canStream = (type: CompressionType | undefined): type is StreamableType =>
+  type === "zlib" || type === "zstd"
+
+/** The size of a codec's output buffers. Each costs a trip to the thread pool. */
+const chunkSize = 256 * 1024
+
+/**
+ * Passes bytes through a codec. The input is pulled only when the codec has used up the previous bytes, so it may reuse its buffer.
+ * The output ends only after the input has.
+ */
+const through = <E, E2, R>(
+  input: Stream.Stream<Uint8Array, E, R>,
+  create: () => Transform,
+  onError: (cause: unknown) => E2
+): Stream.Stream<Uint8Array, E | E2, R> =>
+  Stream.transformPull(
+    input,
+    Effect.fnUntraced(function*(pullInput, scope) {
+      const codec = yield* Effect.try({ try: create, catch: onError })
+      yield* Scope.addFinalizer(scope, Effect.sync(() => codec.destroy()))
+      const changed = Latch.makeUnsafe()
+      const wake = () => void changed.openUnsafe()
+      codec.on("readable", wake).on("end", wake).on("error", wake)
+      let hasInput = true
+      const feed = pullInput.pipe(
+        Effect.map((pieces) => codec.readableEnded || pieces.forEach((piece) => codec.write(piece, wake))),
+        Pull.catchDone(() =>
+          Effect.sync(() => {
+            hasInput = false
+            codec.end()
+          })
+        )
+      ) as Effect.Effect<unknown, E>
+      const pull: Pull.Pull<readonly [Uint8Array], E | E2> = Effect.suspend(() => {
+        changed.closeUnsafe()
+        const output: Uint8Array | null = codec.read()
+        if (codec.errored) return Effect.fail(onError(codec.errored))
+        if (output !== null) return Effect.succeed([output] as const)
+        if (codec.readableEnded && !hasInput) return Cause.done()
+        return Effect.andThen(
+          hasInput && (codec.readableEnded || codec.writableLength === 0) ? feed : changed.await,
+          pull
+        )
+      })
+      return pull
+    })
+  )
+
+/** `size` is the input's exact length. It goes into the Zstandard header, where some clients' decoders require it. */
+export const compressStream = <E, E2, R>(
+  type: StreamableType,
+  input: Stream.Stream<Uint8Array, E, R>,
+  size: number,
+  onError: (cause: unknown) => E2
+): Stream.Stream<Uint8Array, E | E2, R> => {
+  const options = { chunkSize, pledgedSrcSize: size }
+  return through(input, () => type === "zlib" ? zlib.createDeflate(options) : zlib.createZstdCompress(options), onError)
+}

@@ -1,0 +1,121 @@
+/**
+ * `sendStream` of an HTTP request, with each kind of server.
+ */
+import * as NodeHttpServer from "@effect/platform-node/NodeHttpServer"
+import { Effect, Exit, Scope } from "effect"
+import { HttpServerRequest, HttpServerResponse } from "effect/http"
+import Fastify from "fastify"
+import { once } from "node:events"
+import * as Http from "node:http"
+import * as Http2 from "node:http2"
+import type { AddressInfo, Server } from "node:net"
+import { assert, describe, it, onTestFinished } from "vitest"
+import { NodeTransport, Producer, PulsarClient } from "../../src/index.ts"
+import { Codec, Topic } from "../../src/promises.ts"
+import { gate, rejectionOf, rejects, setUp } from "./support.ts"
+
+const topic = Topic.make("uploads", { codec: Codec.bytes })
+const options = {
+  topic,
+  sending: "chunk",
+  maxMessageSize: 1000,
+  sendTimeout: 100,
+  spooling: { maxBytes: 2000 }
+} as const
+type How = Producer.SendStreamOptions | Producer.SpooledSendOptions
+
+const listen = async (server: Server) => {
+  await once(server.listen(0, "127.0.0.1"), "listening")
+  onTestFinished(() => void server.close())
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+}
+
+const statusOf = async (how: How) => {
+  const producer = await (await setUp()).client.createProducer(options)
+  return (request: Http.IncomingMessage) => producer.sendStream(request, how).then(() => 201, () => 503)
+}
+
+const servers: Record<string, (how: How) => Promise<Server>> = {
+  "node:http": async (how) => {
+    const send = await statusOf(how)
+    return Http.createServer(async (request, response) => response.writeHead(await send(request)).end())
+  },
+  "Fastify": async (how) => {
+    const send = await statusOf(how)
+    const app = Fastify()
+    app.addContentTypeParser("*", (_request, _body, done) => done(null))
+    await app.post("/", async (request, reply) => reply.code(await send(request.raw)).send()).ready()
+    return app.server
+  },
+  "Effect's server": async (how) => {
+    const { broker: { serviceUrl } } = await setUp()
+    const scope = Scope.makeUnsafe()
+    onTestFinished(() => Effect.runPromise(Scope.close(scope, Exit.void)))
+    return Effect.gen(function*() {
+      const client = yield* PulsarClient.make({ serviceUrl })
+      const producer = yield* Effect.provideService(Producer.make(options), PulsarClient.PulsarClient, client)
+      const app = HttpServerRequest.HttpServerRequest.pipe(
+        Effect.flatMap((request) => Effect.isSuccess(producer.sendStream(request.stream, how))),
+        Effect.map((isSent) => HttpServerResponse.empty({ status: isSent ? 201 : 503 }))
+      )
+      return Http.createServer(yield* NodeHttpServer.makeHandler(app, { scope }))
+    }).pipe(Scope.provide(scope), Effect.provide(NodeTransport.layer), Effect.runPromise)
+  }
+}
+
+const failures: ReadonlyArray<[string, How]> = [
+  ["a refusal before reading", { spool: true, length: 5000 }],
+  ["a failure while it reads", { spool: true }],
+  ["a timeout while it waits for bytes", { length: 5000 }]
+]
+
+describe("sendStream of a request", () => {
+  describe.each(Object.keys(servers))("with %s", (name) => {
+    it.each(failures)("leaves the answer to the server after %s", async (_, how) => {
+      const request = Http.request(await listen(await servers[name](how)), { method: "POST" })
+      request.write(Buffer.alloc(3000))
+      const [response] = await once(request, "response")
+      request.destroy()
+      assert.strictEqual(response.statusCode, 503)
+    })
+  })
+
+  it("discards the rest of the body, so that a client can finish writing", async () => {
+    const send = await statusOf({ spool: true })
+    const server = Http.createServer(async (request, response) => {
+      const [status] = await Promise.all([send(request), once(request, "end")])
+      response.writeHead(status).end()
+    })
+    assert.strictEqual((await fetch(await listen(server), { method: "POST", body: Buffer.alloc(10e6) })).status, 503)
+  })
+
+  it("refuses a body that was read before", async () => {
+    const producer = await (await setUp()).client.createProducer({ topic })
+    const server = Http.createServer()
+    const answer = fetch(await listen(server), { method: "POST", body: "text" })
+    const [request, response] = await once(server, "request")
+    await producer.sendStream(request, { spool: true })
+    await rejects(producer.sendStream(request, { spool: true }), "StreamError", /read before/)
+    response.end()
+    await answer
+  })
+
+  it.each([1, 2])("sends nothing of a cancelled request of HTTP/%i", async (version) => {
+    const { broker, client } = await setUp()
+    const producer = await client.createProducer({ topic })
+    const sent = gate<unknown>()
+    const cancel = new AbortController()
+    const handle = (request: AsyncIterable<Uint8Array>) => {
+      sent.resolve(producer.sendStream(request, { spool: true }))
+      cancel.abort()
+    }
+    const url = await listen(version === 1 ? Http.createServer(handle) : Http2.createServer(handle))
+    const session = version === 1 ? undefined : Http2.connect(url)
+    const { signal } = cancel
+    const request: NodeJS.WritableStream = session?.request({ ":method": "POST" }, { signal }) ??
+      Http.request(url, { method: "POST", signal })
+    request.on("error", () => session?.close()).write("the beginning")
+    assert.match(`${await rejectionOf(sent.promise)}`, /aborted|Premature/)
+    assert.isEmpty(await broker.messages(topic))
+  })
+})
