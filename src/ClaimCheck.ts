@@ -389,6 +389,8 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
     })
   }
 
+  readonly needsOnUnsent = (bytes: Uint8Array): boolean => this.own.has(bytes) || keyOf(bytes) !== undefined
+
   private unsent(bytes: Uint8Array, { error, isCertain }: Unsent): Effect.Effect<void> {
     const own = this.own.get(bytes)
     const told = own === undefined ? Effect.void : this.delegate.onUnsent!(own, { error, isCertain })

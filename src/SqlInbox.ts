@@ -15,10 +15,11 @@ import { counter } from "./internal/metricNames.ts"
 import type { Message } from "./Message.ts"
 import * as O from "./options/rules.ts"
 import * as PulsarError from "./PulsarError.ts"
-import { defaultLimit, outsideTransaction, within } from "./Sql/backgroundQuery.ts"
+import { defaultLimit, outsideTransaction, within, withoutSpans } from "./Sql/backgroundQuery.ts"
 import { foreignCondition, inTransaction } from "./Sql/foreignTransaction.ts"
 import { createTable, idProperty, openTable, reasonOf, tableRule } from "./Sql/table.ts"
 import { poolerAdvice, warnOfWaits } from "./Sql/warnings.ts"
+import { makeEarlyEnd } from "./SqlInbox/earlyEnd.ts"
 import { layout, makeIds, storedForm } from "./SqlInbox/ids.ts"
 import { Payloads } from "./SqlInbox/payloads.ts"
 import { CurrentTransaction } from "./Transaction/openTransaction.ts"
@@ -119,9 +120,10 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
 ): Effect.fn.Return<SqlInbox<A>, PulsarError.PulsarError | SqlError, SqlClient | Scope.Scope> {
   const { id: ownIdOf, keep, name, table } = yield* O.check(rules, options, { operation: "SqlInbox" })
   const sql = yield* openTable(layout, table)
-  const { deleteOld, forget, record } = makeIds(sql, table, name)
+  const { deleteOld, forget, record, remove } = makeIds(sql, table, name)
   const subject = `the inbox ${name}`
   const withAdvice = poolerAdvice(subject)
+  const earlyEnd = makeEarlyEnd(sql, subject)
   const payloads = new Payloads()
   let duplicates = 0
   yield* metered({ inbox: name }, (meter) => meter.counter(duplicatesCounter, () => duplicates))
@@ -133,7 +135,7 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
         logWarning("inbox_not_cleaned", undefined, `${subject} can't delete its old ids: ${reasonOf(cause)}`)
       ),
       Effect.repeat(Schedule.spaced(Duration.min(keep, deleteInterval))),
-      Effect.withTracerEnabled(false),
+      withoutSpans,
       outsideTransaction(sql),
       Effect.forkScoped
     )
@@ -179,10 +181,6 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
         `Give each message its own id; Consumer.sentWith copies the input's ${idProperty}`
     )
 
-  /** The owner of a foreign transaction may catch the handler's error, and commit. */
-  const forgetIfForeign = (failed: ReadonlyArray<{ readonly id: string }>) =>
-    Effect.flatMap(foreignCondition, (it) => it ? Effect.ignore(forget(failed.map(({ id }) => id))) : Effect.void)
-
   const onceAll: SqlInbox<A>["onceAll"] = (handler) =>
     Effect.fnUntraced(function*(messages) {
       const ids = yield* Effect.forEach(messages, idOf)
@@ -190,16 +188,24 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
       yield* warnOfPulsarTransaction
       if (!isIdChecked && all.length > 0) yield* warnOfMessageId(ids[0], messages[0])
       const skipped = yield* withAdvice(warnOfWaits(subject, (waitsFor) => {
+        let afterFailure: Effect.Effect<void> = Effect.void
         const handleFresh = Effect.gen(function*() {
           yield* waitsFor(`the id ${ids[0]}${ids.length > 1 ? " and others" : ""}; ${heldId}`)
-          const fresh = yield* record(ids)
+          const { fresh, transactionId } = yield* record(ids)
           yield* waitsFor(undefined)
           const { first = [], later = [] } = Object.groupBy(all, ({ id }) => fresh.delete(id) ? "first" : "later")
           for (const { id, message } of first) payloads.remember(id, message.payload)
+          const isForeign = (yield* foreignCondition) !== undefined
           if (first.length > 0) {
-            yield* Effect.tapError(handler(first.map(({ message }) => message)), () => forgetIfForeign(first))
+            yield* Effect.tapCause(Effect.suspend(() => handler(first.map(({ message }) => message))), () => {
+              const failed = first.map(({ id }) => id)
+              afterFailure = earlyEnd.repair(transactionId, remove(failed))
+              // The owner of a foreign transaction may catch the handler's error, and commit.
+              return isForeign ? Effect.ignore(forget(failed)) : Effect.void
+            })
           }
           yield* waitsFor("its commit; a synchronous standby may be down")
+          if (first.length > 0 && !isForeign) yield* earlyEnd.check(transactionId)
           // These will be redelivered although their handler has succeeded, and must not be skipped then.
           const declined = first.filter(({ message }) => message.isDeclined)
           if (declined.length > 0) yield* forget(declined.map(({ id }) => id))
@@ -207,7 +213,7 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
         })
         return Effect.andThen(
           waitsFor("a connection; the pool may be too small, or the database mute"),
-          inTransaction(sql)(handleFresh)
+          Effect.tapCause(inTransaction(sql)(handleFresh), () => afterFailure)
         )
       }))
       duplicates += skipped.length

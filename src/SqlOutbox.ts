@@ -5,18 +5,20 @@
  * consumer an `SqlInbox`. Import this module as `effect-pulsar/SqlOutbox`; the index doesn't load it.
  */
 import * as Arr from "effect/Array"
+import * as Cause from "effect/Cause"
 import type * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
 import * as Option from "effect/Option"
 import type { SqlClient } from "effect/sql/SqlClient"
-import type { SqlError } from "effect/sql/SqlError"
+import { isSqlError, type SqlError } from "effect/sql/SqlError"
 import { randomUUID } from "node:crypto"
+import type { Unsent } from "./Codec.ts"
 import * as O from "./options/rules.ts"
 import * as Producer from "./Producer.ts"
 import type { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
-import { createTable, idProperty, openTable, tableRule } from "./Sql/table.ts"
+import { createTable, idProperty, openTable, reasonOf, sqlStateOf, tableRule } from "./Sql/table.ts"
 import { poolerAdvice, warnOfWaits } from "./Sql/warnings.ts"
 import { type Backlog, backlog, monitor, type MonitorOptions } from "./SqlOutbox/backlog.ts"
 import { relay, type RelayOptions } from "./SqlOutbox/relay.ts"
@@ -108,6 +110,24 @@ export interface SqlOutbox<A> {
 /** The most rows in one INSERT. A statement may have 32,767 parameters, and each row needs 5. */
 const rowsPerInsert = 1000
 
+/** How far a call of `sendAll` has come. */
+interface Progress {
+  readonly payloads: Array<Uint8Array | null>
+  insertsBegun: number
+}
+
+/** Describes a failed call to the codec. After a driver's time-out, for example, the rows may still be inserted and committed. */
+const unsentOf = (cause: Cause.Cause<unknown>, { insertsBegun }: Progress, topic: string): Unsent => {
+  const error = Cause.squash(cause)
+  const isRefused = sqlStateOf(error) !== undefined || (isSqlError(error) && error.reason._tag === "AuthorizationError")
+  const isCertain = insertsBegun === 0 || (insertsBegun === 1 && isRefused)
+  if (Cause.hasInterruptsOnly(cause)) return { error: undefined, isCertain }
+  return {
+    error: PulsarError.isPulsarError(error) ? error : PulsarError.notAllowed("send", reasonOf(cause), topic),
+    isCertain
+  }
+}
+
 const table = O.withDefault(tableRule, "pulsar_outbox")
 const rules = O.struct<Options<unknown>>()({ topic: O.topic, table, messageProperties: O.parsedElsewhere<unknown>() })
 const tableRules = O.struct<Pick<Options<unknown>, "table">>()({ table })
@@ -147,7 +167,7 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
   options: Options<A, Read>
 ): Effect.fn.Return<SqlOutbox<A>, PulsarError.PulsarError | SqlError, SqlClient> {
   const { table } = yield* O.check(rules, options, { operation: "SqlOutbox", topic: options?.topic?.name })
-  const { encodeAll, topic } = yield* Producer.makeEncoder({
+  const { encodeKeeping, reportUnsent, topic } = yield* Producer.makeEncoder({
     topic: options.topic,
     messageProperties: options.messageProperties
   })
@@ -163,40 +183,66 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
   const subject = `${topic}: the outbox`
   const withAdvice = poolerAdvice(subject)
 
-  const sendAll: SqlOutbox<A>["sendAll"] = Effect.fnUntraced(function*(values, sendOptions) {
-    if (Option.isNone(yield* Effect.serviceOption(sql.transactionService))) {
-      const message = "the outbox needs an SQL transaction; call send inside withTransaction of the same SqlClient"
-      return yield* PulsarError.notAllowed("send", message, topic)
-    }
-    const messages = yield* encodeAll(values, sendOptions)
-    if (messages.some(({ options }) => options.sequenceId !== undefined)) {
-      const message = "the outbox takes no sequenceId, because deduplication would drop later commits; leave it out"
-      return yield* PulsarError.invalidConfig("send", message, topic)
-    }
-    // Call `afterCommit` before the insert. It dies if this fiber has outlived its SQL transaction, and no row must be written
-    // then.
-    yield* sql.afterCommit(wakeRelays(rows))
-    const ids = messages.map(() => randomUUID())
-    const stored = messages.map(({ options, ...message }, index) =>
-      rowOf({ ...message, options: { ...options, properties: { ...options.properties, [idProperty]: ids[index] } } })
+  const home = yield* rows.location
+  let hasWarnedOfLocation = false
+  const warnOfLocation = (other: unknown) => {
+    if (other === undefined || hasWarnedOfLocation) return Effect.void
+    hasWarnedOfLocation = true
+    return logWarning(
+      "outbox_other_table",
+      topic,
+      `${subject} has written to ${table} in ${other}, and its relay reads only the table in ${home}. Unless another relay ` +
+        `serves that table, give the option table as "schema.name", and use a transaction in the outbox's database`
     )
-    for (const [index, row] of stored.entries()) {
-      const problem = metadataProblem(row)
-      if (problem === undefined) continue
-      yield* logWarning(
-        "outbox_row_too_large",
-        topic,
-        `${topic}: the message ${ids[index]} may hold up the outbox, because ${problem}`
+  }
+
+  const store = Effect.fnUntraced(
+    function*(progress: Progress, ...[values, sendOptions]: Parameters<SqlOutbox<A>["sendAll"]>) {
+      if (Option.isNone(yield* Effect.serviceOption(sql.transactionService))) {
+        const message = "the outbox needs an SQL transaction; call send inside withTransaction of the same SqlClient"
+        return yield* PulsarError.notAllowed("send", message, topic)
+      }
+      const messages = yield* encodeKeeping(progress.payloads, values, sendOptions)
+      if (messages.some(({ options }) => options.sequenceId !== undefined)) {
+        const message = "the outbox takes no sequenceId, because deduplication would drop later commits; leave it out"
+        return yield* PulsarError.invalidConfig("send", message, topic)
+      }
+      // Call `afterCommit` before the insert. It dies if this fiber has outlived its SQL transaction, and no row must be written
+      // then.
+      yield* sql.afterCommit(wakeRelays(rows))
+      const ids = messages.map(() => randomUUID())
+      const stored = messages.map(({ options, ...message }, index) =>
+        rowOf({ ...message, options: { ...options, properties: { ...options.properties, [idProperty]: ids[index] } } })
       )
+      for (const [index, row] of stored.entries()) {
+        const problem = metadataProblem(row)
+        if (problem === undefined) continue
+        yield* logWarning(
+          "outbox_row_too_large",
+          topic,
+          `${topic}: the message ${ids[index]} may hold up the outbox, because ${problem}`
+        )
+      }
+      yield* withAdvice(warnOfWaits(subject, (waitsFor) =>
+        Effect.forEach(
+          Arr.chunksOf(stored, rowsPerInsert),
+          Effect.fnUntraced(function*(some) {
+            yield* waitsFor(`an insert into ${table}, which may be locked`)
+            progress.insertsBegun++
+            yield* warnOfLocation(yield* rows.insert(some, home))
+          }),
+          { discard: true }
+        )))
+      return ids
     }
-    yield* withAdvice(warnOfWaits(subject, (waitsFor) =>
-      Effect.forEach(
-        Arr.chunksOf(stored, rowsPerInsert),
-        (some) => Effect.andThen(waitsFor(`an insert into ${table}, which may be locked`), rows.insert(some)),
-        { discard: true }
-      )))
-    return ids
-  })
+  )
+
+  const sendAll: SqlOutbox<A>["sendAll"] = (values, sendOptions) =>
+    Effect.suspend(() => {
+      const progress: Progress = { payloads: [], insertsBegun: 0 }
+      return Effect.onError(store(progress, values, sendOptions), (cause) =>
+        reportUnsent(progress.payloads, unsentOf(cause, progress, topic)))
+    })
 
   return {
     topic,

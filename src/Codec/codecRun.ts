@@ -10,7 +10,7 @@ import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Stream from "effect/Stream"
-import type { ByteSource, Codec, DecodeContext } from "../Codec.ts"
+import type { ByteSource, Codec, DecodeContext, Unsent } from "../Codec.ts"
 import { immediateExit } from "../internal/effectInternals.ts"
 import { unwrapUnknown } from "../internal/unwrapUnknown.ts"
 import { codecEffect } from "../internal/userResult.ts"
@@ -152,23 +152,40 @@ const isRefused = ({ reason }: PulsarError.PulsarError, count: number): boolean 
   }
 }
 
-/** Runs a send, and calls the codec's `onUnsent` for payloads that may not have been sent. */
-export const watcher = <A>(codec: Codec<unknown, A>, made: Services) => {
-  const { onUnsent } = codec
+/** Calls the codec's `onUnsent` for each payload. */
+export const unsentReporter =
+  <A>({ onUnsent }: Codec<unknown, A>, made: Services) =>
+  (kept: ReadonlyArray<Uint8Array | null>, unsent: Unsent): Effect.Effect<void> =>
+    onUnsent === undefined ? Effect.void : Effect.forEach(
+      kept.filter((bytes) => bytes !== null),
+      (bytes) => around(Effect.suspend(() => codecEffect(onUnsent(bytes, unsent))), made),
+      { discard: true }
+    )
+
+/**
+ * Runs a send, and calls the codec's `onUnsent` for payloads that may not have been sent. After a successful send,
+ * `unlessCommitted` gets that call, for the send's transaction.
+ */
+export const watcher = <A>(
+  codec: Codec<unknown, A>,
+  made: Services,
+  unlessCommitted?: (report: (unsent: Unsent) => Effect.Effect<void>) => Effect.Effect<void>
+) => {
+  const report = unsentReporter(codec, made)
+  const afterSuccess = (watched: ReadonlyArray<Uint8Array | null>) =>
+    watched.length > 0 && unlessCommitted ? unlessCommitted((unsent) => report(watched, unsent)) : Effect.void
   return <B, E, R>(
     send: (kept: Array<Uint8Array | null> | undefined) => Effect.Effect<B, E, R>
   ): Effect.Effect<B, E, R> => {
-    if (onUnsent === undefined) return send(undefined)
+    if (codec.onUnsent === undefined) return send(undefined)
     const kept: Array<Uint8Array | null> = []
-    return Effect.onError(send(kept), (cause) => {
-      const found = Cause.findErrorOption(cause)
+    return Effect.onExit(send(kept), (exit) => {
+      if (Exit.isSuccess(exit)) {
+        return afterSuccess(kept.filter((bytes) => bytes && codec.needsOnUnsent?.(bytes) !== false))
+      }
+      const found = Cause.findErrorOption(exit.cause)
       const error = found._tag === "Some" && PulsarError.isPulsarError(found.value) ? found.value : undefined
-      const isCertain = error !== undefined && isRefused(error, kept.length)
-      return Effect.forEach(
-        kept.filter((bytes) => bytes !== null),
-        (bytes) => around(Effect.suspend(() => codecEffect(onUnsent(bytes, { error, isCertain }))), made),
-        { discard: true }
-      )
+      return report(kept, { error, isCertain: error !== undefined && isRefused(error, kept.length) })
     })
   }
 }

@@ -51,10 +51,12 @@ export interface Codec<A, I = A> {
    */
   readonly canDecode: (contentType: any) => boolean
   /**
-   * Called by the producer when a payload from `encode` was not sent, or may not have been. A codec that stores data
-   * outside the message can clean up here.
+   * Called when a payload from `encode` was not sent, or may not have been, also because its Pulsar transaction has not committed.
+   * A codec that stores data outside the message can clean up here.
    */
   readonly onUnsent?: ((bytes: Uint8Array, unsent: Unsent) => Effect.Effect<void>) | undefined
+  /** @internal False if `onUnsent` does nothing for a payload, so that a transaction needn't keep it in memory. */
+  readonly needsOnUnsent?: ((bytes: Uint8Array) => boolean) | undefined
   /**
    * Transforms the source of `sendStream`, whose bytes are already encoded. It returns another stream, or reads the
    * stream and returns the whole payload. Default: the stream is sent unchanged.
@@ -92,7 +94,7 @@ export interface ByteSource<E = never, R = never> {
 export interface Unsent {
   /** The error of the send; undefined when it was interrupted. */
   readonly error: PulsarError | undefined
-  /** Whether it is certain that the broker did not store the message. It is `false` after a timeout, for example. */
+  /** Whether it is certain that no consumer gets the message. It is `false` after a timeout, for example. */
   readonly isCertain: boolean
 }
 

@@ -3,7 +3,7 @@
  */
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
-import type { Encoded } from "../Codec.ts"
+import type { Encoded, Unsent } from "../Codec.ts"
 import * as CodecRun from "../Codec/codecRun.ts"
 import { recordOf } from "../internal/properties.ts"
 import { evaluate, type MessageProperties, messagePropertiesRule } from "../options/messageProperties.ts"
@@ -41,6 +41,13 @@ export interface Encoder<A> {
     values: ReadonlyArray<A>,
     options?: SendOptions | ((value: A, index: number) => SendOptions)
   ) => Effect.Effect<ReadonlyArray<EncodedMessage>, PulsarError.PulsarError>
+  /** @internal Like `encodeAll`. It appends the codec's payloads to `kept`, and the caller reports them after a failure. */
+  readonly encodeKeeping: (
+    kept: Array<Uint8Array | null> | undefined,
+    ...args: Parameters<Encoder<A>["encodeAll"]>
+  ) => ReturnType<Encoder<A>["encodeAll"]>
+  /** @internal */
+  readonly reportUnsent: (kept: ReadonlyArray<Uint8Array | null>, unsent: Unsent) => Effect.Effect<void>
 }
 
 /**
@@ -85,6 +92,7 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
   const warnOfOptions = optionWarner(topic)
 
   const encodeOne = Effect.fnUntraced(function*(
+    kept: Array<Uint8Array | null> | undefined,
     value: A,
     options: SendOptions | undefined,
     common: Readonly<Record<string, string>>,
@@ -98,7 +106,7 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
     if (codecKey !== undefined && fields.partitionKey !== undefined) return yield* invalid(keyGivenTwice)
     const key = codecKey ?? options?.key ?? undefined
     const own = recordOf(options?.properties)
-    const payload = yield* encode(value, undefined)
+    const payload = yield* encode(value, codec.onUnsent && kept)
     return {
       // Copy the payload and the key, because the codec and the caller may reuse their buffers.
       payload: payload && new Uint8Array(payload),
@@ -116,16 +124,23 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
     }
   })
 
-  const encodeAll: Encoder<A>["encodeAll"] = Effect.fnUntraced(function*(values, options) {
+  const encodeKeeping: Encoder<A>["encodeKeeping"] = Effect.fnUntraced(function*(kept, values, options) {
     if (values.length === 0) return []
     const common = yield* Effect.mapError(evaluate(messageProperties, topic), fail)
     const span = yield* Effect.orElseSucceed(Effect.currentSpan, () => undefined)
     const trace = span && propertiesOf(span)
     return yield* Effect.forEach(
       values,
-      (value, index) => encodeOne(value, typeof options === "function" ? options(value, index) : options, common, trace)
+      (value, index) =>
+        encodeOne(kept, value, typeof options === "function" ? options(value, index) : options, common, trace)
     )
   })
 
-  return { topic, encodeAll }
+  const watched = CodecRun.watcher(codec, context)
+  return {
+    topic,
+    encodeAll: (values, options) => Effect.suspend(() => watched((kept) => encodeKeeping(kept, values, options))),
+    encodeKeeping,
+    reportUnsent: CodecRun.unsentReporter(codec, context)
+  }
 })

@@ -24,7 +24,7 @@ import * as O from "../options/rules.ts"
 import * as Compression from "../Protocol/compression.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
-import { CurrentTransaction, type OpenTransaction } from "../Transaction/openTransaction.ts"
+import { CurrentTransaction, type OpenTransaction, unlessCommitted } from "../Transaction/openTransaction.ts"
 import { type AddedProperties, addProperties, withAddedProperties } from "./addedProperties.ts"
 import { ByteStreamSource, exactly, whileReading } from "./byteStream.ts"
 import {
@@ -126,7 +126,7 @@ export const makeSender = Effect.fnUntraced(
         ? encode
         : (value, kept) => ownBytes(encode(value, kept), value)
     const encodeStream = CodecRun.streamEncoder(codec, context, fail)
-    const watched = CodecRun.watcher(codec, context)
+    const watched = CodecRun.watcher(codec, context, unlessCommitted)
 
     const encodeKey = CodecRun.keyEncoder(codec, context)
     const { autoProduce } = codec

@@ -16,6 +16,16 @@ import { SqlError, StatementTimeoutError } from "effect/sql/SqlError"
 export const defaultLimit = Duration.minutes(1)
 const rollbackLimit = Duration.seconds(5)
 
+/** The statements that end a transaction. The connections of the promise API know them by these texts. */
+export const endings = { commit: "COMMIT", rollback: "ROLLBACK" }
+
+/** Whether a statement belongs to a poll, and not to a call of the application. */
+export const IsPoll = Context.Reference<boolean>("effect-pulsar/Sql/IsPoll", { defaultValue: () => false })
+
+/** Traces no polls, because their spans would drown the application's own. */
+export const withoutSpans = <A, E, R>(poll: Effect.Effect<A, E, R>) =>
+  Effect.provideService(Effect.withTracerEnabled(poll, false), IsPoll, true)
+
 export const maxPauseMillis = 10_000
 
 /** The milliseconds to wait after a failure that follows this many others. */
@@ -59,8 +69,8 @@ export const ownTransaction = (sql: SqlClient) => <A, E, R>(work: Effect.Effect<
     const run = (statement: string) => connection.executeUnprepared(statement, [], undefined)
     return run("BEGIN ISOLATION LEVEL READ COMMITTED").pipe(
       Effect.andThen(Effect.provideService(work, sql.transactionService, [connection, 0])),
-      Effect.tap(run("COMMIT")),
-      Effect.onError(() => Effect.ignore(Effect.timeout(Effect.interruptible(run("ROLLBACK")), rollbackLimit)))
+      Effect.tap(run(endings.commit)),
+      Effect.onError(() => Effect.ignore(Effect.timeout(Effect.interruptible(run(endings.rollback)), rollbackLimit)))
     )
   }))
 

@@ -2,6 +2,8 @@
  * Work in a transaction that another library has begun, and may end at any moment.
  *
  * A statement that came after its end would commit by itself. So each write names the transaction's id, and does nothing in another.
+ *
+ * The library may rename columns and parse their values. So results are read by position, and have only texts that no parser would change.
  */
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
@@ -26,14 +28,17 @@ export const notInTransaction = Effect.suspend(() =>
   refusal("there is no open SQL transaction; pass the transaction and not the pool, and await this call before it ends")
 )
 
+export const transactionIdStatement = "SELECT txid_current()::text AS id"
+
 /** The work begins at once, so that it reads its arguments before they change. Its writes wait for `turn`. */
 export const joinTransaction =
   (sql: SqlClient, connection: Connection, turn: Effect.Effect<unknown>) => <A, E, R>(work: Effect.Effect<A, E, R>) =>
     Effect.gen(function*() {
-      const asked = yield* Effect.forkChild(sql<{ id: string }>`SELECT txid_current()::text AS id`, {
-        startImmediately: true
-      })
-      const condition = Effect.map(Fiber.join(asked), ([{ id }]) => sql`txid_current_if_assigned() = ${id}::bigint`)
+      const asked = yield* Effect.forkChild(sql.unsafe(transactionIdStatement).values, { startImmediately: true })
+      const condition = Effect.map(
+        Fiber.join(asked),
+        ([[id]]) => sql`txid_current_if_assigned() = ${String(id)}::bigint`
+      )
       return yield* Effect.provideService(work, Condition, Effect.andThen(turn, condition))
     }).pipe(Effect.provideService(sql.transactionService, [connection, 0]))
 

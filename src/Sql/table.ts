@@ -88,6 +88,12 @@ export const notDeleted = (deleted: number, wanted: number) =>
     `the database deleted ${deleted} of ${wanted} rows; look for row security without a DELETE policy, or a trigger`
   )
 
+/** PostgreSQL's error code, if the failure is the server's answer. Node's errors have a `code` too, but no `severity`. */
+export const sqlStateOf = (error: unknown): string | undefined => {
+  const { code, severity } = Object(isSqlError(error) ? error.reason.cause : undefined)
+  return severity === undefined ? undefined : code
+}
+
 /** The text of a database failure for the log. The driver's own message is generic, and PostgreSQL's is in its cause. */
 export const reasonOf = (cause: Cause.Cause<unknown>): string => {
   const error = Cause.squash(cause)

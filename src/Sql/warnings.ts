@@ -4,9 +4,8 @@
 import * as Cause from "effect/Cause"
 import type * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
-import * as Predicate from "effect/Predicate"
-import { isSqlError } from "effect/sql/SqlError"
 import { logWarning } from "../Warnings/log.ts"
+import { sqlStateOf } from "./table.ts"
 
 const patienceSeconds = 5
 
@@ -34,10 +33,7 @@ export const warnOfWaits = <A, E, R>(subject: string, work: (waitsFor: WaitsFor)
   })
 
 /** Whether the server lacks a statement that the driver has prepared, as behind a pooler in transaction mode. */
-const lacksStatement = (cause: Cause.Cause<unknown>): boolean => {
-  const error = Cause.squash(cause)
-  return isSqlError(error) && Predicate.hasProperty(error.reason.cause, "code") && error.reason.cause.code === "26000"
-}
+const lacksStatement = (cause: Cause.Cause<unknown>): boolean => sqlStateOf(Cause.squash(cause)) === "26000"
 
 /** Makes a wrapper that names the remedy at the first such failure. */
 export const poolerAdvice = (subject: string) => {

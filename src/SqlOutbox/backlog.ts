@@ -6,7 +6,7 @@ import * as Effect from "effect/Effect"
 import { metered } from "../internal/meter.ts"
 import { gauge } from "../internal/metricNames.ts"
 import * as O from "../options/rules.ts"
-import { defaultLimit, outsideTransaction, within } from "../Sql/backgroundQuery.ts"
+import { defaultLimit, outsideTransaction, within, withoutSpans } from "../Sql/backgroundQuery.ts"
 import { reasonOf } from "../Sql/table.ts"
 import { logWarning } from "../Warnings/log.ts"
 import type { Rows } from "./rows.ts"
@@ -97,7 +97,7 @@ export const showBacklog = Effect.fnUntraced(
     ))
   },
   Effect.scoped,
-  Effect.withTracerEnabled(false)
+  withoutSpans
 )
 
 export const monitor = (rows: Rows, given: MonitorOptions | undefined) =>

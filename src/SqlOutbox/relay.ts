@@ -16,7 +16,7 @@ import type * as Codec from "../Codec.ts"
 import * as O from "../options/rules.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
-import { outsideTransaction, ownTransaction, pauseAfter, within } from "../Sql/backgroundQuery.ts"
+import { outsideTransaction, ownTransaction, pauseAfter, within, withoutSpans } from "../Sql/backgroundQuery.ts"
 import { reasonOf } from "../Sql/table.ts"
 import * as Transaction from "../Transaction.ts"
 import { logWarning } from "../Warnings/log.ts"
@@ -134,8 +134,6 @@ export const relay = <A>(rows: Rows, codec: Codec.Codec<any, A>, given: RelayOpt
     }
     const self = yield* register(rows)
     if (options.wakeOn !== undefined) yield* Effect.forkScoped(wakeOn(topic, options.wakeOn, self.wake))
-    // Trace no polls of the outbox table, because their spans would drown the application's own.
-    const withoutSpans = Effect.withTracerEnabled(false)
     const withCallersSpans = Effect.withTracerEnabled(yield* References.TracerEnabled)
     const countInterval = Duration.times(options.pollInterval, pollsPerCount)
     // Ignore a failed count, because the rounds already report a failing database.

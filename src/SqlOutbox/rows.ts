@@ -95,6 +95,11 @@ export const makeRows = (sql: SqlClient, table: string, topic: string) => {
         : Effect.succeed(visible === "some")
   )
 
+  /** Where the table's name leads on the current connection, as `database.schema`. */
+  const location = sql`(
+    SELECT current_database() || '.' || relnamespace::regnamespace::text FROM pg_class WHERE oid = ${oid}
+  )`
+
   const isReadOnly = sql`current_setting('transaction_read_only')::boolean AS readonly`
   const refuseReadOnly = (who: string) =>
     refusal(`the database is read-only, so no row can be deleted; connect ${who} to the primary`)
@@ -108,16 +113,18 @@ export const makeRows = (sql: SqlClient, table: string, topic: string) => {
     /** The latest count of a relay or a monitor of this outbox. */
     lastCount: undefined as Count | undefined,
 
-    insert: Effect.fnUntraced(function*(rows: Arr.NonEmptyReadonlyArray<Row>) {
+    location: Effect.map(sql`SELECT ${location}`.valuesUnprepared, ([[it]]) => String(it)),
+
+    /** Gives the location of the table that has got the rows, if that is not `home`. */
+    insert: Effect.fnUntraced(function*(rows: Arr.NonEmptyReadonlyArray<Row>, home: string) {
       const isOpen = yield* foreignCondition
-      if (isOpen === undefined) {
-        return yield* sql`INSERT INTO ${from} ${sql.insert(Arr.map(rows, (row) => ({ topic, ...row })))}`
-      }
-      const values = rows.map((it) => sql`(${it.format}::smallint, ${it.options}, ${it.schema}, ${it.payload}::bytea)`)
+      const valuesOf = (it: Row) => sql`(${it.format}::smallint, ${it.options}, ${it.schema}, ${it.payload}::bytea)`
+      const source = isOpen === undefined ? sql.insert(Arr.map(rows, (row) => ({ topic, ...row }))) : sql`
+        (topic, format, options, schema, payload)
+        SELECT ${topic}::text, * FROM (VALUES ${sql.csv(rows.map(valuesOf))}) AS sent WHERE ${isOpen}`
       const inserted = yield* sql`
-        INSERT INTO ${from} (topic, format, options, schema, payload)
-        SELECT ${topic}::text, * FROM (VALUES ${sql.csv(values)}) AS sent WHERE ${isOpen} RETURNING 1`
-      return inserted.length > 0 ? inserted : yield* notInTransaction
+        INSERT INTO ${from} ${source} RETURNING nullif(${location}, ${home}::text) AS location`.values
+      return isOpen !== undefined && inserted.length === 0 ? yield* notInTransaction : inserted[0]?.[0] ?? undefined
     }),
 
     /**

@@ -13,6 +13,7 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import { clientClosed, type Closable } from "../Client/transactions/coordinators.ts"
+import type { Unsent } from "../Codec.ts"
 import { Completion } from "../internal/completion.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
@@ -59,6 +60,12 @@ export const CurrentTransaction = Context.Reference<OpenTransaction | undefined>
   defaultValue: () => undefined
 })
 
+type UnsentReport = (unsent: Unsent) => Effect.Effect<void>
+
+/** Registers a report for the case that the current transaction, if there is one, doesn't commit. */
+export const unlessCommitted = (report: UnsentReport): Effect.Effect<void> =>
+  Effect.map(CurrentTransaction, (transaction) => void transaction?.unsentReports.push(report))
+
 export class OpenTransaction implements Closable {
   readonly id: TransactionId
   readonly name: string
@@ -68,6 +75,7 @@ export class OpenTransaction implements Closable {
   readonly sends = new Map<object, SendParticipant>()
   readonly acks = new Map<object, AckParticipant>()
   readonly afterCommit: Array<Effect.Effect<unknown>> = []
+  readonly unsentReports: Array<UnsentReport> = []
   /** Fails when the client leaves the transaction's cluster. */
   readonly abandoned = new Completion<never, Failure>()
   private readonly client: object
@@ -231,6 +239,20 @@ export class OpenTransaction implements Closable {
       Effect.sync(() => this.end("aborted"))
     )
   })
+
+  /** Tells the codecs of the successful sends that the transaction has aborted, or that its outcome is unknown. */
+  reportUnsent(): Effect.Effect<void> {
+    if (this.unsentReports.length === 0) return Effect.void
+    const isCertain = this.state === "Aborting"
+    const error = PulsarError.alreadyClosed(
+      "send",
+      `transaction ${this.name} ${isCertain ? "has" : "may have"} aborted`
+    )
+    return Effect.forEach(this.unsentReports, (report) => report({ error, isCertain }), {
+      concurrency: 16,
+      discard: true
+    })
+  }
 
   /** Ends the transaction because the client is closing. */
   readonly close: Effect.Effect<void> = Effect.suspend(() => {

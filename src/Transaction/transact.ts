@@ -122,7 +122,7 @@ const run = Effect.fnUntraced(function*<A, E, R>(
       )
     }
   }
-  return yield* exit
+  return yield* Effect.onError(exit, () => transaction.reportUnsent())
 })
 
 export const transact = <A, E, R>(

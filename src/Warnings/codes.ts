@@ -127,6 +127,8 @@ export const codes = [
   "outbox_row_security",
   "outbox_not_counted",
   "outbox_time_units",
+  "outbox_other_table",
+  "inbox_committed_early",
   "inbox_id_reused",
   "inbox_uses_message_id",
   "inbox_in_transaction",

@@ -531,6 +531,35 @@ besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
     assert.deepStrictEqual(log.lines, [])
   })
 
+  test("a handler that ends the inbox's transaction loses no work", function*(sql) {
+    const [inbox, log] = [yield* SqlInbox.make({ name: "a" }), logs()]
+    const handle = (statement: string, end: Effect.Effect<void, string>) =>
+      inbox.once(() => Effect.andThen(sql.unsafe(statement), end))(withId("1"))
+    assert.include(String(yield* Effect.flip(handle("ROLLBACK", Effect.void))), "has rolled back")
+    for (const end of [Effect.fail("no credit"), Effect.die("a bug")]) {
+      assert.isTrue(Exit.isFailure(yield* Effect.exit(handle("COMMIT", end))))
+      assert.strictEqual(yield* count("pulsar_inbox"), 0)
+    }
+    yield* log.within(handle("COMMIT", Effect.void))
+    assert.strictEqual(yield* count("pulsar_inbox"), 1)
+    assert.include(log.lines.join(), "has committed the inbox's transaction")
+  })
+
+  test("an outbox warns of another search_path, and tells its codec of a refused insert", function*(sql) {
+    const [told, log] = [[] as Array<boolean>, logs()]
+    const codec: Codec.Codec<string> = {
+      ...Codec.string,
+      onUnsent: (_, { isCertain }) => Effect.sync(() => told.push(isCertain))
+    }
+    const outbox = yield* SqlOutbox.make({ topic: Topic.make("a", { codec }) })
+    const send = sql.withTransaction(Effect.andThen(sql`SET LOCAL search_path = tenant`, outbox.send("a")))
+    yield* Effect.andThen(sql`CREATE SCHEMA tenant`, Effect.flip(send))
+    yield* sql.unsafe(SqlOutbox.createTableSql({ table: "tenant.pulsar_outbox" }))
+    yield* log.within(send)
+    assert.deepStrictEqual(told, [true])
+    assert.match(log.lines.join(), /\.tenant, and its relay reads only the table in \w+\.public/)
+  })
+
   test("examples/outbox.ts runs", function*(_, url) {
     const root = join(import.meta.dirname, "../..")
     const env = { ...process.env, DATABASE_URL: url, PULSAR_URL: broker.serviceUrl }

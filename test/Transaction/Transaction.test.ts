@@ -5,7 +5,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Deferred, Effect, Exit, Fiber, Metric, Redacted, Scope } from "effect"
 import { TestClock } from "effect/testing"
 import { assignTopic } from "../../src/Client/transactions/coordinatorSession.ts"
-import { Auth, Consumer, Producer, PulsarClient, Transaction } from "../../src/index.ts"
+import { Auth, Codec, Consumer, Producer, PulsarClient, Topic, Transaction } from "../../src/index.ts"
 import { CommandType } from "../../src/Protocol/frame.ts"
 import * as Uint64 from "../../src/Protocol/uint64.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
@@ -272,6 +272,19 @@ describe("ending a transaction", () => {
     assert.strictEqual(callbacks, 0)
     assert.strictEqual(yield* outcomeOf(committed(move(message))), "conflict")
     assert.deepStrictEqual(yield* contentOf(output), ["b", "a"])
+  }, { client: { operationTimeout: "5 seconds" } })
+
+  test("a codec learns of an abort as certain, and of an unanswered commit as uncertain", function*(broker) {
+    const told: Array<boolean> = []
+    const codec: Codec.Codec<string> = {
+      ...Codec.string,
+      onUnsent: (_, { isCertain }) => Effect.sync(() => told.push(isCertain))
+    }
+    const producer = yield* Producer.make({ topic: Topic.make("told", { codec }), batching: false })
+    yield* aborted(producer.send("a"))
+    broker.on("END_TXN", "always", TestBroker.mute)
+    yield* inTime(Effect.flip(Transaction.withTransaction(producer.send("b"), { timeout: "5 seconds" })))
+    assert.deepStrictEqual(told, [true, false])
   }, { client: { operationTimeout: "5 seconds" } })
 
   test("an interruption aborts the work, but waits for a commit in flight", function*(broker) {

@@ -4,17 +4,25 @@
 import * as api from "@opentelemetry/api"
 import { drizzle } from "drizzle-orm/node-postgres"
 import { Effect } from "effect"
-import { CamelCasePlugin, Kysely, PostgresDialect, sql } from "kysely"
-import { Pool } from "pg"
+import { CamelCasePlugin, Kysely, ParseJSONResultsPlugin, PostgresDialect, sql } from "kysely"
+import { Pool, type PoolConfig } from "pg"
 import { assert, describe, expect, it, onTestFinished, vi } from "vitest"
-import { Client, type ClientOptions, Codec, createTableSql, type SqlTransaction, Topic } from "../../src/promises.ts"
+import {
+  Client,
+  type ClientOptions,
+  Codec,
+  createTableSql,
+  type Queryable,
+  type SqlTransaction,
+  Topic
+} from "../../src/promises.ts"
 import * as SqlInbox from "../../src/SqlInbox.ts"
 import * as SqlOutbox from "../../src/SqlOutbox.ts"
 import { textTopic } from "../conformance/support.ts"
 import { besidePostgres, withId } from "../Sql/suite.ts"
 import { database, newDatabase, pulsar } from "../Sql/support.ts"
-import { activeHeaders, headersOf, inRequest, startSdk } from "./openTelemetry.ts"
-import { gate, rejects } from "./support.ts"
+import { activeHeaders, headersOf, inRequest, inSpan, startSdk } from "./openTelemetry.ts"
+import { claimsInMemory, gate, rejects } from "./support.ts"
 
 type Work = (transaction: SqlTransaction, run: (statement: string) => Promise<unknown>) => Promise<unknown>
 
@@ -40,7 +48,10 @@ const libraries: Record<
     }
   }),
   Kysely: (pool) => {
-    const db = new Kysely({ dialect: new PostgresDialect({ pool }), plugins: [new CamelCasePlugin()] })
+    const db = new Kysely({
+      dialect: new PostgresDialect({ pool }),
+      plugins: [new CamelCasePlugin(), new ParseJSONResultsPlugin()]
+    })
     return {
       outside: db,
       transact: (work) => db.transaction().execute((trx) => work(trx, (it) => sql.raw(it).execute(trx)))
@@ -56,17 +67,25 @@ const write = "INSERT INTO effects DEFAULT VALUES"
 const fail = () => Promise.reject(new Error("no credit"))
 const context = { attempt: 1, signal: new AbortController().signal }
 
+/** Type parsers that change every type, and any text that is JSON or has spaces around it. */
+const types = {
+  getTypeParser: (oid: number) => (text: string) =>
+    oid !== 25 ? { text } : /^(\[|\d+$)/.test(text) ? JSON.parse(text) : text.trim()
+}
+
 besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
-  const setUp = async (options: Partial<ClientOptions> = {}) => {
+  const setUp = async (options: Partial<ClientOptions> = {}, config?: PoolConfig) => {
     const url = await Effect.runPromise(newDatabase(postgres().url))
-    const pool = new Pool({ connectionString: url }).on("error", () => {})
-    const client = new Client({ serviceUrl: broker.serviceUrl, logLevel: "silent", ...options })
+    const pool = new Pool({ connectionString: url, ...config }).on("error", () => {})
+    const codes: Array<unknown> = []
+    const client = new Client({ serviceUrl: broker.serviceUrl, logger: ({ code }) => codes.push(code), ...options })
     // The pool ends only if it has got all its connections back.
     onTestFinished(() => client.close().then(() => pool.end()))
     await pool.query("CREATE TABLE effects ()")
     const topic = textTopic()
     return {
       client,
+      codes,
       pool,
       topic,
       url,
@@ -86,6 +105,17 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
       await transact((tx) => outbox.sendAll(tx, values, { key: "k" }))
       void outbox.relay()
       for (const value of values) assert.strictEqual((await consumer.receive()).value, value)
+    })
+
+    it.each([{}, { types }])("plugins and type parsers make no new id a duplicate: %j", async (config) => {
+      const { inbox, pool } = await setUp({}, config)
+      const [ids, handled] = [["[7,1]", "7", " 订单 ", "{}"], [] as Array<string>]
+      for (const some of [ids.slice(0, 2), ids]) {
+        await libraries[name](pool).transact((tx) =>
+          inbox.joinAll(tx, some.map(withId), (fresh) => handled.push(...fresh.map(({ value }) => value)))
+        )
+      }
+      assert.deepStrictEqual(handled, ids)
     })
 
     it("the pool is refused, and nothing is written", async () => {
@@ -126,6 +156,119 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
       )
       assert.strictEqual(await count("effects"), 1)
     })
+  })
+
+  it.each(["hex", "escape"])("the relay ignores type parsers, with bytea_output %s", async (form) => {
+    const { outbox, pool, subscribe } = await setUp({}, { types, options: `-c bytea_output=${form}` })
+    const [consumer, value] = [await subscribe(), "\\x \\101 \0 订单"]
+    await libraries.pg(pool).transact((tx) => outbox.send(tx, value))
+    expect(await outbox.backlog()).toMatchObject({ rows: 1 })
+    void outbox.relay()
+    assert.strictEqual((await consumer.receive()).value, value)
+  })
+
+  it("an id that the inbox has not inserted is an error, and so is an adapter without rows", async () => {
+    const { inbox, outbox, pool } = await setUp()
+    await pool.query(`
+      CREATE FUNCTION shout() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.id = upper(NEW.id); RETURN NEW; END';
+      CREATE TRIGGER shout BEFORE INSERT ON pulsar_inbox FOR EACH ROW EXECUTE FUNCTION shout()`)
+    await expect(inbox.once(fail)(withId("a"), context)).rejects.toThrow("didn't insert")
+    const bare = { query: async (text: string): Promise<any> => (await pool.query(text)).rows }
+    await rejects(outbox.send(bare, "a"), "InvalidConfigError", /must give \{ rows \}/)
+  })
+
+  it("a handler's own COMMIT doesn't make its redelivery a duplicate", async () => {
+    const { codes, count, inbox, pool } = await setUp()
+    const script = `-- note\nBEGIN; ${write}; COMMIT`
+    await expect(inbox.once((_, { db }) => db.query(script).then(fail))(withId("1"), context)).rejects.toThrow(
+      "use inbox.join"
+    )
+    assert.strictEqual(await count("effects"), 0)
+    await expect(libraries.pg(pool).transact((tx, run) => inbox.join(tx, withId("1"), () => run(script).then(fail))))
+      .rejects.toThrow("no credit")
+    assert.strictEqual(await count("pulsar_inbox"), 0)
+    assert.include(codes, "inbox_committed_early")
+  })
+
+  it("a send into another schema's table stays, and warns once", async () => {
+    const { codes, count, outbox, pool } = await setUp()
+    await pool.query(`CREATE SCHEMA tenant; ${await createTableSql("outbox", { table: "tenant.pulsar_outbox" })}`)
+    for (const [path, warnings] of [["public, tenant", 0], ["tenant", 1], ["tenant", 1]] as const) {
+      await libraries.pg(pool).transact((tx, run) =>
+        run(`SET LOCAL search_path = ${path}`).then(() => outbox.send(tx, "a"))
+      )
+      assert.lengthOf(codes.filter((code) => code === "outbox_other_table"), warnings)
+    }
+    assert.strictEqual(await count("tenant.pulsar_outbox"), 2)
+  })
+
+  it("a failed send removes its claim check's object, unless its row may commit", async () => {
+    const { client, codes, count, pool } = await setUp()
+    const [{ objects, topic }, { transact }] = [claimsInMemory(), libraries.pg(pool)]
+    const outbox = await client.createOutbox({ pool, topic })
+    const failures: ReadonlyArray<Work> = [
+      () => outbox.send(pool, "a"),
+      (tx) => outbox.send(tx, "a", { sequenceId: 1 } as never),
+      (tx) => outbox.sendAll(tx, ["a", "b"], (_, index) => ({ eventTime: index === 0 ? 1 : NaN })),
+      (tx, run) => run("SELECT 1 / 0").catch(() => outbox.send(tx, "a"))
+    ]
+    for (const work of failures) {
+      await expect(transact(work)).rejects.toThrow(/transaction|sequenceId|eventTime/)
+      assert.strictEqual(objects.size, 0)
+    }
+    await transact((tx) => {
+      const query: Queryable["query"] = (text, values) =>
+        (tx as Queryable).query(text, values).then((result) => result.command === "INSERT" ? fail() : result)
+      return expect(outbox.send({ query }, "a")).rejects.toThrow("no credit")
+    })
+    assert.deepStrictEqual([objects.size, await count("pulsar_outbox")], [1, 1])
+    assert.include(codes, "claim_not_sent")
+  })
+
+  it("overlapping calls give a client of pg one statement at a time, and never join its next transaction", async () => {
+    const { client, count, inbox, outbox, pool } = await setUp()
+    const [other, db] = [await client.createOutbox({ pool, topic: textTopic() }), await pool.connect()]
+    onTestFinished(() => db.release())
+    const query = db.query.bind(db) as (...args: Array<unknown>) => Promise<unknown>
+    let [running, most] = [0, 0]
+    Object.assign(db, {
+      query: (...args: Array<unknown>) => {
+        most = Math.max(most, ++running)
+        return query(...args).finally(() => running--)
+      }
+    })
+    const sends = () => [outbox, other, outbox, other, outbox].map((it) => it.send(db, "a"))
+    await query("BEGIN")
+    await Promise.all([...sends(), inbox.join(db, withId("1"), () => Promise.all(sends()))])
+    await query("COMMIT; BEGIN")
+    const late = Promise.allSettled(sends())
+    await query("ROLLBACK; BEGIN")
+    await Promise.all([late, ...sends()])
+    await query("COMMIT")
+    assert.deepStrictEqual([most, await count("pulsar_outbox")], [1, 15])
+  })
+
+  it("polls are hidden from an instrumented driver, and the application's calls are not", async () => {
+    const { spans } = startSdk()
+    const { client, outbox, pool, topic } = await setUp()
+    let calls = 0
+    const instrument = (target: any, name: string) => {
+      const original = target[name].bind(target)
+      target[name] = (...args: Array<unknown>) => (calls++, inSpan(name, () => original(...args)))
+    }
+    const traced = new Pool(pool.options).on("connect", (db) => instrument(db, "query"))
+    onTestFinished(() => client.close().then(() => traced.end()))
+    instrument(traced, "connect")
+    const polled = await client.createOutbox({ pool: traced, topic })
+    await client.createInbox({ pool: traced, name: "a", keep: 5 })
+    const before = spans().length
+    void polled.relay({ pollInterval: 5 })
+    void polled.monitor({ interval: 5 })
+    await libraries.pg(pool).transact((tx) => outbox.send(tx, "a"))
+    await vi.waitUntil(async () => calls > 100 && (await outbox.backlog()).rows === 0, 60_000)
+    assert.strictEqual(spans().length, before)
+    await polled.backlog()
+    assert.isAbove(spans().length, before)
   })
 
   it("a commit after the send wakes the relay, and so does wake", async () => {

@@ -1,6 +1,6 @@
 /** A test broker with a promise client, which both end with the test. */
 import { assert, onTestFinished } from "vitest"
-import { Client, type ClientOptions, Codec, type LogEntry, PulsarError, Topic } from "../../src/promises.ts"
+import { ClaimCheck, Client, type ClientOptions, Codec, type LogEntry, PulsarError, Topic } from "../../src/promises.ts"
 import { startTestBroker } from "../../src/testing/promises.ts"
 
 export const input = Topic.make("input", { codec: Codec.string })
@@ -27,6 +27,18 @@ export const setUp = async (
     },
     sent: async (topic = output) => (await broker.messages(topic)).map(({ value }) => value)
   }
+}
+
+/** A topic whose values all go into `objects`, and are removed after a failed send. */
+export const claimsInMemory = () => {
+  const objects = new Map<string, Uint8Array>()
+  const store: ClaimCheck.Store = {
+    put: (key, bytes) => objects.set(key, bytes),
+    get: (key) => objects.get(key),
+    remove: (key) => objects.delete(key)
+  }
+  const codec = ClaimCheck.wrap(Codec.string, { store, threshold: 0, keys: "unique", onSendFailed: "remove" })
+  return { objects, topic: Topic.make("claims", { codec }) }
 }
 
 export const gate = <A = void>() => Promise.withResolvers<A>()

@@ -2,9 +2,21 @@
 import { setImmediate } from "node:timers/promises"
 import { assert, describe, it } from "vitest"
 import { TransactionError } from "../../src/promises.ts"
-import { gate, output, rejectionOf, setUp, work } from "./support.ts"
+import { claimsInMemory, gate, output, rejectionOf, setUp, work } from "./support.ts"
 
 describe("a transaction with promises", () => {
+  it("an abort removes the objects of its claim checks, and a commit keeps them", async () => {
+    const [{ client }, { objects, topic }] = [await setUp(), claimsInMemory()]
+    const producer = await client.createProducer({ topic })
+    await client.withTransaction(() => producer.send("committed"))
+    await rejectionOf(client.withTransaction(async () => {
+      await producer.sendAll(["a", "b"])
+      await client.outsideTransaction(() => producer.send("outside"))
+      throw new Error("no credit")
+    }))
+    assert.deepStrictEqual(Array.from(objects.values(), (it) => Buffer.from(it).toString()), ["committed", "outside"])
+  })
+
   it("commits its sends and acknowledgements, and then runs afterCommit", async () => {
     const { broker, client, fill, sent } = await setUp()
     await fill("a")

@@ -20,6 +20,7 @@ import {
   type SqlTransaction,
   withPlainErrors
 } from "./pool.ts"
+import { controlsTransaction } from "./transactionControl.ts"
 
 /** The options of `client.createInbox`. */
 export interface InboxOptions<A = unknown, Db extends PooledConnection = PooledConnection> extends Core.Options<A> {
@@ -36,12 +37,10 @@ export const openInbox = <A>(options: InboxOptions<A>) => {
   return openOnPool("createInbox", pool, Core.make<A>(rest))
 }
 
-const controlsTransaction = /^\s*(begin|start\s+transaction|commit|end|abort|rollback(?!(\s+\w+)?\s+to\b))\b/i
-
 /** The connection for a handler. Its own COMMIT or `release` would store the message's id without the rest of its writes. */
 const lend = (db: Queryable): unknown => {
   const query = (...args: Parameters<Queryable["query"]>) => {
-    if (!controlsTransaction.test(Object(args[0]).text ?? args[0])) return db.query(...args)
+    if (!controlsTransaction(String(Object(args[0]).text ?? args[0]))) return db.query(...args)
     throw notAllowed("inbox", "a handler of once is in a transaction already; for one of your own, use inbox.join")
   }
   const own = { query, release: () => {} }

@@ -9,11 +9,13 @@ import type { Connection } from "effect/sql/SqlConnection"
 import { isSqlError, SqlError, UnknownError } from "effect/sql/SqlError"
 import * as Statement from "effect/sql/Statement"
 import * as Stream from "effect/Stream"
+import { untraced } from "../../internal/untraced.ts"
 import * as PulsarError from "../../PulsarError.ts"
-import { defaultLimit } from "../../Sql/backgroundQuery.ts"
+import { defaultLimit, endings, IsPoll } from "../../Sql/backgroundQuery.ts"
 import { joinTransaction } from "../../Sql/foreignTransaction.ts"
 import { refusal } from "../../Sql/table.ts"
 import { fromAsync } from "../userCode.ts"
+import { isPgClient, queryInTurn, queryWithOwnParsers } from "./pgClient.ts"
 
 /** Runs a statement with the placeholders `$1`, `$2` and so on, as a client of `pg` does. */
 export interface Queryable {
@@ -44,10 +46,12 @@ export type SqlTransaction = Queryable | { executeQuery(query: never): unknown }
   readonly _: { readonly session: object }
 }
 
+const untracedInPoll = <A>(work: () => A) => Effect.map(IsPoll, (isPoll) => isPoll ? () => untraced(work) : work)
+
 const attempt = <A>(work: () => PromiseLike<A>) =>
   Effect.mapError(
     // A close must not wait for the BEGIN or COMMIT of a mute connection, which Effect would never interrupt.
-    Effect.interruptible(fromAsync(work)),
+    Effect.interruptible(Effect.flatMap(untracedInPoll(work), (it) => fromAsync(it))),
     (cause) => new SqlError({ reason: new UnknownError({ cause, message: "the database has failed" }) })
   )
 
@@ -59,12 +63,12 @@ export interface OwnConnection extends Connection {
 const connectionOf = (db: Queryable): OwnConnection => {
   const execute = (text: string, values: ReadonlyArray<unknown>) =>
     // After a ROLLBACK the late writes of a failed handler would commit. `borrow` destroys the connection instead.
-    text === "ROLLBACK" ?
+    text === endings.rollback ?
       Effect.succeed([]) :
       Effect.flatMap(
-        attempt(() => db.query(text, [...values])),
+        attempt(() => isPgClient(db) ? queryWithOwnParsers(db, text, [...values]) : db.query(text, [...values])),
         ({ command, rows }) =>
-          text === "COMMIT" && command === "ROLLBACK"
+          text === endings.commit && command === "ROLLBACK"
             ? refusal("the SQL transaction has rolled back, because a statement had failed; don't catch that error")
             : Effect.succeed(rows)
       )
@@ -93,7 +97,7 @@ const borrow = Effect.fnUntraced(function*(pool: Pool) {
     return db
   }
   const coming = yield* Effect.acquireRelease(
-    Effect.sync(connect),
+    Effect.sync(yield* untracedInPoll(connect)),
     (coming, exit) =>
       Effect.sync(() =>
         void coming.then((db) => {
@@ -142,6 +146,7 @@ export const openOnPool = Effect.fnUntraced(
     }
     const sql = yield* SqlClient.make({
       acquirer: borrow(pool),
+      ...endings,
       compiler,
       driver: "pg",
       spanAttributes: []
@@ -150,15 +155,31 @@ export const openOnPool = Effect.fnUntraced(
   }
 )
 
-/** Untyped, because the package depends on none of the three libraries, and Drizzle's `client` is private. */
-const queryableOf = (transaction: any): Queryable | undefined => {
-  if (typeof transaction?.executeQuery !== "function") {
-    return [transaction, transaction?._?.session?.client].find((it) => typeof it?.query === "function")
+/** Refuses an adapter with another result, such as the bare `manager` of TypeORM. */
+const checked = (operation: string, adapter: Queryable): Queryable => ({
+  query: async (text, values) => {
+    const result = await adapter.query(text, values)
+    if (Array.isArray(result?.rows) && !Array.isArray(result.rows[0])) return result
+    throw PulsarError.invalidConfig(
+      operation,
+      "the transaction's query(text, values) must give { rows }, with an object for each row; " +
+        "docs/promises-production.md has adapters for common libraries"
+    )
   }
+})
+
+/** Untyped, because the package depends on none of the three libraries, and Drizzle's `client` is private. */
+const queryableOf = (operation: string, transaction: any): Queryable | undefined => {
+  if (typeof transaction?.executeQuery !== "function") {
+    const db = [transaction, transaction?._?.session?.client].find((it) => typeof it?.query === "function")
+    // An adapter gets no queue, because one object may serve many transactions through the async context.
+    return db && (isPgClient(db) ? { query: (text, values) => queryInTurn(db, text, values) } : checked(operation, db))
+  }
+  const kysely = transaction.withoutPlugins?.() ?? transaction
   return {
     query: (sql, parameters) => {
       const query = { kind: "RawNode", sqlFragments: [sql], parameters: [] }
-      return transaction.executeQuery({ sql, parameters, query, queryId: { queryId: "effect-pulsar" } })
+      return kysely.executeQuery({ sql, parameters, query, queryId: { queryId: "effect-pulsar" } })
     }
   }
 }
@@ -171,7 +192,7 @@ export const joining = <A>(
   work: Effect.Effect<A, unknown>,
   turn: Effect.Effect<unknown> = Effect.void
 ): Effect.Effect<A, unknown> => {
-  const db = queryableOf(transaction)
+  const db = queryableOf(operation, transaction)
   const wanted = "a client of pg, a transaction of Kysely or of Drizzle on pg, or an object with query(text, values)"
   return db === undefined
     ? PulsarError.invalidConfig(operation, `the first argument must be ${wanted}`)

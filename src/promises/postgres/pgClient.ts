@@ -1,0 +1,77 @@
+/**
+ * Runs this package's statements on a client of `pg`: without the application's type parsers, and one at a time.
+ */
+import { Buffer } from "node:buffer"
+import { transactionIdStatement } from "../../Sql/foreignTransaction.ts"
+
+type Result = { readonly rows: Array<any>; readonly command?: string }
+
+export interface PgClient {
+  /** It is the same for all proxies of a client. The native client has none. */
+  readonly connection?: object
+  query(config: object, values: unknown): Promise<Result>
+  getTypeParser(oid: number, format: string): unknown
+}
+
+export const isPgClient = (db: object): db is PgClient => typeof (db as PgClient).getTypeParser === "function"
+
+const unescaped = (_: string, code: string) => code === "\\" ? code : String.fromCharCode(Number.parseInt(code, 8))
+
+/** Reads both forms of PostgreSQL's setting `bytea_output`. */
+const bytesOf = (text: string): Buffer =>
+  text.startsWith("\\x")
+    ? Buffer.from(text.slice(2), "hex")
+    : Buffer.from(text.replace(/\\(\\|\d{3})/g, unescaped), "latin1")
+
+const oids = { boolean: 16, bytea: 17, smallint: 21, int: 23, float8: 701 }
+
+/** The types that the statements of the outbox and the inbox give, beside text. */
+const parsers: Readonly<Record<number, (text: string) => unknown>> = {
+  [oids.boolean]: (text) => text === "t",
+  [oids.bytea]: bytesOf,
+  [oids.smallint]: Number,
+  [oids.int]: Number,
+  [oids.float8]: Number
+}
+
+export const queryWithOwnParsers = (db: PgClient, text: string, values: unknown): Promise<Result> => {
+  const getTypeParser = (oid: number, format: string) =>
+    format === "binary" ? db.getTypeParser(oid, format) : parsers[oid] ?? String
+  return db.query({ text, types: { getTypeParser } }, values)
+}
+
+/** Runs calls in order. A call that needn't wait begins synchronously. */
+class Queue {
+  #last: Promise<unknown> | undefined
+
+  run(call: () => Promise<Result>): Promise<Result> {
+    const result = (this.#last?.then(call, call) ?? call()).finally(() => {
+      if (this.#last === result) this.#last = undefined
+    })
+    return this.#last = result
+  }
+}
+
+interface Turns {
+  readonly all: Queue
+  /** Admits one statement at a time to `all`, so that the query for the transaction's id overtakes the rest. */
+  readonly ordinary: Queue
+  transactionId?: Promise<Result> | undefined
+}
+
+const turnsOf = new WeakMap<object, Turns>()
+
+/**
+ * For calls that may overlap in the application's transaction, because `pg` has deprecated its own queue.
+ *
+ * Overlapping calls share one query for the transaction's id, which waits only for the running statement. After a longer wait, the
+ * client could be in its next transaction.
+ */
+export const queryInTurn = (db: PgClient, text: string, values: unknown): Promise<Result> => {
+  const turns = turnsOf.get(db.connection ?? db) ?? { all: new Queue(), ordinary: new Queue() }
+  turnsOf.set(db.connection ?? db, turns)
+  const run = () => turns.all.run(async () => queryWithOwnParsers(db, text, values))
+  return text === transactionIdStatement
+    ? turns.transactionId ??= run().finally(() => turns.transactionId = undefined)
+    : turns.ordinary.run(run)
+}
