@@ -63,7 +63,7 @@ const judge = async (release: Release) => {
   for (const name of missing) fail(`${release}: ${name} is no longer exported`)
   if (missing.length > 0) return
 
-  const { candidates, others } = await prepare({ folder, modules, root, today })
+  const { candidates, others } = await prepare({ folder, modules, release, root, today })
   const outcomes = await runFiles(folder, candidates.filter(isWanted), values.test)
   const accepted = acceptedIn(release)
   const verdicts = Map.groupBy(outcomes, (outcome) => verdictOf(outcome, accepted))

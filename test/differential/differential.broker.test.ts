@@ -22,19 +22,27 @@ describe.skipIf("missing" in given)("beside the Java client", () => {
   )
 
   it.concurrent("a reset in the middle of a batch causes only known differences", async () => {
-    const { seed, setup, steps: [, batchOfSix] } = makeHistory(179)
+    const messages = [4, 5, 3, 4, 3, 2].map((key) => ({ key, value: "text" as const }))
     const { trace, unexplained } = await bench.play({
-      seed,
-      setup: { ...setup, queueSize: 1000 },
+      seed: 0,
+      setup: {
+        partitions: 2,
+        type: "failover",
+        isCumulative: false,
+        batchIndexAck: false,
+        queueSize: 1000,
+        readCompacted: true
+      },
       steps: [
         { _tag: "check" },
-        batchOfSix,
+        { _tag: "send", sends: [{ by: "java", shape: "batched", isEncrypted: false, where: 0, messages }] },
         { _tag: "take", count: 2 },
         { _tag: "reset", to: "earliest" },
         { _tag: "take", count: 4 },
         { _tag: "check" }
       ]
     })
+    assert.match(trace.join("\n"), /java batched: \d+(@\d+:\d+=)\S+( \d+\1\S+){5}$/m, "six messages share an entry")
     assert.deepStrictEqual(unexplained, [], trace.join("\n"))
   })
 })

@@ -18,7 +18,7 @@ export interface Difference {
     | "decision"
     /** One of the three exceptions at the top of the changelog. */
     | "exception"
-    /** The client behaves as in the release, and the test fails now and then. Today's version of it is mended. */
+    /** The client behaves as in the release, and the test fails now and then. Prefer an entry in repairs.ts. */
     | "race"
   readonly reason: string
   readonly failures: Partial<Record<Release, ReadonlyArray<AcceptedFailure>>>
@@ -42,25 +42,8 @@ const boostHashIsAccepted: ReadonlyArray<AcceptedFailure> = [
   ["options", "producer", /actual: (Array )?\[ (Array )?\[ "hashingScheme", "BoostHash", "accepted", \], \]$/]
 ]
 
-const clockStartsLate: ReadonlyArray<AcceptedFailure> = [
-  ["conformance/pulsar.broker", "not acknowledged in time", /plain came early: expected 10\d\d to be at least 1100/]
-]
-
 const emptyAckIsProgress: ReadonlyArray<AcceptedFailure> = [
   ["cli/roles.broker", "an open transaction is named", / ok SUBSCRIPTION CONSUMER .* 0 s ago/]
-]
-
-const reportIsReadLate: ReadonlyArray<AcceptedFailure> = [
-  ["Consumer/Storm.broker", "keyShared", /expected \[ '\d entries were with two consumers' \] to/]
-]
-
-const outputIsDeleted: ReadonlyArray<AcceptedFailure> = [
-  ["Transaction/transactions.broker", "its coordinator and its topics move", /expected \[\] to deeply equal \[ 'a' \]/]
-]
-
-const ledgerIsDeleted: ReadonlyArray<AcceptedFailure> = [
-  ...outputIsDeleted,
-  ["conformance/pulsar.broker", "shared, non-durable: a message from before an unload", /timed out after '30s'/]
 ]
 
 export const differences: ReadonlyArray<Difference> = [
@@ -71,31 +54,8 @@ export const differences: ReadonlyArray<Difference> = [
   },
   {
     kind: "race",
-    reason:
-      "The topic has no durable subscription, so the broker may delete its messages when it loads the topic again.",
-    failures: { "0fbd6d1": outputIsDeleted, ae51ba5: ledgerIsDeleted, c7c8f2d: ledgerIsDeleted }
-  },
-  {
-    kind: "race",
-    reason: "The test's ack timeout can pass before a slow broker has delivered the last message.",
-    failures: {
-      ae51ba5: [["conformance/pulsar.broker", "not acknowledged in time", /plain 0 [12]: expected false to be true/]]
-    }
-  },
-  {
-    kind: "race",
     reason: "The test expects no warning, and a busy machine blocks the event loop.",
     failures: { "0fbd6d1": [["Inspector", "serves a topic to this machine only", /the event loop was blocked/]] }
-  },
-  {
-    kind: "race",
-    reason: "The test can read a killed consumer's report after its successor's, and takes the redelivery for a copy.",
-    failures: { ae51ba5: reportIsReadLate }
-  },
-  {
-    kind: "race",
-    reason: "The test starts its clock at the third message, and the ack timeout has begun at the second.",
-    failures: { c7c8f2d: clockStartsLate }
   },
   {
     kind: "decision",

@@ -5,6 +5,8 @@ import { globSync, readFileSync, symlinkSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { load, type PublicModule } from "./api.ts"
 import { specifier, usageFile, writeBridge } from "./bridge.ts"
+import type { Release } from "./history.ts"
+import { repaired } from "./repairs.ts"
 import { importsOf, isCandidate } from "./selection.ts"
 
 /** Replacements in a release's files. They keep the lines' numbers. */
@@ -33,7 +35,8 @@ const edits: ReadonlyArray<readonly [RegExp, string]> = [
 ]
 
 /** Returns the test files to run, and the others. */
-export const prepare = async ({ folder, modules, root, today }: {
+export const prepare = async ({ folder, modules, release, root, today }: {
+  readonly release: Release
   readonly root: string
   readonly folder: string
   readonly modules: ReadonlyArray<PublicModule>
@@ -44,7 +47,10 @@ export const prepare = async ({ folder, modules, root, today }: {
       .map((file) => [file.replaceAll("\\", "/"), readFileSync(join(folder, file), "utf8")])
   )
   for (const [file, text] of texts) {
-    const edited = edits.reduce((text, [pattern, replacement]) => text.replace(pattern, replacement), text)
+    const edited = edits.reduce(
+      (text, [pattern, replacement]) => text.replace(pattern, replacement),
+      repaired(release, file, text)
+    )
     const path = join(folder, file)
     const tail = edited.includes("usesInternal(") ? `import { usesInternal } from ${specifier(path, usageFile)}\n` : ""
     writeFileSync(path, edited + tail)

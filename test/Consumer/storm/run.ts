@@ -17,6 +17,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { fileURLToPath } from "node:url"
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic } from "../../../src/index.ts"
 import { admin } from "../../pulsar/admin.ts"
+import { Deliveries } from "./deliveries.ts"
 import { type FromWorker, payloadOf, stampOf, type Task } from "./protocol.ts"
 
 export interface Options {
@@ -74,6 +75,7 @@ export const run = async (options: Options): Promise<Report> => {
   const task: Task = { serviceUrl, topic, subscription, type, letters: `${topic}-letters`, failing: 0.1 }
   /** The process that last handled each message. */
   const handled = new Map<number, ChildProcess>()
+  const deliveries = new Deliveries()
   let again = 0
   /** The time of each message's ack receipt. */
   const confirmed = new Map<number, number>()
@@ -110,6 +112,7 @@ export const run = async (options: Options): Promise<Report> => {
         last = Date.now()
         const before = handled.get(n)
         handled.set(n, worker)
+        const followsKill = deliveries.add(n, { worker, received: message.received })
         if (before !== undefined) {
           const after = message.received - (confirmed.get(n) ?? message.received)
           if (before === worker) violations.push(`message ${n}, ${message.id}, was handled twice by one consumer`)
@@ -117,9 +120,7 @@ export const run = async (options: Options): Promise<Report> => {
             violations.push(
               `message ${n}, ${message.id}, was delivered ${after} ms after its acknowledgement was confirmed to another`
             )
-          } else if (before.killed && !confirmed.has(n)) again++
-          // Each process has its own pipe, so a killed consumer's last reports can be read after those of its successor.
-          else if (worker.killed && after <= 0) again++
+          } else if (followsKill && after <= 0) again++
           else if (asked.has(message.entry)) neighbours++
           else {
             const receipt = confirmed.has(n) ? `${after} ms after` : "before"
@@ -220,8 +221,9 @@ export const run = async (options: Options): Promise<Report> => {
       }
       if (Date.now() < next || (kills === 0 && apart.some(isOpen))) continue
       const at = kills++ % consumers
-      workers[at].kill("SIGKILL")
       killed = Date.now()
+      deliveries.addKill(workers[at], killed)
+      workers[at].kill("SIGKILL")
       workers[at] = await start()
       next = Date.now() + killEveryMillis
       log(`${kills} kills, ${handled.size} of ${messages} handled`)

@@ -1,0 +1,67 @@
+/**
+ * Repairs of races in the releases' tests. Each makes the change that today's version of the test has.
+ *
+ * An accepted failure would also accept a real fault with the same error, and would end the test early. A repaired test has to pass.
+ */
+import type { Release } from "./history.ts"
+
+interface Repair {
+  readonly releases: ReadonlyArray<Release>
+  readonly file: string
+  /** These replacements keep the lines' numbers. */
+  readonly edits: ReadonlyArray<readonly [RegExp, string]>
+}
+
+/** Without a durable subscription, the broker may delete a topic's messages when it loads the topic again. */
+const keepMessagesOf = (topic: string) =>
+  `$&; yield* Effect.scoped(Consumer.make({ topic: ${topic}, subscription: "keep" }))`
+
+const deliveriesUrl = new URL("../Consumer/storm/deliveries.ts", import.meta.url)
+
+const repairs: ReadonlyArray<Repair> = [
+  {
+    releases: ["0fbd6d1", "ae51ba5", "c7c8f2d"],
+    file: "test/Transaction/transactions.broker.test.ts",
+    edits: [[/its coordinator and its topics move.*\n.*\n.*pipeline\(\)/, keepMessagesOf("output")]]
+  },
+  {
+    releases: ["ae51ba5", "c7c8f2d"],
+    file: "test/conformance/redelivery.ts",
+    edits: [[/non-durable: a message from before an unload.*\n.*\n.*textTopic\(\)/, keepMessagesOf("topic")]]
+  },
+  {
+    releases: ["0fbd6d1", "ae51ba5", "c7c8f2d"],
+    file: "test/conformance/redelivery.ts",
+    edits: [
+      // The test has to read its clock before the ack timeout begins.
+      [/(const messages = .*expected\.length\))(\s+)(const received = Date\.now\(\))/, "$3$2$1"],
+      // The first message's ack timeout could pass before a slow broker has delivered the last message.
+      [
+        /let expected = sent/,
+        `yield* eventually("all queued", () => Effect.runPromise(consumer.queuedBytes), (n) => n >= count * size); $&`
+      ]
+    ]
+  },
+  {
+    releases: ["0fbd6d1", "ae51ba5", "c7c8f2d", "203e16d"],
+    file: "test/Consumer/storm/run.ts",
+    // The storm judged a repeated message by the order in which it read the reports, and not by their times.
+    edits: [
+      [/^const subscription = /m, `import { Deliveries } from "${deliveriesUrl}"; $&`],
+      [/let again = 0/, "$&; const deliveries = new Deliveries()"],
+      [/workers\[at\]\.kill/, "deliveries.addKill(workers[at], Date.now()); $&"],
+      [
+        /handled\.set\(n, worker\)/,
+        "$&; const followsKill = deliveries.add(n, { worker, received: message.received })"
+      ],
+      [/before\.killed && !confirmed\.has\(n\)|worker\.killed && after <= 0/g, "followsKill && after <= 0"]
+    ]
+  }
+]
+
+export const repaired = (release: Release, file: string, original: string): string =>
+  repairs.filter((repair) => repair.file === file && repair.releases.includes(release)).flatMap(({ edits }) => edits)
+    .reduce((text, [pattern, replacement]) => {
+      if (text.search(pattern) < 0) throw new Error(`${file} of ${release} has nothing that matches ${pattern}`)
+      return text.replace(pattern, replacement)
+    }, original)
