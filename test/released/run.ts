@@ -98,6 +98,8 @@ export const runFiles = async (
     }]
   })
   await vitest.close()
+  // A release's setup leaves its broker's address in this process, and the next release would use the stopped broker.
+  Reflect.deleteProperty(globalThis, "pulsarOfTheRun")
   const modules = vitest.state.getTestModules()
   const { broker } = vitest.getProjectByName("broker").getProvidedContext()
   const strayErrors = [
