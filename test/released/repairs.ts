@@ -43,6 +43,12 @@ const repairs: ReadonlyArray<Repair> = [
     ]
   },
   {
+    releases: ["0fbd6d1", "ae51ba5", "c7c8f2d"],
+    file: "test/Consumer/storm/run.ts",
+    // Nothing is sent while the processes start, so that time is no silence.
+    edits: [[/const workers = await .*/, "$&; last = Date.now()"]]
+  },
+  {
     releases: ["0fbd6d1", "ae51ba5", "c7c8f2d", "203e16d"],
     file: "test/Consumer/storm/run.ts",
     // The storm judged a repeated message by the order in which it read the reports, and not by their times.
