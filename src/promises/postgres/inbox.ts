@@ -5,6 +5,7 @@ import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import type { Message } from "../../Message.ts"
 import { invalidConfig, notAllowed } from "../../PulsarError.ts"
+import { controlsTransaction } from "../../Sql/transactionControl.ts"
 import * as Core from "../../SqlInbox.ts"
 import type { Handler, HandlerContext } from "../handlers.ts"
 import type { Lifetime } from "../lifetime.ts"
@@ -20,7 +21,6 @@ import {
   type SqlTransaction,
   withPlainErrors
 } from "./pool.ts"
-import { controlsTransaction } from "./transactionControl.ts"
 
 /** The options of `client.createInbox`. */
 export interface InboxOptions<A = unknown, Db extends PooledConnection = PooledConnection> extends Core.Options<A> {

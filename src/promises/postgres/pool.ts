@@ -13,9 +13,9 @@ import { untraced } from "../../internal/untraced.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { defaultLimit, endings, IsPoll } from "../../Sql/backgroundQuery.ts"
 import { joinTransaction } from "../../Sql/foreignTransaction.ts"
+import { isPgClient, queryInTurn, queryWithOwnParsers } from "../../Sql/pgClient.ts"
 import { refusal } from "../../Sql/table.ts"
 import { fromAsync } from "../userCode.ts"
-import { isPgClient, queryInTurn, queryWithOwnParsers } from "./pgClient.ts"
 
 /** Runs a statement with the placeholders `$1`, `$2` and so on, as a client of `pg` does. */
 export interface Queryable {

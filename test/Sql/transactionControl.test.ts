@@ -2,7 +2,7 @@
  * The statements that the connection of an inbox's handler refuses.
  */
 import { assert, it } from "vitest"
-import { controlsTransaction } from "../../src/promises/postgres/transactionControl.ts"
+import { controlsTransaction } from "../../src/Sql/transactionControl.ts"
 
 const harmless = [
   "",

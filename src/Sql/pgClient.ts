@@ -2,7 +2,7 @@
  * Runs this package's statements on a client of `pg`: without the application's type parsers, and one at a time.
  */
 import { Buffer } from "node:buffer"
-import { transactionIdStatement } from "../../Sql/foreignTransaction.ts"
+import { transactionIdStatement } from "./foreignTransaction.ts"
 
 type Result = { readonly rows: Array<any>; readonly command?: string }
 
