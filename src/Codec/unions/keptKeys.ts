@@ -20,7 +20,7 @@ import { openClasses } from "../effectSchema/schemaEncoder.ts"
 import { isStackOverflow } from "../mismatch.ts"
 import { ownField, type PlainObject } from "../plainData.ts"
 import { mayAccept, standsForUnion } from "./overlap.ts"
-import { isCrowded, remembered, wholeOutputsOf } from "./unionMemo.ts"
+import { asTrial, isCrowded, remembered, wholeOutputsOf } from "./unionMemo.ts"
 
 type AST = SchemaAST.AST
 
@@ -98,7 +98,7 @@ export class KeptKeys {
   private readonly doubts: Doubts
 
   constructor(options: Options, isWriting: boolean, doubts: Doubts) {
-    this.options = options
+    this.options = doubts.isStrict ? asTrial(options) : options
     this.isWriting = isWriting
     this.doubts = doubts
   }

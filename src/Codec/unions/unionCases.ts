@@ -33,7 +33,7 @@ import { effectParserOf } from "../effectSchema/schemaParser.ts"
 import { hasFields, type PlainObject } from "../plainData.ts"
 import { KeptKeys } from "./keptKeys.ts"
 import { asUnion, isAmbiguous, mayDropKeys, mayHaveAmbiguity, unionBy } from "./overlap.ts"
-import { withMemo } from "./unionMemo.ts"
+import { isTrial, withMemo } from "./unionMemo.ts"
 import { withTextChoice } from "./unionText.ts"
 
 /** Identifies the union member that a value belongs to: by the full name of its Avro branch, or by the member's schema. */
@@ -116,9 +116,6 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
   const isSorted = mixesObjects(union)
   const declared = union.types.flatMap(membersOf).map(({ node }) => node._tag === "Declaration" && declaredAs(node))
   const [hasSet, hasMap] = ["ReadonlySet", "ReadonlyMap"].map((name) => declared.includes(name))
-  // Avro's records are branches, which other clients tell apart, so there a value that fits two of them gets a warning instead.
-  // But the sorting can't see which member of a nested union takes the value.
-  const comparesKeys = format === "JSON" || cases.some((it) => it.isNested && it.members.length > 0)
 
   const named = (input: unknown): ReadonlyArray<number> => {
     const identifier = hasFields(input) ? Object.getPrototypeOf(input)?.constructor?.identifier : undefined
@@ -164,6 +161,9 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
       // Effect sees no keys in a Set or a Map, so a struct of optional keys would take one that its own member refuses.
       const mustBeWhole = (input instanceof Set && hasSet) || (input instanceof Map && hasMap)
       const order = mustBeWhole ? whole : [...whole, ...candidates.filter((i) => !whole.includes(i))]
+      // A decoded object may have gained keys further in, so its mark excludes no member that keeps more.
+      const isOpen = !isDecoding && byName.length > 0 && byName.every((i) => !cases[i].isClass)
+      const compared = isOpen ? all : order
       const issues: Array<SchemaIssue.Issue> = []
       for (const [place, fitting] of order.entries()) {
         const result = yield* Effect.result(parsers[fitting](input, options))
@@ -171,25 +171,25 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
           issues.push(result.failure)
           continue
         }
-        const isLossy = !isDecoding && !whole.includes(fitting)
-        const kept = comparesKeys || isLossy ? new KeptKeys(options, !isDecoding, doubts) : undefined
+        const kept = new KeptKeys(options, !isDecoding, doubts)
         let [i, output] = [fitting, result.success]
-        let keepsAll = kept?.isKnownWhole(input, output)
-        // An earlier member may have failed only because a plain object stands for its class.
-        for (const j of isDecoding ? order.slice(place + 1) : order) {
+        let keepsAll = kept.isKnownWhole(input, output)
+        // An earlier member may have failed only because a plain object stands for its class, or for a strict codec's doubt.
+        for (const j of isDecoding && !doubts.isStrict ? order.slice(place + 1) : compared) {
           if (keepsAll) break
-          const better = kept?.keepsMore(types[j], types[i], input) ? kept.parse(types[j], input) : undefined
+          const better = kept.keepsMore(types[j], types[i], input) ? kept.parse(types[j], input) : undefined
           if (better === undefined) continue
           i = j
           output = better.success
-          keepsAll = kept?.isKnownWhole(input, output)
+          keepsAll = kept.isKnownWhole(input, output)
         }
         for (const rival of whole.includes(i) ? whole.filter((j) => j > i && differ(i, j)) : []) {
           if (Result.isFailure(yield* Effect.result(parsers[rival](input, options)))) continue
-          if (kept?.keepsMore(types[i], types[rival], input)) continue
+          if (kept.keepsMore(types[i], types[rival], input)) continue
           const [first, second] = [i, rival].map((k) => titleOf(cases[k].members[0]))
           const message = `a value fits both ${first} and ${second}; give each member of the union a _tag`
           if (!doubts.isStrict) doubts.raise("", message)
+          else if (isTrial(options)) doubts.warn(message)
           // Released strict codecs accept two such structs in a plain object, so that must keep working.
           else if (isInPlainObject(options) && !cases[i].isClass && !cases[rival].isClass) doubts.warn(message)
           else return yield* Effect.fail(new SchemaIssue.InvalidValue({ message }))
@@ -220,9 +220,9 @@ const overlapsFurtherIn = ({ types }: SchemaAST.Union): boolean => {
   return mayDropKeys(untagged) && isAmbiguous(untagged)
 }
 
-const needsChoice = (node: SchemaAST.AST, format: "AVRO" | "JSON"): node is SchemaAST.Union =>
+const needsChoice = (node: SchemaAST.AST): node is SchemaAST.Union =>
   node._tag === "Union" && node.options?.mode !== "oneOf" &&
-  (mixesObjects(node) || (format === "JSON" && overlapsFurtherIn(node)))
+  (mixesObjects(node) || overlapsFurtherIn(node))
 
 /** Whether the members that a union tries in turn may themselves have unions that do so. */
 const needsMemo = (node: SchemaAST.AST): boolean => node._tag === "Union" && node.types.some(mayHaveAmbiguity)
@@ -236,7 +236,7 @@ export const withExactCases = (root: SchemaAST.AST, format: "AVRO" | "JSON", dou
   const change = oncePerNode((node): SchemaAST.AST => {
     const encoding = mapEncoding(node, change)
     if (node._tag === "Declaration") return copy(node, { typeParameters: node.typeParameters.map(change), encoding })
-    if (needsChoice(node, format)) {
+    if (needsChoice(node)) {
       const flat = copy(node, { types: node.types.flatMap((type) => flatten(type)) })
       const [decode, encode] = [true, false].map((isDecoding) => makeChoice(flat, format, doubts, isDecoding))
         .map((run) => needsMemo(node) ? withMemo(run) : run)

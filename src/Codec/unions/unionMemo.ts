@@ -62,7 +62,15 @@ class Memo {
 
 /** Effect passes the parse options on to every nested schema, so they carry the memo. */
 const memoKey = Symbol("memo")
-type Options = SchemaAST.ParseOptions & { readonly [memoKey]?: Memo }
+const trialKey = Symbol("trial")
+type Options = SchemaAST.ParseOptions & { readonly [memoKey]?: Memo; readonly [trialKey]?: true }
+
+/**
+ * Marks a strict codec's parse of a member that may keep more than the chosen one. If a doubt failed that parse, the member
+ * that drops keys would win.
+ */
+export const asTrial = (options: Options): Options => ({ ...options, [trialKey]: true })
+export const isTrial = (options: Options): boolean => options[trialKey] === true
 
 export const wholeOutputsOf = (options: Options): Map<object, unknown> | undefined => options[memoKey]?.wholeOutputs
 
@@ -81,13 +89,13 @@ export const remembered = <A>(options: Options, question: object, input: object,
 /** Adds the memo to the parser of a declaration that stands for a union. */
 export const withMemo = (run: Run): Run => (types) => {
   const parse = run(types)
-  // The same object has another outcome where unknown keys are errors.
-  const [exact, lenient] = [{}, {}]
+  // The same object has another outcome where unknown keys are errors, and in a trial.
+  const modes = [[{}, {}], [{}, {}]]
   return (input, ast, given: Options) => {
     if (typeof input !== "object" || input === null) return parse(input, ast, given)
     const memo = given[memoKey] ?? new Memo()
     const options: Options = given[memoKey] === undefined ? { ...given, [memoKey]: memo } : given
-    const outcomes = memo.outcomesOf(options.onExcessProperty === "error" ? exact : lenient)
+    const outcomes = memo.outcomesOf(modes[Number(options.onExcessProperty === "error")][Number(isTrial(options))])
     const known = memo.refusal ?? outcomes.get(input)
     if (known !== undefined) return known
     memo.enter(input)

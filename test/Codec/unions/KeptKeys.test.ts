@@ -41,6 +41,17 @@ const factsOf = (value: unknown, path = ""): ReadonlyArray<string> => {
   return [path, ...Object.entries(parts).flatMap(([key, it]) => factsOf(it, `${path}/${key}`))]
 }
 
+/** The value with plain objects for its instances, each with a key that no schema names. A Record has the key `k`. */
+const withExcess = (value: unknown): unknown => {
+  if (typeof value !== "object" || value === null || value instanceof Date) return value
+  if (Option.isOption(value)) return Option.map(value, withExcess)
+  if (Array.isArray(value)) return value.map(withExcess)
+  if (value instanceof Set) return new Set([...value].map(withExcess))
+  if (value instanceof Map) return new Map([...value].map(([key, it]) => [key, withExcess(it)]))
+  const fields = Object.fromEntries(Object.entries(value).map(([key, it]) => [key, withExcess(it)]))
+  return "k" in value ? fields : { ...fields, excess: 1 }
+}
+
 it("a plain object for a class keeps a Set of plain objects, which a struct of optional keys would take too", () => {
   class Item extends Schema.Class<Item>("Item")({ a: String }) {}
   class Cart
@@ -52,18 +63,46 @@ it("a plain object for a class keeps a Set of plain objects, which a struct of o
 describe("random unions that overlap", () => {
   const seeds = Number(process.env.GENERATED_SCHEMAS ?? 100)
 
-  it("property: JSON that is written and read again has all its keys and primitive values", () => {
-    // With 1078, a nested union gets a copy of the value that has lost a Date.
-    for (const seed of [1078, ...Array.from({ length: seeds }, (_, i) => i + 1)]) {
-      const { flat, nested, value: makeValue } = overlappingUnions(seeded(seed), "json")
-      const codecs = [flat, nested].map((schema) => jsonOf(schema))
-      for (const value of Array.from({ length: 12 }, makeValue)) {
-        for (const { back, text } of codecs.map((codec) => roundTrip(codec, value))) {
-          assert.sameMembers([...factsOf(back)], [...factsOf(value)], `seed ${seed}: ${text}`)
+  const inText = (schema: AnySchema) => Schema.fromJsonString(Schema.toCodecJson(schema))
+
+  it.each<[string, "json" | "avro", (schema: AnySchema, strict: boolean) => Codec.Codec<any>]>([
+    ["JSON", "json", jsonOf],
+    ["Avro", "avro", (schema, strict) => Codec.avro(schema, { strict })],
+    ["JSON text in Avro", "json", (schema, strict) => Codec.avro(inText(schema), { strict, envelope: "text" })]
+  ])(
+    "property: a value that is written and read again has all its keys and primitive values: %s",
+    (_, format, codecOf) => {
+      let compared = 0
+      // With 1078, a nested union gets a copy of the value that has lost a Date. With 126, the right member has two equal classes.
+      for (
+        const seed of [
+          1078,
+          126,
+          ...Array.from({ length: format === "avro" ? seeds : seeds / 2 }, (_, i) => i + 1)
+        ]
+      ) {
+        const { flat, nested, value: makeValue } = overlappingUnions(seeded(seed), format)
+        // Avro has no union of two lists.
+        if (format === "avro" && Result.isFailure(Result.try(() => codecOf(flat, false)))) continue
+        const [lenient, strict] = [codecOf(flat, false), codecOf(nested, true)]
+        for (const [i, value] of Array.from({ length: 12 }, makeValue).entries()) {
+          for (const codec of [lenient, strict]) {
+            const result = Result.try(() => roundTrip(codec, i % 3 === 2 ? withExcess(value) : value))
+            if (
+              codec === strict && Result.isFailure(result) && /fits both|is absent/.test(`${result.failure}`)
+            ) continue
+            const { back, text } = Result.getOrThrow(result)
+            // Avro reads an absent Option as None.
+            const check = format === "avro" ? assert.includeMembers : assert.sameMembers
+            check([...factsOf(back)], [...factsOf(value)], `seed ${seed}: ${text}`)
+            compared++
+          }
         }
       }
-    }
-  }, 600_000)
+      assert.isAbove(compared, seeds * 4)
+    },
+    600_000
+  )
 
   it.each(["json", "avro"] as const)(
     "property: a nested union has the bytes and values of its flat form: %s",

@@ -34,11 +34,30 @@ describe.each(["json", "avro"])("Codec.%s", (format) => {
       ["a Map", [Schema.ReadonlyMap(String, Long), Optional], new Map([["k", withExcess]]), new Map([["k", long]])],
       ["an Option", [Schema.OptionFromNullOr(Long), Optional], Option.some(withExcess), Option.some(long)],
       ["the fields of a class beside a shorter struct", [Long, ShortStruct], withExcess, long],
+      [
+        "the fields of a class further in",
+        [Struct({ inner: Long }), Struct({ inner: ShortStruct })],
+        { inner: fields },
+        { inner: long }
+      ],
       ["a class without fields", [Short, Empty], new Empty(), new Empty()]
     ])("keeps %s", (_, members, value, expected) => {
       for (const order of [members, members.toReversed()]) {
         assert.deepStrictEqual(roundTripOf(Union(order), around)(value), expected)
       }
+    })
+
+    it("keeps the fields of a Set's items in JSON text", () => {
+      const sets = Union([Schema.ReadonlySet(ShortStruct), Schema.ReadonlySet(LongStruct)])
+      const roundTrip = roundTripOf(Schema.fromJsonString(Schema.toCodecJson(sets)), around)
+      assert.deepStrictEqual(roundTrip(new Set([withExcess])), new Set([fields]))
+    })
+
+    it("chooses anew for a decoded object that is changed further in", () => {
+      const roundTrip = roundTripOf(Union([Struct({ inner: ShortStruct }), Struct({ inner: LongStruct })]), around)
+      assert.deepStrictEqual(roundTrip(Object.assign(roundTrip({ inner: { id: "1" } }), { inner: fields })), {
+        inner: fields
+      })
     })
 
     it("refuses a Set with an invalid item, which a struct of optional keys would take", () => {
