@@ -365,6 +365,11 @@ export const differences: ReadonlyArray<Difference> = [
         /the answer is no result of GetObject/
       ]]
     }
+  },
+  {
+    kind: "correction",
+    reason: "Codec.standard left out a getter that its schema reads. This test demands the warning of that loss.",
+    failures: { "203e16d": [["Codec/standard/StandardValues", "is a getter of their class", /expected '' to match/]] }
   }
 ]
 

@@ -20,7 +20,9 @@ import { encodeNeedsTopic, warningAt, withRules } from "../registry/topicRules.t
 import { registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { makeCompletion } from "./completion.ts"
 import { makeConversionCheck } from "./conversions.ts"
+import { inheritedFields, withGetters } from "./getters.ts"
 import { copyJson, readJson, tagOf, writeJson, type Written } from "./json.ts"
+import { fieldPath, type Keys } from "./paths.ts"
 import { makeValidate } from "./validation.ts"
 
 /**
@@ -90,18 +92,49 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Stan
     return doubts.logBefore(Effect.succeed(text))
   }
 
-  const encode = makeEncode((value: I): Effect.Effect<string, EncodeError> => {
+  type Encoding = Effect.Effect<string, EncodeError>
+
+  const write = (value: I, store: (written: Written) => Encoding): Encoding => {
     try {
-      const written = writeJson(value, schema)
-      return Effect.flatMapEager(validate(copyJson(written.json), written.text.length), (it) => {
-        if (it.problem !== undefined) return refuse(it.problem, written)
-        const checked = checkConversions(written, it.value)
-        return Effect.flatMapEager(Effect.flatMapEager(checked, () => complete(written, it.value)), finish)
-      })
+      return store(writeJson(value, schema))
     } catch (thrown) {
       return failEncoding("the value can't be written as JSON", thrown)
     }
-  })
+  }
+
+  const store = (written: Written): Encoding =>
+    Effect.flatMapEager(validate(copyJson(written.json), written.text.length), (it) => {
+      if (it.problem !== undefined) return refuse(it.problem, written)
+      const checked = checkConversions(written, it.value)
+      return Effect.flatMapEager(Effect.flatMapEager(checked, () => complete(written, it.value)), finish)
+    })
+
+  const warnOfGetter = (keys: Keys): void =>
+    doubts.warn(
+      `${fieldPath(schema, keys)} is a getter, and is left out because the value can't be stored with its getters; ` +
+        "send a plain object to see why"
+    )
+
+  const storeWithGetters = (value: I, written: Written): Encoding =>
+    Effect.flatMapEager(withGetters(schema, validate, written), ({ added, unwritable, whole }) => {
+      unwritable.forEach(warnOfGetter)
+      // Released programs send such a value by its own fields, so a getter must not make it fail.
+      const withoutGetters = () =>
+        Effect.flatMapEager(write(value, store), (text) => {
+          added.forEach(warnOfGetter)
+          return doubts.logBefore(Effect.succeed(text))
+        })
+      return whole === undefined
+        ? withoutGetters()
+        : Effect.catchEager(store(whole), (error) => Effect.mapErrorEager(withoutGetters(), () => error))
+    })
+
+  const encode = makeEncode((value: I) =>
+    write(value, (written) =>
+      written.conversions.some((it) => inheritedFields(schema, it).length > 0)
+        ? storeWithGetters(value, written)
+        : store(written))
+  )
 
   const decode = (bytes: Uint8Array | null): Effect.Effect<A, DecodeError> => {
     if (bytes === null) return Effect.fail(tombstone)

@@ -68,17 +68,44 @@ const originalOf = ({ conversions, omissions, text }: Written): unknown => {
 
 const placeOf = ({ keys }: Difference): string => JSON.stringify(keys)
 
+/** Whether one of two differences lies within the other. */
+const overlap = (a: Difference, b: Difference): boolean =>
+  a.keys.every((key, i) => i >= b.keys.length || key === b.keys[i])
+
+const fitsNothing = () => {}
+
 /** The check gets the schema's output for the JSON. */
 export const makeConversionCheck = (schema: object, validate: Validate<unknown>, doubts: Doubts) => {
-  const { fallbackFields, fields, hasTransform, unionTrials } = outlineOf(schema)
-  const hasFallback = (keys: Keys): boolean =>
-    fallbackFields.has(undefined) || keys.some((key) => fallbackFields.has(String(key)))
+  const { fields, hasFallback, hasTransform, unionTrials } = outlineOf(schema)
   const warningOf = ({ keys }: Difference): string =>
     `${fieldPath(schema, keys)} is read differently from JSON, which ${limitsOfJson}; ` +
     "send that form, or let the schema convert it first, as z.coerce.date() does"
 
+  /**
+   * The conversions without those of a field that takes only the JSON, as `z.string()` does for a Date. A fallback then replaces
+   * the original value, and the JSON loses nothing. The sign is that the original has the same effect as a value that fits nothing.
+   */
+  const withoutRefusedOriginals = Effect.fnUntracedEager(function*(written: Written, wanted: unknown, at: Difference) {
+    const givesWanted = (conversions: ReadonlyArray<Conversion>) =>
+      Effect.mapEager(
+        validate(originalOf({ ...written, conversions, omissions: [] }), written.text.length),
+        (it) => it.problem === undefined && !differencesOf(wanted, it.value).some((other) => overlap(at, other))
+      )
+    const fieldOf = ({ keys }: Conversion) => [...new Set(keys.filter((key) => fields.has(key as string)))].join()
+    const refused = new Set<string>()
+    for (const [field, group] of Map.groupBy(written.conversions, fieldOf)) {
+      const unfit = group.flatMap((it) => isPlain(it.json) ? [] : [{ ...it, original: fitsNothing }])
+      if ((yield* givesWanted(group)) && (yield* givesWanted(unfit))) refused.add(field)
+    }
+    return written.conversions.filter((it) => !refused.has(fieldOf(it)))
+  })
+
   const compare = Effect.fnUntracedEager(
-    function*(written: Written, output: unknown, isRefused: (it: Difference) => boolean) {
+    function*(
+      written: Written,
+      output: unknown,
+      isRefused: (it: Difference) => boolean
+    ): Effect.fn.Return<void, EncodeError> {
       const { conversions, json, text } = written
       const wanted = yield* validate(originalOf(written), text.length)
       // The schema takes only the JSON, as `z.iso.datetime()` does, so there is no other output.
@@ -111,6 +138,10 @@ export const makeConversionCheck = (schema: object, validate: Validate<unknown>,
       }
       const refused = lasting.find(isRefused)
       if (refused !== undefined) {
+        const rest = yield* withoutRefusedOriginals(written, wanted.value, refused)
+        if (rest.length < conversions.length) {
+          return yield* compare({ ...written, conversions: rest }, output, isRefused)
+        }
         const path = shownPath(schema, refused.keys, wanted.value)
         return yield* Effect.fail(
           new EncodeError({

@@ -96,8 +96,9 @@ class Writer {
 }
 
 /** Throws a `Mismatch` for a part that JSON can't carry. Its path shows the fields that `schema` declares. */
-export const writeJson = (value: unknown, schema: object): Written => {
+export const writeJson = (value: unknown, schema: object, place: Keys = []): Written => {
   const writer = new Writer()
+  writer.keys.push(...place)
   try {
     const json = writer.write(value)
     return { text: JSON.stringify(json), json, conversions: writer.conversions, omissions: writer.omissions }

@@ -5,6 +5,7 @@
  * leaves a stored message closer to its input or output, or turns the refusal of a send into a warning.
  */
 import { isAsyncFunction } from "../../internal/userResult.ts"
+import { memoize } from "../effectSchema/members.ts"
 
 export interface Outline {
   /** The names of the fields that the schema declares, at any depth. */
@@ -12,8 +13,8 @@ export interface Outline {
   /** Whether a check or a transform of zod is declared `async`. */
   readonly hasAsyncFunction: boolean
   readonly hasTransform: boolean
-  /** The nearest field around each `catch` or `fallback`. `undefined` stands for one outside all fields. */
-  readonly fallbackFields: ReadonlySet<string | undefined>
+  /** Whether a `catch` or `fallback` lies on the way to a part of a value. */
+  readonly hasFallback: (keys: ReadonlyArray<string | number>) => boolean
   /** Whether a fallback's callback may notice that the validation has stopped at the first issue. */
   readonly needsAllIssues: boolean
   /** At most how often the unions of zod 4 or valibot validate one part of a value. `Infinity` if a union contains itself. */
@@ -40,32 +41,51 @@ const scalars = new Set(["string", "number", "boolean", "bigint", "date", "liter
 /** Whether stopping early changes nothing within this schema. valibot also stops between the checks of a pipe. */
 const isScalar = (node: Node): boolean => scalars.has(node.type) && !Array.isArray(node.pipe)
 
-/** For each node, the nodes that hold it, and the names of the fields that it is the schema of. */
-type Owners = Map<Node, Array<Node | string>>
+/** For each node its parts. A part that is the schema of a field comes with the field's name. */
+type Parts = Map<Node, Array<readonly [part: Node, field: string | undefined]>>
 
-const fieldsAround = (starts: ReadonlyArray<Node>, owners: Owners, root: Node): Outline["fallbackFields"] => {
-  const found = new Set<string | undefined>()
-  const reached = new Set<Node | string>(starts)
-  for (const it of reached) {
-    if (it === root) found.add(undefined)
-    if (typeof it === "string") found.add(it)
-    else for (const owner of owners.get(it) ?? []) reached.add(owner)
+const fallbackTestOf = (root: Node, parts: Parts, fallbacks: ReadonlySet<Node>): Outline["hasFallback"] => {
+  /** What lies between a node and the next fields. Lists and records are not told from their items. */
+  const levelOf = memoize((start: Node) => {
+    const nodes = new Set([start])
+    const fields = new Map<unknown, ReadonlyArray<Node>>()
+    for (const node of nodes) {
+      for (const [part, field] of parts.get(node) ?? []) {
+        if (field === undefined) nodes.add(part)
+        else fields.set(field, [...fields.get(field) ?? [], part])
+      }
+    }
+    return {
+      fields,
+      hasFallback: [...nodes].some((it) => fallbacks.has(it)),
+      hasRecord: [...nodes].some((it) => it.type === "record" || it.typeName === "ZodRecord")
+    }
+  })
+  return (keys) => {
+    if (fallbacks.size === 0) return false
+    let levels = [levelOf(root)]
+    for (const key of keys) {
+      if (levels.some((it) => it.hasFallback)) break
+      const inner = levels.flatMap((it) => it.fields.get(key) ?? []).map(levelOf)
+      // Any other key is an index, a record's key or the work of a transform. A record's key may also equal a field's name.
+      if (inner.length > 0) levels = [...new Set([...inner, ...levels.filter((it) => it.hasRecord)])]
+    }
+    return levels.some((it) => it.hasFallback)
   }
-  return found
 }
 
 /** A union tries each member, so nested unions multiply. Each union is given as its list of members. */
-const trialsOf = (unions: ReadonlySet<Node>, parts: ReadonlyMap<Node, ReadonlyArray<Node>>): number => {
+const trialsOf = (unions: ReadonlySet<Node>, parts: Parts): number => {
   const trials = new Map<Node, number>()
   const ofUnion = (members: Node): number => {
     if (trials.has(members)) return trials.get(members)!
     // Store Infinity first, so that a recursive union counts as unbounded.
     trials.set(members, Infinity)
     let most = 1
-    const inside = new Set(parts.get(members))
+    const inside = new Set(parts.get(members)?.map(([part]) => part))
     for (const it of inside) {
       if (unions.has(it)) most = Math.max(most, ofUnion(it))
-      else for (const part of parts.get(it) ?? []) inside.add(part)
+      else for (const [part] of parts.get(it) ?? []) inside.add(part)
     }
     trials.set(members, most * members.length)
     return most * members.length
@@ -79,9 +99,8 @@ const inspect = (schema: Node): Outline => {
   let hasAsyncFunction = false
   let hasTransform = false
   let needsAllIssues = false
-  const fallbacks: Array<Node> = []
-  const owners: Owners = new Map()
-  const parts = new Map<Node, Array<Node>>()
+  const fallbacks = new Set<Node>()
+  const parts: Parts = new Map()
   const unions = new Set<Node>()
   const isArkType = schema["~standard"].vendor === "arktype"
   const nodes = new Set<Node>([isArkType ? schema.internal : schema])
@@ -90,11 +109,10 @@ const inspect = (schema: Node): Outline => {
     if (typeof node.inner.key === "string") fields.add(node.inner.key)
     for (const part of node.kind === "alias" ? [node.resolution] : node.references) nodes.add(part)
   }
-  const add = (part: unknown, node: Node, owner: Node | string = node) => {
+  const add = (part: unknown, node: Node, field?: string) => {
     if (!isNode(part)) return
     nodes.add(part)
-    if (parts.get(node)?.push(part) === undefined) parts.set(node, [part])
-    if (owners.get(part)?.push(owner) === undefined) owners.set(part, [owner])
+    if (parts.get(node)?.push([part, field]) === undefined) parts.set(node, [[part, field]])
   }
   const visitOther = (node: Node) => {
     // zod has `shape`, and valibot `entries`.
@@ -106,7 +124,7 @@ const inspect = (schema: Node): Outline => {
     const { discriminator, options, type } = node.def ?? node
     if (type === "union" && discriminator === undefined && Array.isArray(options)) unions.add(options)
     if (typeof node.catchValue === "function" || (node.kind === "schema" && "fallback" in node)) {
-      fallbacks.push(node)
+      fallbacks.add(node)
       needsAllIssues ||= mayReadArgument(node.catchValue ?? node.fallback) && !isScalar(node.innerType ?? node)
     }
     hasAsyncFunction ||= isAsyncFunction(node.fn) || isAsyncFunction(node.transform)
@@ -132,13 +150,8 @@ const inspect = (schema: Node): Outline => {
     hasTransform,
     needsAllIssues,
     unionTrials: trialsOf(unions, parts),
-    fallbackFields: fieldsAround(fallbacks, owners, schema)
+    hasFallback: fallbackTestOf(schema, parts, fallbacks)
   }
 }
 
-const known = new WeakMap<object, Outline>()
-
-export const outlineOf = (schema: object): Outline => {
-  if (!known.has(schema)) known.set(schema, inspect(schema))
-  return known.get(schema)!
-}
+export const outlineOf: (schema: object) => Outline = memoize(inspect)

@@ -11,6 +11,7 @@ import { z } from "zod"
 import * as mini from "zod/mini"
 import { z as z3 } from "zod/v3"
 import * as Codec from "../../../src/Codec.ts"
+import { logged } from "../../Warnings/support.ts"
 import { decode, encode, warningsOf, whyNotEncoded } from "../golden.ts"
 import { pick, type Random, seeded } from "../randomDefinitions.ts"
 
@@ -185,6 +186,11 @@ describe("the values of Codec.standard", () => {
       z.record(z.string(), z.string().optional()).catch({}).transform((it) => Object.keys(it)),
       { u: undefined, n: "1" }
     ],
+    [
+      "beside a catch in another object's field of that name",
+      z.object({ n: bigOrNumber, a: z.object({ n: z.number().catch(0) }) }),
+      { n: 5n, a: { n: 1 } }
+    ],
     ["beside a catch", z.object({ n: bigOrNumber, d: z.coerce.date().catch(epoch) }), { n: 5n, d: date }],
     [
       "beside a fallback",
@@ -252,15 +258,54 @@ describe("the values of Codec.standard", () => {
     assert.deepInclude(send(schema, new User()), { json: { name: "a" }, warnings: [] })
   })
 
-  it("get one warning for a declared field that is a getter of their class", () => {
-    class Square extends Point {
-      get area() {
-        return this.x ** 2
-      }
+  class Counter extends Point {
+    readonly #n = 5
+    get n() {
+      return this.#n
     }
-    const schema = z.object({ x: z.number(), area: z.number().optional() })
-    assert.isEmpty(send(schema, new Point()).warnings)
-    assert.match(send(schema, new Square()).warnings.join("\n"), /^.* area arrives in its JSON form.*$/)
+    get next() {
+      return new Counter()
+    }
+    get at() {
+      return date
+    }
+  }
+
+  it.each<[string, AnySchema, unknown]>([
+    ["zod", z.object({ n: z.number().default(0) }), { n: 5 }],
+    ["zod 3", z3.object({ n: z3.number() }), { n: 5 }],
+    ["valibot", v.object({ n: v.optional(v.number(), 0) }), { n: 5 }],
+    ["ArkType", type({ n: "number = 0" }), { x: 1, n: 5 }],
+    ["within a getter", z.object({ next: z.object({ at: z.coerce.date() }) }), { next: { at: date } }],
+    ["not by another object's field", z.looseObject({ other: z.object({ n: z.number() }).optional() }), { x: 1 }]
+  ])("keep the getters that the schema reads: %s", (_, schema, back) => {
+    assert.deepInclude(send(schema, new Counter()), { back, warnings: [] })
+  })
+
+  const endless: z.ZodType = z.object({ x: z.number(), next: z.lazy(() => endless).optional() })
+
+  it.each([["at", z.object({ x: z.number(), at: z.date().optional() })], ["next", endless]])(
+    "are sent with a warning if the getter %s can't be stored",
+    (name, schema) =>
+      Effect.runPromise(logged(Effect.fnUntraced(function*({ lines }) {
+        const codec = Codec.standard(schema as AnySchema)
+        assert.deepStrictEqual(yield* codec.decode(yield* codec.encode(new Counter())), { x: 1 })
+        assert.include(lines.map(({ text }) => text).join(), ` ${name} is a getter`)
+      })))
+  )
+
+  it("are sent if a fallback replaces only the original value, and not its JSON", () => {
+    const items = [{ at: date, version: 3 }]
+    const listOf = (fields: z.ZodRawShape): AnySchema => z.object({ items: z.array(z.object(fields)).catch([]) })
+    const ofValibot = v.object({ items: v.fallback(v.array(v.object({ at: v.string() })), []) })
+    for (const schema of [listOf({ at: z.string() }), ofValibot]) {
+      assert.deepInclude(send(schema, { items }), { back: { items: [{ at: date.toJSON() }] }, warnings: [] })
+    }
+    assert.deepStrictEqual(send(listOf({ at: z.string().transform(Date.parse) }), { items }).back, {
+      items: [{ at: +date }]
+    })
+    const mixed = Codec.standard(listOf({ at: z.string(), to: z.date().catch(epoch) }))
+    assert.include(whyNotEncoded(mixed, { items: [{ at: date, to: date }] }), "another value at items.0.to")
   })
 
   it("lose their unknown keys, and stay unchanged, although the schema changes its argument", () => {
