@@ -429,8 +429,8 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
  * Adds a claim check to a codec: large values are written to a store, and their messages carry the key.
  *
  * The object is stored before the message is sent. If a value can't be stored, the send fails with an `EncodeError` and
- * nothing is sent. If an object can't be fetched, its message has a `DecodeError`, and is not acknowledged unless the
- * consumer's `onUndecodable` says so. The `cause` of both errors is a {@link ClaimCheckError}, which names the key.
+ * nothing is sent. If an object can't be fetched, its message has a `DecodeError`, and `onUndecodable` applies unless the
+ * store itself has failed. The `cause` of both errors is a {@link ClaimCheckError}, which names the key.
  *
  * A payload without the claim-check header is passed to the wrapped codec unchanged. So you can add a claim check to a
  * topic that is already in use.

@@ -20,6 +20,7 @@ import { randomUUID } from "node:crypto"
 import { type Checkpoint, isCheckpoint } from "./Checkpoint.ts"
 import * as ChunkAssembler from "./Chunking/chunkAssembler.ts"
 import * as ChunkAssembly from "./Chunking/reducer.ts"
+import { isStoreOutage } from "./ClaimCheck/errors.ts"
 import * as Supervisor from "./Client/sessions/supervisor.ts"
 import type * as ConnectionState from "./ConnectionState.ts"
 import * as Consumer from "./Consumer.ts"
@@ -336,10 +337,13 @@ const open = Effect.fnUntraced(function*<A>(
         settle(delivery)
         return delivery
       case "Undecodable": {
-        settle(delivery)
         const { error, messageId } = delivery
-        if (onUndecodable === "fail") {
-          const message = `message ${messageId} can't be decoded: ${error.message}`
+        const isOutage = isStoreOutage(error)
+        if (isOutage) messageDelivery.putBack([delivery])
+        else settle(delivery)
+        if (isOutage || onUndecodable === "fail") {
+          const problem = isOutage ? "can't be fetched now, and the next read tries it again" : "can't be decoded"
+          const message = `message ${messageId} ${problem}: ${error.message}`
           return PulsarError.make("read", new PulsarError.DecodeError({ message, cause: error }), delivery.topic)
         }
         warn(delivery, error.message)

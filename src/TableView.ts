@@ -38,7 +38,8 @@ export interface Options<A>
   readonly topic: Readable<A | null>
   /**
    * What happens with a message that the codec can't decode. With `"skip"`, the default, it is skipped with a warning,
-   * and its key keeps its previous value. With `"fail"`, the view fails permanently.
+   * and its key keeps its previous value. With `"fail"`, the view fails permanently. An outage of a claim check's store
+   * skips nothing: with `"skip"` the view tries again, and `refresh` fails meanwhile.
    */
   readonly onUndecodable?: "skip" | "fail" | undefined
 }
@@ -119,12 +120,12 @@ export const make = Effect.fnUntraced(function*<A>(
       }
     },
     start: "earliest",
-    readCompacted: !TopicName.isScalable(name),
+    readCompacted: !TopicName.isScalable(String(name)),
     onUndecodable: options.onUndecodable ?? "skip"
   }, ViewPosition)
   const { connection, topic } = source.reader
   const table = new Table<A>()
-  const follower = new Follower(source, table)
+  const follower = new Follower(source, table, options.onUndecodable !== "fail")
   yield* follower.load
   yield* Effect.forkScoped(follower.follow)
   // This finalizer runs before the follower is interrupted, so that a pending refresh fails.

@@ -1,7 +1,9 @@
 /**
  * The errors of a claim check. Each has the object key, as given in the message or by the store's caller.
  */
+import * as Predicate from "effect/Predicate"
 import * as Schema from "effect/Schema"
+import { causesOf } from "../internal/unwrapUnknown.ts"
 
 const id = "effect-pulsar/ClaimCheck"
 
@@ -139,3 +141,6 @@ export type StoreError = ClaimStoreError | ClaimKeyError | ClaimNotFoundError
  * @category errors
  */
 export type ClaimCheckError = StoreError | ClaimNoStoreError | ClaimFramingError | ClaimLengthError | ClaimDigestError
+
+/** @internal Whether a decoding failed because its store did, which says nothing against the message. */
+export const isStoreOutage = (error: unknown): boolean => causesOf(error).some(Predicate.isTagged("ClaimStoreError"))

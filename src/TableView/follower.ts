@@ -10,6 +10,7 @@
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Latch from "effect/Latch"
+import { isStoreOutage } from "../ClaimCheck/errors.ts"
 import { Completion } from "../internal/completion.ts"
 import type { Message } from "../Message.ts"
 import { comparePositions, type EntryId } from "../MessageId.ts"
@@ -22,6 +23,8 @@ import { ViewPosition } from "./viewPosition.ts"
 export class Follower<A> {
   private readonly source: Reader.Internals<A | null>
   private readonly table: Table<A>
+  /** Whether the view outlasts an outage of a claim check's store. */
+  private readonly waitsForStore: boolean
   private readonly wakeUp = Latch.makeUnsafe()
   private readonly refreshes = new Set<Completion<void, PulsarError.PulsarError>>()
   /**
@@ -49,7 +52,8 @@ export class Follower<A> {
   private isOver = false
   private hasWarnedOfKeyless = false
 
-  constructor(source: Reader.Internals<A | null>, table: Table<A>) {
+  constructor(source: Reader.Internals<A | null>, table: Table<A>, waitsForStore: boolean) {
+    this.waitsForStore = waitsForStore
     this.source = source
     this.table = table
     source.afterSubscribe.add(() => {
@@ -169,11 +173,13 @@ export class Follower<A> {
   /** Applies messages until the view fails or the topic ends. */
   readonly follow: Effect.Effect<void> = Effect.gen({ self: this }, function*() {
     while (!this.isOver) {
-      if (this.isOutdated || this.refreshes.size > 0) yield* this.catchUp
-      else {
-        const toTheEnd = Effect.map(this.source.forEach(this.apply, false), () => this.isOver = true)
-        yield* Effect.raceFirst(toTheEnd, this.untilDue)
-      }
+      const toTheEnd = Effect.map(this.source.forEach(this.apply, false), () => this.isOver = true)
+      const step = this.isOutdated || this.refreshes.size > 0 ? this.catchUp : Effect.raceFirst(toTheEnd, this.untilDue)
+      yield* Effect.catchIf(
+        step,
+        (error) => this.waitsForStore && isStoreOutage(error),
+        (error) => this.awaitStore(error)
+      )
     }
   }).pipe(
     Effect.catch((error) => {
@@ -190,6 +196,16 @@ export class Follower<A> {
       this.answer([...this.refreshes], Exit.void)
     }))
   )
+
+  /** Pauses after a failed fetch. The reader has stayed at that message. */
+  private awaitStore(error: PulsarError.PulsarError): Effect.Effect<void> {
+    const { topic } = this.source.reader
+    this.answer([...this.refreshes], Exit.fail(error))
+    return Effect.andThen(
+      logWarning("view_behind", topic, `${topic}: the table view waits for its store: ${error.reason.message}`),
+      Effect.sleep("1 second")
+    )
+  }
 
   private readonly untilDue = Effect.gen({ self: this }, function*() {
     while (true) {

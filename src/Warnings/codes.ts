@@ -32,6 +32,7 @@ export const codes = [
   "batch_mixes_keys",
   "keys_handled_concurrently",
   "failure_breaks_order",
+  "settled_too_late",
   "closed_inside_batch",
   "keys_moved",
   "resent_after_seal",
@@ -112,6 +113,7 @@ export const codes = [
   "view_without_keys",
   "view_keys_missing",
   "view_not_reread",
+  "view_behind",
   "view_failed",
   // Transactions
   "transaction_failed",

@@ -21,3 +21,14 @@ export const unwrapUnknown = (error: unknown): unknown => {
   }
   return inner
 }
+
+/** An error, followed by its `cause`, that one's `cause`, and so on. */
+export const causesOf = (error: unknown): ReadonlyArray<unknown> => {
+  const chain: Array<unknown> = []
+  try {
+    for (let it = error; it != null && chain.length < maxDepth; it = (it as Error).cause) chain.push(it)
+  } catch {
+    // The user's error may be a proxy, or have a getter that throws.
+  }
+  return chain
+}

@@ -7,6 +7,7 @@
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
+import { isStoreOutage } from "../../ClaimCheck/errors.ts"
 import { isTransferred } from "../../internal/bytes.ts"
 import { isEffect } from "../../internal/effectInternals.ts"
 import { undoOnFailure } from "../../internal/undoOnFailure.ts"
@@ -265,18 +266,23 @@ export class MessageDelivery<A> implements MessageHolder {
 
   private skip(delivery: Exclude<Delivery<A>, Message<A>>): void {
     const { letters, runFork } = this.deps
-    const [reason, option, choice, why] = delivery._tag === "Undecodable"
+    const [reason, option, wanted, why] = delivery._tag === "Undecodable"
       ? ["undecodable", "onUndecodable", this.settings.onUndecodable, delivery.error.message] as const
       : ["incomplete", "chunks.onIncomplete", this.settings.onIncomplete, `incomplete: ${delivery.reason}`] as const
+    const { isPersistent } = delivery.received.session.settings
+    // A non-persistent topic redelivers nothing, so there a dead letter is the only way to keep the message.
+    const isOutage = isPersistent && delivery._tag === "Undecodable" && isStoreOutage(delivery.error)
+    const choice = isOutage ? "nack" : wanted
     if (choice === "ack") delivery.received.ack(delivery.batchIndex)
     else if (choice !== "deadLetter" || letters?.write(delivery, reason) !== true) this.nack(delivery)
     const isDead = stateOf(delivery) === State.deadLetteringDetached
-    const fate = choice === "ack" ? "dropped" : isDead ? "sent to the dead letter topic" : "nacked"
+    const fate = isDead ? "sent to the dead letter topic" : choice === "ack" || !isPersistent ? "dropped" : "nacked"
+    const basis = isOutage ? "its store has failed" : `option ${option}`
     runFork(
       logWarning(
         "message_skipped",
         delivery.topic,
-        `${delivery.topic}: message ${delivery.messageId} is skipped: ${why}; it is ${fate} (option ${option})`
+        `${delivery.topic}: message ${delivery.messageId} is skipped: ${why}; it is ${fate} (${basis})`
       )
     )
   }
