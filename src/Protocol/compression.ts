@@ -39,11 +39,12 @@ const validationError = pulsar.proto.CommandAck.ValidationError
  * - `UnknownCodec`: the codec's number is newer than this client.
  * - `Corrupt`: the bytes are not valid for the codec.
  * - `SizeMismatch`: the size differs from the declared one.
+ * - `SeveralStreams`: more compressed data follows the first stream, as when each chunk was compressed by itself.
  * - `TooLarge`: the announced size is over the limit; nothing was read.
  * - `NoMemory`: the codec could not allocate memory. The payload may be fine.
  */
 export class CompressionError extends Data.TaggedError("CompressionError")<{
-  readonly reason: "UnknownCodec" | "Corrupt" | "SizeMismatch" | "TooLarge" | "NoMemory"
+  readonly reason: "UnknownCodec" | "Corrupt" | "SizeMismatch" | "SeveralStreams" | "TooLarge" | "NoMemory"
   readonly message: string
 }> {
   /** The `CommandAck.ValidationError` that reports this failure to the broker. */
@@ -133,6 +134,49 @@ const nativeOr = (
   }
 })
 
+/** The result of `node:zlib` with the option `info`, which another runtime may ignore. */
+type Inflated = Uint8Array | { readonly buffer: Uint8Array; readonly engine: { readonly bytesWritten: number } }
+
+const outputOf = (result: Inflated): Uint8Array => "engine" in result ? result.buffer : result
+
+const isTooLarge = (error: unknown): boolean => (error as { readonly code?: string }).code === "ERR_BUFFER_TOO_LARGE"
+
+const severalStreams = new Error(
+  "more compressed data follows the first stream; its producer may compress each chunk by itself"
+)
+
+/** Node stops at the end of the first stream, and ignores the rest. Padding may follow, but no stream with content. */
+const oneStream = (
+  inflate: (bytes: Uint8Array, size: number) => Inflated,
+  inflateAsync: (bytes: Uint8Array, size: number, done: (error: unknown, result: Inflated) => void) => void
+): Pick<Algorithm, "decompress" | "decompressAsync"> => {
+  const hasMore = (bytes: Uint8Array, result: Inflated): boolean => {
+    const read = "engine" in result ? result.engine.bytesWritten : 0
+    try {
+      return read > 0 && read < bytes.length &&
+        outputOf(inflate(bytes.subarray(read), outputOf(result).length)).length > 0
+    } catch (error) {
+      return isTooLarge(error)
+    }
+  }
+  return {
+    decompress: (bytes, size) => {
+      const result = inflate(bytes, size)
+      if (hasMore(bytes, result)) throw severalStreams
+      return outputOf(result)
+    },
+    decompressAsync: (bytes, size, done) =>
+      inflateAsync(
+        bytes,
+        size,
+        (error, result) =>
+          error || hasMore(bytes, result)
+            ? done(error ?? severalStreams, new Uint8Array(0))
+            : done(null, outputOf(result))
+      )
+  }
+}
+
 const algorithms: Readonly<Record<CompressionType, Algorithm>> = {
   none: {
     wire: pulsar.proto.CompressionType.NONE,
@@ -155,8 +199,10 @@ const algorithms: Readonly<Record<CompressionType, Algorithm>> = {
     wire: pulsar.proto.CompressionType.ZLIB,
     compress: (bytes) => zlib.deflateSync(bytes),
     compressAsync: (bytes, done) => zlib.deflate(bytes, done),
-    decompress: (bytes, size) => zlib.inflateSync(bytes, zlibOptions(bytes, size)),
-    decompressAsync: (bytes, size, done) => zlib.inflate(bytes, zlibOptions(bytes, size), done)
+    ...oneStream(
+      (bytes, size) => zlib.inflateSync(bytes, zlibOptions(bytes, size)),
+      (bytes, size, done) => zlib.inflate(bytes, zlibOptions(bytes, size), done)
+    )
   },
   zstd: {
     wire: pulsar.proto.CompressionType.ZSTD,
@@ -166,8 +212,10 @@ const algorithms: Readonly<Record<CompressionType, Algorithm>> = {
         : `this package needs Node.js 22.19 or newer, and runs on ${process.version}, which has no Zstandard`,
     compress: (bytes) => zlib.zstdCompressSync(bytes, zstdHeader(bytes)),
     compressAsync: (bytes, done) => zlib.zstdCompress(bytes, zstdHeader(bytes), done),
-    decompress: (bytes, size) => zlib.zstdDecompressSync(bytes, zstdOptions(bytes, size)),
-    decompressAsync: (bytes, size, done) => zlib.zstdDecompress(bytes, zstdOptions(bytes, size), done)
+    ...oneStream(
+      (bytes, size) => zlib.zstdDecompressSync(bytes, zstdOptions(bytes, size)),
+      (bytes, size, done) => zlib.zstdDecompress(bytes, zstdOptions(bytes, size), done)
+    )
   },
   snappy: {
     wire: pulsar.proto.CompressionType.SNAPPY,
@@ -261,6 +309,7 @@ const zstdMaxRatio = 32_768
  * second buffer.
  */
 const inflateOptions = (bytes: Uint8Array, uncompressedSize: number, maxRatio: number) => ({
+  info: true,
   maxOutputLength: Math.max(1, uncompressedSize),
   chunkSize: Math.max(64, Math.min(uncompressedSize, bytes.length * maxRatio) + 1)
 })
@@ -341,7 +390,8 @@ const sized = (out: Uint8Array, announced: number): Result.Result<Uint8Array, Co
 /** Converts a codec's exception to a `CompressionError`. It tells a wrong size from corrupt bytes if the codec does. */
 const failed = (type: CompressionType, cause: unknown, announced: number): Result.Result<never, CompressionError> => {
   const error = cause as Error & { readonly code?: string }
-  if (error.code === "ERR_BUFFER_TOO_LARGE" || /output is too small/.test(error.message)) {
+  if (error === severalStreams) return fail("SeveralStreams", error.message)
+  if (isTooLarge(error) || /output is too small/.test(error.message)) {
     return sizeMismatch("more", announced)
   }
   if (error instanceof RangeError || /MEM_ERROR|memory_allocation|INITIALIZATION_FAILED/.test(`${error.code}`)) {

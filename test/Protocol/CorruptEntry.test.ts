@@ -2,8 +2,9 @@
  * A damaged entry between good ones: it is told to the broker and its permit given back; everything else goes on.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Fiber, Option } from "effect"
+import { Effect, Fiber, Option, Result, Stream } from "effect"
 import { TestClock } from "effect/testing"
+import * as Compression from "../../src/Protocol/compression.ts"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../src/Protocol/uint64.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
@@ -92,4 +93,39 @@ describe("a damaged entry", () => {
       assert.strictEqual(Uint64.toBigInt(id.ledgerId), 2n ** 53n + 1n)
       assert.strictEqual(Uint64.toBigInt(id.entryId), 2n ** 63n - 1n)
     }))
+})
+
+describe.each(["zlib", "zstd"] as const)("bytes after a stream of %s", (type) => {
+  const compression = Compression.toWire(type)
+
+  // The larger size is decompressed on another thread.
+  it.effect.each([11, 2 ** 20])(
+    "chunks of %i bytes that were compressed one by one are undecodable, and stay",
+    (size) =>
+      Effect.gen(function*() {
+        const { broker, client } = yield* start()
+        const receiver = yield* consumer(client)
+        const chunk = Compression.compress(type, new Uint8Array(size))
+        const sizes = { uncompressedSize: size, numChunksFromMsg: 2, totalChunkMsgSize: 2 * chunk.length }
+        for (const chunkId of [0, 1]) {
+          broker.publishRaw(topicName, { ...metadata(0), ...sizes, uuid: "u", chunkId, compression }, chunk)
+        }
+        assert.strictEqual(Option.getOrThrow(yield* Stream.runHead(receiver.deliveries))._tag, "Undecodable")
+        yield* TestClock.adjust("1 second")
+        assert.strictEqual(broker.backlog("t", "s"), 2)
+      })
+  )
+
+  it("padding, an empty stream and a skippable frame are ignored", () => {
+    for (
+      const rest of [
+        new Uint8Array(9),
+        Compression.compress(type, new Uint8Array(0)),
+        Buffer.from("502a4d180100000007", "hex")
+      ]
+    ) {
+      const bytes = Buffer.concat([Compression.compress(type, new Uint8Array(11)), rest])
+      assert.lengthOf(Result.getOrThrow(Compression.decompress(compression, bytes, 11, 11)), 11)
+    }
+  })
 })

@@ -302,7 +302,7 @@ export const obstacle = (
   const isCompressed = received.metadata[0].compression !== 0 && received.batchSize === 0 && !isReady &&
     payload !== null
   if (isComplete && isCompressed && encryption?.isEncrypted !== true) {
-    return "it is still compressed, because it is larger than maxUncompressedSize"
+    return "it is still compressed, because it is larger than maxUncompressedSize or has several compressed streams"
   }
   if (encryption === undefined) return undefined
   if (encryption.isEncrypted) return "it is encrypted, and without the keys that it came with nobody could read it"

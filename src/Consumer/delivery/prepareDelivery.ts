@@ -46,7 +46,11 @@ const decompress = <A>(message: Message<never>, payload: Uint8Array, decode: Dec
     const why = `the message has ${uncompressedSize} bytes when it is decompressed, and maxUncompressedSize is ${limit}`
     return spared(message).undecodable(new DecodeError({ message: why }))
   }
-  const onFailure = (error: Compression.CompressionError) => void received.session.onUnread(received, error)
+  // Several streams are not damaged, and the application can still recover them from the payload.
+  const onFailure = (error: Compression.CompressionError) =>
+    error.reason === "SeveralStreams"
+      ? spared(message).undecodable(new DecodeError({ message: error.message }))
+      : void received.session.onUnread(received, error)
   if (payload.length < asyncDecompressionBytes && uncompressedSize < asyncDecompressionBytes) {
     const plain = Compression.decompress(compression, payload, uncompressedSize, limit)
     return plain._tag === "Success" ? onWhole(message, plain.success, decode) : onFailure(plain.failure)
