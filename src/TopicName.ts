@@ -30,7 +30,15 @@ export interface TopicName {
  *
  * @category parsing
  */
-export const parse = (text: string): Result.Result<TopicName, string> => {
+export const parse = (name: string): Result.Result<TopicName, string> => {
+  const text = textOf(name)
+  if (text === undefined) {
+    return Result.fail(
+      Array.isArray(name)
+        ? "a topic's name must be text, and not a list; make a Topic for each name"
+        : "a topic's name must be text"
+    )
+  }
   if (segmentName.test(text)) {
     return Result.fail(`${JSON.stringify(text)} is a segment, which comes and goes; name its topic, ${baseOf(text)}`)
   }
@@ -126,3 +134,13 @@ export const scalableText = (name: string): string => `this name belongs to ${sc
 /** @internal The error text for a classic topic that has become a scalable one. */
 export const migratedText = (name: string): string =>
   `the topic was migrated, and new messages go to ${scalableNameOf(name)}; ${useScalableName}`
+
+/** @internal A name as JavaScript may give it. A number, a list of one name, and an object with its own text stand for that text. */
+export const textOf = (name: unknown): string | undefined => {
+  if (Array.isArray(name)) return name.length === 1 ? textOf(name[0]) : undefined
+  if (name == null || ["function", "symbol"].includes(typeof name) || typeof name.toString !== "function") {
+    return undefined
+  }
+  const text = String(name)
+  return typeof name === "object" && text.startsWith("[object ") ? undefined : text
+}

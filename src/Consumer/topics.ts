@@ -49,10 +49,11 @@ const noTopic = `the option topic must be Topic.make("orders", { codec }), a lis
 /** Parses and validates the option `topic`. Fails with an error text for the user. */
 export const resolve = <A>(topics: Topics<A>): Result.Result<Selection<A>, string> => {
   if (isPattern(topics)) {
-    const { codec, pattern: name } = topics
-    if ((name as unknown) instanceof RegExp) return Result.fail(noTopic)
+    const { codec } = topics
+    const name = TopicName.textOf(topics.pattern)
+    if (name === undefined || (topics.pattern as unknown) instanceof RegExp) return Result.fail(noTopic)
     return Result.map(
-      compile(String(name)),
+      compile(name),
       (pattern) => ({
         name,
         named: [],
@@ -69,7 +70,7 @@ export const resolve = <A>(topics: Topics<A>): Result.Result<Selection<A>, strin
   const codecs = new Map<string, Codec<A>>()
   for (const topic of isList(topics) ? topics : [topics]) {
     if (topic?.name === undefined) return Result.fail(noTopic)
-    const name = TopicName.parse(String(topic.name))
+    const name = TopicName.parse(topic.name)
     if (name._tag === "Failure") return Result.fail(name.failure)
     const part = partOf(TopicName.format(name.success))
     named.set(part.topic, part)

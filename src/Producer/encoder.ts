@@ -74,7 +74,7 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
   given: EncoderOptions<A, Read>
 ): Effect.fn.Return<Encoder<A>, PulsarError.PulsarError> {
   const { messageProperties = {} } = yield* O.check(rules, given, { operation: "encode", topic: given?.topic?.name })
-  const name = TopicName.parse(String(given.topic.name ?? ""))
+  const name = TopicName.parse(given.topic.name ?? "")
   if (name._tag === "Failure") return yield* PulsarError.invalidConfig("encode", name.failure)
   const topic = TopicName.format(name.success)
   const fail = (reason: PulsarError.Reason) => PulsarError.make("send", reason, topic)

@@ -536,8 +536,9 @@ export const settingsOn = (
   { autoProduce, schemaInfo }: Pick<Topic<unknown>["codec"], "autoProduce" | "schemaInfo">,
   given: { readonly [option in keyof typeof notOnSegments]?: unknown }
 ): Effect.Effect<Checked, PulsarError.PulsarError> => {
-  const invalid = (message: string) => Effect.fail(PulsarError.invalidConfig(operation, message, topic))
-  const name = TopicName.parse(String(topic ?? ""))
+  const invalid = (message: string) =>
+    Effect.fail(PulsarError.invalidConfig(operation, message, TopicName.textOf(topic)))
+  const name = TopicName.parse(topic ?? "")
   if (name._tag === "Failure") return invalid(name.failure)
   if (common.chunking && !name.success.persistent) {
     return invalid(

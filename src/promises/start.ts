@@ -58,15 +58,33 @@ const rules = O.struct<OwnOptions>()({
 const notExported = "tracing: true sends the ids of spans that nobody exports; " +
   `pass the module of import * as api from "@opentelemetry/api" instead`
 
+/** Whether a value is an attempt at the option `admin`. Released programs pass settings with a key of their own by that name. */
+const isMeantForAdmin = (value: unknown): boolean =>
+  typeof value === "object" && value !== null
+    ? ["adminUrl", "topics", "then", "href"].some((key) => key in value) ||
+      Object.keys(value).some((key) => /^(admin|(web)?service)?_?url$/i.test(key))
+    : typeof value === "string" && /^https?:\/\//.test(value)
+
+const adminIgnored = "the option admin has no adminUrl, so it is unknown and has no effect"
+
 export const start = Effect.fnUntraced(function*(options: ClientOptions) {
   const { admin, clusters, drainTimeout, logger, logLevel, onEvent, silence, tracing, ...rest }:
     & OwnOptions
     & Partial<Cluster>
     & { readonly clusters?: ClusterSource } = options ?? {}
-  const given = { admin, drainTimeout, logger, logLevel, onEvent, silence, tracing }
+  const given = {
+    admin: isMeantForAdmin(admin) ? admin : undefined,
+    drainTimeout,
+    logger,
+    logLevel,
+    onEvent,
+    silence,
+    tracing
+  }
   const own = yield* O.check(rules, given, { operation: "client" })
   const client = Layer.unwrap(Effect.gen(function*() {
     if (own.tracing === true) yield* logWarning("tracing_not_exported", undefined, notExported)
+    if (admin != null && own.admin === undefined) yield* logWarning("option_unknown", undefined, adminIgnored)
     const source = clusters && (yield* toEffectSource(clusters))
     const cluster = yield* toEffectCluster(rest)
     return PulsarClient.layer(toEffectOptions({ ...cluster, clusters: source, tracing: Boolean(own.tracing) }))

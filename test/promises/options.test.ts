@@ -262,3 +262,55 @@ it("the name that Java and the addon give to different hashes is warned of", asy
   }
   assert.deepStrictEqual(codes().filter((code) => code === "hash_ambiguous"), ["hash_ambiguous"])
 })
+
+describe("a topic's name from JavaScript", () => {
+  const codec = Codec.string
+  const openers = (client: Client, topic: Topic.Topic<string>) => [
+    () => client.createProducer({ topic }),
+    () => client.subscribe({ topic, subscription: "s" }),
+    () => client.createReader({ topic, start: "earliest" }),
+    () => client.createTableView({ topic })
+  ]
+
+  it.each([[["a", "b"]], [{}], [undefined], [null], [Promise.resolve("a")], [() => "a"]])(
+    "is refused: %o",
+    async (name) => {
+      const { client } = await setUp()
+      for (const open of openers(client, Topic.make(name as never, { codec }))) {
+        await rejects(
+          open(),
+          "InvalidConfigError"
+        )
+      }
+      await rejects(
+        client.subscribe({ topic: Topic.matching(name as never, { codec }), subscription: "s" }),
+        "InvalidConfigError"
+      )
+    }
+  )
+
+  it.each([[7], [["7"]], [{ toString: () => "7" }]])("stands for its text: %o", async (name) => {
+    const { client } = await setUp()
+    for (const open of openers(client, Topic.make(name as never, { codec }))) {
+      assert.strictEqual((await open()).topic, "persistent://public/default/7")
+    }
+  })
+})
+
+describe("a client's key admin", () => {
+  it.each([true, "ops@example.com", { port: 9000 }])(
+    "is ignored with a warning if it is unrelated: %o",
+    async (admin) => {
+      const { codes, fill } = await setUp({ admin: admin as never })
+      await fill("a")
+      assert.deepStrictEqual(codes(), ["option_unknown"])
+    }
+  )
+
+  it.each(["http://127.0.0.1:8080", { url: "x" }, { adminUrl: undefined }, { topics: {} }])(
+    "is refused if it is a mistaken attempt at the option: %o",
+    async (admin) => {
+      await rejects((await setUp({ admin: admin as never })).fill("a"), "InvalidConfigError")
+    }
+  )
+})
