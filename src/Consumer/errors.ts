@@ -16,3 +16,7 @@ export const terminatedError = (operation: string, topic: string): PulsarError.P
 export const ofAnotherCluster =
   "this is a message of another cluster: the client has switched since it arrived, and the " +
   "message is redelivered if this cluster has it"
+
+/** For a log line: what becomes of a message that is not acknowledged. */
+export const fateOn = ({ isPersistent }: { readonly isPersistent: boolean }): string =>
+  isPersistent ? "will be redelivered" : "will not come again, because the topic is non-persistent"

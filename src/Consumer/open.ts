@@ -201,7 +201,8 @@ export const open = Effect.fnUntraced(function*<A>(
     letters,
     client: internals,
     messageDelivery,
-    running: runs.running
+    running: runs.running,
+    traps
   })
   const poison = new PoisonMessages({ clock, runFork, ackTimeoutOf: settings.ackTimeoutOf })
   const streamOf = messageStreams(messageDelivery, { letters, poison, queue, sessions, settings })

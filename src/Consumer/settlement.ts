@@ -27,6 +27,7 @@ import type { ConsumerSession } from "./session/interfaces.ts"
 import type { Sessions } from "./sessions.ts"
 import type { Checked } from "./settings.ts"
 import * as Topics from "./topics.ts"
+import type { ReceiveTraps } from "./watch/traps.ts"
 
 interface Settings extends Pick<Checked, "singleActive" | "streaming"> {
   /** The topic name for error messages. */
@@ -42,6 +43,7 @@ interface Deps {
   readonly scalable: ReadonlySet<ScalableTopic>
   readonly letters: LetterWriter | undefined
   readonly client: object
+  readonly traps: ReceiveTraps
   readonly messageDelivery: Returns
   /** The messages whose handlers are running. */
   readonly running: MessageHolder
@@ -109,7 +111,7 @@ export class Settlement {
       "nack",
       [message],
       (message) => {
-        message.received.decline(message.batchIndex)
+        this.decline("nack", message)
         this.deps.messageDelivery.nack(message)
       },
       (session, id) => session.settling.declineId(id),
@@ -190,7 +192,7 @@ export class Settlement {
       if (typeof session === "string") return this.notAllowed(operation, session)
       const { letters } = this.deps
       if (letters === undefined) return this.notAllowed(operation, missingTopicFor(operation))
-      message.received.decline(message.batchIndex)
+      this.decline(operation, message)
       const transaction = fiber.getRef(CurrentTransaction)
       if (transaction === undefined) {
         return isForeign(session, message)
@@ -200,6 +202,13 @@ export class Settlement {
       const checked = this.sessionsIn(transaction, operation, [message])
       return Effect.isEffect(checked) ? checked : Effect.andThen(write(letters), this.ack(message))
     })
+  }
+
+  private decline(operation: string, message: Envelope): void {
+    if (stateOf(message) === State.acknowledged && !message.received.isDeclined(message)) {
+      this.deps.traps.onTooLate(operation, message)
+    }
+    message.received.decline(message.batchIndex)
   }
 
   private settle(

@@ -100,8 +100,21 @@ describe("a dead letter's error text", () => {
     `bad order {"a":{"b":1},"card":SECRET}`,
     `Expected number, got SECRET`,
     `no user "SECRET"`,
+    "Duplicate entry 'O'SECRET' for key 'email'",
+    "Key (email)=(SECRET) already exists",
+    "Failing row contains (1, SECRET)",
+    `insert into "users" ("pin") values (SECRET) - deadlock detected`,
+    new Error("not saved", { cause: new Error("token=SECRET") }),
     Result.merge(Result.try(() => JSON.parse(`["a",SECRET]`)))
   ])("the error text hides the secret in %s", (error) => assert.notInclude(messageOf(error, null), "SECRET"))
+
+  it("the error text has the database's reason, and no value of Drizzle's query", () => {
+    const cause = new Error(`duplicate key value violates unique constraint "users_email_key"`)
+    const error = new Error(`Failed query: insert into "users" values ($1, $2)\nparams: 7,a@example.com`, { cause })
+    assert.strictEqual(messageOf(error, null), `Failed query: ${cause.message}`)
+    assert.include(messageOf(new Error("long ".repeat(500), { cause }), null), cause.message)
+    assert.strictEqual(messageOf(Object.assign(cause, { cause }), null), cause.message)
+  })
 
   it("the error text keeps a schema path, is one bounded line, and survives a throwing getter", () => {
     assert.strictEqual(messageOf(`Missing key\n  at ["total"]`, null), `Missing key at ["total"]`)

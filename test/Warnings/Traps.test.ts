@@ -2,7 +2,7 @@
  * Each trap has a program that falls into it and is told once, and the mended program, which is told nothing.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Layer, Redacted, Schema } from "effect"
+import { Data, Effect, Layer, Redacted, Schema } from "effect"
 import { TestClock } from "effect/testing"
 import { generateKeyPairSync } from "node:crypto"
 import { z } from "zod"
@@ -58,7 +58,56 @@ const subscription = "s"
 const in2026 = Date.UTC(2026, 0, 1)
 const volatile = Topic.make("non-persistent://public/default/t", { codec: Codec.string })
 
+trap("settled_too_late", "a handler returns, and nacks later", function*(isWrong) {
+  const consumer = yield* Consumer.make({ topic, subscription })
+  yield* Effect.forkScoped(consumer.run((message) => {
+    const work = Effect.delay(consumer.nack(message), 10)
+    return isWrong ? Effect.forkScoped(work) : work
+  }))
+  yield* (yield* Producer.make({ topic })).sendAll(["a", "b"])
+})
+
+describe("the line of a failed handler", () => {
+  class Declined extends Data.TaggedError("Declined")<{ code: number; card: Redacted.Redacted }> {}
+  class Missing extends Schema.TaggedError<Missing>()("Missing", { id: Schema.Int }) {}
+
+  for (
+    const [name, error, expected] of [
+      [
+        "the fields and place of a Data error",
+        new Declined({ code: 51, card: Redacted.make("secret") }),
+        /Declined \{"code":51,.* at .*Traps.test/
+      ],
+      ["the fields and place of a Schema error", new Missing({ id: 7 }), /Missing \{"id":7\} at .*Traps.test/],
+      ["a query's cause", new Error("Failed query: x\nparams: secret", { cause: new Error("deadlock") }), /deadlock/]
+    ] as const
+  ) {
+    it.effect(
+      `has ${name}`,
+      program(function*({ lines }) {
+        yield* Effect.forkScoped((yield* Consumer.make({ topic, subscription })).run(() => Effect.fail(error)))
+        yield* (yield* Producer.make({ topic })).send("a")
+        yield* TestClock.adjust("1 second")
+        assert.match(lines[0].text, expected)
+        assert.notInclude(lines[0].text, "secret")
+      })
+    )
+  }
+})
+
 describe("a line says what becomes of a message", () => {
+  it.effect(
+    "a non-persistent topic redelivers none",
+    program(function*({ lines }) {
+      const consumer = yield* Consumer.make({ topic: volatile, subscription })
+      yield* Effect.forkScoped(consumer.run(() => Effect.fail("no"), { ordering: "partition" }))
+      yield* (yield* Producer.make({ topic: volatile })).send("a")
+      yield* TestClock.adjust("1 second")
+      assert.include(JSON.stringify(lines), "it will not come again")
+      assert.notInclude(JSON.stringify(lines), "redelivered")
+    })
+  )
+
   for (
     const [onUndecodable, fate] of [["nack", "nacked"], ["ack", "dropped"], [
       "deadLetter",

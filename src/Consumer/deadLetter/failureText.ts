@@ -1,11 +1,11 @@
 /**
  * Extracts the error text that a dead letter stores in its properties. Pure.
  *
- * Properties are never encrypted, and more people read them than payloads. So only the error's tag and message are
- * stored, without the parts that look like data or credentials.
+ * Properties are never encrypted, and more people read them than payloads. So only the error's tag and the messages of
+ * it and its causes are stored, without the parts that look like data or credentials.
  */
 import { Buffer } from "node:buffer"
-import { unwrapUnknown } from "../../internal/unwrapUnknown.ts"
+import { causesOf, unwrapUnknown } from "../../internal/unwrapUnknown.ts"
 
 const maxTagLength = 100
 export const maxMessageLength = 500
@@ -32,12 +32,22 @@ export const tagOf = (failure: unknown): string => {
 
 const hidden: ReadonlyArray<readonly [RegExp, string]> = [
   [/-----BEGIN .*/s, gap],
+  // Drizzle quotes the query and its values, and has the database's reason in its cause.
+  [/(Failed query): .*/s, "$1"],
+  // Knex puts the query, at times with its values, before the reason.
+  [/^(?:select|insert into|update|delete from|with) [*"`].* - /s, ""],
+  [/\b(params|parameters|bindings): .*/is, `$1: ${gap}`],
+  // PostgreSQL's details quote a key or a whole row.
+  [/(\)=|Failing row contains )\(.*/s, `$1(${gap})`],
   // Hide the input that a JSON.parse error quotes. That input may contain quotation marks itself.
   [/".*"(\.\.\.)? is not valid JSON/s, `${gap} is not valid JSON`],
   [/\{.*\}|\{.*/s, `{${gap}}`],
   [/, got .*/g, ""],
   // Remove quoted text, which may be message data. Keep names like `["id"]`: a schema error names the field that way.
-  [/(\["\w{1,40}"\])|"(?:[^"\\]|\\.)*"?/g, "$1"],
+  // Keep the names of a database's objects too.
+  [/(\["\w{1,40}"\]|\b(?:constraint|relation|column|table) "\w{1,63}")|"(?:[^"\\]|\\.)*"?/g, "$1"],
+  // SQL and MySQL's errors have values in single quotes. An apostrophe within a word neither begins nor ends one.
+  [/(\((?:reading|setting) '\w{1,40}'\))|(?<!\w)'.*?(?:'(?![\w'])|$)/gs, "$1"],
   [/(:\/\/)[^\s/]+@/g, `$1${gap}@`],
   [/(:\/\/[^\s?]+\?)\S+/g, `$1${gap}`],
   [/\b(Bearer|Basic) [\w.~+/=-]+|\beyJ[\w.-]{8,}/g, gap],
@@ -63,12 +73,20 @@ export const bounded = (text: string): string => {
   return (line.length > maxMessageLength ? line.slice(0, maxMessageLength - 1) + gap : line).toWellFormed()
 }
 
-export const messageOf = (failure: unknown, payload: Uint8Array | null): string => {
-  const error = unwrapUnknown(failure)
-  const given = (typeof error === "string" ? error : textOf(error, "message") ?? "").slice(0, 4 * maxMessageLength)
-  const cleaned = hidden.reduce(
+const cleanTextOf = (error: unknown): string =>
+  hidden.reduce(
     (text, [pattern, replacement]) => text.replace(pattern, (_, kept) => replacement.replace("$1", () => kept ?? gap)),
-    given
+    (typeof error === "string" ? error : textOf(error, "message") ?? "").slice(0, 4 * maxMessageLength)
   )
-  return bounded(payload === null || payload.length === 0 ? cleaned : withoutQuotations(cleaned, payload))
+
+/** The messages of an error and of its causes, each once. */
+export const messageOf = (failure: unknown, payload: Uint8Array | null): string => {
+  const texts = causesOf(failure).map((error) => cleanTextOf(unwrapUnknown(error)))
+    .filter((text, i, all) => text !== "" && !all.slice(0, i).some((outer) => outer.includes(text)))
+    .map((text) => payload === null || payload.length === 0 ? text : withoutQuotations(text, payload))
+  // A long outer message must leave room for the innermost cause.
+  const share = Math.floor(maxMessageLength / texts.length)
+  return bounded(
+    texts.map((text, i) => i < texts.length - 1 && text.length > share ? text.slice(0, share) + gap : text).join(": ")
+  )
 }

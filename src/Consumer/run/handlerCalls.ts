@@ -14,10 +14,12 @@ import { logError, logWarning } from "../../Warnings/log.ts"
 import { tagOf } from "../deadLetter/failureText.ts"
 import { type LetterWriter, missingTopicFor } from "../deadLetter/writer.ts"
 import type { MessageDelivery } from "../delivery/delivery.ts"
+import { fateOn } from "../errors.ts"
 import { stateOf } from "../messages/deliveredEntry.ts"
 import { Event, State } from "../messages/messageState.ts"
 import type { FailureAction, RunOptions } from "../options.ts"
 import { type TraceContext, traceGroup } from "../tracing.ts"
+import { errorLine } from "./errorLine.ts"
 import type { RunningMessages } from "./runningMessages.ts"
 import type { Turn } from "./turn.ts"
 
@@ -105,7 +107,7 @@ export class HandlerCalls<A, E> {
   /** Whether a failed message, once settled, comes again: by a redelivery or from the retry topic. */
   isRetried(message: Envelope, choice: Choice): boolean {
     const state = stateOf(message)
-    return state === State.nacked ||
+    return (state === State.nacked && message.received.session.settings.isPersistent) ||
       (state === State.deadLetteringDetached && isForRetryTopic(message, actionOf(choice), this.deps.letters))
   }
 
@@ -130,7 +132,7 @@ export class HandlerCalls<A, E> {
     const wrong = wrongs.find((it) => it !== undefined)
     const fate = describeOutcome(choices[0][0], actionOf(choices[0][1]), this.deps.letters)
     const line = Effect.suspend(() => {
-      const [error] = Formatter.format(unwrapUnknown(Cause.squash(cause))).split("\n", 1)
+      const error = errorLine(unwrapUnknown(Cause.squash(cause)))
       const text = [failedOn(messages), fate, wrong, error].filter((part) => part !== undefined).join("; ")
       if (wrong !== undefined) return logError("handler_defect", messages[0].topic, text)
       // A failure that `onFailure` handles is expected, so it is logged as info.
@@ -215,6 +217,6 @@ const describeOutcome = (message: Envelope, action: FailureAction, letters: Lett
     case State.deadLetteringDetached:
       return `it goes to the ${isForRetryTopic(message, action, letters) ? "retry" : "dead letter"} topic`
     default:
-      return "it will be redelivered"
+      return `it ${fateOn(message.received.session.settings)}`
   }
 }

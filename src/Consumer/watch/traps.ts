@@ -5,6 +5,7 @@ import type * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as BrokerVersion from "../../Client/brokerVersion.ts"
 import type { Part } from "../../Client/parts.ts"
+import type { Envelope } from "../../Message.ts"
 import { comparePositions, type EntryId } from "../../MessageId.ts"
 import type { BatchView } from "../../Protocol/batchView.ts"
 import * as Uint64 from "../../Protocol/uint64.ts"
@@ -177,6 +178,16 @@ export class ReceiveTraps {
       topic,
       `subscription ${this.options.subscription} has nacked a message that only the compacted topic has, which the broker ` +
         "may not redeliver; retry inside the handler, or use a dead letter"
+    )
+  }
+
+  /** Called when the application turns down a message after its acknowledgement. */
+  onTooLate(operation: string, { messageId, topic }: Envelope): void {
+    this.deps.once.warn(
+      "settled_too_late",
+      topic,
+      `message ${messageId} is already acknowledged, so its ${operation} has no effect. run acknowledges when the handler ends; ` +
+        "let the handler wait for its work, or use receive and settle each message yourself"
     )
   }
 

@@ -23,6 +23,7 @@ import type { EntryId } from "../../../MessageId.ts"
 import type { Entry } from "../../../Protocol/frame.ts"
 import { type EncryptionKeys, type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import { EncryptionError } from "../../../PulsarError.ts"
+import { fateOn } from "../../errors.ts"
 import type { Arrived } from "../../messages/deliveredEntry.ts"
 import type { OnDecryptionFailure } from "../../settings.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
@@ -183,7 +184,8 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
   }
 
   private report(message: string, action: OnDecryptionFailure): void {
-    this.warn("decryption_failed", `${message}; ${outcome[action]}`)
+    const fate = action === "fail" ? fateOn(this.settings) : outcome[action]
+    this.warn("decryption_failed", `${message}; the affected messages ${fate}`)
   }
 
   // ---- data keys -----------------------------------------------------------------------------------------------
@@ -241,10 +243,9 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
 
 const messageOf = ({ producerName, uuid }: MessageMetadata): string => `${producerName} ${uuid}`
 
-const outcome: Record<OnDecryptionFailure, string> = {
-  fail: "the affected messages will be redelivered",
-  discard: "the affected messages are acknowledged and lost",
-  consume: "the affected messages are delivered encrypted"
+const outcome: Record<Exclude<OnDecryptionFailure, "fail">, string> = {
+  discard: "are acknowledged and lost",
+  consume: "are delivered encrypted"
 }
 
 /**

@@ -15,6 +15,7 @@ import * as Frame from "../../../Protocol/frame.ts"
 import { type CommandMessage, type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import * as SingleMessage from "../../../Protocol/singleMessage.ts"
 import * as PulsarError from "../../../PulsarError.ts"
+import { fateOn } from "../../errors.ts"
 import { allOf, type Arrived, DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
 import { Event } from "../../messages/messageState.ts"
 import { QueuedBatch, weightOf } from "../../messages/queuedBatch.ts"
@@ -89,7 +90,8 @@ interface Deps extends Omit<DecryptionDeps, "reader"> {
   readonly resubscribeFrom: (entry: MessageId.EntryId) => void
 }
 
-const notDecompressed = "could not be decompressed, and will be redelivered"
+const notDecompressed = (settings: { readonly isPersistent: boolean }) =>
+  `could not be decompressed, and ${fateOn(settings)}`
 const validation = pulsar.proto.CommandAck.ValidationError
 
 export class EntryReader extends SessionComponent<Deps> {
@@ -247,7 +249,7 @@ export class EntryReader extends SessionComponent<Deps> {
     if (body._tag === "Failure") {
       const { message, reason, validationError } = body.failure
       if (reason !== "NoMemory") return this.discard([entry], validationError, message, cost)
-      this.warnNoMemory(notDecompressed, body.failure)
+      this.warnNoMemory(notDecompressed(this.settings), body.failure)
       return this.redeliverLater(arrived)
     }
     const messages = BatchView.read(body.success, batchSize)
@@ -315,7 +317,7 @@ export class EntryReader extends SessionComponent<Deps> {
   onUnread(received: DeliveredEntry, error: Compression.CompressionError): void {
     if (this.deps.position.isVoid(received)) return
     if (error.reason === "NoMemory") {
-      this.warnNoMemory(notDecompressed, error)
+      this.warnNoMemory(notDecompressed(this.settings), error)
       received.ackGuard?.spare(received, -1)
       return void received.raise(-1, Event.nack)
     }

@@ -4,6 +4,7 @@
  */
 import { type EntryId, lastOf, type MessageId } from "../../../MessageId.ts"
 import type { LetterWriter } from "../../deadLetter/writer.ts"
+import { fateOn } from "../../errors.ts"
 import {
   allOf,
   type DeliveredEntry,
@@ -161,7 +162,8 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     for (const { streamed } of late) streamed?.skip()
     stats.timedOut += late.length
     stats.onIncident?.("messages reached the ack timeout")
-    this.warn("ack_timeout", `messages not acknowledged within the ack timeout, and to be redelivered: ${late.length}`)
+    const fate = this.settings.isPersistent ? "and to be redelivered" : `which ${fateOn(this.settings)}`
+    this.warn("ack_timeout", `messages not acknowledged within the ack timeout, ${fate}: ${late.length}`)
     this.deps.onRedelivery()
     this.redeliver(late.flatMap(allOf))
   }
