@@ -177,8 +177,9 @@ export const without = (self: EntrySet, that: EntrySet): EntrySet => {
   return ofRuns(runs)
 }
 
-/** The entries of the set up to and including the given entry. */
-export const upTo = (self: EntrySet, { entryId, ledgerId }: EntryId): EntrySet => {
+/** The entries of the set up to and including the given position. A broker sends the -1 of a ledger's start as 2^64-1. */
+export const upTo = (self: EntrySet, position: EntryId): EntrySet => {
+  const [ledgerId, entryId] = [BigInt.asIntN(64, position.ledgerId), BigInt.asIntN(64, position.entryId)]
   const at = search(self.runs, { entryId, ledgerId })
   const runs = self.runs.slice(0, at)
   const cut = self.runs[at]

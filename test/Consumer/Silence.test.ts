@@ -136,6 +136,20 @@ describe("a silent broker", () => {
       assert.include(log.lines[0], "can't name the last entry (no bookie)")
     }))
 
+  for (const isNarrow of [false, true]) {
+    it.effect(`an unanswered request for the last entry is ${isNarrow ? "not reported while pings wait too" : "reported"}`, () =>
+      Effect.gen(function*() {
+        const { broker, consume } = yield* stage()
+        const log = logs()
+        yield* log.within(consume())
+        broker.on("GET_LAST_MESSAGE_ID", "always", TestBroker.drop)
+        // Bytes still arrive, as those of a large entry do.
+        if (isNarrow) broker.on("PING", "always", TestBroker.reply(() => ({ type: CommandType.PING, ping: {} })))
+        yield* pass(120)
+        assert.lengthOf(log.lines, isNarrow ? 0 : 1)
+      }))
+  }
+
   it.effect("a delayed message at the head of the backlog logs no warning", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()

@@ -39,6 +39,8 @@ const searchAtMillis = 8000
 const probeMillis = 10_000
 /** The session warns when GET_LAST_MESSAGE_ID has failed for this long. */
 const failingMillis = 45_000
+/** A request's time-out says something about the broker only if a ping then takes less than this. */
+const pingMillis = 5000
 const unreadableCure = "look in the broker's log for an entry that it can't read, such as one above its maxMessageSize"
 
 const explanations: Record<SilenceCause, string> = {
@@ -141,7 +143,7 @@ export class Silence extends SessionComponent<Deps> implements Check {
       idle.failingSince ??= this.deps.timers.now
       const named = yield* Effect.tapError(
         positions,
-        ({ error }) => isOver() ? Effect.void : this.warnIfFailing(idle, error)
+        ({ error }) => isOver() ? Effect.void : this.onFailure(idle, error, connection)
       )
       idle.failingSince = undefined
       const end = isEntry(named.last) ? named : { ...named, last: yield* this.hiddenLast(idle, connection) }
@@ -226,6 +228,16 @@ export class Silence extends SessionComponent<Deps> implements Check {
       subscription.resubscribe(connection)
     } else if (!isGranted) return
     idle.nudge = { at: timers.now, last }
+  }
+
+  /** On a narrow link an answer waits behind a large entry, and so does a ping's. */
+  private onFailure(idle: IdlePeriod, error: PulsarError, connection: Connection): Effect.Effect<void> {
+    return Effect.gen({ self: this }, function*() {
+      const isOfBroker = error.reason._tag !== "TimeoutError" ||
+        (yield* Effect.isSuccess(Effect.timeout(connection.ping(), pingMillis)))
+      if (isOfBroker && this.idle === idle) yield* this.warnIfFailing(idle, error)
+      else idle.failingSince = undefined
+    })
   }
 
   /**

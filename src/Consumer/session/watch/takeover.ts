@@ -22,7 +22,7 @@ export interface Deps {
   readonly adopt: (found: Found, redeliveryCount: number) => Effect.Effect<void>
 }
 
-interface Taken {
+export interface Taken {
   readonly entries: ReadonlyArray<StoredChunk>
   readonly verdict: "rescue" | "dead" | "expired"
 }

@@ -7,6 +7,7 @@ import { isBefore } from "../../../MessageId/entryOrder.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../../Protocol/uint64.ts"
 import type { StoredChunk } from "../../messages/storedChunk.ts"
+import type { Oldest } from "./verdicts.ts"
 
 /** How far past a message's latest chunk the topic is read. Without a limit, an orphan would double the traffic for ever. */
 const maxBytesPast = 1024 * 1024 * 1024
@@ -72,6 +73,13 @@ export class Trace {
   isDead(last: EntryId): boolean {
     return this.successorAt !== undefined && !this.hasGap && !this.hasLastChunk &&
       (!isBefore(this.reached, last) || this.bytesPast - this.successorAt >= bytesPastSuccessor)
+  }
+
+  kindAt(last: EntryId): Oldest["kind"] {
+    if (!isChunk(this.head)) return "small"
+    if (this.hasLastChunk) return "whole"
+    if (this.isDead(last)) return "dead"
+    return this.isCold || !isBefore(this.reached, last) ? "unfinished" : "unread"
   }
 
   /** Whether the reading has gone far enough without a result. */

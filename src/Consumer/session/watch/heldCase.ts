@@ -1,0 +1,96 @@
+/** What the topic shows of an unfinished message that this consumer holds. Mutable, without an Effect runtime. */
+import type { Held } from "../../../Chunking/progress.ts"
+import type { StoredEntry } from "../../../Client/inquiry/readEntries.ts"
+import type { EntryId } from "../../../MessageId.ts"
+import { isBefore } from "../../../MessageId/entryOrder.ts"
+import * as EntrySet from "../../../MessageId/entrySet.ts"
+import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import type { KeySlots } from "./keySlots.ts"
+import { Trace } from "./trace.ts"
+import type * as Verdicts from "./verdicts.ts"
+
+/** After so many releases, a next chunk that the broker passes over is probably acknowledged. */
+const maxHopefulReleases = 5
+
+const isHead = ({ chunks }: Held<unknown>): boolean => chunks.length > 0 && chunks.at(-1)!.chunkId === chunks.length - 1
+
+export const endOf = ({ entries }: Held<unknown>): EntryId => entries.at(-1)!
+
+interface Positions {
+  /** The topic's last entry. */
+  readonly last: EntryId
+  /** A later entry than this one may just be on its way. */
+  readonly due: EntryId | undefined
+  /** The furthest entry that has arrived. */
+  readonly furthest: EntryId | undefined
+}
+
+/** A case outlasts a redelivery, so that no stretch of the topic is read twice for it. */
+export class HeldCase {
+  held: Held<MessageMetadata>
+  /** The furthest entry that the consumer has ever had of the message. */
+  readonly end: EntryId
+  /** Undefined unless the message lacks only its last chunks. */
+  readonly trace: Trace | undefined
+  releases = 0
+  private readonly slots: KeySlots | undefined
+  /** On Key_Shared: a stored entry of the message's hash slot, which can't move to another consumer while this one holds a chunk. */
+  private ofSlot: EntryId | undefined
+
+  constructor(held: Held<MessageMetadata>, slots: KeySlots | undefined) {
+    this.held = held
+    this.slots = slots
+    this.end = endOf(held)
+    // An earlier copy of the message may have its last chunk between the held entries.
+    const after = held.entries.length > held.chunks.length ? held.entries[0] : this.end
+    this.trace = isHead(held) ? new Trace(held.chunks[0].metadata, after) : undefined
+  }
+
+  get nextChunk(): EntryId | undefined {
+    return this.trace?.found[0]?.entry
+  }
+
+  isWithheld(furthest: EntryId | undefined): boolean {
+    const { nextChunk } = this
+    return nextChunk !== undefined &&
+      (this.releases < maxHopefulReleases || !isBefore(nextChunk, furthest ?? nextChunk))
+  }
+
+  onReleased(): void {
+    this.releases++
+    this.ofSlot = undefined
+  }
+
+  /** Returns the function that takes each entry of a reading, with its hash slot on Key_Shared. */
+  beginReading(): (stored: StoredEntry, slot: number | undefined) => void {
+    const trace = this.trace!
+    const entries = EntrySet.fromEntries(this.held.entries)
+    const ownSlot = this.slots?.slotOf(trace.head)
+    return (stored, slot) => {
+      // Keep an entry that has not arrived, or a busy key would always have one that may be on its way.
+      if (slot !== undefined && slot === ownSlot && isBefore(trace.reached, stored.id)) {
+        this.ofSlot = this.heldUp ?? stored.id
+      }
+      trace.visit(stored, EntrySet.has(entries, stored.id))
+    }
+  }
+
+  /** The entry `ofSlot`, unless it has arrived. */
+  private get heldUp(): EntryId | undefined {
+    const { end, ofSlot, slots, trace } = this
+    return ofSlot !== undefined && isBefore(slots!.arrivedWith(trace!.head) ?? end, ofSlot) ? ofSlot : undefined
+  }
+
+  finding({ due, furthest, last }: Positions, mayRead: boolean): Verdicts.Held["topic"] {
+    const { end, nextChunk, trace } = this
+    const hasExpired = this.held.state === "expired"
+    if (trace === undefined) return isBefore(end, last) ? "unknown" : "nothing"
+    if (nextChunk === undefined) {
+      if (hasExpired && trace.isDead(last)) return "dead"
+      if (isBefore(trace.reached, last)) return (hasExpired && trace.isCold) || !mayRead ? "unknown" : "unread"
+    }
+    const next = nextChunk ?? this.heldUp
+    if (next === undefined || isBefore(due ?? end, next)) return "nothing"
+    return isBefore(next, furthest ?? next) ? "passed" : "waiting"
+  }
+}

@@ -1,0 +1,28 @@
+/** On Key_Shared: the furthest entry that has arrived for the hash slot of each chunk. Mutable, without an Effect runtime. */
+import { isChunk } from "../../../Chunking/reducer.ts"
+import { type EntryId, further } from "../../../MessageId.ts"
+import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import { slotOf } from "../../keyShared.ts"
+
+export class KeySlots {
+  readonly slotOf: (metadata: MessageMetadata) => number
+  private readonly arrived = new Map<number, EntryId>()
+
+  constructor(isSegment: boolean) {
+    // A segment deals its keys in a few buckets, so any entry may share one.
+    this.slotOf = isSegment ? () => 0 : slotOf
+  }
+
+  onEntry(entry: EntryId, metadata: MessageMetadata): void {
+    const slot = this.slotOf(metadata)
+    if (isChunk(metadata) || this.arrived.has(slot)) this.arrived.set(slot, further(this.arrived.get(slot), entry))
+  }
+
+  arrivedWith(chunk: MessageMetadata): EntryId | undefined {
+    return this.arrived.get(this.slotOf(chunk))
+  }
+
+  clear(): void {
+    this.arrived.clear()
+  }
+}
