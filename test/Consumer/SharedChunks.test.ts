@@ -1,82 +1,15 @@
 /** Chunked messages on a Shared subscription, on a TestBroker that follows the rule of Pulsar 4.0.8. */
 import { assert, describe, it } from "@effect/vitest"
-import { Clock, Duration, Effect, Exit, Fiber, Random, Scope, Stream } from "effect"
+import { Clock, Effect, Fiber, Random, Stream } from "effect"
 import { Ties } from "../../src/Consumer/session/chunks/ties.ts"
-import { Codec, Consumer, Producer, type PulsarAdmin, type PulsarClient, Topic } from "../../src/index.ts"
+import { Codec, Consumer, Producer, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { consumer, start, topic } from "../support/memoryClient.ts"
 import { until } from "../sweep/steps.ts"
-import { runToEnd } from "../sweep/time.ts"
-import { type Log, logged, numbered } from "../Warnings/support.ts"
-
-type Options = Partial<Consumer.Options<string>>
+import { numbered } from "../Warnings/support.ts"
+import { type Options, type Step, test, type World } from "./chunkWorld.ts"
 
 const unloading = { chunks: { unloadOnStall: true } }
-
-const worldOf = (broker: TestBroker.TestBroker, log: Log) => {
-  broker.createSubscription(topic.name, "s", "earliest")
-  const handled: Array<string> = []
-  /** Stores the chunks from `from` up to `to` of a message of six, or of `count`. Its value begins with its name. */
-  const put = (
-    name: string,
-    from = 0,
-    to = 6,
-    { count = 6, size = 10, ...more }: { count?: number; size?: number; deliverAtTime?: number } = {}
-  ) => {
-    for (let chunkId = from; chunkId < to; chunkId++) {
-      const metadata = { uuid: name, sequenceId: 0, chunkId, numChunksFromMsg: count, totalChunkMsgSize: count * size }
-      broker.publishRaw(topic.name, { ...metadata, ...more }, (chunkId === 0 ? name : "").padEnd(size))
-    }
-  }
-  const open = Effect.fnUntraced(function*(options: Options = {}) {
-    const scope = yield* Scope.fork(yield* Effect.scope)
-    const consumer = yield* Scope.provide(
-      Consumer.make({ topic, subscription: "s", type: "shared", ...options }),
-      scope
-    )
-    yield* Effect.sleep(1)
-    const close = Effect.map(Effect.timed(Scope.close(scope, Exit.void)), ([took]) => Duration.toMillis(took))
-    return { close, consumer, scope }
-  })
-  const worker = (options?: Options) =>
-    Effect.tap(
-      open(options),
-      ({ consumer, scope }) =>
-        Effect.forkIn(
-          consumer.run((it) => Effect.sync(() => handled.push(`${it.value.trim()}:${it.redeliveryCount}`))),
-          scope
-        )
-    )
-  const count = (type: TestBroker.CommandName) => broker.commands.filter((it) => it.type === type).length
-  return {
-    broker,
-    count,
-    handled,
-    open,
-    put,
-    worker,
-    restarts: () => count("REDELIVER_UNACKNOWLEDGED_MESSAGES"),
-    warnings: (code: string) => log.lines.filter((line) => line.code === code).map(({ text }) => text),
-    granted: () => broker.stats(topic.name).subscriptions["s"].consumers[0].permits.granted
-  }
-}
-
-type World = ReturnType<typeof worldOf>
-type Step = Effect.Effect<unknown, unknown, PulsarAdmin.PulsarAdmin | PulsarClient.PulsarClient | Scope.Scope>
-
-const test = (title: string, body: (world: World) => Generator<Step>, version = "4.0.8") =>
-  it(title, async () => {
-    const layer = TestBroker.layer({ serverVersion: `Pulsar Server${version}`, quirks: { strandsChunks: true } })
-    const exit = await runToEnd(logged((log) =>
-      TestBroker.TestBroker.use((broker) => Effect.gen(() => body(worldOf(broker, log)))).pipe(
-        Effect.scoped,
-        Effect.provide(layer),
-        Random.withSeed(title)
-      )
-    ))
-    assert.isDefined(exit, "the test never ends")
-    await Effect.runPromise(exit)
-  })
 
 describe("leaving", () => {
   test(
@@ -188,6 +121,19 @@ describe("a shutdown", () => {
 })
 
 describe("permits", () => {
+  test("grants follow the rate, so that a close has the time to use them up", function*({ put, small, worker }) {
+    const { consumer } = yield* worker()
+    const mostPermits = (send: (name: string) => void, count: number, pause: number) =>
+      Effect.forEach(
+        numbered(count),
+        (name) => Effect.andThen(Effect.sync(() => send(name)), Effect.delay(consumer.permits, pause))
+      ).pipe(
+        Effect.map((all) => Math.max(...all.map(([{ available }]) => available)))
+      )
+    assert.isAtMost(yield* mostPermits((name) => put(name, 0, 6, { size: 100_000 }), 10, 500), 32)
+    assert.isAbove(yield* mostPermits((name) => small(name.padEnd(100_000)), 200, 1), 64)
+  })
+
   test("without a queue, an open message lets no others in", function*({ broker, granted, open, put }) {
     put("a", 0, 1)
     for (const value of "bcdef") broker.publishRaw(topic.name, {}, value)
@@ -396,12 +342,10 @@ describe("a stranded message", () => {
 })
 
 describe("after a kill", () => {
-  const kill = function*({ broker, open, put, worker }: World, options?: Options): Generator<Step> {
-    const victim = yield* open({ consumerName: "victim" })
+  const kill = function*({ put, victim, worker }: World, options?: Options): Generator<Step> {
+    const die = yield* victim()
     put("a", 0, 3)
-    yield* Effect.replicateEffect(worker(options), 2)
-    broker.closeConsumer({ name: "victim" })
-    yield* Effect.delay(victim.close, 1)
+    yield* Effect.andThen(Effect.replicateEffect(worker(options), 2), die)
     put("a", 3)
   }
 

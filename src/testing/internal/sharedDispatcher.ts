@@ -104,7 +104,7 @@ export class SharedDispatcher implements Dispatcher {
   private timer: { readonly at: number; readonly cancel: () => void } | undefined
   private nextConsumer = 0
   /** On Shared, the consumer that got each message's first chunk, and so gets the rest. */
-  private readonly chunkOwners = new Map<string, Consumer>()
+  private readonly chunkOwners: Map<string, Consumer>
   /**
    * The consumers that got a chunk during another consumer's turn in the current read. A real broker counts such a chunk
    * against the other consumer's permits.
@@ -120,7 +120,14 @@ export class SharedDispatcher implements Dispatcher {
   private tailRead = false
   private dispatching = false
 
-  constructor(type: "Shared" | "Key_Shared", policy: KeyPolicy, context: DispatcherContext) {
+  /** `earlier` served the subscription until its last consumer left. */
+  constructor(
+    type: "Shared" | "Key_Shared",
+    policy: KeyPolicy,
+    context: DispatcherContext,
+    earlier: Dispatcher | undefined
+  ) {
+    this.chunkOwners = new Map(earlier instanceof SharedDispatcher && earlier.type === type ? earlier.chunkOwners : [])
     this.type = type
     this.policy = policy
     this.context = context
@@ -146,12 +153,13 @@ export class SharedDispatcher implements Dispatcher {
       this.release(index)
       this.replay.add(index)
     }
-    if (this.consumers.length === 0) this.close()
+    if (this.consumers.length === 0) this.reset()
     else this.dispatch()
   }
 
   close(): void {
     this.reset()
+    this.chunkOwners.clear()
     this.consumers.length = 0
   }
 
@@ -243,7 +251,6 @@ export class SharedDispatcher implements Dispatcher {
     this.replay.clear()
     this.redeliveries.clear()
     this.waiting.clear()
-    this.chunkOwners.clear()
     this.timer?.cancel()
     this.timer = undefined
     this.tailRead = false

@@ -94,7 +94,7 @@ export class Subscription {
     if (this.dispatcher === undefined || this.dispatcher.consumers.length === 0) {
       this.dispatcher = type === "Exclusive" || type === "Failover"
         ? new SingleActiveDispatcher(type, this.context)
-        : new SharedDispatcher(type, policy, this.context)
+        : new SharedDispatcher(type, policy, this.context, this.dispatcher)
     }
     this.lastJoinedAt = this.context.now()
     this.dispatcher.add(consumer)

@@ -52,8 +52,14 @@ const leaving = {
   abandoned: 8000
 }
 
-/** Permits can't be taken back, and a consumer can leave safely only when they are used up. With much fewer, they would run out too often. */
-const maxGrantedBytes = 24 * 1024 * 1024
+/**
+ * Permits can't be taken back, and a consumer can leave safely only when they are used up. So it has permits out for the bytes that
+ * have arrived in about the last `millis`. With fewer than `leastBytes`, or than two messages, they would run out too often.
+ */
+const granted = { millis: 1000, leastBytes: 3 * 1024 * 1024, mostBytes: 24 * 1024 * 1024 }
+
+/** An orphan uses its former consumer's permits again whenever the subscription has been without consumers. */
+const rewindsToOutlast = 100
 
 export class SharedChunks extends SessionComponent<Deps> {
   /** Whether the consumer is closing, and drops all entries unread. */
@@ -64,6 +70,8 @@ export class SharedChunks extends SessionComponent<Deps> {
   private expiredEntries = 0
   private hasFaults = false
   private hasSeenChunk = false
+  /** The bytes of the arrived entries, which fade with their age. */
+  private recentBytes = 0
 
   /** The connection, if its broker has the faults that this class works around. */
   private get faulty(): Connection | undefined {
@@ -86,9 +94,12 @@ export class SharedChunks extends SessionComponent<Deps> {
         return false
       }
       ties.onChunk(entry, metadata, bytes, redeliveryCount, buffer.time.now())
-    } else if (ties.isEmpty) return !this.isLeaving
-    ties.lastEntryAt = buffer.time.now()
-    if (endsGrant) ties.onGrantUsedUp(ties.lastEntryAt)
+    } else if (!this.hasSeenChunk) return true
+    const now = buffer.time.now()
+    this.recentBytes = bytes + this.recentBytes * Math.exp((ties.lastEntryAt - now) / granted.millis)
+    ties.lastEntryAt = now
+    if (ties.isEmpty && !endsGrant && !ChunkAssembly.isChunk(metadata)) return !this.isLeaving
+    if (endsGrant) ties.onGrantUsedUp(now)
     this.reportNeeds(metadata.chunkId === 0)
     if (endsGrant && !ties.isEmpty && this.hasFaults && this.settings.restartsEarly) this.deps.onSuspect()
     this.changed.openUnsafe()
@@ -125,7 +136,9 @@ export class SharedChunks extends SessionComponent<Deps> {
       chunks: chunks || (this.awaitedRestarts[0]?.lacking ?? 0),
       // A streamed message must not outrun its reader, and without a queue nothing may be fetched ahead.
       mayExceedQueue: isFaulty && !settings.streaming && settings.receiverQueueSize > 0,
-      maxGrantedBytes: isFaulty ? maxGrantedBytes : Infinity,
+      maxGrantedBytes: isFaulty
+        ? Math.min(granted.mostBytes, Math.max(granted.leastBytes, 2 * ties.bytesEach, this.recentBytes))
+        : Infinity,
       chunksEach: isFaulty ? ties.chunksEach : 1
     }
     this.deps.buffer.permits.tie({ _tag: "Tied", needs, isNewMessage })
@@ -200,7 +213,9 @@ export class SharedChunks extends SessionComponent<Deps> {
       (sum, { entries, lacking }) => sum + entries.length + lacking,
       this.expiredEntries
     )
-    if (permits > 0) this.deps.subscription.grant(Math.min(permits, this.deps.chunks.config.maxChunks))
+    if (permits > 0) {
+      this.deps.subscription.grant(Math.min(rewindsToOutlast * permits, this.deps.chunks.config.maxChunks))
+    }
   }
 
   /** Waits, for a limited time, until no message is tied to this consumer, and none is likely to be on its way. */

@@ -41,10 +41,11 @@ const endsInOneRead = ({ chunkBytes, lacking }: Tie): boolean =>
 export class Ties {
   /** When the latest chunk arrived. */
   lastChunkAt = -Infinity
-  /** When the latest entry arrived while a message was open. A stranded message stops other entries too. */
+  /** When the latest entry arrived. A stranded message stops other entries too. */
   lastEntryAt = -Infinity
-  /** The number of chunks of the latest message. */
+  /** The number of chunks of the latest message, and its size. */
   chunksEach = 1
+  bytesEach = 0
   private readonly open = new BoundedMap<string, Tie>(maxTies)
   /** The furthest chunk of each restarted message, until its first chunk comes back. */
   private readonly restarted = new BoundedMap<string, number>(maxTies)
@@ -68,6 +69,7 @@ export class Ties {
     const lacking = numChunksFromMsg - 1 - chunkId
     this.lastChunkAt = at
     this.chunksEach = numChunksFromMsg
+    this.bytesEach = totalBytes
     // A first chunk ends the doubt about its own message. The broker redelivers in order, so earlier ones have gone to other consumers.
     for (const tie of chunkId === 0 ? this.doubted.values() : []) {
       if (compareEntries(tie.entries[0], entry) <= 0) this.doubted.delete(tie.uuid)

@@ -1,0 +1,244 @@
+/** `chunks.rescueAfter`: the survivors of a Shared subscription take a withheld message from the topic. */
+import { assert, describe } from "@effect/vitest"
+import { Clock, Effect, Stream } from "effect"
+import { Codec, Consumer, type Message, Producer, Topic } from "../../src/index.ts"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
+import { makePair, sourceOf } from "../support/keys.ts"
+import { topic } from "../support/memoryClient.ts"
+import { until } from "../sweep/steps.ts"
+import { numbered } from "../Warnings/support.ts"
+import { deadLetter, files, type Options, test, type World } from "./chunkWorld.ts"
+
+const rescuing = { type: "shared", chunks: { rescueAfter: "30 seconds" } } as const
+
+/** Leaves these messages tied to a consumer that is gone. With few permits left, it blocks all later messages too. */
+const withhold = Effect.fnUntraced(function*({ put, victim }: World, names = ["a"], receiverQueueSize = 1000) {
+  for (const name of names) put(name, 0, 3)
+  yield* Effect.flatten(victim({ receiverQueueSize }))
+  for (const name of names) put(name, 3)
+})
+
+/** Starts three survivors with one handler. The result lists its calls. */
+const survivors = Effect.fnUntraced(function*(
+  { open }: World,
+  handler: (message: Message.Message<string>) => Effect.Effect<unknown, unknown> = () => Effect.void,
+  options?: Options
+) {
+  const calls: Array<string> = []
+  for (const { consumer } of yield* Effect.replicateEffect(open({ ...rescuing, ...options }), 3)) {
+    yield* Effect.forkScoped(consumer.run((message) => {
+      calls.push(`${message.value.trim()}:${message.redeliveryCount}`)
+      return handler(message)
+    }))
+  }
+  return calls
+})
+
+describe("a withheld message", () => {
+  test("stays by default, and two warnings name the option", function*(world) {
+    yield* Effect.all([withhold(world), world.worker(), Effect.sleep("10 minutes")])
+    assert.isEmpty(world.handled)
+    for (const code of ["chunks_on_shared", "subscription_stalled"]) {
+      assert.match(world.warnings(code)[0], /rescueAfter.*unload/)
+    }
+  })
+
+  for (const [effect, permits, early] of [["lets others pass", 1000, ["b:0"]], ["blocks the others", 2, []]] as const) {
+    test(`that ${effect} is rescued once, after the option's time`, function*(world) {
+      const calls = yield* Effect.andThen(withhold(world, ["a"], permits), survivors(world))
+      world.put("b")
+      yield* Effect.sleep("29 seconds")
+      assert.deepStrictEqual(calls, [...early])
+      yield* Effect.sleep("20 seconds")
+      assert.strictEqual(world.backlog(), 0)
+      yield* Effect.sleep("5 minutes")
+      assert.deepStrictEqual([calls.toSorted(), world.warnings("message_rescued").length], [["a:0", "b:0"], 1])
+    })
+  }
+
+  for (const permits of [1000, 2]) {
+    test(`ten of a consumer with a queue of ${permits} don't wait one by one`, function*(world) {
+      const calls = yield* Effect.andThen(withhold(world, numbered(10), permits), survivors(world))
+      yield* Effect.sleep("90 seconds")
+      assert.sameMembers(calls, numbered(10).map((name) => `${name}:0`))
+    })
+  }
+
+  test("is rescued after a close that ran out of time", function*(world) {
+    world.put("a", 0, 3)
+    const [{ close }, calls] = yield* Effect.all([world.open(), survivors(world)])
+    assert.strictEqual(yield* close, 4000)
+    world.put("a", 3)
+    yield* Effect.sleep("1 minute")
+    assert.deepStrictEqual(calls, ["a:0"])
+  })
+
+  test(
+    "is rescued by the only consumer, whose connection broke in its middle",
+    function*({ broker, handled, put, worker }) {
+      put("a", 0, 3)
+      yield* worker(rescuing)
+      broker.dropConnections()
+      yield* Effect.sleep("1 second")
+      put("a", 3)
+      yield* Effect.sleep("1 minute")
+      assert.deepStrictEqual(handled, ["a:0"])
+    }
+  )
+
+  test("is rescued without a trace on other subscriptions", function*(world) {
+    yield* Effect.all([
+      world.open({ subscription: "other" }),
+      withhold(world),
+      survivors(world),
+      Effect.sleep("2 minutes")
+    ])
+    const { other, ...rest } = world.broker.stats(topic.name).subscriptions
+    assert.deepStrictEqual([world.backlog(), Object.keys(rest)], [0, ["s"]])
+    assert.deepStrictEqual([world.broker.backlog(topic.name, "other"), other.consumers[0].permits.spent], [6, 6])
+  })
+
+  test("is rescued again if its rescuer is killed", function*(world) {
+    yield* withhold(world)
+    const die = yield* Effect.tap(world.victim(rescuing), until(() => world.warnings("message_rescued").length > 0))
+    const calls = yield* Effect.tap(survivors(world), Effect.sleep("2 minutes"))
+    assert.isEmpty(calls)
+    yield* Effect.andThen(die, Effect.sleep("30 seconds"))
+    assert.deepStrictEqual([calls, world.backlog()], [["a:0"], 0])
+  })
+
+  test("is named if the broker refuses the rescue's lock", function*(world) {
+    world.broker.on("SUBSCRIBE", "always", TestBroker.replyError("NotAllowedError", "no"), {
+      where: ({ command }) => command.subscribe!.subscription.includes("rescue")
+    })
+    yield* Effect.all([withhold(world), world.worker(rescuing), Effect.sleep("90 seconds")])
+    assert.lengthOf(world.warnings("subscription_stalled"), 1)
+  })
+})
+
+describe("a rescued message", () => {
+  test("is acknowledged only after its handler, however long that takes", function*(world) {
+    const calls = yield* Effect.andThen(withhold(world), survivors(world, () => Effect.sleep("5 minutes")))
+    yield* Effect.sleep("5 minutes")
+    assert.strictEqual(world.backlog(), 6)
+    yield* Effect.sleep("1 minute")
+    assert.deepStrictEqual([calls, world.backlog()], [["a:0"], 0])
+  })
+
+  test("is tried again after a failure and the nack delay", function*(world) {
+    yield* withhold(world)
+    const calls = yield* survivors(world, (it) => it.redeliveryCount < 2 ? Effect.fail("no") : Effect.void)
+    yield* Effect.sleep("89 seconds")
+    assert.deepStrictEqual(calls, ["a:0"])
+    yield* Effect.sleep("2 minutes")
+    assert.deepStrictEqual([calls, world.backlog()], [["a:0", "a:1", "a:2"], 0])
+  })
+
+  test("is redelivered after the ack timeout", function*(world) {
+    const { consumer } = yield* Effect.andThen(withhold(world), world.open({ ...rescuing, ackTimeout: "10 seconds" }))
+    assert.strictEqual((yield* Effect.andThen(consumer.receive, consumer.receive)).redeliveryCount, 1)
+  })
+
+  test("that always fails is acknowledged after the receipt of its dead letter", function*(world) {
+    yield* withhold(world)
+    const calls = yield* survivors(world, () => Effect.fail("no"), {
+      deadLetter: { ...deadLetter, maxRedeliverCount: 1 }
+    })
+    world.broker.withholdReceipts()
+    yield* Effect.andThen(until(() => world.broker.heldReceipts() > 0), Effect.sleep("5 seconds"))
+    assert.strictEqual(world.backlog(), 6)
+    world.broker.releaseReceipts()
+    yield* Effect.sleep("1 second")
+    assert.deepStrictEqual([calls, world.backlog()], [["a:0", "a:1"], 0])
+    assert.deepStrictEqual((yield* world.deadLetters).map(({ value }) => value), ["a".padEnd(60)])
+  })
+
+  test("is decrypted", function*(world) {
+    const encryption = { keys: sourceOf({ k: makePair("P-256") }) }
+    const die = yield* world.victim({ encryption })
+    const { sendStream } = yield* Producer.make({
+      topic: files,
+      sending: "chunk",
+      maxMessageSize: 1000,
+      encryption: { ...encryption, keyNames: ["k"] }
+    })
+    const half = Buffer.alloc(2500, "a")
+    yield* sendStream(Stream.concat(Stream.make(half), Stream.fromEffect(Effect.as(Effect.delay(die, 10), half))), {
+      length: 5000
+    })
+    const calls = yield* Effect.tap(survivors(world, undefined, { encryption }), Effect.sleep("1 minute"))
+    assert.deepStrictEqual([calls, world.warnings("message_rescued").length], [[`${"a".repeat(5000)}:0`], 1])
+  })
+
+  test("is streamed, also beyond the byte limits and after a failure", function*(world) {
+    yield* withhold(world)
+    const chunks = { ...rescuing.chunks, maxPendingChunkBytes: 20 }
+    const { run } = yield* Consumer.make({
+      ...rescuing,
+      topic: files,
+      subscription: "s",
+      assembly: "stream",
+      maxReceiveBytes: 20,
+      chunks
+    })
+    const texts: Array<string> = []
+    yield* Effect.forkScoped(
+      run(({ redeliveryCount, value }): Effect.Effect<unknown, unknown> =>
+        redeliveryCount === 0
+          ? Effect.fail("no")
+          : Effect.map(Stream.mkString(Stream.decodeText(value)), (it) => texts.push(it))
+      )
+    )
+    yield* Effect.sleep("2 minutes")
+    assert.deepStrictEqual([texts, world.backlog()], [["a".padEnd(60)], 0])
+  })
+
+  test("is committed once, after a transaction that the broker has aborted", function*(world) {
+    const output = Topic.make(`${topic.name}-out`, { codec: Codec.string })
+    const [, { consumer }, producer] = yield* Effect.all([
+      withhold(world),
+      world.open(rescuing),
+      Producer.make({ topic: output })
+    ])
+    world.broker.on("END_TXN", 1, TestBroker.run(({ handle }) => (world.broker.abortTransactions(), handle())))
+    yield* Effect.forkScoped(consumer.runTransactions((all) => producer.sendAll(all.map(({ value }) => value.trim()))))
+    yield* Effect.sleep("3 minutes")
+    assert.isAbove(world.count("END_TXN"), 1)
+    assert.deepStrictEqual([(yield* world.broker.messages(output)).map(({ value }) => value), world.backlog()], [
+      ["a"],
+      0
+    ])
+  })
+})
+
+describe("a message that is not withheld", () => {
+  for (const [seconds, times] of [[25, 1], [300, 2]]) {
+    test(`is handled ${times === 1 ? "once" : "twice"} if its handler takes ${seconds} s`, function*(world) {
+      const calls = yield* survivors(world, () => Effect.sleep(1000 * seconds))
+      world.put("a")
+      yield* Effect.sleep("10 minutes")
+      assert.deepStrictEqual([calls.length, world.backlog()], [times, 0])
+    })
+  }
+
+  test("is not repeated for having waited behind a rescued one", function*(world) {
+    yield* withhold(world, ["a"], 2)
+    for (const name of numbered(30)) world.put(name)
+    const calls = yield* Effect.tap(survivors(world, () => Effect.sleep("5 seconds")), Effect.sleep("5 minutes"))
+    assert.lengthOf(calls, 31)
+  })
+
+  test("is not repeated by the consumer that holds it", function*({ open, put, warnings }) {
+    put("a")
+    yield* Effect.andThen(open(rescuing), Effect.sleep("5 minutes"))
+    assert.isEmpty(warnings("message_rescued"))
+  })
+
+  test("doesn't come before its delay is over", function*(world) {
+    world.put("a", 0, 6, { deliverAtTime: (yield* Clock.currentTimeMillis) + 300_000 })
+    const calls = yield* Effect.tap(survivors(world), Effect.sleep("299 seconds"))
+    assert.isEmpty(calls)
+    yield* Effect.sleep("2 minutes")
+    assert.deepStrictEqual(calls, ["a:0"])
+  })
+})
