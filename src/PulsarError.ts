@@ -628,6 +628,24 @@ for (const { prototype } of [PulsarError, TransactionError]) {
   Object.defineProperty(prototype, NodeInspectSymbol, { value: printWithStack, writable: true, configurable: true })
 }
 
+/**
+ * @internal Lets `instanceof` accept the errors of another copy of this package, such as Next.js bundles for each kind of route.
+ * The `name` of a class's prototype is its unique id.
+ */
+export const recogniseCopies = (...classes: ReadonlyArray<{ readonly prototype: Error }>): void => {
+  for (const own of classes) {
+    Object.defineProperty(own, Symbol.hasInstance, {
+      value(this: typeof own, u: unknown) {
+        // A subclass inherits this method, and must not accept the instances of its parent.
+        return u instanceof Error &&
+          (this.prototype.isPrototypeOf(u) || (this === own && Object.getPrototypeOf(u).name === own.prototype.name))
+      }
+    })
+  }
+}
+
+recogniseCopies(PulsarError, ...Reason.members, TransactionError, TransactionAbortedError, TransactionUnknownError)
+
 /** @internal */
 export const make = (operation: string, reason: Reason, topic?: string): PulsarError =>
   new PulsarError({ reason, operation, ...(topic === undefined ? undefined : { topic }) })

@@ -15,7 +15,7 @@ import * as Option from "effect/Option"
 import * as Result from "effect/Result"
 import * as Tracer from "effect/Tracer"
 import * as ServiceUrl from "./Client/lookup/serviceUrl.ts"
-import { SentProperties } from "./internal/spanProperties.ts"
+import { beginningWith, SentProperties } from "./internal/spanProperties.ts"
 import { unwrapUnknown } from "./internal/unwrapUnknown.ts"
 import { isPulsarError, isTransactionError } from "./PulsarError.ts"
 
@@ -66,11 +66,11 @@ const stateOf = (span: Tracer.AnySpan): string | undefined => {
 }
 
 /** @internal The message properties that carry this span's context. Undefined if propagation is disabled. */
-export const propertiesOf = (span: Tracer.Span): Readonly<Record<string, string>> | undefined => {
+export const propertiesOf = (span: Tracer.AnySpan): Readonly<Record<string, string>> | undefined => {
   if (Context.get(span.annotations, Tracer.DisablePropagation)) return undefined
   const own = Context.getOrUndefined(span.annotations, SentProperties)
   if (own !== undefined) return own
-  const { traceparent } = HttpTraceContext.toHeaders(span)
+  const traceparent = `00-${span.traceId.padStart(32, "0")}-${span.spanId}-${span.sampled ? "01" : "00"}`
   const state = stateOf(span)
   return { [parentProperty]: traceparent, ...(state === undefined ? undefined : { [stateProperty]: state }) }
 }
@@ -91,6 +91,18 @@ export const attributesOf = (operation: "send" | "process", topic: string, servi
   "messaging.operation.name": operation,
   "messaging.operation.type": operation,
   "messaging.destination.name": topic
+})
+
+/** @internal Only the span of several messages has it. */
+export const countAttribute = "messaging.batch.message_count"
+
+/** @internal The options of a send's span. */
+export const sendSpanOf = (topic: string, serviceUrl: string, count: number | undefined) => ({
+  kind: "producer" as const,
+  ...beginningWith({
+    ...attributesOf("send", topic, serviceUrl),
+    ...(count !== undefined && { [countAttribute]: count })
+  })
 })
 
 /** The value of a span's `error.type` attribute for an error. */

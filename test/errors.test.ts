@@ -1,5 +1,6 @@
 /**
- * The table of docs/errors.md has every reason, with its fields and whether it is retryable.
+ * The table of docs/errors.md has every reason, with its fields and whether it is retryable. Copies of the package know
+ * each other's errors.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { readFileSync } from "node:fs"
@@ -51,3 +52,27 @@ describe("docs/errors.md", () => {
     }
   })
 })
+
+it.each(["PulsarError", "ClaimCheck/errors"])(
+  "instanceof knows the errors of another copy of %s, and no others",
+  async (file) => {
+    const [ours, theirs] = await Promise.all(["", "?copy"].map((query) => import(`../src/${file}.ts${query}`)))
+    const names = Object.keys(ours).filter((name) => ours[name].prototype instanceof Error)
+    assert.isAbove(names.length, 5)
+    const classesOf = (value: unknown) => names.filter((name) => value instanceof ours[name])
+    for (const name of names) {
+      assert.notStrictEqual(ours[name], theirs[name])
+      const error = Object.create(theirs[name].prototype)
+      assert.deepStrictEqual(classesOf(error), [name])
+      assert.strictEqual(PulsarError.isPulsarError(error), name === "PulsarError")
+      class Special extends ours[name] {}
+      assert.deepStrictEqual([error instanceof Special, Object.create(Special.prototype) instanceof Special], [
+        false,
+        true
+      ])
+      assert.isEmpty(
+        [null, "", { name: error.name }, Object.assign(new Error(), { name: error.name })].flatMap(classesOf)
+      )
+    }
+  }
+)

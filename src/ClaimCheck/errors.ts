@@ -4,6 +4,7 @@
 import * as Predicate from "effect/Predicate"
 import * as Schema from "effect/Schema"
 import { causesOf } from "../internal/unwrapUnknown.ts"
+import { recogniseCopies } from "../PulsarError.ts"
 
 const id = "effect-pulsar/ClaimCheck"
 
@@ -126,6 +127,16 @@ export class ClaimDigestError extends Schema.TaggedError<ClaimDigestError>(`${id
     return false
   }
 }
+
+recogniseCopies(
+  ClaimNoStoreError,
+  ClaimNotFoundError,
+  ClaimStoreError,
+  ClaimKeyError,
+  ClaimFramingError,
+  ClaimLengthError,
+  ClaimDigestError
+)
 
 /**
  * The errors with which a store's operations can fail.

@@ -4,11 +4,12 @@
  */
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
+import * as Record from "effect/Record"
 import * as Tracer from "effect/Tracer"
-import { ReceivedProperties } from "../internal/spanProperties.ts"
+import { beginningWith, ReceivedProperties } from "../internal/spanProperties.ts"
 import type { Envelope } from "../Message.ts"
 import * as TopicName from "../TopicName.ts"
-import { attributesOf, parentOf, withErrorType } from "../Tracing.ts"
+import { attributesOf, countAttribute, parentOf, withErrorType } from "../Tracing.ts"
 
 /** The consumer's attributes for its spans. */
 export interface TraceContext {
@@ -31,7 +32,12 @@ const inSpan = <A, E, R>(
   }
   return Effect.useSpan(
     `process ${topic}`,
-    { ...options, kind: "consumer", root: options.parent === undefined, attributes },
+    {
+      ...options,
+      kind: "consumer",
+      root: options.parent === undefined,
+      ...beginningWith(attributes, options.annotations)
+    },
     (span) => Effect.provideService(withErrorType(work, span), Tracer.ParentSpan, span)
   )
 }
@@ -61,6 +67,12 @@ export const traceGroup = <A, E, R>(
     const span = parentOf(message)
     return span === undefined ? [] : [{ span, attributes: { "messaging.message.id": message.messageId.toString() } }]
   })
-  const attributes = { "messaging.batch.message_count": messages.length }
-  return inSpan(messages[0], context, { links, attributes }, work)
+  const attributes = { [countAttribute]: messages.length }
+  // One sender's baggage must not pass for that of the whole group.
+  const common = Record.filter(
+    messages[0].properties,
+    (value, name) => messages.every((it) => it.properties[name] === value)
+  )
+  const annotations = Context.make(ReceivedProperties, common)
+  return inSpan(messages[0], context, { links, attributes, annotations }, work)
 }

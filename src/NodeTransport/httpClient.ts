@@ -45,3 +45,12 @@ export const withTls = (tls: Tls): HttpClient.HttpClient =>
 
 export const layer = (tls: Tls | undefined): Layer.Layer<HttpClient.HttpClient> =>
   tls === undefined ? NodeHttpClient.layerNodeHttp : Layer.succeed(HttpClient.HttpClient, withTls(tls))
+
+/** For a program without a tracer of Effect's. Its requests would carry the ids of spans that nobody exports. */
+export const layerWithoutTraces: Layer.Layer<HttpClient.HttpClient> = Layer.effect(
+  HttpClient.HttpClient,
+  Effect.map(
+    HttpClient.HttpClient,
+    (client) => HttpClient.transformResponse(client, Effect.provideService(HttpClient.TracerPropagationEnabled, false))
+  )
+).pipe(Layer.provide(NodeHttpClient.layerNodeHttp))

@@ -5,7 +5,7 @@ import * as Effect from "effect/Effect"
 import type * as Tracer from "effect/Tracer"
 import { recordOf } from "../internal/properties.ts"
 import { isMessageId } from "../MessageId.ts"
-import { attributesOf, parentOf, parentProperty, propertiesOf, withErrorType } from "../Tracing.ts"
+import { parentOf, parentProperty, propertiesOf, sendSpanOf, withErrorType } from "../Tracing.ts"
 import type { SendOptions } from "./options.ts"
 import type { Producer } from "./producer.ts"
 
@@ -21,8 +21,8 @@ const carrierOf = (span: Tracer.Span): Carry => {
     const properties = recordOf(options?.properties)
     if (properties[parentProperty] === undefined) return { ...options as O, properties: { ...properties, ...context } }
     const parent = parentOf({ properties })
-    if (parent !== undefined && !linked.has(parent.spanId)) {
-      linked.add(parent.spanId)
+    if (parent !== undefined && !linked.has(properties[parentProperty])) {
+      linked.add(properties[parentProperty])
       span.addLinks([{ span: parent, attributes: {} }])
     }
     return options as O
@@ -41,8 +41,7 @@ export const traceSends = <A>(
 ): Calls<A> => {
   const name = `send ${topic}`
   const inSpan = <B, E, R>(call: (carry: Carry) => Effect.Effect<B, E, R>, count?: number) =>
-    Effect.useSpan(name, { kind: "producer", attributes: attributesOf("send", topic, serviceUrl()) }, (span) => {
-      if (count !== undefined) span.attribute("messaging.batch.message_count", count)
+    Effect.useSpan(name, sendSpanOf(topic, serviceUrl(), count), (span) => {
       return Effect.map(withErrorType(call(carrierOf(span)), span), (receipt) => {
         if (isMessageId(receipt)) span.attribute("messaging.message.id", receipt.toString())
         return receipt

@@ -7,6 +7,7 @@ import * as Exit from "effect/Exit"
 import * as Metric from "effect/Metric"
 import { byConvention, counter, gauge, updateMetric } from "../internal/metricNames.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
+import { beginningWith } from "../internal/spanProperties.ts"
 import * as O from "../options/rules.ts"
 import type { Internals } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
@@ -131,5 +132,5 @@ export const transact = <A, E, R>(
   settings: Settings
 ): Effect.Effect<A, E | Failure, R> => {
   const all = Effect.uninterruptibleMask((restore) => run(work, client, settings, restore))
-  return client.tracing ? Effect.withSpan(all, "transaction", { attributes: { "messaging.system": "pulsar" } }) : all
+  return client.tracing ? Effect.withSpan(all, "transaction", beginningWith({ "messaging.system": "pulsar" })) : all
 }

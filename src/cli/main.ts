@@ -8,6 +8,7 @@ import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Runtime from "effect/Runtime"
+import * as Tracer from "effect/Tracer"
 import process from "node:process"
 import { runCommand } from "./commands.ts"
 import * as Errors from "./output/errors.ts"
@@ -44,5 +45,7 @@ const teardown: Runtime.Teardown = (exit, onExit) => {
 
 runCommand(process.argv.slice(2)).pipe(
   Effect.provide(NodeServices.layer),
+  // HTTP requests would carry the ids of spans that nobody exports.
+  Effect.provideService(Tracer.DisablePropagation, true),
   NodeRuntime.runMain({ disableErrorReporting: true, teardown })
 )

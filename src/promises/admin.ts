@@ -16,6 +16,7 @@ import { rejection } from "./callerStack.ts"
 import { Lifetime } from "./lifetime.ts"
 import { loggingContext, type LogOptions, logRules } from "./logging.ts"
 import { type InMillis, inMillis } from "./millis.ts"
+import { withoutTraceHeaders } from "./tracing.ts"
 
 /** Calls of the Effect API as functions that give promises. A duration in a result is milliseconds. */
 export type Calls<Group> = {
@@ -44,7 +45,7 @@ export const make = async (options: AdminOptions & LogOptions): Promise<PulsarAd
   const own = await Effect.runPromise(O.check(rules, { logger, logLevel, silence }, { operation: "admin" }))
     .catch(rejection)
   const context = Context.add(loggingContext(own.logger, own.logLevel), Silenced, new Set(own.silence))
-  const life = new Lifetime<never>("admin client", context, Duration.zero)
+  const life = new Lifetime<never>("admin client", withoutTraceHeaders(context), Duration.zero)
   const services = await life.call(Layer.buildWithScope(adminLayer(rest), life.scope))
   const core = Context.get(services, Core.PulsarAdmin)
 

@@ -88,13 +88,13 @@ export interface S3Options extends Omit<S3.Options, "credentials" | "headers"> {
 
 /** A store in Amazon S3, or in an object store with the same API. Rejects with an `InvalidConfigError` for wrong options. */
 export const s3Store = async (options: S3Options): Promise<BuiltInStore> => {
-  const [{ make }, { layer }] = await Promise.all([
+  const [{ make }, { layerWithoutTraces }] = await Promise.all([
     import("../S3ClaimStore.ts"),
     import("../NodeTransport/httpClient.ts")
   ])
   const given = options?.credentials
   const credentials = typeof given === "function" ? fromAsync(() => given()) : given
   // Nothing closes this scope. Idle connections keep no process alive.
-  const http = await Effect.runPromise(Layer.buildWithScope(layer(undefined), Scope.makeUnsafe()))
+  const http = await Effect.runPromise(Layer.buildWithScope(layerWithoutTraces, Scope.makeUnsafe()))
   return toPlainStore(await Effect.runPromiseWith(http)(make({ ...options, credentials })).catch(rejection))
 }

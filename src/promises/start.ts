@@ -17,7 +17,7 @@ import { adminLayer, type AdminOptions } from "./adminLayer.ts"
 import { type Cluster, type ClusterSource, toEffectCluster, toEffectSource } from "./clusters.ts"
 import { loggingContext, type LogOptions, logRules } from "./logging.ts"
 import { type Plain, toEffectOptions } from "./options.ts"
-import { type OpenTelemetry, tracerOf, tracingRule } from "./tracing.ts"
+import { type OpenTelemetry, tracerOf, tracingRule, withoutTraceHeaders } from "./tracing.ts"
 import { fromAsync, UserContext } from "./userCode.ts"
 
 /** The options that a {@link Client} has beside those of the Effect API. */
@@ -92,6 +92,7 @@ export const start = Effect.fnUntraced(function*(options: ClientOptions) {
   const base = loggingContext(own.logger, own.logLevel).pipe(
     Context.add(UserContext, yield* UserContext),
     Context.add(Tracer.Tracer, typeof own.tracing === "object" ? tracerOf(own.tracing) : Tracer.nativeTracer),
+    withoutTraceHeaders,
     Context.add(Metric.MetricRegistry, new Map()),
     Context.add(Telemetry.MetricConvention, "prometheus"),
     Context.merge(testServices.get(rest.serviceUrl) ?? Context.empty())

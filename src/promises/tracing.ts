@@ -7,8 +7,9 @@ import type * as Exit from "effect/Exit"
 import type * as Fiber from "effect/Fiber"
 import * as Result from "effect/Result"
 import * as Tracer from "effect/Tracer"
-import { ReceivedProperties, SentProperties } from "../internal/spanProperties.ts"
+import { FirstAttributes, ReceivedProperties, SentProperties } from "../internal/spanProperties.ts"
 import * as O from "../options/rules.ts"
+import { countAttribute, propertiesOf } from "../Tracing.ts"
 
 /** What the client uses of `import * as api from "@opentelemetry/api"`. */
 export interface OpenTelemetry {
@@ -21,6 +22,7 @@ export interface OpenTelemetry {
   /** Makes spans. Only `any` fits the parameters of `startSpan` without an import of OpenTelemetry's types. */
   readonly trace: {
     getTracer(name: string): { startSpan(name: string, options: any, context: any): object }
+    getSpanContext?(context: object): object | undefined
     setSpan(context: object, span: object): object
   }
 }
@@ -47,10 +49,12 @@ export const tracingRule = O.rule(
 const kinds = ["internal", "server", "client", "producer", "consumer"]
 const errorStatus = 2
 
-const linkOf = ({ attributes, span: { sampled, spanId, traceId } }: Tracer.SpanLink) => ({
-  context: { traceId, spanId, traceFlags: Number(sampled), isRemote: true },
-  attributes
-})
+/** The propagator adds the `tracestate`, in the form that the SDK wants. */
+const linksOf = (api: OpenTelemetry, links: ReadonlyArray<Tracer.SpanLink>) =>
+  links.map(({ attributes, span, span: { sampled, spanId, traceId } }) => {
+    const extracted = api.trace.getSpanContext?.(api.propagation.extract(api.ROOT_CONTEXT, propertiesOf(span) ?? {}))
+    return { context: extracted ?? { traceId, spanId, traceFlags: Number(sampled), isRemote: true }, attributes }
+  })
 
 class BridgedSpan extends Tracer.NativeSpan {
   declare annotations: Context.Context<never>
@@ -67,8 +71,12 @@ class BridgedSpan extends Tracer.NativeSpan {
       ? parent.value.#context
       : api.context.active()
     const tracer = api.trace.getTracer("effect-pulsar")
+    const attributes = Context.getOrUndefined(annotations, FirstAttributes) ?? {}
+    // A group begins a new trace, and takes only the baggage from its messages.
+    const root = kind === "consumer" && countAttribute in attributes
+    const start = { attributes, kind: kinds.indexOf(kind), links: linksOf(api, links), root }
     this.#api = api
-    this.#span = tracer.startSpan(name, { kind: kinds.indexOf(kind), links: links.map(linkOf) }, outer) as Span
+    this.#span = tracer.startSpan(name, start, outer) as Span
     this.#context = api.trace.setSpan(outer, this.#span)
     if (kind !== "producer") return
     const properties = {}
@@ -90,7 +98,7 @@ class BridgedSpan extends Tracer.NativeSpan {
   }
 
   override addLinks(links: ReadonlyArray<Tracer.SpanLink>): void {
-    this.#span.addLinks?.(links.map(linkOf))
+    this.#span.addLinks?.(linksOf(this.#api, links))
   }
 
   override end(time: bigint, exit: Exit.Exit<unknown, unknown>): void {
@@ -117,3 +125,6 @@ export const tracerOf = (api: OpenTelemetry): Tracer.Tracer => ({
       ? new BridgedSpan(api, options)
       : new Tracer.NativeSpan(options)
 })
+
+/** Effect's HTTP client would send the ids of its own spans, which nobody exports. */
+export const withoutTraceHeaders = Context.add(Tracer.DisablePropagation, true)

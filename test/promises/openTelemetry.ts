@@ -7,12 +7,14 @@ import { onTestFinished } from "vitest"
 
 export const traceIdOf = (request: number) => String(request).padStart(32, "0")
 
-export const startSdk = () => {
+export const startSdk = (options?: ConstructorParameters<typeof TracerProvider>[0]) => {
   const exporter = new InMemorySpanExporter()
   const propagators = [new W3CTraceContextPropagator(), new W3CBaggagePropagator()]
   api.context.setGlobalContextManager(new AsyncLocalStorageContextManager())
   api.propagation.setGlobalPropagator(new CompositePropagator({ propagators }))
-  api.trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] }))
+  api.trace.setGlobalTracerProvider(
+    new TracerProvider({ ...options, spanProcessors: [new SimpleSpanProcessor({ exporter })] })
+  )
   onTestFinished(() => [api.context, api.propagation, api.trace].forEach((it) => it.disable()))
   const spans = (word = "") => exporter.getFinishedSpans().filter(({ name }) => name.startsWith(word))
   const ancestry = (id: string | undefined): ReadonlyArray<string> => {

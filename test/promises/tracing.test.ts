@@ -2,9 +2,14 @@
  * Traces with the application's own OpenTelemetry.
  */
 import * as api from "@opentelemetry/api"
-import { assert, describe, it, vi } from "vitest"
+import { SamplingDecision } from "@opentelemetry/sdk-trace"
+import { once } from "node:events"
+import { createServer } from "node:http"
+import type { AddressInfo } from "node:net"
+import { assert, describe, expect, it, vi } from "vitest"
+import { Auth, ClaimCheck, PulsarAdmin } from "../../src/promises.ts"
 import { activeHeaders, headersOf, inRequest, inSpan, startSdk, traceIdOf } from "./openTelemetry.ts"
-import { input, output, rejects, setUp, work } from "./support.ts"
+import { input, output, rejectionOf, rejects, setUp, work } from "./support.ts"
 
 const until = (holds: () => boolean) => vi.waitUntil(holds, { timeout: 30_000, interval: 5 })
 
@@ -74,6 +79,74 @@ describe("tracing", () => {
     await client.close()
     assert.deepStrictEqual(pathsTo("child"), ["process > child"])
     assert.deepStrictEqual(spans("process")[0].links.map(({ context }) => context.traceId), [traceIdOf(1)])
+  })
+
+  it("a sampler sees the destination, the operation and the subscription", async () => {
+    const seen: Array<object> = []
+    startSdk({
+      sampler: {
+        shouldSample: (_context, _id, _name, _kind, attributes) => {
+          seen.push({ ...attributes })
+          return { decision: SamplingDecision.NOT_RECORD }
+        }
+      }
+    })
+    const { client, fill } = await setUp({ tracing: api })
+    await fill("a")
+    void (await client.subscribe(work)).run(() => {})
+    await until(() => seen.length === 2)
+    const common = { "messaging.system": "pulsar", "messaging.destination.name": "persistent://public/default/input" }
+    expect(seen).toMatchObject([
+      { ...common, "messaging.operation.name": "send" },
+      { ...common, "messaging.operation.name": "process", "messaging.destination.subscription.name": "work" }
+    ])
+  })
+
+  describe.each(["runBatches", "runTransactions"] as const)("a group of %s", (method) => {
+    it.each([
+      { users: ["a"], common: "a" },
+      { users: ["a", "a"], common: "a" },
+      { users: ["a", "b"], common: undefined }
+    ])("has the common baggage of $users, and links with their tracestate", async ({ common, users }) => {
+      const { spans } = startSdk()
+      const { client } = await setUp({ tracing: api })
+      const producer = await client.createProducer({ topic: input })
+      await producer.sendAll(users, (user, i) => ({ properties: { ...headersOf(i + 1), baggage: `user=${user}` } }))
+      const seen = new Set<unknown>()
+      void (await client.subscribe(work))[method](() =>
+        seen.add(api.propagation.getActiveBaggage()?.getEntry("user")?.value)
+      )
+      await until(() => spans("process").length === 1)
+      assert.deepStrictEqual([...seen], [common])
+      assert.isUndefined(spans("process")[0].parentSpanContext)
+      for (const { links } of [...spans("send"), ...spans("process")]) {
+        assert.deepStrictEqual(
+          links.map(({ context }) => context.traceState?.serialize()),
+          users.map((_, i) => `vendor=${i + 1}`)
+        )
+      }
+    })
+  })
+
+  it("requests to the admin API, S3 and an issuer carry no invented trace", async () => {
+    const headers: Array<string> = []
+    await using server = createServer((request, response) => {
+      headers.push(...Object.keys(request.headers).filter((name) => /^(host|traceparent|b3)$/.test(name)))
+      response.writeHead(400, { connection: "close" }).end()
+    })
+    await once(server.listen(0, "127.0.0.1"), "listening")
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+    await using admin = await PulsarAdmin.make({ adminUrl: url })
+    const store = await ClaimCheck.s3Store({
+      bucketUrl: `${url}/bucket`,
+      region: "here",
+      credentials: { accessKeyId: "a", secretAccessKey: "b" }
+    })
+    const { client } = await setUp({ auth: Auth.oauth2({ issuerUrl: url, clientId: "a", clientSecret: "b" }) })
+    for (const call of [admin.tenants.list, () => store.get("a"), () => client.partitions("a")]) {
+      await rejectionOf(call())
+      expect.soft([...new Set(headers.splice(0))]).toEqual(["host"])
+    }
   })
 
   it("without an SDK a message gets no property", async () => {

@@ -9,7 +9,7 @@ import * as Tracer from "effect/Tracer"
 import { PulsarClient } from "../../PulsarClient.ts"
 import { invalidConfig } from "../../PulsarError.ts"
 import * as Core from "../../SqlOutbox.ts"
-import { attributesOf, withErrorType } from "../../Tracing.ts"
+import { sendSpanOf, withErrorType } from "../../Tracing.ts"
 import type { HandlerOptions } from "../handlers.ts"
 import type { Lifetime } from "../lifetime.ts"
 import { type InMillis, inMillis } from "../millis.ts"
@@ -34,11 +34,11 @@ export const openOutbox = <A, Read>(options: OutboxOptions<A, Read>) => {
   return openOnPool("createOutbox", pool, Core.make<A>(toEffectOptions(rest)))
 }
 
-const traced = <A>(topic: string, store: Effect.Effect<A, unknown>) =>
+const traced = <A>(topic: string, count: number, store: Effect.Effect<A, unknown>) =>
   Effect.flatMap(PulsarClient, ({ internals, serviceUrl }) =>
     !internals.tracing ? store : Effect.useSpan(
       `send ${topic}`,
-      { kind: "producer", attributes: attributesOf("send", topic, serviceUrl) },
+      sendSpanOf(topic, serviceUrl, count === 1 ? undefined : count),
       (span) => Effect.provideService(withErrorType(store, span), Tracer.ParentSpan, span)
     ))
 
@@ -87,7 +87,7 @@ export class Outbox<A> implements AsyncDisposable {
     )
     const { promise: ended, resolve: end } = Promise.withResolvers<void>()
     this.#sending.set(Object(transaction), ended)
-    const ids = await this.#life.call(traced(this.topic, store)).finally(() => end(earlier))
+    const ids = await this.#life.call(traced(this.topic, values.length, store)).finally(() => end(earlier))
     if (this.#nextLook?.step !== 0) this.#lookLater(0)
     return ids
   }
