@@ -135,19 +135,27 @@ export const print = (lines: ReadonlyArray<string>): Effect.Effect<void, Errors.
 export const printJson = (values: ReadonlyArray<unknown>): Effect.Effect<void, Errors.Failure> =>
   print(values.map((value) => JSON.stringify(value)))
 
-/** Switches the terminal to its second screen and hides the cursor, until the scope closes. */
+const leaveScreen = (): void => {
+  process.off("exit", leaveScreen)
+  process.stdout.write("\x1b[?25h\x1b[?1049l")
+}
+
+/** Switches the terminal to its second screen and hides the cursor, until the scope closes or the process exits. */
 export const alternateScreen = Effect.acquireRelease(
-  Effect.sync(() => process.stdout.write("\x1b[?1049h\x1b[?25l")),
-  () => Effect.sync(() => process.stdout.write("\x1b[?25h\x1b[?1049l"))
+  Effect.sync(() => process.on("exit", leaveScreen).stdout.write("\x1b[?1049h\x1b[?25l")),
+  () => Effect.sync(leaveScreen)
 )
 
-/** Ends when somebody types q. The terminal is raw meanwhile, so Ctrl-C has to be passed on as a signal. */
+/**
+ * Ends when somebody types q. The terminal is raw meanwhile, so Ctrl-C has to be passed on to the signal's listeners. On Windows,
+ * `process.kill` would end the process without calling them.
+ */
 export const quitKey: Effect.Effect<void> = Effect.suspend(() => {
   const { stdin } = process
   if (!stdin.isTTY) return Effect.never
   return Effect.callback<void>((resume) => {
     stdin.setRawMode(true).on("data", (keys) => {
-      if (keys.includes("\x03")) process.kill(process.pid, "SIGINT")
+      if (keys.includes("\x03")) process.emit("SIGINT", "SIGINT")
       else if (keys.includes("q")) resume(Effect.void)
     })
   }).pipe(Effect.ensuring(Effect.sync(() => stdin.setRawMode(false).pause())))

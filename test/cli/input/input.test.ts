@@ -300,8 +300,10 @@ describe("the command", () => {
         const broker = yield* TestBroker.make({ adminPort: 0 })
         broker.createSubscription("t", "s", "earliest")
         broker.publishRaw("t", {}, "x")
+        // On Windows, process.kill calls no listener.
+        const env = { NODE_OPTIONS: "--import=data:text/javascript,process.kill=()=>process.reallyExit(1)" }
         const type = Effect.fnUntraced(function*(args: ReadonlyArray<string>, after: string, keys: string) {
-          const running = yield* start([...args, "--admin-url", broker.adminUrl!], { terminal: true, open: true })
+          const running = yield* start([...args, "--admin-url", broker.adminUrl!], { env, terminal: true, open: true })
           yield* until(() => running.written().includes(after))
           running.process.stdin!.write(keys)
           return yield* running.ended
