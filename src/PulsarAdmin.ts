@@ -28,7 +28,7 @@ export type {
 } from "./PulsarAdmin/answers.ts"
 export type { DiagnoseOptions, Diagnosis, Finding, StallCause, Verdict } from "./PulsarAdmin/diagnosis.ts"
 export { isAlreadyThere, isConflict, isNotAllowed, isNotFound } from "./PulsarAdmin/errors.ts"
-export type { SubscriptionState } from "./PulsarAdmin/verdict.ts"
+export type { ChunkedMessage, SubscriptionState } from "./PulsarAdmin/verdict.ts"
 
 /**
  * The admin client: the calls of Pulsar's REST API, grouped by resource.
@@ -96,7 +96,8 @@ export const layerHttpClient = (
 
 /**
  * Reads the statistics of a topic, and reports which subscriptions are stalled and why. It compares the broker's
- * timestamps with the local clock, so the two clocks should agree.
+ * timestamps with the local clock, so the two clocks should agree. If a subscription stands at a chunked message, it reads the
+ * backlog's oldest entries. For compressed chunks that needs a provided `PulsarClient`.
  *
  * @category getters
  */

@@ -7,6 +7,7 @@ import * as HttpServerResponse from "effect/http/HttpServerResponse"
 import type * as Layer from "effect/Layer"
 import * as O from "../options/rules.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
+import { SurveyMillis } from "../PulsarAdmin/backlog/survey.ts"
 import { countConsumers } from "../PulsarAdmin/clients.ts"
 import type { PulsarClient } from "../PulsarClient.ts"
 import { contentSecurityPolicy, page } from "./page.ts"
@@ -44,6 +45,7 @@ const headers = {
  */
 const brokerViewOf = (name: string) =>
   PulsarAdmin.diagnose(name).pipe(
+    Effect.provideService(SurveyMillis, 500),
     Effect.timeoutOrElse({
       duration: "3 seconds",
       orElse: () => Effect.fail({ message: "the admin API does not answer" })

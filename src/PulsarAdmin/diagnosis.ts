@@ -11,10 +11,19 @@ import * as Schema from "effect/Schema"
 import * as O from "../options/rules.ts"
 import { make, type PulsarError, TopicNotFoundError } from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
-import type { Service, Topics, TopicStats } from "./admin.ts"
-import type { InternalStats, PartitionStats } from "./answers.ts"
-import { entryAt, unacknowledgedOf } from "./storage.ts"
-import { connectedAt, judge, type Judgement, needsCursor, onSegment } from "./verdict.ts"
+import type { Service, TopicStats } from "./admin.ts"
+import type { PartitionStats } from "./answers.ts"
+import { judgeChunks, needsAll } from "./backlog/chunkVerdict.ts"
+import { SurveyMillis, surveyorOf } from "./backlog/survey.ts"
+import {
+  type ChunkedMessage,
+  connectedAt,
+  judge,
+  type Judgement,
+  needsCursor,
+  needsSurvey,
+  onSegment
+} from "./verdict.ts"
 
 /**
  * Why a topic's messages are not being consumed.
@@ -24,7 +33,8 @@ import { connectedAt, judge, type Judgement, needsCursor, onSegment } from "./ve
  * - `blocked`: the limit on unacknowledged messages is reached. In a finding about the whole topic, a backlog quota is full.
  * - `notAcknowledging`: a consumer receives messages and doesn't acknowledge them.
  * - `noPermits`: the consumers grant no flow permits, because they are paused or nothing receives from them.
- * - `notDelivering`: consumers have permits and get nothing. In a finding about the whole topic, it has become a scalable topic.
+ * - `notDelivering`: consumers have permits and get nothing, or a chunked message can't be delivered. In a finding about the whole
+ *   topic, it has become a scalable topic.
  * - `delayed`: all messages of the backlog wait for their delivery time.
  */
 export type StallCause =
@@ -46,6 +56,8 @@ export interface Finding {
   readonly partitions: ReadonlyArray<string>
   /** A sentence for people that describes the cause and what to do about it. */
   readonly message: string
+  /** Present if a chunked message holds the subscription up. */
+  readonly chunkedMessage?: ChunkedMessage
 }
 
 /** The state of one subscription on one partition. */
@@ -113,20 +125,6 @@ const overQuota = (partition: string, stats: PartitionStats, now: number): Reado
   ]
 }
 
-/**
- * Reads a subscription's oldest unacknowledged entry, or returns undefined. It avoids a peek at the subscription, which
- * could recreate a reader's subscription.
- */
-const oldestOf = Effect.fnUntraced(
-  function*(topics: Topics, partition: string, subscription: string, storage: InternalStats | undefined) {
-    if (storage === undefined || !Object.hasOwn(storage.cursors, subscription)) return undefined
-    const entry = entryAt(storage, unacknowledgedOf(storage, storage.cursors[subscription]).at(0)?.[0] ?? Infinity)
-    const messages = entry === undefined ? [] : yield* topics.peek(partition, entry)
-    return { messages: messages.length, isChunk: messages.at(0)?.chunk !== undefined }
-  },
-  Effect.orElseSucceed(() => undefined)
-)
-
 const Layout = Schema.Struct({
   segments: Schema.Record(Schema.String, Schema.Struct({ legacyTopicName: Schema.optional(Schema.String) }))
 })
@@ -166,10 +164,10 @@ const migrationOf = Effect.fnUntraced(
   }
 )
 
-const findingsOf = ({ message, partition, state, subscription }: Verdict): ReadonlyArray<Finding> => {
+const findingsOf = ({ chunkedMessage, message, partition, state, subscription }: Verdict): ReadonlyArray<Finding> => {
   if (state === "ok" || state === "unknown" || state === "system") return []
   const cause = state === "redelivering" ? "notAcknowledging" : state === "openTransaction" ? "notDelivering" : state
-  return [{ cause, subscription, partitions: [partition], message }]
+  return [{ cause, subscription, partitions: [partition], message, ...(chunkedMessage && { chunkedMessage }) }]
 }
 
 export const diagnose = Effect.fnUntraced(function*(
@@ -203,6 +201,7 @@ export const diagnose = Effect.fnUntraced(function*(
   const parts = Object.entries(Object.keys(partitions).length > 0 ? partitions : { [topic]: stats })
   const earlier = new Map(options.previous?.verdicts.map((one) => [`${one.partition}\n${one.subscription}`, one]))
   const verdicts: Array<Verdict> = []
+  const deadline = (yield* Clock.currentTimeMillis) + (yield* SurveyMillis)
   const withBacklog = new Set<string>()
   for (const [partition, part] of parts) {
     const askStorage = yield* Effect.cached(
@@ -225,9 +224,14 @@ export const diagnose = Effect.fnUntraced(function*(
         consumedSince: since
       }
       let judgement = judge(subscription, evidence)
-      if (judgement.state === "notAcknowledging") {
-        const oldest = yield* oldestOf(topics, partition, subscription, yield* askStorage)
+      const stored = needsSurvey(judgement, own, now - stalledAfterMillis) ? yield* askStorage : undefined
+      const survey = stored &&
+        (yield* surveyorOf(topics).survey(partition, subscription, stored, { deadline, wantsAll: needsAll(own) }))
+      if (survey !== undefined) {
+        const { first } = survey.tally
+        const oldest = first && { messages: first.messages, isChunk: first.chunk !== undefined }
         judgement = judge(subscription, { ...evidence, oldest })
+        if (own.durable) judgement = judgeChunks(judgement, { name: subscription, topic: partition }, evidence, survey)
       }
       if (TopicName.isScalable(topic)) {
         const hasConsumers = stats.subscriptions[subscription]?.consumers.length > 0

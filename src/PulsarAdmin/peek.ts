@@ -62,6 +62,7 @@ export const messagesOf = (
     publishTime: Date.parse(header("publish-time") ?? "") || 0,
     eventTime: Date.parse(header("event-time") ?? "") || undefined,
     chunk: chunks > 1 ? { index: Number(header("chunk-id") ?? header("property-chunk-id")), count: chunks } : undefined,
+    ...(chunks > 1 && { chunkUuid: header("uuid") }),
     isEncrypted: header("is-encrypted") === "true" || header("base64-encryption-param") !== undefined
   }
   const size = header("num-batch-message")

@@ -87,16 +87,17 @@ export const makeService = Effect.fnUntraced(function*(
 ): Effect.fn.Return<Service, PulsarError, HttpClient.HttpClient> {
   const rest = yield* makeRest(options, yield* HttpClient.HttpClient)
   const { adminUrl } = options
+  const topics = makeTopics(rest)
   return withInspection<Service>({
     adminUrl,
     clusters: makeClusters(rest),
     tenants: makeTenants(rest),
     namespaces: makeNamespaces(rest),
-    topics: makeTopics(rest),
+    topics,
     subscriptions: makeSubscriptions(rest),
     schemas: makeSchemas(rest),
     keeper: makeKeeper(rest),
-    stallCure: makeStallCure(rest),
+    stallCure: makeStallCure(rest, topics),
     isCompacted: isCompacted(rest),
     request: (method, path, body) =>
       named(

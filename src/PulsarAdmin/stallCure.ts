@@ -6,9 +6,13 @@ import * as Effect from "effect/Effect"
 import * as Predicate from "effect/Predicate"
 import { type StallCure, unloaderProperty } from "../Client/adminServices.ts"
 import * as TopicName from "../TopicName.ts"
+import type { Topics } from "./admin.ts"
 import { PartitionStats, type SubscriptionStats } from "./answers.ts"
+import { canAllReceive, hasLostWhole, isHeldByNobody, needsAll, sentToNobody } from "./backlog/chunkVerdict.ts"
+import { type Survey, SurveyMillis, surveyorOf } from "./backlog/survey.ts"
 import { onTopic } from "./names.ts"
 import { contentOf, type Rest } from "./rest.ts"
+import { hasUnread } from "./storage.ts"
 import { connectedAt } from "./verdict.ts"
 
 /** Subscriptions take turns by the clock, so that two that have stalled together don't both unload. Each acts only in its turn's first half. */
@@ -19,24 +23,20 @@ const unloaderOf = ({ consumers }: SubscriptionStats): string | undefined =>
   consumers.filter(({ metadata }) => unloaderProperty in metadata)
     .sort((a, b) => connectedAt(a) - connectedAt(b))[0]?.metadata[unloaderProperty]
 
-const heldIn = ({ consumers }: SubscriptionStats): number => consumers.reduce((sum, it) => sum + it.unackedMessages, 0)
+/** Whether the broker has entries to deliver, and delivers none between two looks. The consumers' counts can't show that. */
+const isBlocked = (first: SubscriptionStats, second: SubscriptionStats, hasUnread: boolean): boolean =>
+  first.msgOutCounter === second.msgOutCounter && (hasUnread || (first.msgInReplay > 0 && second.msgInReplay > 0))
 
-/** The subscription's own count also has the chunks that the broker has dispatched to a consumer that was gone. */
-const sentToNobody = (stats: SubscriptionStats): number => stats.unackedMessages - heldIn(stats)
-
-/** A consumer without permits may be the reason why its message, and all later ones, wait. */
-const canAllReceive = (stats: SubscriptionStats): boolean =>
-  !stats.blockedSubscriptionOnUnackedMsgs &&
-  stats.consumers.every((it) => it.availablePermits > 0 && !it.blockedConsumerOnUnackedMsgs)
-
-/** Whether two looks show a stall that no busy handler explains. An open transaction can explain that nothing moves. */
-const showsStall = (first: SubscriptionStats, second: SubscriptionStats, hasOpenTransaction: boolean): boolean => {
-  const isHeldByNobody = heldIn(first) === 0 && heldIn(second) === 0
-  const wasSentToNobody = sentToNobody(first) > 0 && sentToNobody(first) === sentToNobody(second)
-  const nothingMoves = heldIn(first) === heldIn(second) && first.msgOutCounter === second.msgOutCounter &&
-    // The backlog counts entries and the consumers count messages, so batches can only hide a stall.
-    second.msgBacklog - second.msgDelayed > heldIn(second)
-  return canAllReceive(second) && (isHeldByNobody || wasSentToNobody || (nothingMoves && !hasOpenTransaction))
+/** Whether a message that may be whole is with no consumer. An unload would only deliver an unfinished one's chunks again. */
+const isWithheld = (first: SubscriptionStats, second: SubscriptionStats, survey: Survey | undefined): boolean => {
+  if (survey?.end === "late" && !survey.isWhole) return false
+  const looks = [first, second]
+  // A whole message can be withheld after an unfinished one.
+  if (survey?.end === "all" && !survey.isWhole) {
+    return looks.every((it) => sentToNobody(it) > survey.tally.brokenEntries && hasLostWhole(it, survey))
+  }
+  return looks.every(isHeldByNobody) ||
+    (sentToNobody(first) === sentToNobody(second) && looks.every((it) => hasLostWhole(it, survey)))
 }
 
 const isLimit = (rate: unknown): boolean =>
@@ -60,7 +60,7 @@ const hasRateLimit = (rest: Rest, topicPath: string, subscription: string) => {
   )
 }
 
-export const makeStallCure = (rest: Rest): StallCure => ({
+export const makeStallCure = (rest: Rest, topics: Topics): StallCure => ({
   examine: (topic, subscription, unloader) =>
     onTopic(
       "topics.stats",
@@ -70,11 +70,20 @@ export const makeStallCure = (rest: Rest): StallCure => ({
         const { subscriptions, subscriptions: { [subscription]: first } } = yield* look
         if (first === undefined || unloaderOf(first) !== unloader || !canAllReceive(first)) return "wait"
         if (yield* hasRateLimit(rest, TopicName.baseOf(path), subscription)) return "rateLimited"
+        const { [topic]: storage } = yield* topics.internalStats(topic)
+        const deadline = (yield* Clock.currentTimeMillis) + (yield* SurveyMillis)
+        const survey = isHeldByNobody(first) || needsAll(first)
+          ? yield* surveyorOf(topics).survey(topic, subscription, storage, { deadline, wantsAll: needsAll(first) })
+          : undefined
         const names = Object.keys(subscriptions).filter((name) => unloaderOf(subscriptions[name]) !== undefined).sort()
         const [now, round] = [yield* Clock.currentTimeMillis, names.length * turnMillis]
         const turn = Math.ceil((now + turnMillis) / round) * round + names.indexOf(subscription) * turnMillis
         const { ongoingTxnCount, subscriptions: { [subscription]: second } } = yield* Effect.delay(look, turn - now)
-        const isStalled = second !== undefined && showsStall(first, second, ongoingTxnCount > 0)
+        if (second === undefined || !canAllReceive(second)) return "wait"
+        // A broker also stops reading at an open transaction, and after many delayed messages.
+        const isBehind = ongoingTxnCount === 0 && second.msgDelayed === 0 &&
+          hasUnread(storage, storage.cursors[subscription])
+        const isStalled = isBlocked(first, second, isBehind) || isWithheld(first, second, survey)
         return isStalled && (yield* Clock.currentTimeMillis) < turn + turnMillis / 2 ? "unload" : "wait"
       })
     ),

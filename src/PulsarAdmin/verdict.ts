@@ -27,21 +27,40 @@ export type SubscriptionState =
   | "notDelivering"
   | "delayed"
 
+/** The chunked message at which a subscription stands. */
+export interface ChunkedMessage {
+  /**
+   * - `unfinished`: its last chunks are not stored. Its upload has broken off, or still runs.
+   * - `firstChunkMissing`: the subscription stands inside the message.
+   * - `withheld`: it is whole, and the broker keeps it for a consumer that has gone.
+   */
+  readonly problem: "unfinished" | "firstChunkMissing" | "withheld"
+  /** The id of its oldest unacknowledged chunk, as the command line takes it. */
+  readonly messageId: string
+  /** The id that all its chunks share. */
+  readonly uuid: string
+  /** The number of chunks of the whole message. */
+  readonly chunks: number
+  /** How many of them were found in the backlog. */
+  readonly foundChunks: number
+  /** The command line that removes the chunks, or frees a withheld message. */
+  readonly command: string
+}
+
 export interface Judgement {
   readonly state: SubscriptionState
   /** A sentence for people that gives the evidence and what to do. */
   readonly message: string
+  /** Present if a chunked message holds the subscription up. */
+  readonly chunkedMessage?: ChunkedMessage
 }
 
 export interface Evidence {
-  readonly partition: Pick<PartitionStats, "ongoingTxnCount">
+  readonly partition: Pick<PartitionStats, "ongoingTxnCount" | "publishers" | "replication">
   readonly subscription: SubscriptionStats
   /** The subscription's cursor from the internal statistics. It is fetched only if {@link needsCursor} says so. */
   readonly cursor: CursorStats | undefined
-  /**
-   * The oldest unacknowledged entry. Reading it downloads the entry, so that is done only before a consumer is reported as
-   * stalled.
-   */
+  /** The oldest unacknowledged entry. Reading it downloads the entry, so that is done only if {@link needsSurvey} says so. */
   readonly oldest?: { readonly messages: number; readonly isChunk: boolean } | undefined
   readonly now: number
   readonly stalledAfterMillis: number
@@ -53,7 +72,7 @@ export interface Evidence {
 export const compactionSubscription = "__compaction"
 
 /** How long a consumer waits for the next chunk of a message by default. */
-const chunkPatienceMillis = 60_000
+export const chunkPatienceMillis = 60_000
 
 const ok: Judgement = { state: "ok", message: "the backlog is empty, or acknowledgements arrive" }
 const unknown = (message: string): Judgement => ({ state: "unknown", message })
@@ -80,6 +99,13 @@ export const lastProgressOf = (subscription: SubscriptionStats): number =>
 export const needsCursor = (subscription: SubscriptionStats, quietSince: number): boolean =>
   !isShared(subscription) && subscription.msgBacklog > 0 && subscription.consumers.length > 0 &&
   lastProgressOf(subscription) <= quietSince
+
+/** Whether the backlog's oldest entries may change a judgement. Later messages can flow while the oldest stays. */
+export const needsSurvey = ({ state }: Judgement, subscription: SubscriptionStats, quietSince: number): boolean =>
+  state === "ok" || state === "unknown"
+    ? subscription.durable && subscription.msgBacklog > 0 &&
+      Math.max(subscription.earliestMsgPublishTimeInBacklog, subscription.lastMarkDeleteAdvancedTimestamp) <= quietSince
+    : state === "notAcknowledging" || state === "redelivering" || state === "notDelivering" || state === "blocked"
 
 const messagesPerEntry = ({ msgBacklog }: SubscriptionStats, consumer: ConsumerStats): number =>
   Math.max(1, consumer.avgMessagesPerEntry, consumer.unackedMessages / msgBacklog)

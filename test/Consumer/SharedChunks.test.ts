@@ -445,6 +445,41 @@ describe("after a kill", () => {
     assert.isEmpty(warnings("subscription_stalled"))
   })
 
+  /** Leaves an orphan with a consumer that has gone. `before` stores what a busy consumer holds. */
+  const deploy = function*({ open, put, worker }: World, size: number, before?: () => void): Generator<Step> {
+    yield* open({ priorityLevel: 1 })
+    before?.()
+    const old = yield* open()
+    put("orphan", 0, 5, { size })
+    yield* Effect.delay(worker({ ...unloading, priorityLevel: 2 }), "15 seconds")
+    yield* old.close
+  }
+
+  test("the unload frees a whole message after an orphan", function*(world) {
+    world.put("orphan", 0, 3)
+    yield* kill(world, unloading)
+    yield* Effect.sleep("2 minutes")
+    assert.deepStrictEqual(world.handled, ["a:0"])
+  })
+
+  isLeftAlone("for a large orphan after a deploy", (world) => deploy(world, 4_500_000))
+
+  isLeftAlone("for an orphan after a deploy, and a busy handler of a later message", function*(world) {
+    yield* deploy(world, 10)
+    world.put("a")
+  })
+
+  isLeftAlone(
+    "for a busy handler, and a later orphan after a deploy",
+    (world) => deploy(world, 10, () => world.put("a"))
+  )
+
+  isLeftAlone("for a busy handler whose messages the broker has miscounted", function*({ broker, open, put, worker }) {
+    put("a")
+    yield* Effect.andThen(open(), worker(unloading))
+    broker.broker.cluster.topics.get(topic.name)!.subscriptions.get("s")!.consumers[0].unackedMessages -= 2
+  })
+
   it.effect("unloadOnStall needs an admin client", () =>
     Effect.gen(function*() {
       const { client } = yield* start()

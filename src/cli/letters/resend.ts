@@ -10,6 +10,7 @@ import * as Consumer from "../../Consumer.ts"
 import { property } from "../../Consumer/deadLetter/policy.ts"
 import type { Envelope } from "../../Message.ts"
 import type { MessageId } from "../../MessageId.ts"
+import { Telemetry } from "../../Telemetry.ts"
 import * as TopicName from "../../TopicName.ts"
 import { carryOut, changeFlags } from "../change.ts"
 import * as Client from "../client.ts"
@@ -59,19 +60,21 @@ const retryCopyOf = (letter: Envelope) =>
 
 /**
  * Resends dead letters and acknowledges them. `targets` maps each one's message id to its destination topic, and an id is
- * removed once it is acknowledged. Ends early if no dead letter arrives within `--timeout`.
+ * removed once it is acknowledged. Ends early if no dead letter or chunk arrives within `--timeout`.
  */
 const sendBack = Effect.fnUntraced(function*(input: ResendInput, subscription: string, targets: Map<string, string>) {
   const sendCopies = yield* makeLetterCopier(Client.sendTimeoutOf(input), input.hashingScheme)
+  let chunkEvents = 0
   const consumer = yield* Consumer.make({
-    ...patientOptions(input.timeout),
+    // The plan has only whole letters, however far apart their chunks lie.
+    ...patientOptions(0),
     topic: rawTopic(input.topic),
     subscription,
     initialPosition: "earliest",
     ackReceipt: true,
     batchIndexAck: true,
     deliverIncomplete: true
-  })
+  }).pipe(Effect.provideService(Telemetry, ({ _tag }) => void (_tag === "ConsumerChunkReceived" && chunkEvents++)))
   const resend = Effect.fnUntraced(function*(topic: string, letters: ReadonlyArray<Envelope>) {
     const isRetry = input.toRetry || TopicName.baseOf(topic).endsWith("-RETRY")
     const copyIds = yield* sendCopies(topic, yield* Effect.forEach(letters, isRetry ? retryCopyOf : copyOf))
@@ -83,8 +86,12 @@ const sendBack = Effect.fnUntraced(function*(input: ResendInput, subscription: s
   }, Effect.uninterruptible)
 
   const pull = yield* Stream.toPull(consumer.deliveries)
+  const silence: Effect.Effect<undefined> = Effect.suspend(() => {
+    const before = chunkEvents
+    return Effect.flatMap(Effect.sleep(input.timeout * 1000), () => chunkEvents === before ? Effect.undefined : silence)
+  })
   while (targets.size > 0) {
-    const deliveries = Option.getOrUndefined(yield* Effect.timeoutOption(pull, input.timeout * 1000))
+    const deliveries = yield* Effect.raceFirst(pull, silence)
     if (deliveries === undefined) return
     const letters = deliveries.filter(({ _tag }) => _tag === "Message")
     for (const [topic, same] of Map.groupBy(letters, ({ messageId }) => targets.get(String(messageId)))) {

@@ -15,8 +15,8 @@ import * as TopicName from "../../TopicName.ts"
 export const rawTopic = (name: string) => Topic.make(name, { codec: Codec.nullable(Codec.bytes) })
 
 /**
- * Reader options that never block: nothing waits for a decryption key, and no chunked message is given up for lack of
- * memory.
+ * Options that never block: nothing waits for a decryption key. The limits on chunks are lifted, because the commands take incomplete
+ * messages, and a whole one without room could then count as incomplete. With a timeout of 0 no message expires.
  */
 export const patientOptions = (timeoutSeconds: number) => ({
   createTopic: false,

@@ -2,12 +2,16 @@
  * Takes chosen messages out of a backlog, for `skip --id` and `letters drop`.
  *
  * The admin API can only move a cursor. So the command joins the subscription as a consumer that asks for no message, and
- * acknowledges the ids.
+ * acknowledges the ids. An Exclusive consumer lets nobody join, and there a move serves for the oldest entries.
  */
 import * as Effect from "effect/Effect"
+import * as Schedule from "effect/Schedule"
 import * as Consumer from "../../Consumer.ts"
 import type { Envelope } from "../../Message.ts"
-import { MessageId } from "../../MessageId.ts"
+import { compareEntries, MessageId } from "../../MessageId.ts"
+import * as PulsarAdmin from "../../PulsarAdmin.ts"
+import { onTopic } from "../../PulsarAdmin/names.ts"
+import { countBefore, unacknowledgedOf } from "../../PulsarAdmin/storage.ts"
 import * as Client from "../client.ts"
 import type { AdminConnection } from "../input/flags.ts"
 import { rawTopic } from "../messages/reading.ts"
@@ -41,15 +45,54 @@ const types: Readonly<Record<string, "shared" | "failover" | "keyShared" | undef
 /** The lowest priority level, so that joining a Failover subscription doesn't displace its active consumer. */
 const lowestPriority = 1_000_000
 
+const lastOf = (ids: ReadonlyArray<MessageId>): MessageId => ids.toSorted(compareEntries).at(-1)!
+
+const countEntries = (ids: ReadonlyArray<MessageId>): number =>
+  ids.reduce((sum, { chunks }) => sum + (chunks?.length ?? 1), 0)
+
+/** Whether no other entry waits before the last of these. */
+const areOldest = ({ storages, subscription }: Backlog, topic: string, ids: ReadonlyArray<MessageId>): boolean => {
+  const storage = storages[topic]
+  const end = countBefore(storage, lastOf(ids)) + 1
+  return countEntries(ids) ===
+    unacknowledgedOf(storage, storage.cursors[subscription]).reduce(
+      (sum, [from, to]) => sum + Math.max(0, Math.min(to, end) - from),
+      0
+    )
+}
+
 /**
- * Plans the acknowledgement of single messages. `ids` must come from a reader, because only such ids include their batch's
- * size and their chunks.
+ * Drops all entries up to a position. A skip by count would hit other entries if these had just been acknowledged, and a reset would
+ * repeat the later messages.
+ */
+const expireUpTo = Effect.fnUntraced(function*(topic: string, subscription: string, messageId: MessageId) {
+  const { request } = yield* PulsarAdmin.PulsarAdmin
+  const { entryId, ledgerId, partition: partitionIndex } = messageId
+  // A broker decodes the name twice.
+  const route = `subscription/${encodeURIComponent(encodeURIComponent(subscription))}/expireMessages`
+  yield* onTopic(
+    "subscriptions.expire",
+    topic,
+    ({ path }) => request("POST", `${path}/${route}`, { ledgerId, entryId, partitionIndex })
+  )
+  // The broker finishes in the background.
+  yield* Effect.ignore(Effect.repeat(findBacklog(topic, subscription), {
+    while: (now) => isWaiting(now, { messageId, topic }),
+    schedule: Schedule.spaced("100 millis"),
+    times: 50
+  }))
+})
+
+/**
+ * Plans the acknowledgement of single messages. `ids` must include their batch's size and their chunks, as a reader's do.
+ * `areBroken` says that all lack chunks, so that no handler has one.
  */
 export const planDrop = Effect.fnUntraced(function*(
   command: string,
   input: AdminConnection & { readonly topic: string },
   backlog: Backlog,
-  ids: ReadonlyArray<MessageId>
+  ids: ReadonlyArray<MessageId>,
+  areBroken = false
 ) {
   const { stats, subscription } = backlog
   const { parts, whole } = splitBatches(ids)
@@ -57,29 +100,37 @@ export const planDrop = Effect.fnUntraced(function*(
     Map.groupBy([...whole, ...parts], (id) => partitionOf(backlog, id)!),
     ([topic, ids]) => {
       const own = (stats.partitions[topic] ?? stats).subscriptions[subscription]
-      return { topic, ids, type: types[own?.type], isConsumed: own?.consumers.length > 0 }
+      const [type, isConsumed] = [types[own?.type], own?.consumers.length > 0]
+      return { topic, ids, type, isConsumed, isClosed: isConsumed && type === undefined }
     }
   )
-  if (partitions.some(({ isConsumed, type }) => isConsumed && type === undefined)) {
+  if (partitions.some(({ ids, isClosed, topic }) => isClosed && !(areBroken && areOldest(backlog, topic, ids)))) {
     return yield* Errors.failure(
-      `${subscription} has an Exclusive consumer, so no other client can acknowledge a message; stop that consumer first`
+      `${subscription} has an Exclusive consumer, so no other client can acknowledge a message; stop that consumer first` +
+        (areBroken
+          ? ", or wait until no other message waits before or between these chunks; stats then names the command"
+          : "")
     )
   }
+  const moves = partitions.filter(({ isClosed }) => isClosed).map(({ ids, topic }) =>
+    Client.runAdmin(command, input, expireUpTo(topic, subscription, lastOf(ids)))
+  )
   const partsNote =
     `${counted(parts.length, "message is", "messages are")} only a part of a batch, and may be redelivered ` +
     "unless the broker has batch index acknowledgement; an id without its fourth number drops the whole batch"
   return {
-    entries: whole.reduce((sum, { chunks }) => sum + (chunks?.length ?? 1), 0),
+    entries: countEntries(whole),
     details: [
       parts.length > 0 && partsNote,
-      partitions.some(({ isConsumed }) => isConsumed) && "connected consumers may still handle what they have received"
+      !areBroken && partitions.some(({ isConsumed }) => isConsumed) &&
+      "connected consumers may still handle what they have received"
     ].filter((line) => line !== false),
     /**
      * Joins the subscription, and returns the effect that acknowledges the messages. So if the broker refuses the
      * consumer, nothing has been changed yet.
      */
     join: Effect.map(
-      Effect.forEach(partitions, ({ ids, topic, type }) =>
+      Effect.forEach(partitions.filter(({ isClosed }) => !isClosed), ({ ids, topic, type }) =>
         Effect.map(
           Consumer.make({
             topic: rawTopic(topic),
@@ -94,7 +145,7 @@ export const planDrop = Effect.fnUntraced(function*(
           }),
           (consumer) => consumer.ackAll(ids)
         )),
-      (acks) => Effect.all(acks, { discard: true })
+      (acks) => Effect.all([...acks, ...moves], { discard: true })
     ),
     check: Effect.map(Client.runAdmin(command, input, findBacklog(input.topic, subscription)), (now) => {
       const waits = (messageId: MessageId) => isWaiting(now, { messageId, topic: partitionOf(backlog, messageId)! })

@@ -76,17 +76,19 @@ export const acknowledgedBy = (
 export interface Backlog {
   readonly subscription: string
   readonly stats: PulsarAdmin.TopicStats
+  readonly storages: PulsarAdmin.ByPartition<PulsarAdmin.InternalStats>
   /** The acknowledged entries of each partition. Undefined for a partition that lacks the subscription. */
   readonly cursors: PulsarAdmin.ByPartition<ReturnType<typeof acknowledgedBy> | undefined>
 }
 
 export const findBacklog = Effect.fnUntraced(function*(topic: string, subscription: string) {
   const stats = yield* statsWith(topic, subscription)
+  const storages = yield* (yield* PulsarAdmin.PulsarAdmin).topics.internalStats(topic)
   const cursors = Record.map(
-    yield* (yield* PulsarAdmin.PulsarAdmin).topics.internalStats(topic),
+    storages,
     ({ cursors }) => Object.hasOwn(cursors, subscription) ? acknowledgedBy(cursors[subscription]) : undefined
   )
-  return { subscription, stats, cursors } satisfies Backlog
+  return { subscription, stats, storages, cursors } satisfies Backlog
 })
 
 export const isWaiting = ({ cursors }: Backlog, { messageId, topic }: Pick<Envelope, "messageId" | "topic">): boolean =>

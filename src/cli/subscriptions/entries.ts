@@ -3,6 +3,7 @@
  * chunks as messages, and never answers a peek at a compressed chunk. A reader would assemble whole messages in memory.
  */
 import * as Cause from "effect/Cause"
+import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as Queue from "effect/Queue"
@@ -15,6 +16,7 @@ import { subscribeTemporarily } from "../../Client/inquiry/temporarySubscription
 import { comparePositions, entryFromProto, type EntryId, isEntry } from "../../MessageId.ts"
 import { decodeEntry } from "../../Protocol/frame.ts"
 import * as PulsarAdmin from "../../PulsarAdmin.ts"
+import { SurveyClient } from "../../PulsarAdmin/backlog/survey.ts"
 import { type Internals, PulsarClient } from "../../PulsarClient.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import { isScalable } from "../../TopicName.ts"
@@ -76,20 +78,41 @@ const brokerUrlOf = Effect.fnUntraced(function*(input: AdminConnection, topic: s
   return (/^https:/i.test(adminUrl) ? owner?.brokerUrlTls : owner?.brokerUrl) ?? ""
 })
 
+const useClient = <A, E, R>(
+  input: AdminConnection,
+  topic: string,
+  use: (client: Internals) => Effect.Effect<A, E, R>
+) =>
+  Effect.flatMap(
+    brokerUrlOf(input, topic),
+    (url) =>
+      Client.run("plan", { ...input, url: Option.some(url) }, PulsarClient.use(({ internals }) => use(internals)))
+  )
+
+/** Gives a diagnosis a client for reading chunks. The client is made at its first use, which most topics never need. */
+export const withSurveyClient = Effect.fnUntraced(
+  function*<A, E, R>(diagnosis: Effect.Effect<A, E, R>, input: AdminConnection, topic: string) {
+    const wanted = yield* Deferred.make<void>()
+    const client = yield* Deferred.make<Internals, unknown>()
+    const lend = useClient(
+      input,
+      topic,
+      (internals) => Effect.andThen(Deferred.succeed(client, internals), Effect.never)
+    )
+    yield* Effect.forkScoped(Deferred.into(Effect.andThen(Deferred.await(wanted), lend), client))
+    const borrow = Effect.andThen(Deferred.succeed(wanted, undefined), Deferred.await(client))
+    return yield* Effect.provideService(diagnosis, SurveyClient, borrow)
+  },
+  Effect.scoped
+)
+
 /** Makes a plan with a reader of entries. If that fails, it makes the plan without, because the change needs only the admin API. */
 export const withEntries = <A, E, R>(
   input: AdminConnection,
   topic: string,
   plan: (read: ReadEntries | undefined) => Effect.Effect<A, E, R>
 ) =>
-  isScalable(topic) ? plan(undefined) : brokerUrlOf(input, topic).pipe(
-    Effect.flatMap((url) =>
-      Client.run(
-        "plan",
-        { ...input, url: Option.some(url) },
-        PulsarClient.use(({ internals }) => plan(readWith(internals)))
-      )
-    ),
+  isScalable(topic) ? plan(undefined) : useClient(input, topic, (client) => plan(readWith(client))).pipe(
     Effect.catch(({ message }) =>
       Effect.andThen(Effect.logDebug(`the plan is made without reading entries: ${message}`), plan(undefined))
     )

@@ -23,6 +23,7 @@ import * as Errors from "../output/errors.ts"
 import { counted, fullName, shortName } from "../output/table.ts"
 import { countOf, entryOf, planDrop } from "./ackByIds.ts"
 import { type Backlog, findBacklog, isWaiting, openBehindMarks, protectSystem, requireClassic } from "./backlog.ts"
+import { describeBroken, findChunked, type Named } from "./brokenMessages.ts"
 
 interface Input extends AdminConnection, Choices {
   readonly topic: string
@@ -30,6 +31,7 @@ interface Input extends AdminConnection, Choices {
   readonly subscriptionPrefix: string
   readonly allowSystem: boolean
   readonly id: ReadonlyArray<MessageId>
+  readonly unfinished: boolean
   readonly deadLetter: boolean
   readonly to: Option.Option<string>
 }
@@ -43,9 +45,6 @@ interface Found {
 /** Finds the messages that a typed id refers to: one message, or a whole batch. */
 const findMessages = Effect.fnUntraced(function*(input: Input, backlog: Backlog, id: MessageId) {
   const topic = topicOf(fullName(input.topic), id)
-  if (!Object.hasOwn(backlog.cursors, topic)) {
-    return yield* Errors.usage(`message id ${formatId(id)} names no partition of this topic`)
-  }
   const reader = yield* openReader(
     { ...input, topic, receiverQueueSize: 10 },
     id.batchIndex < 0 ? id : entryOf(id),
@@ -68,6 +67,39 @@ const findMessages = Effect.fnUntraced(function*(input: Input, backlog: Backlog,
     } waits in subscription ${input.subscription}; read --subscription --details shows the ids`
   )
 }, Effect.scoped)
+
+/** Sorts the typed ids into whole messages and broken ones, each without repeats. */
+const findAll = Effect.fnUntraced(function*(input: Input, backlog: Backlog) {
+  const partitionOf = (id: MessageId) => topicOf(fullName(input.topic), id)
+  const chunked = new Map<MessageId, Named>()
+  for (const [topic, ids] of Map.groupBy(input.id, partitionOf)) {
+    if (!Object.hasOwn(backlog.cursors, topic)) {
+      return yield* Errors.usage(`message id ${formatId(ids[0])} names no partition of this topic`)
+    }
+    for (const [id, named] of yield* findChunked(backlog, topic, ids)) chunked.set(id, named)
+  }
+  const broken = new Map([...chunked.values()].filter(({ isBroken }) => isBroken).map((one) => [one.chunks, one]))
+  const found = new Map<string, Found>()
+  for (const id of input.id) {
+    const named = chunked.get(id)
+    if (named?.isBroken === true) continue
+    if (input.unfinished) {
+      const why = named === undefined
+        ? `no unfinished message waits at ${formatId(id)} in subscription ${input.subscription}`
+        : `message ${formatId(id)} is whole by now, so it stays`
+      yield* broken.size === 0 ? Errors.failure(why) : Effect.logWarning(why)
+    } else {
+      const messages = yield* findMessages(input, backlog, named?.chunks.kind === "whole" ? named.messageId : id)
+      for (const one of messages) found.set(String(one.message.messageId), one)
+    }
+  }
+  if (input.deadLetter && broken.size > 0) {
+    return yield* Errors.failure(
+      "only a consumer with chunks.onIncomplete makes a dead letter of a message that lacks chunks; leave out --dead-letter"
+    )
+  }
+  return { found: [...found.values()], broken: [...broken.values()] }
+})
 
 /** Identifies a dead letter by the message and the subscription that it comes from. */
 const identityOf = (payload: Uint8Array | null, properties: Readonly<Record<string, string>> = {}): string => {
@@ -157,15 +189,14 @@ export const skipIds = Effect.fnUntraced(function*(input: Input) {
   const { subscription, topic } = input
   yield* protectSystem(subscription, input.allowSystem)
   const backlog = yield* Client.runAdmin("skip", input, findBacklog(topic, subscription))
-  const all = (yield* Effect.forEach(input.id, (id) => findMessages(input, backlog, id))).flat()
-  const found = [...new Map(all.map((one) => [String(one.message.messageId), one])).values()]
+  const { broken, found } = yield* findAll(input, backlog)
   const messages = found.map(({ message }) => message)
-  const messageIds = messages.map(({ messageId }) => messageId)
-  const { check, details, entries, join } = yield* planDrop("skip", input, backlog, messageIds)
+  const messageIds = [...messages, ...broken].map(({ messageId }) => messageId)
+  const { check, details, entries, join } = yield* planDrop("skip", input, backlog, messageIds, found.length === 0)
   const letters = input.deadLetter ? yield* planLetters(input, found) : undefined
 
   const cluster = yield* Client.urlOf(input)
-  const dropped = { entries, messages: messages.reduce((sum, message) => sum + countOf(message), 0) }
+  const dropped = { entries, messages: messages.reduce((sum, message) => sum + countOf(message), broken.length) }
   const amount = counted(dropped.messages, "message")
   const backlogBefore = backlog.stats.subscriptions[subscription].msgBacklog
   const facts = {
@@ -174,7 +205,12 @@ export const skipIds = Effect.fnUntraced(function*(input: Input) {
   }
   const plan = {
     summary: `skip ${amount} of subscription ${subscription} of ${topic} on ${cluster}`,
-    details: [`${subscription} loses ${amount}`, ...letters === undefined ? [] : [letters.detail], ...details],
+    details: [
+      `${subscription} loses ${amount}`,
+      ...broken.map(describeBroken),
+      ...letters === undefined ? [] : [letters.detail],
+      ...details
+    ],
     json: [facts]
   }
   const act = Effect.scoped(Effect.flatMap(join, (ack) => Effect.andThen(letters?.send ?? Effect.void, ack)))

@@ -170,6 +170,10 @@ export const skip = Command.make(
     ),
     all: Flags.toggle("all", "Skip the whole backlog"),
     id: Flags.ids("Skip the message with this id. Repeatable. Needs --url too"),
+    unfinished: Flags.toggle(
+      "unfinished",
+      "With --id: skip only chunked messages that lack chunks, and leave whole ones"
+    ),
     deadLetter: Flags.toggle("dead-letter", "With --id: write the message to the dead letter topic first"),
     to: Flags.text("to", "TOPIC", "The dead letter topic. Default: TOPIC-SUBSCRIPTION-DLQ"),
     subscriptionPrefix: Flags.subscriptionPrefix,
@@ -210,9 +214,10 @@ export const skip = Command.make(
     return yield* drop("latest", () => "all messages", ({ skipAll }) => skipAll(topic, subscription))
   })
 ).pipe(
-  Command.validate(Flags.refuse(({ all, count, deadLetter, id, olderThan, to }) => {
+  Command.validate(Flags.refuse(({ all, count, deadLetter, id, olderThan, to, unfinished }) => {
     const ways = [all, Option.isSome(count), Option.isSome(olderThan), id.length > 0].filter(Boolean)
     if (ways.length !== 1) return "pass exactly one of --count, --older-than, --id and --all"
+    if (unfinished && (id.length === 0 || deadLetter)) return "--unfinished needs --id, and excludes --dead-letter"
     if (deadLetter && id.length === 0) return "--dead-letter needs --id"
     return Option.isSome(to) && !deadLetter ? "--to needs --dead-letter" : undefined
   })),

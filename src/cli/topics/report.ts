@@ -8,15 +8,25 @@ import * as Effect from "effect/Effect"
 import * as PulsarAdmin from "../../PulsarAdmin.ts"
 import { countClients, countConsumers } from "../../PulsarAdmin/clients.ts"
 import * as TopicName from "../../TopicName.ts"
+import type { AdminConnection } from "../input/flags.ts"
+import { withSurveyClient } from "../subscriptions/entries.ts"
 
 export interface Sample extends PulsarAdmin.Diagnosis {
   readonly at: number
 }
 
-export const sample = Effect.fnUntraced(function*(topic: string, stalledAfter: number, previous?: Sample) {
-  const diagnosis = yield* PulsarAdmin.diagnose(topic, { stalledAfter, previous })
-  return { ...diagnosis, at: yield* Clock.currentTimeMillis } satisfies Sample
-})
+export const sample = Effect.fnUntraced(
+  function*(topic: string, input: AdminConnection & { readonly stalledAfter: number }, previous?: Sample) {
+    // The counters are fetched first, and reading a backlog can take seconds.
+    const at = yield* Clock.currentTimeMillis
+    const diagnosis = yield* withSurveyClient(
+      PulsarAdmin.diagnose(topic, { stalledAfter: input.stalledAfter, previous }),
+      input,
+      topic
+    )
+    return { ...diagnosis, at } satisfies Sample
+  }
+)
 
 /** Counts the messages of each backlog. The broker must read the backlogs for this, so `top` doesn't call it. */
 export const countMessages = Effect.fnUntraced(function*({ stats, topic }: Sample) {
@@ -43,6 +53,16 @@ export const stateNames: Readonly<Record<PulsarAdmin.StallCause | PulsarAdmin.Su
   notDelivering: "not delivered",
   delayed: "delayed"
 }
+
+const problemNames = {
+  unfinished: "unfinished message",
+  firstChunkMissing: "inside a message",
+  withheld: "message withheld"
+}
+
+/** A subscription's state for a table. */
+export const stateNameOf = ({ chunkedMessage, state }: Report["subscriptions"][number]): string =>
+  chunkedMessage !== undefined && state === "notDelivering" ? problemNames[chunkedMessage.problem] : stateNames[state]
 
 /** The worst of a subscription's verdicts over all partitions: a stall if there is one, else `unknown`, else `ok`. */
 const worstOf = (verdicts: ReadonlyArray<PulsarAdmin.Verdict>) => {
@@ -123,6 +143,7 @@ export const reportOf = (
         rateRedelivered: round(own.msgRateRedeliver),
         state,
         reason: message,
+        ...(verdict?.chunkedMessage && { chunkedMessage: verdict.chunkedMessage }),
         cause: findings.find(({ subscription }) => subscription === name)?.cause ?? null,
         consumerCount: countConsumers(stats, name),
         consumers: consumersOf(topic, stats, name)

@@ -12,7 +12,7 @@ import * as Output from "../output/output.ts"
 import { size } from "../output/progress.ts"
 import { counted, table } from "../output/table.ts"
 import { findNotes, type Note } from "./notes.ts"
-import { countMessages, type Report, reportOf, sample, segmentIn, stateNames } from "./report.ts"
+import { countMessages, type Report, reportOf, sample, segmentIn, stateNameOf } from "./report.ts"
 
 export const namespaces = Command.make("namespaces", {
   tenant: Argument.String("tenant").pipe(Argument.withDescription("Default: public"), Argument.withDefault("public")),
@@ -79,7 +79,7 @@ const subscriptionTable = ({ subscriptions }: Report) =>
       one.backlogMessages ?? "?",
       size(Math.max(0, one.backlogBytes)),
       one.backlogAgeSeconds === null ? "" : age(one.backlogAgeSeconds),
-      stateNames[one.state]
+      stateNameOf(one)
     ])
   )
 
@@ -110,14 +110,17 @@ const consumerTable = ({ segments, subscriptions, time }: Report) => {
 }
 
 const findingLines = (report: Report) =>
-  report.findings.map(({ cause, message, partitions, subscription }) => {
+  report.findings.map(({ cause, chunkedMessage, message, partitions, subscription }) => {
     const where = partitions.length < report.partitions
       ? ` (partition ${partitions.map(TopicName.partitionIn).join(", ")})`
       : partitions.length < (report.segments ?? 0)
       ? ` (segment ${partitions.map(segmentIn).join(", ")})`
       : ""
     const isFull = subscription === undefined && cause === "blocked"
-    return `${subscription ?? "the topic"} ${isFull ? "is full" : "is stalled"}${where}: ${message}`
+    const isPinned = cause === "notDelivering" && chunkedMessage?.problem === "unfinished"
+    return `${subscription ?? "the topic"} ${
+      isFull ? "is full" : isPinned ? "keeps a backlog" : "is stalled"
+    }${where}: ${message}`
   })
 
 const doubtLines = ({ subscriptions }: Report) =>
@@ -162,10 +165,15 @@ export const stats = Command.make("stats", {
   ...Flags.adminConnection
 }, (input) =>
   Client.useAdmin("stats", input, function*() {
-    const first = yield* sample(input.topic, input.stalledAfter)
+    // Begin the measurement anew after a reading of chunks, which counts as the topic's traffic.
+    const first = yield* Effect.filterOrElse(
+      sample(input.topic, input),
+      ({ verdicts }) => verdicts.every(({ chunkedMessage }) => chunkedMessage === undefined),
+      (before) => sample(input.topic, input, before)
+    )
     const isMeasured = input.interval > 0 && first.stats !== undefined
     const last = isMeasured
-      ? yield* Effect.delay(sample(input.topic, input.stalledAfter, first), input.interval)
+      ? yield* Effect.delay(sample(input.topic, input, first), input.interval)
       : first
     const report = reportOf(last, isMeasured ? first : undefined, yield* countMessages(last))
     const notes = yield* findNotes(last.topic, last.stats)
@@ -198,7 +206,7 @@ export const subscriptions = Command.make("subscriptions", {
   ...Flags.adminConnection
 }, (input) =>
   Client.useAdmin("subscriptions", input, function*() {
-    const now = yield* sample(input.topic, input.stalledAfter)
+    const now = yield* sample(input.topic, input)
     const report = reportOf(now, undefined, yield* countMessages(now))
     yield* input.json ? Output.printJson(report.subscriptions) : Output.print(subscriptionTable(report))
     yield* requireBroker(report)

@@ -8,12 +8,13 @@ import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as Stdio from "effect/Stdio"
 import * as PulsarAdmin from "../../PulsarAdmin.ts"
+import { SurveyMillis } from "../../PulsarAdmin/backlog/survey.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import { oneLine } from "../output/errors.ts"
 import * as Output from "../output/output.ts"
 import { type Cell, cut, fullName, shortName, table, widthOf } from "../output/table.ts"
-import { type Report, reportOf, type Sample, sample, stateNames } from "./report.ts"
+import { type Report, reportOf, type Sample, sample, stateNameOf, stateNames } from "./report.ts"
 
 const flags = {
   topics: Argument.String("topic").pipe(
@@ -49,7 +50,7 @@ const rowsOf = (reports: ReadonlyArray<Report>): ReadonlyArray<ReadonlyArray<Cel
       one.unacknowledged ?? "",
       one.rateRedelivered,
       one.consumerCount,
-      (cause === "noBroker" || one.cause === null ? state : undefined) ?? stateNames[one.state]
+      (cause === "noBroker" || one.cause === null ? state : undefined) ?? stateNameOf(one)
     ])
   }).sort((a, b) => Number(b[head.indexOf("BACKLOG")]) - Number(a[head.indexOf("BACKLOG")]))
 
@@ -93,7 +94,7 @@ const watch = Effect.fnUntraced(function*(input: Input, isScreen: boolean) {
     if (look > 0 && isListed) names = yield* Effect.orElseSucceed(admin.topics.list(input.namespace), () => names)
     const results = yield* Effect.forEach(
       names,
-      (name) => Effect.result(sample(name, input.stalledAfter, before.get(fullName(name)))),
+      (name) => Effect.result(sample(name, input, before.get(fullName(name)))),
       {
         concurrency: 8
       }
@@ -125,7 +126,7 @@ const watch = Effect.fnUntraced(function*(input: Input, isScreen: boolean) {
 const watchUntilQuit = Effect.fnUntraced(function*(input: Input) {
   const isScreen = !input.json && Option.isNone(input.count) && (yield* (yield* Stdio.Stdio).stdoutIsTerminal)
   yield* isScreen ? Effect.raceFirst(watch(input, true), Output.quitKey) : watch(input, false)
-})
+}, Effect.provideService(SurveyMillis, 1000))
 
 export const top = Command.make("top", flags, (input) => Client.runAdmin("top", input, watchUntilQuit(input))).pipe(
   Command.withShortDescription("Watch rates and backlogs live"),

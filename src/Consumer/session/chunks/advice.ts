@@ -1,14 +1,23 @@
-/** The cures that the warnings about chunked messages name. */
+/** The cures that the warnings about chunked messages name. A command stands last, so that it is easy to copy. */
 import { type EntryId, keyOf } from "../../../MessageId.ts"
+import { isScalable } from "../../../TopicName.ts"
+import { skipCommand, unloadCommand } from "../../../Warnings/commandText.ts"
 import type { Settings } from "../../settings.ts"
 
-export const cureForUnfinished = (settings: Settings, head: EntryId): string =>
-  "Its chunks stay in the backlog until its producer finishes it, or sends a later message. If that producer is gone, " +
-  "set chunks.onIncomplete to \"deadLetter\", or remove them with: " +
-  `effect-pulsar skip ${settings.baseTopic} --subscription ${settings.subscribe.subscription} --id ${
-    keyOf(head)
-  }:${settings.partition}`
+export const cureForUnfinished = (settings: Settings, head: EntryId): string => {
+  const { baseTopic, partition, positionKind, streaming, subscribe, topic } = settings
+  if (positionKind !== "durable") return "It is delivered if its producer finishes it"
+  const ifGone =
+    "Its chunks stay in the backlog until its producer finishes it, or sends a later message. If that producer is gone,"
+  // A streaming consumer can't write dead letters.
+  const option = `set chunks.onIncomplete to "${streaming ? "ack" : "deadLetter"}"`
+  if (isScalable(baseTopic)) {
+    return `${ifGone} ${option} until they have expired; no command removes them from a scalable topic`
+  }
+  const command = skipCommand(topic, subscribe.subscription, [`${keyOf(head)}:${partition}`])
+  return `${ifGone} ${streaming ? "" : `${option}, or `}remove them with: ${command}`
+}
 
 export const cureForWithheld = ({ topic }: Settings): string =>
   "Another consumer may be handling it, or have nacked it. But if a consumer has just gone, the broker keeps the message for it; " +
-  `let the consumers take it with chunks.rescueAfter, or free it with: effect-pulsar unload ${topic}`
+  `let the consumers take it with chunks.rescueAfter, or free it with: ${unloadCommand(topic)}`

@@ -25,7 +25,8 @@ export const peekAt = (entry: Entry): Response => {
     "is-encrypted": isEncrypted,
     ...(has("partitionKey") && { "partition-key": metadata.partitionKey }),
     ...(has("numMessagesInBatch") && { "num-batch-message": metadata.numMessagesInBatch }),
-    ...(has("chunkId") && { "chunk-id": metadata.chunkId, "num-chunks-from-msg": metadata.numChunksFromMsg })
+    ...(has("chunkId") &&
+      { uuid: metadata.uuid, "chunk-id": metadata.chunkId, "num-chunks-from-msg": metadata.numChunksFromMsg })
   }).map(([name, value]): [string, string] => [`x-pulsar-${name}`, String(value).replace(/[^ -~\xa0-\xff]/g, " ")])
   const { compression, uncompressedSize } = metadata
   const body = isEncrypted || metadata.numChunksFromMsg > 1
@@ -80,6 +81,7 @@ export const answerSubscription = (
     case "POST skip_all":
       return acknowledge(() => true)
     case "POST expireMessages":
+      if (argument === undefined) return acknowledge(({ index }) => index <= indexOf(topics[0], body as Position))
       return acknowledge(({ metadata }) => Uint64.toNumber(metadata.publishTime) + number * 1000 < broker.now())
     case "POST resetcursor":
       return all.forEach(({ subscription, topic }) => {
