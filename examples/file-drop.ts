@@ -1,113 +1,162 @@
 /**
- * A folder of files through Pulsar into another folder, whatever their size, in a few megabytes of memory:
+ * Files go from HTTP requests through Pulsar to workers, and no process holds a whole file in memory. Run any number of each part:
  *
- *     node file-drop.ts <from> <to>                                      a broker in this process
- *     PULSAR_URL=pulsar://127.0.0.1:6650 node file-drop.ts <from> <to>   a real one
+ *     export PULSAR_URL=pulsar://127.0.0.1:6650
+ *     node file-drop.ts --serve            takes uploads: curl -T film.mp4 http://127.0.0.1:3000/files/
+ *     node file-drop.ts --work <to>        writes them into a folder
+ *     node file-drop.ts --letters <to>     writes the dead letters into a folder
  *
- * Each file is one message. It is read while its chunks leave, and written while they arrive: neither side has it in
- * memory. A file gets its name when its last byte is there, and the message is acknowledged after that; after any
- * earlier failure, the whole message is redelivered.
+ * A file becomes a dead letter at once if it differs from its upload's header `x-sha256`, and after three tries for any other failure.
+ * SIGTERM lets running uploads and files finish. After a kill, a file may be handled twice.
+ *
+ * `node file-drop.ts <from> <to>` sends a folder's files and stores them, on a broker in this process if PULSAR_URL is not set.
  */
+import * as NodeHttpServer from "@effect/platform-node/NodeHttpServer"
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import * as NodeServices from "@effect/platform-node/NodeServices"
-import {
-  ByteSize,
-  Config,
-  Console,
-  Context,
-  Deferred,
-  Effect,
-  FileSystem,
-  Layer,
-  Option,
-  Path,
-  Stdio,
-  Stream
-} from "effect"
+import { Config, Console, Context, Data, Effect, FileSystem, Layer, Option, Path, Stream } from "effect"
 import { Codec, Consumer, type Message, NodeTransport, Producer, PulsarClient, Topic } from "effect-pulsar"
-import * as TestBroker from "effect-pulsar/testing/TestBroker"
-import { randomUUID } from "node:crypto"
+import { HttpRouter, HttpServerRequest, HttpServerResponse } from "effect/http"
+import { createHash, randomUUID } from "node:crypto"
+import { createServer } from "node:http"
 
-const drop = Topic.make(`effect-pulsar-drop-${randomUUID()}`, { codec: Codec.bytes })
+type File = Message.Message<Consumer.ByteStream>
+
+const [part = "", to] = process.argv.slice(2)
+const topicName = part.startsWith("--") ? process.env["TOPIC"] ?? "files" : `files-${randomUUID()}`
+const files = Topic.make(topicName, { codec: Codec.bytes })
+const deadFiles = Topic.make(`${topicName}-dead`, { codec: Codec.bytes })
 
 class Outbox extends Context.Service<Outbox, Producer.Producer<Uint8Array>>()("drop/Outbox") {
-  // Small files travel in one piece, large ones in chunks.
-  static readonly layer = Producer.layer(this, { topic: drop, sending: "auto" })
+  static readonly layer = Producer.layer(this, {
+    topic: files,
+    sending: "auto",
+    compression: "zstd",
+    spooling: { maxBytes: "500 MB", maxTotalBytes: "5 GB" },
+    // The broker keeps the files that arrive before the first worker.
+    initialSubscription: "drop"
+  })
 }
 
 class Inbox extends Context.Service<Inbox, Consumer.Consumer<Consumer.ByteStream>>()("drop/Inbox") {
   static readonly layer = Consumer.layer(this, {
-    topic: drop,
+    topic: files,
     subscription: "drop",
-    // On Shared, a consumer that stops inside a file could stall the subscription.
-    type: "failover",
+    type: "shared",
     initialPosition: "earliest",
-    nackDelay: "1 second",
-    assembly: "stream"
+    assembly: "stream",
+    nackDelay: "5 seconds",
+    deadLetter: { topic: deadFiles.name, maxRedeliverCount: 2, initialSubscription: "support" },
+    chunks: {
+      // A killed server leaves the first chunks of a file, which would stay in the backlog.
+      onIncomplete: "deadLetter",
+      // A broker can withhold the files of a killed worker. Choose a time above that of your handler.
+      rescueAfter: "30 seconds"
+    }
   })
 }
 
-const filesIn = Effect.fn("filesIn")(function*(folder: string) {
-  const fs = yield* FileSystem.FileSystem
-  const entries = yield* fs.readDirectoryEntries(folder)
-  return entries.filter(({ type }) => type === "File").map(({ name }) => name)
-})
-
-const send = Effect.fn("send")(function*(from: string, name: string) {
-  const fs = yield* FileSystem.FileSystem
-  const file = (yield* Path.Path).join(from, name)
-  const outbox = yield* Outbox
-  const { size } = yield* fs.stat(file)
-  yield* outbox.sendStream(fs.stream(file), {
-    length: Number(ByteSize.toBigInt(size)),
-    properties: { filename: name }
+class Letters extends Context.Service<Letters, Consumer.Consumer<Consumer.ByteStream>>()("drop/Letters") {
+  static readonly layer = Consumer.layer(this, {
+    topic: deadFiles,
+    subscription: "support",
+    type: "failover",
+    initialPosition: "earliest",
+    assembly: "stream",
+    // A killed worker can leave half a dead letter. Its file is still on the first topic, and gets a new one.
+    chunks: { onIncomplete: "ack" }
   })
-})
+}
 
-/** Writes what arrives. The name comes from the sender: only its last part is used. */
-const store = Effect.fn("store")(function*(to: string, message: Message.Message<Consumer.ByteStream>) {
+/** Answers 202 only after the broker has stored the file. */
+const upload = Effect.gen(function*() {
+  const { headers, stream } = yield* HttpServerRequest.HttpServerRequest
+  const { filename = "" } = yield* HttpRouter.params
+  const outbox = yield* Outbox
+  yield* outbox.sendStream(stream, { spool: true, properties: { filename, sha256: headers["x-sha256"] ?? "" } })
+  return HttpServerResponse.empty({ status: 202 })
+}).pipe(Effect.catchTag("PulsarError", (error) => {
+  const status = error.reason._tag === "MessageTooLargeError" ? 413 : 503
+  return Effect.as(Effect.logWarning(error.message), HttpServerResponse.empty({ status }))
+}))
+
+/** A layer closes before the layers that it needs. So the last upload ends before the producer closes. */
+const server = HttpRouter.serve(HttpRouter.add("PUT", "/files/:filename", upload)).pipe(
+  Layer.provide(NodeHttpServer.layerConfig(createServer, {
+    host: Config.withDefault(Config.String("HTTP_HOST"), "127.0.0.1"),
+    port: Config.withDefault(Config.Int("HTTP_PORT"), 3000)
+  })),
+  Layer.provide(Outbox.layer)
+)
+
+class WrongChecksum extends Data.TaggedError("WrongChecksum") {}
+
+/** A file gets its name only when its stream has ended well, because a stream that fails has given only a part. */
+const write = Effect.fn("write")(function*(file: File, name: string, sha256?: string) {
   const fs = yield* FileSystem.FileSystem
   const path = yield* Path.Path
-  const name = path.basename(message.properties["filename"] ?? `${message.messageId}`)
-  const part = path.join(to, `.${name}.part`)
-  // Fails when the message is cut off: then `run` asks for it again, and the next attempt begins from nothing.
-  yield* Stream.run(message.value, fs.sink(part))
-  yield* fs.rename(part, path.join(to, name))
-  yield* Console.log(`${name}: ${message.numBrokerMessages} broker messages`)
-  return name
-})
-
-const program = Effect.gen(function*() {
-  const [from, to] = yield* (yield* Stdio.Stdio).args
-  if (from === undefined || to === undefined) return yield* Effect.fail(new Error("usage: file-drop.ts <from> <to>"))
-  const fs = yield* FileSystem.FileSystem
   yield* fs.makeDirectory(to, { recursive: true })
-  const inbox = yield* Inbox
-  const names = yield* filesIn(from)
-  const left = new Set(names)
-  const done = yield* Deferred.make<void>()
-  // `run` acknowledges what was stored, and asks again for what was not.
-  yield* Effect.forkScoped(inbox.run((message) =>
-    Effect.andThen(store(to, message), (name) => {
-      left.delete(name)
-      return left.size === 0 ? Deferred.succeed(done, undefined) : Effect.void
-    })
-  ))
-  yield* Effect.forEach(names, (name) => send(from, name), { discard: true })
-  if (names.length > 0) yield* Deferred.await(done)
-  yield* Console.log(`${names.length} files`)
+  const partial = path.join(to, `.${randomUUID()}.part`)
+  yield* Effect.addFinalizer(() => Effect.ignore(fs.remove(partial)))
+  yield* Console.log(`writing ${name}`)
+  const hash = createHash("sha256")
+  yield* Stream.run(Stream.tap(file.value, (bytes) => Effect.sync(() => hash.update(bytes))), fs.sink(partial))
+  if (sha256 && sha256 !== hash.digest("hex")) return yield* new WrongChecksum()
+  // The name comes from the sender, so only its last part is used.
+  yield* fs.rename(partial, path.join(to, path.basename(name)))
+  yield* Console.log(`stored ${name}`)
+}, Effect.scoped)
+
+const nameOf = ({ properties }: File) => properties["filename"] ?? randomUUID()
+
+const worker = Inbox.use((inbox) =>
+  inbox.run((file) => write(file, nameOf(file), file.properties["sha256"]), {
+    concurrency: 4,
+    onFailure: (error) => error._tag === "WrongChecksum" ? "deadLetter" : "nack",
+    drainTimeout: "20 seconds"
+  })
+)
+
+const support = Letters.use((letters) =>
+  letters.run((file) =>
+    write(file, `${nameOf(file)}.${Consumer.letterInfo(file)?.isIncomplete ? "incomplete" : "dead"}`)
+  )
+)
+
+/** A file on disk has a length and is never slow, so it needs no spool. */
+const copyFolder = Effect.fn("copyFolder")(function*(from: string) {
+  const [fs, path, outbox, inbox] = yield* Effect.all([FileSystem.FileSystem, Path.Path, Outbox, Inbox])
+  const entries = (yield* fs.readDirectoryEntries(from)).filter(({ type }) => type === "File")
+  for (const { name: filename } of entries) {
+    const source = path.join(from, filename)
+    const { size } = yield* fs.stat(source)
+    yield* outbox.sendStream(fs.stream(source), { length: Number(size), properties: { filename } })
+    const file = yield* inbox.receive
+    yield* write(file, nameOf(file))
+    yield* inbox.ack(file)
+  }
+  yield* Console.log(`${entries.length} files`)
   yield* inbox.unsubscribe
 })
 
+const program = Effect.gen(function*() {
+  if (part === "--serve") return yield* Layer.launch(server)
+  if (to === undefined) {
+    return yield* Effect.fail(new Error("usage: file-drop.ts --serve | --work <to> | --letters <to> | <from> <to>"))
+  }
+  if (part === "--work") return yield* Effect.provide(worker, Inbox.layer)
+  if (part === "--letters") return yield* Effect.provide(support, Letters.layer)
+  yield* Effect.provide(copyFolder(part), [Outbox.layer, Inbox.layer])
+})
+
 const client = Layer.unwrap(Effect.gen(function*() {
-  const url = yield* Config.option(Config.String("PULSAR_URL"))
-  const serviceUrl = Option.isSome(url) ? url.value : (yield* TestBroker.make()).serviceUrl
-  return PulsarClient.layer({ serviceUrl })
+  const url = Config.String("PULSAR_URL")
+  if (part.startsWith("--") || Option.isSome(yield* Config.option(url))) {
+    return PulsarClient.layer({ serviceUrl: yield* url })
+  }
+  const TestBroker = yield* Effect.promise(() => import("effect-pulsar/testing/TestBroker"))
+  return PulsarClient.layer({ serviceUrl: (yield* TestBroker.make()).serviceUrl })
 })).pipe(Layer.provide(NodeTransport.layer))
 
-program.pipe(
-  Effect.scoped,
-  Effect.provide(Layer.mergeAll(Outbox.layer, Inbox.layer).pipe(Layer.provide(client))),
-  Effect.provide(NodeServices.layer),
-  NodeRuntime.runMain
-)
+// `runMain` interrupts the program on SIGINT and SIGTERM.
+NodeRuntime.runMain(Effect.provide(program, [client, NodeServices.layer]))

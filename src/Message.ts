@@ -131,14 +131,14 @@ export class Envelope {
    * message. For a streamed message (`assembly: "stream"`) it covers the chunks received so far.
    */
   get messageId(): MessageId {
-    // A streamed message's id grows with each chunk, so the cached id is valid only once the message is complete.
-    if (this.id !== undefined && this.received.streamed?.isComplete !== false) return this.id
+    if (this.id !== undefined) return this.id
     const { batchSize, chunk, entries, session: { settings: { partition, segment } } } = this.received
     const { entryId, ledgerId } = entries[entries.length - 1]
     const chunks = chunk && entries
     const id = new MessageId(ledgerId, entryId, partition, this.batchIndex, batchSize, chunks, chunks?.[0], segment)
     this.received.named(id)
-    return remember(this, "id", id)
+    // A streamed message's id grows with each chunk.
+    return this.received.streamed?.isComplete === false ? id : remember(this, "id", id)
   }
 
   /** The topic's full name, with the suffix `-partition-N` on a partitioned topic. A scalable topic's segment is in the id. */

@@ -32,6 +32,7 @@ export const nightlySuites: Readonly<Record<string, Suite>> = {
     "versions",
     "addon",
     "streams",
+    "uploads",
     "ledger",
     "chunks",
     "redelivery",

@@ -115,7 +115,7 @@ export interface Chunk<out M> {
   readonly isStored?: boolean | undefined
   /** Whether the caller has no room for another message, so that one which begins with this stored chunk is parked. */
   readonly lacksRoom?: boolean | undefined
-  /** Whether the payload is neither compressed nor encrypted. */
+  /** Whether the payload can be read chunk by chunk, as when it is neither compressed nor encrypted. */
   readonly isPlain: boolean
   /**
    * The entry's `num_messages_in_batch`, which is the number of flow permits that the broker used for it. Chunks are

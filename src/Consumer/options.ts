@@ -59,7 +59,7 @@ export type ByteStream = Stream.Stream<Uint8Array, PulsarError.PulsarError>
 export interface StreamOptions extends
   Omit<
     Options<Uint8Array>,
-    "assembly" | "deadLetter" | "deliverIncomplete" | "durable" | "poolMessages" | "startAfter"
+    "assembly" | "deliverIncomplete" | "durable" | "poolMessages" | "startAfter"
   >
 {
   /**
@@ -67,8 +67,8 @@ export interface StreamOptions extends
    * Memory use stays near `maxReceiveBytes` (here 8 MiB by default), whatever the message size. An `ack` takes effect
    * when the last chunk has arrived. A `nack` redelivers all chunks.
    *
-   * An unchunked or compressed message, or one that stays encrypted, can't be read in parts. It is assembled first,
-   * within the limits of `chunks`. `sendStream` never compresses.
+   * Zstandard and zlib are decompressed as you read. A message with LZ4 or Snappy, or one that stays encrypted, can't be read in
+   * parts. It is assembled first, within the limits of `chunks`.
    *
    * The topic's codec must be `Codec.bytes`.
    */

@@ -184,9 +184,6 @@ export const settingsOf = <A>(
     return invalid("assembly is \"stream\", where the bytes are the value; the topic's codec has to be Codec.bytes")
   }
   if (streaming && !durable) return invalid("assembly is \"stream\", which needs a durable subscription")
-  if (streaming && options.deadLetter !== undefined) {
-    return invalid("deadLetter needs assembly: \"whole\"; the consumer doesn't keep the bytes of a streamed message")
-  }
   if (streaming && options.deliverIncomplete) {
     return invalid("deliverIncomplete needs assembly: \"whole\"; a stream that isn't complete fails instead")
   }

@@ -10,7 +10,8 @@ import * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import type { Transform } from "node:stream"
 import * as zlib from "node:zlib"
-import type { CompressionType } from "./compression.ts"
+import { asPlain } from "../internal/bytes.ts"
+import { CompressionError, type CompressionType } from "./compression.ts"
 
 export type StreamableType = "zlib" | "zstd"
 
@@ -72,3 +73,44 @@ export const compressStream = <E, E2, R>(
   const options = { chunkSize, pledgedSrcSize: size }
   return through(input, () => type === "zlib" ? zlib.createDeflate(options) : zlib.createZstdCompress(options), onError)
 }
+
+const failureOf = (type: StreamableType, cause: unknown): CompressionError => {
+  const { code, message } = cause as Error & { readonly code?: string }
+  return cause instanceof RangeError || /MEM_ERROR|memory_allocation|INITIALIZATION_FAILED/.test(`${code}`)
+    ? new CompressionError({ reason: "NoMemory", message: `no memory to decompress ${type}: ${message}` })
+    : new CompressionError({ reason: "Corrupt", message: `not ${type}: ${message}` })
+}
+
+/** Java never ends its zlib streams. A Zstandard frame may declare a window of 2 GiB, and needs no more than its size, or 8 MiB. */
+const decompressorOf = (type: StreamableType, size: number): Transform =>
+  type === "zlib"
+    ? zlib.createInflate({ chunkSize, finishFlush: zlib.constants.Z_SYNC_FLUSH })
+    : zlib.createZstdDecompress({
+      chunkSize,
+      params: { [zlib.constants.ZSTD_d_windowLogMax]: Math.max(23, Math.ceil(Math.log2(size))) }
+    })
+
+/** Emits at most the declared `size`, and fails unless the input has exactly that. */
+export const decompressStream = <E, R>(
+  type: StreamableType,
+  input: Stream.Stream<Uint8Array, E, R>,
+  size: number
+): Stream.Stream<Uint8Array, E | CompressionError, R> =>
+  Stream.suspend(() => {
+    let total = 0
+    const mismatch = (found: number | "more") =>
+      new CompressionError({
+        reason: "SizeMismatch",
+        message: `${size} bytes were announced, and the payload has ${found}`
+      })
+    return through(input, () => decompressorOf(type, size), (cause) => failureOf(type, cause)).pipe(
+      Stream.mapEffect((bytes) =>
+        (total += bytes.length) > size ? Effect.fail(mismatch("more")) : Effect.succeed(ownOf(bytes))
+      ),
+      Stream.concat(Stream.suspend(() => total < size ? Stream.fail(mismatch(total)) : Stream.empty))
+    )
+  })
+
+/** The codec goes on writing into a buffer that is not full, so the application must not get a view of it. */
+const ownOf = (bytes: Uint8Array): Uint8Array =>
+  bytes.length === bytes.buffer.byteLength ? asPlain(bytes) : new Uint8Array(bytes)

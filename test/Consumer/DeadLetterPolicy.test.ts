@@ -202,7 +202,7 @@ describe("dead letters in flight", () => {
       isShared: false,
       needsSchema: false,
       schemaFor: () => undefined,
-      produce: () => () => Effect.succeed({ send: () => send })
+      produce: () => () => Effect.succeed({ sendStream: () => Effect.die("unused"), send: () => send })
     })
     return { letters, events }
   })

@@ -526,7 +526,7 @@ describe("streamed messages", () => {
     }))
   })
 
-  it.effect("assembly stream refuses other codecs, durable false, deadLetter, deliverIncomplete and ackCumulative", () =>
+  it.effect("assembly stream refuses other codecs, durable false, deliverIncomplete and ackCumulative", () =>
     Effect.gen(function*() {
       const { consume } = yield* streamStage()
       const text = Topic.make(topicName, { codec: Codec.string }) as unknown as Topic.Topic<Uint8Array>
@@ -534,8 +534,6 @@ describe("streamed messages", () => {
       assert.include(refused.message, "Codec.bytes")
       const loose = { durable: false } as unknown as Partial<Consumer.StreamOptions>
       assert.include((yield* Effect.flip(consume(loose))).message, "durable")
-      const letters = { deadLetter: {} } as unknown as Partial<Consumer.StreamOptions>
-      assert.include((yield* Effect.flip(consume(letters))).message, "deadLetter")
       const incomplete = { deliverIncomplete: true } as unknown as Partial<Consumer.StreamOptions>
       assert.include((yield* Effect.flip(consume(incomplete))).message, "deliverIncomplete")
       const consumer = yield* consume({ type: "exclusive" })

@@ -73,6 +73,17 @@ describe("Producer: on a narrow link", () => {
       })
   )
 
+  it.effect("a resent chunk gets its time although the new socket accepts it at once", () =>
+    Effect.gen(function*() {
+      const { broker, withClient } = yield* setUp(60, { keepAliveInterval: 600_000 })
+      const producer = yield* withClient(Producer.make(chunking))
+      const sending = yield* Effect.forkChild(producer.send(large))
+      yield* pass(60)
+      broker.dropConnections()
+      yield* pass(50)
+      assert.strictEqual((yield* Fiber.join(sending))._tag, "MessageId")
+    }))
+
   it.effect("a send times out when its bytes stop", () =>
     Effect.gen(function*() {
       const { link, withClient } = yield* setUp(1)

@@ -20,11 +20,11 @@ const java = (...args: ReadonlyArray<string>) =>
   Effect.promise(async () => (await javaPeer()).run([...args, "--url", serviceUrl]))
 
 /** Chunked messages of five chunks, by Java. */
-const javaSends = (topic: string, count: number) =>
+const javaSends = (topic: string, count: number, ...args: ReadonlyArray<string>) =>
   Effect.map(
     java(
       ...["produce", "--topic", topic, "--count", String(count), "--size", "45000", "--chunking"],
-      ...["--max-chunk", "10000"]
+      ...["--max-chunk", "10000", ...args]
     ),
     (lines) => lines as ReadonlyArray<ProducedLine>
   )
@@ -65,6 +65,24 @@ describe.skipIf(missing)("chunked messages between us and Java 4.2.4", () => {
       assert.deepStrictEqual(hashes(lines).sort(), hashes(sent).sort())
       for (const { redeliveryCount } of lines) assert.isAbove(redeliveryCount, 0)
       yield* backlog(topic.name, "java", 0)
+    })
+  )
+
+  test(
+    "Java reads a spooled, compressed message, and we stream one of Java's",
+    Effect.gen(function*() {
+      const [ours, theirs, value] = [newTopic("spooled"), newTopic("streamed"), randomBytes(600_000)]
+      const consumer = yield* Consumer.make({ topic: theirs, subscription: "s", assembly: "stream" })
+      for (const compression of ["zstd", "zlib"] as const) {
+        const producer = yield* Producer.make({ topic: ours, sending: "chunk", maxMessageSize: 100_000, compression })
+        yield* producer.sendStream(Stream.succeed(value), { spool: true })
+        const sent = yield* javaSends(theirs.name, 1, "--compression", compression.toUpperCase())
+        const message = yield* consumer.receive
+        assert.isNull(message.payload)
+        assert.isAbove(message.raw[0].compression, 0)
+        assert.strictEqual(sha256(Buffer.concat(yield* Stream.runCollect(message.value))), sent[0].sha256)
+      }
+      assert.deepStrictEqual(hashes(yield* javaReads(ours.name, "java", 2)), [sha256(value), sha256(value)])
     })
   )
 

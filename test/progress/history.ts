@@ -102,7 +102,7 @@ const generate = Effect.fnUntraced(function*(seed: number) {
     writers,
     partitions: yield* oneOf(0, 0, 0, 3, 16),
     way,
-    isStreamed: isConsumer && !removesByAge && (yield* Random.next) < 0.35,
+    isStreamed: isConsumer && (yield* Random.next) < 0.35,
     isBacklog,
     consumers: way === "shared" || way === "keyShared" ? yield* oneOf(1, 3) : 1,
     concurrency: yield* oneOf(1, 1, 4),

@@ -5,6 +5,7 @@ import * as NodeHttpServer from "@effect/platform-node/NodeHttpServer"
 import { Effect, Exit, Scope } from "effect"
 import { HttpServerRequest, HttpServerResponse } from "effect/http"
 import Fastify from "fastify"
+import { randomBytes } from "node:crypto"
 import { once } from "node:events"
 import * as Http from "node:http"
 import * as Http2 from "node:http2"
@@ -87,6 +88,32 @@ describe("sendStream of a request", () => {
       response.writeHead(status).end()
     })
     assert.strictEqual((await fetch(await listen(server), { method: "POST", body: Buffer.alloc(10e6) })).status, 503)
+  })
+
+  it("reaches a streaming handler, and becomes its dead letter", async () => {
+    const { client } = await setUp()
+    const producer = await client.createProducer({
+      topic,
+      sending: "chunk",
+      maxMessageSize: 100_000,
+      compression: "zstd"
+    })
+    const letters = await client.subscribe({ topic: Topic.make("dead", { codec: Codec.bytes }), subscription: "s" })
+    const files = await client.subscribe({
+      topic,
+      subscription: "s",
+      assembly: "stream",
+      deadLetter: { topic: "dead" }
+    })
+    void files.run(async (file) => {
+      for await (const _ of files.bytesOf(file)) throw new Error("poison")
+    }, { onFailure: () => "deadLetter" })
+    const server = Http.createServer((request, response) =>
+      producer.sendStream(request, { spool: true }).then(() => response.end())
+    )
+    const body = randomBytes(900_000)
+    await fetch(await listen(server), { method: "POST", body })
+    assert.isTrue(body.equals((await letters.receive()).value))
   })
 
   it("refuses a body that was read before", async () => {

@@ -46,6 +46,10 @@ const emptyAckIsProgress: ReadonlyArray<AcceptedFailure> = [
   ["cli/roles.broker", "an open transaction is named", / ok SUBSCRIPTION CONSUMER .* 0 s ago/]
 ]
 
+const streamsHaveLetters: ReadonlyArray<AcceptedFailure> = [
+  ["Consumer/Streaming", "assembly stream refuses", /Consumer/]
+]
+
 export const differences: ReadonlyArray<Difference> = [
   {
     kind: "race",
@@ -353,6 +357,16 @@ export const differences: ReadonlyArray<Difference> = [
         // It kills relays at their DELETE.
         ["Sql/sql.broker", "each commit takes effect exactly once", /the storm has killed nobody/]
       ]
+    }
+  },
+  {
+    kind: "correction",
+    reason: "A streaming consumer refused the option `deadLetter`.",
+    failures: {
+      "0fbd6d1": [["Consumer/Streaming", "what can't be with it is refused", /Consumer/]],
+      ae51ba5: streamsHaveLetters,
+      c7c8f2d: streamsHaveLetters,
+      "203e16d": streamsHaveLetters
     }
   },
   {

@@ -31,9 +31,11 @@ export class LinkWatch {
     | undefined
   /** The position in the connection's output up to which the socket must accept bytes for this session to go on. */
   private awaited = 0
-  /** The previous look, if the session was waiting for the socket then, and the first of that wait. */
+  /** While the session waits for the socket: the time and the output's position at the first look, and the position at the latest. */
   private wait: { readonly since: number; readonly from: number; accepted: number } | undefined
   private flowsUntil = -Infinity
+  /** The link's pace when bytes were last seen to leave slowly. It outlasts a reconnect. */
+  private millisPerByte = 0
   private fruitless = 0
   /** Whether bytes were seen to leave slowly since the last answer. */
   isNarrow = false
@@ -57,7 +59,13 @@ export class LinkWatch {
     this.awaited = outbox.total
     if (!isTaken) return
     this.probe ??= { ahead: this.unanswered.length, at: this.now(), largeBytes, ownLarge: this.share?.ownLarge ?? 0 }
+    if (this.millisPerByte > 0 && this.unanswered.length === 0) this.expectUnseen(bytes, this.now())
     this.unanswered.push(bytes)
+  }
+
+  /** Bytes that the socket has accepted leave unseen, presumably as fast as the earlier ones. */
+  private expectUnseen(bytes: number, now: number): void {
+    this.flowsUntil = now + Math.min(buffered.millis, Math.min(buffered.bytes, bytes) * this.millisPerByte)
   }
 
   onAnswer(): void {
@@ -76,6 +84,7 @@ export class LinkWatch {
     }
     if (probe === undefined || probe.ahead-- > 0) return
     this.probe = undefined
+    if (bytes >= largeEntryBytes) this.millisPerByte = Math.min(this.millisPerByte, (this.now() - probe.at) / bytes)
     const carried = connection.largeBytes - probe.largeBytes
     if (carried < delayed.bytes || share.ownLarge !== probe.ownLarge) return
     const millis = this.now() - probe.at
@@ -92,9 +101,8 @@ export class LinkWatch {
     if (wait !== undefined && accepted > wait.accepted) {
       wait.accepted = accepted
       this.isNarrow = true
-      // The last bytes leave unseen, presumably as fast as the earlier ones.
-      const unseen = isWaiting ? 0 : Math.min(buffered.bytes, [...this.unanswered].reduce((sum, it) => sum + it, 0))
-      this.flowsUntil = now + Math.min(buffered.millis, unseen * (now - wait.since) / (accepted - wait.from))
+      this.millisPerByte = (now - wait.since) / (accepted - wait.from)
+      this.expectUnseen(isWaiting ? 0 : [...this.unanswered].reduce((sum, bytes) => sum + bytes, 0), now)
     }
     this.wait = isWaiting ? wait ?? { since: now, from: accepted, accepted } : undefined
     return now <= this.flowsUntil && this.fruitless < maxFruitlessConnections

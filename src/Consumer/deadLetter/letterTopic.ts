@@ -5,15 +5,17 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Random from "effect/Random"
 import * as Scope from "effect/Scope"
+import * as Semaphore from "effect/Semaphore"
 import * as Backoff from "../../Client/sessions/backoff.ts"
 import type { SchemaInfo } from "../../Codec/schemaInfo.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import { wasOverTopicLimit } from "../../Producer/failures.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import type { Reason } from "../../PulsarError.ts"
+import type { StoredPayload } from "../messages/storedChunk.ts"
 import { type Packing, sendFitting } from "./packing.ts"
 import type { Letter } from "./policy.ts"
-import type { LetterSchema } from "./schemas.ts"
+import type { LetterProducer, LetterSchema } from "./schemas.ts"
 
 /** The send options of a dead letter or retry message. */
 export interface OutgoingLetter extends Letter {
@@ -21,10 +23,9 @@ export interface OutgoingLetter extends Letter {
   readonly deliverAt?: number | undefined
 }
 
-/** The part of a producer that writing dead letters needs. */
-export interface LetterProducer {
-  readonly send: (payload: Uint8Array | null, letter: OutgoingLetter) => Effect.Effect<unknown, PulsarError.PulsarError>
-}
+type Payload = Uint8Array | StoredPayload | null
+
+const isStored = (payload: Payload): payload is StoredPayload => payload !== null && !(payload instanceof Uint8Array)
 
 export interface LetterTopicDeps {
   readonly clock: Clock.Clock
@@ -66,6 +67,8 @@ export class LetterTopic {
   private readonly deps: LetterTopicDeps
   /** The producers by schema and packing, least recently used first. */
   private readonly attempts = new Map<string, Attempt>()
+  /** Payloads from the topic go one at a time, and through their own producer, so that no letter times out behind them. */
+  private readonly piping = Semaphore.makeUnsafe(1)
   private failure: PulsarError.PulsarError | undefined
   private failures = 0
   private pausedUntil = 0
@@ -82,25 +85,29 @@ export class LetterTopic {
 
   /** Sends a dead letter or retry message, and waits for the broker's send receipt. */
   send(
-    payload: Uint8Array | null,
+    payload: Payload,
     letter: OutgoingLetter,
     schema: LetterSchema
   ): Effect.Effect<void, PulsarError.PulsarError> {
-    return sendFitting(payload, (packing) => this.sendPacked(payload, letter, schema, packing))
+    const sent = sendFitting(payload, (packing) => this.sendPacked(payload, letter, schema, packing))
+    return isStored(payload) ? this.piping.withPermit(sent) : sent
   }
 
   private sendPacked(
-    payload: Uint8Array | null,
+    payload: Payload,
     letter: OutgoingLetter,
     schema: LetterSchema,
     packing: Packing
   ): Effect.Effect<void, PulsarError.PulsarError> {
     return Effect.gen({ self: this }, function*() {
-      const key = `${Object.values(packing)} ${schema.key}`
+      const key = `${isStored(payload)} ${Object.values(packing)} ${schema.key}`
       if (!this.attempts.has(key) && this.failure !== undefined && this.pause > 0) return yield* this.failure
       const attempt = yield* this.open(key, schema, packing)
       const producer = yield* Deferred.await(attempt.producer)
-      yield* producer.send(payload, letter).pipe(
+      const sent = isStored(payload)
+        ? producer.sendStream(payload.bytes, { ...letter, length: payload.length })
+        : producer.send(payload, letter)
+      yield* sent.pipe(
         Effect.tapError((error) => keepsProducer(error) ? Effect.void : this.drop(attempt, Exit.fail(error)))
       )
       this.failures = 0

@@ -20,7 +20,7 @@ const packingsOf = (size: number): ReadonlyArray<Packing> =>
 
 /** Sends a payload in the first packing that its topic accepts. */
 export const sendFitting = <A, R>(
-  payload: Uint8Array | null,
+  payload: { readonly length: number } | null,
   send: (packing: Packing) => Effect.Effect<A, PulsarError, R>
 ): Effect.Effect<A, PulsarError, R> =>
   packingsOf(payload?.length ?? 0)

@@ -54,6 +54,11 @@ export const schemaOfLetter = (
 
 type Payload = Uint8Array | null
 
+/** The part of a producer that writing dead letters needs. */
+export interface LetterProducer extends Pick<Producer<Payload>, "sendStream"> {
+  readonly send: (payload: Payload, letter: SendOptions) => Effect.Effect<unknown, PulsarError>
+}
+
 const raw = Codec.nullable(Codec.bytes)
 /**
  * A codec for namespaces that demand a schema: the producer uses the topic's schema, and its messages carry no schema
@@ -65,14 +70,18 @@ export const produceWithSchema = <R>(
   produce: (codec: Codec.Codec<Payload>) => Effect.Effect<Producer<Payload>, PulsarError, R>,
   schemaInfo: SchemaInfo | undefined,
   reference: string | undefined
-): Effect.Effect<Pick<Producer<Payload>, "send">, PulsarError, R> => {
+): Effect.Effect<LetterProducer, PulsarError, R> => {
   const isRefused = ({ reason }: PulsarError) => reason._tag === "IncompatibleSchemaError"
   const plain = Effect.catchIf(produce(raw), isRefused, () => produce(unversioned))
   if (schemaInfo === undefined || faultOf(schemaInfo) !== undefined) return plain
   const added = reference === undefined ? undefined : { [writerSchemaProperty]: reference }
-  return Effect.catchIf(produce({ ...raw, schemaInfo }), isRefused, () =>
-    Effect.map(plain, ({ send }) => ({
-      send: (payload: Payload, letter?: SendOptions) =>
-        send(payload, { ...letter, properties: { ...letter?.properties, ...added } })
-    })))
+  return Effect.catchIf(
+    produce({ ...raw, schemaInfo }),
+    isRefused,
+    () =>
+      Effect.map(plain, ({ send, sendStream }): LetterProducer => ({
+        send: (payload, letter) => send(payload, { ...letter, properties: { ...letter.properties, ...added } }),
+        sendStream: (bytes, letter) => sendStream(bytes, { ...letter, properties: { ...letter.properties, ...added } })
+      }))
+  )
 }

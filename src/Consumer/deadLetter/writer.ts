@@ -8,6 +8,9 @@
  * A message that has reached `maxRedeliverCount` is still delivered, and is dead-lettered only if that fails. The broker
  * also counts redeliveries after a lost connection, so the application may never have seen the message.
  *
+ * A streamed message is read from the topic again. Its letter waits for the last chunk, which completes its id and has the redelivery
+ * count that matters. A stream that breaks off before gets no letter.
+ *
  * **Memory.** At most {@link maxLetters} letters with {@link maxLetterBytes} are in flight, and further messages are
  * redelivered instead.
  */
@@ -107,7 +110,7 @@ export class LetterWriter {
   private bytes = 0
   /** The fibers that write dead letters and retry messages in the background. */
   private readonly writing = new Set<Fiber.Fiber<void>>()
-  /** The fibers that nack a message after a failed write, once the target topic's backoff is over. */
+  /** The fibers for which nobody waits: they await a stream's last chunk, or the target topic's backoff after a failed write. */
   private readonly pausing = new Set<Fiber.Fiber<void>>()
   /** The last error of each message whose handler has failed. */
   private readonly errors = new WeakMap<Envelope, unknown>()
@@ -188,7 +191,7 @@ export class LetterWriter {
    * fails. Returns false, with the message unchanged, if the write can't start.
    */
   write(message: Envelope, reason: LetterReason): boolean {
-    return this.background(message, this.deadOf(message, reason))
+    return this.background(message, (it) => this.deadOf(it, reason))
   }
 
   /** The error text for an `onFailure` action that this consumer can never apply. */
@@ -207,8 +210,8 @@ export class LetterWriter {
   /** Writes the dead letter or retry message that `onFailure` has chosen, in the background like `write`. */
   applyAction(message: Envelope, action: LetterAction): boolean {
     if (action === "deadLetter") return this.write(message, "requested")
-    const addressed = this.laterOf(message, wholeMillis(Duration.fromInputUnsafe(action.reconsumeLater)))
-    return addressed !== undefined && this.background(message, addressed)
+    const delayMillis = wholeMillis(Duration.fromInputUnsafe(action.reconsumeLater))
+    return this.retryTopic !== undefined && this.background(message, (it) => this.laterOf(it, delayMillis)!)
   }
 
   /**
@@ -220,13 +223,16 @@ export class LetterWriter {
     const letter = this.inFlight.get(copiesKeyOf(message))
     if (letter === undefined) return false
     if (raise(message, Event.giveUp) === "writeLetter") letter.copies.push(message.compacted())
+    message.received.streamed?.skip()
     return true
   }
 
-  private background(message: Envelope, addressed: AddressedLetter): boolean {
-    if (this.isClosed) return false
+  private background(message: Envelope, addressOf: (message: Envelope) => AddressedLetter): boolean {
+    const { streamed } = message.received
+    if (this.isClosed || streamed?.isLost === true) return false
     if (this.attachIfInFlight(message)) return true
-    const size = sizeOf(message)
+    const addressed = addressOf(message)
+    const size = message.payload?.length ?? 0
     if (step(stateOf(message), Event.giveUp).action === "writeLetter") {
       const obstacle = DeadLetter.obstacle(this.deps.policy, message, addressed.kind) ?? this.whyFull(size)
       if (obstacle !== undefined) {
@@ -246,12 +252,30 @@ export class LetterWriter {
         this.bytes -= size
         end(isStored)
       })
-    const written = Effect.matchEffect(this.sendLetter(compacted, addressed, this.errorOf(message)), {
-      onSuccess: () => endWith(true),
-      // Delay the redelivery until the target topic's backoff is over. Before that the write would fail again.
-      onFailure: () => Effect.sync(() => this.runIn(this.pausing, delayed(endWith(false), addressed.target.pause)))
-    })
-    this.runIn(this.writing, written)
+    const error = this.errorOf(message)
+    const write = (letter: AddressedLetter) =>
+      this.runIn(
+        this.writing,
+        Effect.matchEffect(this.sendLetter(compacted, letter, error), {
+          onSuccess: () => endWith(true),
+          // Delay the redelivery until the target topic's backoff is over. Before that the write would fail again.
+          onFailure: () => Effect.sync(() => this.runIn(this.pausing, delayed(endWith(false), letter.target.pause)))
+        })
+      )
+    streamed?.skip()
+    if (streamed?.isComplete !== false) write(addressed)
+    else {
+      const isDue = addressed.kind === "redelivered"
+        ? Effect.map(streamed.untilComplete, () => this.isLast(compacted))
+        : Effect.as(streamed.skipToEnd, true)
+      this.runIn(
+        this.pausing,
+        Effect.flatMap(
+          Effect.orElseSucceed(isDue, () => false),
+          (isDue) => isDue ? Effect.sync(() => write(addressOf(compacted))) : endWith(false)
+        )
+      )
+    }
     return true
   }
 
@@ -349,7 +373,11 @@ export class LetterWriter {
         )
       }
       message.received.reuseBuffer = undefined
-      const written = this.sendLetter(message, addressed, this.errorOf(message))
+      const { streamed } = message.received
+      const send = (letter: AddressedLetter) => this.sendLetter(message, letter, this.errorOf(message))
+      const written = streamed === undefined
+        ? send(addressed)
+        : Effect.flatMap(streamed.skipToEnd, () => send(addressedOf()!))
       if (isInTransaction) return isApart ? Transaction.outside(written) : written
       const end = this.begin(message)
       let receipt: Receipt | undefined
@@ -369,32 +397,35 @@ export class LetterWriter {
     const { kind, target } = addressed
     const why = kind === "later" ? undefined : DeadLetter.failureProperties(this.deps.policy, message, kind, error)
     const letter = { ...addressed.letter, properties: { ...why, ...addressed.letter.properties } }
-    return Effect.matchEffect(target.send(message.payload, letter, schemaOfLetter(message, target.topic, this.deps)), {
-      onSuccess: () =>
-        Effect.suspend(() => {
-          const attributes = this.attributesOf(message, target)
-          const size = sizeOf(message)
-          this.deps.emit?.(
-            kind === "later"
-              ? {
-                _tag: "ConsumerReconsumedLater",
-                measurements: { size, times: addressed.times, delay_ms: addressed.delayMillis },
-                attributes
-              }
-              : {
-                _tag: "ConsumerDeadLettered",
-                measurements: { size, redelivery_count: message.redeliveryCount },
-                attributes: { ...attributes, reason: kind }
-              }
-          )
-          const { stats } = message.received.session
-          stats.letters[kind === "later" ? "reconsumed_later" : "dead_lettered"]++
-          if (kind === "later") return Effect.void
-          stats.onIncident?.(`a message became a dead letter (${kind})`)
-          return this.warnOfLoss(target.topic)
-        }).pipe(Transaction.afterCommit),
-      onFailure: (error) => Effect.andThen(this.failed(message, addressed, error), Effect.fail(error))
-    })
+    return Effect.matchEffect(
+      target.send(payloadOf(message), letter, schemaOfLetter(message, target.topic, this.deps)),
+      {
+        onSuccess: () =>
+          Effect.suspend(() => {
+            const attributes = this.attributesOf(message, target)
+            const size = sizeOf(message)
+            this.deps.emit?.(
+              kind === "later"
+                ? {
+                  _tag: "ConsumerReconsumedLater",
+                  measurements: { size, times: addressed.times, delay_ms: addressed.delayMillis },
+                  attributes
+                }
+                : {
+                  _tag: "ConsumerDeadLettered",
+                  measurements: { size, redelivery_count: message.redeliveryCount },
+                  attributes: { ...attributes, reason: kind }
+                }
+            )
+            const { stats } = message.received.session
+            stats.letters[kind === "later" ? "reconsumed_later" : "dead_lettered"]++
+            if (kind === "later") return Effect.void
+            stats.onIncident?.(`a message became a dead letter (${kind})`)
+            return this.warnOfLoss(target.topic)
+          }).pipe(Transaction.afterCommit),
+        onFailure: (error) => Effect.andThen(this.failed(message, addressed, error), Effect.fail(error))
+      }
+    )
   }
 
   /**
@@ -464,7 +495,9 @@ const delayed = (effect: Effect.Effect<void>, millis: number) => millis > 0 ? Ef
 /** Rounds a delay up to whole milliseconds. */
 export const wholeMillis = (duration: Duration.Duration): number => Math.max(0, Math.ceil(Duration.toMillis(duration)))
 
-const sizeOf = (message: Envelope): number => message.payload?.length ?? 0
+const payloadOf = ({ payload, received }: Envelope) => received.storedPayload ?? payload
+
+const sizeOf = (message: Envelope): number => payloadOf(message)?.length ?? 0
 
 const refused = (operation: string, message: string, { topic }: Envelope) =>
   Effect.fail(PulsarError.notAllowed(operation, message, topic))

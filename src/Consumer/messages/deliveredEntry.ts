@@ -22,6 +22,7 @@ import type { CumulativeAckGuard } from "./cumulativeAck.ts"
 import type { DeliveryList, Link } from "./deliveryLog.ts"
 import { type Action, Event, isClaimed, isFinal, isUnsettled, State, step } from "./messageState.ts"
 import type { SchemaSource } from "./schemaCache.ts"
+import type { StoredPayload } from "./storedChunk.ts"
 import type { StreamedMessage } from "./streamedMessage.ts"
 
 /** An entry as it came from the broker, with the permits that it has used. It may still be encrypted. */
@@ -172,6 +173,8 @@ export class DeliveredEntry {
   chunk: ChunkInfo | undefined
   /** The payload of a streamed message. `entries` then has only the chunks that have arrived so far. */
   readonly streamed: StreamedMessage | undefined
+  /** For the dead letter of a message whose payload the consumer doesn't hold. */
+  declare storedPayload?: StoredPayload
   /** The arrival time of the message's first chunk. */
   readonly firstArrival: number
   /** The number of messages in the batch, or 0 if the entry is no batch. */

@@ -23,7 +23,10 @@ export const messageKeyOf = ({ batchIndex, received }: Envelope): string =>
  * all ids are equal and nothing is redelivered, so the order in which it was taken serves there.
  */
 export const copiesKeyOf = ({ batchIndex, received }: Envelope): string =>
-  received.session.settings.isPersistent
+  // A streamed message's last entry is not known at first.
+  received.streamed !== undefined
+    ? `${received.switchesBefore} ${entryKeyOf(received.topic, received.entries[0])}:streamed`
+    : received.session.settings.isPersistent
     ? `${received.switchesBefore} ${entryKeyOf(received.topic, lastOf(received.entries))}:${batchIndex}`
     : `${received.takenAs} ${batchIndex}`
 

@@ -14,6 +14,7 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Stream from "effect/Stream"
 import { forbidTransfer } from "../../internal/bytes.ts"
+import { Completion } from "../../internal/completion.ts"
 import { Fifo } from "../../internal/fifo.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import type { StoredChunk } from "./storedChunk.ts"
@@ -24,6 +25,8 @@ export interface Freed {
   readonly bytes: number
   readonly parkedBytes: number
 }
+
+export type Bytes = Stream.Stream<Uint8Array, PulsarError.PulsarError>
 
 const nothing: Freed = { permits: 0, bytes: 0, parkedBytes: 0 }
 
@@ -38,7 +41,7 @@ export interface Item extends StoredChunk {
 /** The largest array that the Stream emits, in bytes. */
 const pieceBytes = 256 * 1024
 /** The most parked chunks to read again at once. */
-const atOnce = { chunks: 256, bytes: 4 * 1024 * 1024 }
+export const atOnce = { chunks: 256, bytes: 4 * 1024 * 1024 }
 
 /** The callbacks by which a streamed message reports to its session. */
 export interface StreamEvents {
@@ -52,8 +55,10 @@ export interface StreamEvents {
   onRead(): void
   /** Called when a chunk is fully read or dropped, so that its payload buffer can be reused. */
   onFreed(payload: Uint8Array | undefined, freed: Freed): void
-  /** Called when the read has failed or was interrupted, so that the message is nacked. */
+  /** Called when the read has failed or was interrupted. */
   onAbandoned(): void
+  /** Turns the bytes of the chunks into the payload. */
+  decompress(bytes: Bytes): Bytes
 }
 
 export class StreamedMessage {
@@ -65,6 +70,7 @@ export class StreamedMessage {
   private readonly events: StreamEvents
   private readonly reuseBuffers: boolean
   private readonly items = new Fifo<Item>()
+  private readonly ended = new Completion<void, PulsarError.PulsarError>()
   private isRead = false
   private isSkipped = false
   private isWhole = false
@@ -117,12 +123,13 @@ export class StreamedMessage {
     this.known++
     this.items.push({ ...chunk, payload, freed, at: 0 })
     if (this.isSkipped) this.drop()
-    else this.wakeReader()
+    this.wakeReader()
   }
 
   /** Records that the last chunk has arrived. */
   complete(): void {
     this.isWhole = true
+    this.ended.resolve(Effect.void)
     this.wakeReader()
   }
 
@@ -131,6 +138,7 @@ export class StreamedMessage {
     this.error = error
     const freed = this.forfeit()
     this.items.clear()
+    this.ended.resolve(Effect.fail(error))
     this.wakeReader()
     return freed
   }
@@ -230,33 +238,46 @@ export class StreamedMessage {
     if (this.isSkipped) return Effect.fail(this.settledError)
     if (this.known === this.numChunks) return Cause.done()
     return Effect.flatMap(
-      Effect.callback<void>((resume) => {
-        // Check again before waiting. A chunk may have arrived since the first check, and nothing would wake this Stream for
-        // it.
-        if (this.items.length > 0 || this.isWhole || this.isSkipped || this.error !== undefined) {
-          return resume(Effect.void)
-        }
-        this.wake = () => {
-          this.events.onWaiting(-1)
-          // Resume in a microtask: the application may close the consumer while the session is still processing the chunk.
-          queueMicrotask(() => resume(Effect.void))
-        }
-        this.events.onWaiting(1)
-        return Effect.sync(() => {
-          if (this.wake === undefined) return
-          this.wake = undefined
-          this.events.onWaiting(-1)
-        })
-      }),
+      this.waitUnless(() => this.items.length > 0 || this.isWhole || this.isSkipped),
       () => this.pull
     )
   })
 
+  /** Waits for the next change. It checks again first, because a chunk may have arrived since the caller has looked. */
+  private waitUnless(isReady: () => boolean): Effect.Effect<void> {
+    return Effect.callback((resume) => {
+      if (isReady() || this.error !== undefined) return resume(Effect.void)
+      const wake = this.wake = () => {
+        this.events.onWaiting(-1)
+        // Resume in a microtask: the application may close the consumer while the session is still processing the chunk.
+        queueMicrotask(() => resume(Effect.void))
+      }
+      this.events.onWaiting(1)
+      return Effect.sync(() => {
+        if (this.wake !== wake) return
+        this.wake = undefined
+        this.events.onWaiting(-1)
+      })
+    })
+  }
+
+  /** Drops the unread chunks, and waits like a reader until all are known. So a full queue doesn't hold it up. */
+  readonly skipToEnd: Effect.Effect<void, PulsarError.PulsarError> = Effect.suspend(() => {
+    this.skip()
+    const isKnown = () => this.known === this.numChunks
+    return this.error ?? (isKnown() ? Effect.void : Effect.andThen(this.waitUnless(isKnown), this.skipToEnd))
+  })
+
+  /** Waits until the subscription has delivered the last chunk, and fails if the message is lost before. */
+  readonly untilComplete: Effect.Effect<void, PulsarError.PulsarError> = Effect.ensuring(
+    this.ended.await,
+    Effect.yieldNow
+  )
+
   /**
-   * The payload, which can be read once. Stopping early drops the rest, and leaves the message to be settled. A failure
-   * or an interruption nacks the message.
+   * The payload, which can be read once. Stopping early drops the rest, and leaves the message to be settled.
    */
-  readonly stream: Stream.Stream<Uint8Array, PulsarError.PulsarError> = Stream.unwrap(Effect.suspend(() => {
+  readonly stream: Bytes = Stream.unwrap(Effect.suspend(() => {
     if (this.isRead) {
       return Effect.fail(
         PulsarError.notAllowed("receive", "the bytes of a message that comes as a stream can be read once", this.topic)
@@ -271,7 +292,7 @@ export class StreamedMessage {
           if (!Exit.isSuccess(exit)) this.events.onAbandoned()
         })
       ),
-      Stream.fromPull(Effect.succeed(this.pull))
+      this.events.decompress(Stream.fromPull(Effect.succeed(this.pull)))
     )
   }))
 }

@@ -162,6 +162,7 @@ class WiredSession implements ConsumerSession {
       traps,
       holdMillis: assembler.options.config.expireIncompleteAfter,
       redeliverAll: () => this.epochs.redeliverAll(),
+      noteRunningStreams: () => this.chunks.streamed?.noteRunning(),
       resubscribeBetweenMessages: () => this.epochs.resubscribeBetweenMessages(),
       onRedelivery,
       onRequested: (entries) => watch.onRedeliveryRequested(entries)

@@ -136,7 +136,8 @@ export class ChunkReceiver extends SessionComponent<Deps> {
       lacksRoom: isStored && memory.isFull
     }
     // A chunk of a streamed message is read directly from its frame, and is not copied into an assembly buffer.
-    const isStreamed = this.settings.streaming && chunk.isPlain
+    const isStreamed = this.streamed?.canRead(metadata) === true
+    chunk.isPlain ||= isStreamed
     const placed = isStreamed ? payload : ChunkPlacement.place(this.config, this.assembly, chunk, this.spare)
     chunk.payload = placed === payload && pinsMore(payload) ? new Uint8Array(payload) : placed
     session.acks.ackGuard?.hold([entry])
@@ -301,13 +302,21 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     received.ackGuard?.spare(received, -1)
     const incomplete = new IncompleteMessage(received, -1, payload, undefined, -1, 0)
     if (!this.settings.writesIncomplete && fate !== "dead") return this.enqueue(incomplete, parts)
+    if (parkedSizes !== undefined && this.streamed !== undefined) {
+      const chunks = parkedSizes.map((size, i) => ({ entry: entries[i], metadata: parts.metadata[i], size }))
+      received.storedPayload = this.streamed.payloadOf(chunks)
+    } else if (parts.chunkIds[0] === 0 && this.streamed?.canRead(parts.metadata[0]) === true) {
+      // The bytes have gone to a stream, and the broker refuses a second reading.
+      return void received.raise(-1, Event.nack)
+    }
+    const hasBytes = () => incomplete.payload !== null || received.storedPayload !== undefined
     const write = () => {
-      if (incomplete.payload !== null && letters?.write(incomplete, "incomplete") !== true) {
+      if (hasBytes() && letters?.write(incomplete, "incomplete") !== true) {
         received.raise(-1, Event.nack)
       }
       memory.free(received)
     }
-    if (parkedSizes === undefined) write()
+    if (parkedSizes === undefined || hasBytes()) write()
     else this.restore(incomplete, parkedSizes, write)
   }
 
@@ -394,8 +403,8 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     const { ackSender } = this.deps
     const rest = this.streamed!.restOf(received.streamed!)
     if (rest === undefined) return undefined
-    const [{ producerName, totalChunkMsgSize, uuid }] = received.metadata
-    this.onWhole(received, totalChunkMsgSize)
+    const [{ producerName, uuid }] = received.metadata
+    this.onWhole(received, received.storedPayload!.length)
     // Some of those chunks may be on their way.
     const all = [...received.entries, ...rest]
     ackSender.duplicates.onAsked(all)

@@ -5,17 +5,28 @@
  * The session's buffer grants the permits, and `ackSender.ts` sends the acknowledgements.
  */
 import * as Effect from "effect/Effect"
+import * as Stream from "effect/Stream"
 import type * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import { Message } from "../../../Message.ts"
 import type { EntryId } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
+import { type CompressionError, fromWire } from "../../../Protocol/compression.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import { canStream, decompressStream, type StreamableType } from "../../../Protocol/streamCompression.ts"
 import * as PulsarError from "../../../PulsarError.ts"
+import type { LetterWriter } from "../../deadLetter/writer.ts"
 import type { ChunkMemory } from "../../messages/chunkMemory.ts"
 import { DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
 import { Event, State } from "../../messages/messageState.ts"
-import type { StoredChunk } from "../../messages/storedChunk.ts"
-import { type Freed, type Item, StreamedMessage, type StreamEvents } from "../../messages/streamedMessage.ts"
+import type { StoredChunk, StoredPayload } from "../../messages/storedChunk.ts"
+import {
+  atOnce,
+  type Bytes,
+  type Freed,
+  type Item,
+  StreamedMessage,
+  type StreamEvents
+} from "../../messages/streamedMessage.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { type Core, SessionComponent } from "../sessionComponent.ts"
 import { LookAhead } from "./lookAhead.ts"
@@ -25,6 +36,7 @@ interface Deps {
   readonly session: Session
   readonly memory: ChunkMemory
   readonly stored: StoredChunks
+  readonly letters: LetterWriter | undefined
   readonly expiryMillis: number
   readonly buffer: SessionBuffer
   readonly chunks: {
@@ -39,6 +51,15 @@ interface Deps {
 const parkedChunkBytes = 600
 const lookAheadMillis = 1000
 const overdueMillis = 250
+/** A resubscribe stops waiting for a stream that has neither been read nor got a chunk for this long. */
+const idleMillis = 60_000
+
+const inUse: ReadonlySet<State> = new Set([
+  State.delivered,
+  State.acknowledged,
+  State.deadLettering,
+  State.deadLetteringDetached
+])
 
 /**
  * A streamed message from its first chunk on. It collects the chunks' entry ids, and reports how far the application has
@@ -52,6 +73,12 @@ class OpenMessage implements StreamEvents {
   readonly metadata: Array<MessageMetadata> = []
   readonly uuid: string
   readonly producerName: string
+  /** The payload's size after decompression. */
+  readonly length: number
+  private readonly compression: StreamableType | undefined
+  private readonly chunks: Array<StoredChunk> = []
+  damage: CompressionError | undefined
+  activeAt = 0
   /** The bytes of the known chunks, and the entry of the last one. */
   size = 0
   end: EntryId
@@ -71,6 +98,9 @@ class OpenMessage implements StreamEvents {
     this.buffer = buffer
     this.uuid = chunk.uuid
     this.producerName = chunk.producerName
+    const type = fromWire(chunk.metadata.compression)
+    this.compression = canStream(type) ? type : undefined
+    this.length = canStream(type) ? chunk.metadata.uncompressedSize : chunk.totalSize
     this.streamed = new StreamedMessage(id, topic, chunk.numChunks, reuseBuffers, this)
     this.received = new DeliveredEntry(session, {
       entries: [chunk.entry],
@@ -80,10 +110,16 @@ class OpenMessage implements StreamEvents {
       streamed: this.streamed,
       batchSize: 0
     })
+    this.received.storedPayload = {
+      length: this.length,
+      bytes: Stream.suspend(() => this.decompress(owner.payloadOf(this.chunks).bytes))
+    }
   }
 
   push(chunk: StoredChunk, payload?: Uint8Array, freed?: Freed): void {
     if (chunk.metadata.chunkId === this.streamed.known) {
+      this.chunks.push(chunk)
+      this.activeAt = this.owner.deps.timers.now
       this.size += chunk.size
       this.end = chunk.entry
     }
@@ -105,23 +141,37 @@ class OpenMessage implements StreamEvents {
     this.owner.lookAheadFor(this)
   }
 
+  /** A failed reading is not the message's fault. The nack comes before the handler's failure, which could make a dead letter. */
   readAgain(items: ReadonlyArray<Item>): Effect.Effect<void, PulsarError.PulsarError> {
-    const message =
-      `chunked message ${this.uuid} had no room (chunks.maxPendingChunkBytes), and could not be read again`
-    return Effect.flatMap(
-      this.owner.deps.stored.readPayloads(items, (item, payload) => item.payload = payload),
-      (hasAll) =>
-        hasAll
-          ? Effect.void
-          : PulsarError.make(
-            "receive",
-            new PulsarError.IncompleteError({ message, reason: "memory_limit" }),
-            this.streamed.topic
-          )
+    return Effect.tapError(
+      this.owner.read(items, (item, payload) => item.payload = payload, "had no room (chunks.maxPendingChunkBytes)"),
+      () => Effect.sync(() => this.received.raise(-1, Event.nack))
     )
   }
 
+  decompress(bytes: Bytes): Bytes {
+    if (this.compression === undefined) return bytes
+    return decompressStream(this.compression, bytes, this.length).pipe(
+      Stream.tap(() => Effect.sync(() => this.onRead())),
+      Stream.mapError((error) => error._tag === "CompressionError" ? this.onUnreadable(error) : error)
+    )
+  }
+
+  /** A damaged message is discarded like an assembled one, once all its chunks have arrived. */
+  private onUnreadable(cause: CompressionError): PulsarError.PulsarError {
+    const { received, streamed } = this
+    if (streamed.isComplete || cause.reason === "NoMemory") received.session.onUnread(received, cause)
+    else {
+      this.damage = cause
+      received.skip(-1)
+    }
+    streamed.skip()
+    const message = `chunked message ${this.uuid} can't be decompressed: ${cause.message}`
+    return PulsarError.make("receive", new PulsarError.DecodeError({ message, cause }), streamed.topic)
+  }
+
   onRead(): void {
+    this.activeAt = this.owner.deps.timers.now
     this.received.session.delivered.onProgress(this.received)
   }
 
@@ -144,8 +194,9 @@ class OpenMessage implements StreamEvents {
     this.owner.forgetIfDrained(this.streamed.id)
   }
 
+  /** With dead letters the application decides, because a nacked message can no longer become one. */
   onAbandoned(): void {
-    this.received.raise(-1, Event.nack)
+    if (this.owner.deps.letters === undefined) this.received.raise(-1, Event.nack)
   }
 }
 
@@ -157,6 +208,57 @@ export class StreamedMessages extends SessionComponent<Deps> {
 
   private get lookAhead(): LookAhead {
     return this.ahead ??= new LookAhead(this.deps, this.deps)
+  }
+
+  /** Whether a chunk's message can be read in parts. One above `maxUncompressedSize` is assembled, and then undecodable. */
+  canRead({ compression, encryptionKeys, uncompressedSize }: MessageMetadata): boolean {
+    return encryptionKeys.length === 0 &&
+      (compression === 0 || (canStream(fromWire(compression)) && uncompressedSize <= this.settings.maxUncompressedSize))
+  }
+
+  /** Reads chunks of one message from the topic. `why` explains the need for that in the error. */
+  read<A extends StoredChunk>(
+    chunks: ReadonlyArray<A>,
+    use: (chunk: A, payload: Uint8Array) => void,
+    why: string
+  ): Effect.Effect<void, PulsarError.PulsarError> {
+    const message = `chunked message ${chunks[0].metadata.uuid} ${why}, and could not be read again`
+    return Effect.flatMap(this.deps.stored.readPayloads(chunks, use), (hasAll) =>
+      hasAll
+        ? Effect.void
+        : PulsarError.make(
+          "receive",
+          new PulsarError.IncompleteError({ message, reason: "memory_limit" }),
+          this.settings.topic
+        ))
+  }
+
+  /** The bytes of these chunks, of which only a few megabytes are in memory at a time. */
+  payloadOf(chunks: ReadonlyArray<StoredChunk>): StoredPayload {
+    const largest = chunks.reduce((most, { size }) => Math.max(most, size), 1)
+    const count = Math.min(atOnce.chunks, Math.ceil(atOnce.bytes / largest))
+    const bytes = Stream.flatMap(Stream.grouped(Stream.fromArray(chunks), count), (group) => {
+      const payloads: Array<Uint8Array> = []
+      return this.read(group, (chunk, payload) => payloads[group.indexOf(chunk)] = payload, "is streamed").pipe(
+        Effect.as(payloads),
+        Stream.fromArrayEffect,
+        Stream.onEnd(Effect.sync(() => payloads.forEach((payload) => this.deps.subscription.recycle(payload))))
+      )
+    })
+    return { length: chunks.reduce((sum, { size }) => sum + size, 0), bytes }
+  }
+
+  /**
+   * Notes the messages that a resubscribe would cut off now. The result says whether one of them is still on its way. Later messages
+   * don't count, or a busy topic would never get its resubscribe.
+   */
+  noteRunning(): () => boolean {
+    const { timers, timers: { now: since } } = this.deps
+    const isRunning = ({ activeAt, received, streamed }: OpenMessage) =>
+      !streamed.isComplete && !streamed.isLost && inUse.has(received.stateOf(-1)) &&
+      timers.now - Math.max(since, activeAt) < idleMillis
+    const running = [...this.open.values()].filter(isRunning)
+    return () => running.some(isRunning)
   }
 
   onFlow(output: ChunkAssembly.Flow<MessageMetadata>): void {
@@ -221,7 +323,8 @@ export class StreamedMessages extends SessionComponent<Deps> {
     })
     open.streamed.complete()
     this.forgetIfDrained(end.flow)
-    this.deps.chunks.onStreamedWhole(open.received, open.size)
+    if (open.damage === undefined) this.deps.chunks.onStreamedWhole(open.received, open.length)
+    else this.deps.session.onUnread(open.received, open.damage)
   }
 
   /** Fails the Stream of a chunked message that can't be completed. `why` becomes part of the error text. */
@@ -274,7 +377,8 @@ export class StreamedMessages extends SessionComponent<Deps> {
   /** Lets a message that the application is reading go on ahead of the subscription. Returns false if there is no such message. */
   bypassBroker(uuid: string): boolean {
     const open = [...this.open.values()].find((one) =>
-      one.uuid === uuid && one.streamed.isBegun && one.received.stateOf(-1) === State.delivered
+      one.uuid === uuid &&
+      (one.streamed.isWaiting || (one.streamed.isBegun && one.received.stateOf(-1) === State.delivered))
     )
     if (open === undefined || !this.deps.stored.isAvailable) return false
     open.isWithheld = true

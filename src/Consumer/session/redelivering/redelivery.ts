@@ -23,11 +23,14 @@ import { IncompleteBackoff, NackedEntries } from "./nackedEntries.ts"
 
 /** The most by which an ack timeout is rounded up, so that redeliveries share a request. */
 const timeoutRoundingMillis = 1000
+/** How often a resubscribe that waits for streamed messages looks at them. */
+const streamLookMillis = 100
 
 interface Deps {
   readonly ackSender: AckSender
   readonly redeliverAll: () => void
   readonly resubscribeBetweenMessages: () => void
+  readonly noteRunningStreams: () => (() => boolean) | undefined
   readonly onRedelivery: () => void
   /** Called after a request for single entries. */
   readonly onRequested: (entries: ReadonlyArray<EntryId>) => void
@@ -53,6 +56,8 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   private readonly unacked = new DelayQueue<DeliveredEntry>(timeoutRoundingMillis)
   /** The id objects by which the application has nacked messages that the client doesn't hold. */
   private readonly declined = new WeakSet<MessageId>()
+  /** Set while a resubscribe waits for streamed messages. */
+  private areStreamsRunning: (() => boolean) | undefined
 
   // ---- nacks ---------------------------------------------------------------------------------------------------
 
@@ -103,7 +108,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
 
   /** Whether a nacked message awaits its redelivery request. */
   get hasNacks(): boolean {
-    return this.nacks.size > 0
+    return this.nacks.size > 0 || this.areStreamsRunning !== undefined
   }
 
   /** Schedules the redelivery of an incomplete message's chunks, with backoff. */
@@ -179,12 +184,24 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     if (connection === undefined) return this.redeliverAfterSubscribe(entries)
     // Resubscribe if the broker can't redeliver single entries: on Exclusive and Failover, or if they are before the position
     // at which a non-durable subscription was recreated.
-    if (this.settings.singleActive || cursor.isBeforeStart(entries)) return this.deps.resubscribeBetweenMessages()
+    if (this.settings.singleActive || cursor.isBeforeStart(entries)) return this.resubscribeAfterStreams()
     // Send the pending acknowledgements first, so that acknowledged messages are not redelivered too.
     ackSender.flush()
     ackSender.duplicates.onAsked(entries)
     subscription.redeliver(connection, entries)
     this.deps.onRequested(entries)
+  }
+
+  /** A resubscribe fails the streams that lack chunks. A healthy one that takes longer than the nack delay would never end. */
+  private resubscribeAfterStreams(): void {
+    this.areStreamsRunning ??= this.deps.noteRunningStreams()
+    if (this.areStreamsRunning?.() === true) return this.deps.timers.startIn(this.lookAtStreams, streamLookMillis)
+    this.areStreamsRunning = undefined
+    this.deps.resubscribeBetweenMessages()
+  }
+
+  private readonly lookAtStreams = (): void => {
+    if (this.areStreamsRunning !== undefined) this.resubscribeAfterStreams()
   }
 
   /** The next subscribe brings the entries by itself, unless it is non-durable and already in flight with a later start. */
@@ -233,6 +250,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
    */
   forgetEpoch(isAll: boolean): void {
     this.nacks.clear()
+    this.areStreamsRunning = undefined
     if (isAll) this.unacked.clear()
   }
 }

@@ -1,0 +1,103 @@
+/** Compressed messages that are decompressed while they are read. */
+import { assert, describe, it } from "@effect/vitest"
+import { Effect, Stream } from "effect"
+import { constants, deflateSync } from "node:zlib"
+import { Codec, Consumer, PulsarClient, Topic } from "../../src/index.ts"
+import { compress, toWire } from "../../src/Protocol/compression.ts"
+import { decompressStream } from "../../src/Protocol/streamCompression.ts"
+import { complaintsOf, settle } from "../support/consuming.ts"
+import { assertSame, bytesTopic as topic, noise, start } from "../support/producing.ts"
+
+const plain = noise(1_500_000).fill(7, 900_000)
+const bytesOf = <E>(stream: Stream.Stream<Uint8Array, E>) =>
+  Effect.map(Stream.runCollect(stream), (all) => Buffer.concat(all))
+
+describe.each(["zlib", "zstd"] as const)("a streamed message with %s", (type) => {
+  const packed = compress(type, plain)
+  const setUp = Effect.fnUntraced(
+    function*(options?: Partial<Consumer.StreamOptions>, wire = packed, uncompressedSize = plain.length) {
+      const { broker, client } = yield* start()
+      const withClient = Effect.provideService(PulsarClient.PulsarClient, client)
+      const sizes = { numChunksFromMsg: 3, totalChunkMsgSize: wire.length, uncompressedSize }
+      const put = (...ids: ReadonlyArray<number>) =>
+        ids.forEach((chunkId) =>
+          broker.publishRaw(
+            topic.name,
+            { uuid: "u", chunkId, compression: toWire(type), ...sizes },
+            wire.subarray(chunkId * 400_000, (chunkId + 1) * 400_000)
+          )
+        )
+      const consumer = yield* withClient(Consumer.make({ topic, subscription: "s", ...options, assembly: "stream" }))
+      return { broker, consumer, put, withClient }
+    }
+  )
+
+  it.effect.each([false, true])(
+    "gives bytes before its last chunk, with reuseBuffers %s",
+    (reuseBuffers) =>
+      Effect.gen(function*() {
+        const { consumer, put } = yield* setUp({ reuseBuffers })
+        put(0)
+        const rest = [1, 2]
+        assertSame(
+          yield* bytesOf(Stream.tap((yield* consumer.receive).value, () => Effect.sync(() => put(...rest.splice(0))))),
+          plain
+        )
+      })
+  )
+
+  it.effect("has a decompressed dead letter", () =>
+    Effect.gen(function*() {
+      const { consumer, put, withClient } = yield* setUp({ deadLetter: { topic: "dead" } })
+      const letters = yield* withClient(
+        Consumer.make({ topic: Topic.make("dead", { codec: Codec.bytes }), subscription: "s" })
+      )
+      put(0, 1, 2)
+      yield* consumer.deadLetter(yield* consumer.receive)
+      assertSame((yield* letters.receive).value, plain)
+    }))
+
+  it.effect("is undecodable above maxUncompressedSize", () =>
+    Effect.gen(function*() {
+      const { consumer, put } = yield* setUp({ maxUncompressedSize: plain.length - 1 })
+      put(0, 1, 2)
+      const [delivery] = yield* Stream.runCollect(Stream.take(consumer.deliveries, 1))
+      assert.strictEqual(delivery._tag, "Undecodable")
+    }))
+
+  it.effect.each(["damaged", "longer", "shorter"] as const)(
+    "fails and is discarded whole if it is %s",
+    (fault) =>
+      Effect.gen(function*() {
+        const size = { damaged: plain.length, longer: 1000, shorter: plain.length + 1 }[fault]
+        const { broker, consumer, put } = yield* setUp({}, fault === "damaged" ? noise(packed.length) : packed, size)
+        const ids = [0, 1, 2]
+        put(...ids.splice(0, fault === "shorter" ? 3 : 1))
+        let read = 0
+        const { reason } = yield* Effect.flip(
+          Stream.runForEach((yield* consumer.receive).value, (it) => Effect.succeed(read += it.length))
+        )
+        assert.strictEqual(reason._tag, "DecodeError")
+        assert.isAtMost(read, size)
+        put(...ids)
+        yield* settle
+        assert.deepStrictEqual(complaintsOf(broker).flatMap(([entries]) => entries), [0, 1, 2])
+      })
+  )
+
+  it.effect("comes in small pieces, however well it is compressed", () =>
+    Stream.runForEach(
+      decompressStream(type, Stream.succeed(compress(type, new Uint8Array(20e6))), 20e6),
+      ({ length }) => Effect.sync(() => assert.isAtMost(length, 512 * 1024))
+    ))
+
+  it.effect("ends if its bytes are cut short, or have a tail", () =>
+    Effect.gen(function*() {
+      const read = (...pieces: ReadonlyArray<Uint8Array>) =>
+        bytesOf(decompressStream(type, Stream.rechunk(Stream.fromArray(pieces), 1), plain.length))
+      assert.strictEqual((yield* Effect.flip(read(packed.subarray(0, 500_000))))._tag, "CompressionError")
+      const tailed = yield* Effect.result(read(packed, noise(9), new Uint8Array(0), noise(900_000)))
+      if (tailed._tag === "Success") assertSame(tailed.success, plain)
+      if (type === "zlib") assertSame(yield* read(deflateSync(plain, { finishFlush: constants.Z_SYNC_FLUSH })), plain)
+    }))
+})
