@@ -50,7 +50,7 @@ class Inbox extends Context.Service<Inbox, Consumer.Consumer<Consumer.ByteStream
     chunks: {
       // A killed server leaves the first chunks of a file, which would stay in the backlog.
       onIncomplete: "deadLetter",
-      // A broker can withhold the files of a killed worker. Choose a time above that of your handler.
+      // A broker can withhold the files of a killed worker. A file that takes longer, with its retries, is handled twice.
       rescueAfter: "30 seconds"
     }
   })

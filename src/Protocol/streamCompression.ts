@@ -82,7 +82,7 @@ const failureOf = (type: StreamableType, cause: unknown): CompressionError => {
 }
 
 /** Java never ends its zlib streams. A Zstandard frame may declare a window of 2 GiB, and needs no more than its size, or 8 MiB. */
-const decompressorOf = (type: StreamableType, size: number): Transform =>
+const decompressorOf = (type: StreamableType, size: number): Transform & zlib.Zlib =>
   type === "zlib"
     ? zlib.createInflate({ chunkSize, finishFlush: zlib.constants.Z_SYNC_FLUSH })
     : zlib.createZstdDecompress({
@@ -97,19 +97,44 @@ export const decompressStream = <E, R>(
   size: number
 ): Stream.Stream<Uint8Array, E | CompressionError, R> =>
   Stream.suspend(() => {
-    let total = 0
-    const mismatch = (found: number | "more") =>
-      new CompressionError({
-        reason: "SizeMismatch",
-        message: `${size} bytes were announced, and the payload has ${found}`
-      })
-    return through(input, () => decompressorOf(type, size), (cause) => failureOf(type, cause)).pipe(
-      Stream.mapEffect((bytes) =>
-        (total += bytes.length) > size ? Effect.fail(mismatch("more")) : Effect.succeed(ownOf(bytes))
-      ),
-      Stream.concat(Stream.suspend(() => total < size ? Stream.fail(mismatch(total)) : Stream.empty))
+    let codec: zlib.Zlib
+    let [total, given, givenWithoutPadding] = [0, 0, 0]
+    const counted = Stream.map(input, (bytes) => {
+      const last = bytes.findLastIndex((byte) => byte !== 0)
+      if (last >= 0) givenWithoutPadding = given + last + 1
+      given += bytes.length
+      return bytes
+    })
+    // After the first compressed stream, Node either ignores the rest or begins a new array with the next one.
+    const emit = (bytes: Uint8Array) =>
+      total === size
+        ? severalStreams()
+        : (total += bytes.length) > size
+        ? mismatch(size, "more")
+        : Effect.succeed(ownOf(bytes))
+    const verdict = () =>
+      codec.bytesWritten < givenWithoutPadding ? severalStreams() : total < size ? mismatch(size, total) : Effect.void
+    return through(counted, () => codec = decompressorOf(type, size), (cause) => failureOf(type, cause)).pipe(
+      Stream.mapEffect(emit),
+      Stream.onEnd(Effect.suspend(verdict))
     )
   })
+
+const mismatch = (size: number, found: number | "more") =>
+  Effect.fail(
+    new CompressionError({
+      reason: "SizeMismatch",
+      message: `${size} bytes were announced, and the payload has ${found}`
+    })
+  )
+
+const severalStreams = () =>
+  Effect.fail(
+    new CompressionError({
+      reason: "SeveralStreams",
+      message: "more data follows the first compressed stream; its producer may compress each chunk by itself"
+    })
+  )
 
 /** The codec goes on writing into a buffer that is not full, so the application must not get a view of it. */
 const ownOf = (bytes: Uint8Array): Uint8Array =>

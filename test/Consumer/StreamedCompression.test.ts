@@ -91,13 +91,15 @@ describe.each(["zlib", "zstd"] as const)("a streamed message with %s", (type) =>
       ({ length }) => Effect.sync(() => assert.isAtMost(length, 512 * 1024))
     ))
 
-  it.effect("ends if its bytes are cut short, or have a tail", () =>
+  it.effect("may have padding, but fails if it is cut short or a second stream follows", () =>
     Effect.gen(function*() {
       const read = (...pieces: ReadonlyArray<Uint8Array>) =>
         bytesOf(decompressStream(type, Stream.rechunk(Stream.fromArray(pieces), 1), plain.length))
       assert.strictEqual((yield* Effect.flip(read(packed.subarray(0, 500_000))))._tag, "CompressionError")
-      const tailed = yield* Effect.result(read(packed, noise(9), new Uint8Array(0), noise(900_000)))
-      if (tailed._tag === "Success") assertSame(tailed.success, plain)
+      assertSame(yield* read(Buffer.concat([packed, new Uint8Array(9)]), new Uint8Array(0)), plain)
+      for (const twice of [[packed, packed], [Buffer.concat([packed, packed])]]) {
+        assert.strictEqual((yield* Effect.flip(read(...twice))).reason, "SeveralStreams")
+      }
       if (type === "zlib") assertSame(yield* read(deflateSync(plain, { finishFlush: constants.Z_SYNC_FLUSH })), plain)
     }))
 })

@@ -157,10 +157,11 @@ class OpenMessage implements StreamEvents {
     )
   }
 
-  /** A damaged message is discarded like an assembled one, once all its chunks have arrived. */
+  /** A damaged message is discarded like an assembled one, once all its chunks have arrived. Several streams are no damage. */
   private onUnreadable(cause: CompressionError): PulsarError.PulsarError {
     const { received, streamed } = this
-    if (streamed.isComplete || cause.reason === "NoMemory") received.session.onUnread(received, cause)
+    if (cause.reason === "SeveralStreams") received.raise(-1, Event.nack)
+    else if (streamed.isComplete || cause.reason === "NoMemory") received.session.onUnread(received, cause)
     else {
       this.damage = cause
       received.skip(-1)
