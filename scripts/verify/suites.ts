@@ -35,6 +35,7 @@ export const nightlySuites: Readonly<Record<string, Suite>> = {
     "uploads",
     "ledger",
     "chunks",
+    "large",
     "redelivery",
     "transactions"
   ),
