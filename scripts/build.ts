@@ -9,7 +9,7 @@
 import { spawnSync } from "node:child_process"
 import { chmodSync, copyFileSync, globSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { createRequire } from "node:module"
-import { dirname, isAbsolute, join, relative } from "node:path"
+import { dirname, isAbsolute, join, relative, sep } from "node:path"
 import { build } from "rolldown"
 import { buildCommonJs } from "./build/commonjs.ts"
 import { writeNode10Types } from "./build/node10.ts"
@@ -19,8 +19,13 @@ const sources = join(root, "src")
 const dist = join(root, "dist")
 const tsc = join(dirname(createRequire(import.meta.url).resolve("typescript/package.json")), "bin/tsc")
 
+const withSlashes = (path: string) => path.replaceAll(sep, "/")
+const nameOf = (file: string) => withSlashes(relative(sources, file))
+
 const index = readFileSync(join(sources, "index.ts"), "utf8")
-const entries = globSync(["*.ts", "testing/*.ts"], { cwd: sources }).filter((file) => file !== "index.ts")
+const entries = globSync(["*.ts", "testing/*.ts"], { cwd: sources }).map(withSlashes).filter((file) =>
+  file !== "index.ts"
+)
 const indexed = entries.filter((file) => index.includes(`"./${file}"`))
 
 /** A source file goes into the first bundle whose public modules import it. */
@@ -53,7 +58,7 @@ await build({
   external: (name) => !name.startsWith(".") && !isAbsolute(name) && name !== "uuid",
   platform: "node",
   // package.json says that no module has side effects, but the command line consists of one.
-  treeshake: { moduleSideEffects: (file) => file === join(sources, "cli/main.ts") || undefined },
+  treeshake: { moduleSideEffects: (file) => nameOf(file) === "cli/main.ts" || undefined },
   preserveEntrySignatures: "strict",
   output: {
     dir: dist,
@@ -61,7 +66,7 @@ await build({
     codeSplitting: {
       groups: Object.entries(bundles).map(([name, modules]) => ({
         name,
-        test: (file) => modules.includes(relative(sources, file))
+        test: (file) => modules.includes(nameOf(file))
       }))
     },
     // One other character would make Node decode the file slowly, and keep it with two bytes a character.
@@ -78,10 +83,10 @@ chmodSync(join(dist, "cli/main.js"), 0o755)
 await buildCommonJs(sources, dist, ["promises", "testing/promises"])
 
 // The index is not bundled. Its names stay real module namespaces, from which users' bundlers can drop what isn't used.
-const namespaces = index.match(/^export \* .*\n/gm)!
+const namespaces = index.match(/^export \* .*/gm)!.map((line) => `${line}\n`)
 writeFileSync(join(dist, "index.js"), namespaces.join("").replaceAll(`.ts"`, `.js"`))
 
 const run = spawnSync(process.execPath, [tsc, "-p", "tsconfig.build.json"], { cwd: root, stdio: "inherit" })
 if (run.status !== 0) process.exit(run.status ?? 1)
 copyFileSync(join(sources, "Protocol/PulsarApiGenerated.d.ts"), join(dist, "Protocol/PulsarApiGenerated.d.ts"))
-writeNode10Types(dist, ["index", ...entries.map((file) => file.replace(/\.ts$/, "").replaceAll("\\", "/"))])
+writeNode10Types(dist, ["index", ...entries.map((file) => file.replace(/\.ts$/, ""))])

@@ -1,4 +1,4 @@
-# The parts of `npm test` side by side, and the other versions of Node and Effect.
+# The parts of `npm test` side by side, the other versions of Node and Effect, and the other systems.
 name: test
 
 on:
@@ -25,6 +25,28 @@ jobs:
       - run: npm run check:package
       - run: npm run check:workflows
       - run: npm run docs
+
+  # These jobs have not run yet.
+  systems:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [windows-2025, macos-15]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      # It builds the package too.
+      - run: npm ci
+      - run: npm run demo
+      - name: The demo, with the built package
+        run: node examples/demo.ts
+      - run: node dist/cli/main.js --version
 
   tests:
     strategy:

@@ -3,7 +3,8 @@
  *
  *     npm run test:versions
  *
- * Each pair runs the quick tests and the conformance tests on TestBroker, in a clone with its own dependencies.
+ * Each pair runs the quick tests and the conformance tests on TestBroker, in a clone with its own dependencies. The last pair also runs the
+ * tests of the outbox and the inbox, on PostgreSQL and a real Pulsar, because Effect's SQL modules are unstable.
  */
 import { execFileSync, spawnSync } from "node:child_process"
 import { mkdtempSync, readFileSync, rmSync } from "node:fs"
@@ -33,12 +34,15 @@ const runs = [
   ["test:unit", "--", "conformance/TestBroker"]
 ]
 
+const test = (args: ReadonlyArray<string>) => {
+  if (spawnSync("npm", ["run", ...args], { cwd, stdio: "inherit" }).status !== 0) process.exitCode = 1
+}
+
 // Each step changes one version.
 for (const packages of [[`node@${engines.node.replace(">=", "")}`], newestEffect, [`node@${devDependencies.node}`]]) {
   npm("install", "--save-dev", "--force", ...packages)
   const node = npm("exec", "--", "node", "--version").trim()
   console.log(`Node ${node}, Effect ${manifestOf(join(cwd, "node_modules/effect")).version}`)
-  for (const args of runs) {
-    if (spawnSync("npm", ["run", ...args], { cwd, stdio: "inherit" }).status !== 0) process.exitCode = 1
-  }
+  runs.forEach(test)
 }
+test(["test:broker", "--", "test/Sql/", "test/promises/postgres"])

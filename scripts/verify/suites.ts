@@ -31,6 +31,7 @@ export const nightlySuites: Readonly<Record<string, Suite>> = {
   ...scripts(
     "versions",
     "addon",
+    "libraries",
     "streams",
     "uploads",
     "ledger",
