@@ -10,7 +10,7 @@ import type { HttpClient } from "effect/http/HttpClient"
 import * as Layer from "effect/Layer"
 import { adminKey } from "./Client/adminServices.ts"
 import type { Options, Service } from "./PulsarAdmin/admin.ts"
-import * as Diagnosis from "./PulsarAdmin/diagnosis.ts"
+import type * as Diagnosis from "./PulsarAdmin/diagnosis.ts"
 import type { PulsarError } from "./PulsarError.ts"
 import type { TlsOptions } from "./Transport.ts"
 
@@ -105,4 +105,9 @@ export const diagnose = (
   topic: string,
   options?: Diagnosis.DiagnoseOptions
 ): Effect.Effect<Diagnosis.Diagnosis, PulsarError, PulsarAdmin> =>
-  Effect.flatMap(PulsarAdmin, (admin) => Diagnosis.diagnose(admin, topic, options))
+  Effect.flatMap(
+    PulsarAdmin,
+    (admin) =>
+      Effect.flatMap(Effect.promise(() => import("./PulsarAdmin/diagnosis.ts")), ({ diagnose }) =>
+        diagnose(admin, topic, options))
+  )
