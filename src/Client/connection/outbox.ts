@@ -18,7 +18,7 @@ const highWaterBytes = 1024 * 1024
 /** Frame parts up to this size are copied into one buffer before writing, which is cheaper than a longer writev. */
 const smallPart = 2048
 /** A larger part is written in slices, because a socket reports no progress within one write. */
-const sliceBytes = 512 * 1024
+const sliceBytes = 1024 * 1024
 
 export class Outbox {
   private writer: Socket.Writer | undefined
