@@ -35,10 +35,35 @@ export const java: Suite = (title, getBroker) =>
   describe.runIf(runsSlowTests)(title, () => {
     const { slow } = testsOn(getBroker)
 
+    for (const client of ["ours", "java"] as const) {
+      slow(`three Key_Shared consumers share a segment after a Shared one: ${client}`, (broker) =>
+        Effect.gen(function*() {
+          const { name } = yield* scalableTopic(broker)
+          const peer: Peer = yield* client === "ours" ? ownPeer(broker.adminUrl) : javaPeer(broker.serviceUrl)
+          const producer = yield* peer.producer(name)
+          yield* Effect.scoped(Effect.flatMap(peer.consumer(name, "queue"), (it) =>
+            Effect.all([producer.send(["a:0"]), take(it, 1), it.ack])))
+          const members = yield* Effect.replicateEffect(
+            Effect.flatMap(peer.consumer(name, "stream"), (it) =>
+              collect(it)),
+            3
+          )
+          const counts = Effect.map(producer.send(keyed(100, 100)), () =>
+            members.map(({ values }) =>
+              values.length
+            ))
+          yield* eventually("messages of each member", () => Effect.runPromise(counts), (all) => !all.includes(0), 30)
+        }))
+    }
+
     slow("both put 1,000 keys in the same segments and buckets", (broker) =>
       Effect.gen(function*() {
         const { name } = yield* scalableTopic(broker, 4)
-        for (const id of [0, 1, 2, 3]) yield* Effect.promise(() => broker.rebucket(name, id, 4))
+        for (const id of [0, 1, 2, 3]) {
+          yield* Effect.promise(() =>
+            broker.rebucket(name, id, 4)
+          )
+        }
         const wire = yield* tap(broker.serviceUrl)
         let buckets: ReadonlyArray<number> = []
         wire.onEach("SEND", (forward, _, { body }) => {

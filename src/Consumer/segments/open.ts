@@ -95,11 +95,10 @@ const consume = Effect.fnUntraced(function*(
     yield* placeCursors(layout, from === "earliest", segments.visitor(deadline))
     const kept = yield* keep(topic, subscription, type === "keyShared", once, internals.operationTimeout)
     forget = kept.forget
-    const standing = { isKept: kept.isKept, isUnsubscribed: () => isUnsubscribed }
-    yield* Scope.provide(
-      type === "keyShared" ? joinForShare : joinPassively(layout, member, standing, internals),
-      membership
-    )
+    if (type === "keyShared") yield* Scope.provide(joinForShare, membership)
+    else if (!kept.isKept) {
+      yield* Scope.provide(joinPassively(layout, member, () => isUnsubscribed, internals), membership)
+    }
   }
   if (type !== "keyShared") onState({ _tag: "Connected" })
   // The sessions close before the member leaves. Those of a pattern's topic also close while the consumer goes on.

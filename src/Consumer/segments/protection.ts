@@ -63,20 +63,23 @@ const graceMillis = 60_000
 /**
  * Shared and Exclusive consumers need no assignment, and are members only so that the subscription is known. So they work without the
  * controller, and its absence is no outage. A closed one stays for as long as a lost one would, which covers a restart.
+ *
+ * Such a member has a price: until the subscription has no member left, the controller gives each segment to only one Key_Shared
+ * consumer. A member of the type STREAM would avoid that, but makes the controller seal segments to get a bucket for each member.
  */
 export const joinPassively = Effect.fnUntraced(function*(
   layout: LayoutWatch,
   member: Pick<Member, "name" | "subscription">,
-  { isKept, isUnsubscribed }: { readonly isKept: boolean; readonly isUnsubscribed: () => boolean },
+  isUnsubscribed: () => boolean,
   client: Client
 ) {
   const clock = yield* Clock.Clock
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
-  const answered = Latch.makeUnsafe(isKept)
+  const answered = Latch.makeUnsafe()
   let warnFrom = -Infinity
   const onState = (change: Change) => {
     answered.openUnsafe()
-    if (change._tag !== "Reconnecting" || isKept) return
+    if (change._tag !== "Reconnecting") return
     if (!change.failed) warnFrom = monotonicMillis(clock) + graceMillis
     if (monotonicMillis(clock) < warnFrom) return
     warnFrom = Infinity
