@@ -1,5 +1,5 @@
 /**
- * Follows the manual's rolling switch with the real Node addon on a real broker:
+ * Follows the manual's rolling switch with the real Node addon on a real broker, and checks the tables of its names:
  *
  *     npm run test:addon
  *

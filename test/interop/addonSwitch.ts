@@ -8,6 +8,7 @@ import { createRequire } from "node:module"
 import { after, test } from "node:test"
 import { setTimeout as sleep } from "node:timers/promises"
 import { Client, Codec, letterInfo, MessageId, PulsarAdmin, Topic } from "../../src/promises.ts"
+import "./addonNames.ts"
 import { run } from "../pulsar/cache.ts"
 
 const require = createRequire(import.meta.url)
@@ -29,7 +30,7 @@ const newTopic = async () => {
 }
 
 test("the manual's program accepts each pair of its table, and no wrong hash", limit, async () => {
-  const page = readFileSync("docs/migrating.md", "utf8").split("### A rolling switch")[1]
+  const page = readFileSync("docs/migrating.md", "utf8").split("### A rolling switch")[1].split("\n##")[0]
   const program = /```js\n([^]*?)```/.exec(page)![1].replaceAll("key-check", (await newTopic()).name)
     .replace(`"pulsar-client"`, JSON.stringify(require.resolve("pulsar-client")))
   const compare = (theirs: string, ours: string) =>
