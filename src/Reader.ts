@@ -101,7 +101,8 @@ export interface Options<A> {
   readonly chunks?: ChunkAssembler.ChunkOptions | undefined
   /**
    * What `readNext` and `messages` do with a message that the codec can't decode. `"fail"`, the default, fails with a
-   * `DecodeError`, and the next read continues after that message. `"skip"` skips it with a warning.
+   * `DecodeError`, and the next read continues after that message. `"skip"` skips it with a warning. If a claim
+   * check's store fails, the read always fails, and the next one tries the same message.
    */
   readonly onUndecodable?: "fail" | "skip" | undefined
   /**

@@ -4,7 +4,6 @@
  * Entries arrive synchronously from the connection's read loop, without a fiber per entry. The consumer session applies
  * the reducer's outputs; this file sends no command and queues no message.
  */
-import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Ref from "effect/Ref"
@@ -309,27 +308,27 @@ export const make = <M>(options: Resolved): ChunkAssembler<M> => {
       Effect.sync(() => shows++ === 0 ? onShow.forEach((sweepAgain) => sweepAgain()) : undefined),
       () => Effect.sync(() => shows--)
     ),
-    join: Effect.fnUntraced(function*(topic, onOutputs, now, catchUp = Effect.void, except) {
-      const clock = yield* Clock.Clock
-      const time = now ?? (() => clock.currentTimeMillisUnsafe())
-      const stepUnsafe = stepOf(topic)
-      let sweptAt = -Infinity
-      const sweepAt = (now: number) => ({ _tag: "Sweep", topic, now, except: except?.() }) as const
-      const applySweep = () => {
-        const outputs = stepUnsafe(sweepAt(sweptAt))
-        if (outputs.length > 0) onOutputs(outputs)
-      }
-      topics.set(topic, onOutputs)
-      onShow.add(applySweep)
-      yield* Effect.addFinalizer(() =>
-        Effect.sync(() => {
-          topics.delete(topic)
-          onShow.delete(applySweep)
-          setUnsafe(state, without(topic)(Ref.getUnsafe(state)))
-        })
-      )
-      const { cleanupInterval } = options
-      if (cleanupInterval !== undefined) {
+    join: (topic, onOutputs, now, catchUp = Effect.void, except) =>
+      Effect.clockWith((clock) => {
+        const time = now ?? (() => clock.currentTimeMillisUnsafe())
+        const stepUnsafe = stepOf(topic)
+        let sweptAt = -Infinity
+        const sweepAt = (now: number) => ({ _tag: "Sweep", topic, now, except: except?.() }) as const
+        const applySweep = () => {
+          const outputs = stepUnsafe(sweepAt(sweptAt))
+          if (outputs.length > 0) onOutputs(outputs)
+        }
+        topics.set(topic, onOutputs)
+        onShow.add(applySweep)
+        const leaveAtClose = Effect.addFinalizer(() =>
+          Effect.sync(() => {
+            topics.delete(topic)
+            onShow.delete(applySweep)
+            setUnsafe(state, without(topic)(Ref.getUnsafe(state)))
+          })
+        )
+        const { cleanupInterval } = options
+        if (cleanupInterval === undefined) return Effect.as(leaveAtClose, stepUnsafe)
         const sweep = Effect.gen(function*() {
           // A chunk that the network holds up is not missing, so the time of the wait doesn't count.
           const before = time()
@@ -343,13 +342,8 @@ export const make = <M>(options: Resolved): ChunkAssembler<M> => {
           sweep,
           (cause) => logError("internal_error", undefined, "sweeping incomplete chunked messages", cause)
         )
-        yield* Effect.sleep(cleanupInterval).pipe(
-          Effect.andThen(guarded),
-          Effect.forever,
-          Effect.forkScoped
-        )
-      }
-      return stepUnsafe
-    })
+        const sweeping = Effect.forkScoped(Effect.forever(Effect.delay(guarded, cleanupInterval)))
+        return Effect.as(Effect.andThen(leaveAtClose, sweeping), stepUnsafe)
+      })
   }
 }

@@ -186,7 +186,7 @@ export const open = Effect.fnUntraced(function*<A>(
   const shut = Effect.sync(() => {
     sessions.isClosed = true
     activity.close()
-    queue.shut(closedError("receive", topic))
+    queue.shut(() => closedError("receive", topic))
   })
   yield* Effect.addFinalizer(() => shut)
   if (!isReader) yield* watchProgress(options, { log, messageDelivery, once, queue, runs, sessions, topic })

@@ -77,11 +77,10 @@ interface Shared {
   readonly traps: ReceiveTraps
 }
 
-/** Returns the function that opens a paused session for the lifetime of its scope. */
-export const sessionOpener = Effect.fnUntraced(
+/** Checks and makes what all sessions of a consumer need. */
+const prepare = Effect.fnUntraced(
   function*(options: CheckedOptions, reading: ReaderSettings | undefined, shared: Shared) {
-    const { assembler, board, deadline, emit, isOfRetry, letters, main, queue, runs, selection, settings } = shared
-    const { hasSeveral, name: topic, pattern } = selection
+    const { main, selection, selection: { name: topic }, settings } = shared
     const { internals } = yield* PulsarClient
     const clock = yield* Clock.Clock
     const runFork = yield* makeRunFork()
@@ -108,118 +107,132 @@ export const sessionOpener = Effect.fnUntraced(
       // A subscribe can't start at a publish time. So the session starts at the earliest message, and the reader then seeks.
       return start._tag === "Place" ? start : TopicPosition.everything
     }
-    return (part: Parts.Part, { isLate, ofSegment, onEnded, ...share }: Opening) =>
-      Effect.gen(function*() {
-        const onState = yield* ConnectionState.entry([board, internals.board], part.topic, {
-          kind: "consumer",
-          clock,
-          emit: internals.activity.recording(emit)
-        })
-        const own = {
-          ...settings,
-          ...(isOfRetry(part)
-            ? retrySettings(settings)
-            : { start: ofSegment ? ofSegment.start : startOf(part, isLate) })
-        }
-        const unfit = TopicPosition.unfitFor(part.topic, own.start)
-        if (unfit !== undefined) return yield* PulsarError.invalidConfig("subscribe", unfit, topic)
-        const { isPersistent } = part
-        const isNeeded = Topics.needsSchema(selection, part.baseTopic)
-        const schema = SchemaInfo.toWire(Topics.schemaOf(selection, part.baseTopic))
-        const session = yield* makeSession({
-          ...own,
-          ...part,
-          ...share,
-          positionKind: !isPersistent ? "none" : options.durable ? "durable" : "nonDurable",
-          generation: ofSegment?.generation,
-          startPaused: true,
-          reuseBuffers: settings.streaming && options.reuseBuffers,
-          // Subscribe with AUTO_CONSUME, which skips the broker's schema compatibility check, if the codec has no single
-          // schema or this is the retry topic. The retry topic registers schemas as messages fail, so its latest version may
-          // be an old schema.
-          schema: isNeeded && (schema === undefined || isOfRetry(part)) ? autoConsume : schema,
-          subscribe: {
-            ...own.subscribe,
-            ...(mayUnload
-              ? { metadata: [...own.subscribe.metadata ?? [], { key: unloaderProperty, value: randomUUID() }] }
-              : undefined),
-            // Brokers refuse `readCompacted` on a non-persistent topic, and a table view always sets it.
-            ...(isPersistent ? undefined : { readCompacted: false }),
-            // Read a partition or topic that was added later from its first message.
-            ...(isLate ? { initialPosition: earliest } : undefined),
-            ...ofSegment?.subscribe,
-            // Subscribing must not recreate a deleted topic, or the pruned partition of a migrated one.
-            ...((pattern === undefined && ofSegment === undefined && mayCreate(part)) || isOfRetry(part)
-              ? undefined
-              : { forceTopicCreation: false })
-          },
-          receiptMillis: Duration.toMillis(internals.operationTimeout),
-          awaitReceipts: options.ackReceipt,
-          consumerId: internals.nextConsumerId()
-        }, {
-          clock,
-          lookup: internals.lookup,
-          assembler,
-          runFork,
-          schemas: { cache, isNeeded, backoff: internals.backoff, operationTimeout: internals.operationTimeout },
-          queue,
-          memory,
-          log: shared.log,
-          traps: shared.traps,
-          letters,
-          stallCure,
-          emit,
-          nextConsumerId: internals.nextConsumerId,
-          pause: internals.pause,
-          onSilence: (cause) => onState({ _tag: "Silent", cause }),
-          onActive: isOfRetry(part) ? undefined : (isActive) => shared.activity.setActive(part, isActive),
-          onRead: reading?.onRead,
-          readerOf: (session) =>
-            isPersistent ? reading?.positionOf(session, isLate && ofSegment === undefined) : undefined,
-          onEnded,
-          onReset: ofSegment?.onReset
-        })
-        yield* internals.clusters.onSwitch((change) => session.seeking.onSwitch(change))
-        const supervise = (isLate: boolean) =>
-          Parts.supervise(part, internals, {
-            subscription: options.subscription,
-            owner,
-            deadline: isLate ? undefined : ofSegment?.deadline ?? deadline,
-            // Keep retrying while the other topics continue. The consumer's `connection` reports the failure.
-            isFinal: hasSeveral || isLate || ofSegment
-              ? ({ reason }) => reason._tag === "AlreadyClosedError"
-              : undefined,
-            sessionState: session.state,
-            open: session.attach,
-            onState: ofSegment === undefined ? onState : (change) => {
-              if ("error" in change && change.error !== undefined) ofSegment.onError(change.error)
-              onState(change)
-            },
-            fail: (error) => session.fail(error)
-          })
-        yield* Effect.catchIf(
-          supervise(isLate),
-          // The topic was deleted between the listing and the subscribe. The next listing removes its session.
-          ({ reason }) => pattern?.isScalable === false && reason._tag === "TopicNotFoundError",
-          () => supervise(true)
-        )
-        yield* Effect.addFinalizer(() => session.close)
-        const name = reading?.name ?? options.subscription
-        const work: Metrics.Work = {
-          countHandlers: () => runs.countHandlers(session),
-          oldestUnsettled: () => {
-            const oldest = oldestOf([runs.oldestHandled(session), session.delivered.oldest])
-            return oldest === undefined
-              ? null
-              : { messageId: String(oldest.messageId), ageMillis: 1000 * (internals.pulse.seconds - oldest.since) }
-          }
-        }
-        // One socket read can confirm hundreds of sessions.
-        yield* internals.throttle.step
-        yield* Metrics.register(session, name, work, internals.metrics)
-        yield* Metrics.inspect(session, name, work, internals.activity, internals.activity.idOf(shared))
-        if (!isOfRetry(part)) shared.traps.onPart(part)
-        return session
-      })
+    return { cache, clock, internals, mayCreate, memory, options, owner, reading, runFork, shared, stallCure, startOf }
   }
 )
+
+type Prepared = Effect.Success<ReturnType<typeof prepare>>
+
+const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.Part, opening: Opening) {
+  const { cache, clock, internals, mayCreate, memory, options, owner, reading, runFork, shared, stallCure, startOf } =
+    prepared
+  const { assembler, board, deadline, emit, isOfRetry, letters, queue, runs, selection, settings } = shared
+  const { hasSeveral, name: topic, pattern } = selection
+  const { isLate, ofSegment, onEnded, ...share } = opening
+  const onState = yield* ConnectionState.entry([board, internals.board], part.topic, {
+    kind: "consumer",
+    clock,
+    emit: internals.activity.recording(emit)
+  })
+  const own = {
+    ...settings,
+    ...(isOfRetry(part)
+      ? retrySettings(settings)
+      : { start: ofSegment ? ofSegment.start : startOf(part, isLate) })
+  }
+  const unfit = TopicPosition.unfitFor(part.topic, own.start)
+  if (unfit !== undefined) return yield* PulsarError.invalidConfig("subscribe", unfit, topic)
+  const { isPersistent } = part
+  const isNeeded = Topics.needsSchema(selection, part.baseTopic)
+  const schema = SchemaInfo.toWire(Topics.schemaOf(selection, part.baseTopic))
+  const session = yield* makeSession({
+    ...own,
+    ...part,
+    ...share,
+    positionKind: !isPersistent ? "none" : options.durable ? "durable" : "nonDurable",
+    generation: ofSegment?.generation,
+    startPaused: true,
+    reuseBuffers: settings.streaming && options.reuseBuffers,
+    // Subscribe with AUTO_CONSUME, which skips the broker's schema compatibility check, if the codec has no single
+    // schema or this is the retry topic. The retry topic registers schemas as messages fail, so its latest version may
+    // be an old schema.
+    schema: isNeeded && (schema === undefined || isOfRetry(part)) ? autoConsume : schema,
+    subscribe: {
+      ...own.subscribe,
+      ...(stallCure !== undefined
+        ? { metadata: [...own.subscribe.metadata ?? [], { key: unloaderProperty, value: randomUUID() }] }
+        : undefined),
+      // Brokers refuse `readCompacted` on a non-persistent topic, and a table view always sets it.
+      ...(isPersistent ? undefined : { readCompacted: false }),
+      // Read a partition or topic that was added later from its first message.
+      ...(isLate ? { initialPosition: earliest } : undefined),
+      ...ofSegment?.subscribe,
+      // Subscribing must not recreate a deleted topic, or the pruned partition of a migrated one.
+      ...((pattern === undefined && ofSegment === undefined && mayCreate(part)) || isOfRetry(part)
+        ? undefined
+        : { forceTopicCreation: false })
+    },
+    receiptMillis: Duration.toMillis(internals.operationTimeout),
+    awaitReceipts: options.ackReceipt,
+    consumerId: internals.nextConsumerId()
+  }, {
+    clock,
+    lookup: internals.lookup,
+    assembler,
+    runFork,
+    schemas: { cache, isNeeded, backoff: internals.backoff, operationTimeout: internals.operationTimeout },
+    queue,
+    memory,
+    log: shared.log,
+    traps: shared.traps,
+    letters,
+    stallCure,
+    emit,
+    nextConsumerId: internals.nextConsumerId,
+    pause: internals.pause,
+    onSilence: (cause) => onState({ _tag: "Silent", cause }),
+    onActive: isOfRetry(part) ? undefined : (isActive) => shared.activity.setActive(part, isActive),
+    onRead: reading?.onRead,
+    readerOf: (session) => isPersistent ? reading?.positionOf(session, isLate && ofSegment === undefined) : undefined,
+    onEnded,
+    onReset: ofSegment?.onReset
+  })
+  yield* internals.clusters.onSwitch((change) => session.seeking.onSwitch(change))
+  const supervise = (isLate: boolean) =>
+    Parts.supervise(part, internals, {
+      subscription: options.subscription,
+      owner,
+      deadline: isLate ? undefined : ofSegment?.deadline ?? deadline,
+      // Keep retrying while the other topics continue. The consumer's `connection` reports the failure.
+      isFinal: hasSeveral || isLate || ofSegment
+        ? ({ reason }) => reason._tag === "AlreadyClosedError"
+        : undefined,
+      sessionState: session.state,
+      open: session.attach,
+      onState: ofSegment === undefined ? onState : (change) => {
+        if ("error" in change && change.error !== undefined) ofSegment.onError(change.error)
+        onState(change)
+      },
+      fail: (error) => session.fail(error)
+    })
+  yield* Effect.catchIf(
+    supervise(isLate),
+    // The topic was deleted between the listing and the subscribe. The next listing removes its session.
+    ({ reason }) => pattern?.isScalable === false && reason._tag === "TopicNotFoundError",
+    () => supervise(true)
+  )
+  yield* Effect.addFinalizer(() => session.close)
+  const name = reading?.name ?? options.subscription
+  const work: Metrics.Work = {
+    countHandlers: () => runs.countHandlers(session),
+    oldestUnsettled: () => {
+      const oldest = oldestOf([runs.oldestHandled(session), session.delivered.oldest])
+      return oldest === undefined
+        ? null
+        : { messageId: String(oldest.messageId), ageMillis: 1000 * (internals.pulse.seconds - oldest.since) }
+    }
+  }
+  // One socket read can confirm hundreds of sessions.
+  yield* internals.throttle.step
+  yield* Metrics.register(session, name, work, internals.metrics)
+  yield* Metrics.inspect(session, name, work, internals.activity, internals.activity.idOf(shared))
+  if (!isOfRetry(part)) shared.traps.onPart(part)
+  return session
+})
+
+/** Returns the function that opens a paused session for the lifetime of its scope. */
+export const sessionOpener = (options: CheckedOptions, reading: ReaderSettings | undefined, shared: Shared) =>
+  Effect.map(
+    prepare(options, reading, shared),
+    (prepared) => (part: Parts.Part, opening: Opening) => openSession(prepared, part, opening)
+  )

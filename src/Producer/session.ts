@@ -498,7 +498,7 @@ export class ProducerSession implements ProducerHandler {
   closeNow(): Effect.Effect<void> {
     if (this.isOver) return Effect.void
     const closed = this.refuse()
-    const told = this.sessionState.close(closed)
+    const told = this.sessionState.close(() => closed)
     this.giveUp(closed)
     return told
   }

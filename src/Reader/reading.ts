@@ -54,22 +54,21 @@ export const classicReading = (consumer: Consumer<unknown>, sessions: ReadonlyAr
     Supervisor.lastStep(move, deadline, "createReader", consumer.topic)
   return {
     // The sessions have subscribed at their start, unless that is a time or the last message.
-    start: Effect.fnUntraced(function*(at: Destination, inclusive: boolean, deadline: Supervisor.Deadline) {
-      if (inclusive && isLatest(at)) return yield* inTime(seekToLast, deadline)
-      const times = new Map<string, number>()
-      for (
-        const { session, to } of Result.getOrThrow(movesOf(sessions, at, inclusive, yield* Clock.currentTimeMillis))
-      ) {
-        if (to._tag === "Time") times.set(session.settings.topic, to.millis)
-      }
-      if (times.size > 0) yield* inTime(consumer.seek(({ topic }) => times.get(topic)), deadline)
-    }),
+    start: (at: Destination, inclusive, deadline) =>
+      Effect.flatMap(Clock.currentTimeMillis, (now) => {
+        if (inclusive && isLatest(at)) return inTime(seekToLast, deadline)
+        const times = new Map<string, number>()
+        for (const { session, to } of Result.getOrThrow(movesOf(sessions, at, inclusive, now))) {
+          if (to._tag === "Time") times.set(session.settings.topic, to.millis)
+        }
+        return times.size > 0 ? inTime(consumer.seek(({ topic }) => times.get(topic)), deadline) : Effect.void
+      }),
     seek: (to, options) => {
       if (isCheckpoint(to)) return Effect.fail(noCheckpoint("seek", consumer.topic))
       return isInclusive(options) && isLatest(to) ? seekToLast : consumer.seek(to, options)
     },
     horizon: Effect.succeed({ sessions: () => sessions, isOutdated: () => false }),
-    checkpoint: Effect.fail(noCheckpoint("checkpoint", consumer.topic))
+    checkpoint: Effect.failSync(() => noCheckpoint("checkpoint", consumer.topic))
   }
 }
 

@@ -128,12 +128,11 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
     request: (connection: Connection.Connection) => Effect.Effect<BaseCommand, PulsarError.PulsarError>,
     inBackground = false
   ): Effect.Effect<BaseCommand, PulsarError.PulsarError> =>
-    Effect.scoped(Effect.gen(function*() {
-      const connection = yield* pool.get(target)
+    Effect.scoped(Effect.flatMap(pool.get(target), (connection) => {
       reportsMissingTopics = connection.reportsMissingTopics
       // Count against the limit on concurrent lookups only once connected, so that a slow connect blocks no other
       // lookup.
-      return yield* turns.withPermit(request(connection)).pipe(
+      return turns.withPermit(request(connection)).pipe(
         Effect.tapError((error) =>
           Effect.map(Clock.Clock, (clock) => {
             const isRejected = error.reason._tag === "TimeoutError" || ServerError.isOverload(error)

@@ -109,7 +109,7 @@ export class BrokerWatch implements WatchHandler {
   close(): void {
     const { operation, topic } = this.options
     // A watch has no close request, so there is no answer to wait for.
-    void this.sessionState.close(PulsarError.alreadyClosed(operation, "the watch is closed", topic))
+    void this.sessionState.close(() => PulsarError.alreadyClosed(operation, "the watch is closed", topic))
   }
 
   onUpdate(command: BaseCommand, objection: Answer["objection"]): void {

@@ -154,7 +154,7 @@ export class SessionState {
 
   /** Ends the session permanently with an error. */
   fail(error: PulsarError): void {
-    this.sendClose(this.end(error))
+    this.sendClose(this.end(() => error))
     this.ended.resolve(Effect.succeed(error))
   }
 
@@ -162,7 +162,7 @@ export class SessionState {
    * Ends the session at once, and fails callers that wait for it to open with `error`. The returned effect sends the
    * close command, and waits briefly for the broker's response if the session was open.
    */
-  close(error: PulsarError, spentMillis?: number): Effect.Effect<void> {
+  close(error: () => PulsarError, spentMillis?: number): Effect.Effect<void> {
     const { connection } = this
     const toClose = this.end(error)
     this.ended.resolve(Effect.succeed(undefined))
@@ -175,9 +175,9 @@ export class SessionState {
       )
   }
 
-  private end(error: PulsarError): Connection | undefined {
+  private end(error: () => PulsarError): Connection | undefined {
     const toClose = this.step({ _tag: "End" })
-    this.made.resolve(Effect.fail(error))
+    this.made.resolve(Effect.failSync(error))
     return toClose
   }
 

@@ -406,41 +406,49 @@ export const run = Effect.fnUntraced(function*(options: Options): Steps<void, Pu
   forget()
 })
 
-/** Retries a request about a topic until the deadline, as long as its errors are retryable. */
-export const retryCreate = Effect.fnUntraced(function*<A>(
+const askUntil = Effect.fnUntraced(function*<A>(
+  asker: object,
   topic: string,
   ask: Effect.Effect<A, PulsarError>,
   deadline: Deadline,
   { backoff, clusters, outages }: Pick<Options, "backoff" | "clusters" | "outages">
 ): Effect.fn.Return<A, PulsarError> {
   const clock = yield* Clock.Clock
-  const asker = {}
   let failure: PulsarError | undefined
-  const again = Effect.gen(function*() {
-    let route = clusters?.link
-    for (let attempt = 0;; attempt++) {
-      if (route !== clusters?.link) {
-        route = clusters?.link
-        failure = undefined
-        attempt = 0
-      }
-      const late = () => failure ?? tooLate("partitions", deadline.after)
-      const result = yield* Effect.result(until(endOf(deadline, clock), ask, clock, late))
-      if (result._tag === "Success") {
-        outages.back(asker)
-        return result.success
-      }
-      if (route !== clusters?.link) continue
-      failure = result.failure
-      const left = deadline.at - monotonicMillis(clock)
-      if (left <= 0 || failsAtOnce(failure, clusters)) return yield* failure
-      outages.lost(asker, topic, failure)
-      const pause = Effect.sleep(Math.min(left, Backoff.delayMillis(backoff, attempt, yield* Random.next)))
-      yield* route === undefined ? pause : Effect.raceFirst(pause, route.left.await)
+  let route = clusters?.link
+  for (let attempt = 0;; attempt++) {
+    if (route !== clusters?.link) {
+      route = clusters?.link
+      failure = undefined
+      attempt = 0
     }
-  })
-  return yield* Effect.ensuring(again, Effect.sync(() => outages.gone(asker)))
+    const late = () => failure ?? tooLate("partitions", deadline.after)
+    const result = yield* Effect.result(until(endOf(deadline, clock), ask, clock, late))
+    if (result._tag === "Success") {
+      outages.back(asker)
+      return result.success
+    }
+    if (route !== clusters?.link) continue
+    failure = result.failure
+    const left = deadline.at - monotonicMillis(clock)
+    if (left <= 0 || failsAtOnce(failure, clusters)) return yield* failure
+    outages.lost(asker, topic, failure)
+    const pause = Effect.sleep(Math.min(left, Backoff.delayMillis(backoff, attempt, yield* Random.next)))
+    yield* route === undefined ? pause : Effect.raceFirst(pause, route.left.await)
+  }
 })
+
+/** Retries a request about a topic until the deadline, as long as its errors are retryable. */
+export const retryCreate = <A>(
+  topic: string,
+  ask: Effect.Effect<A, PulsarError>,
+  deadline: Deadline,
+  client: Pick<Options, "backoff" | "clusters" | "outages">
+): Effect.Effect<A, PulsarError> =>
+  Effect.suspend(() => {
+    const asker = {}
+    return Effect.ensuring(askUntil(asker, topic, ask, deadline, client), Effect.sync(() => client.outages.gone(asker)))
+  })
 
 /**
  * Acquires all resources or none. If one fails, those already acquired are released at once, without waiting for the

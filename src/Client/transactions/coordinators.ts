@@ -156,7 +156,7 @@ export class Coordinators {
   private end(session: CoordinatorSession, error: PulsarError.PulsarError): void {
     this.sessions.delete(session.id)
     // Discard the returned effect: the protocol has no command to close a coordinator session.
-    void session.sessionState.close(error)
+    void session.sessionState.close(() => error)
   }
 
   /** Ends the open transactions before a cluster switch. A transaction left open would block its topics' consumers. */

@@ -164,12 +164,13 @@ export class MessageQueue {
   }
 
   /** Drops the queued messages and fails the queue, because the consumer is closed. The broker redelivers them. */
-  shut(error: PulsarError.PulsarError): void {
+  shut(error: () => PulsarError.PulsarError): void {
     this.isShut = true
     this.messages.clear()
     this.aside.clear()
     this.returned = []
-    this.fail(error)
+    this.ending ??= Effect.failSync(error)
+    this.wakeTakers()
   }
 
   has(session: Session): boolean {

@@ -349,7 +349,7 @@ class WiredSession implements ConsumerSession {
     this.schemas.stopWaiting()
     this.ackSender.stop()
     this.entryReader.stop()
-    return this.state.close(closedError("session", this.settings.topic), spentMillis)
+    return this.state.close(() => closedError("session", this.settings.topic), spentMillis)
   }
 
   readonly unsubscribe = (force: boolean): Effect.Effect<void, PulsarError.PulsarError> =>

@@ -82,12 +82,7 @@ export class Subscribing extends SessionComponent<Deps> {
     for (const watcher of watchers) watcher?.onSubscribing?.()
 
     // 2. Subscribe, and check the position before anything is acknowledged or delivered. At a wrong one, begin again.
-    const placed = Effect.gen({ self: this }, function*() {
-      yield* subscription.subscribe(connection, from, schema, mustExist)
-      if (!this.settings.isPersistent || this.accept(connection, from, yield* subscription.locate(connection))) return
-      subscription.leave()
-      subscription.subscribeAfterLeave(connection)
-    })
+    const placed = Effect.gen(() => this.place(connection, from, schema, mustExist))
 
     // 3. Send the unconfirmed acknowledgements, and then the first permits. On another cluster a seek comes first.
     return subscription.sessionState.open(connection, placed, () => {
@@ -108,6 +103,14 @@ export class Subscribing extends SessionComponent<Deps> {
       events.reportActive()
       if (position.continuity.isInDoubt) subscription.locateLater(connection)
     })
+  }
+
+  private *place(connection: Connection, from: EntryId | undefined, schema: Schema | undefined, mustExist: boolean) {
+    const { subscription } = this.deps
+    yield* subscription.subscribe(connection, from, schema, mustExist)
+    if (!this.settings.isPersistent || this.accept(connection, from, yield* subscription.locate(connection))) return
+    subscription.leave()
+    subscription.subscribeAfterLeave(connection)
   }
 
   /** Acts on the verdicts of `Continuity` and `LostCursor`. Returns false if the session must subscribe again. */

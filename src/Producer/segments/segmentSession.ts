@@ -151,6 +151,6 @@ export class SegmentSession extends ProducerSession {
     if (this.succeeded === undefined) return this.sessionState.lose(how)
     const reason = new PulsarError.AlreadyClosedError({ message: "the segment is sealed" })
     // The supervisor must not see a loss. An open session has sent its close already, and a second one does no harm.
-    this.deps.runFork(this.sessionState.close(this.error(reason)))
+    this.deps.runFork(this.sessionState.close(() => this.error(reason)))
   }
 }

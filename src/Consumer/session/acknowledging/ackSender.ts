@@ -62,12 +62,10 @@ export class AckSender extends SessionComponent {
   /** Stops sending because the consumer is closed. Pending receipts fail with `AlreadyClosedError`. */
   stop(): void {
     this.isStopped = true
-    const error = PulsarError.alreadyClosed(
-      "ack",
-      "the consumer was closed before the broker confirmed",
-      this.settings.topic
+    const closed = Effect.failSync(() =>
+      PulsarError.alreadyClosed("ack", "the consumer was closed before the broker confirmed", this.settings.topic)
     )
-    for (const receipt of this.unconfirmed.giveUp(Infinity)) receipt.resolve(Effect.fail(error))
+    for (const receipt of this.unconfirmed.giveUp(Infinity)) receipt.resolve(closed)
     this.void()
   }
 
