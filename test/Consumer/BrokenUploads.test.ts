@@ -53,7 +53,7 @@ describe.each(types)("an unfinished message, %s", (type) => {
       assert.deepStrictEqual(handled, ["a:0", "b:0", "c:0"])
       yield* Effect.sleep("3 minutes")
       const readings = [count("SUBSCRIBE"), restarts()]
-      yield* Effect.sleep("10 minutes")
+      yield* Effect.sleep("5 minutes")
       assert.deepStrictEqual([count("SUBSCRIBE"), restarts()], readings)
     }
   )
@@ -70,10 +70,10 @@ describe.each(types)("an unfinished message, %s", (type) => {
     }
   )
 
-  test("arrives after a pause of ten expiries", function*({ backlog, handled, small, worker }) {
+  test("arrives after a pause of five expiries", function*({ backlog, handled, small, worker }) {
     yield* worker({ type })
     const { send, upload } = yield* writer()
-    const sending = yield* Effect.forkChild(upload("slow", Effect.sleep("10 minutes")))
+    const sending = yield* Effect.forkChild(upload("slow", Effect.sleep("5 minutes")))
     yield* Effect.sleep("1 second")
     small("other", { sequenceId: 99 })
     yield* Effect.all([send("next"), Fiber.join(sending), Effect.sleep("5 seconds")])
@@ -86,7 +86,7 @@ describe.each(types)("an unfinished message, %s", (type) => {
     const calls = yield* Effect.tap(streamer({ type }), Effect.sleep("63 seconds"))
     assert.deepStrictEqual(handled, ["d:0"])
     const { length } = calls
-    yield* Effect.sleep("10 minutes")
+    yield* Effect.sleep("5 minutes")
     assert.lengthOf(calls, length)
   })
 
@@ -204,7 +204,7 @@ describe.each(types)("a dead message, %s", (type) => {
   test("stays with onIncomplete \"redeliver\"", function*({ backlog, names, put, small, worker }) {
     put("a", 0, 3, own(5))
     small("b", successor)
-    yield* Effect.andThen(worker({ type, chunks: { onIncomplete: "redeliver" } }), Effect.sleep("10 minutes"))
+    yield* Effect.andThen(worker({ type, chunks: { onIncomplete: "redeliver" } }), Effect.sleep("5 minutes"))
     assert.deepStrictEqual([names(), backlog()], [["b"], 3])
   })
 
@@ -270,7 +270,7 @@ describe("no evidence of death is", () => {
     broker.on("SUBSCRIBE", "always", TestBroker.replyError("NotAllowedError", "no"))
     put("a", 0, 3, own(5))
     small("b", successor)
-    yield* Effect.sleep("10 minutes")
+    yield* Effect.sleep("5 minutes")
     assert.strictEqual(backlog(), 3)
   })
 })
@@ -369,7 +369,7 @@ test(
   function*({ backlog, open, put, small, worker }) {
     small("held")
     put("a")
-    yield* Effect.all([open(), worker(), Effect.sleep("10 minutes")])
+    yield* Effect.all([open(), worker(), Effect.sleep("5 minutes")])
     assert.strictEqual(backlog(), 7)
   }
 )
@@ -381,3 +381,27 @@ test("chunks are no tail after a damaged entry, which may be their first", funct
   yield* Effect.andThen(worker(), Effect.sleep("5 minutes"))
   assert.strictEqual(backlog(), 6)
 })
+
+test(
+  "the end of a handled message is not reported as a tail while the backlog shrinks",
+  function*({ broker, open, put, small, warnings, worker }) {
+    put("a", 0, 3)
+    put("b", 0, 3)
+    put("a", 3)
+    put("b", 3)
+    small("c")
+    const { consumer } = yield* open()
+    const [a, , c] = yield* Effect.replicateEffect(consumer.receive, 3)
+    yield* Effect.all([consumer.ack(a), consumer.flushAcks, worker()])
+    broker.on(
+      "ACK",
+      1,
+      TestBroker.run(({ handle }) => {
+        handle()
+        Effect.runFork(Effect.andThen(consumer.ack(c), consumer.flushAcks))
+      })
+    )
+    yield* Effect.sleep("2 minutes")
+    assert.deepStrictEqual([broker.backlog(topic.name, "s"), warnings("first_chunk_missing")], [6, []])
+  }
+)

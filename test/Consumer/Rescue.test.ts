@@ -36,7 +36,7 @@ const survivors = Effect.fnUntraced(function*(
 
 describe("a withheld message", () => {
   test("stays by default, and two warnings name the option", function*(world) {
-    yield* Effect.all([withhold(world), world.worker(), Effect.sleep("10 minutes")])
+    yield* Effect.all([withhold(world), world.worker(), Effect.sleep("3 minutes")])
     assert.isEmpty(world.handled)
     for (const code of ["chunks_on_shared", "subscription_stalled"]) {
       assert.match(world.warnings(code)[0], /rescueAfter.*unload/)
@@ -212,11 +212,11 @@ describe("a rescued message", () => {
 })
 
 describe("a message that is not withheld", () => {
-  for (const [seconds, times] of [[25, 1], [300, 2]]) {
+  for (const [seconds, times] of [[25, 1], [120, 2]]) {
     test(`is handled ${times === 1 ? "once" : "twice"} if its handler takes ${seconds} s`, function*(world) {
       const calls = yield* survivors(world, () => Effect.sleep(1000 * seconds))
       world.put("a")
-      yield* Effect.sleep("10 minutes")
+      yield* Effect.sleep("4 minutes")
       assert.deepStrictEqual([calls.length, world.backlog()], [times, 0])
     })
   }

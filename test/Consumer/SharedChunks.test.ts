@@ -121,18 +121,27 @@ describe("a shutdown", () => {
 })
 
 describe("permits", () => {
-  test("grants follow the rate, so that a close has the time to use them up", function*({ put, small, worker }) {
-    const { consumer } = yield* worker()
-    const mostPermits = (send: (name: string) => void, count: number, pause: number) =>
-      Effect.forEach(
-        numbered(count),
-        (name) => Effect.andThen(Effect.sync(() => send(name)), Effect.delay(consumer.permits, pause))
-      ).pipe(
-        Effect.map((all) => Math.max(...all.map(([{ available }]) => available)))
-      )
-    assert.isAtMost(yield* mostPermits((name) => put(name, 0, 6, { size: 100_000 }), 10, 500), 32)
-    assert.isAbove(yield* mostPermits((name) => small(name.padEnd(100_000)), 200, 1), 64)
-  })
+  for (const traffic of ["chunked", "other"]) {
+    test(
+      `grants are small while chunks come slowly, and grow with fast ${traffic} messages`,
+      function*({ put, small, worker }) {
+        const { consumer } = yield* worker()
+        const mostPermits = (count: number, pause: number, send: (index: number) => void) =>
+          Effect.forEach(
+            numbered(count),
+            (_, i) => Effect.andThen(Effect.sync(() => send(i)), Effect.delay(consumer.permits, pause))
+          ).pipe(
+            Effect.map((all) => Math.max(...all.map(([{ available }]) => available)))
+          )
+        const size = 100_000
+        assert.isAtMost(yield* mostPermits(36, 50, (i) => put(`m${Math.floor(i / 6)}`, i % 6, i % 6 + 1, { size })), 32)
+        const fast = traffic === "chunked"
+          ? mostPermits(1, 1, () => put("a", 0, 6, { size }))
+          : mostPermits(200, 1, () => small("".padEnd(size)))
+        assert.isAbove(yield* fast, 64)
+      }
+    )
+  }
 
   test("without a queue, an open message lets no others in", function*({ broker, granted, open, put }) {
     put("a", 0, 1)

@@ -16,6 +16,7 @@ import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { ChunkReceiver } from "./chunkReceiver.ts"
+import { GrantSize } from "./grantSize.ts"
 import { type Tie, Ties } from "./ties.ts"
 
 interface Deps {
@@ -52,12 +53,6 @@ const leaving = {
   abandoned: 8000
 }
 
-/**
- * Permits can't be taken back, and a consumer can leave safely only when they are used up. So it has permits out for the bytes that
- * have arrived in about the last `millis`. With fewer than `leastBytes`, or than two messages, they would run out too often.
- */
-const granted = { millis: 1000, leastBytes: 3 * 1024 * 1024, mostBytes: 24 * 1024 * 1024 }
-
 /** An orphan uses its former consumer's permits again whenever the subscription has been without consumers. */
 const rewindsToOutlast = 100
 
@@ -65,13 +60,12 @@ export class SharedChunks extends SessionComponent<Deps> {
   /** Whether the consumer is closing, and drops all entries unread. */
   isLeaving = false
   private readonly ties = new Ties()
+  private readonly grantSize = new GrantSize()
   private readonly changed = Latch.makeUnsafe()
   /** The number of chunks that expired messages had when the consumer began to leave. */
   private expiredEntries = 0
   private hasFaults = false
   private hasSeenChunk = false
-  /** The bytes of the arrived entries, which fade with their age. */
-  private recentBytes = 0
 
   /** The connection, if its broker has the faults that this class works around. */
   private get faulty(): Connection | undefined {
@@ -96,7 +90,7 @@ export class SharedChunks extends SessionComponent<Deps> {
       ties.onChunk(entry, metadata, bytes, redeliveryCount, buffer.time.now())
     } else if (!this.hasSeenChunk) return true
     const now = buffer.time.now()
-    this.recentBytes = bytes + this.recentBytes * Math.exp((ties.lastEntryAt - now) / granted.millis)
+    this.grantSize.onEntry(metadata, bytes, now)
     ties.lastEntryAt = now
     if (ties.isEmpty && !endsGrant && !ChunkAssembly.isChunk(metadata)) return !this.isLeaving
     if (endsGrant) ties.onGrantUsedUp(now)
@@ -136,9 +130,7 @@ export class SharedChunks extends SessionComponent<Deps> {
       chunks: chunks || (this.awaitedRestarts[0]?.lacking ?? 0),
       // A streamed message must not outrun its reader, and without a queue nothing may be fetched ahead.
       mayExceedQueue: isFaulty && !settings.streaming && settings.receiverQueueSize > 0,
-      maxGrantedBytes: isFaulty
-        ? Math.min(granted.mostBytes, Math.max(granted.leastBytes, 2 * ties.bytesEach, this.recentBytes))
-        : Infinity,
+      maxGrantedBytes: isFaulty ? this.grantSize.bytes : Infinity,
       chunksEach: isFaulty ? ties.chunksEach : 1
     }
     this.deps.buffer.permits.tie({ _tag: "Tied", needs, isNewMessage })

@@ -43,9 +43,8 @@ export class Ties {
   lastChunkAt = -Infinity
   /** When the latest entry arrived. A stranded message stops other entries too. */
   lastEntryAt = -Infinity
-  /** The number of chunks of the latest message, and its size. */
+  /** The number of chunks of the latest message. */
   chunksEach = 1
-  bytesEach = 0
   private readonly open = new BoundedMap<string, Tie>(maxTies)
   /** The furthest chunk of each restarted message, until its first chunk comes back. */
   private readonly restarted = new BoundedMap<string, number>(maxTies)
@@ -69,7 +68,6 @@ export class Ties {
     const lacking = numChunksFromMsg - 1 - chunkId
     this.lastChunkAt = at
     this.chunksEach = numChunksFromMsg
-    this.bytesEach = totalBytes
     // A first chunk ends the doubt about its own message. The broker redelivers in order, so earlier ones have gone to other consumers.
     for (const tie of chunkId === 0 ? this.doubted.values() : []) {
       if (compareEntries(tie.entries[0], entry) <= 0) this.doubted.delete(tie.uuid)

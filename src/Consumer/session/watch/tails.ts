@@ -42,9 +42,10 @@ export class Tails extends SessionComponent<Deps> {
         this.acknowledge(uuid, entries)
         if (!isInBacklog) {
           const hasGrown = isBefore(last, (yield* subscription.last(connection)).last)
-          const hasShrunk = (yield* subscription.view(connection)).backlog < backlog
-          // New entries hide the effect. If the subscription stands in one tail, another is likely.
-          if (!hasShrunk && !(hasGrown && reading.oldest === undefined)) continue
+          const drop = backlog - (yield* subscription.view(connection)).backlog
+          // New entries and other acknowledgements hide the effect. If the subscription stands in one tail, another is likely.
+          const isLikely = (hasGrown || drop > 0) && reading.oldest === undefined
+          if (drop !== entries.length && !isLikely) continue
         }
         hasRemoved = true
         this.report(uuid, entries[0])
