@@ -37,8 +37,9 @@ const bundles = {
     "Topic.ts",
     "Codec.ts",
     "Producer.ts",
-    // The consumer and the claim check both import it, and neither is to load the other.
+    // The consumer and the claim check both import these, and neither is to load the other.
     "internal/fetchedBytes.ts",
+    "ClaimCheck/errors.ts",
     // So do the consumer and the admin client.
     "Client/adminServices.ts"
   ],
