@@ -193,12 +193,14 @@ export const make = <A>(
 ): Effect.Effect<Reader<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   Effect.map(makeWithInternals(options), ({ reader }) => reader)
 
-/** @internal A reader, with the internals that a table view needs. */
+/** @internal A reader, with the internals that a table view and the command line need. */
 export interface Internals<out A> {
   readonly reader: Reader<A>
   readonly sessions: ReadonlyArray<ConsumerSession>
   /** Callbacks that run whenever a session has subscribed, and is at its position. */
   readonly afterSubscribe: Set<() => void>
+  /** As `deliveries`, but a message that lacks room or its last chunks is parked, as for `messages`. */
+  readonly patientDeliveries: (toEnd: boolean) => Stream.Stream<Delivery<A>, PulsarError.PulsarError>
   /** Calls `use` synchronously as each message is taken, so an interruption loses no message. */
   readonly forEach: (use: (message: Message<A>) => void, toEnd: boolean) => Effect.Effect<void, PulsarError.PulsarError>
 }
@@ -523,7 +525,7 @@ const open = Effect.fnUntraced(function*<A>(
     lastMessageIds: consumer.lastMessageIds,
     queuedBytes: consumer.queuedBytes
   }, () => ({ _id: "Reader", topic, subscription, connection }))
-  return { reader, sessions, afterSubscribe, forEach }
+  return { reader, sessions, afterSubscribe, forEach, patientDeliveries: (toEnd) => stream(all, toEnd) }
 })
 
 /**

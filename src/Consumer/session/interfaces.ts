@@ -1,6 +1,7 @@
 /** What code outside a session may do with it, by the caller's job. A received message has its own view, `Session`. */
 import type * as Duration from "effect/Duration"
 import type * as Effect from "effect/Effect"
+import type { Held } from "../../Chunking/progress.ts"
 import type { ClusterSwitch } from "../../Client/clusters/activeCluster.ts"
 import type { Connection } from "../../Client/connection/connection.ts"
 import type { Answer } from "../../Client/inquiry/answer.ts"
@@ -10,6 +11,7 @@ import type { ConsumerView } from "../../Client/observing/inspectorViews.ts"
 import type { SessionState } from "../../Client/sessions/sessionState.ts"
 import type { Delivery, Envelope } from "../../Message.ts"
 import type { EntryId, MessageId } from "../../MessageId.ts"
+import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { OpenTransaction } from "../../Transaction/openTransaction.ts"
 import type { PermitAccount } from "../consumer.ts"
@@ -46,6 +48,7 @@ export interface Lifetime {
 export interface Observing {
   readonly permits: PermitAccount
   readonly assemblies: ConsumerView["assemblies"]
+  readonly chunks: { readonly held: ReadonlyArray<Held<MessageMetadata>> }
   /** Whether all whole messages that have arrived are in the receiver queue, or have left it. */
   readonly isDrained: boolean
   /** Whether a message waits for chunks, and has not expired. */

@@ -12,11 +12,12 @@ import * as ClaimCheck from "../../ClaimCheck.ts"
 import * as ClaimCheckStore from "../../ClaimCheckStore.ts"
 import type { Envelope } from "../../Message.ts"
 import { compareEntries } from "../../MessageId.ts"
+import * as Reader from "../../Reader.ts"
 import { isScalable } from "../../TopicName.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import { isMeant, parseId } from "../input/values.ts"
-import { compactedOnly, openReader, topicOf } from "../messages/reading.ts"
+import { compactedOnly, readerOptions, topicOf } from "../messages/reading.ts"
 import * as Errors from "../output/errors.ts"
 import * as Output from "../output/output.ts"
 import { orphans } from "./claimOrphans.ts"
@@ -107,7 +108,7 @@ const runShow = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<
   const source = wanted === undefined ? input : { ...input, topic: topicOf(input.topic, wanted) }
   // A reader of a scalable topic can't start at an id, and its ids don't rise.
   const start = isScalable(input.topic) ? undefined : wanted
-  const reader = yield* unlessMissing(source.topic, openReader(source, start ?? "earliest", true))
+  const reader = yield* unlessMissing(source.topic, Reader.make(readerOptions(source, start ?? "earliest", true)))
   const isNotPast = ({ messageId }: Envelope) =>
     start === undefined || compareEntries(messageId.firstChunk ?? messageId, start) <= 0
   const messages = Stream.filter(

@@ -17,6 +17,7 @@ import { isMeant, parsePosition } from "../input/values.ts"
 import * as Errors from "../output/errors.ts"
 import { counted } from "../output/table.ts"
 import {
+  type Backlog,
   findBacklog,
   hasOpenTransaction,
   isWaiting,
@@ -25,7 +26,16 @@ import {
   transactionWarning
 } from "../subscriptions/backlog.ts"
 import { makePrinter } from "./printer.ts"
-import { compactedOnly, isEmpty, lastMessages, lastOfSegments, matcher, openReader, topicOf } from "./reading.ts"
+import {
+  compactedOnly,
+  isEmpty,
+  lastMessages,
+  lastOfSegments,
+  matcher,
+  type OpenReader,
+  openReader,
+  topicOf
+} from "./reading.ts"
 
 const flags = {
   topic: Flags.topic,
@@ -101,6 +111,19 @@ const warnIfMissed = <A extends Envelope, E>(deliveries: Stream.Stream<A, E>, fr
   return deliveries.pipe(Stream.tap(({ messageId }) => onFirst(messageId)), Stream.onEnd(onFirst(undefined)))
 }
 
+/** Reads on with `--follow`. Otherwise it ends by naming the messages that lack chunks. They are no failure: an upload may still run. */
+const readOn = (input: Input, reader: OpenReader, backlog?: Backlog) => {
+  if (input.follow) return reader.deliveries
+  const warn = Effect.gen(function*() {
+    for (const one of reader.incomplete().filter(matcher(input))) {
+      if (backlog !== undefined && !isWaiting(backlog, one)) continue
+      const why = one.hasFirstChunk ? "it is unfinished" : "it lacks its first chunk"
+      yield* Effect.logWarning(`message ${one.messageId} is left out: ${why}, with ${one.amount}`)
+    }
+  })
+  return Stream.onEnd(reader.deliveriesToEnd, warn)
+}
+
 const deliveriesOf = Effect.fnUntraced(function*(input: Input) {
   if (Option.exists(input.from, isMessageId)) yield* requireClassic(input.topic, "--from with an id", "give a time")
   if (input.follow && Option.isSome(input.until)) yield* requireClassic(input.topic, "--until with --follow")
@@ -109,14 +132,14 @@ const deliveriesOf = Effect.fnUntraced(function*(input: Input) {
     const backlog = yield* Client.runAdmin("read", input, findBacklog(input.topic, input.subscription.value))
     if (!input.follow && hasOpenTransaction(backlog.stats)) yield* transactionWarning
     const reader = yield* openBehindMarks(input, backlog)
-    return Stream.filter(input.follow ? reader.deliveries : reader.deliveriesToEnd, (one) => isWaiting(backlog, one))
+    return Stream.filter(readOn(input, reader, backlog), (one) => isWaiting(backlog, one))
   }
   if (Option.isNone(input.last)) {
     const from = Option.getOrElse(input.from, () => "earliest" as const)
     const topic = isMessageId(from) ? topicOf(input.topic, from) : input.topic
     const reader = yield* openReader({ ...input, topic }, from, isMessageId(from))
     if (from === "earliest") yield* warnOfCompacted(input)
-    const deliveries = input.follow ? reader.deliveries : reader.deliveriesToEnd
+    const deliveries = readOn(input, reader)
     return isMessageId(from) ? warnIfMissed(deliveries, from) : deliveries
   }
   if (isScalable(input.topic)) {

@@ -5,6 +5,7 @@ import * as Stream from "effect/Stream"
 import * as Codec from "../../Codec.ts"
 import type { TopicMessageId } from "../../Consumer.ts"
 import type * as Encryption from "../../Encryption.ts"
+import { fromPairs } from "../../internal/properties.ts"
 import type { Delivery, Envelope } from "../../Message.ts"
 import * as MessageId from "../../MessageId.ts"
 import * as PulsarClient from "../../PulsarClient.ts"
@@ -36,6 +37,7 @@ export interface Look {
   readonly topic: string
   readonly timeout: number
   readonly subscriptionPrefix?: string
+  readonly follow?: boolean
   readonly compacted?: boolean
   readonly receiverQueueSize?: number
 }
@@ -54,8 +56,42 @@ export const readerOptions = (look: Look, start: Start, inclusive = false) => ({
   inclusive
 })
 
-export const openReader = (look: Look, start: Start, inclusive = false) =>
-  Reader.make(readerOptions(look, start, inclusive))
+/** The bytes of unfinished messages that are held. It is high, because a broker may refuse the second reading of the others. */
+const maxPendingChunkBytes = 512 * 1024 * 1024
+
+/**
+ * Opens a reader that gets every whole message, however slow its producer is, and that doesn't wait at the end for an unfinished one.
+ * `incomplete` gives the messages that lack chunks so far. They expire only with `follow`, where the reader's warning shows them.
+ */
+export const openReader = Effect.fnUntraced(function*(look: Look, start: Start, inclusive = false) {
+  const options = readerOptions(look.follow === true ? look : { ...look, timeout: 0 }, start, inclusive)
+  const { patientDeliveries, reader, sessions } = yield* Reader.makeWithInternals({
+    ...options,
+    chunks: { ...options.chunks, maxPendingChunkBytes }
+  })
+  const incomplete = () =>
+    sessions.flatMap(({ chunks: { held }, settings: { partition, segment, topic } }) =>
+      held.filter(({ state }) => state !== "copies" && state !== "late").map(({ chunks, entries }) => {
+        const [[{ chunkId, metadata, numChunks }], [{ entryId, ledgerId }]] = [chunks, entries]
+        return {
+          topic,
+          messageId: new MessageId.MessageId(ledgerId, entryId, partition, -1, 0, undefined, undefined, segment),
+          key: Object.hasOwn(metadata, "partitionKey") ? metadata.partitionKey : undefined,
+          properties: fromPairs(metadata.properties),
+          hasFirstChunk: chunkId === 0,
+          amount: `${chunks.length} of ${numChunks} chunks`
+        }
+      })
+    )
+  return {
+    ...reader,
+    deliveries: patientDeliveries(false),
+    deliveriesToEnd: patientDeliveries(true),
+    incomplete
+  }
+})
+
+export type OpenReader = Effect.Success<ReturnType<typeof openReader>>
 
 const readAll = (look: Look) =>
   Stream.unwrap(Effect.map(openReader(look, "earliest"), (reader) => reader.deliveriesToEnd))
@@ -86,7 +122,7 @@ export const isEmpty = ({ entryId }: MessageId.EntryId): boolean => BigInt.asInt
 export const matcher = (
   filter: { readonly key: Option.Option<string>; readonly property: ReadonlyArray<readonly [string, string]> }
 ) =>
-(message: Envelope): boolean =>
+(message: Pick<Envelope, "key" | "properties">): boolean =>
   (Option.isNone(filter.key) || filter.key.value === message.key) &&
   filter.property.every(([name, value]) => message.properties[name] === value)
 

@@ -29,7 +29,12 @@ const inspectTopic = Effect.fnUntraced(function*(input: Command.Command.Config.I
   const { from, topic } = input
   if (isMessageId(from)) yield* requireClassic(topic, "--from with an id", "give a time")
   const { serveOnLoopback } = yield* Effect.promise(() => import("./loopback.ts"))
-  const look = { ...input, topic: isMessageId(from) ? topicOf(topic, from) : topic, timeout: chunkPatienceSeconds }
+  const look = {
+    ...input,
+    topic: isMessageId(from) ? topicOf(topic, from) : topic,
+    timeout: chunkPatienceSeconds,
+    follow: true
+  }
   const reader = yield* openReader(look, from, isMessageId(from))
   // Ignore the reader's failure here, because the page shows it.
   yield* Effect.forkScoped(Effect.ignore(Stream.runDrain(reader.deliveries)))

@@ -2,7 +2,37 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { stage } from "../chunks.ts"
-import { filesIn, folder, sha256 } from "../runCli.ts"
+import { begin, filesIn, folder, sha256, until } from "../runCli.ts"
+
+describe("read", () => {
+  for (
+    const [entries, flags, printed, warning] of [
+      ["x a0 a1", [], "x", /^.*message 1:1:-1 is left out: it is unfinished, with 2 of 3 chunks\n$/],
+      ["a0 x", ["-s", "s"], "x", /message 1:0:-1 is left out: it is unfinished/],
+      ["a0", [], "", /message 1:0:-1 is left out: it is unfinished/],
+      ["a1 a2", ["-s", "s"], "", /message 1:0:-1 is left out: it lacks its first chunk/],
+      ["a0 x", ["--key", "other"], "", /^$/],
+      ["a0 w w w w a1 x y a2", ["--last", "2"], "y a0a1a2", /^$/],
+      ["a0 w x a1 y a2 z", ["--last", "2"], "a0a1a2 z", /^$/]
+    ] as const
+  ) {
+    it.live(`${flags.join(" ")} of ${entries} waits for no chunk`, () =>
+      Effect.gen(function*() {
+        const { code, stderr, stdout } = yield* (yield* stage(entries)).cli("read", "t", "--timeout", "600", ...flags)
+        assert.deepStrictEqual([code, `${stdout}`.trim().replaceAll("\n", " ")], [0, printed])
+        assert.match(stderr, warning)
+      }))
+  }
+
+  it.live("--follow prints a message that was unfinished at the call", () =>
+    Effect.gen(function*() {
+      const { env, put } = yield* stage("a0 x")
+      const { ended, written } = yield* begin(["read", "t", "--follow", "-n2"], { env })
+      yield* until(() => written() !== "")
+      put("a1 a2")
+      assert.strictEqual(`${(yield* ended).stdout}`, "x\na0a1a2\n")
+    }))
+})
 
 describe("24 overlapping messages", () => {
   const names = "abcdefghijklmnopqrstuvwx".split("")
