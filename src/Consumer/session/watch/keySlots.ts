@@ -1,5 +1,6 @@
 /** On Key_Shared: the furthest entry that has arrived for the hash slot of each chunk. Mutable, without an Effect runtime. */
 import { isChunk } from "../../../Chunking/reducer.ts"
+import type { Part } from "../../../Client/parts.ts"
 import { type EntryId, further } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { slotOf } from "../../keyShared.ts"
@@ -8,9 +9,9 @@ export class KeySlots {
   readonly slotOf: (metadata: MessageMetadata) => number
   private readonly arrived = new Map<number, EntryId>()
 
-  constructor(isSegment: boolean) {
-    // A segment deals its keys in a few buckets, so any entry may share one.
-    this.slotOf = isSegment ? () => 0 : slotOf
+  constructor({ groupsKeys }: Part) {
+    // Grouped keys move between consumers in a few buckets, so any entry may share the bucket of a chunk.
+    this.slotOf = groupsKeys === true ? () => 0 : slotOf
   }
 
   onEntry(entry: EntryId, metadata: MessageMetadata): void {

@@ -52,7 +52,7 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
   /** The cases of the last look, and those of them that only a new hint brings further. */
   private cases: ReadonlyArray<HeldCase> = []
   private cold: ReadonlyArray<Trace> = []
-  private readonly slots = this.type === "keyShared" ? new KeySlots(this.settings.endsWithSeal === true) : undefined
+  private readonly slots = this.type === "keyShared" ? new KeySlots(this.settings) : undefined
   private isWatching = false
   /** When the latest entry arrived that was neither redelivered nor delayed. */
   private freshAt = 0
