@@ -27,7 +27,8 @@ export const common = {
   setupFiles: ["test/support/assertions.ts", "test/support/properties.ts"],
   testTimeout: 60_000,
   hookTimeout: 60_000,
-  maxConcurrency: 4,
+  // `test:large` has many tests that only wait.
+  maxConcurrency: Number(process.env["TESTS_AT_ONCE"] ?? 4),
   // One more than the cores of CI: some files mostly wait.
   maxWorkers: 3
 }

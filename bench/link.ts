@@ -1,16 +1,39 @@
 /**
- * A TCP proxy on 127.0.0.1 in front of one broker. It delays frames, and counts the client's requests. It puts its own port into
- * the answers to lookups, so the broker needs no setting.
+ * A TCP proxy on 127.0.0.1 in front of one broker. It delays frames, limits their rate, and counts the clients' requests. It puts its
+ * own port into the answers to lookups, so the broker needs no setting.
  */
 import { once } from "node:events"
 import { type AddressInfo, connect, createServer, type Socket } from "node:net"
+import { setTimeout as sleep } from "node:timers/promises"
 import { CommandType } from "../src/Protocol/frame.ts"
 
 const unanswered: ReadonlySet<number> = new Set([CommandType.FLOW, CommandType.PING, CommandType.PONG, CommandType.ACK])
 /** A command begins with its type, after two sizes and a field's tag. */
 const typeAt = 9
 
-export const startLink = async (brokerPort: number, roundTripMillis: number) => {
+/** Connections take turns with slices of this duration. */
+const sliceMillis = 5
+/** A timer that is late by up to this time costs no bandwidth. */
+const burstMillis = 50
+
+/** One direction of a narrow link. It passes bytes to `write` at the rate that all its callers share. */
+const narrow = (megabits: number) => {
+  const bytesPerMilli = megabits * 125
+  let freeAt = 0
+  return async (bytes: Buffer, write: (slice: Buffer) => boolean) => {
+    for (let at = 0; at < bytes.length;) {
+      const slice = bytes.subarray(at, at += Math.ceil(sliceMillis * bytesPerMilli))
+      const now = performance.now()
+      freeAt = Math.max(freeAt, now - burstMillis) + slice.length / bytesPerMilli
+      if (freeAt > now) await sleep(freeAt - now)
+      if (!write(slice)) return
+    }
+  }
+}
+
+/** `megabits` is the rate per second in each direction, for all connections together. */
+export const startLink = async (brokerPort: number, roundTripMillis: number, megabits?: number) => {
+  const [up, down] = megabits === undefined ? [] : [narrow(megabits), narrow(megabits)]
   const sockets = new Set<Socket>()
   let requests = 0
 
@@ -22,6 +45,13 @@ export const startLink = async (brokerPort: number, roundTripMillis: number) => 
 
   const pipe = (from: Socket, to: Socket, isFromClient: boolean) => {
     let rest: Buffer = Buffer.alloc(0)
+    let passing = Promise.resolve()
+    const pass = isFromClient ? up : down
+    const write = (bytes: Buffer) => {
+      // Timers of one duration fire in their order.
+      setTimeout(() => to.write(bytes), roundTripMillis / 2)
+      return !to.destroyed
+    }
     from.on("data", (data: Buffer) => {
       const all = Buffer.concat([rest, data])
       let at = 0
@@ -29,13 +59,14 @@ export const startLink = async (brokerPort: number, roundTripMillis: number) => 
         note(all.subarray(at, at += 4 + all.readUInt32BE(at)), isFromClient)
       }
       rest = all.subarray(at)
-      // Timers of one duration fire in their order.
-      setTimeout(() => to.write(all.subarray(0, at)), roundTripMillis / 2)
+      if (pass === undefined) return void write(all.subarray(0, at))
+      from.pause()
+      passing = pass(all.subarray(0, at), write).then(() => void from.resume())
     })
     sockets.add(from)
     from.setNoDelay(true).on("error", () => {}).on("close", () => {
       sockets.delete(from)
-      setTimeout(() => to.destroy(), roundTripMillis)
+      void passing.then(() => setTimeout(() => to.destroy(), roundTripMillis))
     })
   }
 

@@ -36,7 +36,14 @@ for (const version of values.version.map(parseVersion)) {
   ], {
     stdio: "inherit",
     // With CI set, a broker that doesn't start fails the run.
-    env: { ...process.env, CI: "true", FULL_SIZE: "1", PULSAR_URL: "", PULSAR_TEST_VERSION: version }
+    env: {
+      ...process.env,
+      CI: "true",
+      FULL_SIZE: "1",
+      TESTS_AT_ONCE: "100",
+      PULSAR_URL: "",
+      PULSAR_TEST_VERSION: version
+    }
   })
   const [code] = await once(vitest, "exit")
   results.push(`Pulsar ${version}: ${code === 0 ? "passed" : "FAILED"}`)
