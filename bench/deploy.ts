@@ -1,101 +1,68 @@
 /**
- * Counts the stalls of a Shared subscription with chunked messages, in rolling restarts, starts and kills:
+ * Counts the stalls of a Shared subscription with chunked messages, in rolling restarts and kills:
  *
- *     npm run bench:deploy -- [--only PATTERN] [--runs N] [--patience SECONDS]
+ *     npm run bench:deploy -- [--only PATTERN] [--runs N] [--all] [--version VERSION] [--beside CHECKOUT]...
  *
- * `--only` chooses rows by "CLIENT, BROKER: WORKLOAD". A stall is 3 seconds without a delivery while messages wait. No handler takes
- * that long. bench/README.md describes the workloads.
+ * bench/README.md describes the arguments, the workloads and the columns.
  */
-import { join } from "node:path"
 import { parseArgs } from "node:util"
-import { startBroker } from "../test/pulsar/broker.ts"
-import { run } from "../test/pulsar/cache.ts"
-import { unpack } from "../test/released/history.ts"
-import { buildClients, buildFolder } from "./clients.ts"
-import { type Outcome, quickMillis, runOnce, Worker, type Workload } from "./deployRun.ts"
+import { pulsarVersion, startBroker } from "../test/pulsar/broker.ts"
+import { parseVersion } from "../test/pulsar/versions.ts"
+import { buildClients } from "./clients.ts"
+import { freesDisk, type Outcome, restart, runAll, stallMillis, type Workload } from "./deployRun.ts"
 
 const { values } = parseArgs({
-  options: { only: { type: "string", default: "" }, runs: { type: "string" }, patience: { type: "string" } }
+  options: {
+    only: { type: "string", default: "" },
+    runs: { type: "string", default: "10" },
+    all: { type: "boolean", default: false },
+    version: { type: "string", default: pulsarVersion },
+    beside: { type: "string", multiple: true, default: [] }
+  }
 })
 
-const small = { name: "1.5 MB", size: 1.5e6, chunkSize: 100_000, slowMillis: 250 }
-const large = { name: "12 MB", size: 12e6, chunkSize: undefined, slowMillis: 1500 }
-const quick = { handlerMillis: quickMillis, producers: 1 }
-const workloads: ReadonlyArray<Workload & { readonly name: string; readonly runs: number }> = [
-  ...[small, large].flatMap((kind) =>
-    ["quick", "slow"].flatMap((pace) =>
-      [1, 3].map((producers) => ({
-        ...kind,
-        name: `restart, ${kind.name}, ${pace} handlers, ${producers === 1 ? "1 producer" : "3 producers"}`,
-        event: "restart" as const,
-        handlerMillis: pace === "quick" ? quickMillis : kind.slowMillis,
-        producers,
-        runs: 30
-      }))
-    )
-  ),
-  {
-    ...small,
-    ...quick,
-    name: "restart, mixed sizes, quick handlers, 3 producers",
-    event: "restart",
-    isMixed: true,
-    producers: 3,
-    runs: 30
-  },
-  { ...quick, name: "start on a backlog of small chunks", event: "start", size: 30_000, chunkSize: 2000, runs: 50 },
-  { ...small, ...quick, name: "kill in a message", event: "kill", runs: 10 }
-]
+const large = { ...restart, size: 12e6, chunkSize: undefined }
+const workloads: Readonly<Record<string, Workload>> = {
+  "restart, loopback": restart,
+  "restart, 50 Mbit/s": { ...restart, megabits: 50 },
+  "kill, loopback": { ...restart, event: "kill" },
+  ...values.all && {
+    "restart, 3 producers, mixed sizes, loopback": { ...restart, producers: 3, isMixed: true },
+    "restart, 3 producers, slow handlers, loopback": { ...restart, producers: 3, handlerMillis: 250 },
+    "restart, 3 producers, 12 MB, loopback": { ...large, producers: 3 },
+    "restart, 3 producers, 50 Mbit/s": { ...restart, producers: 3, megabits: 50 },
+    "restart, 12 MB, 50 Mbit/s": { ...large, megabits: 50 },
+    "start, loopback": { ...restart, event: "start", size: 30_000, chunkSize: 2000 }
+  }
+}
 
-const release = join(buildFolder, "c7c8f2d")
-const root = join(import.meta.dirname, "..")
-unpack(root, "c7c8f2d", release)
-await run("ln", ["-s", join(root, "node_modules"), release])
-await run("npm", ["run", "-s", "build"], { cwd: release })
-const clients = await buildClients([release])
-const [own, released] = clients.own("worker")
-const columns = [
-  ...[own, released, ...clients.peers("worker")].map((client) => ({ client, version: "4.0.8" as const })),
-  ...(["4.2.4", "5.0.1"] as const).map((version) => ({ client: own, version }))
-]
+const built = await buildClients(values.beside)
+const [own, ...others] = built.own("worker")
+const rescuing = { label: "with the rescue", command: [...own.command, "--rescue-after", "30"] }
 
-/** A row writes up to 60 GB, which a bookie would keep for minutes. */
-const freesDisk = { gcWaitTime: "10000", flushInterval: "10000", journalMaxBackups: "0", journalMaxSizeMB: "256" }
+const longest = (all: ReadonlyArray<number>) => all.length === 0 ? "" : `${(Math.max(...all) / 1000).toFixed(1)} s`
+const stallsOf = (all: ReadonlyArray<Outcome>) => all.map((it) => it.silenceMillis).filter((it) => it >= stallMillis)
 
-const seconds = (all: ReadonlyArray<number>) => all.length === 0 ? "" : `${(Math.max(...all) / 1000).toFixed(1)} s`
+const columns: Readonly<Record<string, (all: ReadonlyArray<Outcome>) => number | string>> = {
+  "runs": (all) => all.length,
+  "stalled": (all) => stallsOf(all).length,
+  "for good": (all) => stallsOf(all).filter((millis) => millis === Infinity).length,
+  "longest other stall": (all) => longest(stallsOf(all).filter(Number.isFinite)),
+  "longest close": (all) => longest(all.flatMap((it) => it.longestCloseMillis || [])),
+  "repeated": (all) => all.reduce((sum, it) => sum + it.repeats, 0),
+  "lost": (all) => all.reduce((sum, it) => sum + it.lost, 0),
+  "dead letters": (all) => all.filter((it) => it.hasDeadLetters).length
+}
+const printRow = (...cells: ReadonlyArray<number | string>) => console.log(`| ${cells.join(" | ")} |`)
 
-console.log(
-  "| client, broker | workload | runs | stalled | for good | named | within | longest close | lost | dead letters |"
-)
-console.log("| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |")
-for (const { client, version } of columns) {
-  const label = `${client.label}, ${version}`
-  for (const workload of workloads.filter(({ name }) => new RegExp(values.only).test(`${label}: ${name}`))) {
-    const broker = await startBroker({ version, settings: freesDisk })
-    const command = [...client.command, broker.serviceUrl, ...client === own ? [broker.adminUrl] : []]
-    const workers = Array.from({ length: 3 }, () => new Worker(command))
-    const runs = Number(values.runs ?? (client === own && version === "4.0.8" ? workload.runs : 10))
-    const patienceMillis = 1000 * Number(values.patience ?? (client === own ? 100 : 15))
-    const all: Array<Outcome> = []
-    try {
-      while (all.length < runs) all.push(await runOnce(broker, workers, workload, patienceMillis))
-    } finally {
-      for (const worker of workers) worker.kill()
-      await broker.stop()
-    }
-    const named = all.flatMap((it) => it.namedAfterMillis ?? [])
-    const cells = [
-      label,
-      workload.name,
-      runs,
-      all.filter((it) => it.silenceMillis >= 3000).length,
-      all.filter((it) => !it.isComplete).length,
-      named.length,
-      seconds(named),
-      seconds(all.flatMap((it) => it.longestCloseMillis || [])),
-      all.reduce((sum, it) => sum + it.lost, 0),
-      all.filter((it) => it.hasDeadLetters).length
-    ]
-    console.log(`| ${cells.join(" | ")} |`)
+printRow("workload", "client", ...Object.keys(columns))
+printRow("---", "---", ...Object.keys(columns).map(() => "---:"))
+for (const [name, workload] of Object.entries(workloads)) {
+  for (const { command, label } of [...built.peers("worker"), own, rescuing, ...others]) {
+    if (!new RegExp(values.only).test(`${name}: ${label}`)) continue
+    const broker = await startBroker({ version: parseVersion(values.version), settings: freesDisk })
+    const all = await runAll(broker, (url) => [...command, url, "--dead-letters"], workload, Number(values.runs))
+      .finally(() => broker.stop())
+    printRow(name, label, ...Object.values(columns).map((cell) => cell(all)))
   }
 }

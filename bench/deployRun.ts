@@ -1,10 +1,12 @@
-/** One run of `deploy.ts`: three worker processes on a new topic, and what happens to its messages. */
+/** The runs of a deploy: three worker processes on a new topic, and what happens to its messages. */
 import { spawn } from "node:child_process"
 import { randomUUID } from "node:crypto"
 import { createInterface } from "node:readline"
 import { setTimeout as sleep } from "node:timers/promises"
-import { Client, Codec, Topic } from "../src/promises.ts"
+import { Auth, Client, Codec, Topic } from "../src/promises.ts"
 import { admin } from "../test/pulsar/admin.ts"
+import type { RunningBroker } from "../test/pulsar/broker.ts"
+import { startLink } from "./link.ts"
 import type { Command } from "./table.ts"
 
 export interface Workload {
@@ -15,25 +17,55 @@ export interface Workload {
   readonly chunkSize: number | undefined
   readonly handlerMillis: number
   readonly producers: number
+  /** The rate of a link that the workers and the producers share. */
+  readonly megabits?: number
 }
 
 export interface Outcome {
   /** The longest time without a delivery while messages waited. */
   readonly silenceMillis: number
-  readonly isComplete: boolean
-  /** How long after the event a worker named the stall. */
-  readonly namedAfterMillis: number | undefined
+  /** The longest time from a message's receipt to its handler. Both times are Infinity if the patience has run out. */
+  readonly waitMillis: number
   readonly longestCloseMillis: number
   /** The messages that didn't arrive even after unloads. */
   readonly lost: number
+  /** The calls of a handler beyond the first for each message. */
+  readonly repeats: number
   readonly hasDeadLetters: boolean
+  readonly backlog: number
+  readonly warnings: ReadonlyArray<string>
 }
 
-export const quickMillis = 5
+const quickMillis = 5
+/** No handler takes this long, so such a silence is a stall. */
+export const stallMillis = 3000
+/** After a silence of this length, a run has stalled for good. */
+export const patienceMillis = 90_000
+/** How many runs may wait for the end of their stalls at once. */
+const maxTeams = 5
+/** A stalled run with a larger backlog would disturb the next run. */
+const maxIdleBytes = 100e6
+
+export const restart: Workload = {
+  event: "restart",
+  size: 1.5e6,
+  chunkSize: 100_000,
+  handlerMillis: quickMillis,
+  producers: 1
+}
+
+/** The broker's settings. A row writes many gigabytes, which a bookie would keep for minutes. */
+export const freesDisk = {
+  gcWaitTime: "10000",
+  flushInterval: "10000",
+  journalMaxBackups: "0",
+  journalMaxSizeMB: "256"
+}
+
 /** Producers pause at this backlog. It is more than three default receiver queues hold. */
 const maxWaitingBytes = 250e6
 
-export class Worker {
+class Worker {
   onLine = (_word: string, _argument: string) => {}
   private readonly command: Command
   private child: ReturnType<Worker["start"]>
@@ -71,24 +103,33 @@ export class Worker {
   }
 }
 
-/** `patienceMillis` is the silence after which the run counts as stalled for good. */
-export const runOnce = async (
-  { adminUrl, serviceUrl }: { readonly adminUrl: string; readonly serviceUrl: string },
-  workers: ReadonlyArray<Worker>,
+interface Team {
+  readonly serviceUrl: string
+  readonly workers: ReadonlyArray<Worker>
+}
+
+const runOnce = async (
+  { adminUrl, tokens }: RunningBroker,
+  { serviceUrl, workers }: Team,
   { chunkSize, event, handlerMillis, isMixed, producers: length, size }: Workload,
-  patienceMillis: number
+  onStall: () => void
 ): Promise<Outcome> => {
-  const api = admin(adminUrl)
+  const api = admin(adminUrl, tokens?.admin)
   const topic = Topic.make(`persistent://public/default/deploy-${randomUUID()}`, { codec: Codec.bytes })
   await api.createSubscription(topic.name, "s", "earliest")
-  const [waiting, handled] = [new Set<number>(), new Set<number>()]
-  let [sent, silenceMillis, longestCloseMillis, quietSince] = [0, 0, 0, Date.now()]
+  /** The time of each receipt whose message no handler has got. */
+  const waiting = new Map<number, number>()
+  const handled = new Set<number>()
   const working = new Set<Worker>()
-  let namedAt: number | undefined
+  const warnings: Array<string> = []
+  let [sent, repeats, silenceMillis, waitMillis, longestCloseMillis] = [0, 0, 0, 0, 0]
+  let quietSince = Date.now()
   for (const worker of workers) {
     worker.onLine = (word, argument) => {
-      if (argument === "subscription_stalled") namedAt ??= Date.now()
+      if (word === "warning") warnings.push(argument)
       if (word !== "message") return
+      if (handled.has(Number(argument))) return void repeats++
+      waitMillis = Math.max(waitMillis, Date.now() - (waiting.get(Number(argument)) ?? Infinity))
       if (waiting.size > 0) silenceMillis = Math.max(silenceMillis, Date.now() - quietSince)
       quietSince = Date.now()
       waiting.delete(Number(argument))
@@ -101,7 +142,8 @@ export const runOnce = async (
     while (waiting.size > 0 && Date.now() - quietSince < patience) await sleep(20)
   }
 
-  const clients = Array.from({ length }, () => new Client({ serviceUrl, logLevel: "error" }))
+  const auth = tokens && Auth.token(tokens.client)
+  const clients = Array.from({ length }, () => new Client({ serviceUrl, auth, logLevel: "error" }))
   const producers = await Promise.all(
     clients.map((it) => it.createProducer({ topic, sending: "chunk", maxMessageSize: chunkSize }))
   )
@@ -110,7 +152,7 @@ export const runOnce = async (
     bytes.writeInt32BE(number)
     await write(bytes)
     if (waiting.size === 0) quietSince = Date.now()
-    if (!handled.has(number)) waiting.add(number)
+    if (!handled.has(number)) waiting.set(number, Date.now())
   }
   const isFull = () => waiting.size * size >= maxWaitingBytes
   const sendWhile = (isOn: () => boolean) =>
@@ -160,26 +202,65 @@ export const runOnce = async (
   quietSince = Date.now()
   if (event === "kill") { for (const worker of workers) await worker.tell(`open ${topic.name}`) }
   else await tellAll(`open ${topic.name}`)
-  const eventAt = Date.now()
   if (event !== "start") await (event === "kill" ? killOwner() : restartEach())
   await Promise.all(clients.map((client) => client.close()))
+  await drain(stallMillis)
+  if (waiting.size > 0 && waiting.size * size < maxIdleBytes) onStall()
   await drain(patienceMillis)
-  const isComplete = waiting.size === 0
-  const measured = { isComplete, longestCloseMillis, silenceMillis: isComplete ? silenceMillis : Infinity }
+  if (waiting.size > 0) silenceMillis = waitMillis = Infinity
+  const measured = { longestCloseMillis, repeats, silenceMillis, waitMillis, warnings: [...warnings] }
 
   for (let unloads = 0; waiting.size > 0 && unloads < 20; unloads++) {
     await api.unload(topic.name)
     quietSince = Date.now()
-    await drain(3000)
+    await drain(stallMillis)
   }
   for (const worker of workers) worker.onLine = () => {}
   await tellAll("close")
+  const backlog = await api.backlog(topic.name, "s")
   const dead = await api.stats(`${topic.name}-dead`).catch(() => undefined)
   await api.run(({ topics }) => topics.delete(topic.name, { force: true }))
   return {
     ...measured,
-    namedAfterMillis: namedAt && namedAt - eventAt,
+    backlog,
     lost: waiting.size,
     hasDeadLetters: (dead?.msgInCounter ?? 0) > 0
+  }
+}
+
+/** Runs a workload `count` times. While a run is stalled, the next one begins with other workers. */
+export const runAll = async (
+  broker: RunningBroker,
+  commandFor: (serviceUrl: string) => Command,
+  workload: Workload,
+  count: number
+) => {
+  const idle: Array<Team> = []
+  const runs: Array<Promise<Outcome>> = []
+  const running = new Set<Promise<Outcome>>()
+  const stops: Array<() => void> = []
+  const newTeam = async (): Promise<Team> => {
+    const link = workload.megabits === undefined ? undefined : await startLink(broker.port, 0, workload.megabits)
+    const serviceUrl = link?.url ?? broker.serviceUrl
+    const workers = Array.from({ length: 3 }, () => new Worker(commandFor(serviceUrl)))
+    stops.push(...workers.map((worker) => () => worker.kill()), () => link?.close())
+    return { serviceUrl, workers }
+  }
+  try {
+    while (runs.length < count) {
+      if (running.size === maxTeams) await Promise.race(running)
+      const team = idle.pop() ?? await newTeam()
+      const stalled = Promise.withResolvers<void>()
+      const run: Promise<Outcome> = runOnce(broker, team, workload, stalled.resolve).finally(() => {
+        running.delete(run)
+        idle.push(team)
+      })
+      runs.push(run)
+      running.add(run)
+      await Promise.race([run, stalled.promise])
+    }
+    return await Promise.all(runs)
+  } finally {
+    for (const stop of stops) stop()
   }
 }

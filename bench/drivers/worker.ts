@@ -1,20 +1,22 @@
 /**
  * A worker of `bench/deploy.ts`: one consumer of a Shared subscription at a time, each with a new client. Its arguments are the
- * service URL and, to turn `chunks.unloadOnStall` on, the admin URL.
+ * service URL and the flags `--dead-letters`, `--rescue-after SECONDS` and `--token TOKEN`.
  *
  * It reads the lines `open TOPIC`, `close` and `pace MILLIS`, and answers each with `ok`. It prints `message NUMBER` when a handler
  * begins, and `warning CODE`.
  */
-import { Effect, Exit, Layer, Logger, References, Scope } from "effect"
-import { Codec, Consumer, NodeTransport, PulsarAdmin, PulsarClient, Topic, Warnings } from "effect-pulsar"
-import { FetchHttpClient } from "effect/http"
+import { Effect, Exit, Layer, Logger, Redacted, References, Scope } from "effect"
+import { Auth, Codec, Consumer, NodeTransport, PulsarClient, Topic, Warnings } from "effect-pulsar"
 import { createInterface } from "node:readline"
+import { parseArgs } from "node:util"
 
-const [serviceUrl, adminUrl] = process.argv.slice(2)
-const services = Layer.mergeAll(
-  PulsarClient.layer({ serviceUrl }),
-  adminUrl === undefined ? Layer.empty : PulsarAdmin.layer({ adminUrl })
-).pipe(Layer.provide([NodeTransport.layer, FetchHttpClient.layer]))
+const { positionals: [serviceUrl], values: { "dead-letters": hasDeadLetters, "rescue-after": rescueSeconds, token } } =
+  parseArgs({
+    allowPositionals: true,
+    options: { "dead-letters": { type: "boolean" }, "rescue-after": { type: "string" }, token: { type: "string" } }
+  })
+const auth = token === undefined ? Auth.none : Auth.token(Redacted.make(token))
+const services = Layer.provide(PulsarClient.layer({ serviceUrl, auth }), NodeTransport.layer)
 const logger = Logger.make(({ fiber }) =>
   console.log("warning", fiber.getRef(References.CurrentLogAnnotations)[Warnings.annotation])
 )
@@ -27,8 +29,8 @@ const consume = Effect.fnUntraced(function*(topic: string) {
       topic: Topic.make(topic, { codec: Codec.bytes }),
       subscription: "s",
       type: "shared",
-      deadLetter: { topic: `${topic}-dead`, maxRedeliverCount: 1 },
-      chunks: adminUrl === undefined ? {} : { unloadOnStall: true }
+      deadLetter: hasDeadLetters === true ? { topic: `${topic}-dead`, maxRedeliverCount: 1 } : undefined,
+      chunks: rescueSeconds === undefined ? {} : { rescueAfter: 1000 * Number(rescueSeconds) }
     }),
     yield* Layer.build(services)
   )

@@ -42,7 +42,7 @@ export const nightlySuites: Readonly<Record<string, Suite>> = {
   ),
   // A history depends on timing, so its seed may not fail again.
   "differential": { args: ["test:differential", "--", "--trace"] },
-  ...scripts("outbox", "s3", "chaos", "cluster", "scalable"),
+  ...scripts("outbox", "s3", "deploy", "chaos", "cluster", "scalable"),
   "http": { args: ["test:brokers", "--", "--http"] },
   "full-size": {
     // The files share a broker. Beside thousands of new topics, it can take longer to answer than the command line waits.
