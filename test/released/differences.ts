@@ -50,7 +50,81 @@ const streamsHaveLetters: ReadonlyArray<AcceptedFailure> = [
   ["Consumer/Streaming", "assembly stream refuses", /Consumer/]
 ]
 
+/** For tests that all releases have, and that 0fbd6d1 has under another title. */
+const inEveryRelease = (
+  ...tests: ReadonlyArray<readonly [file: string, oldTitle: string, title: string, error: RegExp]>
+): Difference["failures"] => {
+  const later = tests.map(([file, , title, error]) => [file, title, error] as const)
+  return {
+    "0fbd6d1": tests.map(([file, title, , error]) => [file, title, error]),
+    ae51ba5: later,
+    c7c8f2d: later,
+    "203e16d": later
+  }
+}
+
 export const differences: ReadonlyArray<Difference> = [
+  {
+    kind: "correction",
+    reason: "A chunked message without room was redelivered, and came late. It arrives in its place.",
+    failures: inEveryRelease(
+      [
+        "Reader",
+        "for which there was no room come later",
+        "evicted chunked messages arrive once",
+        /expected \[ 'between', 'xyz', 'abc', 'end' \]/
+      ],
+      [
+        "Reader",
+        "they are asked for again after a while",
+        "evicted chunked messages are redelivered",
+        /expected \[ 'xyz', 'abc', 'end' \]/
+      ],
+      [
+        "Chunking/ChunkScenarios",
+        "asked for again when pushed out",
+        "an evicted message is redelivered",
+        /expected \[ 'u0\/end', 'u1\/end' \]/
+      ],
+      [
+        "Consumer/Streaming",
+        "what is read is not pushed out",
+        "eviction spares a message that is being read",
+        /expected \+0 to equal 2;/
+      ]
+    )
+  },
+  {
+    kind: "correction",
+    reason:
+      "The chunks of an unfinished message were redelivered again and again. By default the consumer keeps their ids.",
+    failures: inEveryRelease(
+      [
+        "Consumer/Chunks",
+        "an incomplete message is asked for, after the nack delay",
+        "by default an expired message's chunks",
+        /expected \[\] to deeply equal \[ \[ \+0, 1 \] \]/
+      ],
+      [
+        "Consumer/Incomplete",
+        "exclusive, where asking means everything",
+        "only a few full redeliveries per hour",
+        /expected \+0 to be at least 2;/
+      ]
+    )
+  },
+  {
+    kind: "correction",
+    reason: "A read to the end waited for the expiry of an unfinished message. It gives the same messages at once.",
+    failures: inEveryRelease(
+      [
+        "Reader",
+        "a chunked message that nobody finishes",
+        "an unfinished chunked message is skipped",
+        /to equal undefined; actual: .*\[ "a", \]/
+      ]
+    )
+  },
   {
     kind: "race",
     reason: "On a slow machine the consumer has found the new partition, whose message the test doesn't expect.",
