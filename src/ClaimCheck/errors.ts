@@ -153,5 +153,27 @@ export type StoreError = ClaimStoreError | ClaimKeyError | ClaimNotFoundError
  */
 export type ClaimCheckError = StoreError | ClaimNoStoreError | ClaimFramingError | ClaimLengthError | ClaimDigestError
 
+const objectCodes = [
+  ...["ClaimNotFoundError", "ClaimKeyError", "NoSuchKey", "BlobNotFound"],
+  // The object is archived, or too large to read at once.
+  ...["InvalidObjectState", "ERR_FS_FILE_TOO_LARGE"]
+]
+const storeCodes = ["NoSuchBucket", "ContainerNotFound"]
+
+/** Whether a store's failure concerns only this object. A store may just pass on the error of a file system or an SDK. */
+const isOfObject = (cause: unknown, key: string): boolean => {
+  const { _tag, code, message, name, path, status, statusCode } = Object(cause)
+  const has = (...codes: ReadonlyArray<unknown>) =>
+    [_tag, code, name, status, statusCode].some((it) => codes.includes(it))
+  // The missing file may also be a socket, or hold credentials. A store may use the key's start for folders.
+  if (has("ENOENT", "ENAMETOOLONG")) return String(path).includes(key.slice(-16))
+  // Without the right to list, Amazon S3 says this of an absent object. Only another right in the message rules that out.
+  if (has("AccessDenied")) return !/to perform: (?!s3:ListBucket)/.test(message)
+  return has(...objectCodes) || (has(404) && !has(...storeCodes))
+}
+
 /** @internal Whether a decoding failed because its store did, which says nothing against the message. */
-export const isStoreOutage = (error: unknown): boolean => causesOf(error).some(Predicate.isTagged("ClaimStoreError"))
+export const isStoreOutage = (error: unknown): boolean => {
+  const failure = causesOf(error).find(Predicate.isTagged("ClaimStoreError")) as ClaimStoreError | undefined
+  return failure !== undefined && !causesOf(failure.cause).some((cause) => isOfObject(cause, failure.key))
+}

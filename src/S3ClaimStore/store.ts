@@ -41,7 +41,9 @@ export const makeStore = (
       ? " (without the right s3:ListBucket, Amazon S3 also says this of an absent object)"
       : ""
     const subject = key === "" ? operation : `${operation} of ${shown(key)}`
-    return new ClaimStoreError({ key, operation, message: `${subject} in ${bucketUrl}: ${message}${hint}` })
+    // Readers tell an outage by the code. The status is left out, because a gateway's 404 says nothing of the object.
+    const details = operation === "get" && code !== undefined ? { cause: { code, message } } : undefined
+    return new ClaimStoreError({ key, operation, message: `${subject} in ${bucketUrl}: ${message}${hint}`, ...details })
   }
 
   const nameOf = (key: string): Effect.Effect<string, ClaimKeyError> =>

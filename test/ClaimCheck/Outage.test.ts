@@ -1,7 +1,11 @@
 /** A store's outage says nothing against a message, so no `onUndecodable` skips it. A missing object is undecodable. */
 import { assert, it } from "@effect/vitest"
 import { Effect, Fiber, Stream } from "effect"
+import { readFile } from "node:fs/promises"
+import { join } from "node:path"
 import { ClaimCheck, ClaimCheckStore, Codec, Consumer, Producer, Reader, TableView, Topic } from "../../src/index.ts"
+import * as Promises from "../../src/promises.ts"
+import { rejects, setUp } from "../promises/support.ts"
 import { minutes, program } from "../Warnings/support.ts"
 
 const stage = Effect.gen(function*() {
@@ -54,21 +58,41 @@ for (const onUndecodable of ["fail", "skip"] as const) {
   )
 }
 
-for (const onUndecodable of ["ack", "deadLetter"] as const) {
+for (const onUndecodable of ["nack", "ack", "deadLetter"] as const) {
   it.effect(
-    `a consumer with "${onUndecodable}" gets its message after an outage`,
+    `a consumer with "${onUndecodable}" gets its message after an outage, however often it was redelivered`,
     program(function*() {
       const { producer, state, topic } = yield* stage
-      const deadLetter = { initialSubscription: "d" }
-      const consumer = yield* Consumer.make({ topic, subscription: "s", onUndecodable, deadLetter })
+      const deadLetter = { initialSubscription: "d", maxRedeliverCount: 1 }
+      const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", onUndecodable, deadLetter })
       const seen: Array<string> = []
       yield* Effect.forkScoped(consumer.run(({ value }) => Effect.sync(() => seen.push(value))))
       state.isDown = true
       yield* producer.send("stored")
-      yield* minutes(0.5)
+      yield* minutes(3.5)
       state.isDown = false
       yield* minutes(2)
       assert.deepStrictEqual(seen, ["stored"])
     })
   )
 }
+
+const failure = (fields: object) => () => Promise.reject(Object.assign(new Error("no"), fields))
+
+it.each<readonly [string, boolean, Promises.ClaimCheck.Store["get"]]>([
+  ["no such file", false, (key) => readFile(join(import.meta.dirname, key))],
+  ["no such key", false, failure({ name: "NoSuchKey" })],
+  ["status 404", false, failure({ code: 404 })],
+  ["ClaimNotFoundError", false, (key) => Promise.reject(new ClaimCheck.ClaimNotFoundError({ key, message: "no" }))],
+  ["ClaimKeyError", false, (key) => Promise.reject(new ClaimCheck.ClaimKeyError({ key, message: "no" }))],
+  ["no file of credentials", true, () => readFile(join(import.meta.dirname, "credentials"))],
+  ["no such bucket", true, failure({ code: "NoSuchBucket", statusCode: 404 })],
+  ["no such host", true, failure({ code: "ENOTFOUND" })]
+])("a store's own error (%s) is an outage: %s", async (_, isOutage, get) => {
+  const { client } = await setUp()
+  const codec = Promises.ClaimCheck.wrap(Codec.string, { threshold: 2, store: { put() {}, get } })
+  const topic = Topic.make("t", { codec })
+  await (await client.createProducer({ topic })).sendAll(["stored", "a"], { key: "k" })
+  if (isOutage) await rejects(client.createTableView({ topic }), "DecodeError")
+  else assert.strictEqual((await client.createTableView({ topic })).get("k"), "a")
+})

@@ -4,6 +4,7 @@
 import { assert } from "@effect/vitest"
 import { Deferred, Effect, Exit, Fiber, Redacted, Stream } from "effect"
 import { createHash, randomBytes } from "node:crypto"
+import { isStoreOutage } from "../../src/ClaimCheck/errors.ts"
 import type { ClaimCheckStore } from "../../src/index.ts"
 import { adminRequest } from "../servers/s3.ts"
 import { logs } from "../support/logs.ts"
@@ -47,6 +48,28 @@ export const buckets = () => {
     assert.lengthOf(warnings, 1)
     assert.match(warnings[0], new RegExp(`as ${left}: the version \\S+: status 403.*s3:DeleteObjectVersion`))
     assert.notInclude(yield* names(prefix, "objects", "versioned"), left)
+  })
+
+  test("a refusal that may stand for an absent or archived object is no outage of the S3 store", function*(prefix) {
+    const denial = (action: string) =>
+      `User: arn:aws:iam::1:user/a is not authorized to perform: ${action} on resource: b`
+    const refusals = [
+      [403, "AccessDenied", "Access Denied", false],
+      [403, "AccessDenied", denial("s3:ListBucket"), false],
+      [403, "InvalidObjectState", "", false],
+      [403, "AccessDenied", denial("s3:GetObject"), true],
+      [403, "AccessDenied", denial("kms:Decrypt"), true],
+      [403, "InvalidAccessKeyId", "", true],
+      [404, "NoSuchBucket", "", true]
+    ] as const
+    for (const [status, code, message, isOutage] of refusals) {
+      const bucketUrl = yield* proxy(urlOf("claims"), ({ outgoing }) => {
+        outgoing.writeHead(status).end(`<Error><Code>${code}</Code><Message>${message}</Message></Error>`)
+        return undefined
+      })
+      const error = yield* Effect.flip((yield* storeOf({ bucketUrl, prefix })).get(keys[0]))
+      assert.strictEqual(isStoreOutage(error), isOutage, error.message)
+    }
   })
 
   test("the S3 store names an upload whose id it has lost, if it may not list uploads", function*(prefix) {

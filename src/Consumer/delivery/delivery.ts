@@ -273,7 +273,9 @@ export class MessageDelivery<A> implements MessageHolder {
     // A non-persistent topic redelivers nothing, so there a dead letter is the only way to keep the message.
     const isOutage = isPersistent && delivery._tag === "Undecodable" && isStoreOutage(delivery.error)
     const choice = isOutage ? "nack" : wanted
-    if (choice === "ack") delivery.received.ack(delivery.batchIndex)
+    // Unlike `nack`, the bare event makes no dead letter at `maxRedeliverCount`.
+    if (isOutage) raise(delivery, Event.nack)
+    else if (choice === "ack") delivery.received.ack(delivery.batchIndex)
     else if (choice !== "deadLetter" || letters?.write(delivery, reason) !== true) this.nack(delivery)
     const isDead = stateOf(delivery) === State.deadLetteringDetached
     const fate = isDead ? "sent to the dead letter topic" : choice === "ack" || !isPersistent ? "dropped" : "nacked"
