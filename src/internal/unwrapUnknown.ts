@@ -22,11 +22,16 @@ export const unwrapUnknown = (error: unknown): unknown => {
   return inner
 }
 
-/** An error, followed by its `cause`, that one's `cause`, and so on. */
+/** Sequelize has the driver's error in `original`. Node has an error for each address of a host in an AggregateError. */
+const causeOf = (error: { readonly cause?: unknown; readonly original?: unknown }): unknown =>
+  error.cause ??
+    (error instanceof AggregateError ? error.errors[0] : error.original instanceof Error ? error.original : undefined)
+
+/** An error, followed by its cause, that one's cause, and so on. */
 export const causesOf = (error: unknown): ReadonlyArray<unknown> => {
   const chain: Array<unknown> = []
   try {
-    for (let it = error; it != null && chain.length < maxDepth; it = (it as Error).cause) chain.push(it)
+    for (let it = error; it != null && chain.length < maxDepth; it = causeOf(it)) chain.push(it)
   } catch {
     // The user's error may be a proxy, or have a getter that throws.
   }

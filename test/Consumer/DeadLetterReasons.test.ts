@@ -2,6 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Data, Effect, Result, Schema } from "effect"
 import { maxMessageLength, messageOf, tagOf } from "../../src/Consumer/deadLetter/failureText.ts"
+import { errorLine } from "../../src/Consumer/run/errorLine.ts"
 import { Codec, Consumer, Producer, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 
@@ -104,6 +105,8 @@ describe("a dead letter's error text", () => {
     "Key (email)=(SECRET) already exists",
     "Failing row contains (1, SECRET)",
     `insert into "users" ("pin") values (SECRET) - deadlock detected`,
+    `not saved: /* shop */ INSERT INTO users (pin)\n VALUES (1 - SECRET) - deadlock detected`,
+    `invalid input syntax for type uuid: "["SECRET"]"`,
     new Error("not saved", { cause: new Error("token=SECRET") }),
     Result.merge(Result.try(() => JSON.parse(`["a",SECRET]`)))
   ])("the error text hides the secret in %s", (error) => assert.notInclude(messageOf(error, null), "SECRET"))
@@ -114,6 +117,22 @@ describe("a dead letter's error text", () => {
     assert.strictEqual(messageOf(error, null), `Failed query: ${cause.message}`)
     assert.include(messageOf(new Error("long ".repeat(500), { cause }), null), cause.message)
     assert.strictEqual(messageOf(Object.assign(cause, { cause }), null), cause.message)
+  })
+
+  const reason = "deadlock detected"
+  it.each([
+    ["Knex", new Error(`insert into "users" values ${"($1), ".repeat(1000)} - ${reason}`)],
+    [
+      "Prisma",
+      new Error(`\nInvalid \`prisma.users.create()\` invocation:\n\n${"{\n  a: 1\n".repeat(1000)}\n${reason}`)
+    ],
+    ["Sequelize", Object.assign(new Error("Validation error"), { original: new Error(reason) })],
+    ["a host with two addresses", new AggregateError([new Error(reason)])],
+    ["the application", new Error(`Failed query: ${reason}`)],
+    ["a sentence", new Error(`update of the order: ${reason} - try later`)]
+  ])("the error text and the log have the reason in an error of %s", (_, error) => {
+    assert.include(messageOf(error, null), reason)
+    assert.include(errorLine(error), reason)
   })
 
   it("the error text keeps a schema path, is one bounded line, and survives a throwing getter", () => {

@@ -22,7 +22,9 @@ const libraries = [
   ...["prisma@7", "@prisma/client@7", "@prisma/adapter-pg@7", "typeorm@1", "knex@3", "sequelize@6", "postgres@4"],
   ...["next@16", "react@19", "react-dom@19", "@opentelemetry/instrumentation-pg"],
   ...Object.entries(manifest.devDependencies)
-    .filter(([name]) => /^(pg|@types\/node|@opentelemetry\/(api|context-async-hooks|sdk-trace))$/.test(name))
+    .filter(([name]) =>
+      /^(pg|drizzle-orm|@types\/node|@opentelemetry\/(api|context-async-hooks|sdk-trace))$/.test(name)
+    )
     .map((entry) => entry.join("@"))
 ]
 
@@ -83,6 +85,10 @@ besidePostgres("common set-ups", ({ broker, postgres }) => {
       assert.strictEqual(await program("adapter.js", name), "passed")
     }
   )
+
+  it("a dead letter has the database's reason and no value, with each library", async () => {
+    assert.strictEqual(await program("reasons.js"), "passed")
+  })
 
   it("an idle relay, monitor and inbox make no spans under OpenTelemetry's instrumentation of pg", async () => {
     assert.strictEqual(await program("idle.js"), "passed")

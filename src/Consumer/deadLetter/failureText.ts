@@ -30,12 +30,31 @@ export const tagOf = (failure: unknown): string => {
   return (textOf(error, "_tag") ?? textOf(error, "name") ?? "Error").slice(0, maxTagLength).toWellFormed()
 }
 
+/** PostgreSQL ends these messages with a value, whose own quotation marks it doesn't escape. */
+const refusedValue =
+  /(invalid input \w+ for [^:]{1,80}:|malformed \w+ literal:|out of range:|syntax error in \w+:|at or near) ".*/s
+const queryStart =
+  /\b(?:(?:select|insert into|update|delete from|with) [*"`]|insert into [\w.]+\s*(?:\(|values)|update [\w.]+\s+set\b|from [\w.]+\s+where\b)/i
+
+/** Removes the query that a database library has put into its message. It gets the whole text, because the reason comes last. */
+const withoutQuery = (message: string): string => {
+  // Drizzle has the database's reason in its cause.
+  if (message.includes("\nparams: ")) return message.replace(/(Failed query): .*/s, "$1")
+  const text = message.replace(refusedValue, `$1 ${gap}`).trimEnd()
+  // Prisma shows the call's arguments or its source code, and has the reason in the last line.
+  const call = /^.*?Invalid `[^`]{1,100}` invocation/s.exec(text)?.[0]
+  if (call !== undefined && text.includes("\n", call.length)) {
+    return `${call}: ${text.slice(text.lastIndexOf("\n") + 1)}`
+  }
+  // Knex has the query, at times with its values, then a dash, and then the reason.
+  const start = text.search(queryStart)
+  if (start < 0) return text
+  const dash = text.slice(start).replace(/'[^']*'/g, (value) => "'".repeat(value.length)).lastIndexOf(" - ")
+  return dash < 0 ? text : text.slice(0, start) + text.slice(start + dash + " - ".length)
+}
+
 const hidden: ReadonlyArray<readonly [RegExp, string]> = [
   [/-----BEGIN .*/s, gap],
-  // Drizzle quotes the query and its values, and has the database's reason in its cause.
-  [/(Failed query): .*/s, "$1"],
-  // Knex puts the query, at times with its values, before the reason.
-  [/^(?:select|insert into|update|delete from|with) [*"`].* - /s, ""],
   [/\b(params|parameters|bindings): .*/is, `$1: ${gap}`],
   // PostgreSQL's details quote a key or a whole row.
   [/(\)=|Failing row contains )\(.*/s, `$1(${gap})`],
@@ -76,7 +95,7 @@ export const bounded = (text: string): string => {
 const cleanTextOf = (error: unknown): string =>
   hidden.reduce(
     (text, [pattern, replacement]) => text.replace(pattern, (_, kept) => replacement.replace("$1", () => kept ?? gap)),
-    (typeof error === "string" ? error : textOf(error, "message") ?? "").slice(0, 4 * maxMessageLength)
+    withoutQuery(typeof error === "string" ? error : textOf(error, "message") ?? "").slice(0, 4 * maxMessageLength)
   )
 
 /** The messages of an error and of its causes, each once. */

@@ -1,5 +1,6 @@
 /** Describes a handler's error in one line of the log. */
 import * as Formatter from "effect/Formatter"
+import { causesOf } from "../../internal/unwrapUnknown.ts"
 import { bounded, messageOf } from "../deadLetter/failureText.ts"
 
 /** An error without a message, as most tagged errors are, says what happened only by its fields and its place. */
@@ -14,10 +15,12 @@ const detailsOf = (error: Error): string => {
 }
 
 export const errorLine = (error: unknown): string => {
-  const [first, ...rest] = Formatter.format(error).split("\n", 2)
-  if (!(error instanceof Error) || (error.message !== "" && rest.length === 0)) return first
+  const [first] = Formatter.format(error).split("\n", 1)
+  if (!(error instanceof Error)) return first
+  // Prisma's messages begin with an empty line.
+  if (String(error.message).startsWith("\n")) return `${error.name}: ${messageOf(error, null)}`
   // Further lines may hold a query's values. The cause would follow them.
   const line = error.message === "" ? detailsOf(error) : first
-  const cause = messageOf(error.cause, null)
-  return cause === "" || line.includes("(cause: ") ? line : `${line} (cause: ${cause})`
+  const cause = messageOf(causesOf(error)[1], null)
+  return line.includes(cause) || line.includes("(cause: ") ? line : `${line} (cause: ${cause})`
 }
