@@ -36,9 +36,12 @@ export interface OwnOptions extends LogOptions {
 }
 
 /** The options of a {@link Client}. It needs `serviceUrl` or `clusters`. */
-export type ClientOptions =
+export type ClientOptions = ClientSettings & OwnOptions
+
+/** The options of a {@link Client} within the application's own settings, whose keys `admin` and `tracing` may have any type. */
+export type ClientSettings =
   & Plain<Omit<PulsarClient.Options, "serviceUrl" | "auth" | "tls">>
-  & OwnOptions
+  & Omit<OwnOptions, "admin" | "tracing">
   & ({ readonly clusters: ClusterSource } | Cluster)
 
 /** The transport and the clock of each running test broker, by its service URL. */

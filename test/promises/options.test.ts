@@ -298,6 +298,16 @@ describe("a topic's name from JavaScript", () => {
 })
 
 describe("a client's key admin", () => {
+  it("compiles in the application's own settings, and is checked in a literal", async () => {
+    const { serviceUrl } = (await setUp()).broker
+    const settings = { serviceUrl, admin: "ops@example.com", tracing: false, logLevel: "silent" as const }
+    await using client = new Client(settings)
+    await client.createProducer({ topic: input })
+    // @ts-expect-error
+    await using mistaken = new Client({ serviceUrl, admin: { url: "x" } })
+    await rejects(mistaken.createProducer({ topic: input }), "InvalidConfigError")
+  })
+
   it.each([true, "ops@example.com", { port: 9000 }])(
     "is ignored with a warning if it is unrelated: %o",
     async (admin) => {
