@@ -22,6 +22,7 @@ import { createTable, idProperty, openTable, reasonOf, sqlStateOf, tableRule } f
 import { poolerAdvice, warnOfWaits } from "./Sql/warnings.ts"
 import { type Backlog, backlog, monitor, type MonitorOptions } from "./SqlOutbox/backlog.ts"
 import { relay, type RelayOptions } from "./SqlOutbox/relay.ts"
+import { watchRollbacks } from "./SqlOutbox/rollbacks.ts"
 import { layout, metadataProblem, rowOf } from "./SqlOutbox/row.ts"
 import { makeRows } from "./SqlOutbox/rows.ts"
 import { wakeRelays } from "./SqlOutbox/running.ts"
@@ -196,6 +197,12 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
     )
   }
 
+  const onRollback = yield* watchRollbacks(sql)
+  const reportRollback = (payloads: Progress["payloads"]) => (isCertain: boolean) => {
+    const message = `its SQL transaction ${isCertain ? "has" : "may have"} rolled back`
+    return reportUnsent(payloads, { error: PulsarError.alreadyClosed("send", message, topic), isCertain })
+  }
+
   const store = Effect.fnUntraced(
     function*(progress: Progress, ...[values, sendOptions]: Parameters<SqlOutbox<A>["sendAll"]>) {
       if (Option.isNone(yield* Effect.serviceOption(sql.transactionService))) {
@@ -223,16 +230,19 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
           `${topic}: the message ${ids[index]} may hold up the outbox, because ${problem}`
         )
       }
-      yield* withAdvice(warnOfWaits(subject, (waitsFor) =>
+      const watched = progress.payloads.filter((it) => it !== null && options.topic.codec.needsOnUnsent?.(it) !== false)
+      const [transaction] = yield* withAdvice(warnOfWaits(subject, (waitsFor) =>
         Effect.forEach(
           Arr.chunksOf(stored, rowsPerInsert),
           Effect.fnUntraced(function*(some) {
             yield* waitsFor(`an insert into ${table}, which may be locked`)
             progress.insertsBegun++
-            yield* warnOfLocation(yield* rows.insert(some, home))
-          }),
-          { discard: true }
+            const inserted = yield* rows.insert(some, home, watched.length > 0)
+            yield* warnOfLocation(inserted.other)
+            return inserted.transaction
+          })
         )))
+      if (transaction !== undefined) yield* onRollback(transaction, reportRollback(watched))
       return ids
     }
   )

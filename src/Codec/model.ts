@@ -51,7 +51,7 @@ export interface Codec<A, I = A> {
    */
   readonly canDecode: (contentType: any) => boolean
   /**
-   * Called when a payload from `encode` was not sent, or may not have been, also because its Pulsar transaction has not committed.
+   * Called when a payload from `encode` was not sent, or may not have been, also because its transaction has not committed.
    * A codec that stores data outside the message can clean up here.
    */
   readonly onUnsent?: ((bytes: Uint8Array, unsent: Unsent) => Effect.Effect<void>) | undefined

@@ -2,6 +2,7 @@
  * Runs this package's statements on a client of `pg`: without the application's type parsers, and one at a time.
  */
 import { Buffer } from "node:buffer"
+import { isDeepStrictEqual } from "node:util"
 import { transactionIdStatement } from "./foreignTransaction.ts"
 
 type Result = { readonly rows: Array<any>; readonly command?: string }
@@ -9,8 +10,8 @@ type Result = { readonly rows: Array<any>; readonly command?: string }
 export interface PgClient {
   /** It is the same for all proxies of a client. The native client has none. */
   readonly connection?: object
-  query(config: object, values: unknown): Promise<Result>
-  getTypeParser(oid: number, format: string): unknown
+  query(config: object | string, values: unknown): Promise<Result>
+  getTypeParser(oid: number, format: string): (text: string) => unknown
 }
 
 export const isPgClient = (db: object): db is PgClient => typeof (db as PgClient).getTypeParser === "function"
@@ -23,7 +24,7 @@ const bytesOf = (text: string): Buffer =>
     ? Buffer.from(text.slice(2), "hex")
     : Buffer.from(text.replace(/\\(\\|\d{3})/g, unescaped), "latin1")
 
-const oids = { boolean: 16, bytea: 17, smallint: 21, int: 23, float8: 701 }
+const oids = { none: 0, boolean: 16, bytea: 17, smallint: 21, int: 23, text: 25, float8: 701 }
 
 /** The types that the statements of the outbox and the inbox give, beside text. */
 const parsers: Readonly<Record<number, (text: string) => unknown>> = {
@@ -34,7 +35,23 @@ const parsers: Readonly<Record<number, (text: string) => unknown>> = {
   [oids.float8]: Number
 }
 
+const samples: Readonly<Record<string, string>> = { [oids.boolean]: "t", [oids.bytea]: "\\x00" }
+
+const hasUsualParsers = (db: PgClient): boolean => {
+  try {
+    return db.getTypeParser(oids.text, "text") === db.getTypeParser(oids.none, "text") &&
+      Object.entries(parsers).every(([oid, parse]) => {
+        const sample = samples[oid] ?? "1"
+        return isDeepStrictEqual(db.getTypeParser(Number(oid), "text")(sample), parse(sample))
+      })
+  } catch {
+    return false
+  }
+}
+
+/** The statement goes as plain text where it can, because the application's wrapper around `query` may take nothing else. */
 export const queryWithOwnParsers = (db: PgClient, text: string, values: unknown): Promise<Result> => {
+  if (hasUsualParsers(db)) return db.query(text, values)
   const getTypeParser = (oid: number, format: string) =>
     format === "binary" ? db.getTypeParser(oid, format) : parsers[oid] ?? String
   return db.query({ text, types: { getTypeParser } }, values)

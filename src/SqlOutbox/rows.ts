@@ -13,6 +13,7 @@ import { createHash } from "node:crypto"
 import { inIndexOrder, ownTransaction } from "../Sql/backgroundQuery.ts"
 import { foreignCondition, notInTransaction } from "../Sql/foreignTransaction.ts"
 import { notDeleted, refusal } from "../Sql/table.ts"
+import { transactionName } from "./rollbacks.ts"
 import type { Row } from "./row.ts"
 
 export interface StoredRow extends Row {
@@ -115,16 +116,21 @@ export const makeRows = (sql: SqlClient, table: string, topic: string) => {
 
     location: Effect.map(sql`SELECT ${location}`.valuesUnprepared, ([[it]]) => String(it)),
 
-    /** Gives the location of the table that has got the rows, if that is not `home`. */
-    insert: Effect.fnUntraced(function*(rows: Arr.NonEmptyReadonlyArray<Row>, home: string) {
+    /** Gives the location of the table that has got the rows, if that is not `home`, and the transaction's name if it is watched. */
+    insert: Effect.fnUntraced(function*(rows: Arr.NonEmptyReadonlyArray<Row>, home: string, isWatched: boolean) {
       const isOpen = yield* foreignCondition
       const valuesOf = (it: Row) => sql`(${it.format}::smallint, ${it.options}, ${it.schema}, ${it.payload}::bytea)`
       const source = isOpen === undefined ? sql.insert(Arr.map(rows, (row) => ({ topic, ...row }))) : sql`
         (topic, format, options, schema, payload)
         SELECT ${topic}::text, * FROM (VALUES ${sql.csv(rows.map(valuesOf))}) AS sent WHERE ${isOpen}`
       const inserted = yield* sql`
-        INSERT INTO ${from} ${source} RETURNING nullif(${location}, ${home}::text) AS location`.values
-      return isOpen !== undefined && inserted.length === 0 ? yield* notInTransaction : inserted[0]?.[0] ?? undefined
+        INSERT INTO ${from} ${source}
+        RETURNING nullif(${location}, ${home}::text) AS location, ${
+        sql.literal(isWatched ? transactionName : "NULL")
+      } AS name`.values
+      if (isOpen !== undefined && inserted.length === 0) return yield* notInTransaction
+      const [other, transaction] = (inserted[0] ?? []).map((it) => it == null ? undefined : String(it))
+      return { other, transaction }
     }),
 
     /**

@@ -560,6 +560,18 @@ besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
     assert.match(log.lines.join(), /\.tenant, and its relay reads only the table in \w+\.public/)
   })
 
+  test("an outbox tells its codec of a rollback, also after the scope of its making", function*(sql) {
+    const told = Promise.withResolvers<unknown>()
+    const codec: Codec.Codec<string> = {
+      ...Codec.string,
+      onUnsent: (bytes, { isCertain }) => Effect.sync(() => told.resolve([Buffer.from(bytes).toString(), isCertain]))
+    }
+    const outbox = yield* Effect.scoped(SqlOutbox.make({ topic: Topic.make("a", { codec }) }))
+    yield* sql.withTransaction(outbox.send("kept"))
+    yield* Effect.flip(sql.withTransaction(outbox.send("undone").pipe(Effect.andThen(Effect.fail("no")))))
+    assert.deepStrictEqual(yield* Effect.timeout(Effect.promise(() => told.promise), "20 seconds"), ["undone", true])
+  })
+
   test("examples/outbox.ts runs", function*(_, url) {
     const root = join(import.meta.dirname, "../..")
     const env = { ...process.env, DATABASE_URL: url, PULSAR_URL: broker.serviceUrl }

@@ -10,6 +10,7 @@ const harmless = [
   "/* /* ; END */ ; COMMIT ' */",
   "SELECT '; COMMIT', 'it''s; END', '\\', '--';",
   "SELECT E'\\'; COMMIT ''\\'; END \\\\', date'\\';",
+  "SELECT E'a'\n'\\'; COMMIT';",
   `SELECT 1 AS "; COMMIT '", $1, a$b$, CASE WHEN true THEN 1 END;`,
   "DO $$ BEGIN NULL; END $$; DO $ä$ BEGIN PERFORM $$;$$; END $ä$;",
   "CREATE FUNCTION f() RETURNS int BEGIN ATOMIC SELECT CASE WHEN true THEN 1 END; END;",

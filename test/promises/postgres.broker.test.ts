@@ -225,6 +225,41 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
     assert.include(codes, "claim_not_sent")
   })
 
+  it("a rollback removes its claim checks' objects, and spares those of open and committed transactions", async () => {
+    const { client, inbox, pool } = await setUp()
+    const { objects, topic } = claimsInMemory()
+    const outbox = await client.createOutbox({ pool, topic })
+    const rollBack = (name: string) =>
+      expect(libraries[name](pool).transact((tx) => outbox.sendAll(tx, ["a", "b"]).then(fail))).rejects.toThrow(
+        "no credit"
+      )
+    await libraries.pg(pool).transact((tx) => outbox.send(tx, "committed"))
+    await libraries.pg(pool).transact(async (open) => {
+      await outbox.send(open, "open")
+      for (const name in libraries) await rollBack(name)
+      await expect(inbox.once((_, { db }) => outbox.send(db, "a").then(fail))(withId("1"), context)).rejects.toThrow(
+        "no credit"
+      )
+      await vi.waitUntil(() => objects.size <= 2, 20_000)
+    })
+    await rollBack("pg")
+    await client.close()
+    assert.deepStrictEqual([...objects.values()].map((it) => Buffer.from(it).toString()), ["committed", "open"])
+  })
+
+  it("a client of pg whose query is wrapped gets its statements as text", async () => {
+    const { client, pool: { options }, subscribe, topic } = await setUp()
+    const pool = new Pool(options).on("connect", (db: Queryable) => {
+      const query = db.query.bind(db)
+      db.query = (text, values) => query(`/* shop */ ${text}`, values)
+    })
+    onTestFinished(() => client.close().then(() => pool.end()))
+    const [consumer, outbox] = [await subscribe(), await client.createOutbox({ pool, topic })]
+    await libraries.pg(pool).transact((tx) => outbox.send(tx, "a"))
+    void outbox.relay()
+    assert.strictEqual((await consumer.receive()).value, "a")
+  })
+
   it("overlapping calls give a client of pg one statement at a time, and never join its next transaction", async () => {
     const { client, count, inbox, outbox, pool } = await setUp()
     const [other, db] = [await client.createOutbox({ pool, topic: textTopic() }), await pool.connect()]
