@@ -1,7 +1,7 @@
 /** Chunked messages that lack their last chunks or their first ones. test/large/broken.broker.test.ts has the same on Pulsar. */
 import { assert, describe } from "@effect/vitest"
 import { Duration, Effect, Fiber, Stream } from "effect"
-import { Producer, Reader, TableView } from "../../src/index.ts"
+import { Producer, PulsarAdmin, Reader, TableView } from "../../src/index.ts"
 import { CommandType } from "../../src/Protocol/frame.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
@@ -19,6 +19,9 @@ const own = (sequenceId: number, instance = 0) => ({
   uuid: `p-${sequenceId}-00000000-0000-4000-8000-00000000000${instance}`
 })
 const successor = { producerName: "p", sequenceId: 6 }
+
+const skip = (count: number) =>
+  PulsarAdmin.PulsarAdmin.use(({ subscriptions }) => subscriptions.skip(topic.name, "s", count))
 
 const abandoned = numberOf("pulsar_consumer_assemblies_abandoned")
 
@@ -69,6 +72,20 @@ describe.each(types)("an unfinished message, %s", (type) => {
       assert.isEmpty([...warnings("chunks_stalled"), ...warnings("subscription_stalled")])
     }
   )
+
+  test("is forgotten without a warning after an operator's skip", function*({ count, put, warnings, worker }) {
+    put("a", 0, 3)
+    yield* Effect.all([worker({ type }), Effect.delay(skip(3), "20 seconds"), Effect.sleep("5 minutes")])
+    assert.deepStrictEqual([warnings("message_incomplete"), count("ACK")], [[], 1])
+  })
+
+  test("still arrives if it is finished soon after a skip", function*({ handled, put, worker }) {
+    put("a", 0, 3)
+    yield* Effect.all([worker({ type }), Effect.delay(skip(3), "5 seconds"), Effect.sleep("45 seconds")])
+    put("a", 3)
+    yield* Effect.sleep("1 second")
+    assert.deepStrictEqual(handled, ["a:0"])
+  })
 
   test("arrives after a pause of five expiries", function*({ backlog, handled, small, worker }) {
     yield* worker({ type })
@@ -302,6 +319,23 @@ describe("an orphan through a deploy", () => {
       yield* Effect.delay(close, "10 seconds")
     }
     assert.deepStrictEqual(names(), numbered(10))
+  })
+
+  test("is read once by each survivor, and keeps no temporary subscription open", function*(world) {
+    world.put("a", 0, 5, { size: 5e6 })
+    yield* Effect.all([Effect.flatten(world.victim()), world.worker(), world.worker(), Effect.sleep("4 minutes")])
+    assert.hasAllKeys(world.broker.stats(topic.name).subscriptions, ["s"])
+    const readings = world.count("SUBSCRIBE")
+    yield* Effect.sleep("5 minutes")
+    assert.strictEqual(world.count("SUBSCRIBE"), readings)
+  })
+
+  test("is only suspected of holding up a message that a peer is handling", function*(world) {
+    world.put("a", 0, 3)
+    yield* Effect.andThen(Effect.flatten(world.victim()), world.open())
+    world.small("slow")
+    yield* Effect.all([Effect.sleep(10), world.worker(), Effect.sleep("2 minutes")])
+    assert.match(world.warnings("subscription_stalled")[0], /Other consumers may be handling .* --id 1:0/)
   })
 
   test("leaves the backlog once its producer sends on", function*(world) {

@@ -1,7 +1,7 @@
 /** `chunks.rescueAfter`: the survivors of a Shared subscription take a withheld message from the topic. */
 import { assert, describe } from "@effect/vitest"
 import { Clock, Effect, Stream } from "effect"
-import { Codec, Consumer, type Message, Producer, Topic } from "../../src/index.ts"
+import { Codec, Consumer, type Message, Producer, PulsarAdmin, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
 import { topic } from "../support/memoryClient.ts"
@@ -107,6 +107,16 @@ describe("a withheld message", () => {
     assert.deepStrictEqual([calls, world.backlog()], [["a:0"], 0])
   })
 
+  test("is rescued in time although the silence makes the survivors resubscribe", function*(world) {
+    yield* Effect.andThen(withhold(world), world.open())
+    yield* world.worker({ receiverQueueSize: 2, chunks: { rescueAfter: "1 minute" } })
+    const closes = world.count("CLOSE_CONSUMER")
+    yield* Effect.sleep("40 seconds")
+    assert.isAbove(world.count("CLOSE_CONSUMER"), closes)
+    yield* Effect.sleep("45 seconds")
+    assert.deepStrictEqual(world.handled, ["a:0"])
+  })
+
   test("is named if the broker refuses the rescue's lock", function*(world) {
     world.broker.on("SUBSCRIBE", "always", TestBroker.replyError("NotAllowedError", "no"), {
       where: ({ command }) => command.subscribe!.subscription.includes("rescue")
@@ -208,6 +218,77 @@ describe("a rescued message", () => {
       ["a"],
       0
     ])
+  })
+})
+
+describe("a running rescue", () => {
+  const options = {
+    ...rescuing,
+    deadLetter,
+    chunks: { rescueAfter: "10 seconds", onIncomplete: "deadLetter" }
+  } as const
+
+  /** Withholds a message whose halves need a reading each. `action` meets the second reading, and the result waits for that. */
+  const disturb = Effect.fnUntraced(function*({ broker, put, small, victim }: World, action: TestBroker.Action) {
+    put("a", 0, 3)
+    yield* Effect.flatten(victim())
+    small("b")
+    put("a", 3)
+    const isSecond = ({ command: { subscribe } }: TestBroker.ReceivedCommand) =>
+      subscribe?.subscription.includes("-chunks-") === true && subscribe.startMessageId!.entryId.low > 1
+    broker.on("SUBSCRIBE", "always", action, { where: isSecond })
+    return Effect.repeat(Effect.sleep("500 millis"), { until: () => broker.commands.some(isSecond) })
+  })
+  const settle = PulsarAdmin.PulsarAdmin.use(({ subscriptions }) => subscriptions.skip(topic.name, "s", 6))
+  const refusal = TestBroker.replyError("NotAllowedError", "no")
+
+  for (const kind of ["worker", "streamer"] as const) {
+    test(`of a ${kind} goes on when the message is settled elsewhere`, function*(world) {
+      const midway = yield* disturb(world, TestBroker.delay("5 seconds"))
+      yield* Effect.all([world[kind](options), midway, settle, Effect.sleep("10 seconds")])
+      assert.deepStrictEqual(world.handled, ["b:0", "a:0"])
+      yield* Effect.sleep("5 minutes")
+      assert.isEmpty(world.warnings("message_incomplete"))
+    })
+
+    test(`of a ${kind} leaves nothing behind if the rest of a settled message can't be read`, function*(world) {
+      const midway = yield* disturb(world, refusal)
+      yield* Effect.all([world[kind](options), midway, settle, Effect.sleep("5 seconds")])
+      world.small("c")
+      yield* Effect.sleep("1 second")
+      assert.deepStrictEqual(world.names(), ["b", "c"])
+      yield* Effect.sleep("5 minutes")
+      assert.deepStrictEqual([world.warnings("message_incomplete"), world.count("SEND")], [[], 0])
+    })
+
+    test(`of a ${kind} begins again after a failed reading, which counts as no delivery`, function*(world) {
+      const midway = yield* disturb(world, refusal)
+      yield* Effect.all([world[kind](options), midway, Effect.sleep("5 seconds")])
+      world.broker.clearScript()
+      world.small("c")
+      yield* Effect.sleep("11 minutes")
+      assert.deepStrictEqual([world.handled, world.count("SEND"), world.backlog()], [["b:0", "c:0", "a:0"], 0, 0])
+    })
+
+    test(`of a ${kind} neither expires nor restarts while its reading is slow`, function*(world) {
+      yield* disturb(world, TestBroker.delay("25 seconds"))
+      // An orphan keeps the watch looking at unfinished messages.
+      world.put("orphan", 0, 1)
+      yield* world[kind]({ ...rescuing, chunks: { ...rescuing.chunks, expireIncompleteAfter: "5 seconds" } })
+      yield* Effect.sleep("2 minutes")
+      assert.deepStrictEqual([world.handled, world.restarts()], [["b:0", "a:0"], 0])
+      assert.notMatch(world.warnings("message_incomplete").join(), /message a /)
+    })
+  }
+
+  test("is not cut by the resubscribe that a silent broker gets", function*(world) {
+    yield* withhold(world)
+    const calls = yield* survivors(world, () => Effect.sleep("3 minutes"), {
+      receiverQueueSize: 2,
+      chunks: { rescueAfter: "10 seconds" }
+    })
+    yield* Effect.sleep("5 minutes")
+    assert.deepStrictEqual([calls, world.warnings("message_rescued").length, world.backlog()], [["a:0"], 1, 0])
   })
 })
 

@@ -80,6 +80,8 @@ const worldOf = (topic: Topic.Topic<Uint8Array>, warnings: ReadonlyArray<unknown
     within,
     worker,
     writer,
+    skip: (count: number) =>
+      Effect.promise(() => api.run(({ subscriptions }) => subscriptions.skip(topic.name, subscription, count))),
     setQuota: (limitSize: number, policy: string) =>
       Effect.promise(() =>
         api.request("POST", `namespaces/public/${topic.name.split("/")[3]}/backlogQuota`, { limitSize, policy })
@@ -232,6 +234,20 @@ describe("a broken upload", { concurrent: true }, () => {
     assert.isAtLeast(world.handled.length, 10)
   })
 
+  slowTest("it causes no warning after an operator's skip", function*(world) {
+    yield* Effect.all([world.worker({ type: "shared" }), (yield* world.writer(tiny)).breakOff(), world.holding])
+    yield* Effect.all([world.skip(2), world.cleared(), world.pause(100)])
+    assert.notInclude(world.warnings, "message_incomplete")
+  })
+
+  slowTest("35 MB whose consumer has gone keep no temporary subscription open", function*({ api, topic, ...world }) {
+    const start = world.worker({ type: "shared" })
+    const close = yield* start
+    yield* Effect.all([(yield* world.writer(megabytes(70))).breakOff(), world.holding, start, start, close])
+    yield* Effect.andThen(world.pause(60), world.warned("message_incomplete"))
+    assert.hasAllKeys((yield* Effect.promise(() => api.stats(topic.name))).subscriptions, [subscription])
+  })
+
   slowTest("three hold a streaming handler for one expiry", function*({ arrive, cleared, handled, topic, writer }) {
     const { breakOff, send } = yield* writer(megabytes(12))
     const sent = yield* Effect.andThen(Effect.replicateEffect(breakOff(), 3), send())
@@ -288,11 +304,11 @@ if (isFull) {
 
     test(
       "after an operator has skipped the first of 300 chunks",
-      function*({ api, arrive, cleared, topic, worker, writer }) {
+      function*({ api, arrive, cleared, skip, topic, worker, writer }) {
         const { send } = yield* writer(twenty)
         const sent = yield* Effect.andThen(send(255_000), Effect.replicateEffect(send(), 10))
         yield* Effect.promise(() => api.createSubscription(topic.name, subscription, "earliest"))
-        yield* Effect.promise(() => api.run(({ subscriptions }) => subscriptions.skip(topic.name, subscription, 1)))
+        yield* skip(1)
         yield* Effect.all([Effect.replicateEffect(worker({ type: "shared" }), 3), cleared(90), arrive(sent)])
       }
     )
@@ -355,6 +371,22 @@ describe("a consumer's link", { concurrent: true }, () => {
       if (!process.env["PULSAR_TEST_VERSION"]?.startsWith("5")) assert.include(warnings, "message_rescued")
     })
   }
+
+  slowTest("a rescued stream ends although a peer settles its message midway", function*({ topic, ...world }) {
+    const peer = yield* Consumer.make({ topic, subscription, type: "shared" })
+    const [sent, held] = yield* Effect.all([(yield* world.writer(megabytes(30))).send(), peer.receive])
+    const { run } = yield* Effect.provide(
+      Consumer.make({ topic, subscription, assembly: "stream", ...rescuing }),
+      (yield* behindLink(20)).client
+    )
+    yield* Effect.forkScoped(run(({ key, value }) =>
+      Effect.map(
+        Effect.andThen(peer.ack(held), Stream.runCollect(value)),
+        (pieces) => world.handled.push(digestOf({ key, value: Buffer.concat(pieces) }))
+      )
+    ))
+    yield* world.arrive([sent], 120)
+  })
 
   for (const type of ["failover", "shared"] as const) {
     slowTest(`${type}: 11 MB arrive at 60 kB/s without a warning`, function*({ arrive, warnings, worker, writer }) {

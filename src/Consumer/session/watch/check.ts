@@ -4,6 +4,7 @@ import type { Connection } from "../../../Client/connection/connection.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import type { EntryId } from "../../../MessageId.ts"
+import type { Takeover } from "./takeover.ts"
 
 export interface Sight {
   readonly connection: Connection
@@ -21,6 +22,7 @@ export interface Watching {
   readonly furthest: EntryId | undefined
   /** Counts the arrived entries. */
   readonly arrivals: number
+  readonly takeover: Pick<Takeover, "adopting" | "hasLock"> | undefined
   /** Plans a look, unless an earlier one is planned. */
   lookIn(check: Check, millis: number): void
 }

@@ -33,6 +33,8 @@ export class HeldCase {
   /** Undefined unless the message lacks only its last chunks. */
   readonly trace: Trace | undefined
   releases = 0
+  /** Whether its first chunk has left the backlog, so that it is dropped in place of its expiry. */
+  isSkipped = false
   private readonly slots: KeySlots | undefined
   /** On Key_Shared: a stored entry of the message's hash slot, which can't move to another consumer while this one holds a chunk. */
   private ofSlot: EntryId | undefined

@@ -11,8 +11,9 @@ import * as EntrySet from "../../../MessageId/entrySet.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { Check, Sight } from "./check.ts"
-import { type Deps as StandstillDeps, type Scene, Standstill } from "./standstill.ts"
+import { type Beginning, type Deps as StandstillDeps, type Scene, Standstill } from "./standstill.ts"
 import { type Deps as TailsDeps, Tails } from "./tails.ts"
+import type { Takeover } from "./takeover.ts"
 import type { Trace } from "./trace.ts"
 import { stalledMillis } from "./verdicts.ts"
 import { type Deps as WithheldDeps, Withheld } from "./withheld.ts"
@@ -33,10 +34,16 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
   /** The first chunks that this consumer holds or has acknowledged. With a rescue, the other messages too. */
   private received = EntrySet.makeMutable()
   private standstill: Standstill | undefined
+  /** The beginning of a standstill that goes on after a resubscribe. */
+  private resumed: Beginning | undefined
   /** Whether `want` was called since the last look. */
   private isWanted = false
   private arrivalsAtLook = 0
   private eagerUntil = -Infinity
+
+  get takeover(): Takeover | undefined {
+    return this.standstill?.takeover
+  }
 
   want(): void {
     if (!this.isWanted) this.deps.watch.lookIn(this, this.lookMillis)
@@ -50,7 +57,12 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
 
   onRedeliveryRequested(entries: ReadonlyArray<EntryId>): void {
     EntrySet.removeInPlace(this.received, entries)
-    this.standstill?.takeover.onRedeliveryRequested(entries)
+    this.takeover?.onRedeliveryRequested(entries)
+  }
+
+  /** Keeps the standstill's time, or each period of silence would postpone the rescue. */
+  onIdleResubscribe(): void {
+    this.resumed = this.standstill?.beginning
   }
 
   forgetEpoch(): void {
@@ -59,14 +71,21 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
     this.endStandstill()
   }
 
+  private beginStandstill(now: Beginning): Standstill {
+    const { resumed } = this
+    this.resumed = undefined
+    const beginning = resumed !== undefined && comparePositions(resumed.mark, now.mark) === 0 ? resumed : now
+    return new Standstill(this.deps, { ...this.deps, beginning })
+  }
+
   private endStandstill(): void {
-    if (this.standstill?.takeover.taken !== undefined) this.eagerUntil = this.deps.timers.now + eager.forMillis
+    if (this.takeover?.isRunning === true) this.eagerUntil = this.deps.timers.now + eager.forMillis
     this.standstill?.end()
     this.standstill = undefined
   }
 
   private get isEager(): boolean {
-    return this.deps.timers.now < this.eagerUntil || this.standstill?.takeover.taken !== undefined
+    return this.deps.timers.now < this.eagerUntil || this.takeover?.isRunning === true
   }
 
   private get lookMillis(): number {
@@ -105,7 +124,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       this.onMark(mark)
       if (!isEntry(last) || !isBefore(mark, last)) return this.received.size > 0
 
-      const standstill = this.standstill ??= new Standstill(this.deps, { ...this.deps, last, mark })
+      const standstill = this.standstill ??= this.beginStandstill({ since: timers.now, mark, last })
       if (timers.now - standstill.since < this.patienceMillis || !standstill.mayRead) return true
       const view = yield* subscription.view(connection)
       if (view.permits > 0) return yield* this.treat(standstill, { connection, isSilent, last, view })
@@ -117,7 +136,11 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
 
   private onMark(mark: EntryId): void {
     this.received = EntrySet.makeMutable(EntrySet.after(this.received, mark))
-    if (this.standstill !== undefined && comparePositions(this.standstill.mark, mark) !== 0) this.endStandstill()
+    const { standstill } = this
+    standstill?.takeover.onMark(mark)
+    // A reading goes on even if a peer has settled the message, because a handler may be streaming it.
+    if (standstill === undefined || standstill.takeover.adopting !== undefined) return
+    if (comparePositions(standstill.mark, mark) !== 0) this.endStandstill()
   }
 
   /** Its result is that of `examine`. */
@@ -133,7 +156,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       if (this.mayBeWithheld(oldest, scene)) yield* this.withheld.treat(standstill, oldest, scene)
       const mayFallSilent = !scene.isSilent && isBefore(watch.furthest ?? mark, scene.last)
       return isChunk(oldest.head) || this.received.size > 0 || mayFallSilent
-    })
+    }).pipe(Effect.ensuring(Effect.sync(() => standstill.unlockIfIdle())))
   }
 
   private mayBeWithheld({ found: [first], head }: Trace, { view }: Scene): boolean {

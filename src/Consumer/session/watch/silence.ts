@@ -59,6 +59,8 @@ export interface Deps {
   readonly onNothingToReceive: () => void
   /** Called once in an idle period, if the subscription has a backlog that this consumer could take. */
   readonly onIdleBacklog: () => void
+  /** Called before a durable consumer that holds nothing resubscribes as the last resort. */
+  readonly onIdleResubscribe: () => void
   readonly onSilence: (cause: SilenceCause) => void
 }
 
@@ -212,10 +214,12 @@ export class Silence extends SessionComponent<Deps> implements Check {
    * resubscribes at once. A rate limit looks the same, so that early attempt reports nothing.
    */
   private nudge(idle: IdlePeriod, last: EntryId, holdsNothing: boolean, connection: Connection): void {
-    const { buffer, position: { lostCursor }, subscription, timers } = this.deps
+    const { buffer, position: { lostCursor }, subscription, timers, watch } = this.deps
     const { singleActive, subscribe } = this.settings
     const isGranted = buffer.permits.raise({ _tag: "Nudged" }) > 0
-    const isLastResort = ++idle.nudges === nudgesToResubscribe
+    // The broker doesn't count a rescued message as unacknowledged, and a resubscribe would cut it off. So the last resort waits.
+    if (idle.nudges + 1 !== nudgesToResubscribe || watch.takeover?.hasLock !== true) idle.nudges++
+    const isLastResort = idle.nudges === nudgesToResubscribe
     const isDurable = subscribe.durable === true
     // A non-durable subscription resumes after the messages that it holds. On Shared it must stay: the broker would delete it,
     // and its delayed messages would be missed.
@@ -225,6 +229,7 @@ export class Silence extends SessionComponent<Deps> implements Check {
       return subscription.resubscribe(connection)
     }
     if (isDurable && isLastResort && holdsNothing && (singleActive || idle.nudge === undefined)) {
+      this.deps.onIdleResubscribe()
       subscription.resubscribe(connection)
     } else if (!isGranted) return
     idle.nudge = { at: timers.now, last }

@@ -30,22 +30,30 @@ const maxBytes = { onSuspicion: 16 * 1024 * 1024, pastTail: 1024 * 1024 * 1024 }
 /** The pause after the broker has failed to deliver even the first entry. `silence.ts` warns of that. */
 const unreadableMillis = 300_000
 
-export class Standstill extends SessionComponent<Deps & { readonly mark: EntryId; readonly last: EntryId }> {
-  readonly mark = this.deps.mark
-  readonly since = this.deps.timers.now
+/** The time at which a standstill began, and the positions then. */
+export interface Beginning {
+  readonly since: number
+  readonly mark: EntryId
+  readonly last: EntryId
+}
+
+export class Standstill extends SessionComponent<Deps & { readonly beginning: Beginning }> {
+  readonly beginning = this.deps.beginning
+  readonly mark = this.beginning.mark
+  readonly since = this.beginning.since
   /** The furthest entry that this consumer had got at the beginning. */
   readonly furthest = this.deps.watch.furthest
   readonly reading = new BacklogStart(this.mark)
   readonly takeover = new Takeover(this.deps, this.deps)
   /** The topic's last entry at the beginning, or when the oldest message last grew. */
-  topicEnd = { last: this.deps.last, at: this.since }
+  topicEnd = { last: this.beginning.last, at: this.since }
   /** Whether another consumer reads the rest of the oldest message. */
   isReadByPeer = false
   isOver = false
   private unreadableUntil = -Infinity
 
   get mayRead(): boolean {
-    return this.takeover.taken === undefined && this.deps.stored.isAvailable &&
+    return !this.takeover.isRunning && this.deps.stored.isAvailable &&
       this.deps.timers.now >= this.unreadableUntil
   }
 
@@ -79,6 +87,11 @@ export class Standstill extends SessionComponent<Deps & { readonly mark: EntryId
         if (reading.first === undefined) this.unreadableUntil = timers.now + unreadableMillis
       })
     ))
+  }
+
+  /** An orphan may stay for ever, so its lock lasts only for a reading. That of a whole message spares the other consumers theirs. */
+  unlockIfIdle(): void {
+    if (!this.takeover.isRunning && this.reading.oldest?.hasLastChunk !== true) this.takeover.unlock()
   }
 
   end(): void {

@@ -10,6 +10,7 @@ import { isTopicFull } from "../../../Client/connection/serverError.ts"
 import { lockOf, subscribeTemporarily } from "../../../Client/inquiry/temporarySubscription.ts"
 import { Completion } from "../../../internal/completion.ts"
 import { compareEntries, type EntryId, keyOf } from "../../../MessageId.ts"
+import { isBefore } from "../../../MessageId/entryOrder.ts"
 import type { StoredChunk } from "../../messages/storedChunk.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
 import type { Found, StoredChunks } from "../chunks/storedChunks.ts"
@@ -30,10 +31,27 @@ export interface Taken {
 export class Takeover extends SessionComponent<Deps> {
   hasLock = false
   taken: Taken | undefined
-  private deliveries = 0
+  /** The entries of the latest reading. */
+  private entries: Taken["entries"] = []
+  private readings = 0
+  private redeliveries = 0
+  /** Whether a reading has left the message half assembled. */
+  private hasRemnant = false
+  /** Whether the mark-delete position has passed the message's first chunk. */
+  private isSettled = false
+  private unlocked = new Completion()
   private readonly ended = new Completion()
 
-  /** Tries to get the lock, until `end`. Consumers that can rescue don't wait for one that can't. */
+  /** The message's uuid, while its assembly waits for this class and not for its producer. */
+  get adopting(): string | undefined {
+    return this.readings > 0 || this.hasRemnant ? this.entries[0].metadata.uuid : undefined
+  }
+
+  get isRunning(): boolean {
+    return this.taken !== undefined || this.adopting !== undefined
+  }
+
+  /** Tries to get the lock, until `unlock` or `end`. Consumers that can rescue don't wait for one that can't. */
   lock(connection: Connection, entry: EntryId): Effect.Effect<"locked" | "busy" | "unknown"> {
     if (this.hasLock) return Effect.succeed("locked")
     const { subscription, timers } = this.deps
@@ -49,28 +67,56 @@ export class Takeover extends SessionComponent<Deps> {
           ),
         onSuccess: () => {
           this.hasLock = true
+          const unlocked = this.unlocked = new Completion()
           answer.resolve(Effect.succeed("locked"))
-          return this.ended.await
+          return Effect.raceFirst(unlocked.await, this.ended.await)
         }
       }))
     )
     return answer.await
   }
 
+  unlock(): void {
+    this.hasLock = false
+    this.unlocked.resolve(Effect.void)
+  }
+
   take(taken: Taken): void {
     const { adopt, chunks, stored, timers } = this.deps
     const { entries, verdict } = this.taken = taken
-    const count = this.deliveries++
+    const count = this.redeliveries
+    this.entries = entries
+    this.readings++
     const read = Effect.map(stored.read(entries, 1, (_, found) => Effect.as(adopt(found, count), true)), (hasAll) => {
-      if (!hasAll) this.taken = undefined
+      this.readings--
+      this.hasRemnant = !hasAll || this.isSettled
+      if (this.hasRemnant) this.taken = undefined
       else if (verdict !== "rescue") chunks.judge(entries[0].metadata, verdict)
     })
     timers.runUntilStopped(Effect.raceFirst(this.ended.await, read))
   }
 
+  /** Drops the chunks that a reading has left behind. They would hold a streaming handler, and then expire like a broken upload. */
+  onMark(mark: EntryId): void {
+    const { deps: { chunks }, entries, settings: { topic } } = this
+    const head = entries.findLast(({ metadata }) => metadata.chunkId === 0)
+    if (head === undefined) return
+    this.isSettled = !isBefore(mark, head.entry)
+    if (this.readings > 0) return
+    const { producerName, uuid } = head.metadata
+    // Later entries with this uuid are a copy that the producer has resent.
+    const isHeld = () =>
+      chunks.held.some((one) => one.uuid === uuid && !isBefore(entries.at(-1)!.entry, one.entries.at(-1)!))
+    if (this.isSettled && isHeld()) chunks.stepOutsideRead({ _tag: "Cut", topic, producerName, uuid })
+    else if (this.hasRemnant && isHeld()) chunks.restart(new Set([uuid]))
+    // A restart spares a stream that has unread chunks.
+    this.hasRemnant &&= isHeld()
+  }
+
   onRedeliveryRequested(entries: ReadonlyArray<EntryId>): void {
     const { taken } = this
     if (taken !== undefined && entries.some((entry) => compareEntries(entry, taken.entries[0].entry) === 0)) {
+      this.redeliveries++
       this.take(taken)
     }
   }

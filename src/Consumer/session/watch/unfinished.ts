@@ -62,10 +62,11 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
   private spread: number | undefined
 
   get withheld(): ReadonlyArray<string> {
-    const { furthest } = this.deps.watch
-    return this.type === "singleActive"
-      ? []
-      : this.cases.flatMap((one) => one.isWithheld(furthest) ? one.held.uuid : [])
+    return this.cases.flatMap((one) => one.isSkipped || this.isWithheld(one) ? one.held.uuid : [])
+  }
+
+  private isWithheld(one: HeldCase): boolean {
+    return this.type !== "singleActive" && one.isWithheld(this.deps.watch.furthest)
   }
 
   onEntry(entry: EntryId, metadata: MessageMetadata, isFresh: boolean): void {
@@ -140,10 +141,11 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
 
   /** Undefined while the message gives no cause for a look. */
   private caseOf(held: Held<MessageMetadata>, suspects: ReadonlyArray<Tie>): HeldCase | undefined {
+    if (held.uuid === this.deps.watch.takeover?.adopting) return undefined
     const key = `${this.deps.position.movedAt} ${keyOf(held.entries[0])}`
     const before = this.known.use(key)
     if (before !== undefined && compareEntries(endOf(held), before.end) === 0) return Object.assign(before, { held })
-    const mayBeStuck = this.type !== "singleActive" && this.quietOf(held) >= this.lookMillis
+    const mayBeStuck = this.quietOf(held) >= this.lookMillis
     if (held.state !== "expired" && !mayBeStuck && !suspects.some(({ uuid }) => uuid === held.uuid)) return undefined
     const opened = new HeldCase(held, this.slots)
     this.known.set(key, opened)
@@ -185,12 +187,19 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
     })
   }
 
-  /** Forgets an expired message whose first chunk an operator or a TTL has removed. Returns whether it has. */
-  private dropIfSkipped({ held: { chunks, producerName, state, uuid } }: HeldCase, mark: EntryId | undefined): boolean {
-    if (
-      state !== "expired" || mark === undefined || isBefore(mark, chunks[0].entry) || this.deps.position.readsCompacted
-    ) return false
-    this.deps.chunks.stepOutsideRead({ _tag: "Cut", topic: this.settings.topic, producerName, uuid })
+  /**
+   * Forgets a message whose first chunk an operator or a TTL has removed, and returns whether it has. Until its expiry the message can
+   * still be finished. The expiry itself would warn of chunks in the backlog, so it happens only if a stream or an option needs it.
+   */
+  private dropIfSkipped(one: HeldCase, mark: EntryId | undefined): boolean {
+    const { deps: { chunks, position }, settings: { positionKind, streaming, topic } } = this
+    const { held, held: { chunks: [head], producerName, state, uuid }, trace } = one
+    const isHead = trace !== undefined || state === "expired"
+    const isRemoved = isHead && mark !== undefined && !isBefore(mark, head.entry) && !position.readsCompacted
+    one.isSkipped = isRemoved && chunks.config.keepsExpired === true && !streaming && positionKind === "durable"
+    const isDue = one.isSkipped && !this.isWithheld(one) && this.quietOf(held) >= chunks.expiryMillis
+    if (!isRemoved || (state !== "expired" && !isDue)) return false
+    chunks.stepOutsideRead({ _tag: "Cut", topic, producerName, uuid })
     return true
   }
 

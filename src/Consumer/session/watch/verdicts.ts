@@ -57,8 +57,8 @@ export interface Oldest {
   readonly kind: "small" | "whole" | "unfinished" | "dead" | "unread"
   /** For how long it has been the oldest, with all the chunks that it has now. */
   readonly waited: number
-  /** Whether other messages wait in the backlog while nothing arrives. */
-  readonly blocksOthers: boolean
+  /** Whether the backlog has other messages while nothing arrives. The broker doesn't say whether other consumers hold them. */
+  readonly mayBlockOthers: boolean
   readonly rescueAfter: number | undefined
   readonly expiry: number
   /** What the options say of an expired message. */
@@ -70,13 +70,13 @@ export const stalledMillis = 35_000
 
 /** `"rescue"`, `"dead"` and `"expired"` make this consumer take the message from the topic, and treat it so. */
 export const judgeOldest = (oldest: Oldest): "wait" | "rescue" | "dead" | "expired" | "stalled" | "unfinished" => {
-  const { blocksOthers, expiry, kind, onExpiry, rescueAfter = Infinity, waited } = oldest
+  const { mayBlockOthers, expiry, kind, onExpiry, rescueAfter = Infinity, waited } = oldest
   if (kind === "unfinished" || kind === "dead") {
     // A consumer that holds the chunks settles them after one expiry and the wait for its next check.
-    const isOverdue = waited >= (blocksOthers ? expiry : expiry + minute)
+    const isOverdue = waited >= (mayBlockOthers ? expiry : expiry + minute)
     if (isOverdue && onExpiry === "settle") return "expired"
     if (kind === "dead" && onExpiry === "keep") return isOverdue ? "dead" : "wait"
-    return blocksOthers && waited >= stalledMillis ? "stalled" : isOverdue ? "unfinished" : "wait"
+    return mayBlockOthers && waited >= stalledMillis ? "stalled" : isOverdue ? "unfinished" : "wait"
   }
   if (kind !== "unread" && waited >= rescueAfter) return "rescue"
   return kind !== "small" && waited >= stalledMillis ? "stalled" : "wait"

@@ -20,7 +20,10 @@ import { type Deps as OldestDeps, OldestEntry } from "./oldestEntry.ts"
 import { type Deps as SilenceDeps, Silence } from "./silence.ts"
 import { type Deps as UnfinishedDeps, Unfinished } from "./unfinished.ts"
 
-type Deps = Omit<OldestDeps & SilenceDeps & UnfinishedDeps, "watch" | "onIdleBacklog" | "onTail" | "withheld">
+type Deps = Omit<
+  OldestDeps & SilenceDeps & UnfinishedDeps,
+  "watch" | "onIdleBacklog" | "onIdleResubscribe" | "onTail" | "withheld"
+>
 
 export class Watch extends SessionComponent<Deps> implements Watching {
   furthest: EntryId | undefined
@@ -28,7 +31,8 @@ export class Watch extends SessionComponent<Deps> implements Watching {
   private readonly silence: Silence = new Silence(this.deps, {
     ...this.deps,
     watch: this,
-    onIdleBacklog: () => this.deps.shared && this.oldestEntry.want()
+    onIdleBacklog: () => this.deps.shared && this.oldestEntry.want(),
+    onIdleResubscribe: () => this.oldest?.onIdleResubscribe()
   })
   /** Most sessions never need these two. */
   private unfinished: Unfinished | undefined
@@ -42,9 +46,13 @@ export class Watch extends SessionComponent<Deps> implements Watching {
     return this.oldest ??= new OldestEntry(this.deps, { ...this.deps, watch: this, withheld: () => this.withheld })
   }
 
-  /** The uuids of this consumer's unfinished messages whose next chunk is stored. */
+  get takeover(): Watching["takeover"] {
+    return this.oldest?.takeover
+  }
+
+  /** The uuids of this consumer's unfinished messages that must not expire: their next chunk is stored, or they are skipped. */
   get withheld(): ReadonlyArray<string> {
-    return this.unfinished?.withheld ?? []
+    return (this.unfinished?.withheld ?? []).concat(this.takeover?.adopting ?? [])
   }
 
   onSubscribed({ serverVersion }: Connection): void {

@@ -78,7 +78,7 @@ export class Withheld extends SessionComponent<Deps> {
     return {
       kind,
       waited: Math.min(timers.now - since, sinceDue),
-      blocksOthers: isSilent && view.backlog > view.unacknowledged + standstill.reading.unfinishedEntries,
+      mayBlockOthers: isSilent && view.backlog > view.unacknowledged + standstill.reading.unfinishedEntries,
       rescueAfter: this.settings.rescueMillis,
       expiry: expiryMillis,
       onExpiry: keepsExpired === true ? "keep" : onIncomplete === "redeliver" || isCold ? "redeliver" : "settle"
@@ -112,7 +112,8 @@ export class Withheld extends SessionComponent<Deps> {
     if (!standstill.isReadByPeer && now - this.warnedAt >= warnAgainMillis) {
       this.warnedAt = now
       const advice = lacksChunks(finding)
-        ? `, and if their consumer has gone they hold up later messages. ${cureForUnfinished(settings, first)}`
+        ? ". Other consumers may be handling the later messages of the backlog. But if they get nothing either, this message holds " +
+          `those up. ${cureForUnfinished(settings, first)}`
         : `. ${cureForWithheld(settings)}`
       this.warn("subscription_stalled", this.describe(finding) + advice)
     }
