@@ -18,12 +18,14 @@ export class GrantSize {
   private recentBytes = 0
   private arrivedAt = -Infinity
   private messageBytes = 0
+  private largestEntry = 0
   /** The bytes that have followed a first chunk. The next last chunk ends the sample, so no pause between messages counts. */
   private sample: { readonly since: number; bytes: number } | undefined
   private slowSamples = Infinity
 
-  get bytes(): number {
-    if (this.slowSamples < wide.messages) return mostBytes
+  bytesFor(queueSize: number): number {
+    // The permit account's estimate of an entry begins at the broker's limit, so a needless bound would still shrink its first grants.
+    if (this.slowSamples < wide.messages || queueSize * this.largestEntry <= narrow.leastBytes) return mostBytes
     return Math.min(mostBytes, Math.max(this.recentBytes, narrow.leastBytes, narrow.leastMessages * this.messageBytes))
   }
 
@@ -31,6 +33,7 @@ export class GrantSize {
     const { sample } = this
     this.recentBytes = bytes + this.recentBytes * Math.exp((this.arrivedAt - now) / narrow.millis)
     this.arrivedAt = now
+    this.largestEntry = Math.max(this.largestEntry, bytes)
     if (sample !== undefined) sample.bytes += bytes
     if (!isChunk(metadata)) return
     this.messageBytes = metadata.totalChunkMsgSize

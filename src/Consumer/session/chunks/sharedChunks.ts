@@ -130,7 +130,7 @@ export class SharedChunks extends SessionComponent<Deps> {
       chunks: chunks || (this.awaitedRestarts[0]?.lacking ?? 0),
       // A streamed message must not outrun its reader, and without a queue nothing may be fetched ahead.
       mayExceedQueue: isFaulty && !settings.streaming && settings.receiverQueueSize > 0,
-      maxGrantedBytes: isFaulty ? this.grantSize.bytes : Infinity,
+      maxGrantedBytes: isFaulty ? this.grantSize.bytesFor(settings.receiverQueueSize) : Infinity,
       chunksEach: isFaulty ? ties.chunksEach : 1
     }
     this.deps.buffer.permits.tie({ _tag: "Tied", needs, isNewMessage })
