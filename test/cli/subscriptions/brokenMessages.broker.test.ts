@@ -96,6 +96,8 @@ describe.skipIf("missing" in broker).concurrent("a chunked message that holds a 
         const [part, subscription] = partitions === 0 ? [name, "s"] : [`${name}-partition-1`, "-it's $ours"]
         const { advice, handles } = yield* worker(name, { type, subscription, chunks: { expireIncompleteAfter: 500 } })
         yield* orphan(part)
+        // The next upload expires too, and its warning could come first.
+        yield* advice
         yield* send(part, ["a"])
         const running = yield* upload(part)
         yield* backlogIs(name, 6, subscription)
