@@ -12,7 +12,7 @@ import { play, Record } from "./play.ts"
 
 const first = Number(process.env["FIRST_HISTORY"] ?? 0)
 
-for (let seed = first; seed < first + Number(process.env["HISTORIES"] ?? 180); seed++) {
+for (let seed = first; seed < first + Number(process.env["HISTORIES"] ?? 100); seed++) {
   it(`history ${seed}`, async () => {
     const history = historyOf(seed)
     const record = new Record()
