@@ -21,6 +21,7 @@ import * as JsFallbacks from "./jsFallbacks.ts"
 import * as NativePackages from "./nativePackages.ts"
 import { pulsar } from "./PulsarApiGenerated.js"
 import { maxSmallLz4, packSmallLz4 } from "./smallLz4.ts"
+import { hasSeveralFrames } from "./zstdFrames.ts"
 
 /** The compression algorithms for message payloads. */
 export type CompressionType = "none" | "lz4" | "zlib" | "zstd" | "snappy"
@@ -113,6 +114,8 @@ interface Algorithm {
   readonly compressAsync: (bytes: Uint8Array, done: Callback) => void
   readonly decompress: (bytes: Uint8Array, size: number) => Uint8Array
   readonly decompressAsync: (bytes: Uint8Array, size: number, done: Callback) => void
+  /** Whether a payload that has failed to decompress has a second stream, where the decoder may not say so. */
+  readonly hasSeveral?: (bytes: Uint8Array, size: number) => boolean
 }
 
 const report = (out: Promise<Uint8Array>, done: Callback) =>
@@ -146,7 +149,7 @@ const severalStreams = new Error(
   "more compressed data follows the first stream; its producer may compress each chunk by itself"
 )
 
-/** Node stops at the end of the first stream, and ignores the rest. Padding may follow, but no stream with content. */
+/** Node may stop at the end of the first stream, and ignore the rest. Padding may follow, but no stream with content. */
 const oneStream = (
   inflate: (bytes: Uint8Array, size: number) => Inflated,
   inflateAsync: (bytes: Uint8Array, size: number, done: (error: unknown, result: Inflated) => void) => void
@@ -194,6 +197,7 @@ const algorithms: Readonly<Record<CompressionType, Algorithm>> = {
         : native("lz4")!.compressSync(asBuffer(bytes)).subarray(lz4Prefix),
     compressAsync: (bytes, done) =>
       report(native("lz4")!.compress(asBuffer(bytes)).then((out) => out.subarray(lz4Prefix)), done),
+    hasSeveral: (bytes, size) => JsFallbacks.endsEarly("lz4", bytes, size),
     ...nativeOr("lz4", lz4WithPrefix, JsFallbacks.unpackLz4)
   },
   zlib: {
@@ -213,6 +217,7 @@ const algorithms: Readonly<Record<CompressionType, Algorithm>> = {
         : `this package needs Node.js 22.19 or newer, and runs on ${process.version}, which has no Zstandard`,
     compress: (bytes) => zlib.zstdCompressSync(bytes, zstdHeader(bytes)),
     compressAsync: (bytes, done) => zlib.zstdCompress(bytes, zstdHeader(bytes), done),
+    hasSeveral: hasSeveralFrames,
     ...oneStream(
       (bytes, size) => zlib.zstdDecompressSync(bytes, zstdOptions(bytes, size)),
       (bytes, size, done) => zlib.zstdDecompress(bytes, zstdOptions(bytes, size), done)
@@ -222,6 +227,7 @@ const algorithms: Readonly<Record<CompressionType, Algorithm>> = {
     wire: pulsar.proto.CompressionType.SNAPPY,
     compress: (bytes) => native("snappy")!.compressSync(asBuffer(bytes)),
     compressAsync: (bytes, done) => report(native("snappy")!.compress(asBuffer(bytes)), done),
+    hasSeveral: (bytes) => JsFallbacks.endsEarly("snappy", bytes, snappySize(bytes) ?? 0),
     ...nativeOr("snappy", asBuffer, JsFallbacks.unpackSnappy)
   }
 }
@@ -282,7 +288,7 @@ const check = (
   if (type === "snappy") {
     const size = snappySize(bytes)
     if (size === undefined) return fail("Corrupt", "not Snappy: it doesn't start with a size")
-    if (size !== uncompressedSize) return sizeMismatch(size, uncompressedSize)
+    if (size !== uncompressedSize) return unlessSeveral(type, bytes, size, sizeMismatch(size, uncompressedSize))
     if (size > bytes.length * snappyMaxRatio) {
       return fail("Corrupt", `${bytes.length} bytes of Snappy can't hold ${size}`)
     }
@@ -350,9 +356,10 @@ export const decompress = (
   const type = checked.success
   if (type === "none") return Result.succeed(bytes)
   try {
-    return sized(algorithms[type].decompress(bytes, uncompressedSize), uncompressedSize)
+    const out = algorithms[type].decompress(bytes, uncompressedSize)
+    return unlessSeveral(type, bytes, uncompressedSize, sized(out, uncompressedSize))
   } catch (cause) {
-    return failed(type, cause, uncompressedSize)
+    return unlessSeveral(type, bytes, uncompressedSize, failed(type, cause, uncompressedSize))
   }
 }
 
@@ -369,7 +376,8 @@ export const decompressAsync = (
     const type = checked.success
     if (type === "none") return Effect.succeed(bytes)
     return Effect.callback<Uint8Array, CompressionError>((resume) => {
-      const done = (result: Result.Result<Uint8Array, CompressionError>) => resume(Effect.fromResult(result))
+      const done = (result: Result.Result<Uint8Array, CompressionError>) =>
+        resume(Effect.fromResult(unlessSeveral(type, bytes, uncompressedSize, result)))
       try {
         algorithms[type].decompressAsync(bytes, uncompressedSize, (error, out) =>
           done(error ? failed(type, error, uncompressedSize) : sized(out, uncompressedSize)))
@@ -381,6 +389,18 @@ export const decompressAsync = (
 
 const fail = (reason: CompressionError["reason"], message: string): Result.Result<never, CompressionError> =>
   Result.fail(new CompressionError({ reason, message }))
+
+/** Several streams look like damage to a decoder, and a damaged message is discarded. */
+const unlessSeveral = <A>(
+  type: CompressionType,
+  bytes: Uint8Array,
+  size: number,
+  result: Result.Result<A, CompressionError>
+): Result.Result<A, CompressionError> =>
+  Result.isFailure(result) && result.failure.reason !== "NoMemory" &&
+    algorithms[type].hasSeveral?.(bytes, size) === true
+    ? fail("SeveralStreams", severalStreams.message)
+    : result
 
 const sizeMismatch = (size: number | string, announced: number) =>
   fail("SizeMismatch", `the payload has ${size} bytes where ${announced} were announced`)

@@ -29,24 +29,24 @@ export const crc32c = (bytes: Uint8Array, seed: number): number => {
   return ~crc >>> 0
 }
 
-/** The compressed input and the growing output of one decompression. Its methods throw on inconsistent input. */
-class Unpacking {
-  private readonly from: Uint8Array
-  private readonly to: Uint8Array
-  private at = 0
-  private length = 0
+/** A walk through compressed input that only counts the output. Its methods throw on inconsistent input. */
+class Walk {
+  protected readonly from: Uint8Array
+  private readonly size: number
+  protected at = 0
+  protected length = 0
 
   constructor(from: Uint8Array, size: number) {
     this.from = from
-    this.to = new Uint8Array(size)
+    this.size = size
+  }
+
+  get hasInput(): boolean {
+    return this.at < this.from.length
   }
 
   get isAtEnd(): boolean {
-    return this.at === this.from.length
-  }
-
-  get output(): Uint8Array {
-    return this.to.subarray(0, this.length)
+    return this.length === this.size
   }
 
   /** Reads a little-endian number of `bytes` bytes. */
@@ -57,72 +57,108 @@ class Unpacking {
     return value
   }
 
-  /** Copies literal bytes from the input to the output. */
+  /** Takes literal bytes from the input. */
   literals(count: number): void {
     if (this.at + count > this.from.length) throw new Error("it ends in the middle")
-    this.makeRoom(count)
-    this.to.set(this.from.subarray(this.at, this.at + count), this.length)
+    this.grow(count)
     this.at += count
-    this.length += count
   }
 
-  /** Copies `count` bytes from `back` bytes earlier in the output. Source and destination may overlap. */
+  /** Repeats `count` bytes from `back` bytes earlier in the output. Source and destination may overlap. */
   repeat(back: number, count: number): void {
     if (back === 0 || back > this.length) throw new Error("it refers to what isn't there")
-    this.makeRoom(count)
-    const start = this.length - back
-    for (let left = count; left > 0;) {
-      const some = Math.min(left, this.length - start)
-      this.to.copyWithin(this.length, start, start + some)
-      this.length += some
-      left -= some
-    }
+    this.grow(count)
   }
 
-  private makeRoom(count: number): void {
-    if (this.length + count > this.to.length) throw new Error("output is too small")
+  private grow(count: number): void {
+    if ((this.length += count) > this.size) throw new Error("output is too small")
   }
 }
 
-/** Decompresses an LZ4 block to at most `size` bytes. */
-export const unpackLz4 = (bytes: Uint8Array, size: number): Uint8Array => {
-  const unpacking = new Unpacking(bytes, size)
+/** A walk through all input that writes the output. */
+class Unpacking extends Walk {
+  private readonly to: Uint8Array
+
+  constructor(from: Uint8Array, size: number) {
+    super(from, size)
+    this.to = new Uint8Array(size)
+  }
+
+  override get isAtEnd(): boolean {
+    return !this.hasInput
+  }
+
+  get output(): Uint8Array {
+    return this.to.subarray(0, this.length)
+  }
+
+  override literals(count: number): void {
+    super.literals(count)
+    this.to.set(this.from.subarray(this.at - count, this.at), this.length - count)
+  }
+
+  override repeat(back: number, count: number): void {
+    const start = this.length - back
+    super.repeat(back, count)
+    for (let end = start + back; end < this.length;) {
+      const some = Math.min(this.length - end, end - start)
+      this.to.copyWithin(end, start, start + some)
+      end += some
+    }
+  }
+}
+
+const walkLz4 = <W extends Walk>(walk: W): W => {
   const lengthOf = (nibble: number): number => {
     let length = nibble
-    for (let more = nibble === 15 ? 255 : 0; more === 255; length += more) more = unpacking.number(1)
+    for (let more = nibble === 15 ? 255 : 0; more === 255; length += more) more = walk.number(1)
     return length
   }
   while (true) {
-    const token = unpacking.number(1)
-    unpacking.literals(lengthOf(token >> 4))
+    const token = walk.number(1)
+    walk.literals(lengthOf(token >> 4))
     // The last sequence of an LZ4 block has only literals.
-    if (unpacking.isAtEnd) return unpacking.output
-    const back = unpacking.number(2)
-    unpacking.repeat(back, lengthOf(token & 15) + 4)
+    if (walk.isAtEnd) return walk
+    const back = walk.number(2)
+    walk.repeat(back, lengthOf(token & 15) + 4)
   }
 }
 
-/** Decompresses raw Snappy to at most `size` bytes. */
-export const unpackSnappy = (bytes: Uint8Array, size: number): Uint8Array => {
-  const unpacking = new Unpacking(bytes, size)
+const walkSnappy = <W extends Walk>(walk: W): W => {
   // Skip the leading size, which the caller has already checked.
-  while (unpacking.number(1) >= 0x80);
-  while (!unpacking.isAtEnd) {
-    const tag = unpacking.number(1)
+  while (walk.number(1) >= 0x80);
+  while (!walk.isAtEnd) {
+    const tag = walk.number(1)
     const upper = tag >> 2
     switch (tag & 3) {
       case 0:
-        unpacking.literals(1 + (upper < 60 ? upper : unpacking.number(upper - 59)))
+        walk.literals(1 + (upper < 60 ? upper : walk.number(upper - 59)))
         break
       case 1:
-        unpacking.repeat(((tag >> 5) << 8) + unpacking.number(1), 4 + (upper & 7))
+        walk.repeat(((tag >> 5) << 8) + walk.number(1), 4 + (upper & 7))
         break
       case 2:
-        unpacking.repeat(unpacking.number(2), 1 + upper)
+        walk.repeat(walk.number(2), 1 + upper)
         break
       case 3:
-        unpacking.repeat(unpacking.number(4), 1 + upper)
+        walk.repeat(walk.number(4), 1 + upper)
     }
   }
-  return unpacking.output
+  return walk
+}
+
+/** Decompresses an LZ4 block to at most `size` bytes. */
+export const unpackLz4 = (bytes: Uint8Array, size: number): Uint8Array => walkLz4(new Unpacking(bytes, size)).output
+
+/** Decompresses raw Snappy to at most `size` bytes. */
+export const unpackSnappy = (bytes: Uint8Array, size: number): Uint8Array =>
+  walkSnappy(new Unpacking(bytes, size)).output
+
+/** Whether a whole block with `size` bytes of output ends before the input does. The native packages don't tell that from damage. */
+export const endsEarly = (type: "lz4" | "snappy", bytes: Uint8Array, size: number): boolean => {
+  try {
+    return size > 0 && (type === "lz4" ? walkLz4 : walkSnappy)(new Walk(bytes, size)).hasInput
+  } catch {
+    return false
+  }
 }

@@ -12,6 +12,7 @@ import type { Transform } from "node:stream"
 import * as zlib from "node:zlib"
 import { asPlain } from "../internal/bytes.ts"
 import { CompressionError, type CompressionType } from "./compression.ts"
+import { ZstdFrames } from "./zstdFrames.ts"
 
 export type StreamableType = "zlib" | "zstd"
 
@@ -98,43 +99,37 @@ export const decompressStream = <E, R>(
 ): Stream.Stream<Uint8Array, E | CompressionError, R> =>
   Stream.suspend(() => {
     let codec: zlib.Zlib
+    const frames = type === "zstd" ? new ZstdFrames() : undefined
     let [total, given, givenWithoutPadding] = [0, 0, 0]
     const counted = Stream.map(input, (bytes) => {
       const last = bytes.findLastIndex((byte) => byte !== 0)
       if (last >= 0) givenWithoutPadding = given + last + 1
       given += bytes.length
-      return bytes
+      return frames?.read(bytes) ?? bytes
     })
-    // After the first compressed stream, Node either ignores the rest or begins a new array with the next one.
-    const emit = (bytes: Uint8Array) =>
-      total === size
-        ? severalStreams()
-        : (total += bytes.length) > size
-        ? mismatch(size, "more")
-        : Effect.succeed(ownOf(bytes))
-    const verdict = () =>
-      codec.bytesWritten < givenWithoutPadding ? severalStreams() : total < size ? mismatch(size, total) : Effect.void
-    return through(counted, () => codec = decompressorOf(type, size), (cause) => failureOf(type, cause)).pipe(
-      Stream.mapEffect(emit),
-      Stream.onEnd(Effect.suspend(verdict))
-    )
+    const unlessSeveral = (error: CompressionError) =>
+      frames !== undefined && frames.count > 1 ? severalStreams() : error
+    const mismatch = (found: number | "more") => {
+      const message = `${size} bytes were announced, and the payload has ${found}`
+      return Effect.fail(unlessSeveral(new CompressionError({ reason: "SizeMismatch", message })))
+    }
+    const emit = (bytes: Uint8Array) => (total += bytes.length) > size ? mismatch("more") : Effect.succeed(ownOf(bytes))
+    const verdict = () => {
+      const hasIgnoredStream = codec.bytesWritten < givenWithoutPadding && frames?.count !== 1
+      return hasIgnoredStream ? Effect.fail(severalStreams()) : total < size ? mismatch(total) : Effect.void
+    }
+    return through(counted, () => codec = decompressorOf(type, size), (cause) => unlessSeveral(failureOf(type, cause)))
+      .pipe(
+        Stream.mapEffect(emit),
+        Stream.onEnd(Effect.suspend(verdict))
+      )
   })
 
-const mismatch = (size: number, found: number | "more") =>
-  Effect.fail(
-    new CompressionError({
-      reason: "SizeMismatch",
-      message: `${size} bytes were announced, and the payload has ${found}`
-    })
-  )
-
 const severalStreams = () =>
-  Effect.fail(
-    new CompressionError({
-      reason: "SeveralStreams",
-      message: "more data follows the first compressed stream; its producer may compress each chunk by itself"
-    })
-  )
+  new CompressionError({
+    reason: "SeveralStreams",
+    message: "more data follows the first compressed stream; its producer may compress each chunk by itself"
+  })
 
 /** The codec goes on writing into a buffer that is not full, so the application must not get a view of it. */
 const ownOf = (bytes: Uint8Array): Uint8Array =>

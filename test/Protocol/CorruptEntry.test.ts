@@ -95,7 +95,7 @@ describe("a damaged entry", () => {
     }))
 })
 
-describe.each(["zlib", "zstd"] as const)("bytes after a stream of %s", (type) => {
+describe.each(["zlib", "zstd", "lz4", "snappy"] as const)("bytes after a stream of %s", (type) => {
   const compression = Compression.toWire(type)
 
   // The larger size is decompressed on another thread.
@@ -115,6 +115,8 @@ describe.each(["zlib", "zstd"] as const)("bytes after a stream of %s", (type) =>
         assert.strictEqual(broker.backlog("t", "s"), 2)
       })
   )
+
+  if (type === "lz4" || type === "snappy") return
 
   it("padding, an empty stream and a skippable frame are ignored", () => {
     for (
