@@ -401,6 +401,29 @@ export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): 
   }
 }
 
+/** Checks the options that only `sendStream` has. A string says what is wrong. */
+export const streamOptionsOf = (
+  options: SendStreamOptions | SpooledSendOptions | undefined
+):
+  | { readonly spool: true; readonly length: number | undefined }
+  | { readonly spool: false; readonly length: number }
+  | string =>
+{
+  const spool = O.read(O.flag, options?.spool, "spool")
+  if (spool._tag === "Failure") return spool.failure
+  const checked = O.read(O.integer(0), options?.length, "length")
+  if (checked._tag === "Failure") return checked.failure
+  const length = checked.success
+  if (spool.success !== true) {
+    return length === undefined
+      ? "length is missing; give the stream's exact length, or set spool: true"
+      : { spool: false, length }
+  }
+  return options?.sequenceId == null ?
+    { spool: true, length } :
+    "later sends overtake a spooled stream, and deduplication would then drop it; leave out sequenceId or spool"
+}
+
 export interface Checked extends Omit<Settings, "producerId" | "instance"> {
   readonly encryptionSettings: EncryptionSettings | undefined
   /** @internal A producer for many topics has one spool for all. */

@@ -20,7 +20,6 @@ import { asBuffer, isTransferred } from "../internal/bytes.ts"
 import { Completion } from "../internal/completion.ts"
 import { immediateExit } from "../internal/effectInternals.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
-import * as O from "../options/rules.ts"
 import * as Compression from "../Protocol/compression.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
@@ -34,7 +33,8 @@ import {
   optionWarner,
   type SendOptions,
   type SendStreamOptions,
-  type SpooledSendOptions
+  type SpooledSendOptions,
+  streamOptionsOf
 } from "./options.ts"
 import { first, isItem, type Prepared, SendParts, submit, submitOne } from "./partitionFanOut.ts"
 import { changedError, hasChanged, protect } from "./payloadGuard.ts"
@@ -44,6 +44,7 @@ import type { Producer } from "./producer.ts"
 import * as Router from "./router.ts"
 import type { Segments } from "./segments/segments.ts"
 import type { ProducerSession } from "./session.ts"
+import { awaitedByCommit } from "./spool/lateSends.ts"
 import { sendSpooled } from "./spool/sendSpooled.ts"
 import type { SendTraps } from "./traps.ts"
 
@@ -262,26 +263,25 @@ export const makeSender = Effect.fnUntraced(
         const message = "a stream can't be sent to a non-persistent topic, which may lose single chunks; use send"
         return PulsarError.notAllowed("send", message, settings.topic)
       }
-      const spool = O.read(O.flag, sendOptions?.spool, "spool")
-      if (spool._tag === "Failure") return invalid(spool.failure)
-      const checked = O.read(O.integer(0), sendOptions?.length, "length")
-      if (checked._tag === "Failure") return invalid(checked.failure)
-      const length = checked.success
+      const checked = streamOptionsOf(sendOptions)
+      if (typeof checked === "string") return invalid(checked)
+      const { length, spool } = checked
       const fields = fieldsOfSend(sendOptions)
       if (typeof fields === "string") return invalid(fields)
-      if (spool.success === true) {
-        return sendSpooled(stream, length, settings, {
+      if (spool) {
+        const sent = sendSpooled(stream, length, settings, {
           encode: encode && ((value) => encode(value, kept)),
           send: (bytes, source) => sendSource(bytes, source, fields, added),
           untilClosed: closed.await
         })
+        return awaitedByCommit(sent, settings.topic)
       }
-      if (length === undefined) return invalid("length is missing; give the stream's exact length, or set spool: true")
       if (encode === undefined) return sendSource(stream, new ByteStreamSource(length), fields, added)
-      return Effect.flatMap(
+      const sent = Effect.flatMap(
         encode({ bytes: exactly(stream, length, settings.topic), length }, kept),
         ({ bytes, length }) => sendBytes(bytes, { ...sendOptions, length }, undefined, { added, kept })
       )
+      return awaitedByCommit(sent, settings.topic)
     }
 
     const sendSource = <E, R>(

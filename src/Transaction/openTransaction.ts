@@ -117,6 +117,10 @@ export class OpenTransaction implements Closable {
     return this.state !== "Aborting" && !this.abandoned.isDone && this.commands.millisToWrite > 0
   }
 
+  get millisToWrite(): number {
+    return this.commands.millisToWrite
+  }
+
   /**
    * The error for an operation that can't join this transaction, or undefined if it can. A broker would take a scalable transaction's
    * send to a classic topic, and that topic would deliver nothing afterwards.

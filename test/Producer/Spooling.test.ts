@@ -8,7 +8,16 @@ import { spawnSync } from "node:child_process"
 import { existsSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { ClaimCheck, ClaimCheckStore, Codec, Consumer, Producer, PulsarClient, Topic } from "../../src/index.ts"
+import {
+  ClaimCheck,
+  ClaimCheckStore,
+  Codec,
+  Consumer,
+  Producer,
+  PulsarClient,
+  Topic,
+  Transaction
+} from "../../src/index.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
 import { assertSame, bytesTopic, filled, noise, sends, start, stored } from "../support/producing.ts"
 import { because } from "../support/skipping.ts"
@@ -179,6 +188,27 @@ describe("Producer: a spooled stream", () => {
       yield* send(1000)
     }))
 
+  it.effect("takes none of maxOpen, holds up no flush, and fails at the close of a producer for many topics", () =>
+    Effect.gen(function*() {
+      const { withClient } = yield* setUp()
+      const { fiber } = yield* Effect.scoped(Effect.gen(function*() {
+        const multi = yield* withClient(Producer.makeMulti({ codec: Codec.bytes, maxOpen: 1 }))
+        const slow = yield* begin({ sendStream: (...rest) => multi.sendStream("a", ...rest) }, filled(1))
+        assert.strictEqual(yield* multi.openTopics, 0)
+        yield* multi.sendStream("b", Stream.succeed(noise(600_000)), spool)
+        yield* multi.flush
+        return slow
+      }))
+      assert.include(`${yield* Effect.flip(Fiber.join(fiber))}`, "the producer is closed")
+    }))
+
+  it.effect("takes no sequenceId, which a later send would make a duplicate", () =>
+    Effect.gen(function*() {
+      const { producer } = yield* setUp()
+      const { reason } = yield* Effect.flip(producer.sendStream(Stream.empty, { ...spool, sequenceId: 1 }))
+      assert.strictEqual(reason._tag, "InvalidConfigError")
+    }))
+
   it.effect("is sent uncompressed if its compressed copy has no room", () =>
     Effect.gen(function*() {
       const { producer, subscribe } = yield* setUp({ compression: "zlib", spooling: { maxTotalBytes: 1000 } })
@@ -252,4 +282,39 @@ describe("Producer: a spooled stream", () => {
         assert.isBelow(stored(broker).at(-1)!.length, 500)
       }
     }))
+})
+
+describe.each(["a spool", "a claim check"])("a forked send whose stream %s is reading", (reader) => {
+  describe.each(["one topic", "many topics"])("for %s", (topics) => {
+    it.effect.each(
+      [
+        ["is awaited by the commit", "2 seconds", Effect.void, true],
+        ["fails at an abort", "1 day", Effect.fail("no"), false],
+        ["aborts the transaction if it stands still", "1 day", Effect.void, false]
+      ] as const
+    )("$0", ([, pause, work, isCommitted]) =>
+      Effect.gen(function*() {
+        const spool = reader === "a spool"
+        const codec = spool ? Codec.bytes : ClaimCheck.wrap(Codec.bytes, { store: yield* ClaimCheckStore.makeMemory })
+        const { broker, producer, withClient } = yield* setUp({ topic: Topic.make(bytesTopic.name, { codec }) })
+        const multi = yield* withClient(Producer.makeMulti({ codec }))
+        const args = [Stream.fromEffect(Effect.as(Effect.sleep(pause), filled(200_000))), {
+          spool,
+          length: 200_000
+        }] as const
+        const send = topics === "one topic" ? producer.sendStream(...args) : multi.sendStream(bytesTopic.name, ...args)
+        let isSent: boolean | undefined
+        const forked = Effect.forkScoped(Effect.map(Effect.isSuccess(send), (it) => isSent = it), {
+          startImmediately: true
+        })
+        const ended = yield* Effect.andThen(forked, work).pipe(
+          (all) => Transaction.withTransaction(all, { timeout: "10 seconds" }),
+          withClient,
+          Effect.isSuccess,
+          Effect.forkChild
+        )
+        while (ended.pollUnsafe() === undefined) yield* TestClock.adjust("1 second")
+        assert.deepStrictEqual([yield* Fiber.join(ended), isSent, sends(broker).length > 0], Array(3).fill(isCommitted))
+      }))
+  })
 })

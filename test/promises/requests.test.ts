@@ -2,7 +2,7 @@
  * `sendStream` of an HTTP request, with each kind of server.
  */
 import * as NodeHttpServer from "@effect/platform-node/NodeHttpServer"
-import { Effect, Exit, Scope } from "effect"
+import { Effect, Exit, Scope, Stream } from "effect"
 import { HttpServerRequest, HttpServerResponse } from "effect/http"
 import Fastify from "fastify"
 import { randomBytes } from "node:crypto"
@@ -36,6 +36,31 @@ const statusOf = async (how: How) => {
   return (request: Http.IncomingMessage) => producer.sendStream(request, how).then(() => 201, () => 503)
 }
 
+const effectServer = async (
+  send: (
+    request: HttpServerRequest.HttpServerRequest,
+    producer: Producer.Producer<Uint8Array>
+  ) => Effect.Effect<unknown, unknown>,
+  sendTimeout: number = options.sendTimeout
+) => {
+  const { broker: { serviceUrl } } = await setUp()
+  const scope = Scope.makeUnsafe()
+  onTestFinished(() => Effect.runPromise(Scope.close(scope, Exit.void)))
+  return Effect.gen(function*() {
+    const client = yield* PulsarClient.make({ serviceUrl })
+    const producer = yield* Effect.provideService(
+      Producer.make({ ...options, sendTimeout }),
+      PulsarClient.PulsarClient,
+      client
+    )
+    const app = HttpServerRequest.HttpServerRequest.pipe(
+      Effect.flatMap((request) => Effect.isSuccess(send(request, producer))),
+      Effect.map((isSent) => HttpServerResponse.empty({ status: isSent ? 201 : 503 }))
+    )
+    return Http.createServer(yield* NodeHttpServer.makeHandler(app, { scope }))
+  }).pipe(Scope.provide(scope), Effect.provide(NodeTransport.layer), Effect.runPromise)
+}
+
 const servers: Record<string, (how: How) => Promise<Server>> = {
   "node:http": async (how) => {
     const send = await statusOf(how)
@@ -48,20 +73,7 @@ const servers: Record<string, (how: How) => Promise<Server>> = {
     await app.post("/", async (request, reply) => reply.code(await send(request.raw)).send()).ready()
     return app.server
   },
-  "Effect's server": async (how) => {
-    const { broker: { serviceUrl } } = await setUp()
-    const scope = Scope.makeUnsafe()
-    onTestFinished(() => Effect.runPromise(Scope.close(scope, Exit.void)))
-    return Effect.gen(function*() {
-      const client = yield* PulsarClient.make({ serviceUrl })
-      const producer = yield* Effect.provideService(Producer.make(options), PulsarClient.PulsarClient, client)
-      const app = HttpServerRequest.HttpServerRequest.pipe(
-        Effect.flatMap((request) => Effect.isSuccess(producer.sendStream(request.stream, how))),
-        Effect.map((isSent) => HttpServerResponse.empty({ status: isSent ? 201 : 503 }))
-      )
-      return Http.createServer(yield* NodeHttpServer.makeHandler(app, { scope }))
-    }).pipe(Scope.provide(scope), Effect.provide(NodeTransport.layer), Effect.runPromise)
-  }
+  "Effect's server": (how) => effectServer((request, { sendStream }) => sendStream(request.stream, how))
 }
 
 const failures: ReadonlyArray<[string, How]> = [
@@ -125,6 +137,26 @@ describe("sendStream of a request", () => {
     await rejects(producer.sendStream(request, { spool: true }), "StreamError", /read before/)
     response.end()
     await answer
+  })
+
+  it.each([["a failed", 3000], ["a successful", 10]])(
+    "with Effect's server, doesn't send what %s send has left of the body",
+    async (_, size) => {
+      const server = await effectServer((request, { sendStream }) =>
+        Effect.andThen(
+          Effect.ignore(sendStream(request.stream, { spool: true })),
+          sendStream(request.stream, { spool: true })
+        ), 0)
+      assert.strictEqual((await fetch(await listen(server), { method: "POST", body: Buffer.alloc(size) })).status, 503)
+    }
+  )
+
+  it("with Effect's server, sends a part of a parsed body after another part has failed", async () => {
+    const server = await effectServer((request, { sendStream }) => {
+      const send = (size: number) => sendStream(Stream.succeed(Buffer.alloc(size)), { spool: true })
+      return Effect.all([request.text, Effect.flip(send(3000)), send(10)])
+    }, 0)
+    assert.strictEqual((await fetch(await listen(server), { method: "POST", body: "parts" })).status, 201)
   })
 
   it.each([1, 2])("sends nothing of a cancelled request of HTTP/%i", async (version) => {

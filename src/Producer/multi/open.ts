@@ -12,6 +12,7 @@ import * as Random from "effect/Random"
 import * as Result from "effect/Result"
 import * as Scheduler from "effect/Scheduler"
 import * as Scope from "effect/Scope"
+import type * as Stream from "effect/Stream"
 import type { Codec } from "../../Codec.ts"
 import * as ConnectionState from "../../ConnectionState.ts"
 import { Completion } from "../../internal/completion.ts"
@@ -24,12 +25,14 @@ import { PulsarClient } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { CurrentTransaction, type OpenTransaction } from "../../Transaction/openTransaction.ts"
 import { firstFailure, openProducer } from "../open.ts"
-import { commonRules, commonSettingsOf, longestClose, settingsOn, sweepMillisOf } from "../options.ts"
+import { commonRules, commonSettingsOf, longestClose, settingsOn, streamOptionsOf, sweepMillisOf } from "../options.ts"
 import { interruptedSend } from "../partitionFanOut.ts"
 import { ownIfSmall } from "../payloadGuard.ts"
 import { noSlotError } from "../pipeline/limits.ts"
 import type { Producer } from "../producer.ts"
 import { hash } from "../router.ts"
+import { awaitedByCommit } from "../spool/lateSends.ts"
+import { readFirst } from "../spool/sendSpooled.ts"
 import { fittedCodec } from "../topicDefinition.ts"
 import type { MultiOptions, MultiProducer } from "./multiProducer.ts"
 import { ProducerPool, type Slot } from "./producerPool.ts"
@@ -167,7 +170,7 @@ export const openMulti = Effect.fnUntraced(function*<A>(
     return isFull ? PulsarError.make("send", noSlotError(waiting, limit), topic) : undefined
   }
 
-  let isClosed = false
+  const closed = new Completion<never, PulsarError.PulsarError>()
   /** `keep` copies what the caller may reuse while the call waits. */
   const sending = <V, B, E, R>(
     name: string,
@@ -178,7 +181,7 @@ export const openMulti = Effect.fnUntraced(function*<A>(
     Effect.withFiber((fiber) => {
       const topic = chooseTopic(name, namespace)
       if (Result.isFailure(topic)) return Effect.fail(PulsarError.invalidConfig("send", topic.failure))
-      if (isClosed) return Effect.fail(closedError(topic.success))
+      if (closed.isDone) return Effect.fail(closedError(topic.success))
       let value = given
       return using(topic.success, (producer) => send(producer, value), {
         transaction: fiber.getRef(CurrentTransaction),
@@ -189,13 +192,28 @@ export const openMulti = Effect.fnUntraced(function*<A>(
       })
     })
 
+  /** A stream is spooled without a producer, or slow uploads would use up `maxOpen`, and hold up `flush`. */
+  const sendStream: MultiProducer<A>["sendStream"] = (name, stream, options) =>
+    Effect.suspend(() => {
+      const send = <E, R>(bytes: Stream.Stream<Uint8Array, E, R>) =>
+        sending(name, bytes, identity, (producer) => producer.sendStream(bytes, options))
+      const topic = Result.getOrUndefined(chooseTopic(name, namespace))
+      const checked = streamOptionsOf(options)
+      if (topic === undefined || typeof checked === "string") return send(stream)
+      if (!checked.spool) return codec.encodeStream === undefined ? send(stream) : awaitedByCommit(send(stream), topic)
+      return awaitedByCommit(
+        readFirst(stream, checked.length, { spool: common.spool, topic }, closed.await, send),
+        topic
+      )
+    })
+
   /** Runs `use` for each topic, after the calls that wait for its producer now. */
   const afterWaiting = (use: Use<A, void, PulsarError.PulsarError, never>) =>
     [...pool.slots.values()].flatMap(({ topic, waiting }) => waiting.size > 0 ? [using(topic, use)] : [])
 
   // The producers close after this, and each waits for its own receipts.
   yield* Effect.addFinalizer(() => {
-    isClosed = true
+    closed.resolve(Effect.suspend(closedError))
     const served = Effect.timeoutOption(
       Effect.ignore(firstFailure(afterWaiting(() => Effect.void))),
       longestClose(common)
@@ -209,10 +227,9 @@ export const openMulti = Effect.fnUntraced(function*<A>(
       sending(topic, value, ownIfSmall, (producer, value) => producer.send(value, options)),
     sendAll: (topic, values, options) =>
       sending(topic, values, (all) => all.map(ownIfSmall), (producer, all) => producer.sendAll(all, options)),
-    sendStream: (topic, stream, options) =>
-      sending(topic, stream, identity, (producer) => producer.sendStream(stream, options)),
+    sendStream,
     flush: Effect.suspend(() => {
-      if (isClosed) return Effect.fail(closedError())
+      if (closed.isDone) return Effect.fail(closedError())
       const busy = [...pool.slots.values()].flatMap(({ producer, users }) =>
         users > 0 ? [producer!.producer.flush] : []
       )
@@ -222,6 +239,6 @@ export const openMulti = Effect.fnUntraced(function*<A>(
         ...afterWaiting(({ flush }) => flush)
       ])
     }),
-    openTopics: Effect.sync(() => isClosed ? 0 : pool.size)
+    openTopics: Effect.sync(() => closed.isDone ? 0 : pool.size)
   }, () => ({ _id: "MultiProducer", namespace, openTopics: pool.size, connection }))
 })

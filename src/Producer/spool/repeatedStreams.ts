@@ -2,15 +2,30 @@
  * Guards the retry of a send whose stream has no declared length. A request's body can be read only once, so a second reading gives
  * its rest or nothing, and that would be sent as the whole message.
  */
+import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
 import { crc32 } from "node:zlib"
 import * as PulsarError from "../../PulsarError.ts"
 
-/** What the failed sends of a stream have read of it. */
+/** What the failed sends have read of a stream, or of a request's body. */
 const readBefore = new WeakMap<object, { readonly size: number; readonly checksum: number }>()
+/** The requests whose body was sent, and was not empty. */
+const sentRequests = new WeakSet<object>()
 
-const message = "a failed send has read from this stream, and it doesn't begin with the same bytes again; " +
+/** A request of `node:http` or of the Fetch standard. */
+interface Request {
+  readonly readableDidRead?: boolean
+  readonly bodyUsed?: boolean
+}
+
+/** In Effect's server each `request.stream` is a new Stream, so only the request shows a retry. An import would load all of HTTP. */
+const CurrentRequest = Context.Service<{ readonly source: Request }>("effect/http/HttpServerRequest")
+
+const isBegun = (request: Request): boolean => (request.readableDidRead ?? request.bodyUsed) === true
+
+const message =
+  "an earlier send has read from this stream or request, and it doesn't begin with the same bytes again; " +
   "don't retry a stream that can be read only once, such as a request's body"
 
 /** Gives `send` a stream that fails at its end, unless it has repeated the bytes that a failed send has read. */
@@ -19,8 +34,10 @@ export const fromItsStart = <A, E, R, E2, R2>(
   topic: string,
   send: (stream: Stream.Stream<Uint8Array, E | PulsarError.PulsarError, R>) => Effect.Effect<A, E2, R2>
 ): Effect.Effect<A, E2, R2> =>
-  Effect.suspend(() => {
-    const before = readBefore.get(stream) ?? { size: 0, checksum: 0 }
+  Effect.withFiber(({ context }) => {
+    const request = Context.getOrUndefined(context, CurrentRequest)?.source ?? {}
+    const wasBegun = isBegun(request)
+    const before = readBefore.get(stream) ?? readBefore.get(request) ?? { size: 0, checksum: 0 }
     const read = { size: 0, checksum: 0 }
     let isSame = before.size === 0
     const note = (bytes: Uint8Array) => {
@@ -34,7 +51,7 @@ export const fromItsStart = <A, E, R, E2, R2>(
       return bytes
     }
     const verdict = Stream.suspend(() =>
-      isSame ? Stream.empty : Stream.fail(
+      isSame && (read.size > 0 || !sentRequests.has(request)) ? Stream.empty : Stream.fail(
         PulsarError.make(
           "send",
           new PulsarError.StreamError({ message, length: before.size, received: read.size }),
@@ -46,5 +63,9 @@ export const fromItsStart = <A, E, R, E2, R2>(
       Effect.sync(() => {
         if (exit._tag === "Success") readBefore.delete(stream)
         else if (isSame) readBefore.set(stream, read)
+        // Only the send that began to read the body stands for it. The parts of a form are streams of their own.
+        if (wasBegun || !isBegun(request) || read.size === 0) return
+        if (exit._tag === "Success") sentRequests.add(request)
+        else readBefore.set(request, read)
       }))
   })

@@ -3,15 +3,14 @@
  */
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
+import * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import { maxTotalSize } from "../../Chunking/chunkSplitter.ts"
 import type { ByteSource } from "../../Codec/model.ts"
 import { canStream } from "../../Protocol/streamCompression.ts"
-import * as PulsarError from "../../PulsarError.ts"
-import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
+import type * as PulsarError from "../../PulsarError.ts"
 import { ByteStreamSource, exactly } from "../byteStream.ts"
 import type { Checked } from "../options.ts"
-import { interruptedSend } from "../partitionFanOut.ts"
 import type { SendReceipt } from "../pipeline/pendingSend.ts"
 import { fromItsStart } from "./repeatedStreams.ts"
 import type { Spooled } from "./spool.ts"
@@ -26,12 +25,53 @@ interface Steps {
   readonly untilClosed: Step<never>
 }
 
-const prepare = Effect.fnUntraced(function*<E, R>(
+type Place = Pick<Checked, "spool" | "topic">
+type Reading<E, R> = Effect.Effect<Spooled, E | PulsarError.PulsarError, R | Scope.Scope>
+
+/** For the streams of `readFirst`: the step by which a send takes over the file. */
+const takeOvers = new WeakMap<object, Reading<never, never>>()
+
+/** Gives `send` the step that spools the stream, and checks that it is whole. */
+const withReading = <E, R>(
   stream: Stream.Stream<Uint8Array, E, R>,
+  length: number | undefined,
+  { spool, topic }: Place,
+  send: (reading: Reading<E, R>) => Effect.Effect<SendReceipt, E | PulsarError.PulsarError, R>
+): Effect.Effect<SendReceipt, E | PulsarError.PulsarError, R> => {
+  const takeOver = takeOvers.get(stream)
+  if (takeOver !== undefined) return send(takeOver)
+  if (length === undefined) return fromItsStart(stream, topic, (checked) => send(spool.read(checked, topic)))
+  return spool.checkSize(length, topic) ?? send(spool.read(exactly(stream, length, topic), topic))
+}
+
+/** Spools a stream before its topic has a producer. `send` gets a stream that `sendSpooled` doesn't copy again. */
+export const readFirst = <E, R>(
+  stream: Stream.Stream<Uint8Array, E, R>,
+  length: number | undefined,
+  place: Place,
+  untilClosed: Steps["untilClosed"],
+  send: (bytes: Spooled["bytes"]) => Step<SendReceipt>
+): Effect.Effect<SendReceipt, E | PulsarError.PulsarError, R> =>
+  withReading(stream, length, place, (reading) =>
+    Effect.suspend(() => {
+      const scope = Scope.makeUnsafe()
+      let isTaken = false
+      const take = Effect.acquireRelease(Effect.sync(() => isTaken = true), (_, exit) => Scope.close(scope, exit))
+      return Effect.raceFirst(untilClosed, Scope.provide(reading, scope)).pipe(
+        Effect.flatMap((given) => {
+          takeOvers.set(given.bytes, Effect.as(take, given))
+          return send(given.bytes)
+        }),
+        Effect.onExit((exit) => isTaken ? Effect.void : Scope.close(scope, exit))
+      )
+    }))
+
+const prepare = Effect.fnUntraced(function*<E, R>(
+  reading: Reading<E, R>,
   { compression, spool, topic }: Checked,
   encode: Steps["encode"]
 ) {
-  const given = yield* spool.read(stream, topic)
+  const given = yield* reading
   let plain = given
   if (encode !== undefined) {
     // A codec may keep the arrays, so it gets copies.
@@ -50,24 +90,16 @@ export const sendSpooled = <E, R>(
   length: number | undefined,
   settings: Checked,
   { encode, send, untilClosed }: Steps
-): Effect.Effect<SendReceipt, E | PulsarError.PulsarError, R> => {
-  const { spool, topic } = settings
-  const sendChecked = (checked: Stream.Stream<Uint8Array, E | PulsarError.PulsarError, R>) =>
+): Effect.Effect<SendReceipt, E | PulsarError.PulsarError, R> =>
+  withReading(stream, length, settings, (reading) =>
     Effect.uninterruptibleMask(Effect.fnUntraced(function*(restore) {
-      const transaction = yield* CurrentTransaction
       let source: ByteStreamSource | undefined
       // The send has a fiber of its own, which outlives an interrupted caller once a chunk may be on the topic.
-      const fiber = yield* Effect.raceFirst(untilClosed, prepare(checked, settings, encode)).pipe(
+      const fiber = yield* Effect.raceFirst(untilClosed, prepare(reading, settings, encode)).pipe(
         Effect.flatMap((prepared) => send(prepared.bytes, source = prepared.source)),
         Effect.scoped,
         Effect.forkDetach({ startImmediately: true })
       )
-      return yield* Effect.onInterrupt(restore(Fiber.join(fiber)), () => {
-        if (source?.hasBegun === true) return Effect.void
-        transaction?.doomBy(PulsarError.notAllowed("send", interruptedSend, topic))
-        return Fiber.interrupt(fiber)
-      })
-    }))
-  if (length === undefined) return fromItsStart(stream, topic, sendChecked)
-  return spool.checkSize(length, topic) ?? sendChecked(exactly(stream, length, topic))
-}
+      return yield* Effect.onInterrupt(restore(Fiber.join(fiber)), () =>
+        source?.hasBegun === true ? Effect.void : Fiber.interrupt(fiber))
+    })))
