@@ -34,6 +34,22 @@ const remember = <A>(message: Envelope, field: "source" | "id", value: A): A => 
   return value
 }
 
+interface DeferredPayload {
+  readonly held: Uint8Array | null
+  readonly make: () => Uint8Array
+  made?: Uint8Array | null
+}
+
+const deferredAccess = {
+  get(this: Envelope) {
+    const deferred = this.deferred!()
+    return deferred.made === undefined ? deferred.made = deferred.make() : deferred.made
+  },
+  set(this: Envelope, payload: Uint8Array | null) {
+    this.deferred!().made = payload
+  }
+}
+
 /**
  * The metadata and payload of a received message, without its value. All three kinds of {@link Delivery} extend it.
  *
@@ -46,7 +62,7 @@ export class Envelope {
   /** The message's index in its batch, or -1 if it was not batched. */
   readonly batchIndex: number
   /**
-   * The payload, decrypted and decompressed. It is `null` for a tombstone and for a streamed message.
+   * The payload, decrypted and decompressed. It is `null` for a tombstone and for a message whose chunks are streamed.
    *
    * The array is a view: its `buffer` may hold other bytes from the broker. Copy it with `slice()` before you keep it
    * for long or pass it to a worker thread.
@@ -65,6 +81,8 @@ export class Envelope {
   heldBytes = 0
   /** @internal Whether the payload is decompressed. */
   isReady = false
+  /** @internal It is a function, so that freezing the message deeply leaves its result writable. */
+  declare deferred?: () => DeferredPayload
 
   /** @internal */
   constructor(
@@ -83,16 +101,33 @@ export class Envelope {
     this.permits = permits
   }
 
+  /** @internal Makes `payload` only when the application asks for it. */
+  deferPayload(make: DeferredPayload["make"]): void {
+    const deferred = { held: this.heldPayload, make }
+    this.deferred = () => deferred
+    Object.defineProperty(this, "payload", deferredAccess)
+  }
+
+  /** @internal The payload, or the compressed bytes of a deferred one. The client's own code reads this. */
+  get heldPayload(): Uint8Array | null {
+    return this.deferred === undefined ? this.payload : this.deferred().held
+  }
+
+  /** @internal The length of `payload`, without making a deferred one. */
+  get payloadSize(): number {
+    return this.deferred === undefined ? this.payload?.length ?? 0 : this.metadata.uncompressedSize
+  }
+
   /** @internal Returns a copy of this message that carries a decode error in place of a value. */
   undecodable(error: DecodeError): UndecodableMessage {
-    const { batchIndex, isReady, ownSequenceId, payload, received } = this
+    const { batchIndex, isReady, ownSequenceId, heldPayload: payload, received } = this
     const message = new UndecodableMessage(received, batchIndex, payload, this.source, ownSequenceId, 0)
     return Object.assign(message, { error, isReady })
   }
 
   /** @internal Returns a copy of this message without its decoded value, so that the value can be garbage collected. */
   undecoded(): Message<never> {
-    const { batchIndex, ownSequenceId, payload, received } = this
+    const { batchIndex, ownSequenceId, heldPayload: payload, received } = this
     const message = new Message<never>(received, batchIndex, payload, this.source, ownSequenceId, 0)
     message.isReady = this.isReady
     return message
@@ -100,7 +135,7 @@ export class Envelope {
 
   /** @internal Like `undecoded`, but also copies the payload out of a buffer that it shares with other messages. */
   compacted(): Message<never> {
-    const { batchIndex, ownSequenceId, payload, received, single } = this
+    const { batchIndex, ownSequenceId, heldPayload: payload, received, single } = this
     const bytes = payload === null ? null : standalone(payload)
     const message = new Message<never>(received, batchIndex, bytes, single, ownSequenceId, 0)
     message.isReady = this.isReady
@@ -109,7 +144,7 @@ export class Envelope {
 
   /** @internal The buffer that this message keeps alive, which other messages may share. */
   get buffer(): ArrayBufferLike | undefined {
-    return this.source instanceof BatchView ? this.source.buffer : this.payload?.buffer
+    return this.source instanceof BatchView ? this.source.buffer : this.heldPayload?.buffer
   }
 
   private get single(): SingleMessageMetadata | undefined {
@@ -132,13 +167,14 @@ export class Envelope {
    */
   get messageId(): MessageId {
     if (this.id !== undefined) return this.id
-    const { batchSize, chunk, entries, session: { settings: { partition, segment } } } = this.received
+    const { batchSize, chunk, session: { settings: { partition, segment } }, streamed } = this.received
+    const isGrowing = streamed?.isComplete === false
+    const entries = isGrowing ? streamed.chunks.map(({ entry }) => entry) : this.received.entries
     const { entryId, ledgerId } = entries[entries.length - 1]
     const chunks = chunk && entries
     const id = new MessageId(ledgerId, entryId, partition, this.batchIndex, batchSize, chunks, chunks?.[0], segment)
     this.received.named(id)
-    // A streamed message's id grows with each chunk.
-    return this.received.streamed?.isComplete === false ? id : remember(this, "id", id)
+    return isGrowing ? id : remember(this, "id", id)
   }
 
   /** The topic's full name, with the suffix `-partition-N` on a partitioned topic. A scalable topic's segment is in the id. */
@@ -290,7 +326,7 @@ export class Envelope {
 
   /** Returns the metadata for logs. It omits the value and the payload, which may be large or confidential. */
   toJSON(): object {
-    const { _tag, chunk, eventTime, key, messageId, payload, producerName, properties, replicatedFrom } = this
+    const { _tag, chunk, eventTime, key, messageId, heldPayload, producerName, properties, replicatedFrom } = this
     return {
       _id: "Message",
       _tag,
@@ -304,7 +340,7 @@ export class Envelope {
       ...(replicatedFrom === undefined ? undefined : { replicatedFrom }),
       sequenceId: this.sequenceId,
       redeliveryCount: this.redeliveryCount,
-      ...(payload === null ? undefined : { size: payload.length }),
+      ...(heldPayload === null ? undefined : { size: this.payloadSize }),
       ...(chunk === undefined ? undefined : { chunk })
     }
   }

@@ -52,6 +52,7 @@ export const nightlySuites: Readonly<Record<string, Suite>> = {
       "--no-file-parallelism",
       "test/Clusters",
       "test/cli/operating",
+      "test/interop/chunks",
       "tenants",
       "foreignTopics"
     ],

@@ -67,8 +67,8 @@ export interface StreamOptions extends
    * Memory use stays near `maxReceiveBytes` (here 8 MiB by default), whatever the message size. An `ack` takes effect
    * when the last chunk has arrived. A `nack` redelivers all chunks.
    *
-   * Zstandard and zlib are decompressed as you read. A message with LZ4 or Snappy, or one that stays encrypted, can't be read in
-   * parts. It is assembled first, within the limits of `chunks`.
+   * Zstandard and zlib are decompressed as you read, but without `deadLetter` the compressed bytes are assembled first.
+   * A message with LZ4 or Snappy, or one that stays encrypted, is always assembled, within the limits of `chunks`.
    *
    * The topic's codec must be `Codec.bytes`.
    */

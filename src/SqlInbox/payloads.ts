@@ -4,6 +4,7 @@
 import { createHash } from "node:crypto"
 import * as Content from "../ClaimCheck/content.ts"
 import * as Framing from "../ClaimCheck/framing.ts"
+import type { Envelope } from "../Message.ts"
 
 const maxIds = 10_000
 
@@ -31,3 +32,7 @@ export class Payloads {
     return first !== undefined && first !== digestOf(payload)
   }
 }
+
+/** A large streamed message is not compared, because that would load it into memory. */
+export const payloadAtHand = (message: Envelope): Uint8Array | null =>
+  message.deferred === undefined ? message.payload : null

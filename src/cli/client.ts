@@ -69,9 +69,11 @@ export const run = <A, E, R>(command: string, input: Connection & Subject, work:
         connectTimeout: Duration.seconds(Math.min(10, input.timeout)),
         metrics: "none"
       })
-      // Commands leave messages unacknowledged on purpose, and wait for a prompt or a slow pipe. They take no patterns.
+      // Commands leave messages unacknowledged on purpose, and wait for a prompt or a slow pipe. They take no patterns,
+      // and have no dead letters.
       const byDesign = Warnings.silence(
         "nothing_acknowledged",
+        "stream_assembled",
         "message_not_settled",
         "nobody_receives",
         "closed_inside_batch",

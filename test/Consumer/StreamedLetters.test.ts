@@ -95,10 +95,34 @@ describe("the dead letter of a streamed message", () => {
       for (let i = 0; i < 30; i++) broker.publishRaw(topic.name, {}, "x".repeat(1000))
       yield* put("abc", 1)
       yield* consumer.deadLetter(yield* consumer.receive)
-      assert.strictEqual((yield* nextLetter()).value, "abc")
+      const letter = yield* nextLetter()
+      assert.strictEqual(letter.value, "abc")
+      assert.match(Consumer.letterInfo(letter).messageId!, /^\d+:0:-1;\d+:32:-1$/)
       yield* Effect.raceFirst(consumer.run(textOf), cleared)
     }
   )
+
+  for (const how of ["reconsumeLater", "onFailure"]) {
+    test(`goes to the retry topic by ${how} before its last chunk`, function*({ cleared, put }) {
+      const { receive, reconsumeLater, run } = yield* subscribe({
+        deadLetter: { maxRedeliverCount: 1, retryTopic: true }
+      })
+      let calls = 0
+      yield* Effect.forkChild(put("abc"))
+      if (how === "onFailure") {
+        yield* Effect.forkChild(run(() => Effect.fail(calls++), { onFailure: () => ({ reconsumeLater: 1 }) }))
+      } else for (; calls < 2; calls++) yield* reconsumeLater(yield* receive, 1)
+      assert.deepStrictEqual([(yield* nextLetter()).value, calls], ["abc", 2])
+      yield* cleared
+    })
+  }
+
+  test("doesn't quote the payload in its error", function*({ put }) {
+    const { run } = yield* subscribe()
+    yield* Effect.forkChild(run((it) => Effect.flatMap(textOf(it), (text) => Effect.fail(`bad row ${text}`)), toLetter))
+    yield* put("card 4111111111111111")
+    assert.match(Consumer.letterInfo(yield* nextLetter()).error!.message!, /^bad row \D+$/)
+  })
 
   test("follows the retry topic, and is encrypted again", function*({ cleared }) {
     const keys = sourceOf({ a: makePair("P-256") })

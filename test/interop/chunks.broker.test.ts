@@ -68,23 +68,31 @@ describe.skipIf(missing)("chunked messages between us and Java 4.2.4", () => {
     })
   )
 
-  test(
-    "Java reads a spooled, compressed message, and we stream one of Java's",
-    Effect.gen(function*() {
-      const [ours, theirs, value] = [newTopic("spooled"), newTopic("streamed"), randomBytes(600_000)]
-      const consumer = yield* Consumer.make({ topic: theirs, subscription: "s", assembly: "stream" })
-      for (const compression of ["zstd", "zlib"] as const) {
-        const producer = yield* Producer.make({ topic: ours, sending: "chunk", maxMessageSize: 100_000, compression })
-        yield* producer.sendStream(Stream.succeed(value), { spool: true })
-        const sent = yield* javaSends(theirs.name, 1, "--compression", compression.toUpperCase())
-        const message = yield* consumer.receive
-        assert.isNull(message.payload)
-        assert.isAbove(message.raw[0].compression, 0)
-        assert.strictEqual(sha256(Buffer.concat(yield* Stream.runCollect(message.value))), sent[0].sha256)
-      }
-      assert.deepStrictEqual(hashes(yield* javaReads(ours.name, "java", 2)), [sha256(value), sha256(value)])
-    })
-  )
+  // It starts three JVMs, so it runs only in the nightly suite `full-size`.
+  if (process.env["FULL_SIZE"] === "1") {
+    test(
+      "Java reads a spooled, compressed message, and we stream one of Java's",
+      Effect.gen(function*() {
+        const [ours, theirs, value] = [newTopic("spooled"), newTopic("streamed"), randomBytes(600_000)]
+        const consumer = yield* Consumer.make({
+          topic: theirs,
+          subscription: "s",
+          assembly: "stream",
+          deadLetter: {}
+        })
+        for (const compression of ["zstd", "zlib"] as const) {
+          const producer = yield* Producer.make({ topic: ours, sending: "chunk", maxMessageSize: 100_000, compression })
+          yield* producer.sendStream(Stream.succeed(value), { spool: true })
+          const sent = yield* javaSends(theirs.name, 1, "--compression", compression.toUpperCase())
+          const message = yield* consumer.receive
+          assert.isNull(message.payload)
+          assert.isAbove(message.raw[0].compression, 0)
+          assert.strictEqual(sha256(Buffer.concat(yield* Stream.runCollect(message.value))), sent[0].sha256)
+        }
+        assert.deepStrictEqual(hashes(yield* javaReads(ours.name, "java", 2)), [sha256(value), sha256(value)])
+      })
+    )
+  }
 
   test(
     "we nack Java's chunked message, get it whole with a count, and leave no backlog",

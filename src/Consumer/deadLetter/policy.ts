@@ -184,7 +184,7 @@ const errorMessageOf = ({ encryption, errorMessage }: Policy, message: Envelope,
     const text = Result.getOrElse(Result.try(() => errorMessage(error)), () => "")
     return muteIfPromise(text) || typeof text !== "string" ? "" : FailureText.bounded(text)
   }
-  return encryption === undefined ? FailureText.messageOf(error, message.payload) : ""
+  return encryption === undefined ? FailureText.messageOf(error, message.received.head ?? message.heldPayload) : ""
 }
 
 /** The properties that give a dead letter's reason and error. `error` is undefined when no failure is known. */
@@ -294,13 +294,15 @@ export const obstacle = (
   message: Envelope,
   kind: LetterReason | "later"
 ): string | undefined => {
-  const { encryption, isComplete, isReady, payload, received } = message
+  const { encryption, heldPayload, isReady, received } = message
+  // The letter of a streamed message waits for its last chunk.
+  const isComplete = message.isComplete || received.streamed !== undefined
   if (!isComplete && (kind === "later" || kind === "reconsumed")) {
     return "it is an incomplete chunked message, and a retry would look complete; nack redelivers its chunks, " +
       "deadLetter stores them, ack drops them"
   }
   const isCompressed = received.metadata[0].compression !== 0 && received.batchSize === 0 && !isReady &&
-    payload !== null
+    heldPayload !== null && received.storedPayload === undefined
   if (isComplete && isCompressed && encryption?.isEncrypted !== true) {
     return "it is still compressed, because it is larger than maxUncompressedSize or has several compressed streams"
   }

@@ -232,7 +232,7 @@ export class LetterWriter {
     if (this.isClosed || streamed?.isLost === true) return false
     if (this.attachIfInFlight(message)) return true
     const addressed = addressOf(message)
-    const size = message.payload?.length ?? 0
+    const size = message.heldPayload?.length ?? 0
     if (step(stateOf(message), Event.giveUp).action === "writeLetter") {
       const obstacle = DeadLetter.obstacle(this.deps.policy, message, addressed.kind) ?? this.whyFull(size)
       if (obstacle !== undefined) {
@@ -495,7 +495,7 @@ const delayed = (effect: Effect.Effect<void>, millis: number) => millis > 0 ? Ef
 /** Rounds a delay up to whole milliseconds. */
 export const wholeMillis = (duration: Duration.Duration): number => Math.max(0, Math.ceil(Duration.toMillis(duration)))
 
-const payloadOf = ({ payload, received }: Envelope) => received.storedPayload ?? payload
+const payloadOf = ({ heldPayload, received }: Envelope) => received.storedPayload ?? heldPayload
 
 const sizeOf = (message: Envelope): number => payloadOf(message)?.length ?? 0
 

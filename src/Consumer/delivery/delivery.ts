@@ -29,7 +29,7 @@ import type { Overflow, UnsettledMessages } from "./unsettledMessages.ts"
 /** An effect that takes from the receiver queue. It fails with `Done` at the end of the topic. */
 export type Taking<A> = Effect.Effect<A, PulsarError.PulsarError | Cause.Done>
 
-interface Settings extends Pick<Checked, "receiverQueueSize" | "maxUncompressedSize"> {
+interface Settings extends Pick<Checked, "receiverQueueSize" | "maxUncompressedSize" | "streaming"> {
   readonly onUndecodable: Options<never>["onUndecodable"]
   readonly onIncomplete: NonNullable<Options<never>["chunks"]>["onIncomplete"]
 }
@@ -203,7 +203,7 @@ export class MessageDelivery<A> implements MessageHolder {
     this.begun = undefined
     return begun?.message === message
       ? begun.rest
-      : prepare(message, this.deps.decode, this.settings.maxUncompressedSize)
+      : prepare(message, this.deps.decode, this.settings)
   }
 
   /**
@@ -301,7 +301,7 @@ export class MessageDelivery<A> implements MessageHolder {
    * thread. Returns true if it has nacked the message.
    */
   redeliverIfSpent(message: Envelope): boolean {
-    const isSpent = message.received.streamed?.isBegun === true || isTransferred(message.payload)
+    const isSpent = message.received.streamed?.isBegun === true || isTransferred(message.heldPayload)
     if (isSpent) raise(message, Event.nack)
     return isSpent
   }
@@ -374,5 +374,5 @@ const isMessage = <A>(delivery: Delivery<A>): delivery is Message<A> => delivery
  * The payload size of a message after decompression. Batches are decompressed on arrival, and a streamed message has no
  * payload yet.
  */
-const sizeOnceTaken = ({ payload, received: { batchSize, streamed, metadata } }: Envelope): number =>
+const sizeOnceTaken = ({ heldPayload: payload, received: { batchSize, streamed, metadata } }: Envelope): number =>
   Math.max(payload?.length ?? 0, batchSize > 0 || streamed !== undefined ? 0 : metadata[0].uncompressedSize)

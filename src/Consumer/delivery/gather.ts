@@ -58,7 +58,7 @@ class Group<A> {
     const { messages, rules } = this
     if (messages.length === 0 || this.needs(next)) return true
     return !this.isClosed && messages.length < rules.maxMessages && this.bytes < rules.maxBytes &&
-      this.bytes + (next?.payload?.length ?? 0) <= rules.maxBytes && rules.isApart?.(messages[0], next) !== true
+      this.bytes + (next?.payloadSize ?? 0) <= rules.maxBytes && rules.isApart?.(messages[0], next) !== true
   }
 
   /** Adds a message. Returns false if it doesn't fit at its decompressed size. */
@@ -68,7 +68,7 @@ class Group<A> {
       return false
     }
     this.messages.push(message)
-    this.bytes += (message.payload?.length ?? 0) + fetchedBytes
+    this.bytes += message.payloadSize + fetchedBytes
     return true
   }
 }

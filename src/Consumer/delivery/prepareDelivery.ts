@@ -10,6 +10,8 @@ import type { Delivery, Envelope, Message } from "../../Message.ts"
 import * as Compression from "../../Protocol/compression.ts"
 import { DecodeError } from "../../PulsarError.ts"
 import type { Undecoded } from "../messages/messageQueue.ts"
+import type { Checked } from "../settings.ts"
+import { leavePacked } from "./packedPayload.ts"
 
 /**
  * The result of decompressing and decoding a message: the message, an effect if that work is asynchronous, or undefined if
@@ -19,16 +21,18 @@ export type Prepared<A> = Delivery<A> | undefined | Effect.Effect<Delivery<A> | 
 
 export type Decode<A> = (message: Message<never>) => Effect.Effect<A, DecodeError>
 
+type Settings = Pick<Checked, "maxUncompressedSize" | "streaming">
+
 /** Payloads from this size on are decompressed on another thread. */
 const asyncDecompressionBytes = 1024 * 1024
 
-export const prepare = <A>(message: Undecoded, decode: Decode<A>, maxUncompressedSize: number): Prepared<A> => {
+export const prepare = <A>(message: Undecoded, decode: Decode<A>, settings: Settings): Prepared<A> => {
   if (message._tag === "Incomplete") return message
-  const { payload, received } = message
+  const { heldPayload: payload, received } = message
   const metadata = received.metadata[0]
   const isPlain = received.batchSize > 0 || metadata.compression === 0 || metadata.encryptionKeys.length > 0
   if (payload === null || message.isReady || (isPlain && received.chunk === undefined)) return valueOf(message, decode)
-  return isPlain ? onWhole(message, payload, decode) : decompress(message, payload, decode, maxUncompressedSize)
+  return isPlain ? onWhole(message, payload, decode) : decompress(message, payload, decode, settings)
 }
 
 const onWhole = <A>(message: Message<never>, payload: Uint8Array, decode: Decode<A>): Prepared<A> => {
@@ -39,13 +43,20 @@ const onWhole = <A>(message: Message<never>, payload: Uint8Array, decode: Decode
   return valueOf(message, decode)
 }
 
-const decompress = <A>(message: Message<never>, payload: Uint8Array, decode: Decode<A>, limit: number): Prepared<A> => {
+const decompress = <A>(
+  message: Message<never>,
+  payload: Uint8Array,
+  decode: Decode<A>,
+  { maxUncompressedSize: limit, streaming }: Settings
+): Prepared<A> => {
   const { received } = message
   const { compression, uncompressedSize } = received.metadata[0]
   if (Compression.isAboveLimit(received.metadata[0], limit)) {
     const why = `the message has ${uncompressedSize} bytes when it is decompressed, and maxUncompressedSize is ${limit}`
     return spared(message).undecodable(new DecodeError({ message: why }))
   }
+  const bytes = streaming ? leavePacked(message, payload) : undefined
+  if (bytes !== undefined) return withValue(message, bytes as A)
   // Several streams are not damaged, and the application can still recover them from the payload.
   const onFailure = (error: Compression.CompressionError) =>
     error.reason === "SeveralStreams"

@@ -175,6 +175,8 @@ export class DeliveredEntry {
   readonly streamed: StreamedMessage | undefined
   /** For the dead letter of a message whose payload the consumer doesn't hold. */
   declare storedPayload?: StoredPayload
+  /** The first bytes that the application has read of such a payload. */
+  declare head?: Uint8Array
   /** The arrival time of the message's first chunk. */
   readonly firstArrival: number
   /** The number of messages in the batch, or 0 if the entry is no batch. */

@@ -12,7 +12,7 @@ export interface StoredChunk {
   readonly size: number
 }
 
-/** A payload that is read from the topic piece by piece, as often as needed. Each array is valid only until the next pull. */
+/** A payload that is read from the topic or decompressed piece by piece, as often as needed. Each array is valid only until the next pull. */
 export interface StoredPayload {
   readonly length: number
   readonly bytes: Stream.Stream<Uint8Array, PulsarError>

@@ -57,16 +57,16 @@ export interface StreamEvents {
   onFreed(payload: Uint8Array | undefined, freed: Freed): void
   /** Called when the read has failed or was interrupted. */
   onAbandoned(): void
-  /** Turns the bytes of the chunks into the payload. */
-  decompress(bytes: Bytes): Bytes
+  /** Turns the bytes of the chunks into what the application reads. */
+  toValue(bytes: Bytes): Bytes
 }
 
 export class StreamedMessage {
   readonly id: number
   readonly topic: string
   readonly numChunks: number
-  /** How many chunks were added. Those that were found ahead of the subscription have not arrived yet. */
-  known = 0
+  /** The chunks that were added. Those that were found ahead of the subscription have not arrived yet. */
+  readonly chunks: Array<StoredChunk> = []
   private readonly events: StreamEvents
   private readonly reuseBuffers: boolean
   private readonly items = new Fifo<Item>()
@@ -83,6 +83,10 @@ export class StreamedMessage {
     this.topic = topic
     this.numChunks = numChunks
     this.events = events
+  }
+
+  get known(): number {
+    return this.chunks.length
   }
 
   /** Whether all chunks have arrived, read or not. */
@@ -120,7 +124,7 @@ export class StreamedMessage {
       this.events.onTaken(chunk.metadata.chunkId)
       return this.events.onFreed(payload, freed)
     }
-    this.known++
+    this.chunks.push(chunk)
     this.items.push({ ...chunk, payload, freed, at: 0 })
     if (this.isSkipped) this.drop()
     this.wakeReader()
@@ -292,7 +296,7 @@ export class StreamedMessage {
           if (!Exit.isSuccess(exit)) this.events.onAbandoned()
         })
       ),
-      this.events.decompress(Stream.fromPull(Effect.succeed(this.pull)))
+      this.events.toValue(Stream.fromPull(Effect.succeed(this.pull)))
     )
   }))
 }

@@ -42,7 +42,7 @@ export const messageJobs = <A, E, R>(
     poll: () => messageDelivery.poll(),
     laneOf: laneOf[ordering],
     scale: {
-      bytesOf: (message) => (message.payload?.length ?? 0) + fetchedBytesOf(message),
+      bytesOf: (message) => message.payloadSize + fetchedBytesOf(message),
       onWaiting: ({ received }, bytes) => received.session.onWaiting(received, bytes)
     },
     partitions: ordering === "partition" ? deps.queue : undefined,

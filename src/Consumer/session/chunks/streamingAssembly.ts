@@ -18,6 +18,7 @@ import type { LetterWriter } from "../../deadLetter/writer.ts"
 import type { ChunkMemory } from "../../messages/chunkMemory.ts"
 import { DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
 import { Event, State } from "../../messages/messageState.ts"
+import { keepingHead } from "../../messages/payloadHead.ts"
 import type { StoredChunk, StoredPayload } from "../../messages/storedChunk.ts"
 import {
   atOnce,
@@ -76,7 +77,6 @@ class OpenMessage implements StreamEvents {
   /** The payload's size after decompression. */
   readonly length: number
   private readonly compression: StreamableType | undefined
-  private readonly chunks: Array<StoredChunk> = []
   damage: CompressionError | undefined
   activeAt = 0
   /** The bytes of the known chunks, and the entry of the last one. */
@@ -101,7 +101,8 @@ class OpenMessage implements StreamEvents {
     const type = fromWire(chunk.metadata.compression)
     this.compression = canStream(type) ? type : undefined
     this.length = canStream(type) ? chunk.metadata.uncompressedSize : chunk.totalSize
-    this.streamed = new StreamedMessage(id, topic, chunk.numChunks, reuseBuffers, this)
+    // A decompressor goes on reading its input after a nack has freed the chunk, so it gets copies.
+    this.streamed = new StreamedMessage(id, topic, chunk.numChunks, reuseBuffers && !canStream(type), this)
     this.received = new DeliveredEntry(session, {
       entries: [chunk.entry],
       metadata: [chunk.metadata],
@@ -112,13 +113,12 @@ class OpenMessage implements StreamEvents {
     })
     this.received.storedPayload = {
       length: this.length,
-      bytes: Stream.suspend(() => this.decompress(owner.payloadOf(this.chunks).bytes))
+      bytes: Stream.suspend(() => this.decompress(owner.payloadOf(this.streamed.chunks).bytes))
     }
   }
 
   push(chunk: StoredChunk, payload?: Uint8Array, freed?: Freed): void {
     if (chunk.metadata.chunkId === this.streamed.known) {
-      this.chunks.push(chunk)
       this.activeAt = this.owner.deps.timers.now
       this.size += chunk.size
       this.end = chunk.entry
@@ -149,7 +149,12 @@ class OpenMessage implements StreamEvents {
     )
   }
 
-  decompress(bytes: Bytes): Bytes {
+  toValue(bytes: Bytes): Bytes {
+    const payload = this.decompress(bytes)
+    return this.owner.deps.letters === undefined ? payload : keepingHead(payload, this.received)
+  }
+
+  private decompress(bytes: Bytes): Bytes {
     if (this.compression === undefined) return bytes
     return decompressStream(this.compression, bytes, this.length).pipe(
       Stream.tap(() => Effect.sync(() => this.onRead())),
@@ -206,15 +211,35 @@ export class StreamedMessages extends SessionComponent<Deps> {
   /** The streamed messages that still expect chunks or have unread ones, by the id that the chunk assembler gave them. */
   private readonly open = new Map<number, OpenMessage>()
   private ahead: LookAhead | undefined
+  private hasWarnedOfAssembly = false
 
   private get lookAhead(): LookAhead {
     return this.ahead ??= new LookAhead(this.deps, this.deps)
   }
 
-  /** Whether a chunk's message can be read in parts. One above `maxUncompressedSize` is assembled, and then undecodable. */
-  canRead({ compression, encryptionKeys, uncompressedSize }: MessageMetadata): boolean {
-    return encryptionKeys.length === 0 &&
-      (compression === 0 || (canStream(fromWire(compression)) && uncompressedSize <= this.settings.maxUncompressedSize))
+  /**
+   * Whether a chunk's message is read in parts. One above `maxUncompressedSize` is assembled, and then undecodable.
+   *
+   * A program of version 0.2.0 may use a compressed message's `payload`, or read it twice. It can't have dead letters, so only a
+   * consumer with those gets such a message in parts.
+   */
+  canRead({ compression, encryptionKeys, totalChunkMsgSize, uncompressedSize }: MessageMetadata): boolean {
+    if (encryptionKeys.length > 0) return false
+    if (compression === 0) return true
+    if (!canStream(fromWire(compression)) || uncompressedSize > this.settings.maxUncompressedSize) return false
+    if (this.deps.letters !== undefined) return true
+    if (totalChunkMsgSize > this.settings.spareBytes) this.warnOfAssembly(totalChunkMsgSize)
+    return false
+  }
+
+  private warnOfAssembly(size: number): void {
+    if (this.hasWarnedOfAssembly) return
+    this.hasWarnedOfAssembly = true
+    this.warn(
+      "stream_assembled",
+      `a message of ${size} compressed bytes is assembled in memory before its stream begins; ` +
+        "to read it chunk by chunk, set the option deadLetter, for which {} is enough"
+    )
   }
 
   /** Reads chunks of one message from the topic. `why` explains the need for that in the error. */
