@@ -7,3 +7,6 @@ export const originOf = (uuid: string): { readonly name: string; readonly instan
   const match = ownUuid.exec(uuid)
   return match === null ? undefined : { name: match[1], instance: match[2] }
 }
+
+/** All uuids of one producer agree in this part. The last 12 digits tell apart its messages with one sequence id. */
+export const signerOf = (uuid: string): string => uuid.slice(-36, -12)

@@ -9,6 +9,7 @@ import { Buffer } from "node:buffer"
 import { isDeepStrictEqual } from "node:util"
 import { v4 as uuidV4 } from "uuid"
 import * as ChunkSplitter from "../Chunking/chunkSplitter.ts"
+import { signerOf } from "../Chunking/origin.ts"
 import type { DataKey } from "../Encryption/dataKey.ts"
 import { readBatch } from "../Protocol/batchView.ts"
 import * as Compression from "../Protocol/compression.ts"
@@ -20,6 +21,7 @@ import { progressedAtOf, type Range, type TakenBatch } from "./batch.ts"
 import { type PayloadEncryption, type Sealed, unseal } from "./encryption.ts"
 import { protect } from "./payloadGuard.ts"
 import { type Fields, type Item, payloadOf, type SendGroup } from "./pipeline/pendingSend.ts"
+import { Signature } from "./signature.ts"
 import { UnbatchedMessage } from "./unbatchedMessage.ts"
 import type { Pending } from "./unconfirmedEntries.ts"
 
@@ -70,6 +72,8 @@ export const refitPending = (pending: ReadonlyArray<Entry>, limit: number): Arra
 
 /** One entry on the wire: a batch or a single message, or a chunk of one. */
 export interface Entry extends Pending {
+  /** Whether it was built while a {@link Signature} was due. */
+  readonly isSigned: boolean
   /**
    * A batch's serialized messages, before compression. If the batch must be split for a smaller size limit, its
    * messages are taken from this copy, because the callers may have reused their buffers.
@@ -151,6 +155,7 @@ export class EntryWriter {
   /** The wall-clock time, for the publish time of messages. */
   private readonly now: () => number
   private readonly encryption: PayloadEncryption | undefined
+  readonly signature: Signature
   /** The producer's name. It is empty until the broker has accepted the producer. */
   producerName = ""
   /** The broker's version of the producer's schema, which every message carries. Undefined without a schema. */
@@ -160,6 +165,7 @@ export class EntryWriter {
 
   constructor(settings: EntrySettings, now: () => number, encryption?: PayloadEncryption) {
     this.settings = settings
+    this.signature = new Signature(settings.instance)
     this.now = now
     this.encryption = encryption
   }
@@ -284,7 +290,9 @@ export class EntryWriter {
     const { fields, payload } = item
     // If an earlier chunked message with this sequence id may be completely written, use a fresh uuid, so that
     // consumers can tell the two apart. The retry of a partly written message keeps its uuid.
-    const instance = sequenceId <= this.lastChunkedId ? uuidV4() : this.settings.instance
+    const instance = sequenceId <= this.lastChunkedId
+      ? signerOf(this.settings.instance) + uuidV4().slice(-12)
+      : this.settings.instance
     const uuid = ChunkSplitter.uuid(this.producerName, sequenceId, instance)
     if (item.alone !== undefined) {
       const metadata = withId(this.metadataOf(fields, sequenceId, item, dataKey), group.transaction)
@@ -368,6 +376,7 @@ export class EntryWriter {
       ? unbatched.metadata
       : { ...unbatched.metadata, schemaVersion }
     if (chunked && unbatched.isWritten) this.lastChunkedId = Math.max(this.lastChunkedId, sequenceId)
+    const signed = this.signature.fields
     const metadata = chunked
       ? ChunkSplitter.chunkMetadata(whole, {
         uuid: unbatched.uuid,
@@ -375,8 +384,11 @@ export class EntryWriter {
         numChunks: unbatched.numChunks,
         totalSize: unbatched.size
       })
-      : whole
+      : signed === undefined
+      ? whole
+      : { ...whole, ...signed }
     return {
+      isSigned: signed !== undefined,
       isKeyed: false,
       sequenceId,
       highestSequenceId: sequenceId,
@@ -441,7 +453,9 @@ export class EntryWriter {
         numMessagesInBatch: taken.count,
         ...(taken.isKeyed ? undefined : { highestSequenceId: lastSequenceId })
       }
+    const signed = this.signature.fields
     return {
+      isSigned: signed !== undefined,
       isKeyed: taken.isKeyed,
       sequenceId,
       highestSequenceId: lastSequenceId,
@@ -455,7 +469,10 @@ export class EntryWriter {
           ...transaction?.id
         },
         Frame.encodeMetadata(
-          withId(iv === undefined && hashes === undefined ? metadata : { ...metadata, ...iv, ...hashes }, transaction)
+          withId(
+            (iv ?? hashes ?? signed) === undefined ? metadata : { ...metadata, ...iv, ...hashes, ...signed },
+            transaction
+          )
         ),
         body
       ),

@@ -16,9 +16,9 @@ const types = ["failover", "shared", "keyShared"] as const
 const own = (sequenceId: number, instance = 0) => ({
   producerName: "p",
   sequenceId,
-  uuid: `p-${sequenceId}-00000000-0000-4000-8000-00000000000${instance}`
+  uuid: `p-${sequenceId}-0000000${instance}-0000-4000-8000-000000000000`
 })
-const successor = { producerName: "p", sequenceId: 6 }
+const successor = { producerName: "p", sequenceId: 6, uuid: own(6).uuid.slice(-36) }
 
 const skip = (count: number) =>
   PulsarAdmin.PulsarAdmin.use(({ subscriptions }) => subscriptions.skip(topic.name, "s", count))
@@ -242,6 +242,28 @@ describe.each(types)("a dead message, %s", (type) => {
   }
 })
 
+describe("a producer that sends on", () => {
+  const large = Buffer.alloc(4000, "a")
+  const makeProducer = Producer.make({ topic: files, name: "p", sending: "auto", maxMessageSize: 1000 })
+
+  for (const [kind, next] of [["chunks", [large]], ["a batch", [Buffer.from("b"), Buffer.from("c")]]] as const) {
+    test(`clears a deduplicated repeat with ${kind}`, function*({ backlog, broker, worker }) {
+      broker.setDeduplication(topic.name, true)
+      const { send, sendAll } = yield* makeProducer
+      yield* Effect.replicateEffect(send(large, { sequenceId: 1 }), 2)
+      yield* Effect.all([sendAll(next), worker(), Effect.sleep("2 minutes")])
+      assert.strictEqual(backlog(), 0)
+    })
+  }
+
+  test("signs only the ten entries after a broken upload", function*({ broker }) {
+    const { breakOff, send } = yield* writer()
+    yield* Effect.all([send("a".repeat(4000)), send("b"), breakOff, Effect.forEach(numbered(11), send)])
+    const small = broker.entries(topic.name).filter(({ metadata }) => metadata.numChunksFromMsg === 0)
+    assert.deepStrictEqual(small.map(({ metadata }) => metadata.uuid.length), [0, ...Array(10).fill(36), 0])
+  })
+})
+
 describe("no evidence of death is", () => {
   /** The message arrives although `between` and five minutes lie in its middle. Both its consumer and a rescuer must judge so. */
   const isNoEvidence = (title: string, between: (world: World) => unknown, head: Metadata = own(5)) => {
@@ -266,6 +288,7 @@ describe("no evidence of death is", () => {
     uuid: "p-5"
   })
   isNoEvidence("a message of another producer", ({ small }) => small("b", { ...successor, producerName: "q" }))
+  isNoEvidence("a small message of a namesake", ({ small }) => small("b", { producerName: "p", sequenceId: 6 }))
   isNoEvidence("a chunked message of a namesake", ({ put }) => put("b", 0, 6, own(6, 1)))
   isNoEvidence(
     "a message of a namesake in another cluster",

@@ -97,6 +97,7 @@ export class Receipts {
   private complete(entry: Entry, id: MessageIdData | undefined): void {
     this.state.transactional.onReceipt(entry, id !== undefined)
     this.state.limits.release(entry)
+    if (entry.isSigned && id !== undefined) this.deps.entries.signature.onStored()
     const now = this.state.progressedAt = this.deps.now()
     const { unbatched } = entry
     if (unbatched !== undefined) {
@@ -136,6 +137,7 @@ export class Receipts {
     const message = { group, start: index, count: 1 }
     this.confirm(sequenceId, isDuplicate)
     this.state.limits.leave(1)
+    if (isDuplicate && unbatched.isChunked) this.deps.entries.signature.onBroken()
     if (unbatched.damaged && isDuplicate) return this.state.failMessages(message, this.deps.entries.damaged())
     if (isDuplicate && unbatched.isChunked && (unbatched.isFirstTry || !this.deduplicatesChunks)) {
       return this.state.failMessages(message, this.deps.entries.chunksDropped())

@@ -62,8 +62,10 @@ export class SendState {
   /** When the pipeline last got a receipt, or bytes from an application's stream. */
   progressedAt = -Infinity
   private readonly topic: string
+  private readonly entries: EntryWriter
 
-  constructor({ budget, settings, write }: Deps, transactional: TransactionalEntries, run: () => void) {
+  constructor({ budget, entries, settings, write }: Deps, transactional: TransactionalEntries, run: () => void) {
+    this.entries = entries
     this.topic = settings.topic
     this.transactional = transactional
     this.limits = new SendLimits(settings, budget, run)
@@ -119,6 +121,7 @@ export class SendState {
    */
   drop(unbatched: UnbatchedMessage): void {
     unbatched.dropped = true
+    if (unbatched.isChunked) this.entries.signature.onBroken()
     this.limits.leave(1)
     if (this.current === unbatched) this.current = undefined
   }

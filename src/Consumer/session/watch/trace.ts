@@ -1,5 +1,5 @@
 /** What a gapless reading of the topic shows of one chunked message. Mutable, without an Effect runtime. */
-import { originOf } from "../../../Chunking/origin.ts"
+import { originOf, signerOf } from "../../../Chunking/origin.ts"
 import { isChunk } from "../../../Chunking/reducer.ts"
 import type { StoredEntry } from "../../../Client/inquiry/readEntries.ts"
 import type { EntryId } from "../../../MessageId.ts"
@@ -23,7 +23,7 @@ export class Trace {
   hasLastChunk = false
   /** A successor that the consumer has received itself. It is worth reading that far. */
   private hint: EntryId | undefined
-  private readonly instance: string | undefined
+  private readonly signer: string | undefined
   private hasGap = false
   private bytesPast = 0
   /** The value of `bytesPast` at the first successor. */
@@ -32,19 +32,18 @@ export class Trace {
   constructor(head: MessageMetadata, after: EntryId) {
     this.head = head
     this.reached = after
-    this.instance = originOf(head.uuid)?.instance
+    this.signer = originOf(head.uuid) && signerOf(head.uuid)
   }
 
   /**
    * Whether the message's producer has written this entry later. This client's producer writes nothing between two chunks, and other
-   * clients do.
+   * clients do. The name alone proves nothing, because another producer can have it in between.
    */
   private isSuccessor(later: MessageMetadata): boolean {
-    const { head, instance } = this
-    return instance !== undefined && later.producerName === head.producerName &&
+    const { head, signer } = this
+    return signerOf(later.uuid) === signer && later.producerName === head.producerName &&
       later.replicatedFrom === head.replicatedFrom &&
-      Uint64.toBigInt(later.sequenceId) > Uint64.toBigInt(head.sequenceId) &&
-      (!isChunk(later) || originOf(later.uuid)?.instance === instance)
+      Uint64.toBigInt(later.sequenceId) > Uint64.toBigInt(head.sequenceId)
   }
 
   /** `isKnown` leaves out an entry of the message that the consumer has. */
