@@ -8,3 +8,5 @@ export const skipCommand = (partition: string, subscription: string, ids: Readon
   `${quoted(subscription)} ${ids.map((id) => `--id ${id}`).join(" ")} --unfinished`
 
 export const unloadCommand = (partition: string): string => `effect-pulsar unload ${quoted(partition)}`
+
+export const statsCommand = (partition: string): string => `effect-pulsar stats ${quoted(partition)}`

@@ -1,6 +1,6 @@
 /** Chunked messages that lack their last chunks or their first ones. test/large/broken.broker.test.ts has the same on Pulsar. */
 import { assert, describe } from "@effect/vitest"
-import { Duration, Effect, Fiber, Stream } from "effect"
+import { Clock, Duration, Effect, Fiber, Stream } from "effect"
 import { Producer, PulsarAdmin, Reader, TableView } from "../../src/index.ts"
 import { CommandType } from "../../src/Protocol/frame.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
@@ -147,6 +147,14 @@ describe("an unfinished message", () => {
     }
   )
 
+  test("expires on Failover although nacks keep redelivering it", function*({ backlog, open, put, small }) {
+    put("a", 0, 3, own(5))
+    small("b", successor)
+    const { consumer } = yield* open({ type: "failover", nackDelay: "10 seconds" })
+    yield* Effect.timeoutOption(consumer.run(() => Effect.fail("no")), "2 minutes")
+    assert.strictEqual(backlog(), 1)
+  })
+
   test("is released on Key_Shared when its key has moved", function*({ names, put, worker }) {
     for (const name of numbered(8)) put(name, 0, 3, { partitionKey: name })
     yield* Effect.replicateEffect(worker({ type: "keyShared" }), 2)
@@ -170,7 +178,11 @@ describe("an unfinished message", () => {
         }))
       )
       put("a", 0, 5)
-      yield* Effect.andThen(worker(), Effect.sleep("30 seconds"))
+      yield* worker()
+      broker.forgetChunkOwners(topic.name, "s")
+      put("a", 5)
+      yield* Effect.sleep("30 seconds")
+      assert.isEmpty(warnings("chunks_stalled"))
       assert.match(warnings("broker_silent")[0], /5 chunks of unfinished messages fill .* --id 1:0/)
     }
   )
@@ -419,6 +431,35 @@ describe.each(types)("a subscription that begins inside a message, %s", (type) =
       assert.deepStrictEqual(outcome(world), [["a"], 0])
     })
   }
+})
+
+describe("long after the oldest message", () => {
+  const delayed = (seconds: number) =>
+    Effect.map(Clock.currentTimeMillis, (now) => ({ deliverAtTime: now + 1000 * seconds }))
+
+  for (const [oldest, pause] of [["delayed", 1], ["delayed", 200], ["failing", 1]] as const) {
+    test(`which is ${oldest}, a tail is found that comes after ${pause} s`, function*({ backlog, open, put, small }) {
+      small(oldest, oldest === "delayed" ? yield* delayed(3600) : {})
+      for (const name of numbered(150)) small(name)
+      const { consumer } = yield* open({ nackDelay: "5 seconds" })
+      yield* Effect.forkScoped(consumer.run(({ value }) => value === oldest ? Effect.fail("no") : Effect.void))
+      yield* Effect.sleep(1000 * pause)
+      put("a", 3)
+      put("b")
+      yield* Effect.sleep("90 seconds")
+      assert.strictEqual(backlog(), 1)
+    })
+  }
+
+  test("a topic without chunks is searched only once, and without a warning", function*(world) {
+    for (const seconds of [100, 200, 300]) world.small("a", yield* delayed(seconds))
+    for (const name of numbered(150)) world.small(name)
+    yield* Effect.andThen(world.worker(), Effect.sleep("99 seconds"))
+    const readings = world.count("SUBSCRIBE")
+    yield* Effect.sleep("100 seconds")
+    // Both readings are of the oldest entry: what it is, and whether the broker can read it.
+    assert.deepStrictEqual([world.count("SUBSCRIBE") - readings, world.warnings("subscription_stalled")], [2, []])
+  })
 })
 
 test(

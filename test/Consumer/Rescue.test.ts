@@ -126,6 +126,55 @@ describe("a withheld message", () => {
   })
 })
 
+describe("a withheld message that no rescue reaches", () => {
+  const delayOne = ({ small }: World) =>
+    Effect.map(Clock.currentTimeMillis, (now) => small("d", { deliverAtTime: now + 3_600_000 }))
+  const isCuredAsAdvised = Effect.fnUntraced(
+    function*({ warnings }: World, calls: ReadonlyArray<string>, cause: RegExp) {
+      yield* Effect.sleep("90 seconds")
+      assert.notInclude(calls, "a:0")
+      for (const part of [cause, /effect-pulsar unload \S+$/]) assert.match(warnings("subscription_stalled")[0], part)
+      yield* Effect.andThen(
+        PulsarAdmin.PulsarAdmin.use(({ topics }) => topics.unload(topic.name)),
+        Effect.sleep("5 seconds")
+      )
+      assert.include(calls, "a:0")
+    }
+  )
+
+  for (const permits of [1000, 2]) {
+    test(`causes a warning behind a delayed one, with a queue of ${permits}`, function*(world) {
+      yield* Effect.all([delayOne(world), withhold(world, ["a"], permits), world.worker()])
+      world.small("b")
+      yield* isCuredAsAdvised(world, world.handled, /only the oldest/)
+    })
+  }
+
+  test("causes a warning behind a rescued one that keeps failing", function*(world) {
+    yield* withhold(world, ["poison", "a"], 2)
+    const { consumer } = yield* world.open({ ...rescuing, nackDelay: "10 seconds" })
+    yield* Effect.forkScoped(
+      consumer.run(({ value }) => value.trim() === "a" ? Effect.succeed(world.handled.push("a:0")) : Effect.fail("no"))
+    )
+    yield* isCuredAsAdvised(world, world.handled, /rescued message has failed/)
+  })
+
+  test("causes a warning if the broker refuses temporary subscriptions", function*(world) {
+    world.broker.on("SUBSCRIBE", "always", TestBroker.replyError("NotAllowedError", "no"), {
+      where: ({ command }) => command.subscribe!.subscription !== "s"
+    })
+    yield* Effect.andThen(withhold(world), world.worker(rescuing))
+    yield* isCuredAsAdvised(world, world.handled, /refuses the temporary/)
+  })
+
+  test("is not suspected where peers have handled all but the delayed ones", function*(world) {
+    yield* Effect.andThen(Effect.replicateEffect(delayOne(world), 8), survivors(world))
+    for (const name of "abc") world.put(name)
+    yield* Effect.sleep("2 minutes")
+    assert.deepStrictEqual([world.backlog(), world.warnings("subscription_stalled")], [8, []])
+  })
+})
+
 describe("a rescued message", () => {
   test("is acknowledged only after its handler, however long that takes", function*(world) {
     const calls = yield* Effect.andThen(withhold(world), survivors(world, () => Effect.sleep("5 minutes")))

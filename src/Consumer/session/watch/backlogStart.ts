@@ -6,7 +6,14 @@ import { isChunk } from "../../../Chunking/reducer.ts"
 import type { StoredEntry } from "../../../Client/inquiry/readEntries.ts"
 import type { EntryId } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import * as Uint64 from "../../../Protocol/uint64.ts"
 import { Trace } from "./trace.ts"
+
+/** A chunked message's first entry, and the number of its entries. */
+interface Counted {
+  readonly head: EntryId
+  readonly entries: number
+}
 
 export class BacklogStart {
   reached: EntryId
@@ -17,8 +24,13 @@ export class BacklogStart {
   readonly tails = new Map<string, Array<EntryId>>()
   /** What was read since the start or the latest tail. */
   readonly sinceTail = { entries: 0, bytes: 0 }
-  /** The number of entries of each message that has begun, or 0 once it is whole. */
-  private readonly begun = new Map<string, number>()
+  /** The whole chunked messages other than the oldest. */
+  readonly laterWhole: Array<Counted> = []
+  hasChunks = false
+  /** The messages that have begun. The value is undefined once one is whole. */
+  private readonly begun = new Map<string, Counted | undefined>()
+  /** The delivery times of the delayed entries. */
+  private readonly dueTimes: Array<number> = []
   private readonly openTails = new Set<string>()
   private hasGap = false
 
@@ -32,7 +44,17 @@ export class BacklogStart {
   }
 
   get unfinishedEntries(): number {
-    return [...this.begun.values()].reduce((sum, count) => sum + count, 0)
+    return [...this.begun.values()].reduce((sum, one) => sum + (one?.entries ?? 0), 0)
+  }
+
+  /** How many of the entries can't be handled yet, because they are unfinished or delayed. */
+  waitingEntries(wallTime: number): number {
+    return this.unfinishedEntries + this.dueTimes.filter((time) => time > wallTime).length
+  }
+
+  /** Whether none of the entries is a chunk, or may be one. */
+  get isPlain(): boolean {
+    return !this.hasChunks && !this.hasGap
   }
 
   visit(stored: StoredEntry): void {
@@ -45,13 +67,19 @@ export class BacklogStart {
     this.sinceTail.entries++
     this.sinceTail.bytes += bytes
     this.hasGap ||= metadata === undefined
-    if (metadata === undefined || !isChunk(metadata)) return
+    if (metadata === undefined) return
+    if (Object.hasOwn(metadata, "deliverAtTime")) this.dueTimes.push(Uint64.toNumber(metadata.deliverAtTime))
+    if (!isChunk(metadata)) return
+    this.hasChunks = true
     const { chunkId, numChunksFromMsg, uuid } = metadata
     const isLast = chunkId >= numChunksFromMsg - 1
     this.openTails.delete(uuid)
     // A producer may resend the whole message, so a uuid can be that of a tail first, and of a whole copy later.
     if (chunkId <= 0 || this.begun.has(uuid)) {
-      return void this.begun.set(uuid, isLast ? 0 : (this.begun.get(uuid) ?? 0) + 1)
+      const { entries, head } = this.begun.get(uuid) ?? { entries: 0, head: id }
+      const counted = { entries: entries + 1, head }
+      if (isLast && head !== this.first.entry) this.laterWhole.push(counted)
+      return void this.begun.set(uuid, isLast ? undefined : counted)
     }
     if (this.hasGap) return
     if (!isLast) this.openTails.add(uuid)

@@ -22,6 +22,8 @@ export interface Watching {
   readonly furthest: EntryId | undefined
   /** Counts the arrived entries. */
   readonly arrivals: number
+  /** Whether the broker has stopped at its limit of unacknowledged messages. */
+  readonly isBlocked: boolean
   readonly takeover: Pick<Takeover, "adopting" | "hasLock"> | undefined
   /** Plans a look, unless an earlier one is planned. */
   lookIn(check: Check, millis: number): void

@@ -12,7 +12,8 @@ import type * as Verdicts from "./verdicts.ts"
 /** After so many releases, a next chunk that the broker passes over is probably acknowledged. */
 const maxHopefulReleases = 5
 
-const isHead = ({ chunks }: Held<unknown>): boolean => chunks.length > 0 && chunks.at(-1)!.chunkId === chunks.length - 1
+export const isHead = ({ chunks }: Held<unknown>): boolean =>
+  chunks.length > 0 && chunks.at(-1)!.chunkId === chunks.length - 1
 
 export const endOf = ({ entries }: Held<unknown>): EntryId => entries.at(-1)!
 
@@ -56,6 +57,11 @@ export class HeldCase {
     const { nextChunk } = this
     return nextChunk !== undefined &&
       (this.releases < maxHopefulReleases || !isBefore(nextChunk, furthest ?? nextChunk))
+  }
+
+  /** Lets go of the chunks' bytes, because the case outlives its message. */
+  shelve(): void {
+    this.held = { ...this.held, chunks: [], entries: [] }
   }
 
   onReleased(): void {

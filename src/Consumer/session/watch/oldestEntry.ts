@@ -1,6 +1,6 @@
 /**
- * Notices that a subscription's mark-delete position stands still. `standstill.ts` then reads the topic from there, and `tails.ts` and
- * `withheld.ts` treat what it finds.
+ * Notices that a subscription's mark-delete position stands still. `standstill.ts` then reads the topic from there, and `tails.ts`,
+ * `withheld.ts` and `hiddenStall.ts` treat what it finds.
  */
 import * as Effect from "effect/Effect"
 import { isChunk } from "../../../Chunking/reducer.ts"
@@ -11,6 +11,7 @@ import * as EntrySet from "../../../MessageId/entrySet.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { Check, Sight } from "./check.ts"
+import { HiddenStall } from "./hiddenStall.ts"
 import { type Beginning, type Deps as StandstillDeps, type Scene, Standstill } from "./standstill.ts"
 import { type Deps as TailsDeps, Tails } from "./tails.ts"
 import type { Takeover } from "./takeover.ts"
@@ -31,6 +32,11 @@ const maxReceivedRuns = 10_000
 export class OldestEntry extends SessionComponent<Deps> implements Check {
   private readonly tails = new Tails(this.deps, this.deps)
   private readonly withheld = new Withheld(this.deps, this.deps)
+  private readonly hidden: HiddenStall = new HiddenStall(this.deps, {
+    ...this.deps,
+    stalls: this.withheld,
+    hasReceived: (head) => EntrySet.has(this.received, head)
+  })
   /** The first chunks that this consumer holds or has acknowledged. With a rescue, the other messages too. */
   private received = EntrySet.makeMutable()
   private standstill: Standstill | undefined
@@ -121,13 +127,17 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       if (mark === undefined || position.epoch !== epoch) return mark !== undefined
       const isSilent = watch.arrivals === this.arrivalsAtLook && isBefore(watch.furthest ?? mark, last)
       this.arrivalsAtLook = watch.arrivals
+      this.hidden.onLook()
       this.onMark(mark)
       if (!isEntry(last) || !isBefore(mark, last)) return this.received.size > 0
 
       const standstill = this.standstill ??= this.beginStandstill({ since: timers.now, mark, last })
-      if (timers.now - standstill.since < this.patienceMillis || !standstill.mayRead) return true
+      if (timers.now - standstill.since < this.patienceMillis) return true
+      if (!standstill.mayRead && !this.isStarved(standstill)) return true
       const view = yield* subscription.view(connection)
-      if (view.permits > 0) return yield* this.treat(standstill, { connection, isSilent, last, view })
+      const scene = { connection, isSilent, last, view }
+      if (!standstill.mayRead) return view.permits <= 0 || (yield* Effect.as(this.treatHidden(standstill, scene), true))
+      if (view.permits > 0) return yield* this.treat(standstill, scene)
       // Leave the message to a consumer that has room for it.
       if (standstill.takeover.hasLock) this.endStandstill()
       return true
@@ -146,17 +156,43 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
   /** Its result is that of `examine`. */
   private treat(standstill: Standstill, scene: Scene): Answer<boolean> {
     return Effect.gen({ self: this }, function*() {
-      const { shared, timers, watch } = this.deps
+      const { shared, watch } = this.deps
       const isShared = shared !== undefined
       yield* standstill.read(scene, (oldest) => isShared && (scene.isSilent || this.mayBeWithheld(oldest, scene)))
-      if (yield* this.tails.remove(standstill, scene)) this.eagerUntil = timers.now + eager.forMillis
+      const hasRemoved = yield* this.removeTails(standstill, scene)
       const { isOver, mark, reading: { oldest } } = standstill
       if (isOver) return true
       if (!isShared || oldest === undefined) return isShared
-      if (this.mayBeWithheld(oldest, scene)) yield* this.withheld.treat(standstill, oldest, scene)
+      const isExplained = this.mayBeWithheld(oldest, scene) && (yield* this.withheld.treat(standstill, oldest, scene))
+      if (hasRemoved || isExplained || (yield* this.treatHidden(standstill, scene))) return true
       const mayFallSilent = !scene.isSilent && isBefore(watch.furthest ?? mark, scene.last)
       return isChunk(oldest.head) || this.received.size > 0 || mayFallSilent
     }).pipe(Effect.ensuring(Effect.sync(() => standstill.unlockIfIdle())))
+  }
+
+  private removeTails(standstill: Standstill, scene: Scene): Answer<boolean> {
+    return Effect.map(this.tails.remove(standstill, scene), (hasRemoved) => {
+      if (hasRemoved) this.eagerUntil = this.deps.timers.now + eager.forMillis
+      return hasRemoved
+    })
+  }
+
+  private isStarved({ since }: Standstill): boolean {
+    return this.deps.shared !== undefined && this.hidden.hasWaited && this.deps.timers.now - since >= stalledMillis
+  }
+
+  /** Succeeds with whether another look may find more. */
+  private treatHidden(standstill: Standstill, scene: Scene): Answer<boolean> {
+    return Effect.gen({ self: this }, function*() {
+      if (!this.hidden.isPossible(standstill, scene) || scene.view.isBlocked) return false
+      if (!this.isStarved(standstill)) return true
+      if (standstill.maySearch) {
+        yield* this.hidden.search(standstill, scene)
+        if (yield* this.removeTails(standstill, scene)) return true
+      }
+      if (!standstill.isOver) yield* this.hidden.report(standstill, scene)
+      return standstill.isReadByPeer
+    })
   }
 
   private mayBeWithheld({ found: [first], head }: Trace, { view }: Scene): boolean {

@@ -27,6 +27,8 @@ export interface Scene {
 
 /** How much every consumer reads on a mere suspicion, and how much past a tail that goes on. */
 const maxBytes = { onSuspicion: 16 * 1024 * 1024, pastTail: 1024 * 1024 * 1024 }
+/** How far a starved consumer searches. A delayed or failing message can lie long before the chunks that block the subscription. */
+const maxSearch = { bytes: 256 * 1024 * 1024, entries: 100_000 }
 /** The pause after the broker has failed to deliver even the first entry. `silence.ts` warns of that. */
 const unreadableMillis = 300_000
 
@@ -57,22 +59,36 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
       this.deps.timers.now >= this.unreadableUntil
   }
 
-  /** Reads as far as a cause may lie. The oldest message is followed to its end if `isSuspect`, but a long one only with the lock. */
-  read({ connection, isSilent, last }: Scene, isSuspect: (oldest: Trace) => boolean): Answer<void> {
+  /** A rescued message that keeps failing may never make way. */
+  get maySearch(): boolean {
+    return this.mayRead || (this.takeover.redeliveries > 0 && this.deps.stored.isAvailable)
+  }
+
+  get isSearchSpent(): boolean {
+    const { bytes, entries } = this.reading.sinceTail
+    return bytes >= maxSearch.bytes || entries >= maxSearch.entries
+  }
+
+  /**
+   * Reads as far as a cause may lie. The oldest message is followed to its end if `isSuspect`, and `searches` goes on beyond it. A long
+   * reading needs the lock.
+   */
+  read({ connection, isSilent, last }: Scene, isSuspect: (oldest: Trace) => boolean, searches = false): Answer<void> {
     const { deps: { chunks, stored, timers }, reading, reading: { sinceTail }, takeover } = this
     const heldTails = chunks.held.filter((one) => one.chunks[0]?.chunkId > 0).map(({ entries }) => entries.at(-1)!)
-    const followsOldest = () => reading.oldest?.kindAt(last) === "unread" && isSuspect(reading.oldest)
+    const hasLead = () =>
+      (searches && !this.isSearchSpent) || (reading.oldest?.kindAt(last) === "unread" && isSuspect(reading.oldest))
     const followsTail = () => reading.hasOpenTail || heldTails.some((end) => isBefore(reading.reached, end))
     const wantsMore = () => {
       if (reading.first === undefined || (sinceTail.bytes < maxBytes.pastTail && followsTail())) return true
-      if (sinceTail.bytes >= maxBytes.onSuspicion) return takeover.hasLock && followsOldest()
-      return followsOldest() || (isSilent && sinceTail.entries < maxEntriesOfRead)
+      if (sinceTail.bytes >= maxBytes.onSuspicion) return takeover.hasLock && hasLead()
+      return hasLead() || (isSilent && sinceTail.entries < maxEntriesOfRead)
     }
     return Effect.gen({ self: this }, function*() {
       this.isReadByPeer = false
       while (isBefore(reading.reached, last)) {
         if (!wantsMore()) {
-          const lock = followsOldest() ? yield* takeover.lock(connection, reading.first!.entry) : undefined
+          const lock = hasLead() ? yield* takeover.lock(connection, reading.first!.entry) : undefined
           this.isReadByPeer = lock === "busy"
           if (lock !== "locked") return
         }
@@ -87,6 +103,14 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
         if (reading.first === undefined) this.unreadableUntil = timers.now + unreadableMillis
       })
     ))
+  }
+
+  /** Reads on past the oldest message. A search must not keep the lock from a consumer that would rescue that one. */
+  search(scene: Scene): Answer<void> {
+    return Effect.ensuring(
+      this.read(scene, () => false, true),
+      Effect.sync(() => this.takeover.isRunning || this.takeover.unlock())
+    )
   }
 
   /** An orphan may stay for ever, so its lock lasts only for a reading. That of a whole message spares the other consumers theirs. */

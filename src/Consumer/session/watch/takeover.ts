@@ -31,10 +31,10 @@ export interface Taken {
 export class Takeover extends SessionComponent<Deps> {
   hasLock = false
   taken: Taken | undefined
+  redeliveries = 0
   /** The entries of the latest reading. */
   private entries: Taken["entries"] = []
   private readings = 0
-  private redeliveries = 0
   /** Whether a reading has left the message half assembled. */
   private hasRemnant = false
   /** Whether the mark-delete position has passed the message's first chunk. */

@@ -21,7 +21,7 @@ export class Trace {
   /** The message's entries that the reading has found. */
   readonly found: Array<StoredChunk> = []
   hasLastChunk = false
-  /** A successor that the consumer has received itself. It is worth reading that far. */
+  /** A likely successor that the consumer has received itself. It is worth reading that far. */
   private hint: EntryId | undefined
   private readonly signer: string | undefined
   private hasGap = false
@@ -40,8 +40,12 @@ export class Trace {
    * clients do. The name alone proves nothing, because another producer can have it in between.
    */
   private isSuccessor(later: MessageMetadata): boolean {
+    return signerOf(later.uuid) === this.signer && this.mayBeSuccessor(later)
+  }
+
+  private mayBeSuccessor(later: MessageMetadata): boolean {
     const { head, signer } = this
-    return signerOf(later.uuid) === signer && later.producerName === head.producerName &&
+    return signer !== undefined && later.producerName === head.producerName &&
       later.replicatedFrom === head.replicatedFrom &&
       Uint64.toBigInt(later.sequenceId) > Uint64.toBigInt(head.sequenceId)
   }
@@ -65,7 +69,7 @@ export class Trace {
   }
 
   onReceived(entry: EntryId, metadata: MessageMetadata): void {
-    if (this.hint === undefined && this.isSuccessor(metadata)) this.hint = entry
+    if (this.hint === undefined && this.mayBeSuccessor(metadata)) this.hint = entry
   }
 
   /** Whether the message can never be complete, on a topic that ends with `last`. */

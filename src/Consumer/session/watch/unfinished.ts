@@ -22,7 +22,7 @@ import type { Tie } from "../chunks/ties.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { Check, Sight, Watching } from "./check.ts"
-import { endOf, HeldCase } from "./heldCase.ts"
+import { endOf, HeldCase, isHead } from "./heldCase.ts"
 import { KeySlots } from "./keySlots.ts"
 import type { Trace } from "./trace.ts"
 import * as Verdicts from "./verdicts.ts"
@@ -49,6 +49,8 @@ const versionOf = (held: Held<unknown>): string => `${keyOf(endOf(held))} ${held
 export class Unfinished extends SessionComponent<Deps> implements Check {
   private readonly type = this.settings.singleActive ? "singleActive" : this.deps.shared ? "shared" : "keyShared"
   private readonly known = new BoundedMap<string, HeldCase>(maxCases)
+  /** When each unfinished message was first seen with the chunks that it has now. */
+  private readonly firstSeen = new BoundedMap<string, { readonly at: number; readonly epoch: number }>(maxCases)
   /** The cases of the last look, and those of them that only a new hint brings further. */
   private cases: ReadonlyArray<HeldCase> = []
   private cold: ReadonlyArray<Trace> = []
@@ -96,7 +98,9 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
     return Effect.gen({ self: this }, function*() {
       const { chunks, shared, timers, timers: { now: began } } = this.deps
       const { due: suspects, millis } = shared?.suspects(this.spread ??= yield* Random.next) ?? { due: [] }
+      if (this.type === "singleActive") this.expireRedelivered()
       const { held } = chunks
+      for (const one of this.cases) one.shelve()
       if (held.some((one) => one.chunks[0]?.chunkId > 0)) this.deps.onTail()
       this.cases = held.flatMap((one) => this.caseOf(one, suspects) ?? [])
       if (held.length === 0 && millis === undefined) {
@@ -109,6 +113,20 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
       const readsOn = this.cases.length + suspects.length > 0 && (yield* this.examine(sight, suspects))
       return readsOn ? 1 : Math.max(1, next - (timers.now - began))
     }).pipe(Effect.orElseSucceed(() => this.lookMillis))
+  }
+
+  /** On Exclusive and Failover each nack redelivers an orphan too, which begins its expiry anew. So frequent nacks would keep it for ever. */
+  private expireRedelivered(): void {
+    const { buffer, chunks, position: { epoch, movedAt }, stored } = this.deps
+    if (chunks.config.keepsExpired !== true || !stored.isAvailable) return
+    const now = buffer.time.now()
+    for (const held of chunks.held) {
+      if (!isHead(held) || held.state === "expired" || chunks.streamed?.busy.includes(held.uuid) === true) continue
+      const key = `${movedAt} ${versionOf(held)}`
+      const seen = this.firstSeen.use(key)
+      if (seen === undefined) this.firstSeen.set(key, { at: now, epoch })
+      else if (seen.epoch !== epoch && now - seen.at >= chunks.expiryMillis) chunks.judge(held, "expired")
+    }
   }
 
   /** Reads, judges and applies the remedies. Succeeds with whether more is to be read. */
@@ -194,8 +212,8 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
   private dropIfSkipped(one: HeldCase, mark: EntryId | undefined): boolean {
     const { deps: { chunks, position }, settings: { positionKind, streaming, topic } } = this
     const { held, held: { chunks: [head], producerName, state, uuid }, trace } = one
-    const isHead = trace !== undefined || state === "expired"
-    const isRemoved = isHead && mark !== undefined && !isBefore(mark, head.entry) && !position.readsCompacted
+    const hasHead = trace !== undefined || state === "expired"
+    const isRemoved = hasHead && mark !== undefined && !isBefore(mark, head.entry) && !position.readsCompacted
     one.isSkipped = isRemoved && chunks.config.keepsExpired === true && !streaming && positionKind === "durable"
     const isDue = one.isSkipped && !this.isWithheld(one) && this.quietOf(held) >= chunks.expiryMillis
     if (!isRemoved || (state !== "expired" && !isDue)) return false
@@ -222,7 +240,7 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
     const cases = stuck.filter(({ held }) => shared === undefined || chunks.streamed?.bypassBroker(held.uuid) !== true)
     if (cases.length === 0 || buffer.permits.isExhausted) return
     const slow = cases.find((one) => !isSuspect(one))
-    if (slow !== undefined && this.type !== "keyShared") this.warnOfStall(slow)
+    if (slow !== undefined && this.type !== "keyShared" && !this.deps.watch.isBlocked) this.warnOfStall(slow)
     for (const one of cases) one.onReleased()
     this.restart(cases.map(({ held }) => held.uuid))
   }

@@ -46,6 +46,10 @@ export class Watch extends SessionComponent<Deps> implements Watching {
     return this.oldest ??= new OldestEntry(this.deps, { ...this.deps, watch: this, withheld: () => this.withheld })
   }
 
+  get isBlocked(): boolean {
+    return this.silence.isBlocked
+  }
+
   get takeover(): Watching["takeover"] {
     return this.oldest?.takeover
   }

@@ -5,6 +5,7 @@
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as BrokerVersion from "../../../Client/brokerVersion.ts"
+import type { Connection } from "../../../Client/connection/connection.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
 import { comparePositions, type EntryId, further, keyOf } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
@@ -50,13 +51,17 @@ export class Withheld extends SessionComponent<Deps> {
     this.overdue = undefined
   }
 
-  treat(standstill: Standstill, trace: Trace, scene: Scene): Answer<void> {
+  /** Succeeds with whether the message explains a stall, or soon may. */
+  treat(standstill: Standstill, trace: Trace, scene: Scene): Answer<boolean> {
     return Effect.gen({ self: this }, function*() {
       const finding = this.findingOf(standstill, trace, scene)
-      const verdict = judgeOldest(this.factsOf(finding, yield* Clock.currentTimeMillis))
-      if (verdict === "wait") return
-      if (verdict === "unfinished") return this.reportUnfinished(finding)
-      yield* verdict === "stalled" ? this.onStall(finding) : this.takeOver(finding, verdict)
+      const facts = this.factsOf(finding, yield* Clock.currentTimeMillis)
+      const verdict = judgeOldest(facts)
+      if (verdict === "unfinished") this.reportUnfinished(finding)
+      else if (verdict === "stalled") yield* this.onStall(finding)
+      else if (verdict !== "wait") yield* this.takeOver(finding, verdict)
+      const isDelayed = facts.waited < 0
+      return !isDelayed && facts.kind !== "small" && facts.kind !== "unfinished"
     })
   }
 
@@ -106,18 +111,24 @@ export class Withheld extends SessionComponent<Deps> {
   }
 
   private onStall(finding: Finding): Effect.Effect<void> {
-    const { deps: { timers: { now } }, settings } = this
+    const { settings } = this
     const { connection, first, standstill } = finding
     if (!BrokerVersion.strandsChunks(connection.serverVersion)) return Effect.void
+    const advice = lacksChunks(finding)
+      ? ". Other consumers may be handling the later messages of the backlog. But if they get nothing either, this message holds " +
+        `those up. ${cureForUnfinished(settings, first)}`
+      : `. ${cureForWithheld(settings)}`
+    return this.reportStall(this.describe(finding) + advice, first, standstill, connection)
+  }
+
+  /** Warns, and unloads the topic if the options and its statistics allow that. */
+  reportStall(text: string, oldest: EntryId, standstill: Standstill, connection: Connection): Effect.Effect<void> {
+    const { now } = this.deps.timers
     if (!standstill.isReadByPeer && now - this.warnedAt >= warnAgainMillis) {
       this.warnedAt = now
-      const advice = lacksChunks(finding)
-        ? ". Other consumers may be handling the later messages of the backlog. But if they get nothing either, this message holds " +
-          `those up. ${cureForUnfinished(settings, first)}`
-        : `. ${cureForWithheld(settings)}`
-      this.warn("subscription_stalled", this.describe(finding) + advice)
+      this.warn("subscription_stalled", text)
     }
-    return this.unloading.unload(first, standstill.mark, connection)
+    return this.unloading.unload(oldest, standstill.mark, connection)
   }
 
   private reportUnfinished(finding: Finding): void {
