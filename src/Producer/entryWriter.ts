@@ -21,7 +21,7 @@ import { progressedAtOf, type Range, type TakenBatch } from "./batch.ts"
 import { type PayloadEncryption, type Sealed, unseal } from "./encryption.ts"
 import { protect } from "./payloadGuard.ts"
 import { type Fields, type Item, payloadOf, type SendGroup } from "./pipeline/pendingSend.ts"
-import { Signature } from "./signature.ts"
+import { Signature } from "./pipeline/signature.ts"
 import { UnbatchedMessage } from "./unbatchedMessage.ts"
 import type { Pending } from "./unconfirmedEntries.ts"
 
