@@ -5,17 +5,16 @@ import { skipCommand, unloadCommand } from "../../../Warnings/commandText.ts"
 import type { Settings } from "../../settings.ts"
 
 export const cureForUnfinished = (settings: Settings, head: EntryId): string => {
-  const { baseTopic, partition, positionKind, streaming, subscribe, topic } = settings
+  const { baseTopic, partition, positionKind, subscribe, topic } = settings
   if (positionKind !== "durable") return "It is delivered if its producer finishes it"
   const ifGone =
     "Its chunks stay in the backlog until its producer finishes it, or sends a later message. If that producer is gone,"
-  // A streaming consumer can't write dead letters.
-  const option = `set chunks.onIncomplete to "${streaming ? "ack" : "deadLetter"}"`
+  const option = `set chunks.onIncomplete to "deadLetter"`
   if (isScalable(baseTopic)) {
     return `${ifGone} ${option} until they have expired; no command removes them from a scalable topic`
   }
   const command = skipCommand(topic, subscribe.subscription, [`${keyOf(head)}:${partition}`])
-  return `${ifGone} ${streaming ? "" : `${option}, or `}remove them with: ${command}`
+  return `${ifGone} ${option}, or remove them with: ${command}`
 }
 
 export const cureForWithheld = ({ topic }: Settings): string =>
