@@ -167,8 +167,8 @@ const isOfObject = (cause: unknown, key: string): boolean => {
     [_tag, code, name, status, statusCode].some((it) => codes.includes(it))
   // The missing file may also be a socket, or hold credentials. A store may use the key's start for folders.
   if (has("ENOENT", "ENAMETOOLONG")) return String(path).includes(key.slice(-16))
-  // Without the right to list, Amazon S3 says this of an absent object. Only another right in the message rules that out.
-  if (has("AccessDenied")) return !/to perform: (?!s3:ListBucket)/.test(message)
+  // Without the right to list, Amazon S3 says this of an absent object. A refusal that names no right may be an outage.
+  if (has("AccessDenied")) return /to perform: s3:ListBucket/.test(message)
   return has(...objectCodes) || (has(404) && !has(...storeCodes))
 }
 

@@ -153,20 +153,33 @@ export const make = Effect.fnUntraced(function*(
       return key
     }))
 
+  /** A store has at least its subfolder for writing. After an unmount it has nothing, and a missing file says nothing of its object. */
+  const checkFolder = Effect.fnUntraced(function*(key: string) {
+    const isGone = yield* Effect.match(fs.readDirectory(root), {
+      onFailure: isMissing,
+      onSuccess: (names) => names.length === 0
+    })
+    if (!isGone) return undefined
+    const message = `get of ${shown(key)} in ${root}: the folder is gone or empty; mount it again, or create ${writing}`
+    return yield* new ClaimStoreError({ key, operation: "get", message })
+  })
+
   const get = (key: string) =>
-    at(key, (file) =>
-      fs.readFile(file).pipe(
-        Effect.catchIf(isMissing, () => Effect.succeed(undefined)),
-        Effect.mapError(failed(key, "get"))
-      ))
+    at(
+      key,
+      (file) =>
+        Effect.catch(fs.readFile(file), (error) =>
+          isMissing(error) ? checkFolder(key) : Effect.fail(failed(key, "get")(error)))
+    )
 
   const getStream = (key: string): Stream.Stream<Uint8Array, StoreError> =>
     Stream.unwrap(at(key, (file) =>
       Effect.succeed(
-        Stream.mapError(fs.stream(file), (error) =>
-          isMissing(error)
-            ? new ClaimNotFoundError({ key, message: `${root} has no object ${shown(key)}` })
-            : failed(key, "get")(error))
+        Stream.catch(fs.stream(file), (error): Stream.Stream<never, StoreError> => {
+          if (!isMissing(error)) return Stream.fail(failed(key, "get")(error))
+          const missing = new ClaimNotFoundError({ key, message: `${root} has no object ${shown(key)}` })
+          return Stream.fromEffect(Effect.andThen(checkFolder(key), Effect.fail(missing)))
+        })
       )))
 
   const has = (key: string) =>

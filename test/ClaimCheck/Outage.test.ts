@@ -1,7 +1,8 @@
 /** A store's outage says nothing against a message, so no `onUndecodable` skips it. A missing object is undecodable. */
 import { assert, it } from "@effect/vitest"
 import { Effect, Fiber, Stream } from "effect"
-import { readFile } from "node:fs/promises"
+import { mkdir, mkdtemp, readFile, rename, rm } from "node:fs/promises"
+import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { ClaimCheck, ClaimCheckStore, Codec, Consumer, Producer, Reader, TableView, Topic } from "../../src/index.ts"
 import * as Promises from "../../src/promises.ts"
@@ -95,4 +96,21 @@ it.each<readonly [string, boolean, Promises.ClaimCheck.Store["get"]]>([
   await (await client.createProducer({ topic })).sendAll(["stored", "a"], { key: "k" })
   if (isOutage) await rejects(client.createTableView({ topic }), "DecodeError")
   else assert.strictEqual((await client.createTableView({ topic })).get("k"), "a")
+})
+
+it("a file store has an outage while its folder is gone or empty", async ({ onTestFinished }) => {
+  const { client } = await setUp()
+  const home = await mkdtemp(join(tmpdir(), "outage-"))
+  onTestFinished(() => rm(home, { recursive: true }))
+  const [folder, aside] = [join(home, "store"), join(home, "aside")]
+  const store = await Promises.ClaimCheck.fileStore({ folder })
+  const topic = Topic.make("t", { codec: Promises.ClaimCheck.wrap(Codec.string, { threshold: 2, store }) })
+  await (await client.createProducer({ topic })).sendAll(["stored", "a"])
+  const reader = await client.createReader({ topic, start: "earliest", onUndecodable: "skip" })
+  await rename(folder, aside)
+  await rejects(reader.readNext(), "DecodeError")
+  await mkdir(folder)
+  await rejects(reader.readNext(), "DecodeError")
+  await rename(aside, folder)
+  assert.strictEqual((await reader.readNext()).value, "stored")
 })

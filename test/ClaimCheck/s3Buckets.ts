@@ -50,11 +50,11 @@ export const buckets = () => {
     assert.notInclude(yield* names(prefix, "objects", "versioned"), left)
   })
 
-  test("a refusal that may stand for an absent or archived object is no outage of the S3 store", function*(prefix) {
+  test("a refusal is an outage of the S3 store, unless it shows an absent or archived object", function*(prefix) {
     const denial = (action: string) =>
       `User: arn:aws:iam::1:user/a is not authorized to perform: ${action} on resource: b`
     const refusals = [
-      [403, "AccessDenied", "Access Denied", false],
+      [403, "AccessDenied", "Access Denied", true],
       [403, "AccessDenied", denial("s3:ListBucket"), false],
       [403, "InvalidObjectState", "", false],
       [403, "AccessDenied", denial("s3:GetObject"), true],
