@@ -311,7 +311,10 @@ const unfitForTransaction = (session: ConsumerSession, named: Named): string | u
     return `only a durable subscription can take part in a transaction; ${useOutside}`
   }
   if (!isMessage(named)) return session.settling.unfitForAck(idOf(named))
-  return named.received.streamed?.isComplete === false
+  const { streamed } = named.received
+  if (streamed?.isComplete !== false) return undefined
+  return streamed.known < streamed.numChunks
     ? "chunks of this message are still to come; in a transaction read its stream to the end first"
-    : undefined
+    : "the last chunks of this message were read ahead of a full queue, so a transaction can take it only after a nack; " +
+      "a higher chunks.maxPendingChunkBytes makes that rarer"
 }

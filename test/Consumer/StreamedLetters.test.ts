@@ -231,3 +231,44 @@ describe("a nack on Failover", () => {
     assert.deepStrictEqual([(yield* receive).key, (yield* receive).key], ["healthy file", "b"])
   })
 })
+
+describe("streamed messages in groups", () => {
+  const handler = (group: ReadonlyArray<Streamed>) =>
+    Effect.filterOrFail(Effect.forEach(group, textOf), (texts) => !texts.includes("bad"), () => "poison")
+
+  for (const loop of ["runBatches", "runTransactions"] as const) {
+    test(`${loop} makes a dead letter of one that was read, and spares its neighbour`, function*({ cleared, put }) {
+      yield* Effect.all([put("good"), put("bad")])
+      const consumer = yield* subscribe(
+        loop === "runBatches" ? { type: "failover" } : { deadLetter: { maxRedeliverCount: 1 } }
+      )
+      yield* Effect.forkChild(
+        loop === "runBatches" ? consumer.runBatches(handler, toLetter) : consumer.runTransactions(handler)
+      )
+      const letter = yield* nextLetter()
+      assert.deepStrictEqual([letter.value, Consumer.letterInfo(letter).error?.message], ["bad", "poison"])
+      yield* cleared
+    })
+  }
+
+  test(
+    "runTransactions commits a poison file's neighbour where no redeliveries are counted",
+    function*({ broker, put }) {
+      yield* Effect.all([put("good"), put("bad")])
+      yield* Effect.forkChild((yield* subscribe({ type: "failover" })).runTransactions(handler))
+      yield* until(() => broker.backlog(topic.name, "s") === "bad".length)
+    }
+  )
+
+  test(
+    "runTransactions commits one whose end lies behind a full queue, despite an abort",
+    function*({ broker, cleared, put }) {
+      const { runTransactions } = yield* subscribe({ maxReceiveBytes: 2000, chunks: { maxPendingChunkBytes: 2000 } })
+      yield* put("abc", 0, 1)
+      for (let i = 0; i < 10; i++) broker.publishRaw(topic.name, {}, "x".repeat(3000))
+      yield* put("abc", 1)
+      broker.on("END_TXN", 1, TestBroker.run(({ handle }) => (broker.abortTransactions(), handle())))
+      yield* Effect.raceFirst(runTransactions(handler, { maxMessages: 1 }), cleared)
+    }
+  )
+})

@@ -9,7 +9,7 @@ import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Result from "effect/Result"
-import type { Message } from "../../Message.ts"
+import type { Envelope, Message } from "../../Message.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import type { Limits } from "../delivery/gather.ts"
 import { raise } from "../messages/deliveredEntry.ts"
@@ -17,6 +17,7 @@ import { Event } from "../messages/messageState.ts"
 import type { RunOptions } from "../options.ts"
 import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold } from "./groupLoop.ts"
 import { failedOn, HandlerCalls } from "./handlerCalls.ts"
+import { Suspects } from "./suspects.ts"
 import type { Jobs } from "./workerPool.ts"
 
 export const batchJobs = <A, E, R>(
@@ -27,6 +28,9 @@ export const batchJobs = <A, E, R>(
 ): Jobs<GroupJob<A>, R> => {
   const { letters, messageDelivery } = deps
   const calls = new HandlerCalls(deps, onFailure)
+  const suspects = new Suspects()
+  // At `maxRedeliverCount`, any failure of a message's group would dead-letter it, even an outage or an ack timeout.
+  const isAlone = (message: Envelope) => letters?.isLast(message) === true || suspects.has(message)
 
   /** Calls the handler once with a group of messages. If it fails, returns the messages that must be retried in two halves. */
   const attempt = Effect.fnUntraced(function*(held: Group<A>): Effect.fn.Return<Group<A>, never, R> {
@@ -40,6 +44,7 @@ export const batchJobs = <A, E, R>(
     }
     const { cause } = exit
     if (messages.length === 1) return yield* Effect.as(calls.fail(messages[0], cause), [])
+    suspects.addReadStreams(messages)
     const open = new Set(hold(deps, messages))
     // Nack the messages that the failed handler left in an open transaction or a dead letter write. If that transaction or
     // write fails too, nothing else would redeliver them.
@@ -64,12 +69,7 @@ export const batchJobs = <A, E, R>(
 
   return groupJobs(
     deps,
-    {
-      ...limits,
-      // Handle a message alone if it has reached `maxRedeliverCount`: any failure of its group would dead-letter it, even an
-      // outage or an ack timeout.
-      isApart: letters && ((first, next) => letters.isLast(first) || (next !== undefined && letters.isLast(next)))
-    },
+    { ...limits, isApart: (first, next) => isAlone(first) || (next !== undefined && isAlone(next)) },
     (messages) => Effect.flatMap(attempt(messages), (failed) => halve(failed, attempt))
   )
 }

@@ -6,7 +6,6 @@
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
-import { BoundedMap } from "../../internal/boundedMap.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import type { Internals } from "../../PulsarClient.ts"
 import { isPulsarError, isTransactionError, notAllowed, type PulsarError } from "../../PulsarError.ts"
@@ -15,12 +14,12 @@ import { type Settings, transact } from "../../Transaction/transact.ts"
 import { logError, logWarning } from "../../Warnings/log.ts"
 import type { Limits } from "../delivery/gather.ts"
 import { type DeliveredEntry, raise, stateOf } from "../messages/deliveredEntry.ts"
-import { entryKeyOf } from "../messages/messageIndex.ts"
 import { Event, State } from "../messages/messageState.ts"
 import type { Settlement } from "../settlement.ts"
 import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold } from "./groupLoop.ts"
 import { HandlerCalls } from "./handlerCalls.ts"
 import { InputOrder } from "./inputOrder.ts"
+import { Suspects } from "./suspects.ts"
 import type { Jobs } from "./workerPool.ts"
 
 export interface Deps<A> extends GroupDeps<A>, Settings {
@@ -38,8 +37,6 @@ interface Setback {
   readonly cause: Cause.Cause<unknown>
 }
 
-/** The most entries to remember whose handler has failed. The oldest is forgotten first. */
-const maxSuspects = 10_000
 /** The pause before a transaction is retried, if it could not begin or has been aborted more than once. */
 const pauseMillis = 1000
 /**
@@ -65,11 +62,7 @@ class TransactionLoop<A, R> {
   private readonly handler: (messages: Group<A>) => Effect.Effect<unknown, unknown, R>
   private readonly calls: HandlerCalls<A, unknown>
   private readonly order: InputOrder | undefined
-  /**
-   * The entries whose handler has failed. They are tracked here because brokers count no redeliveries on Exclusive and
-   * Failover.
-   */
-  private readonly suspects = new BoundedMap<string, true>(maxSuspects)
+  private readonly suspects = new Suspects()
 
   constructor(deps: Deps<A>, handler: (messages: Group<A>) => Effect.Effect<unknown, unknown, R>) {
     this.deps = deps
@@ -82,9 +75,8 @@ class TransactionLoop<A, R> {
    * Whether the message's entry was redelivered, or its handler has failed before. Such an entry gets its own transaction,
    * so that another failure doesn't affect other entries.
    */
-  hasFailedBefore({ received }: Envelope): boolean {
-    return received.redeliveryCount > 0 ||
-      (this.suspects.size > 0 && this.suspects.has(entryKeyOf(received.topic, received.entries.at(-1)!)))
+  hasFailedBefore(message: Envelope): boolean {
+    return message.received.redeliveryCount > 0 || this.suspects.has(message)
   }
 
   readonly handle = Effect.fnUntraced({ self: this }, function*(this: TransactionLoop<A, R>, group: Group<A>) {
@@ -97,7 +89,14 @@ class TransactionLoop<A, R> {
     const cause = yield* this.commit(group, [])
     if (cause === undefined) return
     const messages = hold(this.deps, group)
-    if (messages.length === 0) return yield* this.reportFailure(group, cause, "they will be redelivered")
+    if (messages.length === 0) {
+      const isDead = group.every((message) => stateOf(message) === State.deadLetteringDetached)
+      return yield* this.reportFailure(
+        group,
+        cause,
+        isDead ? "they go to the dead letter topic" : "they will be redelivered"
+      )
+    }
     const isLast = messages.every((message) => letters?.isLast(message))
     const commitsHalves = batchIndexAck && messages.length > 1 && this.hasFailedBefore(messages[0])
     if (!isLast && !commitsHalves) return yield* this.redeliver(messages, cause)
@@ -214,17 +213,22 @@ class TransactionLoop<A, R> {
       yield* finish
     })
     return calls.traced(all, transact(work, internals, this.deps)).pipe(
+      Effect.tapCause((cause) =>
+        Effect.sync(() => isHandlersFault({ step, cause }) && this.onHandlersFault(good, cause))
+      ),
       // An abort restarts the messages' ack timeout. Suspend it again, because they wait for the next attempt.
       Effect.onError(() => Effect.sync(() => hold(this.deps, all))),
-      Effect.matchCause({
-        onSuccess: () => undefined,
-        onFailure: (cause) => {
-          const setback = { step, cause }
-          if (isHandlersFault(setback)) calls.noteError(good, cause)
-          return setback
-        }
-      })
+      Effect.matchCause({ onSuccess: () => undefined, onFailure: (cause) => ({ step, cause }) })
     )
+  }
+
+  private onHandlersFault(messages: Group<A>, cause: Cause.Cause<unknown>): void {
+    this.calls.noteError(messages, cause)
+    this.suspects.addReadStreams(messages)
+    // A Stream that was read is not held for another transaction, so its dead letter is written outside one.
+    if (messages.length === 1 && messages[0].received.streamed?.isBegun === true) {
+      this.deps.messageDelivery.nack(messages[0])
+    }
   }
 
   /**
@@ -256,7 +260,7 @@ class TransactionLoop<A, R> {
 
   /** Nacks messages whose handler has failed, and never dead-letters them. */
   private redeliver(messages: Group<A>, cause: Cause.Cause<unknown>): Effect.Effect<void> {
-    for (const { received } of messages) this.suspects.set(entryKeyOf(received.topic, received.entries.at(-1)!), true)
+    this.suspects.add(messages)
     for (const message of messages) raise(message, Event.nack)
     const { batchSize } = messages[0].received
     const isBatchTooSlow = kindOf(Cause.squash(cause)) === "timeout" && batchSize > 1 && !this.deps.batchIndexAck
