@@ -93,7 +93,8 @@ const next = <M>(step: AssemblyStep<M>, assembly: Assembly<M>, chunk: Chunk<M>):
   if (twinHeads !== undefined && !fitsPosition(assembly, chunk, twinHeads)) return separateTwins(step, assembly, chunk)
   if (isBeforeHead && chunk.publishTime < head.publishTime) {
     // The chunk belongs to an earlier message with the same uuid. Only one message per uuid is assembled at a time,
-    // so have the chunk redelivered later.
+    // so have the chunk redelivered later. An expired message may never leave, so it gives way instead.
+    if (assembly.state === "expired") return separateTwins(step, assembly, chunk)
     step.requestRedelivery(chunk.source, [chunk.entry], "incomplete", chunk.redeliveryCount)
     step.late(chunk)
     return false
@@ -123,9 +124,8 @@ const next = <M>(step: AssemblyStep<M>, assembly: Assembly<M>, chunk: Chunk<M>):
 }
 
 /**
- * Starts a new assembly for a chunk of another message that has the same uuid, size and publish time as the one under
- * assembly. The chunks held so far are redelivered, not acknowledged, because they may be the only copy of their
- * message.
+ * Starts a new assembly for a chunk of another message that has the same uuid as the one under assembly. The chunks held so far are
+ * redelivered, not acknowledged, because they may be the only copy of their message.
  */
 const separateTwins = <M>(step: AssemblyStep<M>, assembly: Assembly<M>, chunk: Chunk<M>): boolean => {
   step.drop(assembly.key)
@@ -193,7 +193,10 @@ const complete = <M>(step: AssemblyStep<M>, assembly: Assembly<M>, chunk: Chunk<
     twinHeads: step.recall(assembly.key)?.finished?.twinHeads,
     acknowledged: false
   }
-  step.remember(assembly.key, { finished, givenUp: undefined })
+  // Another message with this uuid stays expired.
+  const head = step.recall(assembly.key)?.expiredHead
+  const expiredHead = head === undefined || EntrySet.has(finished.known, head) ? undefined : head
+  step.remember(assembly.key, { finished, givenUp: undefined, expiredHead })
   const parts = partsOf(assembly, chunk.now)
   if (assembly.flow !== undefined) {
     step.outputs.push({ _tag: "FlowEnd", ...parts, payloads: [], flow: assembly.flow.id })

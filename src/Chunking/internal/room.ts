@@ -17,6 +17,18 @@ const countedOf = <M>({ waitsForRoom }: Config, topic: OfTopic<M>): Array<Assemb
   byProgress(waitsForRoom === true ? HashMap.values(topic.pending) : assembliesOf(topic))
     .filter(({ state }) => state !== "copies")
 
+/** A reason of room marks a healthy message. So one that has already failed keeps the reason for that. */
+const giveUpForRoom = <M>(
+  step: AssemblyStep<M>,
+  assembly: Assembly<M>,
+  reason: "queue_full" | "memory_limit",
+  now: number
+): void => {
+  const { key, state } = assembly
+  const earlier = state === "late" && step.config.waitsForRoom === true ? step.recall(key)?.givenUp : undefined
+  giveUp(step, assembly, state === "expired" ? "expired" : earlier ?? reason, now)
+}
+
 /** Applies `maxPendingChunkedMessages` to a new assembly. Returns false if that has given up the assembly itself. */
 export const makePlaceFor = <M>(step: AssemblyStep<M>, assembly: Assembly<M>, now: number): boolean => {
   const { config, config: { maxPendingChunkedMessages: most } } = step
@@ -27,7 +39,7 @@ export const makePlaceFor = <M>(step: AssemblyStep<M>, assembly: Assembly<M>, no
   // Never evict a message that the application is reading. If all are being read, give up the new one.
   const oldest = others.find((other) => !isRead(other))
   if (oldest !== undefined && survivesLackOfRoom(config, oldest)) park(step, oldest, "queue_full")
-  else giveUp(step, oldest ?? assembly, "queue_full", now)
+  else giveUpForRoom(step, oldest ?? assembly, "queue_full", now)
   return oldest !== undefined
 }
 
@@ -84,7 +96,7 @@ export const fit = <M>(
   const evict = (how: "park" | "giveUp", assembly: Assembly<M>) => {
     const step = new AssemblyStep(config, state, assembly.source.topic, outputs)
     if (how === "park") park(step, assembly, "memory_limit")
-    else giveUp(step, assembly, assembly.state === "expired" ? "expired" : "memory_limit", now)
+    else giveUpForRoom(step, assembly, "memory_limit", now)
     state = step.end()
   }
 
