@@ -390,7 +390,14 @@ const open = Effect.fnUntraced(function*<A>(
     return delivery
   }
 
+  let hasShownIncomplete = false
+  const beforeWholeMessages = (): void => {
+    if (hasShownIncomplete) sessions.forEach(({ chunks }) => chunks.recoverGivenUp())
+    hasShownIncomplete = false
+  }
+
   const next = Effect.suspend(() => {
+    beforeWholeMessages()
     let taken: Message<A> | undefined
     const take: Effect.Effect<Message<A>, PulsarError.PulsarError | Cause.Done> = Effect.flatMap(
       messageDelivery.take(1, ([delivery]) => delivery),
@@ -414,6 +421,8 @@ const open = Effect.fnUntraced(function*<A>(
   ): Stream.Stream<B, PulsarError.PulsarError> =>
     Stream.unwrap(Effect.gen(function*() {
       if (showsIncomplete) yield* showIncomplete
+      else beforeWholeMessages()
+      hasShownIncomplete = showsIncomplete
       // Messages are taken from the queue in groups, but emitted one at a time, so that the next read continues exactly where
       // this stream stopped.
       let taken: ReadonlyArray<Delivery<A>> = []

@@ -311,10 +311,7 @@ const unfitForTransaction = (session: ConsumerSession, named: Named): string | u
     return `only a durable subscription can take part in a transaction; ${useOutside}`
   }
   if (!isMessage(named)) return session.settling.unfitForAck(idOf(named))
-  const { streamed } = named.received
-  if (streamed?.isComplete !== false) return undefined
-  return streamed.known < streamed.numChunks
+  return named.received.streamed?.isComplete === false && session.chunks.restOf(named.received) === undefined
     ? "chunks of this message are still to come; in a transaction read its stream to the end first"
-    : "the last chunks of this message were read ahead of a full queue, so a transaction can take it only after a nack; " +
-      "a higher chunks.maxPendingChunkBytes makes that rarer"
+    : undefined
 }

@@ -3,8 +3,7 @@
  * at a message id, without an Effect runtime.
  *
  * An id doesn't show which messages were unfinished at its position. A chunk that arrives without its first chunk
- * reveals such a message. The reader then resubscribes further and further back, and keeps only the chunks of those
- * messages.
+ * reveals such a message. The reader then resubscribes further and further back.
  */
 import type { PublishTime, TopicPosition } from "../Consumer/position.ts"
 import { BoundedMap } from "../internal/boundedMap.ts"
@@ -19,6 +18,8 @@ import type { MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
 const maxAttempts = 8
 /** The most messages to remember whose first chunk has arrived. */
 const maxBegun = 1000
+/** From this many searched messages on, a search keeps all that it passes. Otherwise each would have all the others read again. */
+const manySearches = 3
 
 /**
  * What to do with a chunk. `"lost"` means that its first chunk was not found. An entry id means: resubscribe from
@@ -44,10 +45,11 @@ export class LookBack {
    * Decides whether a reader keeps a chunk, drops it, or resubscribes further back for the message's first chunk. `mark`
    * is the entry after which the current subscription began.
    */
-  onChunk(entry: EntryId, { chunkId, producerName, uuid }: MessageMetadata, mark: EntryId | undefined): Step {
+  onChunk(entry: EntryId, metadata: MessageMetadata, mark: EntryId | undefined): Step {
+    const { chunkId, producerName, uuid } = metadata
     const key = `${producerName} ${uuid}`
     const attempts = this.attempts.get(key) ?? 0
-    if (attempts === 0 && compareEntries(entry, this.start.from) < 0) return "drop"
+    if (attempts === 0 && compareEntries(entry, this.start.from) < 0) return this.pass(key, metadata)
     if (chunkId === 0 || this.begun.has(key)) return this.begin(key, "read")
     if (attempts === 0 && compareEntries(entry, this.start.after) <= 0) return "drop"
     // Count the first attempt back from the reader's start, and not from the current position. A search for another message
@@ -62,6 +64,14 @@ export class LookBack {
     return isEntry(from)
       ? { ledgerId: from.ledgerId, entryId: back(from.entryId) }
       : { ledgerId: back(from.ledgerId), entryId: 0n }
+  }
+
+  /** Decides about a chunk before the start, of a message that is not known to end after it. */
+  private pass(key: string, { chunkId, numChunksFromMsg }: MessageMetadata): Step {
+    if (chunkId === 0 && this.attempts.size >= manySearches) return this.begin(key, "read")
+    if (this.attempts.size === 0 || !this.begun.has(key)) return "drop"
+    if (chunkId === numChunksFromMsg - 1) this.begun.delete(key)
+    return "read"
   }
 
   private begin(key: string, step: Step): Step {

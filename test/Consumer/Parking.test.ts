@@ -149,6 +149,64 @@ describe("a parked message", () => {
     const [{ chunk, payload }] = yield* Effect.delay(Stream.runCollect(Stream.take(reader.deliveries, 1)), 100)
     assert.deepStrictEqual([chunk?.reason, String(Buffer.from(payload!))], ["queue_full", "a"])
   })
+
+  test("arrives whole after deliveries that have given it up, and ended before it", function*({ broker, put }) {
+    const reader = yield* Reader.make({ topic, start: "earliest" })
+    const peek = Stream.runDrain(Stream.tap(Stream.take(reader.deliveries, 1), () => Effect.sleep(1000)))
+    broker.publishRaw(topic.name, {}, "first")
+    yield* Effect.all([peek, Effect.delay(Effect.sync(() => put(numbered(14))), 100)], { concurrency: 2 })
+    assert.deepStrictEqual(valuesOf(yield* Stream.runCollect(reader.messagesToEnd)), numbered(14).map(thrice))
+  })
+})
+
+test("the later chunks of many oversized messages don't fail a reader", function*({ broker, put }) {
+  for (const name of numbered(14)) put([name])
+  broker.publishRaw(topic.name, {}, "later")
+  const reader = yield* Reader.make({ topic, start: "earliest", chunks: { maxChunkedMessageSize: 2 } })
+  assert.strictEqual((yield* reader.readNext).value, "later")
+})
+
+test("a reader that starts inside 40 messages goes back for them together", function*({ broker, log, put, readings }) {
+  put([...numbered(40), "orphan"], [0])
+  put(["earlier"])
+  const start = (yield* Reader.make({ topic, start: "earliest" }).pipe(
+    Effect.flatMap((it) => it.readNext),
+    Effect.scoped
+  )).messageId
+  put(numbered(40), [1, 2])
+  const reader = yield* Reader.make({ topic, start })
+  assert.deepStrictEqual(valuesOf(yield* Stream.runCollect(reader.messagesToEnd)), numbered(40).map(thrice))
+  assert.isBelow(broker.commands.filter(({ command }) => command.subscribe).length - readings(), 10)
+  yield* Effect.sleep("3 minutes")
+  assert.deepStrictEqual(log.codes(), [])
+})
+
+describe("a whole message before an expired one with the same uuid", () => {
+  const putBoth = (broker: TestBroker.TestBroker) =>
+    [..."aaaxx"].forEach((letter, i) => {
+      const chunk = { uuid: "java-0", chunkId: i % 3, numChunksFromMsg: 3, totalChunkMsgSize: 3 }
+      broker.publishRaw(topic.name, { ...chunk, publishTime: letter === "a" ? 1 : 2 }, letter)
+    })
+
+  for (const type of ["exclusive", "shared", "keyShared"] as const) {
+    test(`is redelivered: ${type}`, function*({ broker }) {
+      putBoth(broker)
+      const consumer = yield* Consumer.make({ ...from, type })
+      yield* Effect.delay(consumer.nack(yield* consumer.receive), "2 minutes")
+      assert.strictEqual((yield* Effect.timeout(consumer.receive, "70 seconds")).value, "aaa")
+    })
+  }
+
+  test("is read after a reconnect", function*({ broker }) {
+    putBoth(broker)
+    const reader = yield* Reader.make({ topic, start: "earliest" })
+    yield* Effect.sleep("2 minutes")
+    broker.unload(topic.name)
+    yield* Effect.sleep("5 seconds")
+    assert.deepStrictEqual(valuesOf(yield* Effect.timeout(Stream.runCollect(reader.messagesToEnd), "5 seconds")), [
+      "aaa"
+    ])
+  })
 })
 
 test("highestRedeliveryCount shows the restart that redeliveryCount leaves out", function*({ broker, put }) {
@@ -210,7 +268,34 @@ describe("a stream whose next chunk lies behind a full queue", () => {
         }
       )
     }
+
+    for (const aborts of [0, 1]) {
+      test(`is acknowledged in a transaction: ${type}, ${aborts} aborts`, function*({ broker, cleared, put }) {
+        put("a", [0])
+        for (let i = 0; i < 30; i++) broker.publishRaw(topic.name, {}, "-".repeat(500))
+        put("a", [1, 2])
+        const consumer = yield* Consumer.make({ ...small, type })
+        let calls = 0
+        const run = consumer.runTransactions(
+          Effect.forEach(({ value }) =>
+            Effect.filterOrFail(textOf(value), (text) => text !== "aaa" || ++calls > aborts)
+          )
+        )
+        yield* Effect.raceFirst(run, cleared)
+        assert.strictEqual(calls, 1 + aborts)
+      })
+    }
   }
+
+  test("doesn't expire while small messages come one in a round trip", function*({ broker, put }) {
+    broker.on("FLOW", "always", TestBroker.delay("100 millis"))
+    put("a", [0])
+    for (let i = 0; i < 2000; i++) broker.publishRaw(topic.name, {}, "-")
+    put("a", [1, 2])
+    const consumer = yield* Consumer.make({ ...from, topic: bytes, assembly: "stream", receiverQueueSize: 10 })
+    assert.strictEqual(yield* textOf((yield* consumer.receive).value), "aaa")
+    assert.isBelow(broker.commands.filter(({ command }) => command.flow).length, 200)
+  })
 })
 
 test(

@@ -15,7 +15,7 @@ import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { OpenTransaction } from "../../Transaction/openTransaction.ts"
 import type { PermitAccount } from "../consumer.ts"
-import type { Receipt, Session } from "../messages/deliveredEntry.ts"
+import type { DeliveredEntry, Receipt, Session } from "../messages/deliveredEntry.ts"
 import type { PublishTime, TopicPosition } from "../position.ts"
 import type { Settings } from "../settings.ts"
 import type { ReaderHooks } from "./position/readerHooks.ts"
@@ -48,7 +48,13 @@ export interface Lifetime {
 export interface Observing {
   readonly permits: PermitAccount
   readonly assemblies: ConsumerView["assemblies"]
-  readonly chunks: { readonly held: ReadonlyArray<Held<MessageMetadata>> }
+  readonly chunks: {
+    readonly held: ReadonlyArray<Held<MessageMetadata>>
+    /** The entries that a streamed message still lacks, if all of them were read ahead of the subscription. */
+    restOf(received: DeliveredEntry): ReadonlyArray<EntryId> | undefined
+    /** Reads the messages again that a reader's `deliveries` has given up for room, and has left in the queue. */
+    recoverGivenUp(): void
+  }
   /** Whether all whole messages that have arrived are in the receiver queue, or have left it. */
   readonly isDrained: boolean
   /** Whether a message waits for chunks, and has not expired. */

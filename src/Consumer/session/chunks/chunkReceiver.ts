@@ -21,6 +21,7 @@ import { allOf, type Arrived, DeliveredEntry, type Receipt, type Session } from 
 import type { Undecoded } from "../../messages/messageQueue.ts"
 import { Event, State } from "../../messages/messageState.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
+import { isUpTo } from "../position/cursor.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import { cureForUnfinished } from "./advice.ts"
 import { type Deps as ParkedDeps, ParkedMessages } from "./parkedMessages.ts"
@@ -63,6 +64,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   private awaitedFrom: MessageId.EntryId | undefined
   /** Whether a reader has acknowledged chunks of a message that may still complete. */
   private hasAcknowledgedExpired = false
+  private hasGivenUpForRoom = false
   private readonly spare = this.settings.poolMessages ? new SpareBuffers() : undefined
 
   /** Waits for all that the broker has sent. The pause ends only in memory on a TestClock, where an expiry must take no round trip. */
@@ -165,6 +167,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   /** A broker tells a reader of the topic's end only when all is acknowledged. */
   private acknowledgeExpired(entries: ReadonlyArray<MessageId.EntryId>): void {
     this.hasAcknowledgedExpired = true
+    this.deps.position.cursor.done(entries)
     this.deps.ackSender.addEntries(entries)
   }
 
@@ -198,6 +201,10 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     const { buffer } = this.deps
     this.step({ _tag: "Verdict", topic: this.settings.topic, producerName, uuid, verdict, now: buffer.time.now() })
     buffer.onReadEnd()
+  }
+
+  recoverGivenUp(): void {
+    if (this.hasGivenUpForRoom) this.deps.resubscribe()
   }
 
   /** Drops the chunks of these messages, and requests their redelivery at once. */
@@ -285,6 +292,12 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   private onIncomplete(parts: ChunkAssembly.Incomplete<MessageMetadata>): void {
     const { entries, fate, parkedSizes, reason, settledBy } = parts
     const { ackSender, letters, memory, position, session } = this.deps
+    const isForRoom = ChunkAssembler.isForRoom(reason, parts.totalSize, this.config.maxTotalSize)
+    this.hasGivenUpForRoom ||= isForRoom
+    // A reader that goes back for first chunks also meets broken uploads, which are not its business.
+    if (position.reader !== undefined && !isForRoom && isUpTo(MessageId.lastOf(entries), -1, position.cursor.start)) {
+      return this.acknowledgeExpired(allOf(parts))
+    }
     this.reportIncomplete(parts)
     if (fate === "kept" && position.reader !== undefined) this.acknowledgeExpired(allOf(parts))
     if (settledBy === "policy") return
@@ -398,10 +411,14 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     else if (state === State.delivered) session.redelivery.startAckTimeout(received)
   }
 
+  restOf({ streamed }: DeliveredEntry): ReadonlyArray<MessageId.EntryId> | undefined {
+    return streamed?.isComplete === false ? this.streamed!.restOf(streamed) : undefined
+  }
+
   /** Acknowledges a streamed message whose last chunks were read ahead of the subscription, which may never deliver them. */
   acknowledgeIfReadAhead(received: DeliveredEntry): Receipt | undefined {
     const { ackSender } = this.deps
-    const rest = this.streamed!.restOf(received.streamed!)
+    const rest = this.restOf(received)
     if (rest === undefined) return undefined
     const [{ producerName, uuid }] = received.metadata
     this.onWhole(received, received.storedPayload!.length)
@@ -478,7 +495,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     this.awaitedFrom = undefined
     // The reader may go back for such a message, and then needs its chunks.
     if (this.hasAcknowledgedExpired) ackSender.void()
-    this.hasAcknowledgedExpired = false
+    this.hasAcknowledgedExpired = this.hasGivenUpForRoom = false
     this.step({ _tag: "Epoch", topic: this.settings.topic, sparesExpired: reader !== undefined && epoch !== movedAt })
     this.stop()
   }

@@ -395,8 +395,9 @@ export class StreamedMessages extends SessionComponent<Deps> {
 
   /** The uuids of the messages whose chunks the application has yet to read, or that go on ahead of the subscription. */
   get busy(): ReadonlyArray<string> {
-    return [...this.open.values()].filter(({ entries, received, streamed }) =>
-      streamed.known > entries.length || (streamed.hasUnread && received.stateOf(-1) === State.delivered)
+    return [...this.open.values()].filter(({ entries, isLookingAhead, received, streamed }) =>
+      isLookingAhead || streamed.known > entries.length ||
+      (streamed.hasUnread && received.stateOf(-1) === State.delivered)
     ).map(({ uuid }) => uuid)
   }
 
@@ -440,8 +441,10 @@ export class StreamedMessages extends SessionComponent<Deps> {
     const { buffer: { permits }, expiryMillis, timers } = this.deps
     const isOverdue = this.deps.stored.isAvailable && timers.now - open.waitingSince >= overdueMillis &&
       this.lookAhead.ageOf(open.end) >= expiryMillis
-    return open.streamed.isWaiting && (open.isWithheld || permits.isExhausted || isOverdue) &&
-      !permits.accountUnsafe.isPaused
+    const { isPaused, queued } = permits.accountUnsafe
+    // Beyond its queue the subscription gets only one entry in a round trip.
+    const isCrawling = this.deps.stored.isAvailable && queued > this.settings.receiverQueueSize
+    return open.streamed.isWaiting && (open.isWithheld || permits.isExhausted || isOverdue || isCrawling) && !isPaused
   }
 
   lookAheadFor(open: OpenMessage): void {

@@ -10,6 +10,7 @@ import type { Connection } from "../../../Client/connection/connection.ts"
 import { Completion } from "../../../internal/completion.ts"
 import type { Delivery, Envelope } from "../../../Message.ts"
 import * as MessageId from "../../../MessageId.ts"
+import * as EntrySet from "../../../MessageId/entrySet.ts"
 import { CommandType } from "../../../Protocol/frame.ts"
 import { type MessageIdDataInput, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import { notAllowed, type PulsarError } from "../../../PulsarError.ts"
@@ -19,6 +20,7 @@ import { ofAnotherCluster } from "../../errors.ts"
 import { ackSetOf, allOf, type DeliveredEntry, entriesOf, raise } from "../../messages/deliveredEntry.ts"
 import { Event } from "../../messages/messageState.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
+import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
 import type { AbortedMessages } from "../interfaces.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
@@ -32,19 +34,25 @@ interface Note {
   readonly messages: Map<number, Envelope | MessageId.MessageId>
   /** The received entry. Undefined if the transaction has acknowledged its messages only by id. */
   received: DeliveredEntry | undefined
+  /** The chunks of a streamed message that were read ahead of the subscription. */
+  readAhead?: ReadonlyArray<MessageId.EntryId> | undefined
   answer: "accepted" | "conflict" | undefined
 }
 
 /** The broker may deliver such a message again, so committing its work now would commit it twice. */
 const movedBySeek = "a seek has moved the subscription since the message was received"
 
-const entriesOfNote = ({ id, received }: Note) => received === undefined ? entriesOf(id) : allOf(received)
+const entriesOfNote = ({ id, readAhead, received }: Note) => {
+  const known = received === undefined ? entriesOf(id) : allOf(received)
+  return readAhead === undefined ? known : EntrySet.toArray(EntrySet.fromEntries([...known, ...readAhead]))
+}
 
 interface Deps {
   readonly transaction: OpenTransaction
   readonly returns: AbortedMessages
   readonly ackSender: AckSender
   readonly acks: Acknowledgements
+  readonly chunks: ChunkReceiver
   readonly redelivery: Redelivery
 }
 
@@ -82,6 +90,7 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
     }
     note.messages.set(batchIndex, message)
     note.received ??= received
+    note.readAhead ??= this.deps.chunks.restOf(received)
   }
 
   noteId(id: MessageId.MessageId): void {
