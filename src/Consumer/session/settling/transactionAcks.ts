@@ -289,7 +289,9 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
       // After a conflict, nack the entry: the conflict may concern only a part of a batch, and the rest must be redelivered.
       // The broker ignores the nack if the entry is acknowledged or in an open transaction.
       if (note.answer === "conflict") this.deps.redelivery.nackId(note.id)
-      note.received?.onRedelivered()
+      // A message that still lacks chunks takes the redelivered ones for its own, so it needs a nack after its last chunk.
+      if (note.readAhead === undefined || this.settings.singleActive) note.received?.onRedelivered()
+      else note.received!.raise(-1, Event.nack)
     }
     this.deps.redelivery.onAborted(answered.map(entriesOfNote))
   }
