@@ -68,6 +68,19 @@ describe.skipIf(missing)("chunked messages between us and Java 4.2.4", () => {
     })
   )
 
+  test(
+    "Java reads the messages that carry their producer's id after a broken upload",
+    Effect.gen(function*() {
+      const topic = newTopic("signed")
+      const producer = yield* Producer.make({ topic, sending: "auto", maxMessageSize: 10_000 })
+      const broken = Stream.concat(Stream.succeed(randomBytes(25_000)), Stream.fail("cancelled"))
+      yield* Effect.flip(producer.sendStream(broken, { length: 45_000 }))
+      const values = [10, 10, 45_000, 10].map((size) => randomBytes(size))
+      yield* producer.sendAll(values)
+      assert.deepStrictEqual(hashes(yield* javaReads(topic.name, "java", 4)), values.map(sha256))
+    })
+  )
+
   // It starts three JVMs, so it runs only in the nightly suite `full-size`.
   if (process.env["FULL_SIZE"] === "1") {
     test(
