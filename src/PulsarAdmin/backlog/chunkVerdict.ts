@@ -123,7 +123,7 @@ export const judgeChunks = (
       `the subscription stands inside ${subject}, whose first chunk is deleted or acknowledged` +
         `${
           isShared ? ", so later messages can't pass" : ""
-        }; a consumer of this client ends that within 90 seconds, or ${remove}`
+        }; a consumer of this client ends that within 90 seconds if it may open temporary subscriptions, or ${remove}`
     )
   }
   const found = `${oldest.indexes.size} of ${oldest.count} chunks`
