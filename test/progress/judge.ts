@@ -10,9 +10,9 @@ const delayOf = (
   const ofTrouble = ({ kind }: Trouble) =>
     kind === "kill" && strandsChunks
       ? (mishap === undefined ? 90 : 240)
-      // A consumer that is cut off in a message needs the rescue too, and an orphan hides that stall until it expires.
+      // A consumer that is cut off in a message needs the rescue too, and an unfinished message hides that stall.
       : kind === "reconnect" && strandsChunks && mishap !== undefined
-      ? 60
+      ? 240
       : (kind === "join" || consumers > 1 || troubles.length > 1) && way === "keyShared"
       ? 30
       : 5
