@@ -7,15 +7,13 @@ const delayOf = (
   { consumers, isStreamed, partitions, startsAfter, strandsChunks, troubles, way, writers }: History
 ): number => {
   const mishap = writers.flat().find((send) => send.mishap !== undefined)?.mishap
-  const ofTrouble = ({ kind }: Trouble) =>
-    kind === "kill" && strandsChunks
-      ? (mishap === undefined ? 90 : 240)
-      // A consumer that is cut off in a message needs the rescue too, and an unfinished message hides that stall.
-      : kind === "reconnect" && strandsChunks && mishap !== undefined
-      ? 240
-      : (kind === "join" || consumers > 1 || troubles.length > 1) && way === "keyShared"
-      ? 30
-      : 5
+  const ofTrouble = ({ kind }: Trouble) => {
+    // A consumer that is cut off in a message needs the rescue too, and an unfinished message hides that stall.
+    if (strandsChunks && (kind === "kill" || kind === "reconnect")) return mishap === undefined ? 90 : 240
+    if (way === "keyShared" && (kind === "join" || consumers > 1 || troubles.length > 1)) return 30
+    // A restart comes after up to three times `stallTimeout`.
+    return way === "shared" && isStreamed && consumers > 1 ? 15 : 5
+  }
   return 1000 * [
     5,
     ...troubles.map(ofTrouble),

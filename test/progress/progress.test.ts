@@ -12,7 +12,11 @@ import { play, Record } from "./play.ts"
 
 const first = Number(process.env["FIRST_HISTORY"] ?? 0)
 
-for (let seed = first; seed < first + Number(process.env["HISTORIES"] ?? 100); seed++) {
+const count = Number(process.env["HISTORIES"] ?? 100)
+/** In this rare history, orphans reach a Shared consumer only after it has waited behind another one. */
+const rare = 3356
+
+for (const seed of new Set([...Array.from({ length: count }, (_, i) => first + i), rare])) {
   it(`history ${seed}`, async () => {
     const history = historyOf(seed)
     const record = new Record()

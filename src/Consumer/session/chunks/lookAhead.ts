@@ -68,14 +68,19 @@ export class LookAhead extends SessionComponent<{ readonly stored: StoredChunks 
 
   /** The topic's last entry, if the broker names it. */
   readonly last: Effect.Effect<EntryId | undefined> = Effect.gen({ self: this }, function*() {
-    const { deps: { subscription, subscription: { connection }, timers }, ends } = this
+    const { subscription, subscription: { connection } } = this.deps
     if (connection === undefined) return undefined
     const { last } = yield* subscription.last(connection)
+    this.onEnd(last)
+    return last
+  }).pipe(Effect.orElseSucceed(() => undefined))
+
+  onEnd(last: EntryId): void {
+    const { deps: { timers }, ends } = this
     const latest = ends.at(-1)
     const isNews = latest === undefined || (isBefore(latest.last, last) && timers.now - latest.at >= endMillis)
     if (isNews && ends.push({ last, at: timers.now }) > maxEnds) ends.shift()
-    return last
-  }).pipe(Effect.orElseSucceed(() => undefined))
+  }
 
   /** Notes how far the topic goes now, for `ageOf`. */
   noteEnd(): void {

@@ -429,6 +429,11 @@ export class StreamedMessages extends SessionComponent<Deps> {
     if (this.deps.buffer.permits.isExhausted) this.lookAhead.noteEnd()
   }
 
+  /** A Shared consumer also waits behind the full queue of another one, and learns the age of those entries from the watch. */
+  onTopicEnd(last: EntryId): void {
+    this.lookAhead.onEnd(last)
+  }
+
   private readonly lookAtWaiting = (now: number): void => {
     const waiting = [...this.open.values()].filter(({ streamed }) => streamed.isWaiting)
     if (waiting.some(({ waitingSince }) => now - waitingSince >= lookAheadMillis)) {

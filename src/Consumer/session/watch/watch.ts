@@ -15,7 +15,7 @@ import type { Connection } from "../../../Client/connection/connection.ts"
 import { type EntryId, further } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { SessionComponent } from "../sessionComponent.ts"
-import type { Check, Watching } from "./check.ts"
+import type { Check, Sight, Watching } from "./check.ts"
 import { type Deps as OldestDeps, OldestEntry } from "./oldestEntry.ts"
 import { type Deps as SilenceDeps, Silence } from "./silence.ts"
 import { type Deps as UnfinishedDeps, Unfinished } from "./unfinished.ts"
@@ -112,8 +112,7 @@ export class Watch extends SessionComponent<Deps> implements Watching {
     const idle = [...this.due].filter(([check]) => !this.looking.has(check))
     // A timer can fire a moment early.
     const first = Math.max(now, Math.min(now + 2, ...idle.map(([, due]) => due)))
-    const sight = connection &&
-      { connection, last: Effect.runSync(Effect.cached(Effect.suspend(() => subscription.last(connection)))) }
+    const sight = connection && this.sightOf(connection)
     for (const [check, due] of idle) {
       if (due > first) timers.setAt(this.look, due)
       else if (sight === undefined) subscription.whenPositioned(this.lookAgain)
@@ -127,6 +126,15 @@ export class Watch extends SessionComponent<Deps> implements Watching {
         }))
       }
     }
+  }
+
+  private sightOf(connection: Connection): Sight {
+    const { chunks, subscription } = this.deps
+    const ask = Effect.tap(
+      Effect.suspend(() => subscription.last(connection)),
+      ({ last }) => Effect.sync(() => chunks.streamed?.onTopicEnd(last))
+    )
+    return { connection, last: Effect.runSync(Effect.cached(ask)) }
   }
 
   private readonly lookAgain = (): void => this.deps.timers.startIn(this.look, afterLossMillis)
