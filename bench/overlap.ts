@@ -1,7 +1,7 @@
 /**
  * Reads a backlog of messages of 30 MB whose chunks overlap, beside Java:
  *
- *     npm run bench:overlap -- [--version 5.0.1] [--writers 1,8,40] [--rounds 3] [--patience SECONDS] [--beside FOLDER]
+ *     npm run bench:overlap -- [--version 5.0.1] [--writers 1,8,40] [--rounds 3] [--patience SECONDS] [--read-ahead ENTRIES] [--beside FOLDER]
  *
  * bench/README.md describes the workload and the columns.
  */
@@ -23,6 +23,7 @@ const { values } = parseArgs({
     writers: { type: "string", default: "1,8,40" },
     rounds: { type: "string", default: "3" },
     patience: { type: "string", default: "120" },
+    "read-ahead": { type: "string" },
     beside: { type: "string", multiple: true, default: [] }
   }
 })
@@ -53,8 +54,10 @@ const rows: ReadonlyArray<Row> = [
   ...clients.peers("overlap").flatMap((java) => [java, { ...java, label: "Java, no limit", lastArgument: "0" }]),
   ...clients.own("overlap")
 ]
+const readAhead = values["read-ahead"]
+const settings = readAhead === undefined ? {} : { dbStorage_readAheadCacheBatchSize: `${countOf(readAhead)}` }
 // Java grants 1,000 permits at once, so the broker may hold a whole topic in its buffers.
-const broker = await startBroker({ version, memory: "-Xms1g -Xmx2g -XX:MaxDirectMemorySize=4g" })
+const broker = await startBroker({ version, settings, memory: "-Xms1g -Xmx2g -XX:MaxDirectMemorySize=4g" })
 const api = admin(broker.adminUrl)
 const writingClient = Layer.provide(PulsarClient.layer({ serviceUrl: broker.serviceUrl }), NodeTransport.layer)
 
