@@ -359,10 +359,11 @@ describe("a consumer's link", { concurrent: true }, () => {
       yield* Effect.provide(worker(rescuing), client)
       const [{ address }] = (yield* Effect.promise(stats)).consumers
       yield* Effect.replicateEffect(worker({ ...rescuing, priorityLevel: 1 }), survivors)
+      // A first consumer that subscribes only after the last chunk gets the message from the broker.
       const gone = eventually(
         "the consumers",
         stats,
-        ({ consumers }) => consumers.every((it) => it.address !== address)
+        ({ consumers }) => consumers.length > 0 && consumers.every((it) => it.address !== address)
       )
       const cut = Effect.all([holding, Effect.sync(survivors > 0 ? link.close : link.cut), gone])
       const sent = yield* Effect.all([upload(0.5, cut), send(), send(100)])
