@@ -64,7 +64,9 @@ class Letters extends Context.Service<Letters, Consumer.Consumer<Consumer.ByteSt
     initialPosition: "earliest",
     assembly: "stream",
     // A killed worker can leave half a dead letter. Its file is still on the first topic, and gets a new one.
-    chunks: { onIncomplete: "ack" }
+    // "ack" would remove that half too, but also the whole letters that lack room behind it.
+    chunks: { onIncomplete: "deadLetter" },
+    deadLetter: { topic: `${topicName}-scraps`, initialSubscription: "support" }
   })
 }
 

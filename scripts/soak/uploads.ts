@@ -307,7 +307,7 @@ try {
   assert(parts.every(({ peak }) => peak <= maxMemory), "a process has taken too much memory")
 } finally {
   for (const { child } of parts) child.kill("SIGKILL")
-  for (const name of [topic, `${topic}-dead`]) await admin(`${name}?force=true`, "DELETE")
+  for (const name of [topic, `${topic}-dead`, `${topic}-scraps`]) await admin(`${name}?force=true`, "DELETE")
   await own?.stop()
   Fs.rmSync(home, { recursive: true, force: true })
 }
