@@ -219,6 +219,20 @@ test("highestRedeliveryCount shows the restart that redeliveryCount leaves out",
   assert.deepStrictEqual([redeliveryCount, highestRedeliveryCount], [0, 1])
 })
 
+test("a Key_Shared consumer releases all messages of moved keys in one command", function*({ broker, cleared, put }) {
+  const join = (name: string) =>
+    Effect.flatMap(
+      Consumer.make({ ...from, type: "keyShared", name }),
+      ({ run }) => Effect.forkScoped(run(() => Effect.void))
+    )
+  put(numbered(10), [0])
+  yield* Effect.andThen(join("old"), Effect.delay(join("new"), 100))
+  put(numbered(10), [1, 2])
+  yield* cleared
+  const requests = broker.commands.flatMap(({ command }) => command.redeliverUnacknowledgedMessages ?? [])
+  assert.deepStrictEqual(requests.map(({ messageIds }) => messageIds.length > 1), [true])
+})
+
 describe("a broker that refuses temporary subscriptions", () => {
   for (const type of ["exclusive", "shared", "keyShared"] as const) {
     test(`costs a consumer no message, and makes no dead letter: ${type}`, function*({ cleared, log, put, refuse }) {

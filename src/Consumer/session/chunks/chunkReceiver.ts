@@ -14,7 +14,7 @@ import { SpareBuffers } from "../../../Chunking/spareBuffers.ts"
 import { pinsMore } from "../../../internal/bytes.ts"
 import { IncompleteMessage, Message } from "../../../Message.ts"
 import * as MessageId from "../../../MessageId.ts"
-import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import { type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import type { Emit } from "../../../Telemetry.ts"
 import type { LetterWriter } from "../../deadLetter/writer.ts"
 import { allOf, type Arrived, DeliveredEntry, type Receipt, type Session } from "../../messages/deliveredEntry.ts"
@@ -26,6 +26,8 @@ import { SessionComponent } from "../sessionComponent.ts"
 import { cureForUnfinished } from "./advice.ts"
 import { type Deps as ParkedDeps, ParkedMessages } from "./parkedMessages.ts"
 import { StreamedMessages } from "./streamingAssembly.ts"
+
+const { Key_Shared } = pulsar.proto.CommandSubscribe.SubType
 
 interface Deps extends ParkedDeps {
   readonly session: Session
@@ -214,6 +216,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
 
   private onOutputs(outputs: ReadonlyArray<ChunkAssembly.Output<MessageMetadata>>): void {
     const { ackSender, buffer, position: { cursor }, redelivery } = this.deps
+    const released: Array<ReadonlyArray<MessageId.EntryId>> = []
     for (const output of outputs) {
       if (output._tag === "Deliver" || output._tag === "FlowEnd") {
         this.deps.session.stats.onAssembled?.("completed", output.age)
@@ -243,8 +246,9 @@ export class ChunkReceiver extends SessionComponent<Deps> {
         case "AskAgain":
           this.await(output.entries)
           cursor.want(output.entries)
-          if (output.when === "now") redelivery.redeliver(output.entries)
-          else redelivery.scheduleIncomplete(output.entries, output.redeliveryCount)
+          if (output.when !== "now") redelivery.scheduleIncomplete(output.entries, output.redeliveryCount)
+          else if (this.settings.subscribe.subType === Key_Shared) released.push(output.entries)
+          else redelivery.redeliver(output.entries)
           break
         case "Permits":
           buffer.permits.giveBack(output.permits)
@@ -254,6 +258,8 @@ export class ChunkReceiver extends SessionComponent<Deps> {
           break
       }
     }
+    // The broker frees a key just before it queues the redelivery. A dispatch that an earlier command has started could overtake then.
+    if (released.length > 0) redelivery.redeliver(released.flat())
   }
 
   private onComplete(parts: ChunkAssembly.Deliver<MessageMetadata>): void {
