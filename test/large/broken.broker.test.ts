@@ -356,7 +356,9 @@ describe("a consumer's link", { concurrent: true }, () => {
     test(title, function*({ arrive, cleared, holding, stats, warnings, worker, writer }) {
       const { client, link } = yield* behindLink()
       const { send, upload } = yield* writer(megabytes(12))
-      yield* Effect.provide(worker(rescuing), client)
+      // A silent consumer resubscribes, and if it is the only one, that can free the message before a later rescue.
+      const chunks = survivors > 0 ? rescuing.chunks : { ...rescuing.chunks, rescueAfter: 2000 }
+      yield* Effect.provide(worker({ ...rescuing, chunks }), client)
       const [{ address }] = (yield* Effect.promise(stats)).consumers
       yield* Effect.replicateEffect(worker({ ...rescuing, priorityLevel: 1 }), survivors)
       // A first consumer that subscribes only after the last chunk gets the message from the broker.
