@@ -59,6 +59,12 @@ export const heldOf = <M>(state: State<M>, topic: string): ReadonlyArray<Held<M>
 export const stateOf = <M>(state: State<M>, { producerName, source, uuid }: Chunk<M>): AssemblyState | undefined =>
   find(ofTopic(state, source.topic), keyOf(producerName, uuid))?.state
 
+/** How many chunks the reducer has of this chunk's message. Undefined if the message is complete or given up. */
+export const countOf = <M>(state: State<M>, { producerName, source, uuid }: Chunk<M>): number | undefined => {
+  const assembly = find(ofTopic(state, source.topic), keyOf(producerName, uuid))
+  return assembly !== undefined && isOpen(assembly) ? assembly.slots.count : undefined
+}
+
 /** Whether a message waits for chunks, and has not expired. */
 export const hasUnfinished = (state: State<unknown>, topic: string): boolean => {
   for (const one of assembliesOf(ofTopic(state, topic))) {

@@ -1,6 +1,6 @@
 /** Chunked messages without room: their second reading, what comes in between, and a broker that refuses it. */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Fiber, type Scope, Stream } from "effect"
+import { Clock, Effect, Fiber, type Scope, Stream } from "effect"
 import { isTemporary } from "../../src/Client/inquiry/temporarySubscription.ts"
 import { Codec, Consumer, Producer, type PulsarClient, Reader, TableView, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
@@ -231,6 +231,63 @@ test("a Key_Shared consumer releases all messages of moved keys in one command",
   yield* cleared
   const requests = broker.commands.flatMap(({ command }) => command.redeliverUnacknowledgedMessages ?? [])
   assert.deepStrictEqual(requests.map(({ messageIds }) => messageIds.length > 1), [true])
+})
+
+describe("a Key_Shared consumer that gets the first chunk of a message last", () => {
+  const keyShared = { ...from, type: "keyShared" } as const
+  /** Capitals are the chunks of messages, whose first ones the broker delays. All entries but "x" have one key. */
+  const store = (broker: TestBroker.TestBroker, entries: string, delayMillis: number) =>
+    Effect.map(Clock.currentTimeMillis, (now) => {
+      for (const [i, uuid] of [...entries].entries()) {
+        const chunkId = entries.slice(0, i).split(uuid).length - 1
+        const delay = chunkId === 0 && { deliverAtTime: now + delayMillis }
+        const chunk = /[A-Z]/.test(uuid) && { uuid, chunkId, numChunksFromMsg: 3, totalChunkMsgSize: 3, ...delay }
+        broker.publishRaw(topic.name, { partitionKey: uuid === "x" ? "other" : "key", ...chunk }, uuid)
+      }
+    })
+  const textsOf = (consumer: Consumer.Consumer<string>, count: number) =>
+    Effect.map(receive(consumer, count), (all) => valuesOf(all).join(" "))
+
+  for (const options of [{}, roomForOne, { receiverQueueSize: 0 }, { receiverQueueSize: 1 }, { maxReceiveBytes: 1 }]) {
+    test(`keeps that key's order, and lets others pass: ${JSON.stringify(options)}`, function*({ broker, log }) {
+      yield* store(broker, "ABAaBBbAcx", 2000)
+      assert.strictEqual(yield* textsOf(yield* Consumer.make({ ...keyShared, ...options }), 6), "x a BBB b AAA c")
+      assert.deepStrictEqual(log.codes(), [])
+    })
+  }
+
+  test("gives a stream the place of its first chunk", function*({ broker }) {
+    yield* store(broker, "ABAaBBbAcx", 2000)
+    const { messages } = yield* Consumer.make({ ...keyShared, topic: bytes, assembly: "stream" })
+    const texts = yield* Stream.runCollect(Stream.mapEffect(Stream.take(messages, 6), ({ value }) => textOf(value)))
+    assert.strictEqual(texts.join(" "), "x AAA BBB a b c")
+  })
+
+  test("keeps the order through a redelivery of all", function*({ broker }) {
+    yield* store(broker, "AAAa", 2000)
+    const consumer = yield* Consumer.make(keyShared)
+    yield* Effect.delay(consumer.redeliverUnacknowledged, 1000)
+    assert.strictEqual(yield* textsOf(consumer, 2), "AAA a")
+  })
+
+  test("doesn't count the time of a pause", function*({ broker }) {
+    yield* store(broker, "AAAa", 22_000)
+    const consumer = yield* Consumer.make(keyShared)
+    yield* Effect.andThen(Effect.delay(consumer.pause, 1000), Effect.delay(consumer.resume, 18_000))
+    assert.strictEqual(yield* textsOf(consumer, 2), "AAA a")
+  })
+
+  test("waits for 5 seconds, and warns if the chunk comes later", function*({ broker, log }) {
+    yield* store(broker, "AAAa", 7000)
+    assert.strictEqual(yield* textsOf(yield* Consumer.make(keyShared), 2), "a AAA")
+    assert.deepStrictEqual(log.codes(), ["chunks_stalled"])
+  })
+
+  test("doesn't wait with allowOutOfOrder", function*({ broker }) {
+    yield* store(broker, "AAAa", 2000)
+    const consumer = yield* Consumer.make({ ...keyShared, keyShared: { allowOutOfOrder: true } })
+    assert.strictEqual(yield* textsOf(consumer, 2), "a AAA")
+  })
 })
 
 describe("a broker that refuses temporary subscriptions", () => {

@@ -8,7 +8,7 @@ import type * as Scope from "effect/Scope"
 import * as ChunkAssembler from "../../../Chunking/chunkAssembler.ts"
 import * as ChunkPlacement from "../../../Chunking/chunkPlacement.ts"
 import * as ChunkTelemetry from "../../../Chunking/chunkTelemetry.ts"
-import { hasUnfinished, type Held, heldOf, stateOf } from "../../../Chunking/progress.ts"
+import { countOf, hasUnfinished, type Held, heldOf, stateOf } from "../../../Chunking/progress.ts"
 import * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import { SpareBuffers } from "../../../Chunking/spareBuffers.ts"
 import { pinsMore } from "../../../internal/bytes.ts"
@@ -24,6 +24,7 @@ import type { AckSender } from "../acknowledging/ackSender.ts"
 import { isUpTo } from "../position/cursor.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import { cureForUnfinished } from "./advice.ts"
+import { MovedKeys } from "./movedKeys.ts"
 import { type Deps as ParkedDeps, ParkedMessages } from "./parkedMessages.ts"
 import { StreamedMessages } from "./streamingAssembly.ts"
 
@@ -74,6 +75,11 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     Effect.suspend(() => this.deps.pause(Infinity)),
     Effect.suspend(() => Effect.flatMap(Effect.fromNullishOr(this.deps.subscription.connection), (it) => it.ping()))
   )
+
+  private readonly movedKeys = this.settings.subscribe.subType === Key_Shared && this.settings.isPersistent &&
+      this.settings.subscribe.keySharedMeta?.allowOutOfOrderDelivery !== true
+    ? new MovedKeys(this.deps, { buffer: this.deps.buffer, catchUp: this.catchUp })
+    : undefined
 
   /** Registers the session with the chunk assembler and its expiry sweep, until the scope closes. */
   readonly assemble: Effect.Effect<void, never, Scope.Scope> = Effect.suspend(() =>
@@ -148,6 +154,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     const outputs = this.stepUnsafe(chunk)
     const state = stateOf(this.assembly, chunk)
     this.onOutputs(outputs)
+    this.movedKeys?.onChunk(chunk, countOf(this.assembly, chunk))
     const isDropped = !isStreamed &&
       (state === "parked" || state === "expired" ||
         outputs.some((it) => it._tag === "Deliver" && it.parkedSizes !== undefined))
@@ -258,7 +265,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
           break
       }
     }
-    // The broker frees a key just before it queues the redelivery. A dispatch that an earlier command has started could overtake then.
+    // One command gives the broker fewer chances for the race that `movedKeys.ts` describes.
     if (released.length > 0) redelivery.redeliver(released.flat())
   }
 
@@ -503,6 +510,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     if (this.hasAcknowledgedExpired) ackSender.void()
     this.hasAcknowledgedExpired = this.hasGivenUpForRoom = false
     this.step({ _tag: "Epoch", topic: this.settings.topic, sparesExpired: reader !== undefined && epoch !== movedAt })
+    this.movedKeys?.forgetEpoch()
     this.stop()
   }
 

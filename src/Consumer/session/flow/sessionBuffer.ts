@@ -9,6 +9,7 @@ import type * as Clock from "effect/Clock"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import { monotonicMillis } from "../../../internal/monotonicMillis.ts"
 import { compareEntries } from "../../../MessageId.ts"
+import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../../Protocol/uint64.ts"
 import type { Emit } from "../../../Telemetry.ts"
 import type { Session } from "../../messages/deliveredEntry.ts"
@@ -19,6 +20,7 @@ import type { Flow } from "../interfaces.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import { DeliveryClock } from "./deliveryClock.ts"
 import { FlowControl } from "./flowControl.ts"
+import { HeldKeys } from "./heldKeys.ts"
 import type { WriterSchemas } from "./writerSchemas.ts"
 
 interface Deps {
@@ -61,6 +63,8 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   private readonly parked = new Map<Queued, number>()
   /** Delayed messages that arrived before their delivery time. Only Shared and Key_Shared delay messages. */
   private early: Array<{ readonly message: Queued; readonly due: number }> = []
+  /** Waiting messages may fill the receiver queue, so the chunks that they wait for get permits as those of a stream do. */
+  private readonly heldKeys = new HeldKeys((change) => this.permits.raise({ _tag: "WaitingReaders", change }))
   /** The messages set aside during a seek. They are delivered if the seek fails, and dropped if it succeeds. */
   private aside: Array<Queued> | undefined
 
@@ -88,6 +92,12 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     this.onReadEnd()
   }
 
+  /** Holds back further messages with this entry's key, until the result is called. */
+  holdKey(metadata: MessageMetadata): () => void {
+    const release = this.heldKeys.hold(metadata)
+    return () => void (this.gathered = this.gathered.concat(release()))
+  }
+
   /** Whether only its payload keeps a message from leaving the session. */
   isNext(message: Undecoded): boolean {
     return !this.parked.has(message) || (this.aside === undefined && this.gathered[0] === message)
@@ -106,7 +116,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
       this.deps.traps.onRedelivered(queued.received)
     }
     this.permits.hold(queued.heldBytes)
-    if (!this.holdIfEarly(queued)) this.gathered.push(queued)
+    if (!this.holdIfEarly(queued) && !this.heldKeys.add(queued)) this.gathered.push(queued)
   }
 
   private holdIfEarly(message: Queued): boolean {
@@ -169,13 +179,13 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
 
   /** Whether all of the session's messages have been passed to the receiver queue. */
   get isEmpty(): boolean {
-    return this.gathered.length === 0 && this.early.length === 0 && (this.aside ?? []).length === 0
+    return this.countWithheld === 0
   }
 
   /** Removes and returns all of the session's undelivered messages, also from the receiver queue. */
   clear(): ReadonlyArray<Undecoded> {
-    const early = this.early.splice(0).map(({ message }) => message)
-    const all = unpack([...this.deps.queue.clear(this.deps.session), ...(this.aside ?? []), ...this.gathered, ...early])
+    const held = this.early.splice(0).map(({ message }) => message).concat(this.heldKeys.takeAll())
+    const all = unpack([...this.deps.queue.clear(this.deps.session), ...(this.aside ?? []), ...this.gathered, ...held])
     this.gathered = []
     for (const bytes of this.parked.values()) this.permits.countParked(-bytes)
     this.parked.clear()
@@ -232,7 +242,12 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
 
   /** How many messages have arrived, and are not passed to the receiver queue. */
   get countWithheld(): number {
-    const all = [...this.aside ?? [], ...this.gathered, ...this.early.map(({ message }) => message)]
+    const all = [
+      ...this.aside ?? [],
+      ...this.gathered,
+      ...this.early.map(({ message }) => message),
+      ...this.heldKeys.messages
+    ]
     return all.reduce((sum, queued) => sum + (queued._tag === "Batch" ? queued.length : 1), 0)
   }
 
