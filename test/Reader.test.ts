@@ -270,6 +270,8 @@ describe("unreadable messages", () => {
       plain("end")
       assert.deepStrictEqual(yield* rest(reader), ["between", "xyz", "abc", "end"])
       assert.isFalse(yield* reader.hasNext)
+      yield* TestClock.adjust("1 second")
+      assert.strictEqual(broker.backlog(topicName, "r"), 0)
       broker.dropConnections()
       yield* TestClock.adjust("2 minutes")
       assert.deepStrictEqual(yield* rest(reader), [])
