@@ -1,6 +1,6 @@
 /** Chunked messages without room: their second reading, what comes in between, and a broker that refuses it. */
 import { assert, describe, it } from "@effect/vitest"
-import { Clock, Effect, Fiber, type Scope, Stream } from "effect"
+import { Clock, Effect, Fiber, Random, type Scope, Stream } from "effect"
 import { isTemporary } from "../../src/Client/inquiry/temporarySubscription.ts"
 import { Codec, Consumer, Producer, type PulsarClient, Reader, TableView, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
@@ -269,6 +269,54 @@ describe("a Key_Shared consumer that gets the first chunk of a message last", ()
     yield* Effect.delay(consumer.redeliverUnacknowledged, 1000)
     assert.strictEqual(yield* textsOf(consumer, 2), "AAA a")
   })
+
+  test("reads parked messages in the order in which their keys are free", function*({ broker }) {
+    yield* store(broker, "AAA", 600_000)
+    for (const chunkId of [0, 1]) {
+      for (const uuid of "abcxyz") {
+        const partitionKey = uuid < "x" ? "key" : "other"
+        broker.publishRaw(topic.name, { uuid, partitionKey, chunkId, numChunksFromMsg: 2, totalChunkMsgSize: 2 }, uuid)
+      }
+    }
+    const consumer = yield* Consumer.make({ ...keyShared, ...roomForOne, maxReceiveBytes: 1 })
+    assert.strictEqual(yield* Effect.timeout(textsOf(consumer, 6), 6000), "xx yy zz aa bb cc")
+  })
+
+  for (const later of "ax") {
+    test(`exceeds its receiver queue only by a few messages like ${later}`, function*({ broker }) {
+      yield* store(broker, `AAAa${later.repeat(200)}`, 600_000)
+      const consumer = yield* Consumer.make({ ...keyShared, receiverQueueSize: 5 })
+      const [{ queued }] = yield* Effect.delay(consumer.permits, 4000)
+      assert.isAtMost(queued, 25)
+      yield* Effect.timeout(receive(consumer, 201), 2000)
+    })
+  }
+
+  for (let seed = 0; seed < 20; seed++) {
+    test(`delivers each key's messages in the order of their last chunks, seed ${seed}`, function*({ broker }) {
+      const now = yield* Clock.currentTimeMillis
+      const letters = "abcdefghijkl"
+      const [entries, [receiverQueueSize], [maxReceiveBytes], [room]] = yield* Effect.all([
+        Random.shuffle(thrice(letters)),
+        Random.shuffle([0, 1, 5, 1000]),
+        Random.shuffle([0, 1, 500]),
+        Random.shuffle([{}, roomForOne])
+      ]).pipe(Random.withSeed(seed))
+      const keyOf = (text: string) => String(text.charCodeAt(0) % 3)
+      // The first chunk of "a" comes only after the test. A broker ignores a delay of up to a second.
+      const delays: Record<string, number> = { a: 600_000, b: 4000, c: 3000, d: 2000, e: 2000 }
+      for (const [i, uuid] of entries.entries()) {
+        const chunkId = entries.slice(0, i).filter((other) => other === uuid).length
+        const delay = chunkId === 0 && uuid in delays && { deliverAtTime: now + delays[uuid] }
+        const chunk = { uuid, chunkId, numChunksFromMsg: 3, totalChunkMsgSize: 3 }
+        broker.publishRaw(topic.name, { partitionKey: keyOf(uuid), ...chunk, ...delay }, uuid)
+      }
+      const sent = entries.filter((uuid, i) => uuid !== "a" && i === entries.lastIndexOf(uuid)).map(thrice)
+      const consumer = yield* Consumer.make({ ...keyShared, receiverQueueSize, maxReceiveBytes, ...room })
+      const received = valuesOf(yield* Effect.timeout(receive(consumer, sent.length), 6000))
+      assert.deepStrictEqual(Object.groupBy(received, keyOf), Object.groupBy(sent, keyOf))
+    })
+  }
 
   test("doesn't count the time of a pause", function*({ broker }) {
     yield* store(broker, "AAAa", 22_000)

@@ -293,8 +293,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
       memory.hold(message.received, heldBytes)
       return buffer.addMessage(message, heldBytes)
     }
-    buffer.addParked(message, heldBytes)
-    this.restore(message, parkedSizes, () => buffer.unpark(message))
+    buffer.addParked(message, heldBytes, () => this.restore(message, parkedSizes, () => buffer.unpark(message)))
   }
 
   private restore(message: Undecoded, sizes: ReadonlyArray<number>, onEnd: () => void): void {

@@ -1,18 +1,23 @@
-/** The messages of a Key_Shared session that wait for an earlier message of their key. Mutable, without an Effect runtime. */
+/** The messages of a Key_Shared session that wait for an earlier message of their key. */
 import { compareEntries } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { slotOf } from "../../keyShared.ts"
 import type { Queued } from "../../messages/messageQueue.ts"
+import type { FlowControl } from "./flowControl.ts"
 
 const placeOf = ({ received: { entries, streamed } }: Queued) => entries.at(streamed === undefined ? -1 : 0)!
 
+/** A broker sends redelivered chunks first. If it uses this many further permits for other entries, it has no such chunks. */
+const maxIntruders = 20
+
 export class HeldKeys {
   private readonly slots = new Map<number, { holds: number; readonly messages: Array<Queued> }>()
-  /** Called with 1 when a key gets its first waiting message, and with -1 when it has none again. */
-  private readonly onWaiting: (change: 1 | -1) => void
+  private readonly permits: FlowControl
+  /** For this many further entries the broker gets permits beyond the receiver queue, which the held messages may fill. */
+  private allowance = 0
 
-  constructor(onWaiting: (change: 1 | -1) => void) {
-    this.onWaiting = onWaiting
+  constructor(permits: FlowControl) {
+    this.permits = permits
   }
 
   /** Holds this entry's key until the result is called. The end of a key's last hold gives its messages, in the order of the topic. */
@@ -21,17 +26,20 @@ export class HeldKeys {
     const key = this.slots.get(slot) ?? { holds: 0, messages: [] }
     key.holds++
     this.slots.set(slot, key)
+    this.renewAllowance()
     return () => {
-      if (--key.holds > 0) return []
-      this.slots.delete(slot)
-      return this.take(key.messages).sort((a, b) => compareEntries(placeOf(a), placeOf(b)))
+      if (--key.holds === 0) this.slots.delete(slot)
+      this.renewAllowance()
+      return key.holds > 0 ? [] : key.messages.sort((a, b) => compareEntries(placeOf(a), placeOf(b)))
     }
   }
 
   /** Returns false if the message's key is not held. */
   add(message: Queued): boolean {
-    const key = this.slots.size === 0 ? undefined : this.slots.get(slotOf(message.received.metadata[0]))
-    if (key?.messages.push(message) === 1) this.onWaiting(1)
+    if (this.slots.size === 0) return false
+    const key = this.slots.get(slotOf(message.received.metadata[0]))
+    key?.messages.push(message)
+    this.allow(Math.max(0, this.allowance - 1))
     return key !== undefined
   }
 
@@ -40,11 +48,16 @@ export class HeldKeys {
   }
 
   takeAll(): ReadonlyArray<Queued> {
-    return [...this.slots.values()].flatMap(({ messages }) => this.take(messages))
+    return [...this.slots.values()].flatMap(({ messages }) => messages.splice(0))
   }
 
-  private take(messages: Array<Queued>): Array<Queued> {
-    if (messages.length > 0) this.onWaiting(-1)
-    return messages.splice(0)
+  private renewAllowance(): void {
+    this.allow(this.slots.size === 0 ? 0 : Math.max(0, this.permits.accountUnsafe.available) + maxIntruders)
+  }
+
+  private allow(entries: number): void {
+    const hasChanged = (entries > 0) !== (this.allowance > 0)
+    this.allowance = entries
+    if (hasChanged) this.permits.raise({ _tag: "WaitingReaders", change: entries > 0 ? 1 : -1 })
   }
 }

@@ -60,11 +60,10 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
    */
   private gathered: Array<Queued> = []
   /** The messages that have no payload yet, with the bytes that they will hold. */
-  private readonly parked = new Map<Queued, number>()
+  private readonly parked = new Map<Queued, { readonly heldBytes: number; readonly restore: () => void }>()
   /** Delayed messages that arrived before their delivery time. Only Shared and Key_Shared delay messages. */
   private early: Array<{ readonly message: Queued; readonly due: number }> = []
-  /** Waiting messages may fill the receiver queue, so the chunks that they wait for get permits as those of a stream do. */
-  private readonly heldKeys = new HeldKeys((change) => this.permits.raise({ _tag: "WaitingReaders", change }))
+  private readonly heldKeys = new HeldKeys(this.permits)
   /** The messages set aside during a seek. They are delivered if the seek fails, and dropped if it succeeds. */
   private aside: Array<Queued> | undefined
 
@@ -76,15 +75,18 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     this.add(message, 1)
   }
 
-  /** Buffers a message without its payload. It holds up the later ones until {@link unpark}. */
-  addParked(message: Undecoded, heldBytes: number): void {
-    this.parked.set(message, heldBytes)
+  /**
+   * Buffers a message without its payload. It holds up the later ones until {@link unpark}. `restore` is called when the message has its
+   * final place, because one that got room before a message ahead of it would wait for that one for ever.
+   */
+  addParked(message: Undecoded, heldBytes: number, restore: () => void): void {
+    this.parked.set(message, { heldBytes, restore })
     this.permits.countParked(heldBytes)
     this.add(message, 1)
   }
 
   unpark(message: Undecoded): void {
-    const heldBytes = this.parked.get(message)
+    const heldBytes = this.parked.get(message)?.heldBytes
     if (heldBytes === undefined) return
     this.parked.delete(message)
     this.permits.countParked(-heldBytes)
@@ -95,7 +97,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   /** Holds back further messages with this entry's key, until the result is called. */
   holdKey(metadata: MessageMetadata): () => void {
     const release = this.heldKeys.hold(metadata)
-    return () => void (this.gathered = this.gathered.concat(release()))
+    return () => release().forEach((queued) => this.gather(queued))
   }
 
   /** Whether only its payload keeps a message from leaving the session. */
@@ -116,7 +118,12 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
       this.deps.traps.onRedelivered(queued.received)
     }
     this.permits.hold(queued.heldBytes)
-    if (!this.holdIfEarly(queued) && !this.heldKeys.add(queued)) this.gathered.push(queued)
+    if (!this.holdIfEarly(queued) && !this.heldKeys.add(queued)) this.gather(queued)
+  }
+
+  private gather(queued: Queued): void {
+    this.gathered.push(queued)
+    if (this.parked.size > 0) this.parked.get(queued)?.restore()
   }
 
   private holdIfEarly(message: Queued): boolean {
@@ -138,7 +145,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   /** Passes the delayed messages whose `deliverAt` has come to the receiver queue. */
   private readonly releaseDue = (now: number): void => {
     const early = this.early.sort((a, b) => a.due - b.due)
-    for (const { due, message } of early) if (due <= now) this.gathered.push(message)
+    for (const { due, message } of early) if (due <= now) this.gather(message)
     this.early = early.filter(({ due }) => due > now)
     this.deps.timers.setAt(this.releaseDue, this.early[0]?.due)
     this.onReadEnd()
@@ -187,7 +194,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     const held = this.early.splice(0).map(({ message }) => message).concat(this.heldKeys.takeAll())
     const all = unpack([...this.deps.queue.clear(this.deps.session), ...(this.aside ?? []), ...this.gathered, ...held])
     this.gathered = []
-    for (const bytes of this.parked.values()) this.permits.countParked(-bytes)
+    for (const { heldBytes } of this.parked.values()) this.permits.countParked(-heldBytes)
     this.parked.clear()
     this.deps.schemas.stopWaiting()
     if (this.aside !== undefined) this.aside = []
