@@ -20,6 +20,15 @@ const inPlainObject = { [plainKey]: true }
 /** Whether a parser is checking the fields of a plain object that is encoded as a class. */
 export const isInPlainObject = (options: SchemaAST.ParseOptions): boolean => plainKey in options
 
+const openedKey = Symbol("opened")
+type Options = SchemaAST.ParseOptions & { readonly [openedKey]?: boolean }
+
+/** Whether a parser is in a union's member whose classes take plain objects. Its unions must not make further copies of their members. */
+export const isOpened = (options: Options): boolean => options[openedKey] === true
+
+export const withOpened = (options: Options, opened: boolean): Options =>
+  isOpened(options) === opened ? options : { ...options, [openedKey]: opened }
+
 /**
  * The decoder of a union. Effect also runs it to check the fields of a plain object, and the result of that check is what gets
  * encoded. So there the union must choose as its encoder does.
@@ -62,7 +71,7 @@ const openDeclaration = (node: SchemaAST.Declaration): SchemaAST.AST => {
 const parseUnion: Run = (versions) => {
   const [parseInstances, parseOpen] = versions.map(effectParserOf)
   const parse = (input: unknown, options: SchemaAST.ParseOptions) =>
-    Effect.catchEager(parseInstances(input, options), () => parseOpen(input, options))
+    Effect.catchEager(parseInstances(input, withOpened(options, false)), () => parseOpen(input, options))
   return (input, _, options) =>
     options.onExcessProperty === "error"
       ? parse(input, options)

@@ -16,7 +16,7 @@ import * as SchemaParser from "effect/SchemaParser"
 import { isClass } from "../../internal/effectInternals.ts"
 import type { Doubts } from "../doubts.ts"
 import { declaredAs, linksOf, memoize, onTheWire } from "../effectSchema/members.ts"
-import { openClasses } from "../effectSchema/schemaEncoder.ts"
+import { isOpened, openClasses, withOpened } from "../effectSchema/schemaEncoder.ts"
 import { isStackOverflow } from "../mismatch.ts"
 import { ownField, type PlainObject } from "../plainData.ts"
 import { mayAccept, standsForUnion } from "./overlap.ts"
@@ -88,9 +88,7 @@ const pairOf = memoize((from: AST) => memoize((to: AST) => [from, to]))
 
 const parserOf = memoize((ast: AST) => SchemaParser.decodeUnknownResult(Schema.make<Schema.Codec<unknown>>(ast)))
 
-/** Marks the parse of a member whose classes take plain objects. Its nested unions must not make further copies of their members. */
-const openKey = Symbol("open")
-type Options = SchemaAST.ParseOptions & { readonly [openKey]?: true }
+type Options = SchemaAST.ParseOptions
 
 export class KeptKeys {
   private readonly options: Options
@@ -124,8 +122,8 @@ export class KeptKeys {
   parse(member: AST, value: unknown): { readonly success: unknown } | undefined {
     try {
       let result = parserOf(member)(value, this.options)
-      if (Result.isFailure(result) && this.isWriting && this.options[openKey] === undefined) {
-        const options: Options = { ...this.options, [openKey]: true }
+      if (Result.isFailure(result) && this.isWriting && !isOpened(this.options)) {
+        const options = withOpened(this.options, true)
         result = parserOf(SchemaAST.flip(openClasses(SchemaAST.flip(member))))(value, options)
       }
       return Result.isSuccess(result) ? result : undefined

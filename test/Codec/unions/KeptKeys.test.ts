@@ -74,10 +74,12 @@ describe("random unions that overlap", () => {
     (_, format, codecOf) => {
       let compared = 0
       // With 1078, a nested union gets a copy of the value that has lost a Date. With 126, the right member has two equal classes.
+      // With 330, plain objects stand for the classes of two unions, one inside the other.
       for (
         const seed of [
           1078,
           126,
+          330,
           ...Array.from({ length: format === "avro" ? seeds : seeds / 2 }, (_, i) => i + 1)
         ]
       ) {
