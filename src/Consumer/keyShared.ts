@@ -62,5 +62,13 @@ const stickyKeyOf = (metadata: MessageMetadata): Uint8Array => {
   return Buffer.from(uuid || `${producerName}-${Uint64.toBigInt(sequenceId)}`)
 }
 
-/** The hash slot by which a broker chooses an entry's consumer. */
-export const slotOf = (metadata: MessageMetadata): number => murmur3(stickyKeyOf(metadata)) % 65_536
+/** Gives the hash slot by which a broker chooses an entry's consumer. */
+export type SlotOf = (metadata: MessageMetadata) => number
+
+/** On a segment, a whole bucket counts as one slot. */
+export const slotsFor = (policy: KeySharedMetaInput | null | undefined): SlotOf => (metadata) => {
+  const buckets = policy?.entryBucketDispatch === true ? policy.hashRanges : undefined
+  const isStamped = buckets != null && Object.hasOwn(metadata, "entryHashMin")
+  const hash = (isStamped ? metadata.entryHashMin : murmur3(stickyKeyOf(metadata))) % slots
+  return buckets?.findIndex(({ end }) => hash <= end) ?? hash
+}

@@ -1,63 +1,16 @@
 /** Chunked messages without room: their second reading, what comes in between, and a broker that refuses it. */
-import { assert, describe, it } from "@effect/vitest"
-import { Clock, Effect, Fiber, Random, type Scope, Stream } from "effect"
-import { isTemporary } from "../../src/Client/inquiry/temporarySubscription.ts"
-import { Codec, Consumer, Producer, type PulsarClient, Reader, TableView, Topic } from "../../src/index.ts"
+import { assert, describe } from "@effect/vitest"
+import { Effect, Fiber, Stream } from "effect"
+import { Consumer, Producer, Reader, TableView } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { receive, valuesOf } from "../support/consuming.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
 import { topic } from "../support/memoryClient.ts"
 import { until } from "../sweep/steps.ts"
-import { runToEnd } from "../sweep/time.ts"
-import { type Log, logged, numbered } from "../Warnings/support.ts"
+import { numbered } from "../Warnings/support.ts"
+import { bytes, from, roomForOne, type Step, test, textOf, thrice } from "./overlapWorld.ts"
 
-const from = { topic, subscription: "s", initialPosition: "earliest" } as const
-const bytes = Topic.make(topic.name, { codec: Codec.bytes })
-const roomForOne = { chunks: { maxPendingChunkedMessages: 1 } }
 const keys = sourceOf({ a: makePair("P-256") })
-const temporary = {
-  where: ({ command }: TestBroker.ReceivedCommand) => isTemporary(command.subscribe?.subscription ?? "")
-}
-const thrice = (name: string) => name.repeat(3)
-
-const worldOf = (broker: TestBroker.TestBroker, log: Log) => {
-  /** Stores these chunks of each message in turn. A message is its name three times. */
-  const put = (names: Iterable<string>, chunkIds = [0, 1, 2]) => {
-    for (const chunkId of chunkIds) {
-      for (const uuid of names) {
-        const metadata = { uuid, partitionKey: uuid, chunkId, numChunksFromMsg: 3, totalChunkMsgSize: 3 * uuid.length }
-        broker.publishRaw(topic.name, metadata, uuid)
-      }
-    }
-  }
-  return {
-    broker,
-    log,
-    put,
-    readings: () => broker.commands.filter(temporary.where).length,
-    refuse: () => broker.on("SUBSCRIBE", "always", TestBroker.replyError("NotAllowedError", "too many"), temporary),
-    holdUp: () => broker.on("SUBSCRIBE", 1, TestBroker.delay("5 seconds"), temporary),
-    cleared: until(() => broker.backlog(topic.name, "s") === 0)
-  }
-}
-
-type Step = Effect.Effect<unknown, unknown, PulsarClient.PulsarClient | Scope.Scope>
-
-const test = (
-  title: string,
-  body: (world: ReturnType<typeof worldOf>) => Generator<Step>,
-  options?: TestBroker.Options
-) =>
-  it(title, async () => {
-    const exit = await runToEnd(logged((log) =>
-      TestBroker.TestBroker.use((broker) => Effect.gen(() => body(worldOf(broker, log)))).pipe(
-        Effect.scoped,
-        Effect.provide(TestBroker.layer(options))
-      )
-    ))
-    assert.isDefined(exit, "the test never ends")
-    await Effect.runPromise(exit)
-  })
 
 /** Sends 3,000 times a letter, with a second between two chunks. */
 const upload = Effect.fnUntraced(function*(letter: string, options?: Pick<Producer.Options<Uint8Array>, "encryption">) {
@@ -65,9 +18,6 @@ const upload = Effect.fnUntraced(function*(letter: string, options?: Pick<Produc
   const pieces = Stream.mapEffect(Stream.range(1, 3), () => Effect.as(Effect.sleep(1000), Buffer.alloc(1000, letter)))
   yield* producer.sendStream(pieces, { length: 3000 })
 })
-
-const textOf = (stream: Consumer.ByteStream) =>
-  Effect.map(Stream.runCollect(stream), (all) => Buffer.concat(all).toString())
 
 describe("a parked message", () => {
   test("is read together with its neighbours, without a warning", function*({ broker, log, put, readings }) {
@@ -217,125 +167,6 @@ test("highestRedeliveryCount shows the restart that redeliveryCount leaves out",
   put("a", [1, 2])
   const { highestRedeliveryCount, redeliveryCount } = yield* consumer.receive
   assert.deepStrictEqual([redeliveryCount, highestRedeliveryCount], [0, 1])
-})
-
-test("a Key_Shared consumer releases all messages of moved keys in one command", function*({ broker, cleared, put }) {
-  const join = (name: string) =>
-    Effect.flatMap(
-      Consumer.make({ ...from, type: "keyShared", name }),
-      ({ run }) => Effect.forkScoped(run(() => Effect.void))
-    )
-  put(numbered(10), [0])
-  yield* Effect.andThen(join("old"), Effect.delay(join("new"), 100))
-  put(numbered(10), [1, 2])
-  yield* cleared
-  const requests = broker.commands.flatMap(({ command }) => command.redeliverUnacknowledgedMessages ?? [])
-  assert.deepStrictEqual(requests.map(({ messageIds }) => messageIds.length > 1), [true])
-})
-
-describe("a Key_Shared consumer that gets the first chunk of a message last", () => {
-  const keyShared = { ...from, type: "keyShared" } as const
-  /** Capitals are the chunks of messages, whose first ones the broker delays. All entries but "x" have one key. */
-  const store = (broker: TestBroker.TestBroker, entries: string, delayMillis: number) =>
-    Effect.map(Clock.currentTimeMillis, (now) => {
-      for (const [i, uuid] of [...entries].entries()) {
-        const chunkId = entries.slice(0, i).split(uuid).length - 1
-        const delay = chunkId === 0 && { deliverAtTime: now + delayMillis }
-        const chunk = /[A-Z]/.test(uuid) && { uuid, chunkId, numChunksFromMsg: 3, totalChunkMsgSize: 3, ...delay }
-        broker.publishRaw(topic.name, { partitionKey: uuid === "x" ? "other" : "key", ...chunk }, uuid)
-      }
-    })
-  const textsOf = (consumer: Consumer.Consumer<string>, count: number) =>
-    Effect.map(receive(consumer, count), (all) => valuesOf(all).join(" "))
-
-  for (const options of [{}, roomForOne, { receiverQueueSize: 0 }, { receiverQueueSize: 1 }, { maxReceiveBytes: 1 }]) {
-    test(`keeps that key's order, and lets others pass: ${JSON.stringify(options)}`, function*({ broker, log }) {
-      yield* store(broker, "ABAaBBbAcx", 2000)
-      assert.strictEqual(yield* textsOf(yield* Consumer.make({ ...keyShared, ...options }), 6), "x a BBB b AAA c")
-      assert.deepStrictEqual(log.codes(), [])
-    })
-  }
-
-  test("gives a stream the place of its first chunk", function*({ broker }) {
-    yield* store(broker, "ABAaBBbAcx", 2000)
-    const { messages } = yield* Consumer.make({ ...keyShared, topic: bytes, assembly: "stream" })
-    const texts = yield* Stream.runCollect(Stream.mapEffect(Stream.take(messages, 6), ({ value }) => textOf(value)))
-    assert.strictEqual(texts.join(" "), "x AAA BBB a b c")
-  })
-
-  test("keeps the order through a redelivery of all", function*({ broker }) {
-    yield* store(broker, "AAAa", 2000)
-    const consumer = yield* Consumer.make(keyShared)
-    yield* Effect.delay(consumer.redeliverUnacknowledged, 1000)
-    assert.strictEqual(yield* textsOf(consumer, 2), "AAA a")
-  })
-
-  test("reads parked messages in the order in which their keys are free", function*({ broker }) {
-    yield* store(broker, "AAA", 600_000)
-    for (const chunkId of [0, 1]) {
-      for (const uuid of "abcxyz") {
-        const partitionKey = uuid < "x" ? "key" : "other"
-        broker.publishRaw(topic.name, { uuid, partitionKey, chunkId, numChunksFromMsg: 2, totalChunkMsgSize: 2 }, uuid)
-      }
-    }
-    const consumer = yield* Consumer.make({ ...keyShared, ...roomForOne, maxReceiveBytes: 1 })
-    assert.strictEqual(yield* Effect.timeout(textsOf(consumer, 6), 6000), "xx yy zz aa bb cc")
-  })
-
-  for (const later of "ax") {
-    test(`exceeds its receiver queue only by a few messages like ${later}`, function*({ broker }) {
-      yield* store(broker, `AAAa${later.repeat(200)}`, 600_000)
-      const consumer = yield* Consumer.make({ ...keyShared, receiverQueueSize: 5 })
-      const [{ queued }] = yield* Effect.delay(consumer.permits, 4000)
-      assert.isAtMost(queued, 25)
-      yield* Effect.timeout(receive(consumer, 201), 2000)
-    })
-  }
-
-  for (let seed = 0; seed < 20; seed++) {
-    test(`delivers each key's messages in the order of their last chunks, seed ${seed}`, function*({ broker }) {
-      const now = yield* Clock.currentTimeMillis
-      const letters = "abcdefghijkl"
-      const [entries, [receiverQueueSize], [maxReceiveBytes], [room]] = yield* Effect.all([
-        Random.shuffle(thrice(letters)),
-        Random.shuffle([0, 1, 5, 1000]),
-        Random.shuffle([0, 1, 500]),
-        Random.shuffle([{}, roomForOne])
-      ]).pipe(Random.withSeed(seed))
-      const keyOf = (text: string) => String(text.charCodeAt(0) % 3)
-      // The first chunk of "a" comes only after the test. A broker ignores a delay of up to a second.
-      const delays: Record<string, number> = { a: 600_000, b: 4000, c: 3000, d: 2000, e: 2000 }
-      for (const [i, uuid] of entries.entries()) {
-        const chunkId = entries.slice(0, i).filter((other) => other === uuid).length
-        const delay = chunkId === 0 && uuid in delays && { deliverAtTime: now + delays[uuid] }
-        const chunk = { uuid, chunkId, numChunksFromMsg: 3, totalChunkMsgSize: 3 }
-        broker.publishRaw(topic.name, { partitionKey: keyOf(uuid), ...chunk, ...delay }, uuid)
-      }
-      const sent = entries.filter((uuid, i) => uuid !== "a" && i === entries.lastIndexOf(uuid)).map(thrice)
-      const consumer = yield* Consumer.make({ ...keyShared, receiverQueueSize, maxReceiveBytes, ...room })
-      const received = valuesOf(yield* Effect.timeout(receive(consumer, sent.length), 6000))
-      assert.deepStrictEqual(Object.groupBy(received, keyOf), Object.groupBy(sent, keyOf))
-    })
-  }
-
-  test("doesn't count the time of a pause", function*({ broker }) {
-    yield* store(broker, "AAAa", 22_000)
-    const consumer = yield* Consumer.make(keyShared)
-    yield* Effect.andThen(Effect.delay(consumer.pause, 1000), Effect.delay(consumer.resume, 18_000))
-    assert.strictEqual(yield* textsOf(consumer, 2), "AAA a")
-  })
-
-  test("waits for 5 seconds, and warns if the chunk comes later", function*({ broker, log }) {
-    yield* store(broker, "AAAa", 7000)
-    assert.strictEqual(yield* textsOf(yield* Consumer.make(keyShared), 2), "a AAA")
-    assert.deepStrictEqual(log.codes(), ["chunks_stalled"])
-  })
-
-  test("doesn't wait with allowOutOfOrder", function*({ broker }) {
-    yield* store(broker, "AAAa", 2000)
-    const consumer = yield* Consumer.make({ ...keyShared, keyShared: { allowOutOfOrder: true } })
-    assert.strictEqual(yield* textsOf(consumer, 2), "a AAA")
-  })
 })
 
 describe("a broker that refuses temporary subscriptions", () => {

@@ -8,7 +8,7 @@ const seconds = Array.from({ length: 4000 }, (_, i) => i)
 const releasedAt = (facts: Pick<Held, "releases" | "topic" | "type">) =>
   seconds.findIndex((second) => {
     const times = { patience: 10_000, quiet: 1000 * second, silence: 1000 * second }
-    return judgeHeld({ isHead: true, hasExpired: false, isSuspect: false, ...times, ...facts }) === "release"
+    return judgeHeld({ isTraced: true, hasExpired: false, isSuspect: false, ...times, ...facts }) === "release"
   })
 
 it.each(

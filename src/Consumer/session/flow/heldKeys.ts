@@ -1,7 +1,7 @@
 /** The messages of a Key_Shared session that wait for an earlier message of their key. */
 import { compareEntries } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
-import { slotOf } from "../../keyShared.ts"
+import type { SlotOf } from "../../keyShared.ts"
 import type { Queued } from "../../messages/messageQueue.ts"
 import type { FlowControl } from "./flowControl.ts"
 
@@ -13,16 +13,18 @@ const maxIntruders = 20
 export class HeldKeys {
   private readonly slots = new Map<number, { holds: number; readonly messages: Array<Queued> }>()
   private readonly permits: FlowControl
+  private readonly slotOf: SlotOf
   /** For this many further entries the broker gets permits beyond the receiver queue, which the held messages may fill. */
   private allowance = 0
 
-  constructor(permits: FlowControl) {
+  constructor(permits: FlowControl, slotOf: SlotOf) {
     this.permits = permits
+    this.slotOf = slotOf
   }
 
   /** Holds this entry's key until the result is called. The end of a key's last hold gives its messages, in the order of the topic. */
   hold(metadata: MessageMetadata): () => ReadonlyArray<Queued> {
-    const slot = slotOf(metadata)
+    const slot = this.slotOf(metadata)
     const key = this.slots.get(slot) ?? { holds: 0, messages: [] }
     key.holds++
     this.slots.set(slot, key)
@@ -37,7 +39,7 @@ export class HeldKeys {
   /** Returns false if the message's key is not held. */
   add(message: Queued): boolean {
     if (this.slots.size === 0) return false
-    const key = this.slots.get(slotOf(message.received.metadata[0]))
+    const key = this.slots.get(this.slotOf(message.received.metadata[0]))
     key?.messages.push(message)
     this.allow(Math.max(0, this.allowance - 1))
     return key !== undefined

@@ -12,6 +12,7 @@ import { compareEntries } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../../Protocol/uint64.ts"
 import type { Emit } from "../../../Telemetry.ts"
+import { slotsFor } from "../../keyShared.ts"
 import type { Session } from "../../messages/deliveredEntry.ts"
 import { type MessageQueue, type Queued, type Undecoded, unpack } from "../../messages/messageQueue.ts"
 import type { QueuedBatch } from "../../messages/queuedBatch.ts"
@@ -63,7 +64,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   private readonly parked = new Map<Queued, { readonly heldBytes: number; readonly restore: () => void }>()
   /** Delayed messages that arrived before their delivery time. Only Shared and Key_Shared delay messages. */
   private early: Array<{ readonly message: Queued; readonly due: number }> = []
-  private readonly heldKeys = new HeldKeys(this.permits)
+  private readonly heldKeys = new HeldKeys(this.permits, slotsFor(this.settings.subscribe.keySharedMeta))
   /** The messages set aside during a seek. They are delivered if the seek fails, and dropped if it succeeds. */
   private aside: Array<Queued> | undefined
 

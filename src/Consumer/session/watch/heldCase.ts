@@ -31,7 +31,9 @@ export class HeldCase {
   held: Held<MessageMetadata>
   /** The furthest entry that the consumer has ever had of the message. */
   readonly end: EntryId
-  /** Undefined unless the message lacks only its last chunks. */
+  /** Whether the message lacks only its last chunks. */
+  readonly isHead: boolean
+  /** Only a head has one, except on Key_Shared, where any chunk keeps its key from moving. */
   readonly trace: Trace | undefined
   releases = 0
   /** Whether its first chunk has left the backlog, so that it is dropped in place of its expiry. */
@@ -44,9 +46,11 @@ export class HeldCase {
     this.held = held
     this.slots = slots
     this.end = endOf(held)
+    this.isHead = isHead(held)
     // An earlier copy of the message may have its last chunk between the held entries.
-    const after = held.entries.length > held.chunks.length ? held.entries[0] : this.end
-    this.trace = isHead(held) ? new Trace(held.chunks[0].metadata, after) : undefined
+    const after = this.isHead && held.entries.length > held.chunks.length ? held.entries[0] : this.end
+    const isTraced = this.isHead || (slots !== undefined && held.chunks.length > 0)
+    this.trace = isTraced ? new Trace(held.chunks[0].metadata, after) : undefined
   }
 
   get nextChunk(): EntryId | undefined {
@@ -94,8 +98,9 @@ export class HeldCase {
     const hasExpired = this.held.state === "expired"
     if (trace === undefined) return isBefore(end, last) ? "unknown" : "nothing"
     if (nextChunk === undefined) {
-      if (hasExpired && trace.isDead(last)) return "dead"
-      if (isBefore(trace.reached, last)) return (hasExpired && trace.isCold) || !mayRead ? "unknown" : "unread"
+      if (this.isHead && hasExpired && trace.isDead(last)) return "dead"
+      const hasReadEnough = trace.isCold && (hasExpired || !this.isHead)
+      if (isBefore(trace.reached, last)) return hasReadEnough || !mayRead ? "unknown" : "unread"
     }
     const next = nextChunk ?? this.heldUp
     if (next === undefined || isBefore(due ?? end, next)) return "nothing"

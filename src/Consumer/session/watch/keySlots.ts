@@ -1,17 +1,15 @@
 /** On Key_Shared: the furthest entry that has arrived for the hash slot of each chunk. Mutable, without an Effect runtime. */
 import { isChunk } from "../../../Chunking/reducer.ts"
-import type { Part } from "../../../Client/parts.ts"
 import { type EntryId, further } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
-import { slotOf } from "../../keyShared.ts"
+import type { SlotOf } from "../../keyShared.ts"
 
 export class KeySlots {
-  readonly slotOf: (metadata: MessageMetadata) => number
+  readonly slotOf: SlotOf
   private readonly arrived = new Map<number, EntryId>()
 
-  constructor({ groupsKeys }: Part) {
-    // Grouped keys move between consumers in a few buckets, so any entry may share the bucket of a chunk.
-    this.slotOf = groupsKeys === true ? () => 0 : slotOf
+  constructor(slotOf: SlotOf) {
+    this.slotOf = slotOf
   }
 
   onEntry(entry: EntryId, metadata: MessageMetadata): void {

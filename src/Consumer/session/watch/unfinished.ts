@@ -15,6 +15,7 @@ import { BoundedMap } from "../../../internal/boundedMap.ts"
 import { compareEntries, type EntryId, firstOf, further, keyOf } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import { slotsFor } from "../../keyShared.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
 import { type SharedChunks, strandedMillis } from "../chunks/sharedChunks.ts"
 import type { StoredChunks } from "../chunks/storedChunks.ts"
@@ -54,7 +55,9 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
   /** The cases of the last look, and those of them that only a new hint brings further. */
   private cases: ReadonlyArray<HeldCase> = []
   private cold: ReadonlyArray<Trace> = []
-  private readonly slots = this.type === "keyShared" ? new KeySlots(this.settings) : undefined
+  private readonly slots = this.type === "keyShared"
+    ? new KeySlots(slotsFor(this.settings.subscribe.keySharedMeta))
+    : undefined
   private isWatching = false
   /** When the latest entry arrived that was neither redelivered nor delayed. */
   private freshAt = 0
@@ -174,7 +177,7 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
     const { buffer, stallTimeout, stored, watch: { furthest } } = this.deps
     return {
       type: this.type,
-      isHead: one.trace !== undefined,
+      isTraced: one.trace !== undefined,
       hasExpired: one.held.state === "expired",
       isSuspect,
       quiet: this.quietOf(one.held),
@@ -211,8 +214,8 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
    */
   private dropIfSkipped(one: HeldCase, mark: EntryId | undefined): boolean {
     const { deps: { chunks, position }, settings: { positionKind, streaming, topic } } = this
-    const { held, held: { chunks: [head], producerName, state, uuid }, trace } = one
-    const hasHead = trace !== undefined || state === "expired"
+    const { held, held: { chunks: [head], producerName, state, uuid } } = one
+    const hasHead = one.isHead || state === "expired"
     const isRemoved = hasHead && mark !== undefined && !isBefore(mark, head.entry) && !position.readsCompacted
     one.isSkipped = isRemoved && chunks.config.keepsExpired === true && !streaming && positionKind === "durable"
     const isDue = one.isSkipped && !this.isWithheld(one) && this.quietOf(held) >= chunks.expiryMillis

@@ -8,8 +8,8 @@ const busyPatience = 30_000
 /** What is known of an unfinished message that this consumer holds. */
 export interface Held {
   readonly type: "shared" | "keyShared" | "singleActive"
-  /** Whether it lacks only its last chunks. */
-  readonly isHead: boolean
+  /** Whether the topic is read for it. That needs all its first chunks, except on Key_Shared. */
+  readonly isTraced: boolean
   readonly hasExpired: boolean
   /** Whether it has stopped just where the permits ran out, and has had the time to go on. */
   readonly isSuspect: boolean
@@ -34,7 +34,7 @@ export const judgeHeld = (held: Held): "wait" | "read" | "release" | "remove" =>
   const hasWaited = (longest: number) =>
     isSuspect || quiet >= Math.max(patience, Math.min(patience * 2 ** releases, longest))
   if (topic === "nothing") return "wait"
-  if (!held.isHead) return type === "shared" && isSilent && hasWaited(hour) ? "release" : "wait"
+  if (!held.isTraced) return type === "shared" && isSilent && hasWaited(hour) ? "release" : "wait"
   switch (topic) {
     case "unread": {
       const isOverdue = quiet >= (type === "shared" && !isSilent ? Math.max(patience, busyPatience) : patience)
