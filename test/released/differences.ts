@@ -46,8 +46,10 @@ const emptyAckIsProgress: ReadonlyArray<AcceptedFailure> = [
   ["cli/roles.broker", "an open transaction is named", / ok SUBSCRIPTION CONSUMER .* 0 s ago/]
 ]
 
+/** The tests flip the result of `make`, so their error is the consumer. */
+const madeConsumer = /^\{"_id":"Consumer",/
 const streamsHaveLetters: ReadonlyArray<AcceptedFailure> = [
-  ["Consumer/Streaming", "assembly stream refuses", /Consumer/]
+  ["Consumer/Streaming", "assembly stream refuses", madeConsumer]
 ]
 
 /** For tests that all releases have, and that 0fbd6d1 has under another title. */
@@ -437,7 +439,7 @@ export const differences: ReadonlyArray<Difference> = [
     kind: "correction",
     reason: "A streaming consumer refused the option `deadLetter`.",
     failures: {
-      "0fbd6d1": [["Consumer/Streaming", "what can't be with it is refused", /Consumer/]],
+      "0fbd6d1": [["Consumer/Streaming", "what can't be with it is refused", madeConsumer]],
       ae51ba5: streamsHaveLetters,
       c7c8f2d: streamsHaveLetters,
       "203e16d": streamsHaveLetters
