@@ -57,6 +57,26 @@ describe.each([topic, scalable])("chunks that never become a message, on $name",
   }
 })
 
+for (const type of ["keyShared", "shared"] as const) {
+  test(
+    `onIncomplete spares a message whose next chunk the broker withholds just before its expiry: ${type}`,
+    function*({ broker, cleared, put }) {
+      const handled: Array<string> = []
+      const join = Effect.fnUntraced(function*(name: string) {
+        const chunks = { onIncomplete: "ack", expireIncompleteAfter: 58_000, cleanupInterval: 500 } as const
+        const { run } = yield* Consumer.make({ ...from, type, name, chunks })
+        yield* Effect.forkScoped(run(({ value }) => Effect.sync(() => handled.push(value))))
+      })
+      put("abcdefgh", [0])
+      yield* Effect.andThen(join("old"), Effect.delay(join("new"), 57_000))
+      if (type === "shared") broker.forgetChunkOwners(topic.name, "s")
+      put("abcdefgh", [1, 2])
+      yield* Effect.raceFirst(cleared, Effect.sleep("30 seconds"))
+      assert.sameMembers(handled, [..."abcdefgh"].map(thrice))
+    }
+  )
+}
+
 test("a Key_Shared consumer releases all messages of moved keys in one command", function*({ broker, cleared, put }) {
   const join = (name: string) =>
     Effect.flatMap(

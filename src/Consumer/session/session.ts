@@ -181,7 +181,8 @@ class WiredSession implements ConsumerSession {
       session: this,
       stored,
       resubscribe: () => this.epochs.resubscribe(),
-      withheld: () => watch.withheld
+      withheld: () => watch.withheld,
+      findWithheld: (connection) => watch.findWithheld(connection)
     })
     const { chunks } = this
     const shared = this.shared = settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Shared

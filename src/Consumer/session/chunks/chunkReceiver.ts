@@ -11,6 +11,7 @@ import * as ChunkTelemetry from "../../../Chunking/chunkTelemetry.ts"
 import { countOf, hasUnfinished, type Held, heldOf, stateOf } from "../../../Chunking/progress.ts"
 import * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import { SpareBuffers } from "../../../Chunking/spareBuffers.ts"
+import type { Connection } from "../../../Client/connection/connection.ts"
 import { pinsMore } from "../../../internal/bytes.ts"
 import { IncompleteMessage, Message } from "../../../Message.ts"
 import * as MessageId from "../../../MessageId.ts"
@@ -38,6 +39,8 @@ interface Deps extends ParkedDeps {
   readonly letters: LetterWriter | undefined
   /** The uuids of the messages whose next chunk is stored, and held up by the broker. They don't expire. */
   readonly withheld: () => ReadonlyArray<string>
+  /** Brings `withheld` up to date. */
+  readonly findWithheld: (connection: Connection) => Effect.Effect<void, unknown>
   readonly pause: (millis: number) => Effect.Effect<void>
 }
 
@@ -70,15 +73,9 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   private hasGivenUpForRoom = false
   private readonly spare = this.settings.poolMessages ? new SpareBuffers() : undefined
 
-  /** Waits for all that the broker has sent. The pause ends only in memory on a TestClock, where an expiry must take no round trip. */
-  private readonly catchUp = Effect.raceFirst(
-    Effect.suspend(() => this.deps.pause(Infinity)),
-    Effect.suspend(() => Effect.flatMap(Effect.fromNullishOr(this.deps.subscription.connection), (it) => it.ping()))
-  )
-
   private readonly movedKeys = this.settings.subscribe.subType === Key_Shared && this.settings.isPersistent &&
       this.settings.subscribe.keySharedMeta?.allowOutOfOrderDelivery !== true
-    ? new MovedKeys(this.deps, { buffer: this.deps.buffer, catchUp: this.catchUp })
+    ? new MovedKeys(this.deps, { buffer: this.deps.buffer, catchUp: this.catchUp() })
     : undefined
 
   /** Registers the session with the chunk assembler and its expiry sweep, until the scope closes. */
@@ -91,12 +88,22 @@ export class ChunkReceiver extends SessionComponent<Deps> {
           this.deps.buffer.onReadEnd()
         },
         () => this.deps.buffer.time.now(),
-        this.catchUp,
+        this.catchUp(this.deps.findWithheld),
         () => new Set([...this.streamed?.busy ?? [], ...this.deps.withheld()])
       ),
       (step) => void (this.stepUnsafe = step)
     )
   )
+
+  /** Runs `first`, and waits for all that the broker has sent. */
+  private catchUp(first?: Deps["findWithheld"]): Effect.Effect<void, unknown> {
+    return Effect.suspend(() => {
+      const connection = Effect.fromNullishOr(this.deps.subscription.connection)
+      const roundTrips = Effect.flatMap(first ? Effect.tap(connection, first) : connection, (it) => it.ping())
+      // The pause ends only in memory on a TestClock, where an expiry must take no round trip.
+      return Effect.raceFirst(this.deps.pause(Infinity), roundTrips)
+    })
+  }
 
   get assembly(): ChunkAssembly.State<MessageMetadata> {
     return Ref.getUnsafe(this.deps.assembler.state)

@@ -103,9 +103,8 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
       const { due: suspects, millis } = shared?.suspects(this.spread ??= yield* Random.next) ?? { due: [] }
       if (this.type === "singleActive") this.expireRedelivered()
       const { held } = chunks
-      for (const one of this.cases) one.shelve()
       if (held.some((one) => one.chunks[0]?.chunkId > 0)) this.deps.onTail()
-      this.cases = held.flatMap((one) => this.caseOf(one, suspects) ?? [])
+      this.renewCases(held, suspects)
       if (held.length === 0 && millis === undefined) {
         this.isWatching = false
         this.slots?.clear()
@@ -116,6 +115,24 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
       const readsOn = this.cases.length + suspects.length > 0 && (yield* this.examine(sight, suspects))
       return readsOn ? 1 : Math.max(1, next - (timers.now - began))
     }).pipe(Effect.orElseSucceed(() => this.lookMillis))
+  }
+
+  /** Brings `withheld` up to the topic's end, because an expiry must not settle a message whose next chunk came after the last look. */
+  readToEnd(sight: Sight): Answer<void> {
+    const { chunks, stored, watch } = this.deps
+    if (this.type === "singleActive" || chunks.config.keepsExpired === true || !stored.isAvailable) return Effect.void
+    return Effect.gen({ self: this }, function*() {
+      const { last } = yield* sight.last
+      const isUnread = (one: HeldCase) =>
+        one.isHead && one.finding({ due: last, furthest: watch.furthest, last }, true) === "unread"
+      this.renewCases(chunks.held, [])
+      while (this.cases.some(isUnread)) yield* this.read(this.cases.filter(isUnread), last)
+    })
+  }
+
+  private renewCases(held: ReadonlyArray<Held<MessageMetadata>>, suspects: ReadonlyArray<Tie>): void {
+    for (const one of this.cases) one.shelve()
+    this.cases = held.flatMap((one) => this.caseOf(one, suspects) ?? [])
   }
 
   /** On Exclusive and Failover each nack redelivers an orphan too, which begins its expiry anew. So frequent nacks would keep it for ever. */

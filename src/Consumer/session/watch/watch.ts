@@ -12,6 +12,7 @@ import * as Effect from "effect/Effect"
 import { isChunk } from "../../../Chunking/reducer.ts"
 import * as BrokerVersion from "../../../Client/brokerVersion.ts"
 import type { Connection } from "../../../Client/connection/connection.ts"
+import type { Answer } from "../../../Client/inquiry/answer.ts"
 import { type EntryId, further } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { SessionComponent } from "../sessionComponent.ts"
@@ -57,6 +58,10 @@ export class Watch extends SessionComponent<Deps> implements Watching {
   /** The uuids of this consumer's unfinished messages that must not expire: their next chunk is stored, or they are skipped. */
   get withheld(): ReadonlyArray<string> {
     return (this.unfinished?.withheld ?? []).concat(this.takeover?.adopting ?? [])
+  }
+
+  findWithheld(connection: Connection): Answer<void> {
+    return this.unfinished?.readToEnd(this.sightOf(connection)) ?? Effect.void
   }
 
   onSubscribed({ serverVersion }: Connection): void {
