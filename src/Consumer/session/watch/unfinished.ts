@@ -124,7 +124,8 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
     return Effect.gen({ self: this }, function*() {
       const { last } = yield* sight.last
       const isUnread = (one: HeldCase) =>
-        one.isHead && one.finding({ due: last, furthest: watch.furthest, last }, true) === "unread"
+        one.isHead && !one.trace!.isCold &&
+        one.finding({ due: last, furthest: watch.furthest, last }, true) === "unread"
       this.renewCases(chunks.held, [])
       while (this.cases.some(isUnread)) yield* this.read(this.cases.filter(isUnread), last)
     })
