@@ -8,15 +8,21 @@ import protobufjs from "protobufjs"
 import * as Codec from "../../../src/Codec.ts"
 import { decode, encode, whyNotDecoded } from "../golden.ts"
 
+const shares = process.env["MEMORY_SHARES"]?.split(",").length ?? 1
+
 describe("the memory of a decoded message", () => {
-  it("decoding never exhausts a 256 MB heap, and ordinary 5 MB messages are read", { timeout: 240_000 }, () => {
-    const program = `${import.meta.dirname}/largeValues.ts`
-    const run = spawnSync(process.execPath, ["--max-old-space-size=256", program], { encoding: "utf8" })
-    const lines = run.stdout.trim().split("\n")
-    assert.strictEqual(run.status, 0, `after ${lines.at(-1)}: ${run.stderr.slice(0, 500)}`)
-    assert.isAtLeast(lines.length, 60)
-    assert.isEmpty(lines.filter((line) => !(line.includes("usual") ? /: read$/ : /: (read|refused)$/).test(line)))
-  })
+  it(
+    "decoding never exhausts a 256 MB heap, and ordinary 5 MB messages are read",
+    { timeout: 240_000 * shares },
+    () => {
+      const program = `${import.meta.dirname}/largeValues.ts`
+      const run = spawnSync(process.execPath, ["--max-old-space-size=256", program], { encoding: "utf8" })
+      const lines = run.stdout.trim().split("\n")
+      assert.strictEqual(run.status, 0, `after ${lines.at(-1)}: ${run.stderr.slice(0, 500)}`)
+      assert.isAtLeast(lines.length, 60)
+      assert.isEmpty(lines.filter((line) => !(line.includes("usual") ? /: read$/ : /: (read|refused)$/).test(line)))
+    }
+  )
 
   it("a small message can't exhaust the heap by nesting, and the deepest readable one stays readable", () => {
     // The optimizing compilers change the size of stack frames at unforeseeable times.
