@@ -2,10 +2,10 @@
  * Compiles and loads the modules that `effect-pulsar schema --typescript` writes.
  */
 import { assert } from "@effect/vitest"
-import { spawnSync } from "node:child_process"
 import { mkdirSync, rmSync, writeFileSync } from "node:fs"
 import { createRequire } from "node:module"
 import { dirname, join } from "node:path"
+import { exec } from "../pulsar/cache.ts"
 
 const root = join(import.meta.dirname, "../..")
 
@@ -30,7 +30,7 @@ export const compileAndLoad = async (name: string, texts: ReadonlyArray<string>)
   const folder = dirname(files[0])
   writeFileSync(join(folder, "tsconfig.json"), JSON.stringify({ extends: "../../tsconfig.json", include: ["*.ts"] }))
   const tsc = join(dirname(createRequire(import.meta.url).resolve("typescript/package.json")), "bin/tsc")
-  const { status, stdout } = spawnSync(process.execPath, [tsc, "-p", folder], { encoding: "utf8" })
-  assert.deepStrictEqual({ status, stdout }, { status: 0, stdout: "" })
+  const { code, stdout } = await exec(process.execPath, [tsc, "-p", folder])
+  assert.deepStrictEqual({ code, stdout }, { code: 0, stdout: "" })
   return Promise.all(files.map((file) => import(file)))
 }
