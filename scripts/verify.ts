@@ -68,7 +68,7 @@ const readArguments = () => {
       options: { release: { type: "boolean" }, nightly: { type: "boolean" }, list: { type: "boolean" } }
     })
   } catch (error) {
-    return stop(String(error))
+    return stop((error as Error).message)
   }
 }
 
