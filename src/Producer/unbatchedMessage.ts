@@ -23,7 +23,7 @@ export class UnbatchedMessage {
   readonly sequenceId: number
   readonly uuid: string
   /** The message's metadata without the chunk fields. */
-  readonly metadata: MessageMetadataInput
+  metadata: MessageMetadataInput
   /**
    * The data key that encrypts all chunks of this message, even if the producer renews its key meanwhile. It can't
    * change, because the message's metadata already carries this key, encrypted for each recipient.
@@ -46,6 +46,7 @@ export class UnbatchedMessage {
   damaged = false
   /** Whether the message was abandoned: no more chunks are written, and its receipts are ignored. */
   dropped = false
+  private isStamped = false
 
   constructor(
     group: SendGroup,
@@ -90,6 +91,15 @@ export class UnbatchedMessage {
   /** Whether the next chunk's bytes are available. */
   get hasNext(): boolean {
     return this.source === undefined || this.source.has(this.nextSize)
+  }
+
+  /**
+   * Renews a stream's publish time when its first entry is written. Those bytes can take long, and an outdated time misleads the broker's
+   * search for a time. Later chunks keep the time, because a seek into the middle of a message can stall a Shared subscription.
+   */
+  stamp(publishTime: number): void {
+    if (!this.isStamped) this.metadata = { ...this.metadata, publishTime }
+    this.isStamped = true
   }
 
   /** Returns the next chunk's bytes, and advances to the following chunk. */

@@ -111,6 +111,7 @@ export const codes = [
   "reader_redelivers",
   "first_chunk_missing",
   "time_skips_compacted",
+  "time_inside_upload",
   "view_without_keys",
   "view_keys_missing",
   "view_not_reread",

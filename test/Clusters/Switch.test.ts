@@ -323,6 +323,33 @@ describe("a reader during a cluster switch", () => {
       assert.isFalse(yield* reader.hasNext)
     }))
 
+  // The reader has taken a message at second 130 or 300 when it switches. The upload began at second 100.
+  for (
+    const [title, ending, second, expected] of [
+      ["before an upload that is unfinished", "later", 130, ["taken", "next", "ab"]],
+      ["before an upload that it has not taken yet", "now", 300, ["taken", "next", "ab"]],
+      ["after an upload that broke off long ago", "never", 300, ["taken", "next"]]
+    ] as const
+  ) {
+    it.live(`a reader resumes ${title}`, () =>
+      Effect.gen(function*() {
+        const { a, b, client, use } = yield* startPair()
+        const upload = { publishTime: 100_000, uuid: "u", numChunksFromMsg: 2, totalChunkMsgSize: 2 }
+        for (const broker of [a, b]) {
+          broker.publishRaw("t", { publishTime: ending === "never" ? 99_000 : 50_000 }, "old")
+          broker.publishRaw("t", { ...upload, chunkId: 0 }, "a")
+          for (const value of ["taken", "next"]) broker.publishRaw("t", { publishTime: second * 1000 }, value)
+          if (ending === "now" || (ending === "later" && broker === b)) {
+            broker.publishRaw("t", { ...upload, chunkId: 1 }, "b")
+          }
+        }
+        const reader = yield* use(Reader.make({ topic, start: "earliest" }))
+        yield* Effect.replicateEffect(reader.readNext, 2)
+        yield* client.switchTo(b)
+        assert.deepStrictEqual(valuesOf(yield* Stream.runCollect(reader.messagesToEnd)), [...expected])
+      }))
+  }
+
   it.effect("a reader that has read nothing keeps its start position", () =>
     Effect.gen(function*() {
       const { b, client, use } = yield* startReplicated

@@ -12,6 +12,7 @@ import { observing } from "./observing.ts"
 import { ownership } from "./ownership.ts"
 import { partitions } from "./partitions.ts"
 import { positions } from "./positions.ts"
+import { publishTimes } from "./publishTimes.ts"
 import { redelivery } from "./redelivery.ts"
 import { refusals } from "./refusals.ts"
 import { schemas } from "./schemas.ts"
@@ -38,6 +39,7 @@ describe.concurrent("side by side", () => {
   partitions("partitions on the TestBroker", () => broker)
   letters("letters on the TestBroker", () => broker)
   positions("positions on the TestBroker", () => broker)
+  publishTimes("publish times on the TestBroker", () => broker)
   subscriptions("subscriptions on the TestBroker", () => broker)
   sending("sending to the TestBroker", () => broker)
   settling("settling on the TestBroker", () => broker)

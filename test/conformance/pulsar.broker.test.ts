@@ -10,6 +10,7 @@ import { observing } from "./observing.ts"
 import { ownership } from "./ownership.ts"
 import { partitions } from "./partitions.ts"
 import { positions } from "./positions.ts"
+import { publishTimes } from "./publishTimes.ts"
 import { redelivery } from "./redelivery.ts"
 import { refusals } from "./refusals.ts"
 import { schemas } from "./schemas.ts"
@@ -33,6 +34,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
     partitions("partitions on Pulsar", () => broker)
     letters("letters on Pulsar", () => broker)
     positions("positions on Pulsar", () => broker)
+    publishTimes("publish times on Pulsar", () => broker)
     subscriptions("subscriptions on Pulsar", () => broker)
     sending("sending to Pulsar", () => broker)
     settling("settling on Pulsar", () => broker)

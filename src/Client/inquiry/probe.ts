@@ -16,7 +16,9 @@ export interface ProbedEntry extends EntryId {
   readonly publishTime: number
   /** 0 for an entry without a delay. */
   readonly deliverAt: number
-  readonly isChunk: boolean
+  /** 0 for an entry that is no chunk. */
+  readonly chunkId: number
+  readonly uuid: string
 }
 
 /**
@@ -34,8 +36,8 @@ export const openProbe = Effect.fnUntraced(function*(asker: Asker, place: Place)
       const publishTime = metadata === undefined ? Infinity : Uint64.toNumber(metadata.publishTime)
       const messages = metadata?.numMessagesInBatch ?? 1
       const deliverAt = metadata === undefined ? 0 : Uint64.toNumber(metadata.deliverAtTime)
-      const isChunk = (metadata?.numChunksFromMsg ?? 0) > 1
-      result.resolve(Effect.succeed({ ...entryFromProto(messageId), deliverAt, isChunk, messages, publishTime }))
+      const { chunkId = 0, uuid = "" } = metadata ?? {}
+      result.resolve(Effect.succeed({ ...entryFromProto(messageId), chunkId, deliverAt, messages, publishTime, uuid }))
     },
     onEndOfTopic: () => result.resolve(Effect.succeed("endOfTopic")),
     onLost: (unknown) => result.resolve(Effect.fail(unknown))

@@ -7,6 +7,7 @@ import type { ClusterSwitch } from "../../Client/clusters/activeCluster.ts"
 import type { Connection } from "../../Client/connection/connection.ts"
 import { orFail } from "../../Client/inquiry/answer.ts"
 import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
+import { findSkippingUpload } from "../../Client/inquiry/skippingUpload.ts"
 import * as MessageId from "../../MessageId.ts"
 import { isEnd } from "../../MessageId/entryOrder.ts"
 import * as PulsarError from "../../PulsarError.ts"
@@ -54,6 +55,9 @@ const mayHaveLostSeek = (
 }
 
 export class Repositioning extends SessionComponent<Deps> implements Seeking {
+  /** The time of the last seek, until the next subscribe shows where the broker has put it. */
+  private soughtTime: number | undefined
+
   /** A SEEK whose connection is lost may or may not have taken effect. It is resent, which does no harm. */
   seek(to: Destination, limit: Duration.Duration): Effect.Effect<void, PulsarError.PulsarError> {
     const moved = Effect.gen({ self: this }, function*() {
@@ -86,6 +90,7 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
         position.seeks.onSeek(position.epoch + 1, ackSender.duplicates.repeatedOrDone())
         ackSender.void()
         position.onSeek(to, clock.currentTimeMillisUnsafe())
+        this.soughtTime = to._tag === "Time" ? to.millis : undefined
         this.deps.delivered.onSeek()
         if (position.lostCursor.resubscribesAfterSeek) {
           buffer.move()
@@ -101,6 +106,24 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
         epochs.onSeekEnded(Exit.isFailure(exit))
       })
     ))
+  }
+
+  /** Checks a seek to a time. It runs beside the delivery, because the broker may keep a probe waiting. */
+  onSubscribed(connection: Connection): void {
+    const { deps: { subscription, subscription: { markAtStart: mark }, timers }, soughtTime } = this
+    this.soughtTime = undefined
+    if (soughtTime === undefined || mark === undefined || !MessageId.isEntry(mark)) return
+    const check = findSkippingUpload(subscription.askerOn(connection), mark, soughtTime)
+    timers.runUntilStopped(Effect.ignore(Effect.map(check, (began) => {
+      if (began === undefined) return
+      this.warn(
+        "time_inside_upload",
+        `the search for ${
+          new Date(soughtTime).toJSON()
+        } has ended behind a chunk of an earlier upload, and may have skipped ` +
+          `messages that were sent during it; begin at ${new Date(began).toJSON()} or earlier, or at a message id`
+      )
+    })))
   }
 
   voidMessages(): void {

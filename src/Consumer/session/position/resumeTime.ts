@@ -3,10 +3,13 @@
  * clusters, and ids are not. Mutable, without an Effect runtime.
  *
  * Messages are taken in bulk and handled one by one. So the session resumes at the oldest unsettled message, not at the
- * last one taken.
+ * last one taken. If an upload was running at that time, it resumes at the upload's first chunk.
  */
+import { isChunk } from "../../../Chunking/reducer.ts"
+import { BoundedMap } from "../../../internal/boundedMap.ts"
 import { Fifo } from "../../../internal/fifo.ts"
 import * as MessageId from "../../../MessageId.ts"
+import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../../Protocol/uint64.ts"
 import type { DeliveredEntry } from "../../messages/deliveredEntry.ts"
 import type { PublishTime, TopicPosition } from "../../position.ts"
@@ -18,6 +21,9 @@ import type { PublishTime, TopicPosition } from "../../position.ts"
 const marginMillis = 10_000
 /** The most entries to track, so that an application that never settles can't fill the memory. */
 const maxEntries = 10_000
+const maxUploads = 1000
+/** How long an unfinished upload counts as running after its latest chunk. A broken one must not hold the time back for good. */
+const uploadPauseMillis = 60_000
 
 const timeOf = ({ metadata }: DeliveredEntry): number => Uint64.toNumber(metadata[0].publishTime)
 
@@ -30,9 +36,22 @@ export class ResumeTime {
    * the start position's time is unknown.
    */
   private since = 0
+  /** The highest publish time that has arrived. It dates a later chunk, whose own time is that of its first one. */
+  private newest = 0
+  /** The times between which the latest chunked messages were sent, by their uuids. */
+  private uploads: BoundedMap<string, { readonly from: number; readonly until: number }> | undefined
 
   moveTo(to: TopicPosition | PublishTime, now: number): void {
     this.restart(to._tag === "Time" ? to.millis : to.from.ledgerId === MessageId.latest.ledgerId ? now : 0)
+  }
+
+  onEntry(metadata: MessageMetadata): void {
+    const from = Uint64.toNumber(metadata.publishTime)
+    this.newest = Math.max(this.newest, from)
+    if (!isChunk(metadata)) return
+    const isLast = metadata.chunkId === metadata.numChunksFromMsg - 1
+    this.uploads ??= new BoundedMap(maxUploads)
+    this.uploads.set(metadata.uuid, { from, until: this.newest + (isLast ? 0 : uploadPauseMillis) })
   }
 
   onTaken(entry: DeliveredEntry): void {
@@ -48,6 +67,8 @@ export class ResumeTime {
   onSwitch(): PublishTime | undefined {
     let oldest = this.last === undefined ? this.since : timeOf(this.last)
     for (const entry of this.taken) if (!entry.isDone) oldest = Math.min(oldest, timeOf(entry))
+    const running = [...this.uploads?.values() ?? []].filter(({ until }) => until >= oldest)
+    oldest = Math.min(oldest, ...running.map(({ from }) => from))
     this.restart(oldest)
     return oldest > marginMillis ? { _tag: "Time", millis: oldest - marginMillis } : undefined
   }
@@ -56,5 +77,7 @@ export class ResumeTime {
     this.taken.clear()
     this.last = undefined
     this.since = since
+    this.newest = 0
+    this.uploads = undefined
   }
 }

@@ -6,7 +6,7 @@
  */
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import * as MessageId from "../../../MessageId.ts"
-import { pulsar } from "../../../Protocol/PulsarApiGenerated.js"
+import { type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import { ClusterHistory } from "../../messages/clusterHistory.ts"
 import type { DeliveredEntry, EntryMessage } from "../../messages/deliveredEntry.ts"
 import * as TopicPosition from "../../position.ts"
@@ -110,6 +110,10 @@ export class SessionPosition {
   /** Whether this entry had arrived when the subscription may have been reset. */
   arrivedBeforeReset(entry: MessageId.EntryId): boolean {
     return this.reset !== undefined && MessageId.compareEntries(entry, this.reset.furthest) <= 0
+  }
+
+  onEntry(metadata: MessageMetadata): void {
+    if (this.cursor.isLocal) this.resumeTime.onEntry(metadata)
   }
 
   onTaken(message: EntryMessage): void {

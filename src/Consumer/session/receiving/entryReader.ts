@@ -133,6 +133,7 @@ export class EntryReader extends SessionComponent<Deps> {
     if (ChunkAssembly.isChunk(metadata)) ChunkSplitter.restore(metadata)
     const isFresh = command.redeliveryCount === 0 && !Object.hasOwn(metadata, "deliverAtTime")
     if (isFresh) this.deps.onFreshEntry()
+    position.onEntry(metadata)
     this.deps.watch.onEntry(entry, metadata, isFresh)
     const cost = costOf(command, metadata)
     const weight = weightOf(body!.length, metadata.properties.length)

@@ -1,0 +1,86 @@
+/** A start at a time, among uploads. The broker searches by halving, as if publish times rose from entry to entry. */
+import { assert, describe } from "@effect/vitest"
+import { Clock, Effect, Stream } from "effect"
+import { findSkippingUpload } from "../../src/Client/inquiry/skippingUpload.ts"
+import { Consumer, Producer, PulsarClient, Reader } from "../../src/index.ts"
+import { logged } from "../Warnings/support.ts"
+import type { Broker } from "./broker.ts"
+import { bytesTopic, eventually, idOf, noise, testOn } from "./support.ts"
+
+const chunkSize = 100
+
+/** A time after all earlier publish times. */
+const laterTime = Effect.flatMap(
+  Clock.currentTimeMillis,
+  (now) => Effect.repeat(Effect.delay(Clock.currentTimeMillis, 1), { until: (time) => time > now })
+)
+
+const makeTopic = Effect.gen(function*() {
+  const topic = bytesTopic()
+  const consumer = yield* Consumer.make({ topic, subscription: "s" })
+  const small = yield* Producer.make({ topic })
+  const large = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: chunkSize })
+  const send = (key: string) => small.send(noise(1), { key })
+  yield* send("before")
+
+  /** Sends a stream that pauses between two numbers of chunks. Gives its id, and the times at both ends of the pause. */
+  const upload = Effect.fnUntraced(function*(first: number, pause: Effect.Effect<unknown, unknown>, rest: number) {
+    const times: Array<number> = []
+    const note = Effect.map(laterTime, (time) => times.push(time))
+    const stream = Stream.concat(
+      Stream.succeed(noise(first * chunkSize)),
+      Stream.fromEffect(Effect.as(Effect.all([note, pause, note]), noise(rest * chunkSize)))
+    )
+    const id = idOf(yield* large.sendStream(stream, { length: (first + rest) * chunkSize, key: "upload" }))
+    return { id, paused: times[0], resumed: times[1] }
+  })
+  const keysFrom = Effect.fnUntraced(function*(start: number) {
+    const reader = yield* Reader.make({ topic, start })
+    return (yield* Stream.runCollect(reader.messagesToEnd)).map(({ key }) => key)
+  })
+  const asker = Effect.gen(function*() {
+    const { lookup, nextConsumerId, pool } = (yield* PulsarClient.PulsarClient).internals
+    const connection = yield* pool.get(yield* lookup.broker(topic.name))
+    return { connection, nextConsumerId, subscription: "s", topic: topic.name }
+  })
+  return { asker, consumer, keysFrom, send, upload }
+})
+
+export const publishTimes = (name: string, getBroker: () => Broker) =>
+  describe(name, () => {
+    const test = testOn(getBroker)
+
+    test("a start at a time finds the messages that were sent while a stream waited for its first chunk", () =>
+      Effect.gen(function*() {
+        const { keysFrom, send, upload } = yield* makeTopic
+        const { paused } = yield* upload(0.5, send("during"), 8)
+        yield* send("after")
+        assert.deepStrictEqual(yield* keysFrom(paused), ["during", "upload", "after"])
+      }))
+
+    for (const way of ["a reader's start", "a seek"]) {
+      test(`${way} at a time inside an upload warns, and names a time that skips nothing`, () =>
+        logged(Effect.fnUntraced(function*({ lines }) {
+          const { consumer, keysFrom, send, upload } = yield* makeTopic
+          const { paused } = yield* upload(2, send("during"), 8)
+          yield* send("after")
+          if (way === "a seek") yield* consumer.seek(paused)
+          else assert.deepStrictEqual(yield* keysFrom(paused), ["after"])
+          const find = () => lines.find(({ code }) => code === "time_inside_upload")?.text
+          yield* eventually("the warning", async () => find(), (text) => text !== undefined, 30)
+          const advised = Date.parse(/begin at (\S+Z)/.exec(find()!)![1])
+          assert.deepStrictEqual((yield* keysFrom(advised)).slice(-3), ["during", "upload", "after"])
+        })))
+    }
+
+    test("an upload skips nothing if no later message lies between its chunks, and a long search ends in doubt", () =>
+      Effect.gen(function*() {
+        const { asker, send, upload } = yield* makeTopic
+        const whole = yield* upload(2, Effect.void, 50)
+        assert.isUndefined(yield* findSkippingUpload(yield* asker, whole.id, whole.paused))
+        const short = yield* upload(2, send("during"), 3)
+        assert.isUndefined(yield* findSkippingUpload(yield* asker, short.id, short.resumed))
+        const long = yield* upload(2, send("during"), 50)
+        assert.isBelow((yield* findSkippingUpload(yield* asker, long.id, long.resumed))!, long.paused)
+      }))
+  })
