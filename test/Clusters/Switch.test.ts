@@ -336,7 +336,7 @@ describe("a reader during a cluster switch", () => {
         const { a, b, client, use } = yield* startPair()
         const upload = { publishTime: 100_000, uuid: "u", numChunksFromMsg: 2, totalChunkMsgSize: 2 }
         for (const broker of [a, b]) {
-          broker.publishRaw("t", { publishTime: ending === "never" ? 99_000 : 50_000 }, "old")
+          broker.publishRaw("t", { publishTime: 50_000 }, "old")
           broker.publishRaw("t", { ...upload, chunkId: 0 }, "a")
           for (const value of ["taken", "next"]) broker.publishRaw("t", { publishTime: second * 1000 }, value)
           if (ending === "now" || (ending === "later" && broker === b)) {
@@ -349,6 +349,24 @@ describe("a reader during a cluster switch", () => {
         assert.deepStrictEqual(valuesOf(yield* Stream.runCollect(reader.messagesToEnd)), [...expected])
       }))
   }
+
+  it.live("a reader resumes before a finished upload that hides the start of an unfinished one", () =>
+    Effect.gen(function*() {
+      const { a, b, client, use } = yield* startPair()
+      const first = { publishTime: 50_000, uuid: "first", numChunksFromMsg: 5, totalChunkMsgSize: 5 }
+      const second = { publishTime: 100_000, uuid: "second", numChunksFromMsg: 2, totalChunkMsgSize: 2 }
+      for (const broker of [a, b]) {
+        broker.publishRaw("t", { ...first, chunkId: 0 }, "x")
+        broker.publishRaw("t", { ...second, chunkId: 0 }, "a")
+        for (const chunkId of [1, 2, 3, 4]) broker.publishRaw("t", { ...first, chunkId }, "x")
+        broker.publishRaw("t", { publishTime: 130_000 }, "taken")
+      }
+      b.publishRaw("t", { ...second, chunkId: 1 }, "b")
+      const reader = yield* use(Reader.make({ topic, start: "earliest" }))
+      yield* Effect.replicateEffect(reader.readNext, 2)
+      yield* client.switchTo(b)
+      assert.deepStrictEqual(valuesOf(yield* Stream.runCollect(reader.messagesToEnd)), ["xxxxx", "taken", "ab"])
+    }))
 
   it.effect("a reader that has read nothing keeps its start position", () =>
     Effect.gen(function*() {

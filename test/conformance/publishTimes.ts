@@ -5,7 +5,7 @@ import { findSkippingUpload } from "../../src/Client/inquiry/skippingUpload.ts"
 import { Consumer, Producer, PulsarClient, Reader } from "../../src/index.ts"
 import { logged } from "../Warnings/support.ts"
 import type { Broker } from "./broker.ts"
-import { bytesTopic, eventually, idOf, noise, testOn } from "./support.ts"
+import { bytesTopic, idOf, noise, testOn } from "./support.ts"
 
 const chunkSize = 100
 
@@ -37,7 +37,7 @@ const makeTopic = Effect.gen(function*() {
   const keysFrom = Effect.fnUntraced(function*(start: number) {
     const reader = yield* Reader.make({ topic, start })
     return (yield* Stream.runCollect(reader.messagesToEnd)).map(({ key }) => key)
-  })
+  }, Effect.scoped)
   const asker = Effect.gen(function*() {
     const { lookup, nextConsumerId, pool } = (yield* PulsarClient.PulsarClient).internals
     const connection = yield* pool.get(yield* lookup.broker(topic.name))
@@ -60,15 +60,14 @@ export const publishTimes = (name: string, getBroker: () => Broker) =>
 
     for (const way of ["a reader's start", "a seek"]) {
       test(`${way} at a time inside an upload warns, and names a time that skips nothing`, () =>
-        logged(Effect.fnUntraced(function*({ lines }) {
+        logged(Effect.fnUntraced(function*({ codes, lines }) {
           const { consumer, keysFrom, send, upload } = yield* makeTopic
           const { paused } = yield* upload(2, send("during"), 8)
           yield* send("after")
           if (way === "a seek") yield* consumer.seek(paused)
           else assert.deepStrictEqual(yield* keysFrom(paused), ["after"])
-          const find = () => lines.find(({ code }) => code === "time_inside_upload")?.text
-          yield* eventually("the warning", async () => find(), (text) => text !== undefined, 30)
-          const advised = Date.parse(/begin at (\S+Z)/.exec(find()!)![1])
+          assert.deepStrictEqual(codes(), ["time_inside_upload"])
+          const advised = Date.parse(/begin at (\S+Z)/.exec(lines[0].text)![1])
           assert.deepStrictEqual((yield* keysFrom(advised)).slice(-3), ["during", "upload", "after"])
         })))
     }

@@ -29,7 +29,7 @@ export type Probed = ProbedEntry | "endOfTopic" | "silent"
 
 export const openProbe = Effect.fnUntraced(function*(asker: Asker, place: Place) {
   const result = new Completion<Probed, Unknown>()
-  const { grant, last } = yield* subscribeTemporarily(asker, place, {
+  const { close, grant, last } = yield* subscribeTemporarily(asker, place, {
     onMessage: ({ messageId }, body) => {
       const entry = decodeEntry(body, false)
       const metadata = entry._tag === "Success" ? entry.success.metadata : undefined
@@ -45,7 +45,7 @@ export const openProbe = Effect.fnUntraced(function*(asker: Asker, place: Place)
   grant(1)
   const listen = (millis: number): Answer<Probed> =>
     Effect.raceFirst(result.await, Effect.as(orUnknown(asker.connection.waitOnBroker(millis)), "silent" as const))
-  return { last, listen }
+  return { close, last, listen }
 })
 
 export const probe = (asker: Asker, place: Place, millis: number): Answer<Probed> =>

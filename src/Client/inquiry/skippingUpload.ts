@@ -5,21 +5,30 @@
 import * as Effect from "effect/Effect"
 import { before, comparePositions, type EntryId, isEntry } from "../../MessageId.ts"
 import { isBefore } from "../../MessageId/entryOrder.ts"
-import { probe } from "./probe.ts"
+import { openProbe } from "./probe.ts"
 import { markOf } from "./storedEntries.ts"
 import type { Asker } from "./temporarySubscription.ts"
 
 const purpose = "time"
-const listenMillis = 10_000
+const listenMillis = 200
 /** Each step back may read a chunk of 5 MiB. */
 const maxSteps = 16
 
-/** Undefined for an entry that the broker doesn't deliver, such as a marker or a deleted one. */
-const read = (asker: Asker, from: EntryId) =>
-  Effect.map(
-    probe(asker, { from, purpose }, listenMillis),
-    (entry) => typeof entry === "object" && comparePositions(entry, from) === 0 ? entry : undefined
+/** Undefined for an entry that the broker doesn't deliver: a marker, a deleted entry, or one behind an open transaction. */
+const read = Effect.fnUntraced(function*(asker: Asker, from: EntryId) {
+  const probe = yield* openProbe(asker, { from, purpose })
+  const listen = Effect.flatMap(
+    probe.last,
+    ({ last, mark }) =>
+      isBefore(last, from) || (mark !== undefined && !isBefore(mark, from))
+        ? Effect.undefined
+        : probe.listen(listenMillis)
   )
+  const entry = yield* Effect.repeat(listen, { while: (probed) => probed === "silent" })
+  // The application's next consumer may need the probe's place in a limit on consumers.
+  yield* probe.close
+  return typeof entry === "object" && comparePositions(entry, from) === 0 ? entry : undefined
+}, Effect.scoped)
 
 /**
  * The publish time of an upload that may hide messages from `millis` on, if there is one. `mark` is the last entry that the seek has
@@ -37,7 +46,8 @@ export const findSkippingUpload = Effect.fnUntraced(function*(asker: Asker, mark
   for (let step = 0, at = mark; step < maxSteps; step++) {
     const previous = at.entryId > 0n ? before(at) : yield* markOf(asker, at, purpose)
     if (!isEntry(previous) || !isBefore(previous, at)) break
-    const entry = yield* read(asker, at = previous)
+    at = previous
+    const entry = yield* read(asker, at)
     if (entry === undefined) continue
     if (entry.publishTime >= millis) break
     if (entry.chunkId === 0) return undefined

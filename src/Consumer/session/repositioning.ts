@@ -1,6 +1,6 @@
 /** Takes a session to another position: by a seek, for a reader, and on another cluster or topic. */
 import type * as Clock from "effect/Clock"
-import type * as Duration from "effect/Duration"
+import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type { ClusterSwitch } from "../../Client/clusters/activeCluster.ts"
@@ -55,9 +55,6 @@ const mayHaveLostSeek = (
 }
 
 export class Repositioning extends SessionComponent<Deps> implements Seeking {
-  /** The time of the last seek, until the next subscribe shows where the broker has put it. */
-  private soughtTime: number | undefined
-
   /** A SEEK whose connection is lost may or may not have taken effect. It is resent, which does no harm. */
   seek(to: Destination, limit: Duration.Duration): Effect.Effect<void, PulsarError.PulsarError> {
     const moved = Effect.gen({ self: this }, function*() {
@@ -77,7 +74,36 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
       buffer.setAside()
       yield* move
     })
-    return this.asOperation("seek", limit, moved)
+    const sought = this.asOperation("seek", limit, moved)
+    // The check gets only a part of the limit, because a reader's whole start must fit into it.
+    return to._tag === "Time"
+      ? Effect.flatMap(sought, () => this.checkTime(to.millis, Duration.toMillis(limit) / 6))
+      : sought
+  }
+
+  /** Warns if the broker's search for a time may have gone too far. */
+  private checkTime(millis: number, limitMillis: number): Effect.Effect<void> {
+    const { subscription } = this.deps
+    const { connection, markAtStart: mark } = subscription
+    if (connection === undefined || mark === undefined || !MessageId.isEntry(mark)) return Effect.void
+    const search = `the search for ${new Date(millis).toJSON()}`
+    const warn = (began: number) =>
+      this.warn(
+        "time_inside_upload",
+        `${search} has ended behind a chunk of an earlier upload, and may have skipped messages that were sent during it; ` +
+          `begin at ${new Date(began).toJSON()} or earlier, or at a message id`
+      )
+    return findSkippingUpload(subscription.askerOn(connection), mark, millis).pipe(
+      Effect.timeout(limitMillis),
+      Effect.match({
+        onSuccess: (began) => began === undefined ? undefined : warn(began),
+        onFailure: () =>
+          this.warnOfDoubt(
+            "which entry lies before a time",
+            `if a chunked message was being sent then, ${search} may have skipped messages; begin before that upload`
+          )
+      })
+    )
   }
 
   /** Sends SEEK. After a success, acknowledging or nacking a message that was received earlier does nothing. */
@@ -90,7 +116,6 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
         position.seeks.onSeek(position.epoch + 1, ackSender.duplicates.repeatedOrDone())
         ackSender.void()
         position.onSeek(to, clock.currentTimeMillisUnsafe())
-        this.soughtTime = to._tag === "Time" ? to.millis : undefined
         this.deps.delivered.onSeek()
         if (position.lostCursor.resubscribesAfterSeek) {
           buffer.move()
@@ -106,24 +131,6 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
         epochs.onSeekEnded(Exit.isFailure(exit))
       })
     ))
-  }
-
-  /** Checks a seek to a time. It runs beside the delivery, because the broker may keep a probe waiting. */
-  onSubscribed(connection: Connection): void {
-    const { deps: { subscription, subscription: { markAtStart: mark }, timers }, soughtTime } = this
-    this.soughtTime = undefined
-    if (soughtTime === undefined || mark === undefined || !MessageId.isEntry(mark)) return
-    const check = findSkippingUpload(subscription.askerOn(connection), mark, soughtTime)
-    timers.runUntilStopped(Effect.ignore(Effect.map(check, (began) => {
-      if (began === undefined) return
-      this.warn(
-        "time_inside_upload",
-        `the search for ${
-          new Date(soughtTime).toJSON()
-        } has ended behind a chunk of an earlier upload, and may have skipped ` +
-          `messages that were sent during it; begin at ${new Date(began).toJSON()} or earlier, or at a message id`
-      )
-    })))
   }
 
   voidMessages(): void {

@@ -232,7 +232,7 @@ class WiredSession implements ConsumerSession {
       : new Termination(core, { buffer, entryReader, epochs, onEnded, pause, queue, redelivery })
     const seeking = this.seeking = new Repositioning(core, { ackSender, buffer, clock, delivered, epochs, shared })
     const events = new BrokerEvents(core, { ackSender, buffer, end, entryReader, epochs, lookup, onActive })
-    const watchers = [schemas, watch, end, shared, reader, seeking]
+    const watchers = [schemas, watch, end, shared, reader]
     const subscribing = new Subscribing(core, {
       ackSender,
       acks,

@@ -67,10 +67,13 @@ export class ResumeTime {
   onSwitch(): PublishTime | undefined {
     let oldest = this.last === undefined ? this.since : timeOf(this.last)
     for (const entry of this.taken) if (!entry.isDone) oldest = Math.min(oldest, timeOf(entry))
-    const running = [...this.uploads?.values() ?? []].filter(({ until }) => until >= oldest)
-    oldest = Math.min(oldest, ...running.map(({ from }) => from))
-    this.restart(oldest)
-    return oldest > marginMillis ? { _tag: "Time", millis: oldest - marginMillis } : undefined
+    const uploads = [...this.uploads?.values() ?? []].sort((a, b) => b.from - a.from)
+    oldest = Math.min(oldest, ...uploads.filter(({ until }) => until >= oldest).map(({ from }) => from))
+    // The broker's search for a time inside any other upload could end behind it.
+    let millis = oldest - marginMillis
+    for (const { from, until } of uploads) if (until >= millis) millis = Math.min(millis, from)
+    this.restart(millis + marginMillis)
+    return millis > 0 ? { _tag: "Time", millis } : undefined
   }
 
   private restart(since: number): void {
