@@ -9,6 +9,7 @@ import * as TopicPosition from "../Consumer/position.ts"
 import type { Destination } from "../Consumer/position.ts"
 import { movesOf } from "../Consumer/seek.ts"
 import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
+import { StartDeadline } from "../Consumer/session/repositioning.ts"
 import type { Envelope } from "../Message.ts"
 import * as MessageId from "../MessageId.ts"
 import * as O from "../options/rules.ts"
@@ -51,7 +52,12 @@ export const classicReading = (consumer: Consumer<unknown>, sessions: ReadonlyAr
     return consumer.seek(({ topic }) => lasts.get(topic) ?? "latest", { inclusive: true })
   })
   const inTime = (move: Effect.Effect<void, PulsarError.PulsarError>, deadline: Supervisor.Deadline) =>
-    Supervisor.lastStep(move, deadline, "createReader", consumer.topic)
+    Supervisor.lastStep(
+      Effect.provideService(move, StartDeadline, deadline.at),
+      deadline,
+      "createReader",
+      consumer.topic
+    )
   return {
     // The sessions have subscribed at their start, unless that is a time or the last message.
     start: (at: Destination, inclusive, deadline) =>

@@ -1,5 +1,6 @@
 /** Takes a session to another position: by a seek, for a reader, and on another cluster or topic. */
 import type * as Clock from "effect/Clock"
+import * as Context from "effect/Context"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
@@ -8,6 +9,7 @@ import type { Connection } from "../../Client/connection/connection.ts"
 import { orFail } from "../../Client/inquiry/answer.ts"
 import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
 import { findSkippingUpload } from "../../Client/inquiry/skippingUpload.ts"
+import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import * as MessageId from "../../MessageId.ts"
 import { isEnd } from "../../MessageId/entryOrder.ts"
 import * as PulsarError from "../../PulsarError.ts"
@@ -29,6 +31,9 @@ interface Deps {
   readonly shared: SharedChunks | undefined
   readonly epochs: Epochs
 }
+
+/** The monotonic time at which a reader's start fails. The check of a start time gives up before that. */
+export const StartDeadline = Context.Reference<number>("effect-pulsar/StartDeadline", { defaultValue: () => Infinity })
 
 type Destination = TopicPosition.TopicPosition | TopicPosition.PublishTime
 
@@ -75,17 +80,18 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
       yield* move
     })
     const sought = this.asOperation("seek", limit, moved)
-    // The check gets only a part of the limit, because a reader's whole start must fit into it.
-    return to._tag === "Time"
-      ? Effect.flatMap(sought, () => this.checkTime(to.millis, Duration.toMillis(limit) / 6))
-      : sought
+    if (to._tag !== "Time" || !this.settings.isPersistent) return sought
+    return Effect.flatMap(Effect.andThen(sought, StartDeadline), (deadline) => {
+      const left = deadline - monotonicMillis(this.deps.clock)
+      return this.checkTime(to.millis, Math.min(Duration.toMillis(limit) / 6, left / 2))
+    })
   }
 
   /** Warns if the broker's search for a time may have gone too far. */
   private checkTime(millis: number, limitMillis: number): Effect.Effect<void> {
     const { subscription } = this.deps
     const { connection, markAtStart: mark } = subscription
-    if (connection === undefined || mark === undefined || !MessageId.isEntry(mark)) return Effect.void
+    if (mark !== undefined && !MessageId.isEntry(mark)) return Effect.void
     const search = `the search for ${new Date(millis).toJSON()}`
     const warn = (began: number) =>
       this.warn(
@@ -93,16 +99,15 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
         `${search} has ended behind a chunk of an earlier upload, and may have skipped messages that were sent during it; ` +
           `begin at ${new Date(began).toJSON()} or earlier, or at a message id`
       )
+    const doubt = () =>
+      this.warnOfDoubt(
+        "which entry lies before a time",
+        `if a chunked message was being sent then, ${search} may have skipped messages; begin before that upload`
+      )
+    if (connection === undefined || mark === undefined) return Effect.sync(doubt)
     return findSkippingUpload(subscription.askerOn(connection), mark, millis).pipe(
       Effect.timeout(limitMillis),
-      Effect.match({
-        onSuccess: (began) => began === undefined ? undefined : warn(began),
-        onFailure: () =>
-          this.warnOfDoubt(
-            "which entry lies before a time",
-            `if a chunked message was being sent then, ${search} may have skipped messages; begin before that upload`
-          )
-      })
+      Effect.match({ onSuccess: (began) => began === undefined ? undefined : warn(began), onFailure: doubt })
     )
   }
 
