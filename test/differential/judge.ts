@@ -18,6 +18,7 @@ export interface Sent extends Content, Receipt, Pick<Send, "shape" | "isEncrypte
   /** At a reset, Java had delivered it, but not the whole of its batch. */
   wasInOpenBatchOfJava: boolean
   precedesTrimInOutage: boolean
+  precedesCompaction: boolean
 }
 
 export type Observer = "consumer" | "reader" | "new reader" | "resumed reader"
@@ -61,6 +62,8 @@ export interface Circumstances {
   /** Whether the clients have had to subscribe again at some time. */
   readonly hasReconnected: boolean
   readonly hadOutage: boolean
+  /** Whether our running view has warned that it keeps keys which a new view lacks. */
+  readonly warnedOfKeptKeys: boolean
   /** Java's observers that gave nothing more, on a topic with chunked messages. */
   readonly stalledOnChunks: ReadonlySet<Observer>
   readonly sent: ReadonlyArray<Sent>

@@ -1,5 +1,5 @@
 /** This client's side. The library is a parameter, so that an older checkout can be judged too. */
-import { Effect, Exit, Fiber, Layer, Option, References, Result, Scope, Stream } from "effect"
+import { Effect, Exit, Fiber, Layer, Logger, Option, References, Result, Scope, Stream } from "effect"
 import type * as Current from "../../src/index.ts"
 import { type KeyPair, privatePemOf } from "../support/keys.ts"
 import type { Setup } from "./history.ts"
@@ -22,6 +22,7 @@ type Message = Current.Message.Message<string | null>
 export interface OurObservers extends Observers {
   /** The messages whose acknowledgement has no receipt yet. */
   readonly unconfirmed: ReadonlySet<number>
+  readonly viewLog: ReadonlyArray<string>
 }
 
 export interface OurSide extends Side {
@@ -115,6 +116,8 @@ export const startOurs = async (library: Library, serviceUrl: string, pair: KeyP
       const { close, run } = await connect(behind(linkPort))
       const names = subscriptionsOf("ours")
       const options = { ...reading(topic), receiverQueueSize: queueSize }
+      const viewLog: Array<string> = []
+      const logger = Logger.make(({ message }) => viewLog.push(String(message)))
       const [consumer, reader, view] = await run(Effect.all([
         Consumer.make({
           ...options,
@@ -126,7 +129,10 @@ export const startOurs = async (library: Library, serviceUrl: string, pair: KeyP
           ackReceipt: true
         }),
         Reader.make({ ...options, subscription: names.reader, start: "earliest", readCompacted }),
-        TableView.make(reading(topic))
+        TableView.make(reading(topic)).pipe(
+          Effect.provideService(References.CurrentLoggers, new Set([logger])),
+          Effect.provideService(References.MinimumLogLevel, "Warn")
+        )
       ]))
       const unconfirmed = new Set<number>()
       const acknowledge = Effect.fnUntraced(function*(messages: ReadonlyArray<Message>) {
@@ -142,6 +148,7 @@ export const startOurs = async (library: Library, serviceUrl: string, pair: KeyP
       })
       return {
         unconfirmed,
+        viewLog,
         take: async (who, limit) =>
           (await run(
             who === "reader"

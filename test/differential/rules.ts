@@ -141,6 +141,15 @@ export const rules: ReadonlyArray<Rule> = [
       !it.isReadable
   },
   {
+    name: "a compacted tombstone is missed",
+    reason:
+      "A reread after a trim finds no tombstone that compaction has removed. The view keeps the key, and warns. Whether Java's read the tombstone in time is a race.",
+    explains: (it, { sent, warnedOfKeptKeys }) =>
+      it.observer === "view" && warnedOfKeptKeys && it.javaNew === undefined &&
+      it.lastMessage?.precedesCompaction === true && !it.lastMessage.value &&
+      sent.some(({ key, precedesTrimInOutage, value }) => key === it.key && value === it.ours && precedesTrimInOutage)
+  },
+  {
     name: "compaction damages",
     reason:
       "Compaction keeps only a message's last chunk, and can't look into an encrypted batch. A running view has read them whole.",

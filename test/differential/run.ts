@@ -142,8 +142,10 @@ class Play {
       case "restore":
         return this.setDown(step._tag === "outage")
       case "compact":
+        for (const message of this.stored) message.precedesCompaction = true
+        return operator.compact()
       case "unload":
-        return operator[step._tag]()
+        return operator.unload()
       case "trim":
         for (const message of this.stored) message.precedesTrimInOutage ||= this.isDown
         return operator.trim()
@@ -196,7 +198,8 @@ class Play {
       wasReset: false,
       isAckedOverReset: false,
       wasInOpenBatchOfJava: false,
-      precedesTrimInOutage: false
+      precedesTrimInOutage: false,
+      precedesCompaction: false
     }
     const stored = contents.map((it, i) => ({
       ...it,
@@ -381,6 +384,7 @@ class Play {
       setup: this.history.setup,
       hasReconnected: this.hasReconnected,
       hadOutage: this.hadOutage,
+      warnedOfKeptKeys: this.observers.ours.viewLog.some((line) => line.includes("the table view keeps")),
       stalledOnChunks: this.stalledOnChunks,
       sent: [...this.sent.values()]
     }
