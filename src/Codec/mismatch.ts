@@ -5,11 +5,13 @@
  */
 import * as Cause from "effect/Cause"
 import * as Exit from "effect/Exit"
+import * as Predicate from "effect/Predicate"
 import { DecodeError, EncodeError, invalidConfig } from "../PulsarError.ts"
 
 /** The deepest nesting of values and definitions. */
 export const maxDepth = 1000
 const maxPathLength = 200
+const brand = "~effect-pulsar/Mismatch"
 
 /**
  * A failure at a path in a value or definition. It is not an `Error`, because a stack trace would cost more than
@@ -17,7 +19,13 @@ const maxPathLength = 200
  */
 export class Mismatch {
   readonly problem: string
+  readonly [brand] = true
   path = ""
+
+  /** A codec's topic rules may throw the mismatch of another copy of this package. */
+  static [Symbol.hasInstance](value: unknown): boolean {
+    return Predicate.hasProperty(value, brand)
+  }
 
   constructor(problem: string) {
     this.problem = problem

@@ -62,7 +62,12 @@ export interface TopicRules<A> {
   readonly inUnitsOf?: ((stored: SchemaInfo) => Defined<A>) | undefined
 }
 
-const known = new WeakMap<Codec<never>["encode"], unknown>()
+/**
+ * All copies of this package share the rules, because a global command line or Next.js gets its codecs from another copy.
+ * An incompatible change of `TopicRules` needs a new key.
+ */
+const key = Symbol.for("effect-pulsar/TopicRules/1")
+const known = (globalThis as { [key]?: WeakMap<Codec<never>["encode"], unknown> })[key] ??= new WeakMap()
 
 export const rulesOf = <A>({ encode }: Writing<A>) => known.get(encode) as TopicRules<A> | undefined
 
