@@ -145,11 +145,6 @@ export const differences: ReadonlyArray<Difference> = [
   },
   {
     kind: "race",
-    reason: "The test resets before the last ack receipt of a segment, and every release repeats that acknowledgement.",
-    failures: { c7c8f2d: [["scalable/pulsar.broker", "again after an operator's reset", /again: (26|34):/]] }
-  },
-  {
-    kind: "race",
     reason: "On a busy machine, code that is compiled late counts as garbage in most of the test's five rounds.",
     failures: { ae51ba5: [["hotPaths", "leaves no garbage", /expected [5-9]\d(\.\d+)? to be below 50/]] }
   },

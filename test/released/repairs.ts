@@ -49,6 +49,22 @@ const repairs: ReadonlyArray<Repair> = [
     edits: [[/const workers = await .*/, "$&; last = Date.now()"]]
   },
   {
+    releases: ["c7c8f2d"],
+    file: "test/scalable/consuming.ts",
+    // The test has to wait for the ack receipts, because an unconfirmed acknowledgement is sent again after the reset.
+    edits: [
+      [
+        /(again after an operator's reset[^]*?)const \{ consumer, values \}.*([^]*?)yield\* untilCount\(values, 40\)/,
+        `$1const values = []; const consumer = yield* Consumer.make({ topic, subscription: "s", type, ackReceipt: true })` +
+        "$2for (const count of [20, 20]) yield* consumer.ackAll(yield* receiveN(consumer, count))"
+      ],
+      [
+        /yield\* eventually\("again"/,
+        "yield* Effect.forkScoped(consumer.run(({ value }) => Effect.sync(() => values.push(value)))); $&"
+      ]
+    ]
+  },
+  {
     releases: ["0fbd6d1", "ae51ba5", "c7c8f2d", "203e16d"],
     file: "test/Consumer/storm/run.ts",
     // The storm judged a repeated message by the order in which it read the reports, and not by their times.

@@ -12,10 +12,10 @@ import { importsOf, isCandidate } from "./selection.ts"
 /** Replacements in a release's files. They keep the lines' numbers. */
 const edits: ReadonlyArray<readonly [RegExp, string]> = [
   [/(?<=\.\/)src\//g, "bridge/"],
-  // A helper calls the command line through an internal. A process does the same, but takes longer.
+  // A helper calls the command line through an internal, so today's helper takes its place. It runs the sources, and not the build.
   [
-    /^export const begin = (?=Effect.fnUntraced\(function\*\(args)/m,
-    `import { vi } from "vitest"; vi.setConfig({ testTimeout: 300_000 }); $& start; const inProcess = `
+    /^export const begin = (?=Effect\.fnUntraced\(\s*function\*\(args)/m,
+    `import { begin } from "${new URL("../cli/runCli.ts", import.meta.url)}"; export { begin }; const ofRelease = `
   ],
   // A helper asks an internal for the broker's version. The releases' setup starts 4.0.8.
   [/^export const isBefore = /m, `$&(version: string) => Effect.succeed("4.0.8" < version); const askBroker = `],
