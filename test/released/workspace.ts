@@ -11,7 +11,8 @@ import { importsOf, isCandidate } from "./selection.ts"
 
 /** Replacements in a release's files. They keep the lines' numbers. */
 const edits: ReadonlyArray<readonly [RegExp, string]> = [
-  [/(?<=\.\/)src\//g, "bridge/"],
+  // The exception is a test that searches its release's sources for the flags that it has to try.
+  [/(?<=\.\/)src(?=\/|\$\{path\})(?!\/cli\/\*\*)/g, "bridge"],
   // A helper calls the command line through an internal, so today's helper takes its place. It runs the sources, and not the build.
   [
     /^export const begin = (?=Effect\.fnUntraced\(\s*function\*\(args)/m,
