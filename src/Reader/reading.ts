@@ -9,7 +9,6 @@ import * as TopicPosition from "../Consumer/position.ts"
 import type { Destination } from "../Consumer/position.ts"
 import { movesOf } from "../Consumer/seek.ts"
 import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
-import { StartDeadline } from "../Consumer/session/repositioning.ts"
 import type { Envelope } from "../Message.ts"
 import * as MessageId from "../MessageId.ts"
 import * as O from "../options/rules.ts"
@@ -53,7 +52,7 @@ export const classicReading = (consumer: Consumer<unknown>, sessions: ReadonlyAr
   })
   const inTime = (move: Effect.Effect<void, PulsarError.PulsarError>, deadline: Supervisor.Deadline) =>
     Supervisor.lastStep(
-      Effect.provideService(move, StartDeadline, deadline.at),
+      Effect.provideService(move, Supervisor.StartDeadline, deadline.at),
       deadline,
       "createReader",
       consumer.topic

@@ -1,14 +1,15 @@
-/** The check of a start at a time doesn't fail that start, and warns if it gets no result. */
+/** The check of a start at a time takes a small part of that start's time, and warns if it gets no result. */
 import { assert, it } from "@effect/vitest"
-import { Effect, Fiber } from "effect"
+import { Clock, Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
-import { Producer, Reader, Transaction } from "../../src/index.ts"
+import { Producer, Reader, Topic, Transaction } from "../../src/index.ts"
 import { CommandType } from "../../src/Protocol/frame.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { topic } from "../support/memoryClient.ts"
 import { program } from "./support.ts"
 
-const startLater = Reader.make({ topic, start: new Date("2020-01-01") })
+const start = new Date("2020-01-01")
+const startLater = Reader.make({ topic, start })
 
 it.effect(
   "a start at a time warns if its check is refused",
@@ -20,18 +21,22 @@ it.effect(
   })
 )
 
-it.effect(
-  "a start that has little time left gives up its check before the deadline",
-  program(function*(log, broker) {
-    yield* (yield* Producer.make({ topic, batching: false })).send("a")
-    broker.on("SEEK", 1, TestBroker.delay("27 seconds"))
-    broker.on("SUBSCRIBE", 3, TestBroker.drop)
-    const starting = yield* Effect.forkChild(startLater)
-    yield* Effect.repeat(TestClock.adjust(100), { until: () => starting.pollUnsafe() !== undefined })
-    yield* Fiber.join(starting)
-    assert.deepStrictEqual(log.codes(), ["position_unconfirmed"])
-  })
-)
+for (const name of [topic.name, "topic://public/default/scalable"]) {
+  it.effect(
+    `a start that has little time left gives up its check before the deadline: ${name}`,
+    program(function*(log, broker) {
+      if (name !== topic.name) broker.createScalableTopic(name)
+      yield* (yield* Producer.make({ topic: Topic.make(name, { codec: topic.codec }), batching: false })).send("a")
+      broker.on("SEEK", 1, TestBroker.delay("27 seconds"))
+      broker.on("SUBSCRIBE", name === topic.name ? 3 : 4, TestBroker.drop)
+      const starting = yield* Effect.forkChild(Reader.make({ topic: Topic.make(name, { codec: topic.codec }), start }))
+      yield* Effect.repeat(TestClock.adjust(100), { until: () => starting.pollUnsafe() !== undefined })
+      yield* Fiber.join(starting)
+      assert.isBelow(yield* Clock.currentTimeMillis, 30_000)
+      assert.deepStrictEqual(log.codes(), ["position_unconfirmed"])
+    })
+  )
+}
 
 it.effect(
   "a start at a time warns if the broker doesn't say where the search has ended",

@@ -5,6 +5,7 @@
  */
 import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
+import * as Context from "effect/Context"
 import * as Deferred from "effect/Deferred"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -150,6 +151,9 @@ const until = <A, R>(
     duration: Math.max(0, end - monotonicMillis(clock)),
     orElse: () => Effect.fail(late())
   })
+
+/** The monotonic time at which a reader's start fails. The check of a start time gives up before that. */
+export const StartDeadline = Context.Reference<number>("effect-pulsar/StartDeadline", { defaultValue: () => Infinity })
 
 /** Runs the last step of creating a producer, consumer or reader, within the time that remains until the deadline. */
 export const lastStep = <A, R>(

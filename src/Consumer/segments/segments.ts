@@ -16,7 +16,7 @@ import { temporaryName } from "../../Client/inquiry/temporarySubscription.ts"
 import { partOfSegment } from "../../Client/parts.ts"
 import type { Layout, Segment } from "../../Client/segments/layout.ts"
 import type { LayoutWatch } from "../../Client/segments/layoutWatch.ts"
-import type { Deadline } from "../../Client/sessions/supervisor.ts"
+import { type Deadline, StartDeadline } from "../../Client/sessions/supervisor.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import { withTimeLimit } from "../../internal/withTimeLimit.ts"
 import * as MessageId from "../../MessageId.ts"
@@ -161,7 +161,9 @@ export class Segments {
       const session = yield* this.deps.sessions.visit(partOfSegment(current, segment), opening).pipe(
         outlastClaims(deadline)
       )
-      const { entryId, ledgerId } = yield* findTime(session, segment.isSealed, time, this.deps.operationTimeout)
+      const { entryId, ledgerId } = yield* findTime(session, segment.isSealed, time, this.deps.operationTimeout).pipe(
+        Effect.provideService(StartDeadline, deadline.at)
+      )
       return [[segment.id, new MessageId.MessageId(ledgerId, entryId)] as const]
     })
     const findUnlessPruned = (segment: Segment) =>

@@ -1,6 +1,5 @@
 /** Takes a session to another position: by a seek, for a reader, and on another cluster or topic. */
 import type * as Clock from "effect/Clock"
-import * as Context from "effect/Context"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
@@ -9,6 +8,7 @@ import type { Connection } from "../../Client/connection/connection.ts"
 import { orFail } from "../../Client/inquiry/answer.ts"
 import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
 import { findSkippingUpload } from "../../Client/inquiry/skippingUpload.ts"
+import { StartDeadline } from "../../Client/sessions/supervisor.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import * as MessageId from "../../MessageId.ts"
 import { isEnd } from "../../MessageId/entryOrder.ts"
@@ -31,9 +31,6 @@ interface Deps {
   readonly shared: SharedChunks | undefined
   readonly epochs: Epochs
 }
-
-/** The monotonic time at which a reader's start fails. The check of a start time gives up before that. */
-export const StartDeadline = Context.Reference<number>("effect-pulsar/StartDeadline", { defaultValue: () => Infinity })
 
 type Destination = TopicPosition.TopicPosition | TopicPosition.PublishTime
 
@@ -83,7 +80,7 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
     if (to._tag !== "Time" || !this.settings.isPersistent) return sought
     return Effect.flatMap(Effect.andThen(sought, StartDeadline), (deadline) => {
       const left = deadline - monotonicMillis(this.deps.clock)
-      return this.checkTime(to.millis, Math.min(Duration.toMillis(limit) / 6, left / 2))
+      return this.checkTime(to.millis, Math.min(Duration.toMillis(limit), left) / 6)
     })
   }
 
