@@ -1,9 +1,10 @@
 /**
- * Repairs of races in the releases' tests. Each makes the change that today's version of the test has.
+ * Repairs of single files in the releases' tests: of races, and of helpers that can't run against today's package. A race gets the change
+ * that today's version of the test has. A repair that finds nothing to change throws, because tests would otherwise be left out unnoticed.
  *
  * An accepted failure would also accept a real fault with the same error, and would end the test early. A repaired test has to pass.
  */
-import type { Release } from "./history.ts"
+import { type Release, releases } from "./history.ts"
 
 interface Repair {
   readonly releases: ReadonlyArray<Release>
@@ -18,7 +19,43 @@ const keepMessagesOf = (topic: string) =>
 
 const deliveriesUrl = new URL("../Consumer/storm/deliveries.ts", import.meta.url)
 
+const since = (first: Release) => releases.slice(releases.indexOf(first))
+
 const repairs: ReadonlyArray<Repair> = [
+  {
+    releases: since("ae51ba5"),
+    file: "test/cli/runCli.ts",
+    // The helper calls the command line through an internal, so today's helper takes its place. It runs the sources, and not the build.
+    edits: [[
+      /^export const begin = /m,
+      `import { begin } from "${new URL("../cli/runCli.ts", import.meta.url)}"; export { begin }; const ofRelease = `
+    ]]
+  },
+  {
+    releases,
+    file: "test/conformance/support.ts",
+    // The helper asks an internal for the broker's version. The releases' setup starts 4.0.8.
+    edits: [[
+      /^export const isBefore = /m,
+      `$&(version: string) => Effect.succeed("4.0.8" < version); const askBroker = `
+    ]]
+  },
+  {
+    releases: since("c7c8f2d"),
+    file: "test/observing.test.ts",
+    // A release's page and sources lack the warning codes that came later. Each code on that page must still exist.
+    edits: [[
+      /^import \{ codes \}( from "\.\.\/src\/Warnings\.ts")/m,
+      `import { codes as allCodes }$1; const codes = allCodes.filter((code) => ` +
+      `readFileSync(new URL("../docs/warnings.md", import.meta.url), "utf8").includes("### " + code + "\\n"))`
+    ]]
+  },
+  {
+    releases: ["0fbd6d1", "ae51ba5", "c7c8f2d"],
+    file: "test/conformance/activity.ts",
+    // A broker misses a close that follows its announcement of the active consumer at once.
+    edits: [[/Scope\.close\(scope, Exit\.void\)(?=, Fiber\.join\(watching\))/, "Effect.delay($&, 250)"]]
+  },
   {
     releases: ["0fbd6d1", "ae51ba5", "c7c8f2d"],
     file: "test/Transaction/transactions.broker.test.ts",

@@ -9,28 +9,10 @@ import type { Release } from "./history.ts"
 import { repaired } from "./repairs.ts"
 import { importsOf, isCandidate } from "./selection.ts"
 
-/** Replacements in a release's files. They keep the lines' numbers. */
+/** Replacements in all files of a release. They keep the lines' numbers. Those for one file are in repairs.ts. */
 const edits: ReadonlyArray<readonly [RegExp, string]> = [
   // The exception is a test that searches its release's sources for the flags that it has to try.
   [/(?<=\.\/)src(?=\/|\$\{path\})(?!\/cli\/\*\*)/g, "bridge"],
-  // A helper calls the command line through an internal, so today's helper takes its place. It runs the sources, and not the build.
-  [
-    /^export const begin = (?=Effect\.fnUntraced\(\s*function\*\(args)/m,
-    `import { begin } from "${new URL("../cli/runCli.ts", import.meta.url)}"; export { begin }; const ofRelease = `
-  ],
-  // A helper asks an internal for the broker's version. The releases' setup starts 4.0.8.
-  [/^export const isBefore = /m, `$&(version: string) => Effect.succeed("4.0.8" < version); const askBroker = `],
-  // A release's page and sources lack the warning codes that came later. Each code on that page must still exist.
-  [
-    /^import \{ codes \}( from "\.\.\/bridge\/Warnings\.ts")(?=[^]*has a heading for every code)/m,
-    `import { codes as allCodes }$1; const codes = allCodes.filter((code) => ` +
-    `readFileSync(new URL("../docs/warnings.md", import.meta.url), "utf8").includes("### " + code + "\\n"))`
-  ],
-  // A broker misses a close that follows its announcement of the active consumer at once. Today's test pauses there too.
-  [
-    /(?<=close: Effect\.andThen\()Scope\.close\(scope, Exit\.void\)(?=, Fiber\.join\(watching\))/,
-    "Effect.delay($&, 250)"
-  ],
   // The internal members of public objects that tests read.
   [/\.(internals)\b|(?<=\bmessage)\.(received)(?=\.|\)\))/g, `[usesInternal("$1$2")]`]
 ]
