@@ -11,15 +11,19 @@ import { program } from "./support.ts"
 const start = new Date("2020-01-01")
 const startLater = Reader.make({ topic, start })
 
-it.effect(
-  "a start at a time warns if its check is refused",
-  program(function*(log, broker) {
-    yield* (yield* Producer.make({ topic, batching: false })).send("a")
-    broker.on("SUBSCRIBE", 3, TestBroker.replyError("ConsumerBusy"))
-    yield* startLater
-    assert.deepStrictEqual(log.codes(), ["position_unconfirmed"])
-  })
-)
+const faults = { "is refused": TestBroker.replyError("ConsumerBusy"), "loses the connection": TestBroker.closeSocket }
+
+for (const [fault, action] of Object.entries(faults)) {
+  it.effect(
+    `a start at a time warns if its check ${fault}`,
+    program(function*(log, broker) {
+      yield* (yield* Producer.make({ topic, batching: false })).send("a")
+      broker.on("SUBSCRIBE", 3, action)
+      yield* startLater
+      assert.deepStrictEqual(log.codes(), ["position_unconfirmed"])
+    })
+  )
+}
 
 for (const name of [topic.name, "topic://public/default/scalable"]) {
   it.effect(
