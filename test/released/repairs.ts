@@ -118,9 +118,16 @@ const repairs: ReadonlyArray<Repair> = [
   }
 ]
 
-export const repaired = (release: Release, file: string, original: string): string =>
-  repairs.filter((repair) => repair.file === file && repair.releases.includes(release)).flatMap(({ edits }) => edits)
-    .reduce((text, [pattern, replacement]) => {
+/** Takes the texts of a release's files by their paths, and returns them with the repairs. */
+export const repaired = (release: Release, originals: ReadonlyMap<string, string>): ReadonlyMap<string, string> => {
+  const texts = new Map(originals)
+  for (const { edits, file } of repairs.filter((repair) => repair.releases.includes(release))) {
+    for (const [pattern, replacement] of edits) {
+      const text = texts.get(file)
+      if (text === undefined) throw new Error(`${release} has no ${file} to repair`)
       if (text.search(pattern) < 0) throw new Error(`${file} of ${release} has nothing that matches ${pattern}`)
-      return text.replace(pattern, replacement)
-    }, original)
+      texts.set(file, text.replace(pattern, replacement))
+    }
+  }
+  return texts
+}

@@ -29,11 +29,8 @@ export const prepare = async ({ folder, modules, release, root, today }: {
     globSync(["{test,examples,scripts}/**/*.ts", "tsconfig.json"], { cwd: folder })
       .map((file) => [file.replaceAll("\\", "/"), readFileSync(join(folder, file), "utf8")])
   )
-  for (const [file, text] of texts) {
-    const edited = edits.reduce(
-      (text, [pattern, replacement]) => text.replace(pattern, replacement),
-      repaired(release, file, text)
-    )
+  for (const [file, text] of repaired(release, texts)) {
+    const edited = edits.reduce((text, [pattern, replacement]) => text.replace(pattern, replacement), text)
     const path = join(folder, file)
     const tail = edited.includes("usesInternal(") ? `import { usesInternal } from ${specifier(path, usageFile)}\n` : ""
     writeFileSync(path, edited + tail)
