@@ -294,6 +294,19 @@ describe("seek", () => {
       }))
   }
 
+  it.effect("a non-durable consumer repeats a seek to a time whose result is lost with the connection", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* stage()
+      plain("before", { publishTime: 1000 })
+      plain("after", { publishTime: 3000 })
+      const consumer = yield* consume({ durable: false, initialPosition: "latest" })
+      yield* settle
+      // The first request asks for the position before the seek.
+      broker.on("GET_LAST_MESSAGE_ID", 2, TestBroker.closeSocket)
+      yield* seeking(consumer, 2000)
+      assert.deepStrictEqual(yield* rest(consumer), ["after"])
+    }))
+
   it.effect("seek completes only when the consumer has resubscribed", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()

@@ -112,6 +112,18 @@ export const reading: Record<string, Program> = {
     }
   },
 
+  "read-after-seek-to-time": {
+    expected: "a3 a4 a5",
+    *run(world) {
+      yield* Effect.andThen(fill(world, "a1 a2"), Effect.sleep("1 minute"))
+      const time = yield* Clock.currentTimeMillis
+      yield* fill(world, "a3 a4 a5")
+      const reader = yield* openReader(world, { start: "latest" })
+      yield* reader.seek(time)
+      yield* Stream.runForEach(reader.messagesToEnd, note(world))
+    }
+  },
+
   "read-from-time-across-split": {
     expected: "a3 a4 a5",
     *run(classic) {

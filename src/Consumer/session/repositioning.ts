@@ -56,11 +56,18 @@ const mayHaveLostSeek = (
     : isAtEnd || MessageId.isEntry(now)
 }
 
+/**
+ * Whether a non-durable subscription may have lost the result of a seek to a time. A disconnect or an unload can delete it before the
+ * broker has reported that result. The next subscribe then begins before the first entry.
+ */
+const mayHaveLostTime = (to: Destination, now: MessageId.EntryId | undefined): boolean =>
+  to._tag === "Time" && now !== undefined && !MessageId.isEntry(now)
+
 export class Repositioning extends SessionComponent<Deps> implements Seeking {
   /** A SEEK whose connection is lost may or may not have taken effect. It is resent, which does no harm. */
   seek(to: Destination, limit: Duration.Duration): Effect.Effect<void, PulsarError.PulsarError> {
     const moved = Effect.gen({ self: this }, function*() {
-      const { ackSender, buffer, position: { history }, shared, subscription } = this.deps
+      const { ackSender, buffer, position: { cursor, history }, shared, subscription } = this.deps
       const { switches } = history
       const send = (connection: Connection) =>
         history.switches !== switches && to._tag === "Place" && !isEnd(to.after)
@@ -71,8 +78,10 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
       const before = yield* Effect.option(subscription.ask((connection) => orFail(subscription.last(connection))))
       if (shared?.isInMessage === true) yield* shared.betweenMessages
       yield* move
+      const { markAtStart: now } = subscription
       // If the old position is unknown, so is whether the broker has left it.
-      if (before._tag === "Some" && !mayHaveLostSeek(to, before.value, subscription.markAtStart)) return
+      const mayBeLost = before._tag === "None" || mayHaveLostSeek(to, before.value, now)
+      if (!mayBeLost && !(cursor.isLocal && mayHaveLostTime(to, now))) return
       buffer.setAside()
       yield* move
     })
