@@ -299,7 +299,7 @@ describe("seek", () => {
       const { broker, consume, plain } = yield* stage()
       plain("before", { publishTime: 1000 })
       plain("after", { publishTime: 3000 })
-      const consumer = yield* consume({ durable: false, initialPosition: "latest" })
+      const consumer = yield* consume({ durable: false, type: "exclusive", initialPosition: "latest" })
       yield* settle
       // The first request asks for the position before the seek.
       broker.on("GET_LAST_MESSAGE_ID", 2, TestBroker.closeSocket)

@@ -124,6 +124,18 @@ export const reading: Record<string, Program> = {
     }
   },
 
+  "read-after-seek-in-backlog": {
+    expected: "a3 a4 a5",
+    *run(world) {
+      yield* Effect.andThen(fill(world, "a1 a2"), Effect.sleep("1 minute"))
+      const time = yield* Clock.currentTimeMillis
+      yield* fill(world, "a3 a4 a5")
+      const reader = yield* openReader(world, { receiverQueueSize: 1 })
+      yield* Effect.andThen(reader.readNext, reader.seek(time))
+      yield* Stream.runForEach(reader.messagesToEnd, note(world))
+    }
+  },
+
   "read-from-time-across-split": {
     expected: "a3 a4 a5",
     *run(classic) {

@@ -58,7 +58,8 @@ const mayHaveLostSeek = (
 
 /**
  * Whether a non-durable subscription may have lost the result of a seek to a time. A disconnect or an unload can delete it before the
- * broker has reported that result. The next subscribe then begins before the first entry.
+ * broker has reported that result. The next subscribe then begins before the first entry. A correct result can look the same,
+ * so only Exclusive repeats the seek for this: elsewhere it could meet a read for another consumer.
  */
 const mayHaveLostTime = (to: Destination, now: MessageId.EntryId | undefined): boolean =>
   to._tag === "Time" && now !== undefined && !MessageId.isEntry(now)
@@ -67,7 +68,8 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
   /** A SEEK whose connection is lost may or may not have taken effect. It is resent, which does no harm. */
   seek(to: Destination, limit: Duration.Duration): Effect.Effect<void, PulsarError.PulsarError> {
     const moved = Effect.gen({ self: this }, function*() {
-      const { ackSender, buffer, position: { cursor, history }, shared, subscription } = this.deps
+      const { ackSender, buffer, position: { cursor, history, lostCursor, staleRead }, shared, subscription } =
+        this.deps
       const { switches } = history
       const send = (connection: Connection) =>
         history.switches !== switches && to._tag === "Place" && !isEnd(to.after)
@@ -77,14 +79,18 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
       ackSender.flush()
       const before = yield* Effect.option(subscription.ask((connection) => orFail(subscription.last(connection))))
       if (shared?.isInMessage === true) yield* shared.betweenMessages
+      // With permits, the broker would begin a read that can outlast a repeated seek. `staleRead.ts` says what that does.
+      if (cursor.isLocal) buffer.holdFirstPermits()
       yield* move
       const { markAtStart: now } = subscription
       // If the old position is unknown, so is whether the broker has left it.
-      const mayBeLost = before._tag === "None" || mayHaveLostSeek(to, before.value, now)
-      if (!mayBeLost && !(cursor.isLocal && mayHaveLostTime(to, now))) return
+      const mayBeLost = before._tag === "None" || mayHaveLostSeek(to, before.value, now) ||
+        (cursor.isLocal && lostCursor.ownsCursor && mayHaveLostTime(to, now))
+      // Where the cursor can't be replaced, a second seek undoes a stale read that has ended meanwhile.
+      if (!mayBeLost && !staleRead.isSuspected) return
       buffer.setAside()
       yield* move
-    })
+    }).pipe(Effect.ensuring(Effect.sync(() => this.deps.buffer.releaseFirstPermits())))
     const sought = this.asOperation("seek", limit, moved)
     if (to._tag !== "Time" || !this.settings.isPersistent) return sought
     return Effect.flatMap(Effect.andThen(sought, StartDeadline), (deadline) => {
@@ -122,6 +128,7 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
     const { ackSender, buffer, clock, epochs, position, subscription } = this.deps
     return Effect.suspend(() => {
       ackSender.flush()
+      if (position.cursor.isLocal) position.staleRead.onSeeking(position.cursor.furthest ?? subscription.markAtStart)
       return subscription.seek(connection, to, () => {
         // This comes first, because the next two steps forget the evidence.
         position.seeks.onSeek(position.epoch + 1, ackSender.duplicates.repeatedOrDone())

@@ -7,6 +7,7 @@ import * as ServerError from "../../Client/connection/serverError.ts"
 import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
 import { autoConsume, withStoredEquivalent } from "../../Client/schemas/schemas.ts"
 import { consumerJudge } from "../../Codec/registry/compatibility.ts"
+import { sleepOnEitherClock } from "../../internal/sleepOnEitherClock.ts"
 import { withTimeLimit } from "../../internal/withTimeLimit.ts"
 import type { EntryId } from "../../MessageId.ts"
 import type { Schema } from "../../Protocol/PulsarApiGenerated.js"
@@ -15,6 +16,7 @@ import type { AckSender } from "./acknowledging/ackSender.ts"
 import type { BrokerEvents } from "./brokerEvents.ts"
 import type { Epochs } from "./epochs.ts"
 import type { SessionBuffer } from "./flow/sessionBuffer.ts"
+import { firstPauseMillis } from "./position/lostCursor.ts"
 import type { Redelivery } from "./redelivering/redelivery.ts"
 import type { Repositioning } from "./repositioning.ts"
 import { SessionComponent } from "./sessionComponent.ts"
@@ -108,9 +110,27 @@ export class Subscribing extends SessionComponent<Deps> {
   private *place(connection: Connection, from: EntryId | undefined, schema: Schema | undefined, mustExist: boolean) {
     const { subscription } = this.deps
     yield* subscription.subscribe(connection, from, schema, mustExist)
-    if (!this.settings.isPersistent || this.accept(connection, from, yield* subscription.locate(connection))) return
+    if (!this.settings.isPersistent) return
+    const answer = yield* subscription.locate(connection)
+    const needsNewCursor = this.needsNewCursor(answer)
+    if (this.accept(connection, from, answer) && !needsNewCursor) return
     subscription.leave()
+    // The broker needs a moment to delete the old cursor. A test's clock must not hold up a seek.
+    if (needsNewCursor) yield* sleepOnEitherClock(firstPauseMillis)
     subscription.subscribeAfterLeave(connection)
+  }
+
+  /** Acts on the verdict of `StaleRead`. Only Exclusive can get a new cursor, because another consumer would create it at its own position. */
+  private needsNewCursor(answer: Last | undefined): boolean {
+    const { lostCursor, staleRead } = this.deps.position
+    staleRead.onSubscribed(answer?.last)
+    if (!staleRead.isSuspected) return false
+    if (lostCursor.ownsCursor && answer?.mark !== undefined) return true
+    this.warnOfDoubt(
+      "that its reads from before a seek have ended",
+      "such a read can make a non-durable subscription skip messages; use a durable subscription, the type exclusive or a reader"
+    )
+    return false
   }
 
   /** Acts on the verdicts of `Continuity` and `LostCursor`. Returns false if the session must subscribe again. */

@@ -306,6 +306,7 @@ export class Subscription extends Component<Deps> {
 
   /** Sends FLOW, which grants the broker this many permits. */
   grant(messagePermits: number): void {
+    this.deps.position.staleRead.onGrant()
     this.connection?.send({
       type: Frame.CommandType.FLOW,
       flow: { consumerId: this.settings.consumerId, messagePermits }

@@ -67,6 +67,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   private readonly heldKeys = new HeldKeys(this.permits, slotsFor(this.settings.subscribe.keySharedMeta))
   /** The messages set aside during a seek. They are delivered if the seek fails, and dropped if it succeeds. */
   private aside: Array<Queued> | undefined
+  private holdsFirstPermits = false
 
   // ---- messages ------------------------------------------------------------------------------------------------
 
@@ -222,9 +223,19 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     this.grantFirst()
   }
 
+  /** Makes the next subscribes grant nothing until {@link releaseFirstPermits}. */
+  holdFirstPermits(): void {
+    this.holdsFirstPermits = true
+  }
+
+  releaseFirstPermits(): void {
+    this.holdsFirstPermits = false
+    this.grantFirst()
+  }
+
   private readonly grantFirst = (): void => {
     const { awaitsPermitsOn: connection, deps: { subscription, timers } } = this
-    if (connection === undefined || connection !== subscription.connection) return
+    if (connection === undefined || connection !== subscription.connection || this.holdsFirstPermits) return
     if (timers.now < this.pausedUntil) return timers.setAt(this.grantFirst, this.pausedUntil)
     this.awaitsPermitsOn = undefined
     if (this.hasMoved) this.aside = undefined

@@ -11,7 +11,7 @@ import { pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import type { Settings } from "../../settings.ts"
 
 /** How long a broker gets to delete the old cursor: at first, and at most. */
-const firstPauseMillis = 100
+export const firstPauseMillis = 100
 const longestPauseMillis = 1000
 
 /** How many subscribes may find a cursor that is too far. At a ledger's start a trim may be the cause, for which waiting is no cure. */
@@ -27,7 +27,7 @@ export class LostCursor {
   private readonly settings: Settings
   private readonly isNameGenerated: boolean
   /** Whether a cursor that is too far must be an old one. Except on Exclusive, another consumer may have moved it. */
-  private ownsCursor: boolean
+  ownsCursor: boolean
   /** The mark-delete position that is too far, and how many subscribes have found it. */
   private tooFar: { readonly mark: EntryId; attempts: number } | undefined
   /** Whether no earlier cursor can be awaiting its deletion at the next subscribe. */

@@ -18,6 +18,7 @@ import { LostCursor } from "./lostCursor.ts"
 import type { ReaderHooks } from "./readerHooks.ts"
 import { ResumeTime } from "./resumeTime.ts"
 import { SeekHistory } from "./seekHistory.ts"
+import { StaleRead } from "./staleRead.ts"
 
 export class SessionPosition {
   /** Only `epochs.ts` raises it. */
@@ -36,6 +37,7 @@ export class SessionPosition {
   readonly lostCursor: LostCursor
   readonly history = new ClusterHistory()
   readonly seeks = new SeekHistory()
+  readonly staleRead = new StaleRead()
   private readonly settings: Settings
   private readonly resumeTime = new ResumeTime()
   /**
