@@ -307,6 +307,19 @@ describe("seek", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["after"])
     }))
 
+  it.effect("a half-received message from before a seek doesn't set a non-durable subscription's start", () =>
+    Effect.gen(function*() {
+      const { broker, chunk, consume, plain } = yield* stage()
+      const consumer = yield* consume({ durable: false, type: "exclusive" })
+      chunk("broken", 0, ["a", "b"])
+      for (const value of numbers(3)) plain(value)
+      const { messageId } = (yield* receive(consumer, 3))[2]
+      yield* seeking(consumer, messageId, { inclusive: true })
+      const starts = commandsOf(broker, "SUBSCRIBE").slice(1).map(({ subscribe }) => subscribe!.startMessageId!.entryId)
+      assert.deepStrictEqual(starts.map(Uint64.toBigInt), [messageId.entryId])
+      assert.deepStrictEqual(yield* rest(consumer), ["2"])
+    }))
+
   it.effect("seek completes only when the consumer has resubscribed", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()

@@ -58,7 +58,9 @@ export class Epochs extends SessionComponent<Deps> {
 
   /** Drops the undelivered messages before a resubscribe. Returns the entry at which a non-durable subscription must start. */
   startOver(earlier?: MessageId.EntryId): MessageId.EntryId | undefined {
-    const { entryReader: { firstHeld }, position: { continuity, cursor } } = this.deps
+    const { entryReader, position: { continuity, cursor, epoch, movedAt } } = this.deps
+    // Chunks from before a seek are void.
+    const firstHeld = epoch < movedAt ? undefined : entryReader.firstHeld
     const held = earlier === undefined ? firstHeld : MessageId.firstOf([earlier, firstHeld ?? earlier])
     continuity.onReached(cursor.furthest)
     // Don't resume at queued messages that are already acknowledged. The application may have acknowledged them after a Stream
