@@ -1,4 +1,4 @@
-/** What a seek does about a read that the broker may have in flight. StaleRead.broker.test.ts meets such reads on a real broker. */
+/** What a seek does about a read that the broker may have in flight. SeekCursor.broker.test.ts meets such reads on a real broker. */
 import { assert, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { Consumer, Producer } from "../../src/index.ts"

@@ -108,27 +108,29 @@ export class Subscribing extends SessionComponent<Deps> {
   }
 
   private *place(connection: Connection, from: EntryId | undefined, schema: Schema | undefined, mustExist: boolean) {
-    const { subscription } = this.deps
+    const { position, subscription } = this.deps
     yield* subscription.subscribe(connection, from, schema, mustExist)
     if (!this.settings.isPersistent) return
     const answer = yield* subscription.locate(connection)
-    const needsNewCursor = this.needsNewCursor(answer)
-    if (this.accept(connection, from, answer) && !needsNewCursor) return
+    // The position of an inherited cursor means nothing, but that of a seek is where the new cursor must begin.
+    const isInherited = position.lostCursor.judgeInherited(from, answer?.mark)
+    const needsNewCursor = isInherited || this.judgeStaleRead(answer)
+    if (!isInherited && this.accept(connection, from, answer) && !needsNewCursor) return
     subscription.leave()
     // The broker needs a moment to delete the old cursor. A test's clock must not hold up a seek.
     if (needsNewCursor) yield* sleepOnEitherClock(firstPauseMillis)
     subscription.subscribeAfterLeave(connection)
   }
 
-  /** Acts on the verdict of `StaleRead`. Only Exclusive can get a new cursor, because another consumer would create it at its own position. */
-  private needsNewCursor(answer: Last | undefined): boolean {
+  /** Whether to take a new cursor after a seek. Only Exclusive can, because another consumer would create it at its own position. */
+  private judgeStaleRead(answer: Last | undefined): boolean {
     const { lostCursor, staleRead } = this.deps.position
     staleRead.onSubscribed(answer?.last)
     if (!staleRead.isSuspected) return false
     if (lostCursor.ownsCursor && answer?.mark !== undefined) return true
     this.warnOfDoubt(
       "that its reads from before a seek have ended",
-      "such a read can make a non-durable subscription skip messages; use a durable subscription, the type exclusive or a reader"
+      "such a read can make a non-durable subscription skip messages; use a durable subscription"
     )
     return false
   }

@@ -5,7 +5,7 @@
  * get the old cursor, or lose its new one. A new name prevents both. But the application knows the name of a consumer or reader,
  * and a chosen name may be the only one that its role is granted. So these keep it, and subscribe again after a pause.
  */
-import { comparePositions, type EntryId, isEntry } from "../../../MessageId.ts"
+import { comparePositions, earliest, type EntryId, isEntry } from "../../../MessageId.ts"
 import { isBefore, isEnd } from "../../../MessageId/entryOrder.ts"
 import { pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import type { Settings } from "../../settings.ts"
@@ -32,12 +32,32 @@ export class LostCursor {
   private tooFar: { readonly mark: EntryId; attempts: number } | undefined
   /** Whether no earlier cursor can be awaiting its deletion at the next subscribe. */
   private isNextSafe = true
+  /** Whether the first subscribe is yet to be judged, and may get the cursor of an earlier consumer of this name. */
+  private mayInherit: boolean
 
   constructor(settings: Settings, reader: { readonly isNamed: boolean } | undefined) {
     const { generation = 1, subscribe: { subscription } } = this.settings = settings
     this.name = generation > 1 ? `${subscription}-${generation}` : subscription
     this.isNameGenerated = reader?.isNamed === false
     this.ownsCursor = reader !== undefined
+    this.mayInherit = settings.positionKind === "nonDurable" && !this.isNameGenerated && this.isExclusive
+  }
+
+  private get isExclusive(): boolean {
+    return this.settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Exclusive
+  }
+
+  /**
+   * Whether a first subscribe at the earliest message has got a cursor behind an entry. A consumer that ends during its seek leaves
+   * such a cursor. A wholly trimmed topic looks the same, so the answer is yes only once.
+   */
+  judgeInherited(from: EntryId | undefined, mark: EntryId | undefined): boolean {
+    const { mayInherit } = this
+    this.mayInherit = false
+    const isFromEarliest = from === undefined
+      ? this.settings.subscribe.initialPosition === pulsar.proto.CommandSubscribe.InitialPosition.Earliest
+      : comparePositions(from, earliest) === 0
+    return mayInherit && isFromEarliest && mark !== undefined && isEntry(mark)
   }
 
   /** Pulsar 3.0.7 deletes the subscription of a non-persistent topic late too, without any sign. A seek there needs no new one. */
@@ -65,7 +85,7 @@ export class LostCursor {
   }
 
   onSubscribed(): void {
-    this.ownsCursor = this.settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Exclusive
+    this.ownsCursor = this.isExclusive
     this.isLikelyDeleted = !this.isNextSafe && this.isNameGenerated
     this.isNextSafe = false
   }
