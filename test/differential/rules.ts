@@ -158,6 +158,15 @@ export const rules: ReadonlyArray<Rule> = [
       (it.lastMessage?.shape === "chunked" || it.lastMessage?.isEncrypted === true)
   },
   {
+    name: "a reread misses a compacted chunked update",
+    reason:
+      "A reread reads the compacted topic, which has only the update's last chunk. The view keeps the older value, and warns. Java's doesn't reread.",
+    explains: (it, { sent, warnedOfKeptKeys }) =>
+      it.observer === "view" && warnedOfKeptKeys && it.javaNew === undefined &&
+      it.lastMessage?.shape === "chunked" && it.lastMessage.precedesCompaction &&
+      sent.some(({ key, value }) => key === it.key && value === it.ours)
+  },
+  {
     name: "a destroyed update is missed",
     reason:
       "A running view keeps an older value if the chunked update is compacted and trimmed in an outage. Whether Java's had the key by then is a race.",
