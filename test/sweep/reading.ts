@@ -1,7 +1,7 @@
 /** The sweep's programs with readers and table views. */
 import { Clock, Effect, Stream } from "effect"
 import type { Reader } from "../../src/index.ts"
-import type { Program } from "./program.ts"
+import type { Program, World } from "./program.ts"
 import {
   batched,
   chunked,
@@ -52,6 +52,14 @@ const endsInTombstone: Program["run"] = function*(world) {
   yield* fill(world, "a1 b1 a2 c1 d1 c")
   storedTopic(world).compact()
 }
+
+/** Gives a time between the two groups of messages. */
+const fillAroundTime = Effect.fnUntraced(function*(world: World, before: string, after: string) {
+  yield* Effect.andThen(fill(world, before), Effect.sleep("1 minute"))
+  const time = yield* Clock.currentTimeMillis
+  yield* fill(world, after)
+  return time
+})
 
 export const reading: Record<string, Program> = {
   "read": reads(five, function*(world) {
@@ -105,9 +113,7 @@ export const reading: Record<string, Program> = {
   "read-from-time": {
     expected: "a3 a4 a5",
     *run(world) {
-      yield* Effect.andThen(fill(world, "a1 a2"), Effect.sleep("1 minute"))
-      const start = yield* Clock.currentTimeMillis
-      yield* fill(world, "a3 a4 a5")
+      const start = yield* fillAroundTime(world, "a1 a2", "a3 a4 a5")
       yield* readToEnd(world, { start })
     }
   },
@@ -115,9 +121,7 @@ export const reading: Record<string, Program> = {
   "read-after-seek-to-time": {
     expected: "a3 a4 a5",
     *run(world) {
-      yield* Effect.andThen(fill(world, "a1 a2"), Effect.sleep("1 minute"))
-      const time = yield* Clock.currentTimeMillis
-      yield* fill(world, "a3 a4 a5")
+      const time = yield* fillAroundTime(world, "a1 a2", "a3 a4 a5")
       const reader = yield* openReader(world, { start: "latest" })
       yield* reader.seek(time)
       yield* Stream.runForEach(reader.messagesToEnd, note(world))
@@ -127,9 +131,7 @@ export const reading: Record<string, Program> = {
   "read-after-seek-in-backlog": {
     expected: "a3 a4 a5",
     *run(world) {
-      yield* Effect.andThen(fill(world, "a1 a2"), Effect.sleep("1 minute"))
-      const time = yield* Clock.currentTimeMillis
-      yield* fill(world, "a3 a4 a5")
+      const time = yield* fillAroundTime(world, "a1 a2", "a3 a4 a5")
       const reader = yield* openReader(world, { receiverQueueSize: 1 })
       yield* Effect.andThen(reader.readNext, reader.seek(time))
       yield* Stream.runForEach(reader.messagesToEnd, note(world))
@@ -140,9 +142,7 @@ export const reading: Record<string, Program> = {
     expected: "a3 a4 a5",
     *run(classic) {
       const world = scalable(classic)
-      yield* Effect.andThen(fill(world, "a1 a2"), Effect.sleep("1 minute"))
-      const start = yield* Clock.currentTimeMillis
-      yield* fill(world, "a3 a4")
+      const start = yield* fillAroundTime(world, "a1 a2", "a3 a4")
       world.broker.splitSegment(world.topic.name, 0)
       yield* fill(world, "a5")
       yield* readToEnd(world, { start })
