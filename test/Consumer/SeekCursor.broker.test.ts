@@ -32,8 +32,9 @@ describe.skipIf("missing" in given)("the cursor of a seek", () => {
       yield* Effect.replicateEffect(Effect.scoped(read), 5)
     }).pipe(Effect.provide(PulsarClient.layer({ serviceUrl: given.serviceUrl })), Effect.provide(NodeTransport.layer)))
 
-  for (const kind of ["reader", "consumer"]) {
-    it.live(`doesn't place the next ${kind} of that name, after a close during the seek`, () =>
+  const starts = [["reader", "earliest"], ["reader", "an id"], ["consumer", "earliest"], ["consumer", "an id"]]
+  for (const [kind, start] of starts) {
+    it.live(`doesn't place the next ${kind} of that name that starts at ${start}, after a close during the seek`, () =>
       Effect.gen(function*() {
         const { client, onEach } = yield* tap(given.serviceUrl)
         const use = Effect.provideService(PulsarClient.PulsarClient, client)
@@ -41,24 +42,26 @@ describe.skipIf("missing" in given)("the cursor of a seek", () => {
         yield* Effect.promise(() => ask.createSubscription(options.topic.name, "keeper", "earliest"))
         const producer = yield* use(Producer.make({ topic: options.topic, batching: false }))
         yield* producer.sendAll(numbered(3))
-        const openReader = use(Reader.make({ ...options, start: "earliest" }))
-        yield* Effect.scoped(Effect.gen(function*() {
-          const reader = yield* openReader
-          const { messageId } = yield* reader.readNext
+        const firstId = yield* Effect.scoped(Effect.gen(function*() {
+          const reader = yield* use(Reader.make({ ...options, start: "earliest" }))
+          const [first, second] = [yield* reader.readNext, yield* reader.readNext]
           const resubscribes = Effect.callback<void>((resume) => void onEach("SUBSCRIBE", () => resume(Effect.void)))
-          yield* Effect.raceFirst(resubscribes, reader.seek(messageId))
+          yield* Effect.raceFirst(resubscribes, reader.seek(second.messageId))
+          return first.messageId
         }))
         onEach("SUBSCRIBE", (forward) => forward())
+        const startAfter = start === "an id" ? firstId : undefined
+        const openReader = Reader.make({ ...options, start: startAfter ?? "earliest" })
         const openConsumer = Consumer.make({
           ...options,
           type: "exclusive",
           durable: false,
-          initialPosition: "earliest"
+          ...(startAfter === undefined ? { initialPosition: "earliest" } : { startAfter })
         })
         const first = kind === "reader"
-          ? yield* (yield* openReader).readNext
+          ? yield* (yield* use(openReader)).readNext
           : yield* (yield* use(openConsumer)).receive
-        assert.strictEqual(first.value, "m0")
+        assert.strictEqual(first.value, startAfter === undefined ? "m0" : "m1")
       }))
   }
 })

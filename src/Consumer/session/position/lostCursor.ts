@@ -17,6 +17,10 @@ const longestPauseMillis = 1000
 /** How many subscribes may find a cursor that is too far. At a ledger's start a trim may be the cause, for which waiting is no cure. */
 const maxAttemptsAt = (mark: EntryId): number => isEntry(mark) ? 6 : 3
 
+/** Whether a mark-delete position covers the entry at which a subscribe should have begun. */
+const coversStart = (from: EntryId | undefined, mark: EntryId | undefined): boolean =>
+  from !== undefined && mark !== undefined && !isEnd(from) && isEntry(mark) && !isBefore(mark, from)
+
 export class LostCursor {
   /** The subscription's name for the next subscribe. */
   name: string
@@ -48,16 +52,16 @@ export class LostCursor {
   }
 
   /**
-   * Whether a first subscribe at the earliest message has got a cursor behind an entry. A consumer that ends during its seek leaves
-   * such a cursor. A wholly trimmed topic looks the same, so the answer is yes only once.
+   * Whether a first subscribe has got a cursor past its start. A consumer that ends during its seek leaves such a cursor. A wholly
+   * trimmed topic looks the same, so the answer is yes only once. A reader's start at an id is left to `judge`.
    */
   judgeInherited(from: EntryId | undefined, mark: EntryId | undefined): boolean {
-    const { mayInherit } = this
+    if (!this.mayInherit) return false
     this.mayInherit = false
     const isFromEarliest = from === undefined
       ? this.settings.subscribe.initialPosition === pulsar.proto.CommandSubscribe.InitialPosition.Earliest
       : comparePositions(from, earliest) === 0
-    return mayInherit && isFromEarliest && mark !== undefined && isEntry(mark)
+    return isFromEarliest ? mark !== undefined && isEntry(mark) : !this.ownsCursor && coversStart(from, mark)
   }
 
   /** Pulsar 3.0.7 deletes the subscription of a non-persistent topic late too, without any sign. A seek there needs no new one. */
@@ -67,9 +71,8 @@ export class LostCursor {
 
   /** Judges where a subscribe has put the cursor. After `"old"` the session subscribes again, and `"ahead"` means that this hasn't helped. */
   judge(from: EntryId | undefined, mark: EntryId | undefined): "placed" | "old" | "ahead" {
-    const isPastStart = this.ownsCursor && from !== undefined && mark !== undefined && !isEnd(from) && isEntry(mark) &&
-      !isBefore(mark, from)
-    const tooFar = this.tooFar ??= isPastStart ? { mark, attempts: 0 } : undefined
+    const isPastStart = this.ownsCursor && coversStart(from, mark)
+    const tooFar = this.tooFar ??= isPastStart ? { mark: mark!, attempts: 0 } : undefined
     const order = tooFar === undefined || mark === undefined ? -1 : comparePositions(mark, tooFar.mark)
     if ((isPastStart || order === 0) && ++tooFar!.attempts < maxAttemptsAt(mark!)) {
       this.pauseMillis = isEntry(mark!) ? Math.min(longestPauseMillis, 2 * this.pauseMillis || firstPauseMillis) : 0
