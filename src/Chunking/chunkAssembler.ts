@@ -109,7 +109,7 @@ const why: Record<FlowLost["reason"], string> = {
   expired: "no further chunk arrived in time (chunks.expireIncompleteAfter)",
   invalid: "its chunks contradict themselves or each other, or are more than chunks.maxChunks",
   restarted: "its producer restarted it",
-  epoch: "the consumer resubscribed, and it will be redelivered",
+  epoch: "the consumer resubscribed, and it will be redelivered unless a seek has passed it",
   stalled: "the broker stalled, and it will be redelivered",
   settled: "an earlier delivery of it was acknowledged"
 }

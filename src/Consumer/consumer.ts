@@ -228,8 +228,9 @@ export interface Consumer<out A> {
    * is inside a batch or between the chunks of another message.
    *
    * Fails with an `InvalidConfigError` for an invalid position, a `TimeoutError`, or the broker's error. The consumer
-   * then continues at its old position, except on partitions that have already moved. A `Checkpoint` is an invalid
-   * position here. The type allows it so that the `start` of a reader fits.
+   * then continues at its old position, except on partitions that have already moved. But after a time-out the broker
+   * may still carry out the seek, so seek again. A `Checkpoint` is an invalid position here. The type allows it so that
+   * the `start` of a reader fits.
    *
    * @example Replay the last hour
    * ```ts

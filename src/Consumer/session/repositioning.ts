@@ -36,7 +36,7 @@ type Destination = TopicPosition.TopicPosition | TopicPosition.PublishTime
 
 /**
  * Whether a confirmed seek may have had no effect: the subscription is still at its old position, which isn't known to be
- * the target. Broker 4.0.8 sometimes loses a reader's seek in this way. Repeating the seek does no harm.
+ * the target. Broker 4.0.8 sometimes loses a reader's seek in this way.
  */
 const mayHaveLostSeek = (
   to: TopicPosition.TopicPosition | TopicPosition.PublishTime,
@@ -65,7 +65,7 @@ const mayHaveLostTime = (to: Destination, now: MessageId.EntryId | undefined): b
   to._tag === "Time" && now !== undefined && !MessageId.isEntry(now)
 
 export class Repositioning extends SessionComponent<Deps> implements Seeking {
-  /** A SEEK whose connection is lost may or may not have taken effect. It is resent, which does no harm. */
+  /** A SEEK whose connection is lost may or may not have taken effect, so it is resent. */
   seek(to: Destination, limit: Duration.Duration): Effect.Effect<void, PulsarError.PulsarError> {
     const moved = Effect.gen({ self: this }, function*() {
       const { ackSender, buffer, position: { cursor, history, lostCursor, staleRead }, shared, subscription } =
