@@ -63,6 +63,13 @@ interface ChildOptions extends Options {
   readonly stdout?: number
 }
 
+const endedWith = (code: number | null, stdout: ReadonlyArray<Buffer>, stderr: string): Ended => ({
+  code,
+  stdout: Buffer.concat(stdout),
+  // A busy machine causes this warning.
+  stderr: stderr.replace(/^.*the event loop was blocked.*\n/gm, "")
+})
+
 const collect = (stream: NodeJS.ReadableStream): Array<Buffer> => {
   const parts: Array<Buffer> = []
   stream.on("data", (bytes: Buffer) => parts.push(bytes))
@@ -91,12 +98,7 @@ export const start = (
       child.stdin.on("error", () => {})
       if (options.open !== true) child.stdin.end(options.stdin ?? "")
       const ended = new Promise<Ended>((resolve) =>
-        child.on("close", (code) =>
-          resolve({
-            code,
-            stdout: Buffer.concat(stdout),
-            stderr: Buffer.concat(stderr).toString()
-          }))
+        child.on("close", (code) => resolve(endedWith(code, stdout, Buffer.concat(stderr).toString())))
       )
       return {
         process: child,
@@ -138,7 +140,7 @@ export const begin = Effect.fnUntraced(
     const fiber = yield* Effect.acquireRelease(Effect.sync(() => Effect.runFork(command)), Fiber.interrupt)
     return {
       written: () => Buffer.concat(stdout).toString(),
-      ended: Effect.map(Fiber.join(fiber), (code): Ended => ({ code, stdout: Buffer.concat(stdout), stderr }))
+      ended: Effect.map(Fiber.join(fiber), (code) => endedWith(code, stdout, stderr))
     } satisfies Running
   }
 )
@@ -149,11 +151,9 @@ export const run = (args: ReadonlyArray<string>, options?: Options): Effect.Effe
 
 /** Runs it; what it wrote when it ended well. */
 export const runOk = (args: ReadonlyArray<string>, options?: Options): Effect.Effect<Buffer> =>
-  Effect.map(run(args, options), (ended) => {
-    // A busy machine causes this warning.
-    const stderr = ended.stderr.replace(/^.*the event loop was blocked.*\n/gm, "")
-    assert.deepStrictEqual({ code: ended.code, stderr }, { code: 0, stderr: "" }, args.join(" "))
-    return ended.stdout
+  Effect.map(run(args, options), ({ code, stderr, stdout }) => {
+    assert.deepStrictEqual({ code, stderr }, { code: 0, stderr: "" }, args.join(" "))
+    return stdout
   })
 
 export const jsonLines = (output: Buffer): Array<any> =>
