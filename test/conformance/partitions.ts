@@ -222,20 +222,23 @@ export const partitions = (name: string, getBroker: () => Broker) =>
             })
           )))
         const producer = yield* Producer.make({ topic, batching: false })
+        const keys = Array.from({ length: 500 }, (_, i) =>
+          `k${i % 150}`)
+        // A first round shows which consumer owns each key.
+        yield* producer.sendAll(keys.slice(0, 150), (key) => ({ key }))
+        yield* eventually("each key", async () =>
+          handled.length, (n) =>
+          n >= 150, 30)
+        const owners = new Map(handled.splice(0).map(([consumer, key]) => [key, consumer]))
         yield* producer.send("slow", { key: "slow" })
         yield* eventually("the slow one", async () =>
           stuck, (i) =>
           i >= 0)
-        const keys = Array.from({ length: 500 }, (_, i) => `k${i % 150}`)
         yield* producer.sendAll(keys, (key) => ({ key }))
-        // Until nothing more comes while it is stuck.
-        let before = -1
-        yield* eventually("rest", async () => {
-          const progress = handled.length !== before
-          before = handled.length
-          if (progress) await new Promise((resolve) => setTimeout(resolve, 300))
-          return progress
-        }, (progress) => !progress)
+        const ofOthers = keys.filter((key) =>
+          owners.get(key) !== stuck
+        )
+        yield* eventually("the others' keys", async () => handled.length, (n) => n >= ofOthers.length, 30)
         const meanwhile = [...handled]
         assert.isTrue(meanwhile.every(([consumer]) => consumer !== stuck))
         yield* Deferred.succeed(release, undefined)
@@ -271,12 +274,14 @@ export const partitions = (name: string, getBroker: () => Broker) =>
           yield* Consumer.make(options)
         ]
         const seen: Array<readonly [consumer: number, value: string]> = []
-        yield* Effect.forEach(consumers, (consumer, i) =>
-          Effect.forkScoped(consumer.run((message) => Effect.sync(() => seen.push([i, message.value])))))
+        yield* Effect.forEach(
+          consumers,
+          (consumer, i) =>
+            Effect.forkScoped(consumer.run((message) => Effect.sync(() => seen.push([i, message.value]))))
+        )
         const producer = yield* Producer.make({ topic, batching: false })
         yield* producer.sendAll(numbers(100))
-        yield* eventually("messages", async () =>
-          seen.length, (n) => n >= 100)
+        yield* eventually("messages", async () => seen.length, (n) => n >= 100)
         assert.deepStrictEqual(seen.map(([, value]) => value).sort(), numbers(100).sort())
         assert.strictEqual(new Set(seen.map(([consumer]) => consumer)).size, 3)
       }))

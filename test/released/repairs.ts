@@ -86,6 +86,24 @@ const repairs: ReadonlyArray<Repair> = [
     edits: [[/const workers = await .*/, "$&; last = Date.now()"]]
   },
   {
+    releases: ["0fbd6d1", "ae51ba5", "c7c8f2d", "203e16d"],
+    file: "test/conformance/partitions.ts",
+    // The test took 300 ms of silence for the end. A first round shows which keys it has to wait for.
+    edits: [
+      [
+        /yield\* producer\.send\("slow"/,
+        `yield* producer.sendAll(numbers(150), (n) => ({ key: "k" + n })); ` +
+        `yield* eventually("each key", async () => handled.length, (n) => n >= 150, 30); ` +
+        "const owners = new Map(handled.splice(0).map(([consumer, key]) => [key, consumer])); $&"
+      ],
+      [
+        /let before = -1/,
+        "const ofOthers = keys.filter((key) => owners.get(key) !== stuck); " +
+        `yield* eventually("the others' keys", async () => handled.length, (n) => n >= ofOthers.length, 30); $&`
+      ]
+    ]
+  },
+  {
     releases: ["c7c8f2d"],
     file: "test/scalable/consuming.ts",
     // The test has to wait for the ack receipts, because an unconfirmed acknowledgement is sent again after the reset.
