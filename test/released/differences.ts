@@ -193,8 +193,6 @@ export const differences: ReadonlyArray<Difference> = [
       "ae51ba5": [
         ["Telemetry", "Telemetry.layer", /closes without having acknowledged any message/],
         ["Sql/sql.broker", "work without the CREATE privilege", /closes without having acknowledged any message/],
-        // The warning follows the JSON that its program prints.
-        ["ClaimCheck/s3.broker", "doesn't buffer a whole stream", /after JSON at position \d+ \(line 2/],
         ["Telemetry", "slow listener effects delay shutdown once", /to have a length of 1 but got 2/],
         ["options", "an unknown key is reported once in nested options", /null \(reading 'slice'\)/]
       ]

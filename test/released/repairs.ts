@@ -104,6 +104,15 @@ const repairs: ReadonlyArray<Repair> = [
     ]
   },
   {
+    releases: ["ae51ba5"],
+    file: "test/ClaimCheck/bigStream.ts",
+    // A warning would spoil the JSON that the program prints.
+    edits: [
+      [/Layer, (?=Stream)/, "$&Logger, "],
+      [/Effect\.runPromise/, "Effect.provideService(Logger.LogToStderr, true), $&"]
+    ]
+  },
+  {
     releases: ["c7c8f2d"],
     file: "test/scalable/consuming.ts",
     // The test has to wait for the ack receipts, because an unconfirmed acknowledgement is sent again after the reset.
