@@ -33,10 +33,14 @@ export const progressOf = (state: State<unknown>, topic: string, now: number) =>
       ageMillis: Math.max(0, now - assembly.firstArrival)
     }))
 
-/** The chunks that a consumer holds of one message. */
-export interface Held<M> {
+/** What tells a chunked message from the others of its topic. */
+export interface MessageName {
   readonly producerName: string
   readonly uuid: string
+}
+
+/** The chunks that a consumer holds of one message. */
+export interface Held<M> extends MessageName {
   readonly state: AssemblyState
   /** In the order of their chunk ids. Empty in the state `copies`. */
   readonly chunks: ReadonlyArray<Chunk<M>>

@@ -8,7 +8,7 @@ import type * as Scope from "effect/Scope"
 import * as ChunkAssembler from "../../../Chunking/chunkAssembler.ts"
 import * as ChunkPlacement from "../../../Chunking/chunkPlacement.ts"
 import * as ChunkTelemetry from "../../../Chunking/chunkTelemetry.ts"
-import { countOf, hasUnfinished, type Held, heldOf, stateOf } from "../../../Chunking/progress.ts"
+import { countOf, hasUnfinished, type Held, heldOf, type MessageName, stateOf } from "../../../Chunking/progress.ts"
 import * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import { SpareBuffers } from "../../../Chunking/spareBuffers.ts"
 import type { Connection } from "../../../Client/connection/connection.ts"
@@ -118,6 +118,12 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     return this.deps.assembler.options.cleanupInterval === undefined ? Infinity : this.config.expireIncompleteAfter
   }
 
+  /** What the options say of an expired message that lacks only its last chunks. */
+  get onExpiry(): "keep" | "settle" | "redeliver" {
+    const { keepsExpired, onIncomplete } = this.config
+    return keepsExpired === true ? "keep" : onIncomplete === "redeliver" ? "redeliver" : "settle"
+  }
+
   get held(): ReadonlyArray<Held<MessageMetadata>> {
     return heldOf(this.assembly, this.settings.topic)
   }
@@ -170,14 +176,14 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   }
 
   private afterReaderChunk(chunk: ChunkAssembly.Chunk<MessageMetadata>, hasExpired: boolean): void {
-    const { chunkId, entry, numChunks, producerName, uuid } = chunk
+    const { chunkId, entry, numChunks } = chunk
     if (hasExpired) return this.acknowledgeExpired([entry])
     // A resubscribe for one message can begin inside another, which the reader has already delivered.
     if (
       chunkId !== numChunks - 1 || !this.deps.position.cursor.isDropped([entry], -1) ||
       this.deps.position.cursor.wantsUpTo(MessageId.latest)
     ) return
-    this.step({ _tag: "Cut", topic: this.settings.topic, producerName, uuid })
+    this.cutInRead(chunk)
   }
 
   /** A broker tells a reader of the topic's end only when all is acknowledged. */
@@ -205,18 +211,24 @@ export class ChunkReceiver extends SessionComponent<Deps> {
    * Passes an event to the chunk assembler, and queues the resulting messages at once. Usually the end of a socket read
    * queues them, but this event doesn't come from one.
    */
-  stepOutsideRead(event: ChunkAssembly.Event<MessageMetadata>): void {
+  stepOutsideRead(event: ChunkAssembly.Event<MessageMetadata> | ChunkAssembly.Verdict): void {
     this.step(event)
     this.deps.buffer.onReadEnd()
   }
 
-  judge(
-    { producerName, uuid }: { readonly producerName: string; readonly uuid: string },
-    verdict: ChunkAssembly.Verdict["verdict"]
-  ): void {
-    const { buffer } = this.deps
-    this.step({ _tag: "Verdict", topic: this.settings.topic, producerName, uuid, verdict, now: buffer.time.now() })
-    buffer.onReadEnd()
+  judge({ producerName, uuid }: MessageName, verdict: ChunkAssembly.Verdict["verdict"]): void {
+    const now = this.deps.buffer.time.now()
+    this.stepOutsideRead({ _tag: "Verdict", topic: this.settings.topic, producerName, uuid, verdict, now })
+  }
+
+  /** Forgets a message and acknowledges its held chunks, whatever `onIncomplete` says. */
+  cut(message: MessageName): void {
+    this.cutInRead(message)
+    this.deps.buffer.onReadEnd()
+  }
+
+  private cutInRead({ producerName, uuid }: MessageName): void {
+    this.step({ _tag: "Cut", topic: this.settings.topic, producerName, uuid })
   }
 
   recoverGivenUp(): void {
@@ -439,13 +451,12 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     const { ackSender } = this.deps
     const rest = this.restOf(received)
     if (rest === undefined) return undefined
-    const [{ producerName, uuid }] = received.metadata
     this.onWhole(received, received.storedPayload!.length)
     // Some of those chunks may be on their way.
     const all = [...received.entries, ...rest]
     ackSender.duplicates.onAsked(all)
     const receipt = ackSender.addEntries(all)
-    this.stepOutsideRead({ _tag: "Cut", topic: this.settings.topic, producerName, uuid })
+    this.cut(received.metadata[0])
     return receipt
   }
 

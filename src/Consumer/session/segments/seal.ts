@@ -109,9 +109,7 @@ export class Seal extends EndWatch<Deps> {
     const read = readSealed(subscription.askerOn(connection), { from, purpose: "chunks" }, until)
     // Without an answer nothing is acknowledged, and the caller asks again.
     return Effect.ignore(Effect.map(Effect.timeout(read, "5 minutes"), () => {
-      for (const { producerName, uuid } of cut.values()) {
-        chunks.stepOutsideRead({ _tag: "Cut", topic, producerName, uuid })
-      }
+      for (const message of cut.values()) chunks.cut(message)
     }))
   }
 }
