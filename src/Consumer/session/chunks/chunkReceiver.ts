@@ -25,6 +25,7 @@ import type { AckSender } from "../acknowledging/ackSender.ts"
 import { isUpTo } from "../position/cursor.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import { cureForUnfinished } from "./advice.ts"
+import * as Limits from "./limits.ts"
 import { MovedKeys } from "./movedKeys.ts"
 import { type Deps as ParkedDeps, ParkedMessages } from "./parkedMessages.ts"
 import { StreamedMessages } from "./streamingAssembly.ts"
@@ -43,12 +44,6 @@ interface Deps extends ParkedDeps {
   readonly findWithheld: (connection: Connection) => Effect.Effect<void, unknown>
   readonly pause: (millis: number) => Effect.Effect<void>
 }
-
-/**
- * After a chunked message of this size, the connection yields to the application. Node otherwise reads megabytes first,
- * and the next message's buffer would be in memory beside it. Yielding more often would slow the connection in a busy process.
- */
-const yieldAfterBytes = 4 * 1024 * 1024
 
 export class ChunkReceiver extends SessionComponent<Deps> {
   /** The chunked messages that the application reads as streams. */
@@ -200,7 +195,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
 
   private yieldAfter(payload: Uint8Array): void {
     const { connection } = this.deps.subscription
-    if (connection !== undefined && payload.length >= yieldAfterBytes) connection.yieldsAfterRead = true
+    if (connection !== undefined && payload.length >= Limits.yieldAfterBytes) connection.yieldsAfterRead = true
   }
 
   private step(event: ChunkAssembly.Event<MessageMetadata> | ChunkAssembly.Verdict): void {

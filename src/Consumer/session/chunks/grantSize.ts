@@ -6,12 +6,7 @@
  */
 import { isChunk } from "../../../Chunking/reducer.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
-
-const mostBytes = 24 * 1024 * 1024
-/** A link counts as narrow unless the chunks of one of the latest messages have come at this rate. */
-const wide = { bytesPerMilli: 16_000, messages: 10 }
-/** A narrow link gets permits for the bytes of about the last `millis`. */
-const narrow = { millis: 1000, leastBytes: 3 * 1024 * 1024, leastMessages: 2 }
+import * as Limits from "./limits.ts"
 
 export class GrantSize {
   /** The bytes of the arrived entries, which fade with their age. */
@@ -25,13 +20,18 @@ export class GrantSize {
 
   bytesFor(queueSize: number): number {
     // The permit account's estimate of an entry begins at the broker's limit, so a needless bound would still shrink its first grants.
-    if (this.slowSamples < wide.messages || queueSize * this.largestEntry <= narrow.leastBytes) return mostBytes
-    return Math.min(mostBytes, Math.max(this.recentBytes, narrow.leastBytes, narrow.leastMessages * this.messageBytes))
+    if (this.slowSamples < Limits.wideLink.messages || queueSize * this.largestEntry <= Limits.narrowLink.leastBytes) {
+      return Limits.maxGrantedBytes
+    }
+    return Math.min(
+      Limits.maxGrantedBytes,
+      Math.max(this.recentBytes, Limits.narrowLink.leastBytes, Limits.narrowLink.leastMessages * this.messageBytes)
+    )
   }
 
   onEntry(metadata: MessageMetadata, bytes: number, now: number): void {
     const { sample } = this
-    this.recentBytes = bytes + this.recentBytes * Math.exp((this.arrivedAt - now) / narrow.millis)
+    this.recentBytes = bytes + this.recentBytes * Math.exp((this.arrivedAt - now) / Limits.narrowLink.millis)
     this.arrivedAt = now
     this.largestEntry = Math.max(this.largestEntry, bytes)
     if (sample !== undefined) sample.bytes += bytes
@@ -39,7 +39,7 @@ export class GrantSize {
     this.messageBytes = metadata.totalChunkMsgSize
     if (metadata.chunkId === 0) this.sample ??= { since: now, bytes: 0 }
     if (sample === undefined || metadata.chunkId < metadata.numChunksFromMsg - 1) return
-    this.slowSamples = sample.bytes < wide.bytesPerMilli * (now - sample.since) ? this.slowSamples + 1 : 0
+    this.slowSamples = sample.bytes < Limits.wideLink.bytesPerMilli * (now - sample.since) ? this.slowSamples + 1 : 0
     this.sample = undefined
   }
 }

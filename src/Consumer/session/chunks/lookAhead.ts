@@ -12,11 +12,10 @@ import type { EntryId } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 import type { StoredChunk } from "../../messages/storedChunk.ts"
 import { SessionComponent } from "../sessionComponent.ts"
+import * as Limits from "./limits.ts"
 import type { StoredChunks } from "./storedChunks.ts"
 
-const maxKnownChunks = 20_000
-/** How often the topic's end is noted, and how many of them are kept. */
-const [endMillis, maxEnds] = [2000, 10_000]
+const { endMillis, maxEnds, maxKnownChunks } = Limits.lookAhead
 
 /** The chunks in a stretch of the topic. All streams share it, or each of many overlapping messages would read all the others. */
 interface Index {

@@ -1,6 +1,6 @@
 /**
  * Keeps the order of a key that has moved to this Key_Shared consumer in the middle of a chunked message. When the previous consumer
- * releases the first chunks, the broker frees the key before it queues them. So the later chunks, and later messages, can arrive first.
+ * restarts the message, the broker frees the key before it queues the first chunks. So the later chunks, and later messages, can arrive first.
  */
 import * as Effect from "effect/Effect"
 import type * as Fiber from "effect/Fiber"
@@ -9,6 +9,7 @@ import { BoundedMap } from "../../../internal/boundedMap.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
+import * as Limits from "./limits.ts"
 
 interface Deps {
   readonly buffer: SessionBuffer
@@ -24,12 +25,9 @@ interface Gap {
   readonly timeout: Fiber.Fiber<void>
 }
 
-/** The wait for each of the first chunks. They never come to a subscription that begins inside the message. */
-const waitMillis = 5000
-
 export class MovedKeys extends SessionComponent<Deps> {
   private readonly gaps = new Map<string, Gap>()
-  private readonly timedOut = new BoundedMap<string, true>(1000)
+  private readonly timedOut = new BoundedMap<string, true>(Limits.maxRemembered)
 
   /** `count` is the number of chunks that the message has with this one, or undefined if it expects no more. */
   onChunk({ chunkId, metadata, uuid }: Chunk<MessageMetadata>, count: number | undefined): void {
@@ -54,7 +52,7 @@ export class MovedKeys extends SessionComponent<Deps> {
     return Effect.gen({ self: this }, function*() {
       const { buffer, catchUp } = this.deps
       while (true) {
-        yield* Effect.sleep(waitMillis)
+        yield* Effect.sleep(Limits.movedKeyMillis)
         // After a lost connection, the next subscribe brings the key's messages again.
         if (yield* Effect.isFailure(catchUp)) continue
         const gap = this.gaps.get(uuid)!
@@ -84,7 +82,7 @@ export class MovedKeys extends SessionComponent<Deps> {
     this.warn(
       "chunks_stalled",
       `the broker has stalled in the middle of a chunked message (${uuid}), whose first chunk came more than ${
-        waitMillis / 1000
+        Limits.movedKeyMillis / 1000
       } s after later ones; later messages of its key may have overtaken it`
     )
   }

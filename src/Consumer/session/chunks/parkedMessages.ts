@@ -12,6 +12,7 @@ import { Event, isFinal } from "../../messages/messageState.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
+import * as Limits from "./limits.ts"
 import type { StoredChunks } from "./storedChunks.ts"
 
 export interface Deps {
@@ -31,8 +32,6 @@ interface Parked {
   readonly onEnd: () => void
 }
 
-const lookMillis = 1000
-
 export class ParkedMessages extends SessionComponent<Deps> {
   private readonly waiting = new Set<Parked>()
   /** The messages that have room. They are read together, because the chunks of overlapping messages are adjacent. */
@@ -44,7 +43,7 @@ export class ParkedMessages extends SessionComponent<Deps> {
     const { memory, timers } = this.deps
     const parked = { message, sizes, bytes: sizes.reduce((sum, size) => sum + size, 0), onEnd }
     this.waiting.add(parked)
-    timers.startIn(this.lookForRoom, lookMillis)
+    timers.startIn(this.lookForRoom, Limits.roomCheckMillis)
     memory.claim(message.received, parked.bytes, () => {
       this.waiting.delete(parked)
       this.admitted.push(parked)
@@ -61,7 +60,7 @@ export class ParkedMessages extends SessionComponent<Deps> {
     if (isStuck && subscription.connection !== undefined && buffer.isNext(first.message)) {
       memory.admit(first.message.received)
     }
-    timers.startIn(this.lookForRoom, lookMillis)
+    timers.startIn(this.lookForRoom, Limits.roomCheckMillis)
   }
 
   private readonly readAdmitted = (): void => {

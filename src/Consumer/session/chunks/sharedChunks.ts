@@ -17,7 +17,10 @@ import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { ChunkReceiver } from "./chunkReceiver.ts"
 import { GrantSize } from "./grantSize.ts"
+import * as Limits from "./limits.ts"
 import { type Tie, Ties } from "./ties.ts"
+
+export { strandedMillis } from "./limits.ts"
 
 interface Deps {
   /** Called when a grant has run out while a message is open. */
@@ -29,32 +32,7 @@ interface Deps {
   readonly traps: ReceiveTraps
 }
 
-/** The silence after which a suspect message is restarted. Each redelivery doubles it, so that a rate limit causes no loop. */
-export const strandedMillis = 300
-/** A large chunk gets the time to arrive at this rate too. */
-const slowBytesPerMilli = 5000
-/** The longest random delay of a restart. */
-const maxSpreadMillis = 640
-
-const silenceFor = ({ chunkBytes }: Tie): number => strandedMillis + chunkBytes / slowBytesPerMilli
-
-/** The times of a departure, in milliseconds. */
-const leaving = {
-  /** The whole wait. The close's confirmation gets the rest of its 5 seconds. */
-  limit: 4000,
-  /** After this time any moment between two messages will do. */
-  choosy: 3000,
-  /** The same two for all consumers of a client that shuts down. */
-  limitForAll: 8000,
-  choosyForAll: 5000,
-  /** The time without a chunk after which a new message is unlikely to cross the close. */
-  quiet: 2000,
-  /** The time without a chunk after which a message's producer counts as dead. A chunk can wait seconds behind redeliveries. */
-  abandoned: 8000
-}
-
-/** An orphan uses its former consumer's permits again whenever the subscription has been without consumers. */
-const rewindsToOutlast = 100
+const silenceFor = ({ chunkBytes }: Tie): number => Limits.strandedMillis + chunkBytes / Limits.slowBytesPerMilli
 
 export class SharedChunks extends SessionComponent<Deps> {
   /** Whether the consumer is closing, and drops all entries unread. */
@@ -149,7 +127,7 @@ export class SharedChunks extends SessionComponent<Deps> {
     const silence = buffer.time.now() - ties.lastEntryAt
     const isOver = suspects.length === 0 || Math.max(wait, silence) > assembler.options.stallTimeout
     if (this.faulty === undefined || !this.settings.restartsEarly || isOver) return { due: [] }
-    const left = wait + spread * Math.min(wait, maxSpreadMillis) - silence
+    const left = wait + spread * Math.min(wait, Limits.maxSpreadMillis) - silence
     return buffer.permits.isExhausted || left > 0
       ? { due: [], millis: Math.max(50, left) }
       : { due: suspects, millis: wait }
@@ -171,7 +149,7 @@ export class SharedChunks extends SessionComponent<Deps> {
   // ---- leaving -------------------------------------------------------------------------------------------------
 
   private get awaitedRestarts(): ReadonlyArray<Tie> {
-    return this.isLeaving ? this.ties.inDoubtSince(this.deps.buffer.time.now() - leaving.abandoned) : []
+    return this.isLeaving ? this.ties.inDoubtSince(this.deps.buffer.time.now() - Limits.leaving.abandoned) : []
   }
 
   /** Whether leaving now could stall the subscription. */
@@ -206,7 +184,7 @@ export class SharedChunks extends SessionComponent<Deps> {
       this.expiredEntries
     )
     if (permits > 0) {
-      this.deps.subscription.grant(Math.min(rewindsToOutlast * permits, this.deps.chunks.config.maxChunks))
+      this.deps.subscription.grant(Math.min(Limits.rewindsToOutlast * permits, this.deps.chunks.config.maxChunks))
     }
   }
 
@@ -216,7 +194,7 @@ export class SharedChunks extends SessionComponent<Deps> {
     if (faulty === undefined || !this.mustWait) return Effect.void
     const { closeRequests } = faulty.options
     const spent = this.isLeaving ? closeRequests.spentLeaving(began) : 0
-    const choosy = this.isLeaving ? Math.min(leaving.choosy, leaving.choosyForAll - spent) : 0
+    const choosy = this.isLeaving ? Math.min(Limits.leaving.choosy, Limits.leaving.choosyForAll - spent) : 0
     const millisToWait = () => this.millisToWait(began + choosy - timers.now)
     const wait = Effect.gen({ self: this }, function*() {
       do {
@@ -229,7 +207,9 @@ export class SharedChunks extends SessionComponent<Deps> {
       } while (millisToWait() > 0)
     })
     return Effect.raceFirst(wait, subscription.sessionState.untilLost()).pipe(
-      Effect.raceFirst(sleepOnEitherClock(Math.max(0, Math.min(leaving.limit, leaving.limitForAll - spent)))),
+      Effect.raceFirst(
+        sleepOnEitherClock(Math.max(0, Math.min(Limits.leaving.limit, Limits.leaving.limitForAll - spent)))
+      ),
       Effect.ignore,
       Effect.map(() => closeRequests.onLeft(began, timers.now))
     )
@@ -239,10 +219,12 @@ export class SharedChunks extends SessionComponent<Deps> {
     const { deps: { buffer }, ties } = this
     const now = buffer.time.now()
     // Without permits the broker can begin no new message.
-    const untilQuiet = buffer.permits.isExhausted ? 0 : Math.min(choosyMillis, ties.lastChunkAt + leaving.quiet - now)
+    const untilQuiet = buffer.permits.isExhausted
+      ? 0
+      : Math.min(choosyMillis, ties.lastChunkAt + Limits.leaving.quiet - now)
     return Math.max(
       untilQuiet,
-      ...[...ties.all, ...this.awaitedRestarts].map(({ at }) => at + leaving.abandoned - now)
+      ...[...ties.all, ...this.awaitedRestarts].map(({ at }) => at + Limits.leaving.abandoned - now)
     )
   }
 }

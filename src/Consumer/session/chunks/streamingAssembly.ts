@@ -30,6 +30,7 @@ import {
 } from "../../messages/streamedMessage.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { type Core, SessionComponent } from "../sessionComponent.ts"
+import * as Limits from "./limits.ts"
 import { LookAhead } from "./lookAhead.ts"
 import type { StoredChunks } from "./storedChunks.ts"
 
@@ -47,13 +48,6 @@ interface Deps {
     onStreamedWhole(received: DeliveredEntry, size: number): void
   }
 }
-
-/** The heap that a parked chunk takes. It counts as queued, which limits their number. */
-const parkedChunkBytes = 600
-const lookAheadMillis = 1000
-const overdueMillis = 250
-/** A resubscribe stops waiting for a stream that has neither been read nor got a chunk for this long. */
-const idleMillis = 60_000
 
 const inUse: ReadonlySet<State> = new Set([
   State.delivered,
@@ -282,7 +276,7 @@ export class StreamedMessages extends SessionComponent<Deps> {
     const { timers, timers: { now: since } } = this.deps
     const isRunning = ({ activeAt, received, streamed }: OpenMessage) =>
       !streamed.isComplete && !streamed.isLost && inUse.has(received.stateOf(-1)) &&
-      timers.now - Math.max(since, activeAt) < idleMillis
+      timers.now - Math.max(since, activeAt) < Limits.idleStreamMillis
     const running = [...this.open.values()].filter(isRunning)
     return () => running.some(isRunning)
   }
@@ -315,7 +309,7 @@ export class StreamedMessages extends SessionComponent<Deps> {
     const isKept = payload.length === size && (hasRoom || isNeeded || !stored.isAvailable)
     const freed = {
       permits,
-      bytes: isKept ? heldBytes : Math.min(parkedChunkBytes, heldBytes),
+      bytes: isKept ? heldBytes : Math.min(Limits.parkedChunkBytes, heldBytes),
       parkedBytes: isKept ? 0 : size
     }
     buffer.permits.hold(freed.bytes)
@@ -436,7 +430,7 @@ export class StreamedMessages extends SessionComponent<Deps> {
 
   private readonly lookAtWaiting = (now: number): void => {
     const waiting = [...this.open.values()].filter(({ streamed }) => streamed.isWaiting)
-    if (waiting.some(({ waitingSince }) => now - waitingSince >= lookAheadMillis)) {
+    if (waiting.some(({ waitingSince }) => now - waitingSince >= Limits.lookAhead.pauseMillis)) {
       for (const listener of this.deps.memory.onLongWait) listener()
     }
     for (const open of waiting) this.lookAheadFor(open)
@@ -444,7 +438,8 @@ export class StreamedMessages extends SessionComponent<Deps> {
 
   private isStarving(open: OpenMessage): boolean {
     const { buffer: { permits }, expiryMillis, timers } = this.deps
-    const isOverdue = this.deps.stored.isAvailable && timers.now - open.waitingSince >= overdueMillis &&
+    const isOverdue = this.deps.stored.isAvailable &&
+      timers.now - open.waitingSince >= Limits.lookAhead.overdueMillis &&
       this.lookAhead.ageOf(open.end) >= expiryMillis
     const { isPaused, queued } = permits.accountUnsafe
     // Beyond its queue the subscription gets only one entry in a round trip.
@@ -454,14 +449,17 @@ export class StreamedMessages extends SessionComponent<Deps> {
 
   lookAheadFor(open: OpenMessage): void {
     if (!open.streamed.isWaiting) return
-    this.deps.timers.startIn(this.lookAtWaiting, overdueMillis)
+    this.deps.timers.startIn(this.lookAtWaiting, Limits.lookAhead.overdueMillis)
     if (open.isLookingAhead || !this.isStarving(open)) return
     open.isLookingAhead = true
     this.deps.timers.runUntilStopped(Effect.gen({ self: this }, function*() {
       yield* Effect.yieldNow
       const { end } = open
       const found = this.deps.stored.isAvailable
-        ? yield* Effect.catch(this.findNext(open), () => Effect.as(Effect.sleep(lookAheadMillis), undefined))
+        ? yield* Effect.catch(
+          this.findNext(open),
+          () => Effect.as(Effect.sleep(Limits.lookAhead.pauseMillis), undefined)
+        )
         : "memory_limit"
       open.isLookingAhead = false
       if (found === undefined || open.end !== end || open.streamed.isLost) return this.lookAheadFor(open)
@@ -489,7 +487,7 @@ export class StreamedMessages extends SessionComponent<Deps> {
           if (found.metadata.chunkId === 0) return "expired" as const
         }
         if (last !== undefined && age >= expiryMillis) return "expired" as const
-        yield* Effect.sleep(lookAheadMillis)
+        yield* Effect.sleep(Limits.lookAhead.pauseMillis)
       }
       return undefined
     })

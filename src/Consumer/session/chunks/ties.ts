@@ -9,6 +9,7 @@ import { BoundedMap } from "../../../internal/boundedMap.ts"
 import { compareEntries, type EntryId } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { maxEntriesOfRead } from "../flow/permits.ts"
+import * as Limits from "./limits.ts"
 
 export interface Tie {
   readonly uuid: string
@@ -29,14 +30,8 @@ export interface Tie {
   isSuspect: boolean
 }
 
-/** What a broker reads at once by default. It can strand only chunks of the same read as the last one. */
-const oneRead = { entries: maxEntriesOfRead, bytes: 5 * 1024 * 1024 }
-const maxTies = 1000
-/** A message without a chunk for this long has lost its producer. */
-const abandonedMillis = 60_000
-
 const endsInOneRead = ({ chunkBytes, lacking }: Tie): boolean =>
-  lacking <= oneRead.entries && (lacking - 1) * chunkBytes <= oneRead.bytes
+  lacking <= maxEntriesOfRead && (lacking - 1) * chunkBytes <= Limits.brokerReadBytes
 
 export class Ties {
   /** When the latest chunk arrived. */
@@ -45,11 +40,11 @@ export class Ties {
   lastEntryAt = -Infinity
   /** The number of chunks of the latest message. */
   chunksEach = 1
-  private readonly open = new BoundedMap<string, Tie>(maxTies)
+  private readonly open = new BoundedMap<string, Tie>(Limits.maxRemembered)
   /** The furthest chunk of each restarted message, until its first chunk comes back. */
-  private readonly restarted = new BoundedMap<string, number>(maxTies)
+  private readonly restarted = new BoundedMap<string, number>(Limits.maxRemembered)
   /** The restarted messages whose owner is unknown. One that was only waiting behind a stranded message is still tied to this consumer. */
-  private readonly doubted = new BoundedMap<string, Tie>(maxTies)
+  private readonly doubted = new BoundedMap<string, Tie>(Limits.maxRemembered)
 
   inDoubtSince(time: number): ReadonlyArray<Tie> {
     return [...this.doubted.values()].filter(({ at }) => at > time)
@@ -94,7 +89,7 @@ export class Ties {
 
   onGrantUsedUp(now: number): void {
     for (const tie of this.open.values()) {
-      if (now - tie.at > abandonedMillis) this.open.delete(tie.uuid)
+      if (now - tie.at > Limits.abandonedTieMillis) this.open.delete(tie.uuid)
       else tie.isSuspect = endsInOneRead(tie)
     }
   }
