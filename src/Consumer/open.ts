@@ -45,8 +45,8 @@ import { find, Sessions } from "./sessions.ts"
 import { type Checked, settingsOf } from "./settings.ts"
 import { Settlement } from "./settlement.ts"
 import * as Topics from "./topics.ts"
-import { watchProgress } from "./watch/progress.ts"
-import { ReceiveTraps } from "./watch/traps.ts"
+import { watchProgress } from "./warnings/progress.ts"
+import { ReceiveTraps } from "./warnings/traps.ts"
 
 /** A consumer, and the internals that a reader builds on. */
 export interface Opened<A> {

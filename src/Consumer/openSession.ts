@@ -36,7 +36,7 @@ import { makeSession } from "./session/session.ts"
 import type { Opening } from "./sessions.ts"
 import { type Checked, retrySettings } from "./settings.ts"
 import * as Topics from "./topics.ts"
-import type { ReceiveTraps } from "./watch/traps.ts"
+import type { ReceiveTraps } from "./warnings/traps.ts"
 
 const earliest = pulsar.proto.CommandSubscribe.InitialPosition.Earliest
 

@@ -24,7 +24,7 @@ import type { Destination, TopicMessageId } from "./position.ts"
 import type { ConsumerSession } from "./session/interfaces.ts"
 import { Sessions } from "./sessions.ts"
 import * as Topics from "./topics.ts"
-import type { ReceiveTraps } from "./watch/traps.ts"
+import type { ReceiveTraps } from "./warnings/traps.ts"
 
 /** The fields of a session that `movesOf` reads. */
 interface Partition {

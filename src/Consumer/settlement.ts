@@ -27,7 +27,7 @@ import type { ConsumerSession } from "./session/interfaces.ts"
 import type { Sessions } from "./sessions.ts"
 import type { Checked } from "./settings.ts"
 import * as Topics from "./topics.ts"
-import type { ReceiveTraps } from "./watch/traps.ts"
+import type { ReceiveTraps } from "./warnings/traps.ts"
 
 interface Settings extends Pick<Checked, "singleActive" | "streaming"> {
   /** The topic name for error messages. */

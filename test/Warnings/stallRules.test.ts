@@ -3,7 +3,7 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
-import * as Stalls from "../../src/Consumer/watch/stalls.ts"
+import * as Stalls from "../../src/Consumer/warnings/stalls.ts"
 import { MessageId } from "../../src/MessageId.ts"
 
 const limit = 5

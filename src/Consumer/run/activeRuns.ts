@@ -27,7 +27,7 @@ import { type CheckedOptions, runBatchesRules, runRules, runTransactionsRules } 
 import type { ConsumerSession } from "../session/interfaces.ts"
 import type { Settlement } from "../settlement.ts"
 import type { Selection } from "../topics.ts"
-import type { ReceiveTraps } from "../watch/traps.ts"
+import type { ReceiveTraps } from "../warnings/traps.ts"
 import { batchJobs } from "./batchLoop.ts"
 import type { GroupDeps } from "./groupLoop.ts"
 import { messageJobs } from "./messageLoop.ts"

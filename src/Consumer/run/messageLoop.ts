@@ -10,7 +10,7 @@ import type { MessageQueue } from "../messages/messageQueue.ts"
 import { Event } from "../messages/messageState.ts"
 import type { RunOptions } from "../options.ts"
 import { traceHandler } from "../tracing.ts"
-import type { ReceiveTraps } from "../watch/traps.ts"
+import type { ReceiveTraps } from "../warnings/traps.ts"
 import { HandlerCalls, type LoopDeps } from "./handlerCalls.ts"
 import type { Jobs } from "./workerPool.ts"
 

@@ -15,7 +15,7 @@ import {
 } from "../../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../../messages/deliveryLog.ts"
 import type { ReceiveStats } from "../../stats.ts"
-import type { ReceiveTraps } from "../../watch/traps.ts"
+import type { ReceiveTraps } from "../../warnings/traps.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import { DelayQueue } from "./delayQueue.ts"

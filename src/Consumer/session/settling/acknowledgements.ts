@@ -22,7 +22,7 @@ import {
 } from "../../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../../messages/deliveryLog.ts"
 import type { ReceiveStats } from "../../stats.ts"
-import type { ReceiveTraps } from "../../watch/traps.ts"
+import type { ReceiveTraps } from "../../warnings/traps.ts"
 import { covers, type Marks } from "../acknowledging/ackedDuplicates.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
