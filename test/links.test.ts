@@ -1,12 +1,12 @@
 /**
- * Every link of README.md, CONTRIBUTING.md and docs/ leads to a file and a heading, and the README leads to every page.
+ * Every link of README.md, CHANGELOG.md, CONTRIBUTING.md and docs/ leads to a file and a heading, and the README leads to every page.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { existsSync, readdirSync, readFileSync } from "node:fs"
 
 const root = new URL("../", import.meta.url)
 const docs = readdirSync(new URL("docs", root)).filter((name) => name.endsWith(".md")).map((name) => `docs/${name}`)
-const pages = ["README.md", "CONTRIBUTING.md", ...docs]
+const pages = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", ...docs]
 
 const proseOf = (page: URL) => readFileSync(page, "utf8").replace(/^```[\s\S]*?^```$/gm, "")
 

@@ -16,7 +16,7 @@ export interface Difference {
     | "correction"
     /** The project has decided on this change. */
     | "decision"
-    /** One of the exceptions at the top of the changelog. */
+    /** One of the exceptions in docs/upgrading.md. */
     | "exception"
     /** The client behaves as in the release, and the test fails now and then. Prefer an entry in repairs.ts. */
     | "race"
