@@ -1,8 +1,8 @@
 import { join } from "node:path"
 import { defineConfig } from "vitest/config"
-import { BaseSequencer, type TestSpecification } from "vitest/node"
+import { BaseSequencer, type TestSpecification, type TestUserConfig } from "vitest/node"
 import { startTimeoutMs } from "./test/pulsar/versions.ts"
-import { sharingFiles } from "./test/support/quickFiles.ts"
+import { filesOf } from "./test/support/testFiles.ts"
 
 // Tests start hundreds of Node processes. With the cache, only the first one strips the types of the sources.
 process.env.NODE_COMPILE_CACHE ??= join(import.meta.dirname, ".cache/node")
@@ -21,64 +21,69 @@ class LongFilesFirst extends BaseSequencer {
   }
 }
 
-export const common = {
+const common = {
   // Node loads the sources itself, which is faster than through Vite.
   experimental: { viteModuleRunner: false, nodeLoader: false },
   execArgv: ["--import", "./scripts/from-sources.ts"],
   setupFiles: ["test/support/assertions.ts", "test/support/properties.ts"],
   testTimeout: 60_000,
   hookTimeout: 60_000,
-  // `test:large` has many tests that only wait.
+  // The suite `large` has many tests that only wait.
   maxConcurrency: Number(process.env["TESTS_AT_ONCE"] ?? 4),
   // One more than the cores of CI: some files mostly wait.
   maxWorkers: 3
 }
 
-const sharing = sharingFiles()
+const globalSetup = ["test/support/globalSetup.ts"]
 
-/**
- * `unit`: no broker but the embedded one. `unit-alone`: the same, in a process for each file.
- * `broker`: also a real Pulsar, started once for the run (test/support).
- * `install`: the package outside the checkout, with other runtimes from the npm registry.
- */
-export default defineConfig({
-  test: {
-    reporters: ["default", "./test/support/skipReporter.ts"],
+/** These suites of `npm run verify` run only in the mode of their name. */
+const nightly: Readonly<Record<string, TestUserConfig>> = {
+  cluster: {
+    include: ["test/**/*.cluster.ts"],
     silent: "passed-only",
-    sequence: { sequencer: LongFilesFirst },
-    projects: [
-      { test: { ...common, name: "unit", include: sharing, isolate: false } },
-      {
-        test: {
-          ...common,
-          name: "unit-alone",
-          include: ["test/**/*.test.ts", "examples/**/*.test.ts"],
-          exclude: ["test/**/*.broker.test.ts", "test/install/**", ...sharing]
+    testTimeout: 300_000,
+    hookTimeout: 600_000,
+    fileParallelism: false
+  },
+  libraries: { include: ["test/libraries/suite.ts"], globalSetup, testTimeout: 600_000, hookTimeout: 1_200_000 }
+}
+
+/** The mode `quick` has the files of `npm test`, and `slow` has the others. Without a mode, Vitest runs both. */
+export default defineConfig(({ mode }) => {
+  if (Object.hasOwn(nightly, mode)) return { test: nightly[mode] }
+  const files = filesOf(mode === "quick" || mode === "slow" ? mode : "both")
+  return {
+    test: {
+      reporters: ["default", "./test/support/skipReporter.ts"],
+      silent: "passed-only",
+      sequence: { sequencer: LongFilesFirst },
+      projects: [
+        { test: { ...common, name: "unit", include: files.unit, isolate: false } },
+        { test: { ...common, name: "unit-alone", include: files.alone } },
+        {
+          test: {
+            ...common,
+            name: "broker",
+            include: files.broker,
+            isolate: false,
+            globalSetup,
+            testTimeout: 120_000,
+            // Some files start a broker of their own.
+            hookTimeout: startTimeoutMs + 30_000
+          }
+        },
+        {
+          test: {
+            name: "install",
+            include: files.install,
+            globalSetup,
+            testTimeout: 300_000,
+            hookTimeout: 480_000,
+            maxWorkers: common.maxWorkers,
+            maxConcurrency: 2
+          }
         }
-      },
-      {
-        test: {
-          ...common,
-          name: "broker",
-          include: ["test/**/*.broker.test.ts"],
-          isolate: false,
-          globalSetup: ["test/support/globalSetup.ts"],
-          testTimeout: 120_000,
-          // Some files start a broker of their own.
-          hookTimeout: startTimeoutMs + 30_000
-        }
-      },
-      {
-        test: {
-          name: "install",
-          include: ["test/install/*.test.ts"],
-          globalSetup: ["test/support/globalSetup.ts"],
-          testTimeout: 300_000,
-          hookTimeout: 480_000,
-          maxWorkers: common.maxWorkers,
-          maxConcurrency: 2
-        }
-      }
-    ]
+      ]
+    }
   }
 })

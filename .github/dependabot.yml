@@ -8,7 +8,7 @@ updates:
     groups:
       development:
         dependency-type: development
-    # The lock file keeps the lowest Effect of the peer range. `npm run test:versions` tests the newest.
+    # The lock file keeps the lowest Effect of the peer range. `npm run verify -- versions` tests the newest.
     ignore:
       - dependency-name: effect
       - dependency-name: "@effect/*"

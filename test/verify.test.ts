@@ -3,7 +3,7 @@
  */
 import { assert, it, onTestFinished } from "@effect/vitest"
 import { execFileSync, spawnSync } from "node:child_process"
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { nightlySuites, releaseSuites, suites } from "../scripts/verify/suites.ts"
@@ -11,13 +11,8 @@ import { nightlySuites, releaseSuites, suites } from "../scripts/verify/suites.t
 const root = join(import.meta.dirname, "..")
 
 it("verify has every long suite, and the manual says what each shows and when it runs", () => {
-  const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"))
-  const used = Object.values(suites).map(({ args }) => args[0])
-  // `npm test` includes the first, and test:nightly the second.
-  assert.deepStrictEqual(Object.keys(scripts).filter((name) => name.startsWith("test") && !used.includes(name)), [
-    "test:quick",
-    "test:sweep"
-  ])
+  const used = Object.values(suites).flatMap(({ command }) => command)
+  assert.deepStrictEqual(globSync("scripts/soak/*.ts", { cwd: root }).filter((script) => !used.includes(script)), [])
   const [release, nightly] = readFileSync(join(root, "docs/verification.md"), "utf8").split("## The nightly suites")
   for (const name of Object.keys(releaseSuites)) assert.include(release, `\`${name}\``)
   for (const name of Object.keys(nightlySuites)) assert.include(nightly, `\`${name}\``)
@@ -30,7 +25,7 @@ it("verify chooses the release check, unless its arguments name other suites", (
   const list = (...args: Array<string>) => JSON.parse(verify(root, "--list", ...args).stdout)
   assert.deepStrictEqual(list(), Object.keys(releaseSuites))
   assert.deepStrictEqual(list("--nightly"), Object.keys(nightlySuites))
-  assert.deepStrictEqual(list("--release", "--nightly", "s3"), Object.keys(suites))
+  assert.deepStrictEqual(list("--release", "--nightly", "s3"), Object.keys({ ...releaseSuites, ...nightlySuites }))
   const { status, stderr } = verify(root, "--list", "s4")
   assert.deepStrictEqual([status, stderr.split("\n")[0]], [1, "There is no suite s4."])
 })
@@ -46,7 +41,9 @@ it("verify goes on after a failure, keeps its log, and names the code that it ha
     return [status, ...stdout.trim().split("\n").slice(-names.length)]
   }
   write(".gitignore", ".cache")
-  write("package.json", JSON.stringify({ scripts: { "test": "echo '3 passed, 0 failed'", "test:s3": "ls mended" } }))
+  write("package.json", JSON.stringify({ scripts: { "test": "echo '3 passed, 0 failed'" } }))
+  mkdirSync(join(cwd, "scripts/soak"), { recursive: true })
+  write("scripts/soak/s3.ts", `require("node:fs").statSync(process.argv[2] ?? "mended")`)
   git("init")
   git("add", ".")
   git("commit", "-m", "first")
@@ -63,5 +60,6 @@ it("verify goes on after a failure, keeps its log, and names the code that it ha
     0,
     `s3: passed at ${commit} with uncommitted changes; 1 min; an earlier failure is in .cache/verify/s3.failed.log`
   ])
-  assert.include(readFileSync(join(cwd, ".cache/verify/s3.failed.log"), "utf8"), "No such file")
+  assert.include(readFileSync(join(cwd, ".cache/verify/s3.failed.log"), "utf8"), "no such file")
+  assert.include(verify(cwd, "s3", "--", "--other").stdout, "s3 --other: FAILED")
 })

@@ -1,4 +1,4 @@
-# The parts of `npm test` side by side, the other versions of Node and Effect, and the other systems.
+# The two test commands side by side, the other versions of Node and Effect, and the other systems.
 name: test
 
 on:
@@ -21,7 +21,6 @@ jobs:
         with:
           node-version: 24
       - run: npm ci
-      - run: npm run check
       - run: npm run check:package
       - run: npm run check:workflows
       - run: npm run docs
@@ -52,7 +51,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [unit, broker, install, versions]
+        suite: [test, slow, versions]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
@@ -68,4 +67,4 @@ jobs:
           distribution: temurin
           java-version: 17
       - run: .ci/install
-      - run: npm run test:${{ matrix.part }}
+      - run: npm run verify -- ${{ matrix.suite }}

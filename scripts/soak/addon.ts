@@ -1,7 +1,7 @@
 /**
  * Follows the manual's rolling switch with the real Node addon on a real broker, and checks the tables of its names:
  *
- *     npm run test:addon
+ *     npm run verify -- addon
  *
  * It uses the broker that PULSAR_URL and PULSAR_ADMIN_URL name, or starts one. `bench/README.md` says what the addon needs.
  */

@@ -1,5 +1,5 @@
 /**
- * A chaos run against a Pulsar of its own: `npm run test:chaos -- [--minutes 10] [--seed N] [--every MILLIS]
+ * A chaos run against a Pulsar of its own: `npm run verify -- chaos -- [--minutes 10] [--seed N] [--every MILLIS]
  * [--kill-every MILLIS] [--cut-every MILLIS] [--damage] [--schedule] [--broker-log FILE] [--only TEXT] [--copies N]
  * [--trace FILE]`. Exit code 1 when it found a fault. `--schedule` only prints the faults of the seed. `--only` takes
  * the topics with this in their name, `--copies` so many of each, and `--trace` writes down what happens to each

@@ -1,7 +1,7 @@
 /**
  * Rolling restarts over a link of 50 Mbit/s, and kills in the middle of a chunked message, on a Shared subscription of Pulsar 4.0.8:
  *
- *     npm run test:deploy -- [--restarts N] [--kills N]
+ *     npm run verify -- deploy -- [--restarts N] [--kills N]
  *
  * The workers have `chunks.rescueAfter`, and a role that may only consume. Every message must arrive within 90 seconds, and leave
  * the backlog. bench/README.md describes the workloads.

@@ -1,7 +1,7 @@
 /**
  * Gives generated histories of a topic to this client and to Java's, and compares what they deliver (test/differential/):
  *
- *     npm run test:differential -- [--seed 1] [--count 200] [--version 4.0.8] [--concurrency 8] [--trace] [--client FILE]
+ *     npm run verify -- differential -- [--seed 1] [--count 200] [--version 4.0.8] [--concurrency 8] [--trace] [--client FILE]
  *
  * The histories have the seeds from `--seed` on. `--trace` prints the steps of a failed history. `--client` names the
  * `src/index.ts` of another checkout. With PULSAR_URL and PULSAR_ADMIN_URL, and without `--version`, that broker is used.

@@ -1,7 +1,7 @@
 /**
  * What takes too long for every run: a million mutated and random frames into the parser, a million on live connections,
  * and 10,000 reconnects with an eye on the heap. They are tests of test/Protocol with larger numbers; an argument makes
- * them a fraction: `npm run test:frames -- 0.1`.
+ * them a fraction: `npm run verify -- frames -- 0.1`.
  */
 import { spawnSync } from "node:child_process"
 import { createRequire } from "node:module"

@@ -1,7 +1,7 @@
 /**
  * Runs the tests of test/large at their full sizes, on Pulsar 4.0.8 and then on 5.0.1:
  *
- *     npm run test:large -- [--version VERSION]... [-t PATTERN] [PART_OF_A_FILE_NAME]...
+ *     npm run verify -- large -- [--version VERSION]... [-t PATTERN] [PART_OF_A_FILE_NAME]...
  *
  * Each version gets a fresh broker, which stores about 6 GB of messages.
  */

@@ -1,7 +1,7 @@
 /**
  * Many messages through a Pulsar of its own, counted by ledger (test/ledger/run.ts):
  *
- *     npm run test:ledger -- [--messages 1000000] [--size 1024] [--unloads 50] [--kills 2] [--no-deduplication]
+ *     npm run verify -- ledger -- [--messages 1000000] [--size 1024] [--unloads 50] [--kills 2] [--no-deduplication]
  *
  * A kill is SIGKILL and a restart on the same data. Exit code 1 when a message is lost, there twice (with
  * deduplication), or out of order.

@@ -1,7 +1,7 @@
 /**
  * The long runs of the outbox and the inbox, on PostgreSQL servers and a Pulsar of their own:
  *
- *     npm run test:outbox -- [TRANSACTIONS] [crash|failover|pgbouncer|burst|released]...
+ *     npm run verify -- outbox -- [TRANSACTIONS] [crash|failover|pgbouncer|burst|released]...
  *
  * - `crash`: the full size of `test/Sql/storm.ts`. The database and the broker are killed and started again.
  * - `failover`: the same, but the primary dies for good. Its address leads to the synchronous standby, which is promoted later.

@@ -1,7 +1,7 @@
 /**
  * Runs the tests of earlier releases that use only the public API against a build of today's sources:
  *
- *     npm run test:released -- [--release COMMIT]... [--no-broker] [-t PATTERN] [PART_OF_A_PATH]...
+ *     npm run verify -- released -- [--release COMMIT]... [--no-broker] [-t PATTERN] [PART_OF_A_PATH]...
  *
  * The tests come from git's history. `test/released/selection.ts` chooses them, and `test/released/differences.ts` names
  * the accepted failures. Any other failure gives exit code 1. The tests on a real broker use the one that PULSAR_URL and
@@ -47,7 +47,7 @@ const fail = (...lines: ReadonlyArray<string>) => {
   report.push(`FAILED ${lines.join("\n    ")}`)
 }
 
-/** The run takes a copy, because `npm test` and `npm pack` replace `dist`. */
+/** The run takes a copy, because the tests and `npm pack` replace `dist`. */
 const build = () => {
   execFileSync(process.execPath, [join(root, "scripts/build.ts")], { stdio: "inherit" })
   rmSync(today, { recursive: true, force: true })
@@ -87,7 +87,7 @@ const judge = async (release: Release) => {
 
 const obstacle = chosen.map((release) => whyUnavailable(root, release)).find((reason) => reason !== undefined)
 if (obstacle !== undefined) {
-  fail(`test:released needs a clone with its history, but ${obstacle}.`)
+  fail(`This suite needs a clone with its history, but ${obstacle}.`)
 } else {
   build()
   for (const release of chosen) await judge(release)

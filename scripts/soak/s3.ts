@@ -1,7 +1,7 @@
 /**
  * The S3 store on a real SeaweedFS, and on a real MinIO if that is installed:
  *
- *     npm run test:s3 -- [memory] [release] [faults]
+ *     npm run verify -- s3 -- [memory] [release] [faults]
  *
  * - `memory` sends streams of 200 MB and 1 GB there and back. The client's memory must grow by less than 200 MiB.
  * - `release` reads the objects of the first released store with today's, and the reverse. It needs git's history.
@@ -77,7 +77,7 @@ const release: Run = async ({ accounts, endpoint }) => {
 
 /** It must not block this process, which reads the server's log: a full pipe would stop the server. */
 const faults: Run = async (server, env) => {
-  const tests = spawn("npm", ["run", "-s", "test:broker", "--", "ClaimCheck/s3.broker", "--reporter=verbose"], {
+  const tests = spawn("npm", ["run", "-s", "test:only", "--", "ClaimCheck/s3.broker", "--reporter=verbose"], {
     cwd: root,
     env: { ...env, S3_SERVER: JSON.stringify(server), S3_FAULTS: "all" },
     stdio: "inherit"

@@ -2,7 +2,7 @@
  * Runs the tests of scalable topics with the slow ones: those that wait for a real broker's timers, and those with the Java v5 client.
  * It starts Pulsar 5.0.1, unless PULSAR_5_URL and PULSAR_5_ADMIN_URL name one. Further arguments go to Vitest:
  *
- *     npm run test:scalable -- [-t PATTERN]
+ *     npm run verify -- scalable -- [-t PATTERN]
  *
  * With `--silent=false`, the tests "beside the Java client" print what each client has lost, doubled or reordered.
  */

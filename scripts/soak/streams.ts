@@ -2,12 +2,12 @@
  * Sends a large file as one message (`sendStream`) and receives it into a file (`assembly: "stream"`), in a process each,
  * and says how much memory these took at most:
  *
- *     npm run test:streams [-- --mib N]
+ *     npm run verify -- streams [-- --mib N]
  *
  * Once as it is, and once with an ordering key and a schema version: bytes in each chunk's metadata. On the Pulsar that
  * PULSAR_URL names, or a fresh one. Fails when the files differ, a process fails, or takes more than 150 MiB.
  */
-import { type ChildProcess, execFile, spawn } from "node:child_process"
+import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process"
 import { createHash, randomBytes, randomUUID } from "node:crypto"
 import { createReadStream } from "node:fs"
 import { mkdtemp, open, rm } from "node:fs/promises"
@@ -21,6 +21,9 @@ import { startBroker } from "../../test/pulsar/broker.ts"
 
 const here = dirname(fileURLToPath(import.meta.url))
 const mib = Number(parseArgs({ options: { mib: { type: "string", default: "1024" } } }).values.mib)
+
+// The two processes load the built package.
+execFileSync(process.execPath, [join(here, "../build.ts")], { stdio: "inherit" })
 
 const digestOf = async (path: string): Promise<string> => {
   const hash = createHash("sha256")

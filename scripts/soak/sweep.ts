@@ -1,7 +1,7 @@
 /**
  * Runs each program of test/sweep with each fault at each of its frames:
  *
- *     npm run test:sweep -- [PROGRAM [FRAME FAULT]] [--release COMMIT]
+ *     npm run verify -- sweep -- [PROGRAM [FRAME FAULT]] [--release COMMIT]
  *
  * With a frame and a fault it replays one run, and prints its frames and warnings. With `--release` it tests a released client.
  */

@@ -1,7 +1,7 @@
 /**
  * Exactly once under fire, on a Pulsar of its own (test/Transaction/exactlyOnce.ts):
  *
- *     npm run test:transactions -- [--messages 100000] [--faults 40] [--kills 2] [--seed 1] [--chaos]
+ *     npm run verify -- transactions -- [--messages 100000] [--faults 40] [--kills 2] [--seed 1] [--chaos]
  *                                  [--type shared|failover] [--log FILE]
  *
  * It runs on a Shared subscription, and then on Failover with `batchIndexAck`, for which the broker has that feature on.

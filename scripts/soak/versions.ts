@@ -1,15 +1,16 @@
 /**
  * Tests the last commit on the versions that `npm test` leaves out: the oldest Node of `engines`, and the newest Effect of the peer range.
  *
- *     npm run test:versions
+ *     npm run verify -- versions
  *
- * Each pair runs the quick tests and the conformance tests on TestBroker, in a clone with its own dependencies. The last pair also runs the
+ * Each pair runs the tests in memory and the conformance tests on TestBroker, in a clone with its own dependencies. The last pair also runs the
  * tests of the outbox and the inbox, on PostgreSQL and a real Pulsar, because Effect's SQL modules are unstable.
  */
 import { execFileSync, spawnSync } from "node:child_process"
 import { mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { filesInMemory } from "../../test/support/testFiles.ts"
 
 const root = join(import.meta.dirname, "../..")
 const manifestOf = (folder: string) => JSON.parse(readFileSync(join(folder, "package.json"), "utf8"))
@@ -27,15 +28,20 @@ const newestEffect = Object.keys(devDependencies).filter((name) => /^@?effect(\/
   `${name}@${newest(name)}`
 )
 
+const { promises = [], others = [] } = Object.groupBy(
+  filesInMemory(),
+  (file) => file.startsWith("test/promises/") ? "promises" : "others"
+)
 const runs = [
-  ["test:quick", "--", "--exclude", "test/promises/**"],
+  [...others, "conformance/TestBroker"],
   // These tests have `await using`, which Vite translates for Node 22.
-  ["test:quick", "--", "test/promises/", "--experimental.viteModuleRunner=true"],
-  ["test:unit", "--", "conformance/TestBroker"]
+  [...promises, "--experimental.viteModuleRunner=true"]
 ]
 
 const test = (args: ReadonlyArray<string>) => {
-  if (spawnSync("npm", ["run", ...args], { cwd, stdio: "inherit" }).status !== 0) process.exitCode = 1
+  if (spawnSync("npm", ["run", "-s", "test:only", "--", ...args], { cwd, stdio: "inherit" }).status !== 0) {
+    process.exitCode = 1
+  }
 }
 
 // Each step changes one version.
@@ -45,4 +51,4 @@ for (const packages of [[`node@${engines.node.replace(">=", "")}`], newestEffect
   console.log(`Node ${node}, Effect ${manifestOf(join(cwd, "node_modules/effect")).version}`)
   runs.forEach(test)
 }
-test(["test:broker", "--", "test/Sql/", "test/promises/postgres"])
+test(["test/Sql/", "test/promises/postgres"])

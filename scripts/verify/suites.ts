@@ -1,71 +1,63 @@
 /**
- * The suites of `npm run verify`, in their order. Each has the arguments of `npm run`.
+ * The suites of `npm run verify`, in their order.
  */
 import { pulsarVersions } from "../../test/pulsar/versions.ts"
 import { releases } from "../../test/released/history.ts"
 
 export interface Suite {
-  readonly args: ReadonlyArray<string>
+  /** A program and its arguments. */
+  readonly command: ReadonlyArray<string>
   readonly env?: Readonly<Record<string, string>>
 }
 
-const scripts = (...names: ReadonlyArray<string>) =>
-  Object.fromEntries(names.map((name) => [name, { args: [`test:${name}`] }]))
+type Suites = Readonly<Record<string, Suite>>
+type Words = ReadonlyArray<string>
 
-const testsOf = (commits: ReadonlyArray<string>): Suite => ({
-  args: ["test:released", "--", ...commits.flatMap((commit) => ["--release", commit])]
+const npm = (script: string, ...args: Words): Suite => ({ command: ["npm", "run", script, "--", ...args] })
+const vitest = (...args: Words) => npm("test:only", ...args)
+const soak = (name: string, ...args: Words): Suite => ({
+  command: [process.execPath, `scripts/soak/${name}.ts`, ...args]
 })
+const soaks = (...names: Words): Suites => Object.fromEntries(names.map((name) => [name, soak(name)]))
+const testsOf = (commits: Words) => soak("released", ...commits.flatMap((commit) => ["--release", commit]))
 
 /** The release check. It should take no more than about an hour on two cores, so a new suite belongs to the nightly ones. */
-export const releaseSuites: Readonly<Record<string, Suite>> = {
-  "test": { args: ["test"] },
-  "package": { args: ["check:package"] },
-  "install": { args: ["test:install"], env: { FULL_SIZE: "1" } },
-  ...Object.fromEntries(
-    pulsarVersions.map((version) => [`pulsar-${version}`, { args: ["test:brokers", "--", "--version", version] }])
-  ),
+export const releaseSuites: Suites = {
+  "test": npm("test"),
+  "slow": npm("test:slow"),
+  "package": npm("check:package"),
+  "install": { ...vitest("--project", "install"), env: { FULL_SIZE: "1" } },
+  ...Object.fromEntries(pulsarVersions.map((version) => [`pulsar-${version}`, soak("brokers", "--version", version)])),
   "newest-release": testsOf(releases.slice(-1))
 }
 
-export const nightlySuites: Readonly<Record<string, Suite>> = {
-  ...scripts(
-    "versions",
-    "addon",
-    "libraries",
-    "streams",
-    "uploads",
-    "ledger",
-    "chunks",
-    "large",
-    "redelivery",
-    "transactions"
-  ),
+export const nightlySuites: Suites = {
+  ...soaks("versions", "addon"),
+  "libraries": vitest("--mode", "libraries"),
+  ...soaks("streams", "uploads", "ledger", "chunks", "large", "redelivery", "transactions"),
   // A history depends on timing, so its seed may not fail again.
-  "differential": { args: ["test:differential", "--", "--trace"] },
-  ...scripts("outbox", "s3", "deploy", "chaos", "cluster", "scalable"),
-  "http": { args: ["test:brokers", "--", "--http"] },
+  "differential": soak("differential", "--trace"),
+  ...soaks("outbox", "s3", "deploy", "chaos"),
+  "cluster": vitest("--mode", "cluster"),
+  ...soaks("scalable"),
+  "http": soak("brokers", "--http"),
   "full-size": {
     // The files share a broker. Beside thousands of new topics, it can take longer to answer than the command line waits.
-    args: [
-      "test:broker",
-      "--",
-      "--no-file-parallelism",
-      "test/Clusters",
-      "test/cli/operating",
-      "test/interop/chunks",
-      "tenants",
-      "foreignTopics"
-    ],
+    ...vitest(
+      ...["--project", "broker", "--no-file-parallelism"],
+      ...["test/Clusters", "test/cli/operating", "test/interop/chunks", "tenants", "foreignTopics"]
+    ),
     env: { CLUSTER_LOAD: "full", FULL_SIZE: "1", TENANTS: "5000", DEFINITIONS: "500", DEFINITION_SEED: "1000" }
   },
   "generated": {
-    args: ["test:unit", "--", "SharedChunks", "GeneratedCodecs", "KeptKeys", "Codec/Memory"],
+    ...vitest("SharedChunks", "GeneratedCodecs", "KeptKeys", "Codec/memory"),
     env: { DEPLOYS: "500", GENERATED_SCHEMAS: "3000", MEMORY_SHARES: "1,0.4,0.15,0.06,0.02" }
   },
-  "progress": { args: ["test:unit", "--", "test/progress"], env: { HISTORIES: "5000" } },
-  "histories": { args: ["test:nightly"] },
+  "progress": { ...vitest("test/progress"), env: { HISTORIES: "5000" } },
+  ...soaks("histories"),
   "older-releases": testsOf(releases.slice(0, -1)),
-  ...scripts("frames")
+  ...soaks("frames")
 }
 
-export const suites = { ...releaseSuites, ...nightlySuites }
+/** The last three run only by name, because the suites above include them. */
+export const suites: Suites = { ...releaseSuites, ...nightlySuites, ...soaks("brokers", "released", "sweep") }

@@ -1,6 +1,6 @@
 /**
  * The S3 store on a real SeaweedFS, which checks signatures. A proxy in front of it adds the faults that it doesn't have.
- * `npm run test:s3` runs this file on MinIO too.
+ * `npm run verify -- s3` runs this file on MinIO too.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Deferred, Effect, Fiber, Layer, Redacted, Schedule, Stream } from "effect"
@@ -273,7 +273,7 @@ describe.skipIf("missing" in broker || isMissing(givenServer?.name ?? weedProgra
     assert.notMatch(inspect(errors, { depth: 10 }), /hidden|Signature=/)
   })
 
-  const skipsLarge = because(!isFull, "it streams 200 MB; `npm run test:s3` runs it")
+  const skipsLarge = because(!isFull, "it streams 200 MB; `npm run verify -- s3` runs it")
   it.skipIf(skipsLarge)("the S3 store doesn't buffer a whole stream in memory", async () => {
     const program = join(import.meta.dirname, "bigStream.ts")
     const { stdout } = await run(process.execPath, [program, JSON.stringify(suite.server), broker.serviceUrl, "200e6"])

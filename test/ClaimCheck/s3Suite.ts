@@ -16,7 +16,7 @@ export const MiB = 2 ** 20
 export const keyOf = ({ length, sha256 }: { length: number; sha256: string }) => `sha256-${sha256}-${length}`
 export const clients = { node: NodeHttpClient.layerNodeHttp, fetch: FetchHttpClient.layer }
 
-/** `test:s3` starts its servers itself, and names one here. */
+/** `npm run verify -- s3` starts its servers itself, and names one here. */
 export const givenServer: S3Server | undefined = process.env["S3_SERVER"] && JSON.parse(process.env["S3_SERVER"])
 
 export const isFull = process.env["S3_FAULTS"] === "all"

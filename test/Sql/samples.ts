@@ -1,5 +1,5 @@
 /**
- * Messages with every option. `format1.json` has the rows that release ae51ba5 stores for them, which `test:outbox` confirms.
+ * Messages with every option. `format1.json` has the rows that release ae51ba5 stores for them, which `npm run verify -- outbox` confirms.
  */
 import { Effect } from "effect"
 import { SqlClient } from "effect/sql"

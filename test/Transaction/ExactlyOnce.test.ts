@@ -1,4 +1,4 @@
-/** The run of `npm run test:transactions`, small and on the TestBroker. */
+/** The run of `npm run verify -- transactions`, small and on the TestBroker. */
 import { assert, it } from "@effect/vitest"
 import { Effect } from "effect"
 import * as TestBroker from "../../src/testing/TestBroker.ts"

@@ -1,6 +1,6 @@
 /**
  * Two brokers, one metadata store, one proxy: a broker that is killed under load, topics that are handed from one broker
- * to the other, and all of it through the Pulsar proxy. `npm run test:cluster`.
+ * to the other, and all of it through the Pulsar proxy. `npm run verify -- cluster`.
  */
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Cause, Effect, Exit, Layer, Scope } from "effect"

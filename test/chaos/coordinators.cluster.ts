@@ -1,5 +1,5 @@
 /**
- * Transactions while their coordinators move from one broker to the other. `npm run test:cluster`.
+ * Transactions while their coordinators move from one broker to the other. `npm run verify -- cluster`.
  */
 import { assert, it } from "@effect/vitest"
 import { Effect } from "effect"

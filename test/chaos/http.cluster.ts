@@ -1,4 +1,4 @@
-/** An `http://` service URL with two brokers, which redirect lookups to each other. Runs with `npm run test:cluster`. */
+/** An `http://` service URL with two brokers, which redirect lookups to each other. Runs with `npm run verify -- cluster`. */
 import { assert, it } from "@effect/vitest"
 import { Effect, Layer } from "effect"
 import { Consumer, NodeTransport, Producer, PulsarClient } from "../../src/index.ts"

@@ -1,4 +1,4 @@
-/** Replicated subscriptions between two standalone brokers with geo-replication. Runs with `npm run test:cluster`. */
+/** Replicated subscriptions between two standalone brokers with geo-replication. Runs with `npm run verify -- cluster`. */
 import { assert, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic } from "../../src/index.ts"

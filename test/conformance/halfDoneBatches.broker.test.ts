@@ -1,5 +1,5 @@
 /**
- * Java as the next consumer, after this client has closed inside a batch. It is here so that `test:brokers` runs it on each version.
+ * Java as the next consumer, after this client has closed inside a batch. It is here so that `npm run verify -- brokers` runs it on each version.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"

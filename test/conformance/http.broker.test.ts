@@ -1,5 +1,5 @@
 /**
- * An `http://` service URL on a real broker. `npm run test:brokers` runs the whole suite through one, and then also
+ * An `http://` service URL on a real broker. `npm run verify -- brokers` runs the whole suite through one, and then also
  * `https://` with a role that is no administrator.
  */
 import { assert, describe, it } from "@effect/vitest"
@@ -78,7 +78,7 @@ describe.skipIf("missing" in given)("an http:// service URL on Pulsar", () => {
 
 const { PULSAR_TEST_HTTP, PULSAR_TEST_VERSION = "" } = process.env
 
-it.live.skipIf(because(!PULSAR_TEST_HTTP, "it starts another broker; `npm run test:brokers` runs it"))(
+it.live.skipIf(because(!PULSAR_TEST_HTTP, "it starts another broker; `npm run verify -- brokers` runs it"))(
   "https:// works with a token or a certificate of an ordinary role, and tells refused credentials from missing permissions",
   () =>
     Effect.gen(function*() {

@@ -1,7 +1,6 @@
 import { describe, inject } from "vitest"
 import { activity } from "./activity.ts"
 import { ofPulsar } from "./broker.ts"
-import { chunks } from "./chunks.ts"
 import { deliveries } from "./deliveries.ts"
 import { encrypted } from "./encryption.ts"
 import { letters } from "./letters.ts"
@@ -19,7 +18,6 @@ import { settling } from "./settling.ts"
 import { full, small, storms } from "./storms.ts"
 import { streams } from "./streams.ts"
 import { subscriptions } from "./subscriptions.ts"
-import { conformance } from "./suite.ts"
 import { topics } from "./topics.ts"
 
 const given = inject("broker")
@@ -48,9 +46,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   })
 
   // These keep the process busy, and the storms measure its memory.
-  conformance("conformance on Pulsar", () => broker)
   ownership("ownership on Pulsar", () => broker)
-  chunks("chunks on Pulsar", () => broker)
   encrypted("encryption on Pulsar", () => broker)
   storms("storms on Pulsar", () => broker, process.env["CHUNK_STORM"] === "full" ? full : small)
   streams("streams on Pulsar", () => broker)

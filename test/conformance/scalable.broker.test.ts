@@ -1,5 +1,5 @@
 /**
- * The classic names of scalable topics on a real broker. `npm run test:brokers` has one that is new enough.
+ * The classic names of scalable topics on a real broker. `npm run verify -- brokers` has one that is new enough.
  */
 import { Effect } from "effect"
 import { assert, describe, inject } from "vitest"

@@ -1,6 +1,6 @@
 /**
  * An entry that the broker can't read any more. The test restarts a broker of its own and waits for more than a minute, so it
- * runs only in `npm run test:brokers`, on one version.
+ * runs only in `npm run verify -- brokers`, on one version.
  */
 import { assert, it } from "@effect/vitest"
 import { Effect, Layer } from "effect"
@@ -37,7 +37,7 @@ const warns = Effect.fnUntraced(function*({ topic, type }: (typeof cases)[number
 
 const isLongRun = process.env["PULSAR_TEST_VERSION"] === pulsarVersion && !process.env["PULSAR_TEST_HTTP"]
 
-it.live.skipIf(because(!isLongRun, "it waits for minutes; `npm run test:brokers` runs it"))(
+it.live.skipIf(because(!isLongRun, "it waits for minutes; `npm run verify -- brokers` runs it"))(
   "a consumer warns of an entry above the broker's lowered limit, as the first entry and as the last",
   () =>
     Effect.gen(function*() {

@@ -19,7 +19,7 @@ type Options = Partial<Consumer.Options<Uint8Array>>
 const subscription = "s"
 const types = ["failover", "shared", "keyShared"] as const
 const times = isFull ? {} : { expireIncompleteAfter: 1000 }
-/** The limit for a message that nothing may delay. In `npm test` other files keep the broker busy. */
+/** The limit for a message that nothing may delay. In `npm run test:slow` other files keep the broker busy. */
 const promptSeconds = isFull ? 5 : 50
 
 /** A test has the machine to itself until its first long wait. */

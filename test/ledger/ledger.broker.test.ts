@@ -1,4 +1,4 @@
-/** The count by ledger on a real broker, small: `npm run test:ledger` runs a million messages. `chaos.broker.test.ts` has the case with a kill. */
+/** The count by ledger on a real broker, small: `npm run verify -- ledger` runs a million messages. `chaos.broker.test.ts` has the case with a kill. */
 import { assert, describe, it } from "@effect/vitest"
 import { inject } from "vitest"
 import { faultsOf, runLedger } from "./run.ts"

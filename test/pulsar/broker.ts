@@ -351,7 +351,7 @@ export const quickStart = "-XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=160
   "-XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote" +
   (process.platform === "linux" ? " -XX:+UseTransparentHugePages" : "")
 
-const isForTest = Boolean(process.env["VITEST"] || process.env["npm_lifecycle_event"]?.startsWith("test"))
+const isForTest = Boolean(process.env["VITEST"]) || process.env["npm_lifecycle_event"] === "verify"
 
 /** The environment of `bin/pulsar`: nothing that is set for another Pulsar, and nothing written outside `dataDir`. */
 export const environment = (home: string, dataDir: string, memory: string): NodeJS.ProcessEnv => ({

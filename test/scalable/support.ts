@@ -14,7 +14,7 @@ type Body = (broker: ScalableBroker) => Effect.Effect<unknown, unknown, PulsarCl
 
 export const runsSlowTests = process.env["SCALABLE"] === "all"
 
-/** `slow` is for a test that waits for a real broker's timers, or runs for long. Only `npm run test:scalable` runs those. */
+/** `slow` is for a test that waits for a real broker's timers, or runs for long. Only `npm run verify -- scalable` runs those. */
 export const testsOn = (getBroker: () => ScalableBroker) => {
   const within = (millis: number) => (title: string, body: Body, options?: Omit<PulsarClient.Options, "serviceUrl">) =>
     testOn(getBroker, millis)(title, () => body(getBroker()), options)

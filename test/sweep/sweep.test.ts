@@ -1,4 +1,4 @@
-/** A seeded sample of `npm run test:sweep`. */
+/** A seeded sample of `npm run verify -- sweep`. */
 import { assert, describe, it } from "@effect/vitest"
 import * as api from "../../src/index.ts"
 import { random } from "../chaos/Schedule.ts"

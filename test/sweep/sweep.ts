@@ -66,7 +66,7 @@ export const runOnce = async (api: World["api"], name: string, disturbance?: Dis
   const run = await runProgram(api, programs[name], disturbance)
   const replay = [name, disturbance?.frame, disturbance?.fault].join(" ").trim()
   const place = disturbance === undefined ? "undisturbed" : `at ${run.frames[disturbance.frame]?.name}`
-  return { ...run, problem: run.wrong && `${run.wrong} ${place}; npm run test:sweep -- ${replay}` }
+  return { ...run, problem: run.wrong && `${run.wrong} ${place}; npm run verify -- sweep -- ${replay}` }
 }
 
 /** Every fault at every frame of an undisturbed run. */

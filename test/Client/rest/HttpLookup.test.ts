@@ -1,6 +1,6 @@
 /**
  * `http://` and `https://` service URLs, and OAuth 2 with a certificate, on loopback: TestBroker behind web servers that
- * misbehave. `npm run test:brokers` runs the conformance suite through such a URL.
+ * misbehave. `npm run verify -- brokers` runs the conformance suite through such a URL.
  */
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Redacted, Scope } from "effect"

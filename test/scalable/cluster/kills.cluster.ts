@@ -1,5 +1,5 @@
 /**
- * Keyed traffic on a scalable topic that splits and merges, while brokers and consumers are killed. `npm run test:cluster -- kills`;
+ * Keyed traffic on a scalable topic that splits and merges, while brokers and consumers are killed. `npm run verify -- cluster -- kills`;
  * SCALABLE_MINUTES and SCALABLE_SEED change the run, and CLUSTER_DIR keeps the servers' logs.
  */
 import { assert, it, vi } from "@effect/vitest"

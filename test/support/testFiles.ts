@@ -1,0 +1,60 @@
+/**
+ * Sorts the test files into the two test commands and into Vitest's projects. A new file needs no entry in a list.
+ */
+import { globSync, readFileSync } from "node:fs"
+import { dirname, join } from "node:path"
+
+const root = join(import.meta.dirname, "../..")
+
+/** A file that measures its process or replaces a global needs a process of its own. */
+const needsOwnProcess = /--expose-gc|getActiveResourcesInfo|\bvi\.stubGlobal\(/
+/** Child processes and the real clock. */
+const waits = /"node:child_process"|\bit\.live\b/
+
+/** `npm test` has all files without a real broker, except those whose paths begin like this. */
+export const slowWithoutBroker = [
+  "test/conformance/TestBroker.test.ts",
+  "test/docs.test.ts",
+  "test/install/",
+  "test/progress/"
+]
+
+/** Of the files with a real broker, `npm test` has only these. */
+export const quickWithBroker = ["test/conformance/basics.broker.test.ts"]
+
+/** Whether a file has a sign, or imports a helper that has it. */
+const has = (sign: RegExp, file: string, seen = new Set<string>()): boolean => {
+  if (seen.has(file) || !file.startsWith(join(root, "test"))) return false
+  seen.add(file)
+  const text = readFileSync(file, "utf8")
+  return sign.test(text) ||
+    [...text.matchAll(/^(?:import (?!type ).*|\}) from "(\..*\.ts)"$/gm)]
+      .some(([, path]) => has(sign, join(dirname(file), path), seen))
+}
+
+const needsBroker = (file: string) => file.endsWith(".broker.test.ts")
+
+const isQuick = (file: string) =>
+  needsBroker(file) ? quickWithBroker.includes(file) : !slowWithoutBroker.some((path) => file.startsWith(path))
+
+/**
+ * - `unit`: no real broker. The files run one after the other in a process, which loads Effect and the sources only once.
+ * - `alone`: the same, in a process for each file.
+ * - `broker`: a real Pulsar, which is started once for the run.
+ * - `install`: the package outside the checkout, with other runtimes from the npm registry.
+ */
+const projectOf = (file: string) => {
+  if (needsBroker(file)) return "broker"
+  if (file.startsWith("test/install/")) return "install"
+  return has(needsOwnProcess, join(root, file)) ? "alone" : "unit"
+}
+
+export const filesOf = (tier: "quick" | "slow" | "both") => {
+  const files = globSync(["test/**/*.test.ts", "examples/**/*.test.ts"], { cwd: root })
+    .map((file) => file.replaceAll("\\", "/"))
+    .filter((file) => tier === "both" || isQuick(file) === (tier === "quick"))
+  return { unit: [], alone: [], broker: [], install: [], ...Object.groupBy(files, projectOf) }
+}
+
+/** The files that start no process and don't use the real clock. */
+export const filesInMemory = (): Array<string> => filesOf("both").unit.filter((file) => !has(waits, join(root, file)))
