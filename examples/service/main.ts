@@ -1,5 +1,6 @@
 /**
- * A whole service: it takes orders by HTTP, sends them through Pulsar, and charges them. See docs/service.md.
+ * A whole service: it takes orders by HTTP, sends them through Pulsar, and charges them.
+ * See docs/getting-started.md#a-whole-service.
  *
  *     PULSAR_URL=pulsar://127.0.0.1:6650 node main.ts
  */

@@ -19,8 +19,9 @@ export const keywords = {
     "Keys and order": "partition",
     "Batching and compression": "linger lz4 zstd gzip snappy"
   },
+  "Large messages": { "Send": "file message too large size limit" },
   "Producer reference": {
-    "Options": "access mode router routing partitioner",
+    "Options": "router routing partitioner",
     "Message options": "event time timestamp",
     "Back pressure": "backpressure queue full pending memory",
     "Sequence ids and deduplication": "idempotent",

@@ -132,7 +132,7 @@ describe("effect-pulsar schema", () => {
 describe("a generated module", () => {
   it("is the one that the manual shows", async () => {
     const shown = /```ts run\n(\/\*\* (.*) \*\/[^]*?)\n```/.exec(
-      readFileSync(`${import.meta.dirname}/../../../docs/another-team.md`, "utf8")
+      readFileSync(`${import.meta.dirname}/../../../docs/schema-evolution.md`, "utf8")
     )!
     const { definition, topic } = await import(writeModules("manual-module", [shown[1]])[0])
     assert.strictEqual(moduleOf(writerOf(definition), { comment: shown[2], topic: topic.name }), shown[1])
