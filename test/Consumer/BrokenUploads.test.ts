@@ -200,11 +200,19 @@ describe.each(types)("a dead message, %s", (type) => {
     ])
   })
 
+  test("makes no dead letter by default", function*({ backlog, broker, put, small, warnings, worker }) {
+    put("a", 0, 3, own(5))
+    small("b", successor)
+    yield* Effect.andThen(worker({ type, deadLetter }), Effect.sleep("5 minutes"))
+    assert.deepStrictEqual([backlog(), broker.commands.filter(({ type }) => type === "SEND").length], [0, 0])
+    assert.include(warnings("message_abandoned")[0], "are acknowledged")
+  })
+
   test(
-    "is acknowledged only after the receipt of its dead letter",
+    "with onIncomplete, is acknowledged only after the receipt of its dead letter",
     function*({ backlog, broker, deadLetters, put, small, worker }) {
       put("a", 0, 3, own(5))
-      yield* Effect.andThen(worker({ type, deadLetter }), Effect.sleep("5 minutes"))
+      yield* worker({ type, deadLetter, chunks: { onIncomplete: "deadLetter" } })
       broker.withholdReceipts()
       small("b", successor)
       while (broker.heldReceipts() === 0) yield* Effect.sleep("5 seconds")

@@ -6,7 +6,7 @@ import { assert, describe } from "@effect/vitest"
 import { Effect, Exit, Fiber, Latch, Layer, Scope, Semaphore, Stream } from "effect"
 import { randomBytes } from "node:crypto"
 import { startLink } from "../../bench/link.ts"
-import { Consumer, NodeTransport, Producer, PulsarClient, Reader, TableView, type Topic } from "../../src/index.ts"
+import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Reader, TableView, Topic } from "../../src/index.ts"
 import { eventually } from "../conformance/support.ts"
 import { admin } from "../pulsar/admin.ts"
 import { waitFor } from "../support/waitFor.ts"
@@ -172,14 +172,16 @@ describe("a broken upload", { concurrent: true }, () => {
   }
 
   slowTest(
-    "a send's time-out leaves a dead letter",
+    "a send's time-out leaves no dead letter",
     function*({ api, arrive, cleared, deadLetter, pause, worker, writer }) {
+      const letters = Topic.make(deadLetter.topic, { codec: Codec.bytes })
+      yield* Producer.make({ topic: letters, initialSubscription: subscription })
       const { send, upload } = yield* writer(tiny, 30_000)
       const { reason } = yield* Effect.flip(upload(0.5, pause(Infinity)))
       assert.match(reason._tag, /Timeout/)
       const sent = yield* send(100)
       yield* Effect.all([worker({ type: "shared", deadLetter }), cleared(), arrive([sent])])
-      assert.strictEqual(yield* Effect.promise(() => api.backlog(deadLetter.topic, subscription)), 1)
+      assert.strictEqual(yield* Effect.promise(() => api.backlog(deadLetter.topic, subscription)), 0)
     }
   )
 

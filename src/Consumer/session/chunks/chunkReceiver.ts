@@ -327,7 +327,8 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     this.reportIncomplete(parts)
     if (fate === "kept" && position.reader !== undefined) this.acknowledgeExpired(allOf(parts))
     if (settledBy === "policy") return
-    if (fate === "dead" && letters === undefined) {
+    // The send of a broken upload has failed, so nobody misses it, and its dead letter could be resent as a whole message.
+    if (fate === "dead" && !this.settings.writesIncomplete) {
       position.cursor.done(allOf(parts))
       return void ackSender.addEntries(allOf(parts))
     }
@@ -340,7 +341,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     if (payload === undefined) return
     received.ackGuard?.spare(received, -1)
     const incomplete = new IncompleteMessage(received, -1, payload, undefined, -1, 0)
-    if (!this.settings.writesIncomplete && fate !== "dead") return this.enqueue(incomplete, parts)
+    if (!this.settings.writesIncomplete) return this.enqueue(incomplete, parts)
     if (parkedSizes !== undefined && this.streamed !== undefined) {
       const chunks = parkedSizes.map((size, i) => ({ entry: entries[i], metadata: parts.metadata[i], size }))
       received.storedPayload = this.streamed.payloadOf(chunks)
@@ -361,7 +362,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
 
   private reportIncomplete(parts: ChunkAssembly.Incomplete<MessageMetadata>): void {
     const { age, entries, fate, numChunks, reason, totalSize, uuid } = parts
-    const { letters, position, session: { stats } } = this.deps
+    const { position, session: { stats } } = this.deps
     stats.onAssembled?.(fate === "dead" ? "abandoned" : reason, age)
     if (!position.cursor.isLocal || !lacksOnlyBeginning(parts)) {
       stats.onIncident?.(`a chunked message was given up (${reason})`)
@@ -374,7 +375,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
         `chunked message ${uuid} at ${
           MessageId.keyOf(entries[0])
         } was broken off: ${arrived}, and its producer has sent later ` +
-          `messages. Its chunks ${letters === undefined ? "are acknowledged" : "go to the dead letter topic"}`
+          `messages. Its chunks ${this.settings.writesIncomplete ? "go to the dead letter topic" : "are acknowledged"}`
       )
     } else if (fate === "kept" && position.reader !== undefined) {
       this.warn("message_skipped", `${text}. It is skipped, unless its producer finishes it`)
