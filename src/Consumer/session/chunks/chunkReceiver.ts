@@ -1,6 +1,6 @@
 /**
  * Turns a session's chunks into messages. The reducer of `Chunking/` decides, and this class carries out its outputs: it
- * queues messages, acknowledges or redelivers chunks, and returns permits.
+ * acknowledges or redelivers chunks, returns permits, and passes assembled, streamed and incomplete messages to the files of those names.
  */
 import * as Effect from "effect/Effect"
 import * as Ref from "effect/Ref"
@@ -10,31 +10,24 @@ import * as ChunkPlacement from "../../../Chunking/chunkPlacement.ts"
 import * as ChunkTelemetry from "../../../Chunking/chunkTelemetry.ts"
 import { countOf, hasUnfinished, type Held, heldOf, type MessageName, stateOf } from "../../../Chunking/progress.ts"
 import * as ChunkAssembly from "../../../Chunking/reducer.ts"
-import { SpareBuffers } from "../../../Chunking/spareBuffers.ts"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import { pinsMore } from "../../../internal/bytes.ts"
-import { IncompleteMessage, Message } from "../../../Message.ts"
 import * as MessageId from "../../../MessageId.ts"
 import { type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import type { Emit } from "../../../Telemetry.ts"
 import type { LetterWriter } from "../../deadLetter/writer.ts"
-import { allOf, type Arrived, DeliveredEntry, type Receipt, type Session } from "../../messages/deliveredEntry.ts"
-import type { Undecoded } from "../../messages/messageQueue.ts"
-import { Event, State } from "../../messages/messageState.ts"
-import type { AckSender } from "../acknowledging/ackSender.ts"
-import { isUpTo } from "../position/cursor.ts"
+import type { Arrived, DeliveredEntry, Receipt } from "../../messages/deliveredEntry.ts"
+import { State } from "../../messages/messageState.ts"
 import { SessionComponent } from "../sessionComponent.ts"
-import { cureForUnfinished } from "./advice.ts"
-import * as Limits from "./limits.ts"
+import { AssembledMessages, type Deps as AssembledDeps } from "./assembledMessages.ts"
+import { IncompleteMessages } from "./incompleteMessages.ts"
 import { MovedKeys } from "./movedKeys.ts"
-import { type Deps as ParkedDeps, ParkedMessages } from "./parkedMessages.ts"
-import { StreamedMessages } from "./streamingAssembly.ts"
+import { ReaderChunks } from "./readerChunks.ts"
+import { StreamedMessages } from "./streamedMessages.ts"
 
 const { Key_Shared } = pulsar.proto.CommandSubscribe.SubType
 
-interface Deps extends ParkedDeps {
-  readonly session: Session
-  readonly ackSender: AckSender
+interface Deps extends AssembledDeps {
   readonly assembler: ChunkAssembler.ChunkAssembler<MessageMetadata>
   readonly emit: Emit | undefined
   readonly letters: LetterWriter | undefined
@@ -54,7 +47,10 @@ export class ChunkReceiver extends SessionComponent<Deps> {
       chunks: this
     })
     : undefined
-  private parked: ParkedMessages | undefined
+  private readonly assembled = new AssembledMessages(this.deps, this.deps)
+  private readonly reader = this.deps.position.reader && new ReaderChunks(this.deps, { ackSender: this.deps.ackSender })
+  /** Made at the first need, because most sessions never have one. */
+  private incomplete: IncompleteMessages | undefined
   private readonly source: ChunkTelemetry.ConsumerSource = {
     ...ChunkTelemetry.topicSourceOf(this.settings),
     subscriptionName: this.settings.subscribe.subscription,
@@ -63,10 +59,6 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   private stepUnsafe: ChunkAssembler.Step<MessageMetadata> = () => []
   /** The earliest chunk or unreadable entry that awaits redelivery. It is kept until the next resubscribe. */
   private awaitedFrom: MessageId.EntryId | undefined
-  /** Whether a reader has acknowledged chunks of a message that may still complete. */
-  private hasAcknowledgedExpired = false
-  private hasGivenUpForRoom = false
-  private readonly spare = this.settings.poolMessages ? new SpareBuffers() : undefined
 
   private readonly movedKeys = this.settings.subscribe.subType === Key_Shared && this.settings.isPersistent &&
       this.settings.subscribe.keySharedMeta?.allowOutOfOrderDelivery !== true
@@ -156,7 +148,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     // A chunk of a streamed message is read directly from its frame, and is not copied into an assembly buffer.
     const isStreamed = this.streamed?.canRead(metadata) === true
     chunk.isPlain ||= isStreamed
-    const placed = isStreamed ? payload : ChunkPlacement.place(this.config, this.assembly, chunk, this.spare)
+    const placed = isStreamed ? payload : ChunkPlacement.place(this.config, this.assembly, chunk, this.assembled.spare)
     chunk.payload = placed === payload && pinsMore(payload) ? new Uint8Array(payload) : placed
     session.acks.ackGuard?.hold([entry])
     const outputs = this.stepUnsafe(chunk)
@@ -167,35 +159,8 @@ export class ChunkReceiver extends SessionComponent<Deps> {
       (state === "parked" || state === "expired" ||
         outputs.some((it) => it._tag === "Deliver" && it.parkedSizes !== undefined))
     if (isDropped || chunk.payload !== payload) this.deps.subscription.recycle(payload)
-    if (reader !== undefined && state !== undefined) this.afterReaderChunk(chunk, state === "expired")
-  }
-
-  private afterReaderChunk(chunk: ChunkAssembly.Chunk<MessageMetadata>, hasExpired: boolean): void {
-    const { chunkId, entry, numChunks } = chunk
-    if (hasExpired) return this.acknowledgeExpired([entry])
-    // A resubscribe for one message can begin inside another, which the reader has already delivered.
-    if (
-      chunkId !== numChunks - 1 || !this.deps.position.cursor.isDropped([entry], -1) ||
-      this.deps.position.cursor.wantsUpTo(MessageId.latest)
-    ) return
-    this.cutInRead(chunk)
-  }
-
-  /** A broker tells a reader of the topic's end only when all is acknowledged. */
-  private acknowledgeExpired(entries: ReadonlyArray<MessageId.EntryId>): void {
-    this.hasAcknowledgedExpired = true
-    this.deps.position.cursor.done(entries)
-    this.deps.ackSender.addEntries(entries)
-  }
-
-  private lendBuffer(received: DeliveredEntry, payload: Uint8Array): void {
-    if (this.spare === undefined || !ChunkPlacement.isPlaced(payload)) return
-    received.reuseBuffer = this.spare.lend(payload.buffer)
-  }
-
-  private yieldAfter(payload: Uint8Array): void {
-    const { connection } = this.deps.subscription
-    if (connection !== undefined && payload.length >= Limits.yieldAfterBytes) connection.yieldsAfterRead = true
+    if (state === "expired") this.reader?.acknowledgeExpired([entry])
+    else if (state !== undefined && this.reader?.endsDeliveredMessage(chunk) === true) this.cutInRead(chunk)
   }
 
   private step(event: ChunkAssembly.Event<MessageMetadata> | ChunkAssembly.Verdict): void {
@@ -227,7 +192,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   }
 
   recoverGivenUp(): void {
-    if (this.hasGivenUpForRoom) this.deps.resubscribe()
+    if (this.incomplete?.hasGivenUpForRoom === true) this.deps.resubscribe()
   }
 
   /** Drops the chunks of these messages, and requests their redelivery at once. */
@@ -237,14 +202,14 @@ export class ChunkReceiver extends SessionComponent<Deps> {
 
   private onOutputs(outputs: ReadonlyArray<ChunkAssembly.Output<MessageMetadata>>): void {
     const { ackSender, buffer, position: { cursor }, redelivery } = this.deps
-    const released: Array<ReadonlyArray<MessageId.EntryId>> = []
+    const restarted: Array<ReadonlyArray<MessageId.EntryId>> = []
     for (const output of outputs) {
       if (output._tag === "Deliver" || output._tag === "FlowEnd") {
         this.deps.session.stats.onAssembled?.("completed", output.age)
       }
       switch (output._tag) {
         case "Deliver":
-          this.onComplete(output)
+          this.assembled.onComplete(output)
           break
         case "Incomplete":
           this.onIncomplete(output)
@@ -256,7 +221,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
           this.streamed!.onEnd(output)
           break
         case "FlowLost":
-          this.streamed!.onLost(output, this.why(output.reason, 0))
+          this.streamed!.onLost(output, ChunkAssembler.explain(output.reason, 0, this.config.maxTotalSize))
           break
         case "AckStale": {
           // A new non-durable cursor can start inside a whole message that the application holds, and may still nack.
@@ -268,7 +233,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
           this.await(output.entries)
           cursor.want(output.entries)
           if (output.when !== "now") redelivery.scheduleIncomplete(output.entries, output.redeliveryCount)
-          else if (this.settings.subscribe.subType === Key_Shared) released.push(output.entries)
+          else if (this.settings.subscribe.subType === Key_Shared) restarted.push(output.entries)
           else redelivery.redeliver(output.entries)
           break
         case "Permits":
@@ -280,149 +245,13 @@ export class ChunkReceiver extends SessionComponent<Deps> {
       }
     }
     // One command gives the broker fewer chances for the race that `movedKeys.ts` describes.
-    if (released.length > 0) redelivery.redeliver(released.flat())
-  }
-
-  private onComplete(parts: ChunkAssembly.Deliver<MessageMetadata>): void {
-    const { ackSender, buffer, position: { cursor } } = this.deps
-    if (cursor.isDropped(parts.entries, -1)) {
-      cursor.done(parts.entries)
-      ackSender.addDropped(allOf(parts))
-      return buffer.permits.giveBack(parts.permits)
-    }
-    const received = this.receivedParts(parts, undefined)
-    const payload = this.join(parts, received)
-    if (payload === undefined) return buffer.permits.giveBack(parts.permits)
-    received.ackGuard?.release(allOf(received))
-    if (payload !== null) {
-      this.lendBuffer(received, payload)
-      this.yieldAfter(payload)
-    }
-    this.enqueue(new Message<never>(received, -1, payload, undefined, -1, parts.permits), parts)
-  }
-
-  private enqueue(message: Undecoded, { heldBytes, parkedSizes }: ChunkAssembly.Parts<MessageMetadata>): void {
-    const { buffer, memory } = this.deps
-    if (parkedSizes === undefined) {
-      memory.hold(message.received, heldBytes)
-      return buffer.addMessage(message, heldBytes)
-    }
-    buffer.addParked(message, heldBytes, () => this.restore(message, parkedSizes, () => buffer.unpark(message)))
-  }
-
-  private restore(message: Undecoded, sizes: ReadonlyArray<number>, onEnd: () => void): void {
-    this.parked ??= new ParkedMessages(this.deps, this.deps)
-    this.parked.restore(message, sizes, onEnd)
+    if (restarted.length > 0) redelivery.redeliver(restarted.flat())
   }
 
   private onIncomplete(parts: ChunkAssembly.Incomplete<MessageMetadata>): void {
-    const { entries, fate, parkedSizes, reason, settledBy } = parts
-    const { ackSender, letters, memory, position, session } = this.deps
-    const isForRoom = ChunkAssembler.isForRoom(reason, parts.totalSize, this.config.maxTotalSize)
-    this.hasGivenUpForRoom ||= isForRoom
-    // A reader that goes back for first chunks also meets broken uploads, which are not its business.
-    if (position.reader !== undefined && !isForRoom && isUpTo(MessageId.lastOf(entries), -1, position.cursor.start)) {
-      return this.acknowledgeExpired(allOf(parts))
-    }
-    this.reportIncomplete(parts)
-    if (fate === "kept" && position.reader !== undefined) this.acknowledgeExpired(allOf(parts))
-    if (settledBy === "policy") return
-    // The send of a broken upload has failed, so nobody misses it, and its dead letter could be resent as a whole message.
-    if (fate === "dead" && !this.settings.writesIncomplete) {
-      position.cursor.done(allOf(parts))
-      return void ackSender.addEntries(allOf(parts))
-    }
-    // A new non-durable cursor can start inside a held message. Acknowledging its last chunks would prevent its redelivery.
-    if (!this.settings.streaming && parts.chunkIds[0] > 0 && position.cursor.isHeld(entries)) {
-      return session.acks.ackGuard?.release(entries)
-    }
-    const received = this.receivedParts(parts, reason)
-    const payload = this.join(parts, received)
-    if (payload === undefined) return
-    received.ackGuard?.spare(received, -1)
-    const incomplete = new IncompleteMessage(received, -1, payload, undefined, -1, 0)
-    if (!this.settings.writesIncomplete) return this.enqueue(incomplete, parts)
-    if (parkedSizes !== undefined && this.streamed !== undefined) {
-      const chunks = parkedSizes.map((size, i) => ({ entry: entries[i], metadata: parts.metadata[i], size }))
-      received.storedPayload = this.streamed.payloadOf(chunks)
-    } else if (parts.chunkIds[0] === 0 && this.streamed?.canRead(parts.metadata[0]) === true) {
-      // The bytes have gone to a stream, and the broker refuses a second reading.
-      return void received.raise(-1, Event.nack)
-    }
-    const hasBytes = () => incomplete.payload !== null || received.storedPayload !== undefined
-    const write = () => {
-      if (hasBytes() && letters?.write(incomplete, "incomplete") !== true) {
-        received.raise(-1, Event.nack)
-      }
-      memory.free(received)
-    }
-    if (parkedSizes === undefined || hasBytes()) write()
-    else this.restore(incomplete, parkedSizes, write)
-  }
-
-  private reportIncomplete(parts: ChunkAssembly.Incomplete<MessageMetadata>): void {
-    const { age, entries, fate, numChunks, reason, totalSize, uuid } = parts
-    const { position, session: { stats } } = this.deps
-    stats.onAssembled?.(fate === "dead" ? "abandoned" : reason, age)
-    if (!position.cursor.isLocal || !lacksOnlyBeginning(parts)) {
-      stats.onIncident?.(`a chunked message was given up (${reason})`)
-    }
-    const arrived = `${entries.length} of ${numChunks} chunks arrived`
-    const text = `chunked message ${uuid} is incomplete (${reason}), ${arrived}: ${this.why(reason, totalSize)}`
-    if (fate === "dead") {
-      this.warn(
-        "message_abandoned",
-        `chunked message ${uuid} at ${
-          MessageId.keyOf(entries[0])
-        } was broken off: ${arrived}, and its producer has sent later ` +
-          `messages. Its chunks ${this.settings.writesIncomplete ? "go to the dead letter topic" : "are acknowledged"}`
-      )
-    } else if (fate === "kept" && position.reader !== undefined) {
-      this.warn("message_skipped", `${text}. It is skipped, unless its producer finishes it`)
-    } else if (fate === "kept") {
-      this.warn("message_incomplete", `${text}. ${cureForUnfinished(this.settings, entries[0])}`)
-    } else if (this.config.onIncomplete !== "handOver") this.warn("message_incomplete", text)
-  }
-
-  /** Joins the chunks into one payload, which is null for a parked message. If memory runs out, the message is redelivered. */
-  private join(
-    { parkedSizes, payloads }: ChunkAssembly.Parts<unknown>,
-    received: DeliveredEntry
-  ): Uint8Array | null | undefined {
-    try {
-      return parkedSizes === undefined ? ChunkPlacement.join(payloads) : null
-    } catch (cause) {
-      this.warnNoMemory("could not be assembled, and will be redelivered", cause as Error)
-      received.raise(-1, Event.nack)
-      return undefined
-    }
-  }
-
-  private why(reason: ChunkAssembly.FlowLost["reason"], totalSize: number): string {
-    return ChunkAssembler.explain(reason, totalSize, this.config.maxTotalSize)
-  }
-
-  private receivedParts(
-    parts: ChunkAssembly.Parts<MessageMetadata>,
-    reason: ChunkAssembly.IncompleteReason | undefined
-  ): DeliveredEntry {
-    const received = new DeliveredEntry(this.deps.session, {
-      entries: parts.entries,
-      stale: parts.stale,
-      metadata: parts.metadata,
-      redeliveryCount: parts.redeliveryCount,
-      firstArrival: parts.firstArrival,
-      chunk: {
-        uuid: parts.uuid,
-        numChunks: parts.numChunks,
-        receivedChunks: parts.entries.length,
-        complete: reason === undefined,
-        ...(reason === undefined ? undefined : { reason })
-      },
-      batchSize: 0
-    })
-    received.highestRedeliveryCount = parts.highestRedeliveryCount
-    return received
+    const { assembled, config, deps, reader, streamed } = this
+    this.incomplete ??= new IncompleteMessages(deps, { ...deps, assembled, config, reader, streamed })
+    this.incomplete.onIncomplete(parts)
   }
 
   /**
@@ -517,11 +346,10 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   }
 
   forgetEpoch(): void {
-    const { ackSender, position: { epoch, movedAt, reader } } = this.deps
+    const { epoch, movedAt, reader } = this.deps.position
     this.awaitedFrom = undefined
-    // The reader may go back for such a message, and then needs its chunks.
-    if (this.hasAcknowledgedExpired) ackSender.void()
-    this.hasAcknowledgedExpired = this.hasGivenUpForRoom = false
+    this.reader?.forgetEpoch()
+    this.incomplete?.forgetEpoch()
     this.step({ _tag: "Epoch", topic: this.settings.topic, sparesExpired: reader !== undefined && epoch !== movedAt })
     this.movedKeys?.forgetEpoch()
     this.stop()
@@ -530,14 +358,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   /** Frees the session's share of the consumer's memory. */
   stop(): void {
     this.streamed?.forgetEpoch()
-    this.parked?.forgetEpoch()
+    this.assembled.forgetEpoch()
     this.deps.memory.freeAllOf(this.deps.session)
   }
 }
-
-/**
- * Whether only the first chunks are missing. That is normal for a reader that starts in the middle of a chunked
- * message.
- */
-const lacksOnlyBeginning = ({ chunkIds, numChunks, reason }: ChunkAssembly.Incomplete<unknown>): boolean =>
-  reason === "expired" && chunkIds[0] + chunkIds.length === numChunks

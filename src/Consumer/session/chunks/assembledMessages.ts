@@ -1,0 +1,106 @@
+/** Joins a message's chunks into one payload, and queues the message. A parked one takes its place in the queue without its bytes. */
+import * as ChunkPlacement from "../../../Chunking/chunkPlacement.ts"
+import type * as ChunkAssembly from "../../../Chunking/reducer.ts"
+import { SpareBuffers } from "../../../Chunking/spareBuffers.ts"
+import { Message } from "../../../Message.ts"
+import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import { allOf, DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
+import type { Undecoded } from "../../messages/messageQueue.ts"
+import { Event } from "../../messages/messageState.ts"
+import type { AckSender } from "../acknowledging/ackSender.ts"
+import { SessionComponent } from "../sessionComponent.ts"
+import * as Limits from "./limits.ts"
+import { type Deps as ParkedDeps, ParkedMessages } from "./parkedMessages.ts"
+
+export interface Deps extends ParkedDeps {
+  readonly session: Session
+  readonly ackSender: AckSender
+}
+
+export class AssembledMessages extends SessionComponent<Deps> {
+  readonly spare = this.settings.poolMessages ? new SpareBuffers() : undefined
+  private parked: ParkedMessages | undefined
+
+  onComplete(parts: ChunkAssembly.Deliver<MessageMetadata>): void {
+    const { ackSender, buffer, position: { cursor } } = this.deps
+    if (cursor.isDropped(parts.entries, -1)) {
+      cursor.done(parts.entries)
+      ackSender.addDropped(allOf(parts))
+      return buffer.permits.giveBack(parts.permits)
+    }
+    const received = this.receivedParts(parts, undefined)
+    const payload = this.join(parts, received)
+    if (payload === undefined) return buffer.permits.giveBack(parts.permits)
+    received.ackGuard?.release(allOf(received))
+    if (payload !== null) {
+      this.lendBuffer(received, payload)
+      this.yieldAfter(payload)
+    }
+    this.enqueue(new Message<never>(received, -1, payload, undefined, -1, parts.permits), parts)
+  }
+
+  enqueue(message: Undecoded, { heldBytes, parkedSizes }: ChunkAssembly.Parts<MessageMetadata>): void {
+    const { buffer, memory } = this.deps
+    if (parkedSizes === undefined) {
+      memory.hold(message.received, heldBytes)
+      return buffer.addMessage(message, heldBytes)
+    }
+    buffer.addParked(message, heldBytes, () => this.restore(message, parkedSizes, () => buffer.unpark(message)))
+  }
+
+  restore(message: Undecoded, sizes: ReadonlyArray<number>, onEnd: () => void): void {
+    this.parked ??= new ParkedMessages(this.deps, this.deps)
+    this.parked.restore(message, sizes, onEnd)
+  }
+
+  /** Joins the chunks into one payload, which is null for a parked message. If memory runs out, the message is redelivered. */
+  join(
+    { parkedSizes, payloads }: ChunkAssembly.Parts<unknown>,
+    received: DeliveredEntry
+  ): Uint8Array | null | undefined {
+    try {
+      return parkedSizes === undefined ? ChunkPlacement.join(payloads) : null
+    } catch (cause) {
+      this.warnNoMemory("could not be assembled, and will be redelivered", cause as Error)
+      received.raise(-1, Event.nack)
+      return undefined
+    }
+  }
+
+  receivedParts(
+    parts: ChunkAssembly.Parts<MessageMetadata>,
+    reason: ChunkAssembly.IncompleteReason | undefined
+  ): DeliveredEntry {
+    const received = new DeliveredEntry(this.deps.session, {
+      entries: parts.entries,
+      stale: parts.stale,
+      metadata: parts.metadata,
+      redeliveryCount: parts.redeliveryCount,
+      firstArrival: parts.firstArrival,
+      chunk: {
+        uuid: parts.uuid,
+        numChunks: parts.numChunks,
+        receivedChunks: parts.entries.length,
+        complete: reason === undefined,
+        ...(reason === undefined ? undefined : { reason })
+      },
+      batchSize: 0
+    })
+    received.highestRedeliveryCount = parts.highestRedeliveryCount
+    return received
+  }
+
+  private lendBuffer(received: DeliveredEntry, payload: Uint8Array): void {
+    if (this.spare === undefined || !ChunkPlacement.isPlaced(payload)) return
+    received.reuseBuffer = this.spare.lend(payload.buffer)
+  }
+
+  private yieldAfter(payload: Uint8Array): void {
+    const { connection } = this.deps.subscription
+    if (connection !== undefined && payload.length >= Limits.yieldAfterBytes) connection.yieldsAfterRead = true
+  }
+
+  forgetEpoch(): void {
+    this.parked?.forgetEpoch()
+  }
+}

@@ -1,0 +1,183 @@
+/** A streamed message from its first chunk on. It collects the chunks' entry ids, and reports how far the application has read. */
+import * as Effect from "effect/Effect"
+import * as Stream from "effect/Stream"
+import type * as ChunkAssembly from "../../../Chunking/reducer.ts"
+import type { EntryId } from "../../../MessageId.ts"
+import { type CompressionError, fromWire } from "../../../Protocol/compression.ts"
+import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import { canStream, decompressStream, type StreamableType } from "../../../Protocol/streamCompression.ts"
+import * as PulsarError from "../../../PulsarError.ts"
+import type { LetterWriter } from "../../deadLetter/writer.ts"
+import { DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
+import { Event } from "../../messages/messageState.ts"
+import { keepingHead } from "../../messages/payloadHead.ts"
+import type { StoredChunk, StoredPayload } from "../../messages/storedChunk.ts"
+import {
+  type Bytes,
+  type Freed,
+  type Item,
+  StreamedMessage,
+  type StreamEvents
+} from "../../messages/streamedMessage.ts"
+import type { SessionBuffer } from "../flow/sessionBuffer.ts"
+import type { Core } from "../sessionComponent.ts"
+
+interface Deps extends Core {
+  readonly session: Session
+  readonly buffer: SessionBuffer
+  readonly letters: LetterWriter | undefined
+  readonly chunks: { stepOutsideRead(event: ChunkAssembly.Taken): void }
+}
+
+/** The session's streamed messages. */
+interface Owner {
+  readonly starving: { lookAheadFor(open: OpenMessage): void }
+  read(
+    items: ReadonlyArray<Item>,
+    use: (item: Item, payload: Uint8Array) => void,
+    why: string
+  ): Effect.Effect<void, PulsarError.PulsarError>
+  payloadOf(chunks: ReadonlyArray<StoredChunk>): StoredPayload
+  giveBack(freed: Freed): void
+  forgetIfDrained(id: number): void
+}
+
+export class OpenMessage implements StreamEvents {
+  readonly streamed: StreamedMessage
+  readonly received: DeliveredEntry
+  readonly entries: Array<EntryId> = []
+  readonly metadata: Array<MessageMetadata> = []
+  readonly uuid: string
+  readonly producerName: string
+  /** The payload's size after decompression. */
+  readonly length: number
+  private readonly compression: StreamableType | undefined
+  damage: CompressionError | undefined
+  activeAt = 0
+  /** The bytes of the known chunks, and the entry of the last one. */
+  size = 0
+  end: EntryId
+  /** The entries of the chunks that were found ahead of the subscription. */
+  readonly foundAhead: Array<EntryId> = []
+  /** Whether the broker holds up its chunks although it has permits. */
+  isWithheld = false
+  waitingSince = 0
+  hasParked = false
+  isLookingAhead = false
+  private readonly owner: Owner
+  private readonly deps: Deps
+
+  constructor(owner: Owner, deps: Deps, { chunk, firstArrival, flow: id }: ChunkAssembly.Flow<MessageMetadata>) {
+    const { session, settings: { reuseBuffers, topic } } = deps
+    this.owner = owner
+    this.end = chunk.entry
+    this.deps = deps
+    this.uuid = chunk.uuid
+    this.producerName = chunk.producerName
+    const type = fromWire(chunk.metadata.compression)
+    this.compression = canStream(type) ? type : undefined
+    this.length = canStream(type) ? chunk.metadata.uncompressedSize : chunk.totalSize
+    // A decompressor goes on reading its input after a nack has freed the chunk, so it gets copies.
+    this.streamed = new StreamedMessage(id, topic, chunk.numChunks, reuseBuffers && !canStream(type), this)
+    this.received = new DeliveredEntry(session, {
+      entries: [chunk.entry],
+      metadata: [chunk.metadata],
+      redeliveryCount: chunk.redeliveryCount,
+      firstArrival,
+      streamed: this.streamed,
+      batchSize: 0
+    })
+    this.received.storedPayload = {
+      length: this.length,
+      bytes: Stream.suspend(() => this.decompress(owner.payloadOf(this.streamed.chunks).bytes))
+    }
+  }
+
+  push(chunk: StoredChunk, payload?: Uint8Array, freed?: Freed): void {
+    if (chunk.metadata.chunkId === this.streamed.known) {
+      this.activeAt = this.deps.timers.now
+      this.size += chunk.size
+      this.end = chunk.entry
+    }
+    this.streamed.push(chunk, payload, freed)
+  }
+
+  /** Whether a chunk that was found ahead is the next one of this message, as the reducer will judge it. */
+  continuesWith({ metadata: { chunkId, numChunksFromMsg, totalChunkMsgSize }, size }: StoredChunk): boolean {
+    const { known, numChunks } = this.streamed
+    return chunkId === known && numChunksFromMsg === numChunks &&
+      totalChunkMsgSize === this.metadata[0].totalChunkMsgSize &&
+      (known < numChunks - 1 || this.size + size === totalChunkMsgSize)
+  }
+
+  onWaiting(change: 1 | -1): void {
+    this.deps.buffer.permits.raise({ _tag: "WaitingReaders", change })
+    if (change < 0) return
+    this.waitingSince = this.deps.timers.now
+    this.owner.starving.lookAheadFor(this)
+  }
+
+  /** A failed reading is not the message's fault. The nack comes before the handler's failure, which could make a dead letter. */
+  readAgain(items: ReadonlyArray<Item>): Effect.Effect<void, PulsarError.PulsarError> {
+    return Effect.tapError(
+      this.owner.read(items, (item, payload) => item.payload = payload, "had no room (chunks.maxPendingChunkBytes)"),
+      () => Effect.sync(() => this.received.raise(-1, Event.nack))
+    )
+  }
+
+  toValue(bytes: Bytes): Bytes {
+    const payload = this.decompress(bytes)
+    return this.deps.letters === undefined ? payload : keepingHead(payload, this.received)
+  }
+
+  private decompress(bytes: Bytes): Bytes {
+    if (this.compression === undefined) return bytes
+    return decompressStream(this.compression, bytes, this.length).pipe(
+      Stream.tap(() => Effect.sync(() => this.onRead())),
+      Stream.mapError((error) => error._tag === "CompressionError" ? this.onUnreadable(error) : error)
+    )
+  }
+
+  /** A damaged message is discarded like an assembled one, once all its chunks have arrived. Several streams are no damage. */
+  private onUnreadable(cause: CompressionError): PulsarError.PulsarError {
+    const { received, streamed } = this
+    if (cause.reason === "SeveralStreams") received.raise(-1, Event.nack)
+    else if (streamed.isComplete || cause.reason === "NoMemory") received.session.onUnread(received, cause)
+    else {
+      this.damage = cause
+      received.skip(-1)
+    }
+    streamed.skip()
+    const message = `chunked message ${this.uuid} can't be decompressed: ${cause.message}`
+    return PulsarError.make("receive", new PulsarError.DecodeError({ message, cause }), streamed.topic)
+  }
+
+  onRead(): void {
+    this.activeAt = this.deps.timers.now
+    this.received.session.delivered.onProgress(this.received)
+  }
+
+  onTaken(chunkId: number): void {
+    const { deps: { buffer, chunks }, streamed: { id, topic }, producerName, uuid } = this
+    chunks.stepOutsideRead({
+      _tag: "Taken",
+      topic,
+      producerName,
+      uuid,
+      flow: id,
+      chunkId,
+      now: buffer.time.now()
+    })
+  }
+
+  onFreed(payload: Uint8Array | undefined, freed: Freed): void {
+    this.owner.giveBack(freed)
+    if (payload !== undefined) this.deps.subscription.recycle(payload)
+    this.owner.forgetIfDrained(this.streamed.id)
+  }
+
+  /** With dead letters the application decides, because a nacked message can no longer become one. */
+  onAbandoned(): void {
+    if (this.deps.letters === undefined) this.received.raise(-1, Event.nack)
+  }
+}

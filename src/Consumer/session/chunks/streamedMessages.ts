@@ -1,0 +1,262 @@
+/**
+ * The streamed chunked messages of one session. A message is queued with its first chunk, and gets further chunks from the
+ * chunk assembler until it is complete or given up.
+ *
+ * The session's buffer grants the permits, and `ackSender.ts` sends the acknowledgements.
+ */
+import * as Effect from "effect/Effect"
+import * as Stream from "effect/Stream"
+import type { MessageName } from "../../../Chunking/progress.ts"
+import type * as ChunkAssembly from "../../../Chunking/reducer.ts"
+import { Message } from "../../../Message.ts"
+import type { EntryId } from "../../../MessageId.ts"
+import { fromWire } from "../../../Protocol/compression.ts"
+import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import { canStream } from "../../../Protocol/streamCompression.ts"
+import * as PulsarError from "../../../PulsarError.ts"
+import type { LetterWriter } from "../../deadLetter/writer.ts"
+import type { ChunkMemory } from "../../messages/chunkMemory.ts"
+import type { DeliveredEntry, Session } from "../../messages/deliveredEntry.ts"
+import { State } from "../../messages/messageState.ts"
+import type { StoredChunk, StoredPayload } from "../../messages/storedChunk.ts"
+import { atOnce, type Freed, type StreamedMessage } from "../../messages/streamedMessage.ts"
+import type { SessionBuffer } from "../flow/sessionBuffer.ts"
+import { SessionComponent } from "../sessionComponent.ts"
+import * as Limits from "./limits.ts"
+import { OpenMessage } from "./openMessage.ts"
+import { StarvingStreams } from "./starvingStreams.ts"
+import type { StoredChunks } from "./storedChunks.ts"
+
+interface Deps {
+  readonly session: Session
+  readonly memory: ChunkMemory
+  readonly stored: StoredChunks
+  readonly letters: LetterWriter | undefined
+  readonly expiryMillis: number
+  readonly buffer: SessionBuffer
+  readonly chunks: {
+    stepOutsideRead(event: ChunkAssembly.Event<MessageMetadata>): void
+    judge(message: MessageName, verdict: ChunkAssembly.Verdict["verdict"]): void
+    onDiscarded(received: DeliveredEntry, reason: "memory_limit"): void
+    onStreamedWhole(received: DeliveredEntry, size: number): void
+  }
+}
+
+const inUse: ReadonlySet<State> = new Set([
+  State.delivered,
+  State.acknowledged,
+  State.deadLettering,
+  State.deadLetteringDetached
+])
+
+export class StreamedMessages extends SessionComponent<Deps> {
+  /** The streamed messages that still expect chunks or have unread ones, by the id that the chunk assembler gave them. */
+  private readonly open = new Map<number, OpenMessage>()
+  readonly starving = new StarvingStreams(this.deps, { ...this.deps, open: this.open })
+  private hasWarnedOfAssembly = false
+
+  /**
+   * Whether a chunk's message is read in parts. One above `maxUncompressedSize` is assembled, and then undecodable.
+   *
+   * A program of version 0.2.0 may use a compressed message's `payload`, or read it twice. It can't have dead letters, so only a
+   * consumer with those gets such a message in parts.
+   */
+  canRead({ compression, encryptionKeys, totalChunkMsgSize, uncompressedSize }: MessageMetadata): boolean {
+    if (encryptionKeys.length > 0) return false
+    if (compression === 0) return true
+    if (!canStream(fromWire(compression)) || uncompressedSize > this.settings.maxUncompressedSize) return false
+    if (this.deps.letters !== undefined) return true
+    if (totalChunkMsgSize > this.settings.spareBytes) this.warnOfAssembly(totalChunkMsgSize)
+    return false
+  }
+
+  private warnOfAssembly(size: number): void {
+    if (this.hasWarnedOfAssembly) return
+    this.hasWarnedOfAssembly = true
+    this.warn(
+      "stream_assembled",
+      `a message of ${size} compressed bytes is assembled in memory before its stream begins; ` +
+        "to read it chunk by chunk, set the option deadLetter, for which {} is enough"
+    )
+  }
+
+  /** Reads chunks of one message from the topic. `why` explains the need for that in the error. */
+  read<A extends StoredChunk>(
+    chunks: ReadonlyArray<A>,
+    use: (chunk: A, payload: Uint8Array) => void,
+    why: string
+  ): Effect.Effect<void, PulsarError.PulsarError> {
+    const message = `chunked message ${chunks[0].metadata.uuid} ${why}, and could not be read again`
+    return Effect.flatMap(this.deps.stored.readPayloads(chunks, use), (hasAll) =>
+      hasAll
+        ? Effect.void
+        : PulsarError.make(
+          "receive",
+          new PulsarError.IncompleteError({ message, reason: "memory_limit" }),
+          this.settings.topic
+        ))
+  }
+
+  /** The bytes of these chunks, of which only a few megabytes are in memory at a time. */
+  payloadOf(chunks: ReadonlyArray<StoredChunk>): StoredPayload {
+    const largest = chunks.reduce((most, { size }) => Math.max(most, size), 1)
+    const count = Math.min(atOnce.chunks, Math.ceil(atOnce.bytes / largest))
+    const bytes = Stream.flatMap(Stream.grouped(Stream.fromArray(chunks), count), (group) => {
+      const payloads: Array<Uint8Array> = []
+      return this.read(group, (chunk, payload) => payloads[group.indexOf(chunk)] = payload, "is streamed").pipe(
+        Effect.as(payloads),
+        Stream.fromArrayEffect,
+        Stream.onEnd(Effect.sync(() => payloads.forEach((payload) => this.deps.subscription.recycle(payload))))
+      )
+    })
+    return { length: chunks.reduce((sum, { size }) => sum + size, 0), bytes }
+  }
+
+  /**
+   * Notes the messages that a resubscribe would cut off now. The result says whether one of them is still on its way. Later messages
+   * don't count, or a busy topic would never get its resubscribe.
+   */
+  noteRunning(): () => boolean {
+    const { timers, timers: { now: since } } = this.deps
+    const isRunning = ({ activeAt, received, streamed }: OpenMessage) =>
+      !streamed.isComplete && !streamed.isLost && inUse.has(received.stateOf(-1)) &&
+      timers.now - Math.max(since, activeAt) < Limits.idleStreamMillis
+    const running = [...this.open.values()].filter(isRunning)
+    return () => running.some(isRunning)
+  }
+
+  onFlow(output: ChunkAssembly.Flow<MessageMetadata>): void {
+    const { chunk, flow: id } = output
+    const open = this.open.get(id) ?? this.beginMessage(output)
+    open.entries.push(chunk.entry)
+    // Every chunk repeats the message's properties, which may be large. Share the first chunk's copy.
+    if (open.metadata.length > 0) Object.assign(chunk.metadata, { properties: open.metadata[0].properties })
+    open.metadata.push(chunk.metadata)
+    const { received } = open
+    received.arrived({
+      entries: open.entries,
+      stale: received.stale,
+      metadata: open.metadata,
+      redeliveryCount: Math.max(received.redeliveryCount, chunk.redeliveryCount),
+      chunk: { uuid: open.uuid, numChunks: chunk.numChunks, receivedChunks: open.entries.length, complete: false }
+    })
+    this.keepOrPark(open, output)
+  }
+
+  private keepOrPark(open: OpenMessage, { chunk, parkedSize, permits }: ChunkAssembly.Flow<MessageMetadata>): void {
+    const { buffer, chunks, memory, stored, subscription } = this.deps
+    const { entry, heldBytes, metadata, payload } = chunk
+    const size = parkedSize ?? payload.length
+    const hasRoom =
+      memory.streamedBytes + heldBytes <= Math.max(this.settings.spareBytes, this.settings.maxReceiveBytes)
+    const isNeeded = parkedSize === undefined || open.streamed.isWaiting || memory.streamedBytes === 0
+    const isKept = payload.length === size && (hasRoom || isNeeded || !stored.isAvailable)
+    const freed = {
+      permits,
+      bytes: isKept ? heldBytes : Math.min(Limits.parkedChunkBytes, heldBytes),
+      parkedBytes: isKept ? 0 : size
+    }
+    buffer.permits.hold(freed.bytes)
+    buffer.permits.countParked(freed.parkedBytes)
+    memory.streamedBytes += freed.bytes
+    open.push({ entry, metadata, size }, isKept ? payload : undefined, freed)
+    if (isKept) return
+    subscription.recycle(payload)
+    if (!open.hasParked) chunks.onDiscarded(open.received, "memory_limit")
+    open.hasParked = true
+  }
+
+  private beginMessage(first: ChunkAssembly.Flow<MessageMetadata>): OpenMessage {
+    const open = new OpenMessage(this, this.deps, first)
+    this.open.set(first.flow, open)
+    this.deps.buffer.addMessage(new Message<never>(open.received, -1, null, undefined, -1, 0), 0)
+    return open
+  }
+
+  onEnd(end: ChunkAssembly.FlowEnd<MessageMetadata>): void {
+    const open = this.open.get(end.flow)
+    if (open === undefined) return
+    const { entries, metadata, numChunks, redeliveryCount, stale, uuid } = end
+    open.received.arrived({
+      entries,
+      stale,
+      metadata,
+      redeliveryCount,
+      highestRedeliveryCount: end.highestRedeliveryCount,
+      chunk: { uuid, numChunks, receivedChunks: numChunks, complete: true }
+    })
+    open.streamed.complete()
+    this.forgetIfDrained(end.flow)
+    if (open.damage === undefined) this.deps.chunks.onStreamedWhole(open.received, open.length)
+    else this.deps.session.onUnread(open.received, open.damage)
+  }
+
+  /** Fails the Stream of a chunked message that can't be completed. `why` becomes part of the error text. */
+  onLost({ flow: id, reason }: ChunkAssembly.FlowLost, why: string): void {
+    const open = this.open.get(id)
+    if (open === undefined) return
+    this.open.delete(id)
+    const { receivedChunks } = open.received.chunk!
+    const message =
+      `chunked message ${open.uuid} ends after ${receivedChunks} of ${open.streamed.numChunks} chunks: ${why}`
+    const error = PulsarError.make("receive", new PulsarError.IncompleteError({ message, reason }), open.streamed.topic)
+    this.giveBack(open.streamed.fail(error))
+  }
+
+  /**
+   * Drops the chunks of redelivered messages whose earlier delivery was acknowledged. Nobody would read them, so their
+   * permits would never be freed.
+   */
+  dropSettled(): void {
+    for (const { streamed, received } of [...this.open.values()]) {
+      if (received.stateOf(-1) === State.acknowledged) streamed.skip()
+    }
+  }
+
+  /**
+   * Frees the permits of fully arrived messages at a resubscribe or redeliver-all request. The application can still read
+   * them to their end.
+   */
+  forgetEpoch(): void {
+    for (const { streamed } of this.open.values()) this.giveBack(streamed.forfeit())
+    this.open.clear()
+    this.starving.forgetEpoch()
+  }
+
+  giveBack({ bytes, parkedBytes, permits }: Freed): void {
+    const { buffer, memory } = this.deps
+    memory.streamedBytes -= bytes
+    buffer.permits.countParked(-parkedBytes)
+    if (permits > 0 || bytes > 0) buffer.permits.giveBack(permits, bytes)
+  }
+
+  /** The uuids of the messages whose chunks the application has yet to read, or that go on ahead of the subscription. */
+  get busy(): ReadonlyArray<string> {
+    return [...this.open.values()].filter(({ entries, isLookingAhead, received, streamed }) =>
+      isLookingAhead || streamed.known > entries.length ||
+      (streamed.hasUnread && received.stateOf(-1) === State.delivered)
+    ).map(({ uuid }) => uuid)
+  }
+
+  /** The entries that a message still lacks, if all of them were found ahead of the subscription. */
+  restOf({ id, known, numChunks }: StreamedMessage): ReadonlyArray<EntryId> | undefined {
+    return known === numChunks ? this.open.get(id)?.foundAhead : undefined
+  }
+
+  bypassBroker(uuid: string): boolean {
+    return this.starving.bypassBroker(uuid)
+  }
+
+  /** Called when the broker has no permits left. */
+  onExhausted(): void {
+    this.starving.onExhausted()
+  }
+
+  onTopicEnd(last: EntryId): void {
+    this.starving.onTopicEnd(last)
+  }
+
+  forgetIfDrained(id: number): void {
+    if (this.open.get(id)?.streamed.isDrained === true) this.open.delete(id)
+  }
+}
