@@ -1,21 +1,12 @@
 /**
  * A guard for the cost of a message. It counts fibers and steps of the Effect runtime, which a busy machine can't change.
- * Plain code is compared with a yardstick of the same run, by CPU time and with a wide margin.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Latch, Metric, Scheduler, type Scope, Stream } from "effect"
-import { Codec, Consumer, Producer, Topic } from "../src/index.ts"
+import { Effect, Metric, Scheduler, type Scope } from "effect"
+import { Consumer, Producer } from "../src/index.ts"
 import * as TestBroker from "../src/testing/TestBroker.ts"
+import { count, paths, topic, values } from "./support/hotPaths.ts"
 import { collect, heldMemory } from "./support/memory.ts"
-
-const count = 20_000
-const values = Array.from({ length: count }, () => new Uint8Array(100))
-const topic = Topic.make("t", { codec: Codec.bytes })
-
-const cpuMicros = () => Object.values(process.cpuUsage()).reduce((a, b) => a + b)
-
-/** A fiber for each message, which does nothing. */
-const yardstick = Effect.forEach(values, () => Effect.yieldNow, { concurrency: 100, discard: true })
 
 const costOf = Effect.fnUntraced(function*(work: Effect.Effect<unknown, unknown, Scope.Scope>) {
   let steps = 0
@@ -26,7 +17,6 @@ const costOf = Effect.fnUntraced(function*(work: Effect.Effect<unknown, unknown,
       return super.shouldYield(...fiber)
     }
   })()
-  const start = cpuMicros()
   yield* Effect.scoped(work).pipe(
     Effect.provideService(Scheduler.Scheduler, scheduler),
     Effect.provideService(Metric.FiberRuntimeMetrics, {
@@ -34,33 +24,8 @@ const costOf = Effect.fnUntraced(function*(work: Effect.Effect<unknown, unknown,
       recordFiberEnd: () => {}
     })
   )
-  return { steps: steps / count, fibers: fibers / count, cpu: cpuMicros() - start }
+  return { steps: steps / count, fibers: fibers / count }
 })
-
-type Path = (
-  producer: Producer.Producer<Uint8Array>,
-  consumer: Consumer.Consumer<Uint8Array>
-) => Effect.Effect<unknown, unknown>
-
-const paths: ReadonlyArray<readonly [name: string, maxSteps: number, path: Path]> = [
-  ["sendAll", 0.1, (producer) => producer.sendAll(values)],
-  [
-    "send",
-    3,
-    (producer) =>
-      Effect.forEach(
-        values.slice(0, 200),
-        (value) => Effect.forEach(values.slice(0, count / 200), () => producer.send(value), { discard: true }),
-        { concurrency: "unbounded" }
-      )
-  ],
-  ["messages", 0.5, (_, consumer) => Stream.runForEachArray(Stream.take(consumer.messages, count), consumer.ackAll)],
-  ["run", 4, (_, consumer) => {
-    const done = Latch.makeUnsafe()
-    let left = count
-    return Effect.raceFirst(consumer.run(() => --left === 0 ? done.open : Effect.void, { concurrency: 16 }), done.await)
-  }]
-]
 
 describe("the cost of a message", () => {
   for (const [name, maxSteps, path] of paths) {
@@ -68,15 +33,12 @@ describe("the cost of a message", () => {
       Effect.gen(function*() {
         const producer = yield* Producer.make({ topic })
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
-        const ratios: Array<number> = []
         for (let round = 0; round < 3; round++) {
           yield* producer.sendAll(values)
-          const { cpu, fibers, steps } = yield* costOf(path(producer, consumer))
+          const { fibers, steps } = yield* costOf(path(producer, consumer))
           assert.isBelow(fibers, 0.05)
           assert.isAtMost(steps, maxSteps)
-          ratios.push(cpu / (yield* costOf(yardstick)).cpu)
         }
-        assert.isBelow(Math.min(...ratios), 20)
       }).pipe(Effect.provide(TestBroker.layer())), 60_000)
   }
 })

@@ -97,12 +97,16 @@ describe.skipIf(noOpenssl)("TLS", () => {
       const broker = yield* tlsBroker()
       for (const tls of [{ ca: text.otherCa }, undefined]) {
         const dials = broker.connectionCount
-        const [took, error] = yield* Effect.timed(
-          refused(broker.tlsServiceUrl!, { tls, operationTimeout: "30 seconds", connectTimeout: "10 seconds" })
-        )
+        // A second attempt would outlast the test.
+        const backoff = { initial: "1 hour", max: "1 hour" } as const
+        const error = yield* refused(broker.tlsServiceUrl!, {
+          tls,
+          backoff,
+          operationTimeout: "1 day",
+          connectTimeout: "10 seconds"
+        })
         assert.strictEqual(error.reason._tag, "CertificateError")
         assert.isFalse(error.isRetryable)
-        assert.isBelow(Duration.toMillis(took), 5000, "not tried until the operation timeout")
         assert.strictEqual(broker.connectionCount, dials)
         assert.match(error.message, /certificate/i)
         assert.include(error.message, "127.0.0.1")

@@ -32,17 +32,19 @@ describe.skipIf("missing" in given)("sessions with a real Pulsar", () => {
       const namespace = `public/sessions-${process.hrtime.bigint()}`
       yield* Effect.promise(() => ask.createNamespace(namespace))
       yield* Effect.promise(() => ask.allowAutoTopicCreation(namespace, false))
-      const mine = yield* client()
+      // A second attempt would outlast the test.
+      const mine = yield* PulsarClient.make({
+        serviceUrl,
+        backoff: { initial: "1 hour", max: "1 hour" },
+        operationTimeout: "1 day"
+      }).pipe(Effect.provide(NodeTransport.layer))
       for (const name of ["persistent://nope/default/t", "persistent://public/nope/t", `persistent://${namespace}/t`]) {
         for (const create of [producer, consumer]) {
-          const [took, error] = yield* Effect.timed(
-            Effect.flip(Effect.scoped(Effect.asVoid(
-              create(mine, { topic: topicOf(name) }) as ReturnType<typeof producer>
-            )))
-          )
+          const error = yield* Effect.flip(Effect.scoped(Effect.asVoid(
+            create(mine, { topic: topicOf(name) }) as ReturnType<typeof producer>
+          )))
           assert.include(["TopicNotFoundError", "AuthorizationError"], error.reason._tag, `${name}: ${error.message}`)
           assert.isFalse(error.isRetryable)
-          assert.isBelow(Duration.toMillis(took), 5000)
         }
       }
       // The failures leave the client usable.
