@@ -115,8 +115,14 @@ export const batchBody = (
   return writer.take()
 }
 
-/** Lets everything happen that takes no time, in however many turns of the scheduler. */
-export const settle = Effect.repeat(Effect.andThen(TestClock.adjust(0), Effect.yieldNow), { times: 50 })
+/** Lets everything happen that takes no time, in up to 150 turns of the event loop. Plain turns cost a third of Effect's. */
+export const settle = Effect.andThen(
+  TestClock.adjust(0),
+  Effect.callback<void>((resume) => {
+    const turn = (left: number) => left === 0 ? resume(Effect.void) : void setImmediate(turn, left - 1)
+    turn(150)
+  })
+)
 
 /** As many messages as that, in order. */
 export const receive = <A>(consumer: Consumer.Consumer<A>, count: number) =>
