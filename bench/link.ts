@@ -1,11 +1,11 @@
 /**
- * A TCP proxy on 127.0.0.1 in front of one broker. It delays frames, limits their rate, and counts the clients' requests. It puts its
+ * A slow link to one broker, through the tests' proxy. It delays frames, limits their rate, and counts the clients' requests. It puts its
  * own port into the answers to lookups, so the broker needs no setting.
  */
-import { once } from "node:events"
-import { type AddressInfo, connect, createServer, type Socket } from "node:net"
+import type { Socket } from "node:net"
 import { setTimeout as sleep } from "node:timers/promises"
 import { CommandType } from "../src/Protocol/frame.ts"
+import { startProxy } from "../test/support/proxy.ts"
 
 const unanswered: ReadonlySet<number> = new Set([CommandType.FLOW, CommandType.PING, CommandType.PONG, CommandType.ACK])
 /** A command begins with its type, after two sizes and a field's tag. */
@@ -34,7 +34,6 @@ const narrow = (megabits: number) => {
 /** `megabits` is the rate per second in each direction, for all connections together. */
 export const startLink = async (brokerPort: number, roundTripMillis: number, megabits?: number) => {
   const [up, down] = megabits === undefined ? [] : [narrow(megabits), narrow(megabits)]
-  const sockets = new Set<Socket>()
   let requests = 0
 
   const note = (frame: Buffer, isFromClient: boolean) => {
@@ -63,24 +62,17 @@ export const startLink = async (brokerPort: number, roundTripMillis: number, meg
       from.pause()
       passing = pass(all.subarray(0, at), write).then(() => void from.resume())
     })
-    sockets.add(from)
-    from.setNoDelay(true).on("error", () => {}).on("close", () => {
-      sockets.delete(from)
-      void passing.then(() => setTimeout(() => to.destroy(), roundTripMillis))
-    })
+    from.on("close", () => void passing.then(() => setTimeout(() => to.destroy(), roundTripMillis)))
   }
 
-  const server = createServer((client) => {
-    const broker = connect(brokerPort, "127.0.0.1")
+  const { cut, port, serviceUrl, stop } = await startProxy(brokerPort, (client, dial) => {
+    const broker = dial()
     pipe(client, broker, true)
     pipe(broker, client, false)
   })
-  await once(server.listen(0, "127.0.0.1"), "listening")
-  const { port } = server.address() as AddressInfo
   if (`${port}`.length !== `${brokerPort}`.length) throw new Error("the broker needs a port of five digits")
-  const cut = () => sockets.forEach((socket) => socket.destroy())
   return {
-    url: `pulsar://127.0.0.1:${port}`,
+    url: serviceUrl,
     cut,
     /** The number of requests since the last call. */
     takeRequests: (): number => {
@@ -88,9 +80,6 @@ export const startLink = async (brokerPort: number, roundTripMillis: number, meg
       requests = 0
       return taken
     },
-    close: (): void => {
-      cut()
-      server.close()
-    }
+    close: stop
   }
 }

@@ -12,7 +12,8 @@ import { parseArgs } from "node:util"
 import { Codec, Producer, Topic } from "../src/index.ts"
 import * as SqlOutbox from "../src/SqlOutbox.ts"
 import { startPostgres } from "../test/servers/postgres.ts"
-import { database, pulsar, until } from "../test/Sql/support.ts"
+import { database, pulsar } from "../test/Sql/support.ts"
+import { until } from "../test/support/eventually.ts"
 
 const { positionals: [serviceUrl, rows = "50000", repetitions = "5"], values: options } = parseArgs({
   allowPositionals: true,

@@ -12,8 +12,9 @@ import { serveOnLoopback } from "../src/cli/topics/loopback.ts"
 import { Consumer, Inspector, Producer, Reader, Telemetry } from "../src/index.ts"
 import * as TestBroker from "../src/testing/TestBroker.ts"
 import { Recent } from "../src/Warnings/log.ts"
-import { start, until } from "./cli/runCli.ts"
-import { eventually, texts } from "./PulsarAdmin/suite.ts"
+import { start } from "./cli/runCli.ts"
+import { texts } from "./PulsarAdmin/suite.ts"
+import { until } from "./support/eventually.ts"
 import { numberOf, one, ownRegistry, states } from "./support/metrics.ts"
 import { isMissing } from "./support/skipping.ts"
 
@@ -113,7 +114,7 @@ describe("the inspector's counters", () => {
           consumer.run(() => Effect.delay(Effect.fail("no"), 20), { onFailure: () => "deadLetter" })
         )
         yield* (yield* Producer.make({ topic: texts("t") })).send("a")
-        const all = yield* eventually(Metric.snapshot, (all) =>
+        const all = yield* until(Metric.snapshot, (all) =>
           all.some(({ id, state }) => id.includes("letters") && "count" in state && state.count === 1))
         for (
           const { attributes, id, type } of all.filter(({ id }) =>

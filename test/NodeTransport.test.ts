@@ -13,21 +13,13 @@ import * as Frame from "../src/Protocol/frame.ts"
 import * as PulsarClient from "../src/PulsarClient.ts"
 import * as TestBroker from "../src/testing/TestBroker.ts"
 import { Transport } from "../src/Transport.ts"
+import { eventually } from "./support/eventually.ts"
 import { producer } from "./support/memoryClient.ts"
 import { connectionOptions, type } from "./support/sessions.ts"
 import { because } from "./support/skipping.ts"
 import * as Raw from "./testing/RawClient.ts"
 
 const sockets = () => process.getActiveResourcesInfo().filter((name) => name === "TCPSocketWrap").length
-
-/** Looks again and again, for some seconds. */
-const eventually = Effect.fnUntraced(function*(what: string, holds: () => boolean) {
-  for (let i = 0; i < 500; i++) {
-    if (holds()) return
-    yield* Effect.sleep(10)
-  }
-  assert.fail(`not within 5 s: ${what}`)
-})
 
 describe("NodeTransport", () => {
   it.live("a peer that stops reading can't keep a closed socket or the process alive", () =>

@@ -6,8 +6,8 @@ import { Effect, Layer, Stream } from "effect"
 import { randomUUID } from "node:crypto"
 import { inject } from "vitest"
 import { Codec, NodeTransport, Producer, PulsarClient, Reader, TableView, Topic } from "../src/index.ts"
-import { eventually } from "./conformance/support.ts"
 import { admin } from "./pulsar/admin.ts"
+import { eventually } from "./support/eventually.ts"
 
 const given = inject("broker")
 

@@ -7,6 +7,7 @@
  * On the Pulsar that PULSAR_URL and PULSAR_ADMIN_URL name, or a fresh one. It needs Linux, for the peak memory of the processes, whose
  * logs stay in .cache/uploads.
  */
+import { Effect } from "effect"
 import assert from "node:assert/strict"
 import { execFileSync, spawn } from "node:child_process"
 import { createCipheriv, createHash, randomUUID } from "node:crypto"
@@ -21,6 +22,8 @@ import manifest from "../../package.json" with { type: "json" }
 import { Client, Codec, Topic } from "../../src/promises.ts"
 import { type ConsumedLine, javaPeer } from "../../test/interop/peers.ts"
 import { startBroker } from "../../test/pulsar/broker.ts"
+import * as Polling from "../../test/support/eventually.ts"
+import { waitFor } from "../../test/support/waitFor.ts"
 
 interface Upload {
   readonly name: string
@@ -66,11 +69,8 @@ const digestOf = async (pieces: Iterable<Buffer> | AsyncIterable<Buffer>): Promi
 
 const began = Date.now()
 const say = (text: string) => console.log(`${Math.round((Date.now() - began) / 1000)} s: ${text}`)
-const until = async (what: string, isTrue: () => boolean | Promise<boolean>, millis = 20) => {
-  for (const end = Date.now() + 900_000; !await isTrue(); await sleep(millis)) {
-    assert(Date.now() < end, `waited in vain for ${what}`)
-  }
-}
+const until = (what: string, isTrue: () => boolean | Promise<boolean>, millis = 20) =>
+  Effect.runPromise(waitFor(what, Polling.until(isTrue, Boolean, millis), "15 minutes"))
 
 const root = join(import.meta.dirname, "../..")
 const logs = join(root, ".cache/uploads")

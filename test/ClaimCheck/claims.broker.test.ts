@@ -19,8 +19,8 @@ import {
   PulsarClient,
   Topic
 } from "../../src/index.ts"
-import { eventually } from "../conformance/support.ts"
 import { admin } from "../pulsar/admin.ts"
+import { eventually } from "../support/eventually.ts"
 
 const given = inject("broker")
 const { adminUrl, serviceUrl } = "missing" in given ? { adminUrl: "", serviceUrl: "" } : given

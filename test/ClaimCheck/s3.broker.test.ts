@@ -3,7 +3,7 @@
  * `npm run verify -- s3` runs this file on MinIO too.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Deferred, Effect, Fiber, Layer, Redacted, Schedule, Stream } from "effect"
+import { Deferred, Effect, Fiber, Layer, Redacted, Stream } from "effect"
 import { randomBytes, randomUUID } from "node:crypto"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -15,6 +15,7 @@ import * as Promises from "../../src/promises.ts"
 import { exec, run } from "../pulsar/cache.ts"
 import { adminRequest } from "../servers/s3.ts"
 import { noSeaweed, startSeaweed, weedProgram } from "../servers/seaweed.ts"
+import { until } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
 import { because, isMissing } from "../support/skipping.ts"
 import { contract, keyFor } from "./contract.ts"
@@ -36,9 +37,6 @@ import {
 } from "./s3Suite.ts"
 
 const broker = inject("broker")
-const until = <A, E, R>(ask: Effect.Effect<A, E, R>, holds: (value: A) => boolean) =>
-  Effect.repeat(ask, { until: (value) => holds(value), schedule: Schedule.spaced(25) })
-
 describe.skipIf("missing" in broker || isMissing(givenServer?.name ?? weedProgram, noSeaweed))("the S3 store", () => {
   if ("missing" in broker) return
   beforeAll(async () => {

@@ -18,19 +18,18 @@ import {
 } from "../../src/index.ts"
 import { ofPulsar } from "../conformance/broker.ts"
 import { readAll, readN } from "../conformance/continuity.ts"
-import { eventually, rawProducer, textTopic } from "../conformance/support.ts"
+import { rawProducer, textTopic } from "../conformance/support.ts"
 import { admin } from "../pulsar/admin.ts"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
-import { type DoorMode, startDoor } from "./door.ts"
+import { eventually } from "../support/eventually.ts"
+import { type Mode, scopedProxy } from "../support/proxy.ts"
 
 const isFull = process.env["CLUSTER_LOAD"] === "full"
-const outages: ReadonlyArray<DoorMode> = isFull ? ["not listening", "hanging up", "silent"] : ["hanging up"]
+const outages: ReadonlyArray<Mode> = isFull ? ["not listening", "hanging up", "silent"] : ["hanging up"]
 const messagesEachStay = isFull ? 10_000 : 300
 
 const clientOf = (options: PulsarClient.Options | PulsarClient.ClustersOptions) =>
   Effect.provide(Layer.provide(PulsarClient.layer(options), NodeTransport.layer))
-
-const until = (what: string, holds: () => boolean) => eventually(what, async () => holds(), (done) => done, 90)
 
 /** Senders, a consumer, and the ledger of both. Every 200th message travels in chunks. */
 const startLoad = Effect.fnUntraced(function*(name: string) {
@@ -56,13 +55,13 @@ const startLoad = Effect.fnUntraced(function*(name: string) {
     /** Waits until the consumer has a message that is sent so many messages from now. */
     flow: Effect.suspend(() => {
       const awaited = valueOf(sent + messagesEachStay)
-      return Effect.raceFirst(until("messages flow", () => handled.has(awaited)), Fiber.join(senders))
+      return Effect.raceFirst(eventually("messages", () => handled.has(awaited), Boolean, 90), Fiber.join(senders))
     }),
     /** Waits until the consumer has the last message. */
     stopSending: Effect.gen(function*() {
       isOver = true
       yield* Fiber.join(senders)
-      yield* until("the last message", () => handled.has(valueOf(sent - 1)))
+      yield* eventually("the last message", () => handled.has(valueOf(sent - 1)), Boolean, 90)
     }),
     /** Waits until every message was handled. */
     balance: Effect.gen(function*() {
@@ -109,11 +108,8 @@ describe.skipIf("missing" in inject("broker"))("two real clusters", { timeout: 4
 
   it.live("automatic failover and back, with replication: every send settles and every message is handled", () =>
     Effect.gen(function*() {
-      const door = yield* Effect.acquireRelease(
-        Effect.promise(() => startDoor(brokers[0].port)),
-        ({ set }) => Effect.promise(() => set("not listening"))
-      )
-      const clusters = Clusters.failover([door, clusterOf(1)], {
+      const proxy = yield* scopedProxy(brokers[0].port)
+      const clusters = Clusters.failover([{ serviceUrl: proxy.serviceUrl }, clusterOf(1)], {
         failoverDelay: "2 seconds",
         switchBackDelay: isFull ? "3 seconds" : "1 second",
         checkInterval: "500 millis",
@@ -124,9 +120,11 @@ describe.skipIf("missing" in inject("broker"))("two real clusters", { timeout: 4
         const load = yield* startLoad("geo/both/failover")
         yield* load.flow
         for (const mode of outages.flatMap((outage) => [outage, "open"] as const)) {
-          const { serviceUrl } = mode === "open" ? door : clusterOf(1)
-          yield* Effect.promise(() => door.set(mode))
-          const [took] = yield* Effect.timed(until("the switch", () => client.serviceUrl === serviceUrl))
+          const { serviceUrl } = mode === "open" ? proxy : clusterOf(1)
+          yield* Effect.promise(() => proxy.set(mode))
+          const [took] = yield* Effect.timed(
+            eventually("the switch", () => client.serviceUrl === serviceUrl, Boolean, 90)
+          )
           if (isFull) console.log(`${mode}: switched after ${Math.round(Duration.toMillis(took))} ms`)
           yield* load.flow
         }

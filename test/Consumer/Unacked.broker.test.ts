@@ -4,8 +4,9 @@ import { Effect, Layer, type Scope } from "effect"
 import { randomUUID } from "node:crypto"
 import { inject } from "vitest"
 import { Codec, Consumer, type Message, NodeTransport, Producer, PulsarClient, Topic } from "../../src/index.ts"
-import { eventually, nothingFor, receiveN } from "../conformance/support.ts"
+import { nothingFor, receiveN } from "../conformance/support.ts"
 import { admin } from "../pulsar/admin.ts"
+import { eventually } from "../support/eventually.ts"
 
 const given = inject("broker")
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => String(i))

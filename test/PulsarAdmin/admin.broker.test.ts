@@ -11,9 +11,10 @@ import * as PulsarAdmin from "../../src/PulsarAdmin.ts"
 import * as Reader from "../../src/Reader.ts"
 import * as TableView from "../../src/TableView.ts"
 import { compactTopic } from "../pulsar/compaction.ts"
+import { until } from "../support/eventually.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
 import { clientsOf } from "./real.ts"
-import { assertRefused, eventually, send, suite, tester, texts } from "./suite.ts"
+import { assertRefused, send, suite, tester, texts } from "./suite.ts"
 
 const broker = inject("broker")
 
@@ -136,7 +137,7 @@ describe.skipIf("missing" in broker)("PulsarAdmin on a real broker", () => {
     yield* topics.setPolicies(name, { maxUnackedPerSubscription: 5 })
     yield* Consumer.make({ topic: texts(name), subscription: "s", type: "shared" })
     yield* send(name, Array(50).fill("x"))
-    const { findings } = yield* eventually(
+    const { findings } = yield* until(
       PulsarAdmin.diagnose(name, { stalledAfter: "1 hour" }),
       ({ findings }) => findings.length > 0
     )

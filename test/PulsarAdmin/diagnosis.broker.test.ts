@@ -4,8 +4,9 @@ import { Effect, Schedule, Stream } from "effect"
 import { inject } from "vitest"
 import { Consumer, Producer, PulsarAdmin } from "../../src/index.ts"
 import { compactTopic } from "../pulsar/compaction.ts"
+import { until } from "../support/eventually.ts"
 import { clientsOf } from "./real.ts"
-import { eventually, send, tester, texts } from "./suite.ts"
+import { send, tester, texts } from "./suite.ts"
 
 const broker = inject("broker")
 const stalledAfter = "1500 millis"
@@ -15,7 +16,7 @@ const look = (topic: string, previous?: PulsarAdmin.Diagnosis) =>
 
 /** A look may fall into the moment in which a consumer subscribes again. */
 const firstFinding = (topic: string) =>
-  eventually(look(topic), ({ findings }) => findings.some(({ cause }) => cause !== "noConsumer")).pipe(
+  until(look(topic), ({ findings }) => findings.some(({ cause }) => cause !== "noConsumer")).pipe(
     Effect.map(({ findings }) => findings[0]),
     Effect.timeout("20 seconds")
   )
@@ -64,7 +65,7 @@ describe.skipIf("missing" in broker).concurrent("the diagnosis on a real broker"
       yield* Effect.scoped(Effect.flatMap(connect, (consumer) => Effect.flatMap(consumer.receive, consumer.ack)))
       yield* Effect.forkScoped(Effect.forever(Effect.scoped(Effect.andThen(connect, Effect.sleep("600 millis")))))
       const stateOf = ({ verdicts }: PulsarAdmin.Diagnosis) => verdicts[0].state
-      let previous = yield* Effect.timeout(eventually(look(name), (one) => stateOf(one) === "unknown"), "20 seconds")
+      let previous = yield* Effect.timeout(until(look(name), (one) => stateOf(one) === "unknown"), "20 seconds")
       while (stateOf(previous) !== "redelivering") {
         previous = yield* Effect.delay(look(name, previous), "100 millis")
         assert.notStrictEqual(stateOf(previous), "ok")
@@ -113,7 +114,7 @@ describe.skipIf("missing" in broker).concurrent("the diagnosis on a real broker"
     const consumer = yield* Consumer.make({ topic: texts(name), subscription, type: "shared" })
     yield* Effect.forkScoped(consumer.run(() => Effect.sleep("100 millis"), { drainTimeout: 0 }))
     yield* send(name, Array(300).fill("x"))
-    yield* eventually(topics.stats(name), ({ subscriptions }) => subscriptions.s.lastAckedTimestamp > 0)
+    yield* until(topics.stats(name), ({ subscriptions }) => subscriptions.s.lastAckedTimestamp > 0)
     assert.strictEqual((yield* assertNoAlarm(name)).at(-1)!.state, "ok")
   })
 

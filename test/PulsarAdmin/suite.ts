@@ -1,6 +1,6 @@
 /** The admin client on any broker. TestBroker and a real Pulsar both run these tests. */
 import { assert, it } from "@effect/vitest"
-import { Duration, Effect, type Layer, Logger, Schedule, Schema, type Scope } from "effect"
+import { Duration, Effect, type Layer, Logger, Schema, type Scope } from "effect"
 import { randomUUID } from "node:crypto"
 import * as Codec from "../../src/Codec.ts"
 import * as Consumer from "../../src/Consumer.ts"
@@ -10,14 +10,11 @@ import * as PulsarAdmin from "../../src/PulsarAdmin.ts"
 import type * as PulsarClient from "../../src/PulsarClient.ts"
 import type * as PulsarError from "../../src/PulsarError.ts"
 import * as Topic from "../../src/Topic.ts"
+import { until } from "../support/eventually.ts"
 
 export type Services = PulsarAdmin.PulsarAdmin | PulsarClient.PulsarClient
 
 export const texts = (name: string) => Topic.make(name, { codec: Codec.string })
-
-/** Asks until the answer fits. */
-export const eventually = <A, E, R>(ask: Effect.Effect<A, E, R>, until: (answer: A) => boolean) =>
-  Effect.repeat(ask, { until, schedule: Schedule.spaced("50 millis") })
 
 export const assertRefused = (call: PulsarAdmin.Call<unknown>, guard: (error: PulsarError.PulsarError) => boolean) =>
   Effect.map(Effect.flip(call), (error) => assert.isTrue(guard(error), `${error.reason._tag}: ${error.message}`))
@@ -65,7 +62,7 @@ export const suite = (layer: Layer.Layer<Services, unknown>): void => {
 
       yield* send(topic, Array(32).fill("early"))
       const at = Date.now() + 1
-      yield* eventually(Effect.sync(Date.now), (now) => now > at)
+      yield* until(Effect.sync(Date.now), (now) => now > at)
       yield* send(topic, Array(48).fill("late"))
       yield* subscriptions.create(topic, "billing", { at: new Date(at) })
       assert.strictEqual(yield* subscriptions.backlog(topic, "billing"), 48)
@@ -134,9 +131,9 @@ export const suite = (layer: Layer.Layer<Services, unknown>): void => {
     yield* subscriptions.skipAll(topic, "second")
     assert.isEmpty(yield* next("second"))
     yield* subscriptions.expire(topic, "second", "1 second")
-    yield* eventually(Effect.sync(Date.now), (now) => now > peeked[3].publishTime + 1600)
+    yield* until(Effect.sync(Date.now), (now) => now > peeked[3].publishTime + 1600)
     yield* subscriptions.expire(topic, name, "1 second")
-    yield* eventually(subscriptions.backlog(topic, name), (backlog) => backlog === 0)
+    yield* until(subscriptions.backlog(topic, name), (backlog) => backlog === 0)
   })
 
   test("adds, looks up, unloads and terminates partitions", function*({ subscriptions, topics }, topic) {
@@ -272,7 +269,7 @@ export const suite = (layer: Layer.Layer<Services, unknown>): void => {
       yield* Effect.forkScoped(working.run(() => Effect.void))
     }
     yield* send(name, ["a", "b", "c", "d"])
-    yield* eventually(
+    yield* until(
       topics.stats(name),
       ({ subscriptions: all }) =>
         ["shared", "exclusive"].every((type) =>

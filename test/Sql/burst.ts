@@ -6,7 +6,8 @@ import { SqlClient } from "effect/sql"
 import { randomUUID } from "node:crypto"
 import { Codec, Topic } from "../../src/index.ts"
 import * as SqlOutbox from "../../src/SqlOutbox.ts"
-import { database, newDatabase, until } from "./support.ts"
+import { until } from "../support/eventually.ts"
+import { database, newDatabase } from "./support.ts"
 
 const earlierRows = 10
 

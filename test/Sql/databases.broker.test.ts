@@ -12,12 +12,13 @@ import { textTopic } from "../conformance/support.ts"
 import { startAddress } from "../servers/address.ts"
 import { noPgbouncer, pgbouncerProgram, startPgbouncer } from "../servers/pgbouncer.ts"
 import { startStandby } from "../servers/postgres.ts"
+import { until } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
 import { states } from "../support/metrics.ts"
 import { isMissing } from "../support/skipping.ts"
 import { burst } from "./burst.ts"
 import { besidePostgres, drained, logged, published, subscribe, valuesOf, withId } from "./suite.ts"
-import { count, database, running, until } from "./support.ts"
+import { count, database, running } from "./support.ts"
 
 /** A further client, with the function that runs an effect on it. */
 const connect = (...args: Parameters<typeof database>) =>

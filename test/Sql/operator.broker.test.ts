@@ -12,11 +12,12 @@ import * as SqlInbox from "../../src/SqlInbox.ts"
 import * as SqlOutbox from "../../src/SqlOutbox.ts"
 import { wakeOn } from "../../src/SqlOutbox/wakeOn.ts"
 import { receiveN, textTopic, topicName } from "../conformance/support.ts"
+import { until } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
 import { numberOf, states } from "../support/metrics.ts"
 import { receiveSamples, sampleTopic, sendSamples, storedSamples } from "./samples.ts"
 import { besidePostgres, drained, limitedTopic, logged, published, subscribe, valuesOf, withId } from "./suite.ts"
-import { count, database, until } from "./support.ts"
+import { count, database } from "./support.ts"
 
 const root = join(import.meta.dirname, "../..")
 

@@ -11,8 +11,9 @@ import * as Today from "../../src/index.ts"
 import * as SqlInbox from "../../src/SqlInbox.ts"
 import * as SqlOutbox from "../../src/SqlOutbox.ts"
 import { unpack } from "../released/history.ts"
+import { until } from "../support/eventually.ts"
 import { receiveSamples, sampleTopic, sendSamples, storedSamples } from "./samples.ts"
-import { count, database, newDatabase, until } from "./support.ts"
+import { count, database, newDatabase } from "./support.ts"
 
 const root = join(import.meta.dirname, "../..")
 

@@ -11,12 +11,13 @@ import * as SqlInbox from "../../src/SqlInbox.ts"
 import * as SqlOutbox from "../../src/SqlOutbox.ts"
 import { bytesTopic, receiveN, textTopic, topicName } from "../conformance/support.ts"
 import { run } from "../pulsar/cache.ts"
+import { until } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
 import { start } from "../support/memoryClient.ts"
 import { contentOf, pipeline } from "../Transaction/support.ts"
 import { startProcess, storm } from "./storm.ts"
 import { assertRefused, besidePostgres, drained, limitedTopic, logged, subscribe, valuesOf, withId } from "./suite.ts"
-import { count, database, ordersTopic, pulsar, until } from "./support.ts"
+import { count, database, ordersTopic, pulsar } from "./support.ts"
 
 besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
   describe("an outbox", () => {

@@ -10,7 +10,8 @@ import { join } from "node:path"
 import { Consumer } from "../../src/index.ts"
 import * as SqlOutbox from "../../src/SqlOutbox.ts"
 import { admin } from "../pulsar/admin.ts"
-import { count, ordersTopic, until } from "./support.ts"
+import { until } from "../support/eventually.ts"
+import { count, ordersTopic } from "./support.ts"
 
 /** Starts `process.ts`. */
 export const startProcess = (...args: ReadonlyArray<string>) =>

@@ -9,10 +9,11 @@ import { Consumer, type Message, Producer, type PulsarClient, type PulsarError, 
 import { receiveN, textTopic } from "../conformance/support.ts"
 import { admin } from "../pulsar/admin.ts"
 import { noPostgres, type Postgres, postgresProgram, startPostgres } from "../servers/postgres.ts"
+import { until } from "../support/eventually.ts"
 import type { logs } from "../support/logs.ts"
 import { ownRegistry } from "../support/metrics.ts"
 import { isMissing } from "../support/skipping.ts"
-import { count, database, newDatabase, pulsar, until } from "./support.ts"
+import { count, database, newDatabase, pulsar } from "./support.ts"
 
 type Services = SqlClient.SqlClient | PulsarClient.PulsarClient | Scope.Scope
 type Body = (sql: SqlClient.SqlClient, url: string) => Generator<Effect.Effect<unknown, unknown, Services>, void, never>

@@ -2,7 +2,7 @@
  * What the tests of outbox and inbox share with their processes, their script and their benchmark.
  */
 import { PgClient } from "@effect/sql-pg"
-import { Effect, Layer, Redacted, Schedule, Schema } from "effect"
+import { Effect, Layer, Redacted, Schema } from "effect"
 import { SqlClient } from "effect/sql"
 import { randomUUID } from "node:crypto"
 import { Codec, NodeTransport, PulsarClient, Topic } from "../../src/index.ts"
@@ -27,10 +27,6 @@ export const count = (table: string) =>
     SqlClient.SqlClient,
     (sql) => Effect.map(sql<{ n: number }>`SELECT count(*)::int AS n FROM ${sql(table)}`, ([{ n }]) => n)
   )
-
-/** The caller's time limit ends the wait. */
-export const until = <A, E, R>(ask: Effect.Effect<A, E, R>, holds: (value: A) => boolean) =>
-  Effect.repeat(ask, { until: (value) => holds(value), schedule: Schedule.spaced(25) })
 
 /** `place` counts the committed orders of a key. */
 export const Order = Schema.Struct({ id: Schema.Int, key: Schema.String, place: Schema.Int })

@@ -1,13 +1,14 @@
 /**
- * A proxy in front of a broker that records the commands, and holds back or cuts at the one that a test names.
+ * A client behind the proxy, whose relay records the commands, and holds back or cuts at the one that a test names.
  */
-import { Deferred, Effect, Layer } from "effect"
-import * as Net from "node:net"
-import { NodeTransport, PulsarClient, Transport } from "../../src/index.ts"
+import { Deferred, Effect } from "effect"
+import type * as Net from "node:net"
+import { PulsarClient } from "../../src/index.ts"
 import type * as Frame from "../../src/Protocol/frame.ts"
 import type { BaseCommand } from "../../src/Protocol/PulsarApiGenerated.js"
 import type { CommandName } from "../../src/testing/internal/script.ts"
 import { Lane } from "../support/lane.ts"
+import { scopedProxy, transportThrough } from "../support/proxy.ts"
 
 /** `pause` forwards the frame later, and lets no other overtake it. */
 type Rule = (forward: () => void, cut: () => void, frame: Frame.Frame, pause: (millis: number) => void) => void
@@ -18,11 +19,9 @@ export const tap = Effect.fnUntraced(function*(
   serviceUrl: string,
   options: Partial<PulsarClient.Options> = {}
 ) {
-  const { hostname, port } = new URL(serviceUrl)
   const passed: Array<{ readonly name: CommandName; readonly command: BaseCommand }> = []
   const rules = new Map<CommandName, Rule>()
   const lastingRules = new Map<CommandName, Rule>()
-  const sockets = new Set<Net.Socket>()
   const pump = (from: Net.Socket, to: Net.Socket) => {
     const cut = () => [from, to].forEach((socket) => socket.destroy())
     const lane: Lane = new Lane(({ bytes, frame, name }) => {
@@ -35,43 +34,22 @@ export const tap = Effect.fnUntraced(function*(
       rules.delete(name)
       rule(forward, cut, frame, (millis) => void setTimeout(lane.pause(forward), millis))
     })
-    sockets.add(from)
-    from.setNoDelay().on("error", cut).on("close", cut).on("data", (bytes: Buffer) => lane.push(bytes))
+    from.on("close", cut).on("data", (bytes: Buffer) => lane.push(bytes))
   }
-  const server = Net.createServer((client) => {
-    const broker = Net.connect(Number(port), hostname)
+  const proxy = yield* scopedProxy(serviceUrl, (client, dial) => {
+    const broker = dial()
     pump(client, broker)
     pump(broker, client)
   })
-  const stop = () => {
-    for (const socket of sockets) socket.destroy()
-    server.close()
-  }
-  yield* Effect.acquireRelease(
-    Effect.callback<void>((resume) => void server.listen(0, "127.0.0.1", () => resume(Effect.void))),
-    () => Effect.sync(stop)
-  )
-  const own = { host: "127.0.0.1", port: (server.address() as Net.AddressInfo).port }
   const webPort = options.serviceUrl?.startsWith("http") ? Number(new URL(options.serviceUrl).port) : undefined
-  // Whichever address a lookup names, the connection goes through here.
-  const transport = Layer.effect(
-    Transport.Transport,
-    Effect.map(
-      Transport.Transport,
-      ({ connect }) =>
-        Transport.Transport.of({
-          connect: (address) => connect(address.port === webPort ? address : { ...address, ...own })
-        })
-    )
-  ).pipe(Layer.provide(NodeTransport.layer))
   return {
-    client: yield* Effect.provide(PulsarClient.make({ serviceUrl, ...options }), transport),
+    client: yield* Effect.provide(PulsarClient.make({ serviceUrl, ...options }), transportThrough(proxy, webPort)),
     /** For a client that is led here in another way. */
-    url: `pulsar://${own.host}:${own.port}`,
+    url: proxy.serviceUrl,
     /** Decides about each command of this name, until it is called without a rule. */
     onEach: (name: CommandName, rule?: Rule) => void (rule ? lastingRules.set(name, rule) : lastingRules.delete(name)),
     /** Cuts the client off for good, as a crash of its process does. */
-    stop,
+    stop: proxy.stop,
     /** The names of the commands that have passed, in both directions. */
     names: (pattern: RegExp) => passed.map(({ name }) => name).filter((name) => pattern.test(name)),
     commands: (name: CommandName) => passed.filter((one) => one.name === name).map(({ command }) => command),

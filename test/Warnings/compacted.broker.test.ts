@@ -5,7 +5,8 @@ import { inject } from "vitest"
 import { Producer } from "../../src/index.ts"
 import { compactTopic } from "../pulsar/compaction.ts"
 import { clientsOf } from "../PulsarAdmin/real.ts"
-import { eventually, tester, texts } from "../PulsarAdmin/suite.ts"
+import { tester, texts } from "../PulsarAdmin/suite.ts"
+import { until } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
 
 const broker = inject("broker")
@@ -26,7 +27,7 @@ describe.skipIf("missing" in broker).concurrent("chunks_on_compacted", () => {
       const threshold = `${name.replace("://", "/")}/compactionThreshold`
       yield* way === "a request"
         ? compactTopic(topics, name)
-        : Effect.andThen(request("POST", threshold, 1e9), eventually(request("GET", threshold), Boolean))
+        : Effect.andThen(request("POST", threshold, 1e9), until(request("GET", threshold), Boolean))
       yield* producer.send("small", { key: "k" })
       yield* producer.send(large)
       yield* (yield* open(`${name}-plain`)).send(large, { key: "k" })
@@ -34,7 +35,7 @@ describe.skipIf("missing" in broker).concurrent("chunks_on_compacted", () => {
       assert.isEmpty(warnings())
 
       yield* producer.sendAll([large, large], { key: "k" })
-      yield* eventually(Effect.sync(warnings), ({ length }) => length > 0)
+      yield* until(Effect.sync(warnings), ({ length }) => length > 0)
       yield* topics.stats(name)
       assert.deepStrictEqual(warnings().map((line) => line.split(" ")[1]), [`${name}:`])
     })

@@ -1,13 +1,13 @@
 /**
- * A TCP proxy between a client and a broker that does to their connections what networks do. It knows where frames
+ * A relay for the tests' proxy that does to a client's connections what networks do. It knows where frames
  * begin, so that a cut is in the middle of one, and nothing else of the protocol.
  *
  * It refuses to change the bytes of a command, or of a payload on its way to the client. No checksum covers a command:
  * an acknowledgement with another id in it is a valid one, and no client could tell. A damaged payload is told to the
  * broker as damaged, which is the end of that message by the protocol.
  */
-import * as Net from "node:net"
-import { freePort } from "../pulsar/ports.ts"
+import type * as Net from "node:net"
+import { type Relay, startProxy, type TcpProxy } from "../support/proxy.ts"
 import type { Direction, Fault } from "./Schedule.ts"
 import type { Trace } from "./Trace.ts"
 
@@ -171,8 +171,6 @@ class Link {
     this.up = new Pump(client, broker, "up", proxy, end, seen)
     this.down = new Pump(broker, client, "down", proxy, end, seen)
     for (const socket of [client, broker]) {
-      socket.setNoDelay(true)
-      socket.on("error", () => {})
       socket.on("close", () => {
         // A black hole says nothing: not even that the other side has gone.
         if (!(this.up.dead && this.down.dead) || socket === client) end()
@@ -193,66 +191,54 @@ class Link {
 }
 
 export class ChaosProxy {
-  readonly port: number
   delayMillis = 0
   /** Frames are written in pieces of this size. */
   pieceBytes: number | undefined
   /** Connections that were taken in since the start. */
   accepted = 0
-  private readonly server: Net.Server
-  private readonly target: Net.NetConnectOpts
+  private proxy!: TcpProxy
   private readonly links = new Set<Link>()
   private readonly stalled: Record<Direction, number> = { up: 0, down: 0 }
   private refusing = 0
   /** Dials that wait to be let through. */
-  private held: Array<Net.Socket> | undefined
+  private held: Array<() => void> | undefined
   private readonly timers = new Set<NodeJS.Timeout>()
 
   /** Told each frame as it is passed on. */
   readonly trace: Trace | undefined
 
-  private constructor(port: number, target: Net.NetConnectOpts, trace: Trace | undefined) {
-    this.port = port
+  private constructor(trace: Trace | undefined) {
     this.trace = trace
-    this.target = target
-    this.server = Net.createServer({ pauseOnConnect: true, noDelay: true }, (client) => this.accept(client))
   }
 
   /** Listens on a free port of this machine; what it accepts goes to `targetPort`. */
   static async start(targetPort: number, trace?: Trace): Promise<ChaosProxy> {
-    const proxy = new ChaosProxy(await freePort(), { host: "127.0.0.1", port: targetPort }, trace)
-    await new Promise<void>((resolve, reject) => {
-      proxy.server.once("error", reject)
-      proxy.server.listen(proxy.port, "127.0.0.1", resolve)
-    })
-    return proxy
+    const chaos = new ChaosProxy(trace)
+    chaos.proxy = await startProxy(targetPort, chaos.accept)
+    return chaos
+  }
+
+  get port(): number {
+    return this.proxy.port
   }
 
   get serviceUrl(): string {
-    return `pulsar://127.0.0.1:${this.port}`
-  }
-
-  get connections(): number {
-    return this.links.size
+    return this.proxy.serviceUrl
   }
 
   isStalled(direction: Direction): boolean {
     return this.stalled[direction] > 0
   }
 
-  private accept(client: Net.Socket): void {
-    client.on("error", () => {})
+  private readonly accept: Relay = (client, dial) => {
     if (this.refusing > 0) return void client.resetAndDestroy()
-    if (this.held === undefined) this.link(client)
-    else this.held.push(client)
-  }
-
-  private link(client: Net.Socket): void {
-    if (client.destroyed) return
-    this.accepted++
-    const broker = Net.connect(this.target)
-    this.links.add(new Link(client, broker, this, (link) => this.links.delete(link)))
-    client.resume()
+    const join = () => {
+      if (client.destroyed) return
+      this.accepted++
+      this.links.add(new Link(client, dial(), this, (link) => this.links.delete(link)))
+    }
+    if (this.held === undefined) join()
+    else this.held.push(join)
   }
 
   private after(millis: number, f: () => void): void {
@@ -329,7 +315,7 @@ export class ChaosProxy {
         return this.after(fault.forMillis, () => {
           const held = this.held ?? []
           this.held = undefined
-          for (const client of held.reverse()) this.link(client)
+          for (const join of held.reverse()) join()
         })
     }
   }
@@ -344,8 +330,6 @@ export class ChaosProxy {
 
   async stop(): Promise<void> {
     for (const timer of this.timers) clearTimeout(timer)
-    for (const client of this.held ?? []) client.destroy()
-    for (const link of this.links) link.client.destroy()
-    await new Promise<void>((resolve) => this.server.close(() => resolve()))
+    this.proxy.stop()
   }
 }

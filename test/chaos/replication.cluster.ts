@@ -2,9 +2,9 @@
 import { assert, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic } from "../../src/index.ts"
-import { eventually } from "../conformance/support.ts"
 import { admin } from "../pulsar/admin.ts"
 import { startBroker } from "../pulsar/broker.ts"
+import { eventually } from "../support/eventually.ts"
 
 const names = ["east", "west"]
 const topic = Topic.make("persistent://geo/all/numbers", { codec: Codec.string })

@@ -23,7 +23,8 @@ import {
 import { caseOf, fromHex } from "../Codec/golden.ts"
 import { compactTopic } from "../pulsar/compaction.ts"
 import { clientsOf } from "../PulsarAdmin/real.ts"
-import { eventually, send, tester, texts } from "../PulsarAdmin/suite.ts"
+import { send, tester, texts } from "../PulsarAdmin/suite.ts"
+import { until } from "../support/eventually.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
 import { assertFailure, filesIn, folder, jsonLines, run, runOk, sha256 } from "./runCli.ts"
 
@@ -44,7 +45,7 @@ const compactAndTrim = Effect.fnUntraced(function*<E, R>(name: string, sendMore:
   yield* topics.unload(name)
   yield* sendMore
   yield* request("POST", `${name.replace(":/", "")}/trim`)
-  yield* eventually(topics.internalStats(name), (all) => all[name].ledgers.length === 1)
+  yield* until(topics.internalStats(name), (all) => all[name].ledgers.length === 1)
 })
 
 describe.skipIf("missing" in broker)("changes on a real broker", () => {
@@ -408,7 +409,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
       })
       yield* send(name, ["a"])
       const giveUp = Effect.tap(consumer.receive, (message) => consumer.deadLetter(message))
-      const isWaiting = eventually(
+      const isWaiting = until(
         Effect.orElseSucceed(admin.subscriptions.backlog(dlq, "keep"), () => 0),
         (n) => n === 1
       )
@@ -495,7 +496,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
       assert.strictEqual(code, 0)
     }
     yield* admin.request("POST", `${name.replace(":/", "")}/schemaValidationEnforced`, true)
-    const refused = yield* eventually(produce(value(1)), ({ code }) => code !== 0)
+    const refused = yield* until(produce(value(1)), ({ code }) => code !== 0)
     assertFailure(refused, 1, /^(?!.*Codec).*--encode/)
     yield* cli("produce", name, "--encode", "-m", value(1))
   })

@@ -12,9 +12,10 @@ import * as Codec from "../../src/Codec.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { freePort } from "../pulsar/ports.ts"
 import { makeTlsFiles } from "../pulsar/tls.ts"
+import { until } from "../support/eventually.ts"
 import { lacksOpenssl } from "../support/skipping.ts"
 import { claims, claimsBehindTransactions } from "./claims/claims.ts"
-import { assertFailure, begin, filesIn, folder, run, runOk, sendDirectly, sha256, start, until } from "./runCli.ts"
+import { assertFailure, begin, filesIn, folder, run, runOk, sendDirectly, sha256, start } from "./runCli.ts"
 import { type Broker, suite } from "./suite.ts"
 
 const noOpenssl = lacksOpenssl()

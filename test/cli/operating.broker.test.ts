@@ -12,8 +12,9 @@ import { parseJson } from "../../src/Codec/plainData.ts"
 import { ClaimCheck, ClaimCheckStore, Codec, Consumer, type Message, Producer, Reader, Topic } from "../../src/index.ts"
 import { caseOf, fromHex } from "../Codec/golden.ts"
 import { clientsOf } from "../PulsarAdmin/real.ts"
-import { eventually, send, tester, texts } from "../PulsarAdmin/suite.ts"
-import { assertFailure, begin, folder, jsonLines, run, runOk, sha256, until } from "./runCli.ts"
+import { send, tester, texts } from "../PulsarAdmin/suite.ts"
+import { until } from "../support/eventually.ts"
+import { assertFailure, begin, folder, jsonLines, run, runOk, sha256 } from "./runCli.ts"
 
 const broker = inject("broker")
 const isFull = process.env["FULL_SIZE"] === "1"
@@ -146,7 +147,7 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
       yield* until(() => following.written().endsWith("e\n"))
       yield* send(`${name}-partition-1`, ["f"])
       assert.strictEqual(initials((yield* following.ended).stdout), "cdef")
-      assert.deepStrictEqual(yield* eventually(subscriptions.list(name), ({ length }) => length === 1), ["keep"])
+      assert.deepStrictEqual(yield* until(subscriptions.list(name), ({ length }) => length === 1), ["keep"])
     }
   )
 
@@ -163,7 +164,7 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
         (yield* Consumer.make({ topic, subscription: "hung" })).run(() => Effect.never, { drainTimeout: 0 })
       )
       yield* send(name, Array(20).fill("x"))
-      yield* eventually(
+      yield* until(
         topics.stats(name),
         ({ subscriptions: { greedy, hung } }) => greedy.unackedMessages >= 5 && hung.msgOutCounter > 0
       )
@@ -195,9 +196,9 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
     )
     yield* send(name, ["hangs"])
     const ageOf = Effect.map(json("subscriptions", name), ([{ backlogAgeSeconds }]) => backlogAgeSeconds)
-    yield* eventually(ageOf, (seconds) => seconds >= 2)
+    yield* until(ageOf, (seconds) => seconds >= 2)
     yield* send(name, ["a", "b"])
-    yield* eventually(admin.subscriptions.backlog(name, "s"), (backlog) => backlog === 1)
+    yield* until(admin.subscriptions.backlog(name, "s"), (backlog) => backlog === 1)
     assert.match(`${yield* cli("stats", name, "--interval", "0")}`, /^s +Shared +1 .* ([2-9]|\d\d)s +ok$/m)
     assert.deepStrictEqual((yield* json("read", name, "-s", "s")).map(({ text }) => text), ["hangs"])
   })
@@ -213,7 +214,7 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
       backlogAgeQuota: { age: "1 second", policy: "producer_exception" }
     })
     const stats = Effect.map(cli("stats", name, "--interval", "0"), String)
-    const shown = yield* eventually(stats, (text) => /of s exceeds the backlog quota of 1 seconds/.test(text))
+    const shown = yield* until(stats, (text) => /of s exceeds the backlog quota of 1 seconds/.test(text))
     assert.match(shown, /^the topic is full: the backlog of s exceeds the backlog quota of 10000 bytes/m)
     assert.include(`${yield* cli("top", name, "-n1", "--interval", "100ms")}`, "over quota")
   })
@@ -269,14 +270,14 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
       yield* admin.topics.setPolicies(retained, { retention: { time: "1 day" } })
       const threshold = `${compacted.replace("://", "/")}/compactionThreshold`
       yield* admin.request("POST", threshold, 1_000_000)
-      yield* eventually(admin.request("GET", threshold), (bytes) => bytes !== undefined)
+      yield* until(admin.request("GET", threshold), (bytes) => bytes !== undefined)
       for (const topic of [name, retained, compacted]) assert.deepStrictEqual(yield* notesOf(topic), [], topic)
     })
 
     test("stats tells of delayed messages under a TTL", function*({ topics }, name) {
       yield* Consumer.make({ topic: texts(name), subscription: "s", type: "shared" })
       yield* (yield* Producer.make({ topic: texts(name) })).send("a", { deliverAfter: "2 hours" })
-      yield* eventually(topics.stats(name), ({ subscriptions }) => subscriptions.s.msgDelayed > 0)
+      yield* until(topics.stats(name), ({ subscriptions }) => subscriptions.s.msgDelayed > 0)
       assert.deepStrictEqual(yield* notesOf(name), [])
       yield* topics.setPolicies(name, { ttl: "1 hour" })
       assert.deepStrictEqual(yield* notesOf(name), [["delayed_may_expire", "s"]])
@@ -333,7 +334,7 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
         nackDelay: "200 millis",
         deadLetter: { initialSubscription: "keep" }
       })
-      const isDone = eventually(subscriptions.backlog(name, "s"), (backlog) => backlog === 0)
+      const isDone = until(subscriptions.backlog(name, "s"), (backlog) => backlog === 0)
       const failing = yield* Effect.forkScoped(
         consumer.run(({ properties }) => new Declined({ message: `no ${properties.kind}` }), {
           onFailure: () => "deadLetter"

@@ -23,8 +23,9 @@ import {
 } from "../../src/index.ts"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
 import { compactTopic } from "../pulsar/compaction.ts"
-import { eventually, send, type Services, texts } from "../PulsarAdmin/suite.ts"
-import { assertFailure, begin, folder, jsonLines, run, runOk, until } from "./runCli.ts"
+import { send, type Services, texts } from "../PulsarAdmin/suite.ts"
+import { until } from "../support/eventually.ts"
+import { assertFailure, begin, folder, jsonLines, run, runOk } from "./runCli.ts"
 import { kinds, stage, take } from "./subscriptions/inUse.ts"
 
 type Role = "anybody" | "either" | "produce" | "consume" | "both" | "owner" | "admin"
@@ -318,7 +319,7 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
         })))
         yield* Effect.raceFirst(Deferred.await(isOpen), Fiber.join(owner))
         const transactions = (...args: Array<string>) => outputAs("admin", "transactions", ...args)
-        const [{ id }] = yield* eventually(
+        const [{ id }] = yield* until(
           Effect.map(transactions("--topic", kind, "--json"), jsonLines),
           ([one]) => one?.sends.length > 0
         )
@@ -328,7 +329,7 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
         yield* Effect.andThen(Deferred.succeed(mayCommit, undefined), Effect.flip(Fiber.join(owner)))
         yield* sendLetters("g")
         assert.strictEqual(yield* take(consumer, 7), "abcdefg")
-        yield* eventually(subscriptions.backlog(kind, "s"), (backlog) => backlog === 0)
+        yield* until(subscriptions.backlog(kind, "s"), (backlog) => backlog === 0)
       }).pipe(Effect.scoped, asSuperuser)
   )
 
@@ -341,10 +342,10 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
       yield* Effect.forkScoped(consumer.run(() => Effect.void))
       const producer = yield* Producer.make({ topic: texts(name) })
       yield* Effect.forkScoped(Transaction.withTransaction(Effect.andThen(producer.send("a"), Effect.never)))
-      yield* eventually(topics.stats(name), ({ msgInCounter }) => msgInCounter > 0)
+      yield* until(topics.stats(name), ({ msgInCounter }) => msgInCounter > 0)
       yield* send(name, ["b"])
       // The consumer asks once for the topic's end. The broker takes that for an acknowledgement, which is progress to `stats`.
-      yield* eventually(topics.stats(name), ({ subscriptions }) => subscriptions.s.consumers[0].lastAckedTimestamp > 0)
+      yield* until(topics.stats(name), ({ subscriptions }) => subscriptions.s.consumers[0].lastAckedTimestamp > 0)
       const shown = `${yield* outputAs("sender", "stats", name, "--stalled-after", "0s", "--interval", "0")}`
       assert.match(shown, /^s .* open transaction$/m)
       assert.match((yield* as("admin", "read", name, "--last", "3")).stderr, /warn: a transaction is open, and hides/)

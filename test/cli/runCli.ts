@@ -186,13 +186,6 @@ export const sendDirectly = (
     Effect.orDie
   )
 
-/** Looks until it is so. Only for what another process does. */
-export const until = (condition: () => boolean | Promise<boolean>): Effect.Effect<void> =>
-  Effect.flatMap(
-    Effect.promise(async () => condition()),
-    (isSo) => isSo ? Effect.void : Effect.andThen(Effect.sleep("20 millis"), Effect.suspend(() => until(condition)))
-  )
-
 /** An empty folder, for as long as the scope is open. */
 export const folder: Effect.Effect<string, never, Scope.Scope> = Effect.acquireRelease(
   Effect.sync(() => Fs.mkdtempSync(join(tmpdir(), "effect-pulsar-cli-"))),

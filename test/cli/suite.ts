@@ -7,7 +7,8 @@ import type * as Scope from "effect/Scope"
 import { randomBytes, randomUUID } from "node:crypto"
 import * as Fs from "node:fs"
 import { join } from "node:path"
-import { assertFailure, filesIn, folder, jsonLines, run, runOk, sendDirectly, sha256, start, until } from "./runCli.ts"
+import { until } from "../support/eventually.ts"
+import { assertFailure, filesIn, folder, jsonLines, run, runOk, sendDirectly, sha256, start } from "./runCli.ts"
 
 /** What the tests ask a broker. Counts are of entries. */
 export interface Broker {

@@ -4,9 +4,10 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Exit, Fiber, Latch, Scope, Stream } from "effect"
 import { Consumer, Producer, PulsarClient } from "../../src/index.ts"
+import { eventually } from "../support/eventually.ts"
 import { tap } from "../Transaction/tap.ts"
 import type { Broker } from "./broker.ts"
-import { eventually, needs, receiveN, testOn, textTopic } from "./support.ts"
+import { needs, receiveN, testOn, textTopic } from "./support.ts"
 
 /** A consumer, with all values of `isActive` that it had until it was closed. */
 const watched = Effect.fnUntraced(function*(options: Omit<Consumer.Options<string>, "subscription">) {

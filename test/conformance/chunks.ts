@@ -5,11 +5,11 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Exit, Fiber, Scope, Stream } from "effect"
 import { Consumer, MessageId, Producer } from "../../src/index.ts"
+import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
 import {
   allAcked,
   bytesTopic,
-  eventually,
   idOf,
   needs,
   noise,

@@ -4,28 +4,18 @@
  */
 import { assert, describe } from "@effect/vitest"
 import { Effect, Exit, Fiber, Layer, Result, Scope, Stream } from "effect"
-import * as Net from "node:net"
 import { isDeepStrictEqual } from "node:util"
 import { open as openConsumer } from "../../src/Consumer/open.ts"
 import type { EndWatch } from "../../src/Consumer/session/end/endWatch.ts"
-import {
-  Codec,
-  Consumer,
-  MessageId,
-  NodeTransport,
-  Producer,
-  PulsarClient,
-  Reader,
-  TableView,
-  Topic,
-  Transport
-} from "../../src/index.ts"
+import { Codec, Consumer, MessageId, Producer, PulsarClient, Reader, TableView, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import type { Admin } from "../pulsar/admin.ts"
+import { eventually } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
+import { scopedProxy, transportThrough } from "../support/proxy.ts"
 import { logged } from "../Warnings/support.ts"
 import type { Broker } from "./broker.ts"
-import { allAcked, eventually, idOf, needs, rawProducer, receiveN, testOn, textTopic, topicName } from "./support.ts"
+import { allAcked, idOf, needs, rawProducer, receiveN, testOn, textTopic, topicName } from "./support.ts"
 
 export const numbers = (count: number, from = 0) => Array.from({ length: count }, (_, i) => String(from + i))
 export const values = <A>(messages: ReadonlyArray<{ readonly value: A }>) => messages.map(({ value }) => value)
@@ -46,37 +36,14 @@ export const viewBecomes = <A>(view: TableView.TableView<A>, expected: Record<st
 /** A client whose connections all pass one address, as behind a DNS name. `pointTo` cuts them; undefined refuses new ones. */
 export const behindAddress = Effect.fnUntraced(
   function*(serviceUrl: string, options?: Pick<PulsarClient.Options, "backoff">) {
-    let target: URL | undefined = new URL(serviceUrl)
-    const sockets = new Set<Net.Socket>()
+    const proxy = yield* scopedProxy(serviceUrl)
     const pointTo = (url: string | undefined) =>
-      Effect.sync(() => {
-        target = url === undefined ? undefined : new URL(url)
-        for (const socket of sockets) socket.destroy()
-        sockets.clear()
+      Effect.promise(() => {
+        if (url !== undefined) proxy.moveTo(url)
+        return proxy.set(url === undefined ? "hanging up" : "open")
       })
-    const server = Net.createServer({ noDelay: true }, (near) => {
-      if (target === undefined) return void near.destroy()
-      const far = Net.connect({ host: target.hostname, port: Number(target.port), noDelay: true })
-      for (const [from, to] of [[near, far], [far, near]]) {
-        sockets.add(from)
-        from.on("error", () => to.destroy()).pipe(to)
-      }
-    })
-    yield* Effect.acquireRelease(
-      Effect.callback<void>((resume) => void server.listen(0, "127.0.0.1", () => resume(Effect.void))),
-      () => Effect.map(pointTo(undefined), () => server.close())
-    )
-    const { port } = server.address() as Net.AddressInfo
-    const transport = Layer.effect(
-      Transport.Transport,
-      Effect.map(Transport.Transport, ({ connect }) => ({
-        connect: () => connect({ host: "127.0.0.1", port, tls: undefined })
-      }))
-    )
     const client = yield* Layer.build(
-      Layer.fresh(
-        Layer.provide(PulsarClient.layer({ serviceUrl, ...options }), Layer.provide(transport, NodeTransport.layer))
-      )
+      Layer.fresh(Layer.provide(PulsarClient.layer({ serviceUrl, ...options }), transportThrough(proxy)))
     )
     return { pointTo, use: Effect.provideContext(client) }
   }

@@ -6,12 +6,12 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Fiber, Stream } from "effect"
 import { Codec, Consumer, type Encryption, type Message, Producer, Reader, Topic } from "../../src/index.ts"
+import { eventually } from "../support/eventually.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
 import type { Broker } from "./broker.ts"
 import {
   allAcked,
   bytesTopic,
-  eventually,
   generated,
   idOf,
   noise,

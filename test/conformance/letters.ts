@@ -5,19 +5,9 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Exit, Fiber, Schema, Scope } from "effect"
 import { Codec, Consumer, type Message, Producer, Telemetry, Topic } from "../../src/index.ts"
+import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
-import {
-  allAcked,
-  bytesTopic,
-  eventually,
-  idOf,
-  noise,
-  nothingFor,
-  rawProducer,
-  receiveN,
-  testOn,
-  textTopic
-} from "./support.ts"
+import { allAcked, bytesTopic, idOf, noise, nothingFor, rawProducer, receiveN, testOn, textTopic } from "./support.ts"
 
 const bytesOf = (topic: string) => Topic.make(topic, { codec: Codec.bytes })
 const textOf = (topic: string) => Topic.make(topic, { codec: Codec.string })

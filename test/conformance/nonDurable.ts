@@ -4,11 +4,12 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Stream } from "effect"
 import { Consumer, Producer, PulsarClient } from "../../src/index.ts"
+import { eventually } from "../support/eventually.ts"
 import { tap } from "../Transaction/tap.ts"
 import { logged } from "../Warnings/support.ts"
 import type { Broker } from "./broker.ts"
 import { values } from "./continuity.ts"
-import { eventually, needs, rawProducer, receiveN, testOn, textTopic } from "./support.ts"
+import { needs, rawProducer, receiveN, testOn, textTopic } from "./support.ts"
 
 type Type = "exclusive" | "failover" | "shared"
 

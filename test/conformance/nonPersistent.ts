@@ -4,8 +4,9 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Stream } from "effect"
 import { Codec, Consumer, MessageId, Producer, Reader, TableView, Topic } from "../../src/index.ts"
+import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
-import { eventually, idOf, receiveN, testOn, topicName } from "./support.ts"
+import { idOf, receiveN, testOn, topicName } from "./support.ts"
 
 const start = Effect.gen(function*() {
   const topic = Topic.make(`non-${topicName()}`, { codec: Codec.string })

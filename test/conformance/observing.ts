@@ -4,8 +4,9 @@
 import { assert, describe } from "@effect/vitest"
 import { Context, Effect, Layer, Stream } from "effect"
 import { ClaimCheck, ClaimCheckStore, Codec, Consumer, Producer, Reader, Telemetry, Topic } from "../../src/index.ts"
+import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
-import { allAcked, bytesTopic, eventually, noise, receiveN, testOn, textTopic, topicName } from "./support.ts"
+import { allAcked, bytesTopic, noise, receiveN, testOn, textTopic, topicName } from "./support.ts"
 
 class Journal extends Context.Service<Journal, Array<Telemetry.Event>>()("test/Journal") {}
 

@@ -6,11 +6,12 @@ import { Context, Effect, Latch, Layer, Stream } from "effect"
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Reader, TableView, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import type { Admin } from "../pulsar/admin.ts"
+import { eventually } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
 import { logged } from "../Warnings/support.ts"
 import type { Broker } from "./broker.ts"
 import { across, behindAddress, numbers, readAll, readN, values, viewBecomes } from "./continuity.ts"
-import { eventually, idOf, isBefore, needs, receiveN, testOn, topicName } from "./support.ts"
+import { idOf, isBefore, needs, receiveN, testOn, topicName } from "./support.ts"
 
 export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () => Admin) =>
   describe(name, () => {

@@ -4,9 +4,10 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Queue, Stream } from "effect"
 import { Consumer, type Message, Producer, type PulsarError, Reader } from "../../src/index.ts"
+import { eventually } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
 import type { Broker } from "./broker.ts"
-import { allAcked, eventually, rawProducer, testOn, textTopic } from "./support.ts"
+import { allAcked, rawProducer, testOn, textTopic } from "./support.ts"
 
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => String(i))
 

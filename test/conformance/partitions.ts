@@ -4,8 +4,9 @@
 import { assert, describe } from "@effect/vitest"
 import { Deferred, Effect, Exit, Scope } from "effect"
 import { Consumer, Producer } from "../../src/index.ts"
+import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
-import { bytesTopic, eventually, idOf, needs, noise, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
+import { bytesTopic, idOf, needs, noise, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
 
 const values = <A>(messages: ReadonlyArray<{ readonly value: A }>) => messages.map((message) => message.value)
 

@@ -5,8 +5,9 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Exit, Fiber, Scope, Stream } from "effect"
 import { Consumer, MessageId, Producer, Reader } from "../../src/index.ts"
+import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
-import { allAcked, bytesTopic, eventually, idOf, noise, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
+import { allAcked, bytesTopic, idOf, noise, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
 
 const numbers = (count: number, from = 0) => Array.from({ length: count }, (_, i) => String(from + i))
 const values = <A>(messages: ReadonlyArray<{ readonly value: A }>) => messages.map((message) => message.value)

@@ -5,8 +5,9 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Exit, Fiber, Scope } from "effect"
 import { Codec, Consumer, type Message, MessageId, Producer, Topic } from "../../src/index.ts"
+import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
-import { allAcked, bytesTopic, eventually, needs, noise, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
+import { allAcked, bytesTopic, needs, noise, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
 
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => String(i))
 const values = <A>(messages: ReadonlyArray<{ readonly value: A }>) => messages.map((message) => message.value)
@@ -63,8 +64,8 @@ const ways: ReadonlyArray<Way> = [
 const kinds = {
   plain: { count: 3, size: 100, wanted: 1, sending: "batch", batching: false },
   batched: { count: 5, size: 100, wanted: 2, sending: "batch", batching: { maxDelay: "1 second" } },
-  // Three entries of 5 MiB each, on a broker that takes that much.
-  chunked: { count: 1, size: 14 * 1024 * 1024, wanted: 0, sending: "chunk", batching: false }
+  // Three entries of up to 50 kB.
+  chunked: { count: 1, size: 140_000, wanted: 0, sending: "chunk", batching: false }
 } as const
 
 const cases = (["shared", "exclusive"] as const).flatMap((type) =>
@@ -89,7 +90,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
             const topic = bytesTopic()
             const consumer = yield* Consumer.make({ topic, subscription: "s", type, ...way.options })
             const producer = yield* Producer.make(
-              sending === "chunk" ? { topic, sending } : { topic, batching }
+              sending === "chunk" ? { topic, sending, maxMessageSize: 50_000 } : { topic, batching }
             )
             const sent = Array.from({ length: count }, () =>
               noise(size))

@@ -5,11 +5,11 @@ import * as NodeSocket from "@effect/platform-node/NodeSocket"
 import { assert, describe } from "@effect/vitest"
 import { Effect, Exit, Fiber, Latch, Scope, Stream } from "effect"
 import { Auth, Consumer, MessageId, NodeTransport, Producer, PulsarClient, PulsarError } from "../../src/index.ts"
+import { eventually } from "../support/eventually.ts"
 import * as Raw from "../testing/RawClient.ts"
 import type { Broker } from "./broker.ts"
 import {
   bytesTopic,
-  eventually,
   generated,
   idOf,
   isBefore,

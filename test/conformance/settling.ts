@@ -13,9 +13,10 @@ import {
   Producer,
   Topic
 } from "../../src/index.ts"
+import { eventually } from "../support/eventually.ts"
 import { contentOf, numbered, valuesOf } from "../Transaction/support.ts"
 import type { Broker } from "./broker.ts"
-import { allAcked, bytesTopic, eventually, noise, receiveN, testOn, textTopic, topicName } from "./support.ts"
+import { allAcked, bytesTopic, noise, receiveN, testOn, textTopic, topicName } from "./support.ts"
 
 export const settling = (name: string, getBroker: () => Broker) =>
   describe(name, () => {

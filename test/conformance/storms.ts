@@ -7,9 +7,10 @@ import { assert, describe } from "@effect/vitest"
 import { Deferred, Effect, Exit, Fiber, References, Scope, Stream } from "effect"
 import { createHash } from "node:crypto"
 import { Consumer, type Message, Producer, Telemetry } from "../../src/index.ts"
+import { eventually } from "../support/eventually.ts"
 import { heldMemory } from "../support/memory.ts"
 import type { Broker } from "./broker.ts"
-import { bytesTopic, eventually, idOf, needs, noise, rawProducer, receiveN, testOn, textTopic } from "./support.ts"
+import { bytesTopic, idOf, needs, noise, rawProducer, receiveN, testOn, textTopic } from "./support.ts"
 
 export interface Size {
   readonly producers: number

@@ -5,8 +5,9 @@ import { assert, describe } from "@effect/vitest"
 import { Cause, Effect, Fiber, Stream } from "effect"
 import { createHash } from "node:crypto"
 import { Consumer, type Message, Producer } from "../../src/index.ts"
+import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
-import { bytesTopic, eventually, generated, noise, sha256, testOn } from "./support.ts"
+import { bytesTopic, generated, noise, sha256, testOn } from "./support.ts"
 
 const MiB = 1024 * 1024
 

@@ -6,8 +6,9 @@ import { Effect, Exit, Option, Scope } from "effect"
 import * as KeyShared from "../../src/Consumer/keyShared.ts"
 import { Consumer, Producer } from "../../src/index.ts"
 import * as Router from "../../src/Producer/router.ts"
+import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
-import { eventually, needs, testOn, textTopic } from "./support.ts"
+import { needs, testOn, textTopic } from "./support.ts"
 
 export const subscriptions = (name: string, getBroker: () => Broker) =>
   describe(name, () => {

@@ -5,8 +5,9 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Fiber, Schema, Stream } from "effect"
 import { Codec, Consumer, type Message, Producer, Topic } from "../../src/index.ts"
+import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
-import { bytesTopic, eventually, idOf, noise, nothingFor, receiveN, testOn, textTopic, topicName } from "./support.ts"
+import { bytesTopic, idOf, noise, nothingFor, receiveN, testOn, textTopic, topicName } from "./support.ts"
 
 export const conformance = (name: string, getBroker: () => Broker) =>
   describe(name, () => {

@@ -9,23 +9,13 @@ import { createHash, randomBytes, randomUUID } from "node:crypto"
 import * as BrokerVersion from "../../src/Client/brokerVersion.ts"
 import { Codec, Consumer, MessageId, NodeTransport, Producer, PulsarClient, Topic } from "../../src/index.ts"
 import type { MessageMetadataInput } from "../../src/Protocol/PulsarApiGenerated.js"
+import { eventually } from "../support/eventually.ts"
 import * as Raw from "../testing/RawClient.ts"
 import type { Broker } from "./broker.ts"
 
 export const topicName = () => `persistent://public/default/conformance-${randomUUID()}`
 export const bytesTopic = () => Topic.make(topicName(), { codec: Codec.bytes })
 export const textTopic = () => Topic.make(topicName(), { codec: Codec.string })
-
-/** Tries until it holds: brokers count with delay. */
-export const eventually = <A>(what: string, ask: () => Promise<A>, holds: (value: A) => boolean, seconds = 10) =>
-  Effect.gen(function*() {
-    let value = yield* Effect.promise(ask)
-    for (let i = 0; i < seconds * 10 && !holds(value); i++) {
-      yield* Effect.sleep("100 millis")
-      value = yield* Effect.promise(ask)
-    }
-    assert.isTrue(holds(value), `${what}: ${JSON.stringify(value)}`)
-  })
 
 export const receiveN = <A>(consumer: Consumer.Consumer<A>, n: number) =>
   Effect.forEach(Array.from({ length: n }), () => consumer.receive).pipe(Effect.timeout("30 seconds"))

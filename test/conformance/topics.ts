@@ -5,18 +5,9 @@ import { assert, describe } from "@effect/vitest"
 import { Effect, Schema, Stream } from "effect"
 import { randomUUID } from "node:crypto"
 import { Codec, Consumer, Producer, Reader, Topic } from "../../src/index.ts"
+import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
-import {
-  bytesTopic,
-  eventually,
-  isBefore,
-  noise,
-  nothingFor,
-  receiveN,
-  testOn,
-  textTopic,
-  topicName
-} from "./support.ts"
+import { bytesTopic, isBefore, noise, nothingFor, receiveN, testOn, textTopic, topicName } from "./support.ts"
 
 const Order = Schema.Struct({ id: Schema.Number })
 

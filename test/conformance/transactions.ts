@@ -14,11 +14,12 @@ import {
   Transaction
 } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
+import { eventually } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
 import { aborted, committed, contentOf, numbered, outcomeOf, pipeline, valuesOf } from "../Transaction/support.ts"
 import { type Tap, tap } from "../Transaction/tap.ts"
 import type { Broker } from "./broker.ts"
-import { allAcked, eventually, idOf, needs, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
+import { allAcked, idOf, needs, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
 
 export const transactions = (name: string, getBroker: () => Broker) =>
   describe(name, () => {

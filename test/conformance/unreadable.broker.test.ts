@@ -9,9 +9,10 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { Consumer, NodeTransport, Producer, PulsarClient } from "../../src/index.ts"
 import { pulsarVersion, type RunningBroker, startBroker } from "../pulsar/broker.ts"
+import { eventually } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
 import { because } from "../support/skipping.ts"
-import { bytesTopic, eventually, noise } from "./support.ts"
+import { bytesTopic, noise } from "./support.ts"
 
 const start = (options: Parameters<typeof startBroker>[0]) =>
   Effect.acquireRelease(Effect.promise(() => startBroker(options)), (broker) => Effect.promise(() => broker.stop()))

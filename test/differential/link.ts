@@ -3,8 +3,8 @@
  *
  * Java connects to the address that a lookup names, unless it has a SOCKS5 proxy. So the link also answers that greeting.
  */
-import { once } from "node:events"
-import * as Net from "node:net"
+import type * as Net from "node:net"
+import { startProxy } from "../support/proxy.ts"
 
 export interface Link {
   readonly port: number
@@ -22,25 +22,16 @@ const socksAnswers = [Buffer.of(socksVersion, 0), Buffer.of(socksVersion, 0, 0, 
 
 /** With ports in place of a URL, a SOCKS5 client reaches the port of this machine that it asks for, if that is one of them. */
 export const makeLink = async (to: string | ReadonlyArray<number>): Promise<Link> => {
-  const targetOf = (asked: number) =>
-    typeof to === "string"
-      ? { host: new URL(to).hostname, port: Number(new URL(to).port) }
-      : to.includes(asked)
-      ? { host: "127.0.0.1", port: asked }
-      : undefined
   const bytesLeft = new Map<Net.Socket, number>()
   let isDown = false
 
-  const join = (near: Net.Socket, first: Buffer, asked: number) => {
-    const target = targetOf(asked)
-    if (isDown || target === undefined) return void near.destroy()
-    const far = Net.connect({ ...target, noDelay: true })
+  const join = (near: Net.Socket, far: Net.Socket, first: Buffer) => {
     bytesLeft.set(near, Infinity)
     near.on("close", () => {
       bytesLeft.delete(near)
       far.destroy()
     })
-    far.on("error", () => {}).on("close", () => near.destroy())
+    far.on("close", () => near.destroy())
     far.on("data", (bytes: Buffer) => {
       const left = bytesLeft.get(near)
       if (left === undefined) return
@@ -51,16 +42,18 @@ export const makeLink = async (to: string | ReadonlyArray<number>): Promise<Link
     near.pipe(far)
   }
 
-  // Even in an outage the greeting is answered: Java never connects again after a broken one.
-  const greet = (near: Net.Socket, answers: ReadonlyArray<Buffer>, asked = 0) =>
-    near.once("data", (bytes: Buffer) => {
-      if (bytes[0] !== socksVersion) return join(near, bytes, asked)
-      near.write(answers[0])
-      greet(near, answers.slice(1), bytes.readUInt16BE(bytes.length - 2))
-    })
-
-  const server = Net.createServer({ noDelay: true }, (near) => greet(near.on("error", () => {}), socksAnswers))
-  await once(server.listen(0, "127.0.0.1"), "listening")
+  const { port, stop } = await startProxy(typeof to === "string" ? to : to[0], (near, dial) => {
+    // Even in an outage the greeting is answered: Java never connects again after a broken one.
+    const greet = (answers: ReadonlyArray<Buffer>, asked = 0) =>
+      near.once("data", (bytes: Buffer) => {
+        if (bytes[0] === socksVersion) {
+          near.write(answers[0])
+          greet(answers.slice(1), bytes.readUInt16BE(bytes.length - 2))
+        } else if (isDown || (typeof to !== "string" && !to.includes(asked))) near.destroy()
+        else join(near, dial(typeof to === "string" ? to : asked), bytes)
+      })
+    greet(socksAnswers)
+  })
 
   const cut = (afterBytes: number) => {
     for (const socket of bytesLeft.keys()) {
@@ -69,7 +62,7 @@ export const makeLink = async (to: string | ReadonlyArray<number>): Promise<Link
     }
   }
   return {
-    port: (server.address() as Net.AddressInfo).port,
+    port,
     cut,
     outage() {
       isDown = true
@@ -79,9 +72,6 @@ export const makeLink = async (to: string | ReadonlyArray<number>): Promise<Link
       isDown = false
       for (const [socket, left] of bytesLeft) if (left > 0) bytesLeft.set(socket, Infinity)
     },
-    close() {
-      cut(0)
-      server.close()
-    }
+    close: stop
   }
 }

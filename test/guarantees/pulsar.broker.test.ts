@@ -8,8 +8,9 @@ import { inject } from "vitest"
 import { Codec, Consumer, Producer, Reader, Topic } from "../../src/index.ts"
 import { ofPulsar } from "../conformance/broker.ts"
 import { readAll, values } from "../conformance/continuity.ts"
-import { eventually, idOf, needs, receiveN, testOn, textTopic } from "../conformance/support.ts"
+import { idOf, needs, receiveN, testOn, textTopic } from "../conformance/support.ts"
 import { admin } from "../pulsar/admin.ts"
+import { eventually } from "../support/eventually.ts"
 
 const given = inject("broker")
 

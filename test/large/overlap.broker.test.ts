@@ -4,8 +4,8 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Latch, Stream } from "effect"
 import { Consumer, Reader, TableView, Telemetry, Topic } from "../../src/index.ts"
-import { eventually } from "../conformance/support.ts"
 import { admin } from "../pulsar/admin.ts"
+import { eventually } from "../support/eventually.ts"
 import { waitFor } from "../support/waitFor.ts"
 import { type Digest, digestOf } from "./digest.ts"
 import {

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { watchLayout } from "../../src/Client/segments/layoutWatch.ts"
 import { deadlineIn } from "../../src/Client/sessions/supervisor.ts"
 import { Codec, Producer, PulsarClient, Topic } from "../../src/index.ts"
-import { eventually } from "../conformance/support.ts"
+import { eventually } from "../support/eventually.ts"
 import { scalableName, scalableTopic, type Suite, testsOn } from "./support.ts"
 
 const watch = Effect.fnUntraced(function*(topic: string, mayCreate: boolean) {

@@ -3,7 +3,8 @@ import { Effect, Fiber, Stream } from "effect"
 import { randomUUID } from "node:crypto"
 import type { EndWatch } from "../../src/Consumer/session/end/endWatch.ts"
 import { Checkpoint, Codec, MessageId, Producer, Reader, TableView, Topic } from "../../src/index.ts"
-import { eventually, rawProducer, textTopic } from "../conformance/support.ts"
+import { rawProducer, textTopic } from "../conformance/support.ts"
+import { eventually } from "../support/eventually.ts"
 import { logged } from "../Warnings/support.ts"
 import {
   assertWhole,

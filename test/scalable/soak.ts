@@ -4,7 +4,7 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Exit, Fiber, Layer, Metric, Random, Scope, Stream } from "effect"
 import { Consumer, NodeTransport, Producer, PulsarAdmin, PulsarClient, Reader } from "../../src/index.ts"
-import { eventually } from "../conformance/support.ts"
+import { eventually } from "../support/eventually.ts"
 import { heldMemory } from "../support/memory.ts"
 import { logged } from "../Warnings/support.ts"
 import type { ScalableBroker } from "./broker.ts"

@@ -14,7 +14,7 @@ import {
 } from "../../src/Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../src/Protocol/uint64.ts"
 import * as TopicName from "../../src/TopicName.ts"
-import { eventually } from "../conformance/support.ts"
+import { eventually } from "../support/eventually.ts"
 import type { ScalableBroker } from "./broker.ts"
 
 /** The connection that the client uses for the topic. The brokers of these tests are single ones. */

@@ -5,7 +5,8 @@ import { assert } from "@effect/vitest"
 import { Effect, type Scope } from "effect"
 import { randomUUID } from "node:crypto"
 import { Codec, Producer, PulsarClient, Topic } from "../../src/index.ts"
-import { eventually, testOn } from "../conformance/support.ts"
+import { testOn } from "../conformance/support.ts"
+import { eventually } from "../support/eventually.ts"
 import { keepingNamespace, type ScalableBroker } from "./broker.ts"
 
 export type Suite = (title: string, getBroker: () => ScalableBroker) => void

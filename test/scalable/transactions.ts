@@ -1,7 +1,8 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Layer, Stream } from "effect"
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Reader, Topic, Transaction } from "../../src/index.ts"
-import { eventually, receiveN, textTopic } from "../conformance/support.ts"
+import { receiveN, textTopic } from "../conformance/support.ts"
+import { eventually } from "../support/eventually.ts"
 import { tap } from "../Transaction/tap.ts"
 import { assertWhole, byKey, keyed, scalableName, scalableTopic, type Suite, testsOn } from "./support.ts"
 

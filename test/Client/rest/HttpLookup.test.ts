@@ -24,8 +24,9 @@ import {
   Transport
 } from "../../../src/index.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
-import { assertFailure, run, runOk, until } from "../../cli/runCli.ts"
+import { assertFailure, run, runOk } from "../../cli/runCli.ts"
 import { makeTlsFiles, type TlsFiles } from "../../pulsar/tls.ts"
+import { until } from "../../support/eventually.ts"
 import { type Intercept, startGateway } from "../../support/gateway.ts"
 import { consumer, producer } from "../../support/memoryClient.ts"
 import { lacksOpenssl } from "../../support/skipping.ts"

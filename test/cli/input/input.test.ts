@@ -17,8 +17,9 @@ import { openReader } from "../../../src/cli/messages/reading.ts"
 import { acknowledgedBy } from "../../../src/cli/subscriptions/backlog.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import { makeTlsFiles } from "../../pulsar/tls.ts"
+import { until } from "../../support/eventually.ts"
 import { isMissing, lacksOpenssl } from "../../support/skipping.ts"
-import { assertFailure, begin, folder, jsonLines, run, runOk, start, until } from "../runCli.ts"
+import { assertFailure, begin, folder, jsonLines, run, runOk, start } from "../runCli.ts"
 
 describe("values", () => {
   it("sizes are parsed", () => {

@@ -1,8 +1,9 @@
 /** The commands that receive messages, on a topic whose writers overlap. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { until } from "../../support/eventually.ts"
 import { stage } from "../chunks.ts"
-import { begin, filesIn, folder, sha256, until } from "../runCli.ts"
+import { begin, filesIn, folder, sha256 } from "../runCli.ts"
 
 describe("read", () => {
   for (

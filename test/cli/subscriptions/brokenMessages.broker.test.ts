@@ -6,16 +6,16 @@ import { randomBytes } from "node:crypto"
 import { inject } from "vitest"
 import { Codec, Consumer, Producer, PulsarAdmin, Topic } from "../../../src/index.ts"
 import { clientsOf } from "../../PulsarAdmin/real.ts"
-import { eventually, send, tester, texts } from "../../PulsarAdmin/suite.ts"
+import { send, tester, texts } from "../../PulsarAdmin/suite.ts"
+import { eventually } from "../../support/eventually.ts"
 import { logs } from "../../support/logs.ts"
-import { waitFor } from "../../support/waitFor.ts"
 import { assertFailure, jsonLines, run, runOk } from "../runCli.ts"
 
 const broker = inject("broker")
 const chunking = { sending: "chunk", maxMessageSize: 1000 } as const
 
-const soon = <A, E, R>(what: string, ask: Effect.Effect<A, E, R>, until: (answer: A) => boolean) =>
-  waitFor(what, eventually(ask, until), "30 seconds")
+const soon = <A, E, R>(what: string, ask: Effect.Effect<A, E, R>, holds: (answer: A) => boolean) =>
+  eventually(what, ask, holds, 30)
 
 const child = Effect.flatMap(Effect.scope, Scope.fork)
 

@@ -4,7 +4,8 @@ import { Effect } from "effect"
 import { Consumer, PulsarAdmin } from "../../../src/index.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import { clientsOf } from "../../PulsarAdmin/real.ts"
-import { eventually, texts } from "../../PulsarAdmin/suite.ts"
+import { texts } from "../../PulsarAdmin/suite.ts"
+import { until } from "../../support/eventually.ts"
 import { stage } from "../chunks.ts"
 import { assertFailure } from "../runCli.ts"
 
@@ -67,7 +68,7 @@ describe("the diagnosis of a consumer that acknowledges nothing", () => {
         const look = PulsarAdmin.diagnose("t", { stalledAfter: 0 })
         const subscribes = () => broker.commands.filter(({ type }) => type === "SUBSCRIBE").length
         yield* Effect.gen(function*() {
-          yield* eventually(look, ({ stats }) => stats!.subscriptions.s.msgOutCounter === entries.split(" ").length)
+          yield* until(look, ({ stats }) => stats!.subscriptions.s.msgOutCounter === entries.split(" ").length)
           const before = subscribes()
           const [verdict] = (yield* look).verdicts
           assert.deepStrictEqual([verdict.state, verdict.chunkedMessage?.problem, subscribes()], [

@@ -4,7 +4,8 @@ import { Duration, Effect } from "effect"
 import { inject } from "vitest"
 import { Consumer, PulsarAdmin } from "../../../src/index.ts"
 import { clientsOf } from "../../PulsarAdmin/real.ts"
-import { eventually, send, tester, texts } from "../../PulsarAdmin/suite.ts"
+import { send, tester, texts } from "../../PulsarAdmin/suite.ts"
+import { until } from "../../support/eventually.ts"
 import { waitFor } from "../../support/waitFor.ts"
 import { assertFailure, jsonLines, run, runOk } from "../runCli.ts"
 import { initialsOf, kinds, stage, take } from "./inUse.ts"
@@ -29,7 +30,7 @@ describe.skipIf("missing" in broker).concurrent("a topic in use", () => {
   const idsIn = (name: string) =>
     Effect.map(json("read", name), (lines) => Object.fromEntries(lines.map((one) => [one.text[0], one.messageId])))
   const isEmptied = (name: string, subscription = "s") =>
-    PulsarAdmin.PulsarAdmin.use((admin) => eventually(admin.subscriptions.backlog(name, subscription), (n) => n === 0))
+    PulsarAdmin.PulsarAdmin.use((admin) => until(admin.subscriptions.backlog(name, subscription), (n) => n === 0))
   const lossOf = (plan: string, subscription: string) =>
     Number(new RegExp(`- ${subscription} loses (\\d+) entr`).exec(plan)?.[1])
 
@@ -130,7 +131,7 @@ describe.skipIf("missing" in broker).concurrent("a topic in use", () => {
       yield* consumer.resume
       yield* consumer.receive
       assert.strictEqual(yield* take(consumer, 5), "bcdef")
-      yield* eventually(waiting(name), (left) => left === "a")
+      yield* until(waiting(name), (left) => left === "a")
       const [id] = `${yield* runOk(["read", name, "-s", "s", "-n1", "--details"], { env })}`.split("\t")
       assert.include((yield* change("skip", name, "-s", "s", "--id", id, "-y"))[0], { backlog: 0 })
       yield* send(name, ["g"])

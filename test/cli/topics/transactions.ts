@@ -5,7 +5,8 @@ import { Producer, Transaction } from "../../../src/index.ts"
 import { isBefore } from "../../conformance/support.ts"
 import { freePort } from "../../pulsar/ports.ts"
 import { clientsOf } from "../../PulsarAdmin/real.ts"
-import { eventually, tester, texts } from "../../PulsarAdmin/suite.ts"
+import { tester, texts } from "../../PulsarAdmin/suite.ts"
+import { until } from "../../support/eventually.ts"
 import { claimsBehindTransactions } from "../claims/claims.ts"
 import { run, runOk } from "../runCli.ts"
 
@@ -22,7 +23,7 @@ export const commandLine = (broker: () => { readonly adminUrl: string; readonly 
     const { sendAll } = yield* Producer.make({ topic: texts(name) })
     yield* Transaction.withTransaction(sendAll(["a", "b"]))
     yield* Effect.flip(Transaction.withTransaction(Effect.andThen(sendAll(["c"]), Effect.fail("abort"))))
-    yield* eventually(topics.stats(name), (stats) => stats.subscriptions["s"].msgBacklog === 4)
+    yield* until(topics.stats(name), (stats) => stats.subscriptions["s"].msgBacklog === 4)
     for (const command of ["skip --all -s s", "reset --to latest -s s", "unsubscribe -s s", "delete --force"]) {
       assert.include(`${yield* cli(...command.split(" "), name, "--dry-run")}`, "s loses 4 entries with 2 messages")
     }
