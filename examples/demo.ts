@@ -12,6 +12,7 @@ import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import * as NodeServices from "@effect/platform-node/NodeServices"
 import { Clock, Console, Context, Effect, FileSystem, Layer, Option, Stdio, Stream } from "effect"
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, PulsarError, Telemetry, Topic } from "effect-pulsar"
+import manifest from "effect-pulsar/package.json" with { type: "json" }
 import * as TestBroker from "effect-pulsar/testing/TestBroker"
 import { Command, Flag } from "effect/cli"
 import { createHash, randomBytes, randomUUID } from "node:crypto"
@@ -163,4 +164,4 @@ const demo = Command.make(
   )
 ).pipe(Command.withDescription("Send a 25 MB file through Pulsar in chunks, and look at what happens"))
 
-Command.run(demo, { version: "0.3.0" }).pipe(Effect.provide(NodeServices.layer), NodeRuntime.runMain)
+Command.run(demo, { version: manifest.version }).pipe(Effect.provide(NodeServices.layer), NodeRuntime.runMain)

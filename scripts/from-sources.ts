@@ -5,7 +5,7 @@ import { registerHooks } from "node:module"
 
 registerHooks({
   resolve: (name, context, next) => {
-    const match = /^effect-pulsar(?:\/(.+))?$/.exec(name)
+    const match = /^effect-pulsar(?:\/([\w/]+))?$/.exec(name)
     return next(match === null ? name : new URL(`../src/${match[1] ?? "index"}.ts`, import.meta.url).href, context)
   }
 })

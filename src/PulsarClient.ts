@@ -10,6 +10,7 @@ import * as Layer from "effect/Layer"
 import * as Scheduler from "effect/Scheduler"
 import type * as Scope from "effect/Scope"
 import type * as Stream from "effect/Stream"
+import manifest from "../package.json" with { type: "json" }
 import type * as Auth from "./Auth.ts"
 import type { ActiveCluster } from "./Client/clusters/activeCluster.ts"
 import type { LinkSettings } from "./Client/clusters/clusterLink.ts"
@@ -258,7 +259,7 @@ const rules = O.struct<Options | ClustersOptions>()({
   messageProperties: messagePropertiesRule
 })
 
-const clientVersion = "effect-pulsar-0.3.0"
+const clientVersion = `effect-pulsar-${manifest.version}`
 
 /**
  * Creates a client. It opens no connection before the first producer or consumer, except for the probes of automatic

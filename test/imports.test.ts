@@ -27,11 +27,13 @@ const layers = [
   "options",
   "Warnings",
   "internal",
-  "PulsarError TopicName"
+  "PulsarError TopicName",
+  "package"
 ].map((line) => line.split(" "))
 
 /** Public modules that are made of another module's folder. */
 const homes: Readonly<Record<string, string>> = {
+  "../package.json": "package",
   Message: "Consumer",
   ClaimCheckStore: "ClaimCheck",
   "testing/promises.ts": "promises"

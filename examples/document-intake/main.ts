@@ -33,6 +33,7 @@ import {
   PulsarClient,
   Topic
 } from "effect-pulsar"
+import manifest from "effect-pulsar/package.json" with { type: "json" }
 import * as TestBroker from "effect-pulsar/testing/TestBroker"
 import { Command, Flag } from "effect/cli"
 import { createHash } from "node:crypto"
@@ -144,4 +145,4 @@ const command = Command.make("document-intake", {
     yield* Effect.provide(service(folder, once), resources)
   }).pipe(Effect.scoped))
 
-Command.run(command, { version: "0.3.0" }).pipe(Effect.provide(NodeServices.layer), NodeRuntime.runMain())
+Command.run(command, { version: manifest.version }).pipe(Effect.provide(NodeServices.layer), NodeRuntime.runMain())
