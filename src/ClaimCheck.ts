@@ -33,8 +33,8 @@ import { checkCodec } from "./Codec/arguments.ts"
 import { wrapWithRules } from "./Codec/registry/topicRules.ts"
 import { asPlain } from "./internal/bytes.ts"
 import { immediateExit } from "./internal/effectInternals.ts"
-import { reportFetched } from "./internal/fetchedBytes.ts"
 import { runDetached } from "./internal/runDetached.ts"
+import { unframedOf } from "./internal/unframedBytes.ts"
 import { codecEffect } from "./internal/userResult.ts"
 import type { Lenient } from "./options/lenient.ts"
 import * as O from "./options/rules.ts"
@@ -363,15 +363,16 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
   private unframe(bytes: Uint8Array | null, context: DecodeContext | undefined): Effect.Effect<A, DecodeError> {
     if (bytes === null || !Framing.isMarked(bytes)) return this.delegate.decode(bytes, context)
     const framed = Framing.parse(bytes)
-    if (framed._tag === "Inline") return this.delegate.decode(framed.bytes, context)
+    const decode = (value: Uint8Array) => {
+      unframedOf(context)?.push(value)
+      return this.delegate.decode(value, context)
+    }
+    if (framed._tag === "Inline") return decode(framed.bytes)
     const undecodable = (cause: ClaimCheckError) => new DecodeError({ message: cause.message, cause })
     if (framed._tag === "Foreign") return Exit.fail(undecodable(framingError(framed)))
     return this.fetch(framed.key).pipe(
       Effect.mapError(undecodable),
-      Effect.flatMap((object) => {
-        reportFetched(context, object.length)
-        return codecEffect(this.delegate.decode(object, context))
-      })
+      Effect.flatMap((object) => codecEffect(decode(object)))
     )
   }
 

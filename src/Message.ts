@@ -83,6 +83,8 @@ export class Envelope {
   isReady = false
   /** @internal It is a function, so that freezing the message deeply leaves its result writable. */
   declare deferred?: () => DeferredPayload
+  /** @internal The bytes that a claim check has fetched, or has found inline. */
+  declare unframed?: Array<Uint8Array>
 
   /** @internal */
   constructor(
@@ -122,7 +124,7 @@ export class Envelope {
   undecodable(error: DecodeError): UndecodableMessage {
     const { batchIndex, isReady, ownSequenceId, heldPayload: payload, received } = this
     const message = new UndecodableMessage(received, batchIndex, payload, this.source, ownSequenceId, 0)
-    return Object.assign(message, { error, isReady })
+    return Object.assign(message, { error, isReady }, this.unframed && { unframed: this.unframed })
   }
 
   /** @internal Returns a copy of this message without its decoded value, so that the value can be garbage collected. */

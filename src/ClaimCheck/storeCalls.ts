@@ -8,6 +8,7 @@ import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import * as Queue from "effect/Queue"
 import * as Stream from "effect/Stream"
+import { withoutCredentials } from "../internal/errors/errorText.ts"
 import { useRunDetached } from "../internal/runDetached.ts"
 import { requireEffect } from "../internal/userResult.ts"
 import type { Content } from "./content.ts"
@@ -36,7 +37,7 @@ const typed = <E>(call: Call, cause: Cause.Cause<E>): E | ClaimStoreError => {
   const error = Cause.findErrorOption(cause)
   if (error._tag === "Some") return error.value
   const defect = Cause.squash(cause)
-  return failure(call, `died: ${defect}`, defect)
+  return failure(call, `died: ${withoutCredentials(String(defect))}`, defect)
 }
 
 const storeEffect = requireEffect(() =>

@@ -1,10 +1,12 @@
 /**
  * The one way to log a warning or an error. Each line gets its code, is counted, and is recorded for the inspector.
  */
+import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import { BoundedMap } from "../internal/boundedMap.ts"
+import { cleanCause } from "../internal/errors/loggedError.ts"
 import { counter, updateMetric } from "../internal/metricNames.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Code } from "./codes.ts"
@@ -56,12 +58,12 @@ const logAt =
       const count = (recent.get(key)?.count ?? 0) + 1
       recent.set(key, { code, topic, count, time: fiber.getRef(Clock.Clock).currentTimeMillisUnsafe() })
       const counted = updateMetric(lines, 1, { code })
-      return fiber.getRef(Silenced).has(code)
-        ? counted
-        : Effect.andThen(counted, Effect.annotateLogs(Effect.logWithLevel(level)(...message), annotation, code))
+      if (fiber.getRef(Silenced).has(code)) return counted
+      const parts = message.map((it) => Cause.isCause(it) ? cleanCause(it, []) : it)
+      return Effect.andThen(counted, Effect.annotateLogs(Effect.logWithLevel(level)(...parts), annotation, code))
     })
 
-/** Logs a warning about a topic or partition. The text is logged as it is, so it must name the topic itself. */
+/** Logs a warning about a topic or partition. The text is logged as it is, so it must name the topic itself. A Cause is cleaned. */
 export const logWarning = logAt("Warn")
 
 /** Like `logWarning`, at the level error. */

@@ -5,6 +5,7 @@ import * as Effect from "effect/Effect"
 import { ClaimStoreError } from "../ClaimCheck/errors.ts"
 import { shown } from "../ClaimCheck/framing.ts"
 import * as Core from "../ClaimCheckStore.ts"
+import { withoutCredentials } from "../internal/errors/errorText.ts"
 import { rejection } from "./callerStack.ts"
 import { fromAsync } from "./userCode.ts"
 
@@ -38,7 +39,7 @@ const builtIn = new WeakMap<Store, Core.Store>()
 
 const failedIn = (operation: ClaimStoreError["operation"], key: string) =>
   Effect.mapError((cause: unknown) => {
-    const message = `${operation} of ${shown(key)}: ${(cause as Error)?.message ?? cause}`
+    const message = `${operation} of ${shown(key)}: ${withoutCredentials(String((cause as Error)?.message ?? cause))}`
     return new ClaimStoreError({ key, operation, message, cause })
   })
 

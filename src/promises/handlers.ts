@@ -4,7 +4,9 @@
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
+import { payloadsOf } from "../Consumer/messages/payloadHead.ts"
 import { retryPause } from "../Consumer/run/retryPause.ts"
+import { cleanError } from "../internal/errors/loggedError.ts"
 import type { Envelope } from "../Message.ts"
 import * as O from "../options/rules.ts"
 import * as PulsarError from "../PulsarError.ts"
@@ -97,12 +99,13 @@ export const toEffectHandler = Effect.fnUntraced(function*<Input extends Envelop
       within(once, timeout, call, "the handler has not ended"),
       (error) =>
         Effect.flatMap(isWorthRetry(error, attempt), (isWorth) => {
-          handlerErrors.set(Fiber.getCurrent()!, error)
+          const messages = [input].flat() as ReadonlyArray<Envelope>
+          handlerErrors.set(Fiber.getCurrent()!, cleanError(error, messages.flatMap(payloadsOf)))
           if (retry === undefined || !isWorth) return Effect.fail(error)
           spanOf(Fiber.getCurrent()!)?.noteFailure(error)
           const growing = Duration.toMillis(retry.min) * retry.multiplier ** (attempt - 1)
           const pause = Math.round(Math.min(growing || 0, Duration.toMillis(retry.max)))
-          const [{ messageId, topic }] = [input].flat() as ReadonlyArray<Envelope>
+          const [{ messageId, topic }] = messages
           const line = `${topic}: the handler failed on message ${messageId}; retry ${attempt} follows in ${pause} ms`
           return Effect.flatMap(
             Effect.andThen(logWarning("handler_failed", topic, line), retryPause(pause)),

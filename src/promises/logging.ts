@@ -6,6 +6,7 @@ import * as Context from "effect/Context"
 import * as EffectLogger from "effect/Logger"
 import * as References from "effect/References"
 import { format } from "node:util"
+import { originalOf } from "../internal/errors/loggedError.ts"
 import { muteIfPromise } from "../internal/userResult.ts"
 import * as O from "../options/rules.ts"
 import { annotation, type Code } from "../Warnings.ts"
@@ -22,7 +23,7 @@ export interface LogEntry {
   readonly message: string
   /** The code of a warning or an error, which the manual's page "Warnings" explains. */
   readonly code: Code | undefined
-  /** The error behind the line, such as what a handler has thrown. */
+  /** The error behind the line, such as what a handler has thrown. Unlike `message`, it may hold secrets and data. */
   readonly error: unknown
 }
 
@@ -63,7 +64,7 @@ export const logRules = {
   silence: O.withDefault(O.listOf(O.text), [])
 }
 
-/** The last error of each fiber that calls a handler. The line about a failed handler has only the error's text. */
+/** The cleaned last error of each fiber that calls a handler. The line about a failed handler has only the error's text. */
 export const handlerErrors = new WeakMap<object, unknown>()
 
 export const loggingContext = (logger: Logger, lowest: LogLevel | "silent"): Context.Context<never> => {
@@ -71,7 +72,9 @@ export const loggingContext = (logger: Logger, lowest: LogLevel | "silent"): Con
     const level = lineLevels.find((level) => levels[level] === logLevel) ?? (logLevel === "Fatal" ? "error" : "debug")
     const code = fiber.getRef(References.CurrentLogAnnotations)[annotation] as Code | undefined
     const handlerError = code === "handler_failed" ? handlerErrors.get(fiber) : undefined
-    const error = cause.reasons.length > 0 ? Cause.squash(cause) : handlerError
+    const clean = cause.reasons.length > 0 ? Cause.squash(cause) : handlerError
+    // The application's logger decides by itself what it shows of an error.
+    const error = logger === toConsole ? clean : originalOf(clean)
     const message = [parts].flat().map((part) => format("%s", part)).join(" ")
     try {
       muteIfPromise(

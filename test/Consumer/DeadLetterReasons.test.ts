@@ -1,9 +1,9 @@
 /** A dead letter records why it was written, without leaking message data. */
 import { assert, describe, it } from "@effect/vitest"
 import { Data, Effect, Result, Schema } from "effect"
-import { maxMessageLength, messageOf, tagOf } from "../../src/Consumer/deadLetter/failureText.ts"
-import { errorLine } from "../../src/Consumer/run/errorLine.ts"
 import { Codec, Consumer, Producer, Topic } from "../../src/index.ts"
+import { maxMessageLength, messageOf, tagOf } from "../../src/internal/errors/errorText.ts"
+import { errorLine } from "../../src/internal/errors/loggedError.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 
 class Declined extends Data.TaggedError("Declined")<{ readonly message: string; readonly card: string }> {}
@@ -109,14 +109,14 @@ describe("a dead letter's error text", () => {
     `invalid input syntax for type uuid: "["SECRET"]"`,
     new Error("not saved", { cause: new Error("token=SECRET") }),
     Result.merge(Result.try(() => JSON.parse(`["a",SECRET]`)))
-  ])("the error text hides the secret in %s", (error) => assert.notInclude(messageOf(error, null), "SECRET"))
+  ])("the error text hides the secret in %s", (error) => assert.notInclude(messageOf(error, []), "SECRET"))
 
   it("the error text has the database's reason, and no value of Drizzle's query", () => {
     const cause = new Error(`duplicate key value violates unique constraint "users_email_key"`)
     const error = new Error(`Failed query: insert into "users" values ($1, $2)\nparams: 7,a@example.com`, { cause })
-    assert.strictEqual(messageOf(error, null), `Failed query: ${cause.message}`)
-    assert.include(messageOf(new Error("long ".repeat(500), { cause }), null), cause.message)
-    assert.strictEqual(messageOf(Object.assign(cause, { cause }), null), cause.message)
+    assert.strictEqual(messageOf(error, []), `Failed query: ${cause.message}`)
+    assert.include(messageOf(new Error("long ".repeat(500), { cause }), []), cause.message)
+    assert.strictEqual(messageOf(Object.assign(cause, { cause }), []), cause.message)
   })
 
   const reason = "deadlock detected"
@@ -131,14 +131,14 @@ describe("a dead letter's error text", () => {
     ["the application", new Error(`Failed query: ${reason}`)],
     ["a sentence", new Error(`update of the order: ${reason} - try later`)]
   ])("the error text and the log have the reason in an error of %s", (_, error) => {
-    assert.include(messageOf(error, null), reason)
-    assert.include(errorLine(error), reason)
+    assert.include(messageOf(error, []), reason)
+    assert.include(errorLine(error, []), reason)
   })
 
   it("the error text keeps a schema path, is one bounded line, and survives a throwing getter", () => {
-    assert.strictEqual(messageOf(`Missing key\n  at ["total"]`, null), `Missing key at ["total"]`)
-    assert.lengthOf(messageOf("😀\n".repeat(1e5), null), maxMessageLength)
+    assert.strictEqual(messageOf(`Missing key\n  at ["total"]`, []), `Missing key at ["total"]`)
+    assert.lengthOf(messageOf("😀\n".repeat(1e5), []), maxMessageLength)
     const odd = new Proxy({}, { get: () => assert.fail() })
-    assert.deepStrictEqual([tagOf(odd), messageOf(odd, null)], ["Error", ""])
+    assert.deepStrictEqual([tagOf(odd), messageOf(odd, [])], ["Error", ""])
   })
 })

@@ -113,10 +113,10 @@ describe("handler outcomes", () => {
       const told = lines.map((line) => line.replace(/^Info: .* message \S+; /, ""))
       assert.deepStrictEqual(told, [
         "it is acknowledged; Error: ack",
-        "it goes to the dead letter topic; Error: deadLetter",
+        "it goes to the dead letter topic; Error: …",
         "it goes to the retry topic; Error: later",
         "it will be redelivered; Error: nack",
-        "it was acknowledged before; Error: settled",
+        "it was acknowledged before; Error: …",
         "it goes to the dead letter topic; Error: nack",
         "it goes to the dead letter topic; Error: later"
       ])

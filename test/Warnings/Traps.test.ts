@@ -76,9 +76,9 @@ describe("the line of a failed handler", () => {
       [
         "the fields and place of a Data error",
         new Declined({ code: 51, card: Redacted.make("secret") }),
-        /Declined \{"code":51,.* at .*Traps.test/
+        /Declined \{ code, card \} at .*Traps.test/
       ],
-      ["the fields and place of a Schema error", new Missing({ id: 7 }), /Missing \{"id":7\} at .*Traps.test/],
+      ["the fields and place of a Schema error", new Missing({ id: 7 }), /Missing \{ id \} at .*Traps.test/],
       ["a query's cause", new Error("Failed query: x\nparams: secret", { cause: new Error("deadlock") }), /deadlock/]
     ] as const
   ) {

@@ -9,14 +9,15 @@
  */
 import * as Result from "effect/Result"
 import type * as Encryption from "../../Encryption.ts"
+import * as ErrorText from "../../internal/errors/errorText.ts"
 import type { Properties } from "../../internal/properties.ts"
 import { muteIfPromise } from "../../internal/userResult.ts"
 import type { Envelope } from "../../Message.ts"
 import * as Compression from "../../Protocol/compression.ts"
 import type { LetterReason } from "../../Telemetry.ts"
 import * as TopicName from "../../TopicName.ts"
+import { payloadsOf } from "../messages/payloadHead.ts"
 import { writerSchemaProperty } from "../messages/schemaCache.ts"
-import * as FailureText from "./failureText.ts"
 
 /**
  * When a consumer writes failing messages to a dead letter or retry topic, and which topics those are.
@@ -182,9 +183,9 @@ const errorMessageOf = ({ encryption, errorMessage }: Policy, message: Envelope,
   // Ignore an `errorMessage` function that throws: it must not prevent the dead letter.
   if (errorMessage !== undefined) {
     const text = Result.getOrElse(Result.try(() => errorMessage(error)), () => "")
-    return muteIfPromise(text) || typeof text !== "string" ? "" : FailureText.bounded(text)
+    return muteIfPromise(text) || typeof text !== "string" ? "" : ErrorText.bounded(text)
   }
-  return encryption === undefined ? FailureText.messageOf(error, message.received.head ?? message.heldPayload) : ""
+  return encryption === undefined ? ErrorText.messageOf(error, payloadsOf(message)) : ""
 }
 
 /** The properties that give a dead letter's reason and error. `error` is undefined when no failure is known. */
@@ -197,7 +198,7 @@ export const failureProperties = (
   const text = error === undefined ? "" : errorMessageOf(policy, message, error)
   return {
     [failureProperty.reason]: reason,
-    ...(error !== undefined && { [failureProperty.tag]: FailureText.tagOf(error) }),
+    ...(error !== undefined && { [failureProperty.tag]: ErrorText.tagOf(error) }),
     ...(text !== "" && { [failureProperty.message]: text })
   }
 }

@@ -252,11 +252,11 @@ export class LetterWriter {
         this.bytes -= size
         end(isStored)
       })
-    const error = this.errorOf(message)
+    const why = this.whyOf(message, addressed)
     const write = (letter: AddressedLetter) =>
       this.runIn(
         this.writing,
-        Effect.matchEffect(this.sendLetter(compacted, letter, error), {
+        Effect.matchEffect(this.sendLetter(compacted, letter, why), {
           onSuccess: () => endWith(true),
           // Delay the redelivery until the target topic's backoff is over. Before that the write would fail again.
           onFailure: () => Effect.sync(() => this.runIn(this.pausing, delayed(endWith(false), letter.target.pause)))
@@ -309,8 +309,10 @@ export class LetterWriter {
       : undefined
   }
 
-  private errorOf(message: Envelope): unknown {
-    return message._tag === "Undecodable" ? (message as UndecodableMessage).error : this.errors.get(message)
+  /** The properties with a dead letter's reason and error. It needs the delivered message, because a compacted copy lacks both. */
+  private whyOf(message: Envelope, { kind }: AddressedLetter): Record<string, string> | undefined {
+    const error = message._tag === "Undecodable" ? (message as UndecodableMessage).error : this.errors.get(message)
+    return kind === "later" ? undefined : DeadLetter.failureProperties(this.deps.policy, message, kind, error)
   }
 
   /** Writes a message to the dead letter topic regardless of its redelivery count, and then acknowledges it. */
@@ -374,7 +376,7 @@ export class LetterWriter {
       }
       message.received.reuseBuffer = undefined
       const { streamed } = message.received
-      const send = (letter: AddressedLetter) => this.sendLetter(message, letter, this.errorOf(message))
+      const send = (letter: AddressedLetter) => this.sendLetter(message, letter, this.whyOf(message, letter))
       const written = streamed === undefined
         ? send(addressed)
         : Effect.flatMap(streamed.skipToEnd, () => send(addressedOf()!))
@@ -388,14 +390,13 @@ export class LetterWriter {
     })
   }
 
-  /** Sends a dead letter or retry message, and reports the outcome. `error` is the handler's failure, if known. */
+  /** Sends a dead letter or retry message, and reports the outcome. */
   private sendLetter(
     message: Envelope,
     addressed: AddressedLetter,
-    error: unknown
+    why: Record<string, string> | undefined
   ): Effect.Effect<void, PulsarError.PulsarError> {
     const { kind, target } = addressed
-    const why = kind === "later" ? undefined : DeadLetter.failureProperties(this.deps.policy, message, kind, error)
     const letter = { ...addressed.letter, properties: { ...why, ...addressed.letter.properties } }
     return Effect.matchEffect(
       target.send(payloadOf(message), letter, schemaOfLetter(message, target.topic, this.deps)),

@@ -7,9 +7,12 @@ import type * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Stream from "effect/Stream"
+import * as Framing from "../../ClaimCheck/framing.ts"
 import type { DecodeContext, SchemaInfo } from "../../Codec.ts"
 import * as CodecRun from "../../Codec/codecRun.ts"
-import { type CountsFetched, onFetched } from "../../internal/fetchedBytes.ts"
+import { tagOf } from "../../internal/errors/errorText.ts"
+import { type KeepsUnframed, unframed } from "../../internal/unframedBytes.ts"
+import { causesOf } from "../../internal/unwrapUnknown.ts"
 import type { Message } from "../../Message.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import type * as Topic from "../../Topic.ts"
@@ -22,16 +25,18 @@ import type { Decode } from "./prepareDelivery.ts"
 export const asByteStream = ({ payload }: Message<never>): Exit.Exit<any> =>
   Exit.succeed(payload === null ? Stream.empty : Stream.succeed(payload))
 
-const fetched = new WeakMap<Message<unknown>, number>()
-
 /** The bytes that the codec has fetched for a message in addition to its payload, as for a claim check. */
-export const fetchedBytesOf = (message: Message<unknown>): number => fetched.get(message) ?? 0
+export const fetchedBytesOf = (message: Message<unknown>): number =>
+  message.unframed?.reduce(
+    (sum, bytes) => bytes.buffer === message.heldPayload?.buffer ? sum : sum + bytes.length,
+    0
+  ) ?? 0
 
 /**
  * The information about a message that a codec gets with the payload. The key and the schema version are read only on
  * demand.
  */
-class MessageContext implements DecodeContext, CountsFetched {
+class MessageContext implements DecodeContext, KeepsUnframed {
   readonly schema: SchemaInfo | undefined
   readonly #message: Message<never>
 
@@ -44,8 +49,8 @@ class MessageContext implements DecodeContext, CountsFetched {
     return this.#message.schemaVersion
   }
 
-  [onFetched](bytes: number): void {
-    fetched.set(this.#message, fetchedBytesOf(this.#message) + bytes)
+  get [unframed]() {
+    return this.#message.unframed ??= []
   }
 
   get key() {
@@ -57,10 +62,24 @@ class MessageContext implements DecodeContext, CountsFetched {
   }
 }
 
+/** Names the likely cause if a codec has failed on a claim check's frame, and no claim check has looked at that frame. */
+const explainFrame = (message: Message<never>, error: PulsarError.DecodeError): PulsarError.DecodeError => {
+  const isWrapped = (message.unframed?.length ?? 0) > 0 || causesOf(error).some((it) => tagOf(it).startsWith("Claim"))
+  return isWrapped || Framing.parse(message.payload!)._tag === "Foreign" ? error : new PulsarError.DecodeError({
+    message: `the message begins like a claim check, so its codec may lack ClaimCheck.wrap: ${error.message}`,
+    cause: error.cause
+  })
+}
+
 const decoderWith = <A>(codec: Topic.Readable<A>["codec"], services: Context.Context<never>): Decode<A> => {
   const run = CodecRun.decoder(codec, services)
-  const decode = (message: Message<never>, schema?: SchemaInfo) =>
-    run(message.payload, new MessageContext(message, schema))
+  const decode = (message: Message<never>, schema?: SchemaInfo) => {
+    const { payload } = message
+    const decoded = run(payload, new MessageContext(message, schema))
+    return payload !== null && Framing.isMarked(payload)
+      ? Effect.mapErrorEager(decoded, (error) => explainFrame(message, error))
+      : decoded
+  }
   if (codec.needsSchema !== true) return decode
   return (message) => {
     const { received } = message

@@ -1,10 +1,15 @@
-/** The first bytes of a payload that is read in pieces. A dead letter's error text must not quote them. */
+/** The bytes of a message that an error's text must not quote. Of a payload that is read in pieces, only the first are kept. */
 import * as Stream from "effect/Stream"
 import { Buffer } from "node:buffer"
+import type { Payloads } from "../../internal/errors/errorText.ts"
+import type { Envelope } from "../../Message.ts"
 import type { DeliveredEntry } from "./deliveredEntry.ts"
 import type { Bytes } from "./streamedMessage.ts"
 
-/** As much of a payload as a dead letter's error text is compared with. */
+export const payloadsOf = ({ heldPayload, received, unframed = [] }: Envelope): Payloads =>
+  [received.head ?? heldPayload, ...unframed].filter((bytes) => bytes !== null)
+
+/** As much of a streamed payload as an error's text is compared with. */
 const headBytes = 64 * 1024
 
 /** Keeps the first bytes that the application reads. */

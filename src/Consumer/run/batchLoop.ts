@@ -16,7 +16,7 @@ import { raise } from "../messages/deliveredEntry.ts"
 import { Event } from "../messages/messageState.ts"
 import type { RunOptions } from "../options.ts"
 import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold } from "./groupLoop.ts"
-import { failedOn, HandlerCalls } from "./handlerCalls.ts"
+import { failedOn, HandlerCalls, loggable } from "./handlerCalls.ts"
 import { Suspects } from "./suspects.ts"
 import type { Jobs } from "./workerPool.ts"
 
@@ -50,7 +50,8 @@ export const batchJobs = <A, E, R>(
     // write fails too, nothing else would redeliver them.
     for (const message of messages) if (!open.has(message)) raise(message, Event.nack)
     if (open.size === 0) {
-      yield* calls.report(messages, cause, logWarning("handler_failed", messages[0].topic, failedOn(messages), cause))
+      const line = logWarning("handler_failed", messages[0].topic, failedOn(messages), loggable(cause, messages))
+      yield* calls.report(messages, cause, line)
       return []
     }
     if (isTransient(cause)) return yield* Effect.as(failTogether([...open], cause), [])

@@ -5,21 +5,21 @@
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
-import * as Formatter from "effect/Formatter"
+import * as LogLevel from "effect/LogLevel"
 import * as Result from "effect/Result"
-import { unwrapUnknown } from "../../internal/unwrapUnknown.ts"
+import { tagOf } from "../../internal/errors/errorText.ts"
+import { cleanCause, errorLine } from "../../internal/errors/loggedError.ts"
 import { handlerEffect, muteIfPromise } from "../../internal/userResult.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import { logError, logWarning } from "../../Warnings/log.ts"
-import { tagOf } from "../deadLetter/failureText.ts"
 import { type LetterWriter, missingTopicFor } from "../deadLetter/writer.ts"
 import type { MessageDelivery } from "../delivery/delivery.ts"
 import { fateOn } from "../errors.ts"
 import { stateOf } from "../messages/deliveredEntry.ts"
 import { Event, State } from "../messages/messageState.ts"
+import { payloadsOf } from "../messages/payloadHead.ts"
 import type { FailureAction, RunOptions } from "../options.ts"
 import { type TraceContext, traceGroup } from "../tracing.ts"
-import { errorLine } from "./errorLine.ts"
 import type { RunningMessages } from "./runningMessages.ts"
 import type { Turn } from "./turn.ts"
 
@@ -132,13 +132,18 @@ export class HandlerCalls<A, E> {
     const wrong = wrongs.find((it) => it !== undefined)
     const fate = describeOutcome(choices[0][0], actionOf(choices[0][1]), this.deps.letters)
     const line = Effect.suspend(() => {
-      const error = errorLine(unwrapUnknown(Cause.squash(cause)))
+      const error = errorLine(Cause.squash(cause), messages.flatMap(payloadsOf))
       const text = [failedOn(messages), fate, wrong, error].filter((part) => part !== undefined).join("; ")
       if (wrong !== undefined) return logError("handler_defect", messages[0].topic, text)
       // A failure that `onFailure` handles is expected, so it is logged as info.
       return this.onFailure === undefined ? logWarning("handler_failed", messages[0].topic, text) : Effect.logInfo(text)
     })
-    return this.report(messages, cause, Effect.andThen(line, Effect.logDebug(cause)))
+    const stack = Effect.suspend(() => Effect.logDebug(loggable(cause, messages)))
+    return this.report(
+      messages,
+      cause,
+      Effect.andThen(line, Effect.asVoid(Effect.when(stack, LogLevel.isEnabled("Debug"))))
+    )
   }
 
   /** Remembers a handler's error in case these messages become dead letters, and reports it to the inspector. */
@@ -168,11 +173,12 @@ export class HandlerCalls<A, E> {
     if (letters === undefined) return missingTopicFor(action === "deadLetter" ? action : "reconsumeLater")
     return action === "deadLetter" || action?.reconsumeLater !== undefined
       ? letters.unfit(action)
-      : `onFailure returned ${Formatter.format(action)}, which is no action`
+      : `onFailure returned ${Object(action) === action ? "an object" : errorLine(action, [])}, which is no action`
   }
 
   reportBug(messages: ReadonlyArray<Envelope>, cause: Cause.Cause<unknown>, note = ""): Effect.Effect<void> {
-    return this.report(messages, cause, logError("handler_defect", messages[0].topic, failedOn(messages) + note, cause))
+    const line = logError("handler_defect", messages[0].topic, failedOn(messages) + note, loggable(cause, messages))
+    return this.report(messages, cause, line)
   }
 
   /** Counts messages whose handler did not succeed, and writes the log line. */
@@ -197,6 +203,10 @@ export class HandlerCalls<A, E> {
 
 export const failedOn = ([{ messageId, topic }, ...others]: ReadonlyArray<Envelope>): string =>
   `${topic}: the handler failed on message ${messageId}${others.length === 0 ? "" : ` and ${others.length} more`}`
+
+/** A handler's failure as the log may show it. */
+export const loggable = (cause: Cause.Cause<unknown>, messages: ReadonlyArray<Envelope>): Cause.Cause<unknown> =>
+  cleanCause(cause, messages.flatMap(payloadsOf))
 
 const bypassText = "; onFailure gets no defects, so wrap code that can throw in Effect.try or Effect.tryPromise"
 

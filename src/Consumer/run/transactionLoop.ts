@@ -17,7 +17,7 @@ import { type DeliveredEntry, raise, stateOf } from "../messages/deliveredEntry.
 import { Event, State } from "../messages/messageState.ts"
 import type { Settlement } from "../settlement.ts"
 import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold } from "./groupLoop.ts"
-import { HandlerCalls } from "./handlerCalls.ts"
+import { HandlerCalls, loggable } from "./handlerCalls.ts"
 import { InputOrder } from "./inputOrder.ts"
 import { Suspects } from "./suspects.ts"
 import type { Jobs } from "./workerPool.ts"
@@ -279,7 +279,7 @@ class TransactionLoop<A, R> {
     const log = (...more: Array<unknown>) =>
       (Cause.hasDies(cause) ? logError : logWarning)("transaction_failed", this.deps.topic, line, ...more)
     // If formatting the handler's error throws, log the line without the error.
-    return Effect.catchCause(log(cause), () => log())
+    return Effect.catchCause(log(loggable(cause, messages)), () => log())
   }
 }
 

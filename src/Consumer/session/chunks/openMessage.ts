@@ -127,7 +127,7 @@ export class OpenMessage implements StreamEvents {
 
   toValue(bytes: Bytes): Bytes {
     const payload = this.decompress(bytes)
-    return this.deps.letters === undefined ? payload : keepingHead(payload, this.received)
+    return keepingHead(payload, this.received)
   }
 
   private decompress(bytes: Bytes): Bytes {

@@ -1,0 +1,159 @@
+/**
+ * The one rule for the text of an application's error, in the log and in a dead letter's properties. Pure.
+ *
+ * Neither is encrypted, and more people read them than payloads. So the text has only the messages of the error and its causes,
+ * without the parts that look like data or credentials.
+ */
+import { isPulsarError } from "../../PulsarError.ts"
+import { causesOf, unwrapUnknown } from "../unwrapUnknown.ts"
+import { findPassages } from "./passages.ts"
+
+/** The bytes that an error's text must not quote. */
+export type Payloads = ReadonlyArray<Uint8Array>
+
+const maxTagLength = 100
+export const maxMessageLength = 500
+/** A shorter value of a secret field would match parts of ordinary words. */
+const minSecretLength = 4
+const gap = "…"
+/** Stands for each hidden character until the end, so that all rules see the text at the same positions. */
+const blank = "\0"
+
+/** Reads a text field of a user's error. Undefined if it is missing, or if its getter throws. */
+export const textOf = (error: unknown, field: string): string | undefined => {
+  try {
+    const value = (error as Record<string, unknown>)[field]
+    return typeof value === "string" && value !== "" ? value : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** The names of an error's fields. A key that is no identifier may be data. */
+export const fieldsOf = (error: unknown): ReadonlyArray<string> => {
+  try {
+    return typeof error === "string" ? [] : Object.keys(error!).filter((name) => /^[a-z_]\w{0,39}$/i.test(name))
+  } catch {
+    return []
+  }
+}
+
+export const tagOf = (failure: unknown): string => {
+  const error = unwrapUnknown(failure)
+  return (textOf(error, "_tag") ?? textOf(error, "name") ?? "Error").slice(0, maxTagLength).toWellFormed()
+}
+
+/** PostgreSQL ends these messages with a value, whose own quotation marks it doesn't escape. */
+const refusedValue =
+  /(invalid input \w+ for [^:]{1,80}:|malformed \w+ literal:|out of range:|syntax error in \w+:|at or near) ".*/s
+const queryStart =
+  /\b(?:(?:select|insert into|update|delete from|with) [*"`]|insert into [\w.]+\s*(?:\(|values)|update [\w.]+\s+set\b|from [\w.]+\s+where\b)/i
+
+/** Removes the query that a database library has put into its message. It gets the whole text, because the reason comes last. */
+const withoutQuery = (message: string): string => {
+  // Drizzle has the database's reason in its cause.
+  if (message.includes("\nparams: ")) return message.replace(/(Failed query): .*/s, "$1")
+  const text = message.replace(refusedValue, `$1 ${gap}`).trimEnd()
+  // Prisma shows the call's arguments or its source code, and has the reason in the last line.
+  const call = /^.*?Invalid `[^`]{1,100}` invocation/s.exec(text)?.[0]
+  if (call !== undefined && text.includes("\n", call.length)) {
+    return `${call}: ${text.slice(text.lastIndexOf("\n") + 1)}`
+  }
+  // Knex has the query, at times with its values, then a dash, and then the reason.
+  const start = text.search(queryStart)
+  if (start < 0) return text
+  const dash = text.slice(start).replace(/'[^']*'/g, (value) => "'".repeat(value.length)).lastIndexOf(" - ")
+  return dash < 0 ? text : text.slice(0, start) + text.slice(start + dash + " - ".length)
+}
+
+// Each of the following patterns hides its match, except for its first group.
+
+const data: ReadonlyArray<RegExp> = [
+  /\b((?:params|parameters|bindings): ).*/gis,
+  // PostgreSQL's details quote a key or a whole row.
+  /(\)=|Failing row contains )\(.*/gs,
+  // Hide the input that a JSON.parse error quotes. That input may contain quotation marks itself.
+  /".*"(?:\.\.\.)?(?= is not valid JSON)/gs,
+  /(\{)(?:.*(?=\})|.*)/gs,
+  /(, got ).*/g,
+  // Remove quoted text, which may be message data. Keep names like `["id"]`: a schema error names the field that way.
+  // Keep the names of a database's objects too.
+  /(\["\w{1,40}"\]|\b(?:constraint|relation|column|table) "\w{1,63}")|"(?:[^"\\]|\\.)*"?/g,
+  // SQL and MySQL's errors have values in single quotes. An apostrophe within a word neither begins nor ends one.
+  /(\((?:reading|setting) '\w{1,40}'\))|(?<!\w)'.*?(?:'(?![\w'])|$)/gs
+]
+
+const secretName = /pass(?:word|wd|phrase)|pwd|secret|token|(?:api|access|account|private)[-_]?key/i
+const secretHeader = /authorization|cookie/i
+
+const credentials: ReadonlyArray<RegExp> = [
+  /-----BEGIN .*/gs,
+  /(:\/\/)[^\s/]+(?=@)/g,
+  /(:\/\/[^\s?]+\?)\S+/g,
+  /\b(?:[Bb]earer|Basic) [\w.~+/=-]+|\beyJ[\w.-]{8,}/g,
+  // The keys of AWS, GitHub, Slack, Stripe and others have known prefixes.
+  /\b(?:A[KS]IA[A-Z\d]{16}|(?:gh[oprsu]_|github_pat_|xox[a-z]-|[rs]k_(?:live|test)_|sk-)[\w-]{12,})/g,
+  new RegExp(`((?:${secretHeader.source})["']?\\s*[=:]\\s*).+`, "gi"),
+  new RegExp(`((?:${secretName.source})\\w*["']?\\s*[=:]\\s*)(?:'[^']*'|"[^"]*"|\\S+)`, "gi")
+]
+
+const hide = (text: string, patterns: ReadonlyArray<RegExp>): string =>
+  patterns.reduce(
+    (rest, pattern) =>
+      rest.replace(pattern, (match, kept) => (typeof kept === "string" ? kept : "").padEnd(match.length, blank)),
+    text
+  )
+
+const withGaps = (text: string): string => text.replace(new RegExp(`${blank}+`, "g"), gap)
+
+/** For the error of a store, which has seen no value, and whose quotations name objects and rights. */
+export const withoutCredentials = (text: string): string =>
+  withGaps(hide(text.slice(0, 4 * maxMessageLength), credentials))
+
+/** The values of the fields that are named like a credential. A message may have them without that name. */
+const secretsOf = (error: unknown): ReadonlyArray<string> =>
+  fieldsOf(error).filter((name) => secretName.test(name) || secretHeader.test(name))
+    .map((name) => textOf(error, name) ?? "").filter((value) => value.length >= minSecretLength)
+
+/** Whether the client has worded the whole error. Its quotations are then advice, such as an option's value. */
+const isOwn = (error: unknown): boolean =>
+  textOf(error, "_tag") === "PulsarError" && isPulsarError(error) && causesOf(error.reason).length === 1 &&
+  !["DecodeError", "EncodeError"].includes(error.reason._tag)
+
+export const bounded = (text: string): string => {
+  const line = text.replace(/[\s\p{Cc}]+/gu, " ").trim()
+  return (line.length > maxMessageLength ? line.slice(0, maxMessageLength - 1) + gap : line).toWellFormed()
+}
+
+const rawTextOf = (error: unknown): string =>
+  withoutQuery(typeof error === "string" ? error : textOf(error, "message") ?? "").slice(0, 4 * maxMessageLength)
+
+/** Each kind of rule reads the unchanged text, because one kind's gap could take away the sign that another looks for. */
+const cleanTextsOf = (errors: ReadonlyArray<unknown>, payloads: Payloads): ReadonlyArray<string> => {
+  const texts = errors.map(rawTextOf)
+  const secrets = errors.flatMap(secretsOf)
+  const isPassage = findPassages(texts.join(blank), payloads)
+  let start = 0
+  return texts.map((text, i) => {
+    const versions = [
+      hide(text, errors.slice(0, i + 1).some(isOwn) ? [] : data),
+      hide(text, credentials),
+      ...secrets.map((secret) => text.replaceAll(secret, blank.repeat(secret.length)))
+    ]
+    const isHidden = (at: number) => isPassage[start + at] || versions.some((version) => version[at] === blank)
+    const clean = text.replace(/./gs, (character, at) => isHidden(at) ? blank : character)
+    start += text.length + blank.length
+    return withGaps(clean)
+  })
+}
+
+/** The messages of an error and of its causes, each once. */
+export const messageOf = (failure: unknown, payloads: Payloads): string => {
+  const texts = cleanTextsOf(causesOf(failure).map(unwrapUnknown), payloads)
+    .filter((text, i, all) => text !== "" && !all.slice(0, i).some((outer) => outer.includes(text)))
+  // A long outer message must leave room for the innermost cause.
+  const share = Math.floor(maxMessageLength / texts.length)
+  return bounded(
+    texts.map((text, i) => i < texts.length - 1 && text.length > share ? text.slice(0, share) + gap : text).join(": ")
+  )
+}

@@ -1,0 +1,64 @@
+/**
+ * Finds the passages of a text that quote a payload. Pure. A rolling hash reads the payload once, whatever the text's length.
+ */
+import { Buffer } from "node:buffer"
+
+/** This many equal bytes are a quotation. A shorter payload counts only as a whole, and from `minPassageBytes` on. */
+const passageBytes = 16
+const minPassageBytes = 6
+/** The search blocks the event loop, so it ends here. */
+const searchedBytes = 64 * 1024 * 1024
+const factor = 0x9e3779b1
+/** Whether the text has a hash with these upper 16 bits. It spares most positions the lookup in a Map. */
+const filter = new Uint8Array(1 << 16)
+
+const hashAt = (bytes: Uint8Array, start: number, length: number): number => {
+  let hash = 0
+  for (let at = start; at < start + length; at++) hash = Math.imul(hash + bytes[at], factor)
+  return hash
+}
+
+/** Sets `quoted` for each byte of the text that lies in a passage of `length` bytes from one of the payloads. */
+const mark = (text: Buffer, payloads: ReadonlyArray<Uint8Array>, length: number, quoted: Uint8Array): void => {
+  const starts = Map.groupBy(text.subarray(length - 1).keys(), (start) => hashAt(text, start, length))
+  if (starts.size === 0) return
+  filter.fill(0)
+  for (const hash of starts.keys()) filter[hash >>> 16] = 1
+  let weightOfOldest = 1
+  for (let i = 0; i < length; i++) weightOfOldest = Math.imul(weightOfOldest, factor)
+
+  const compare = (hash: number, passage: Uint8Array): void => {
+    const others: Array<number> = []
+    for (const start of starts.get(hash)!) {
+      if (text.subarray(start, start + length).equals(passage)) quoted.fill(1, start, start + length)
+      else others.push(start)
+    }
+    if (others.length === 0) starts.delete(hash)
+    else starts.set(hash, others)
+  }
+
+  for (const payload of payloads) {
+    const last = Math.min(payload.length, searchedBytes)
+    for (let end = length, hash = hashAt(payload, 0, length);; end++) {
+      if (filter[hash >>> 16] === 1 && starts.has(hash)) compare(hash, payload.subarray(end - length, end))
+      if (end === last) break
+      hash = Math.imul(hash + payload[end] - Math.imul(payload[end - length], weightOfOldest), factor)
+    }
+  }
+}
+
+/** For each UTF-16 unit of the text, whether it quotes one of the payloads. */
+export const findPassages = (text: string, payloads: ReadonlyArray<Uint8Array>): ReadonlyArray<boolean> => {
+  const bytes = Buffer.from(text)
+  const quoted = new Uint8Array(bytes.length)
+  for (const [length, group] of Map.groupBy(payloads, (payload) => Math.min(passageBytes, payload.length))) {
+    if (length >= minPassageBytes) mark(bytes, group, length, quoted)
+  }
+  const units: Array<boolean> = []
+  let at = 0
+  for (const character of text) {
+    for (let i = 0; i < character.length; i++) units.push(quoted[at] === 1)
+    at += Buffer.byteLength(character)
+  }
+  return units
+}
