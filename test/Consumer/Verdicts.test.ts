@@ -1,14 +1,14 @@
-/** When a consumer releases the chunks of a message that gets no further one. */
+/** The watch's decisions, by tables. */
 import { assert, it } from "@effect/vitest"
-import { type Held, judgeHeld } from "../../src/Consumer/session/watch/verdicts.ts"
+import { type Held, judgeHeld, judgeOldest, type Oldest } from "../../src/Consumer/session/watch/verdicts.ts"
 
 const seconds = Array.from({ length: 4000 }, (_, i) => i)
 
-/** The first second of silence in which the message is released, or -1. */
-const releasedAt = (facts: Pick<Held, "releases" | "topic" | "type">) =>
+/** The first second of silence in which the message is restarted, or -1. */
+const restartedAt = (facts: Pick<Held, "restarts" | "topic" | "type">) =>
   seconds.findIndex((second) => {
     const times = { patience: 10_000, quiet: 1000 * second, silence: 1000 * second }
-    return judgeHeld({ isTraced: true, hasExpired: false, isSuspect: false, ...times, ...facts }) === "release"
+    return judgeHeld({ isTraced: true, hasExpired: false, isSuspect: false, ...times, ...facts }) === "restart"
   })
 
 it.each(
@@ -18,10 +18,31 @@ it.each(
     ["shared", "unknown", [10, 20, 40, 80, 3600]],
     ["singleActive", "passed", [10, 20, 40, 80, 3600]]
   ] as const
-)("each release doubles the wait, up to a limit: %s, %s", (type, topic, waits) => {
-  assert.deepStrictEqual([0, 1, 2, 3, 2000].map((releases) => releasedAt({ releases, topic, type })), [...waits])
+)("each restart doubles the wait, up to a limit: %s, %s", (type, topic, waits) => {
+  assert.deepStrictEqual([0, 1, 2, 3, 2000].map((restarts) => restartedAt({ restarts, topic, type })), [...waits])
 })
 
 it.each(["shared", "keyShared", "singleActive"] as const)("a producer's pause is no stall: %s", (type) => {
-  for (const topic of ["nothing", "unread"] as const) assert.strictEqual(releasedAt({ releases: 0, topic, type }), -1)
+  for (const topic of ["nothing", "unread"] as const) assert.strictEqual(restartedAt({ restarts: 0, topic, type }), -1)
+})
+
+const oldest = { mayBlockOthers: false, rescueAfter: undefined, expiry: 60_000, onExpiry: "keep" } as const
+
+it.each<[Partial<Oldest> & Pick<Oldest, "kind">, string]>([
+  [{ kind: "small" }, ""],
+  [{ kind: "small", rescueAfter: 20_000 }, "rescue at 20"],
+  [{ kind: "whole" }, "stalled at 35"],
+  [{ kind: "whole", rescueAfter: 90_000 }, "stalled at 35, rescue at 90"],
+  [{ kind: "unread", rescueAfter: 20_000 }, "stalled at 35"],
+  [{ kind: "unfinished", rescueAfter: 20_000 }, "unfinished at 120"],
+  [{ kind: "unfinished", mayBlockOthers: true }, "stalled at 35"],
+  [{ kind: "unfinished", onExpiry: "settle" }, "expired at 120"],
+  [{ kind: "unfinished", onExpiry: "settle", mayBlockOthers: true }, "stalled at 35, expired at 60"],
+  [{ kind: "dead" }, "dead at 120"],
+  [{ kind: "dead", mayBlockOthers: true }, "dead at 60"],
+  [{ kind: "dead", onExpiry: "redeliver" }, "unfinished at 120"]
+])("the oldest message %j: %s", (facts, expected) => {
+  const actions = seconds.map((second) => judgeOldest({ ...oldest, waited: 1000 * second, ...facts }))
+  const changes = actions.flatMap((action, i) => action === (actions[i - 1] ?? "wait") ? [] : `${action} at ${i}`)
+  assert.strictEqual(changes.join(", "), expected)
 })

@@ -1,7 +1,7 @@
 /** The cures that the warnings about chunked messages name. A command stands last, so that it is easy to copy. */
 import { type EntryId, keyOf } from "../../../MessageId.ts"
 import { isScalable } from "../../../TopicName.ts"
-import { skipCommand, unloadCommand } from "../../../Warnings/commandText.ts"
+import { skipCommand } from "../../../Warnings/commandText.ts"
 import type { Settings } from "../../settings.ts"
 
 export const cureForUnfinished = (settings: Settings, head: EntryId): string => {
@@ -17,7 +17,3 @@ export const cureForUnfinished = (settings: Settings, head: EntryId): string => 
   const command = skipCommand(topic, subscribe.subscription, [`${keyOf(head)}:${partition}`])
   return `${ifGone} ${option}, or remove them with: ${command}`
 }
-
-export const cureForWithheld = ({ topic }: Settings): string =>
-  "Another consumer may be handling it, or have nacked it. But if a consumer has just gone, the broker keeps the message for it; " +
-  `let the consumers take it with chunks.rescueAfter, or free it with: ${unloadCommand(topic)}`

@@ -73,3 +73,59 @@ export const leaving = {
 
 /** An orphan uses its former consumer's permits again whenever the subscription has been without consumers. */
 export const rewindsToOutlast = 100
+
+// ---- reading the topic again -----------------------------------------------------------------------------------
+
+export const rereading = {
+  /** One temporary subscription reads adjacent entries until it has this many bytes. */
+  runBytes: 8 * MiB,
+  maxSubscriptions: 8,
+  /** How often in a row a broker may refuse a temporary subscription with an error that could pass, and with one that won't. */
+  maxRefusals: { retryable: 6, final: 2 },
+  retryMillis: 500,
+  /** How long after a refusal no message is parked. */
+  refusedMillis: 600_000
+}
+
+// ---- watching a held message -----------------------------------------------------------------------------------
+
+/** The time between looks once all held messages have expired. Exclusive and Failover withhold no chunk. */
+export const restMillis = { shared: 10_000, keyShared: 10_000, singleActive: 30_000 }
+/** On Shared a stranded chunk silences the subscription. While other entries arrive, a pause is far more likely the producer's. */
+export const busyPatienceMillis = 30_000
+/** The longest wait between two restarts of a message: where a restart is likely to help, and where it is a guess or is costly. */
+export const restartMillis = { likely: 60_000, unlikely: 3_600_000 }
+/** After so many restarts, a next chunk that the broker passes over is probably acknowledged. */
+export const maxHopefulRestarts = 5
+/** A look reads this much, and then judges what it has found. */
+export const bytesOfLook = 64 * MiB
+/** How far past a message's latest chunk the topic is read. Without a limit, an orphan would double the traffic for ever. */
+export const maxBytesPastChunk = 1024 * MiB
+/** A chunk that reached the broker damaged is stored after the producer's later messages, but within its bytes in flight. */
+export const bytesPastSuccessor = 64 * MiB
+/** How many messages the watch keeps facts about. */
+export const maxWatched = 10_000
+
+// ---- watching the oldest entry ---------------------------------------------------------------------------------
+
+/** How often a consumer asks for the mark-delete position. Each answer costs the broker a read. */
+export const lookMillis = 10_000
+/** After a remedy the next standstill is often of the same kind. So for a while the looks come quickly. */
+export const eager = { lookMillis: 1000, forMillis: 60_000 }
+/** How long the mark-delete position may stand before the watch looks for the cause. Most handlers have ended by then. */
+export const stalledMillis = 35_000
+/** How long after an expiry the consumer that holds the chunks may take to settle them. */
+export const peerSweepMillis = 60_000
+/** How much every consumer reads on a mere suspicion. More needs a lock. */
+export const maxBytesOnSuspicion = 16 * MiB
+/** How far a starved consumer searches. A delayed or failing message can lie long before the chunks that block the subscription. */
+export const maxSearch = { bytes: 256 * MiB, entries: 100_000 }
+/** The pause after the broker has failed to deliver even the first entry. `watch/silence.ts` warns of that. */
+export const unreadableMillis = 300_000
+/** Another consumer's slow handler can look like a stall, so the warning must not come for each of its messages. */
+export const warnAgainMillis = 600_000
+/**
+ * How long a consumer must have been subscribed before it unloads. An unload closes all consumers of the partition, so this bounds
+ * the rate over all of them, and rules out a topic that is still loading.
+ */
+export const unloadAfterMillis = 60_000

@@ -15,6 +15,7 @@ import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../../Protocol/uint64.ts"
 import type { StoredChunk } from "../../messages/storedChunk.ts"
 import { SessionComponent } from "../sessionComponent.ts"
+import * as Limits from "./limits.ts"
 
 interface Deps {
   /** Succeeds with undefined if the entry can't be decrypted. */
@@ -23,14 +24,7 @@ interface Deps {
 
 export type Found = StoredEntry & { readonly content: Entry }
 
-/** One temporary subscription reads adjacent entries until it has this many bytes. */
-const runBytes = 8 * 1024 * 1024
-const maxSubscriptions = 8
-/** How often in a row a broker may refuse a temporary subscription with an error that could pass, and with one that won't. */
-const maxRefusals = { retryable: 6, final: 2 }
-const retryMillis = 500
-/** How long after a refusal no message is parked. */
-const refusedMillis = 600_000
+const { maxRefusals, maxSubscriptions, refusedMillis, retryMillis, runBytes } = Limits.rereading
 
 const runsOf = <A extends StoredChunk>(chunks: ReadonlyArray<A>): ReadonlyArray<ReadonlyArray<A>> => {
   const runs: Array<Array<A>> = []

@@ -4,7 +4,6 @@ import type { Connection } from "../../../Client/connection/connection.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import type { EntryId } from "../../../MessageId.ts"
-import type { Takeover } from "./takeover.ts"
 
 export interface Sight {
   readonly connection: Connection
@@ -24,7 +23,12 @@ export interface Watching {
   readonly arrivals: number
   /** Whether the broker has stopped at its limit of unacknowledged messages. */
   readonly isBlocked: boolean
-  readonly takeover: Pick<Takeover, "adopting" | "hasLock"> | undefined
+  /** The uuid of the message whose chunks a rescue is reading. */
+  readonly rescuing: string | undefined
+  /** Whether this consumer may have the oldest message although the broker doesn't count it, so that a resubscribe would cut it off. */
+  readonly hasOldest: boolean
+  /** The uuids of this consumer's unfinished messages that must not expire: their next chunk is stored, or they are skipped. */
+  readonly withheld: ReadonlyArray<string>
   /** Plans a look, unless an earlier one is planned. */
   lookIn(check: Check, millis: number): void
 }

@@ -5,12 +5,10 @@ import type { EntryId } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 import * as EntrySet from "../../../MessageId/entrySet.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import * as Limits from "../chunks/limits.ts"
 import type { KeySlots } from "./keySlots.ts"
 import { Trace } from "./trace.ts"
 import type * as Verdicts from "./verdicts.ts"
-
-/** After so many releases, a next chunk that the broker passes over is probably acknowledged. */
-const maxHopefulReleases = 5
 
 export const isHead = ({ chunks }: Held<unknown>): boolean =>
   chunks.length > 0 && chunks.at(-1)!.chunkId === chunks.length - 1
@@ -35,7 +33,7 @@ export class HeldCase {
   readonly isHead: boolean
   /** Only a head has one, except on Key_Shared, where any chunk keeps its key from moving. */
   readonly trace: Trace | undefined
-  releases = 0
+  restarts = 0
   /** Whether its first chunk has left the backlog, so that it is dropped in place of its expiry. */
   isSkipped = false
   private readonly slots: KeySlots | undefined
@@ -60,7 +58,7 @@ export class HeldCase {
   isWithheld(furthest: EntryId | undefined): boolean {
     const { nextChunk } = this
     return nextChunk !== undefined &&
-      (this.releases < maxHopefulReleases || !isBefore(nextChunk, furthest ?? nextChunk))
+      (this.restarts < Limits.maxHopefulRestarts || !isBefore(nextChunk, furthest ?? nextChunk))
   }
 
   /** Lets go of the chunks' bytes, because the case outlives its message. */
@@ -68,8 +66,8 @@ export class HeldCase {
     this.held = { ...this.held, chunks: [], entries: [] }
   }
 
-  onReleased(): void {
-    this.releases++
+  onRestarted(): void {
+    this.restarts++
     this.ofSlot = undefined
   }
 

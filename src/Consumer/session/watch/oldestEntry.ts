@@ -1,45 +1,46 @@
 /**
- * Notices that a subscription's mark-delete position stands still. `standstill.ts` then reads the topic from there, and `tails.ts`,
- * `withheld.ts` and `hiddenStall.ts` treat what it finds.
+ * Notices that a subscription's mark-delete position stands still, and carries out all remedies for that. `standstill.ts` reads the topic
+ * from there, `oldestMessage.ts` and `search.ts` gather the facts, and `verdicts.ts` names the action.
  */
+import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { isChunk } from "../../../Chunking/reducer.ts"
+import * as BrokerVersion from "../../../Client/brokerVersion.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
 import { comparePositions, type EntryId, isEntry } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 import * as EntrySet from "../../../MessageId/entrySet.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import * as Limits from "../chunks/limits.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { Check, Sight } from "./check.ts"
-import { HiddenStall } from "./hiddenStall.ts"
+import { type Finding, OldestMessage } from "./oldestMessage.ts"
+import type { Rescue, Taken } from "./rescue.ts"
+import { Search } from "./search.ts"
+import { StallReports } from "./stallReports.ts"
 import { type Beginning, type Deps as StandstillDeps, type Scene, Standstill } from "./standstill.ts"
 import { type Deps as TailsDeps, Tails } from "./tails.ts"
-import type { Takeover } from "./takeover.ts"
 import type { Trace } from "./trace.ts"
-import { stalledMillis } from "./verdicts.ts"
-import { type Deps as WithheldDeps, Withheld } from "./withheld.ts"
+import { type Deps as UnloadingDeps, Unloading } from "./unloading.ts"
+import * as Verdicts from "./verdicts.ts"
 
-export interface Deps extends StandstillDeps, TailsDeps, WithheldDeps {
-  /** The uuids of this consumer's unfinished messages whose next chunk is stored. */
-  readonly withheld: () => ReadonlyArray<string>
-}
+export interface Deps extends StandstillDeps, TailsDeps, UnloadingDeps {}
 
-const lookMillis = 10_000
-/** After a remedy the next standstill is often of the same kind. So for a while the looks come quickly. */
-const eager = { lookMillis: 1000, forMillis: 60_000 }
-const maxReceivedRuns = 10_000
+/** After `"rest"`, only an arriving entry or an idle backlog brings another look. */
+type Next = "lookAgain" | "rest"
 
 export class OldestEntry extends SessionComponent<Deps> implements Check {
-  private readonly tails = new Tails(this.deps, this.deps)
-  private readonly withheld = new Withheld(this.deps, this.deps)
-  private readonly hidden: HiddenStall = new HiddenStall(this.deps, {
+  standstill: Standstill | undefined
+  private readonly message = new OldestMessage(this.deps, this.deps)
+  private readonly search: Search = new Search(this.deps, {
     ...this.deps,
-    stalls: this.withheld,
     hasReceived: (head) => EntrySet.has(this.received, head)
   })
+  private readonly tails = new Tails(this.deps, this.deps)
+  private readonly unloading = new Unloading(this.deps, this.deps)
+  private readonly reports = new StallReports(this.deps, {})
   /** The first chunks that this consumer holds or has acknowledged. With a rescue, the other messages too. */
   private received = EntrySet.makeMutable()
-  private standstill: Standstill | undefined
   /** The beginning of a standstill that goes on after a resubscribe. */
   private resumed: Beginning | undefined
   /** Whether `want` was called since the last look. */
@@ -47,8 +48,8 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
   private arrivalsAtLook = 0
   private eagerUntil = -Infinity
 
-  get takeover(): Takeover | undefined {
-    return this.standstill?.takeover
+  private get rescue(): Rescue | undefined {
+    return this.standstill?.rescue
   }
 
   want(): void {
@@ -58,12 +59,12 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
 
   onEntry(entry: EntryId, metadata: MessageMetadata): void {
     const isNoted = this.settings.rescueMillis !== undefined || (metadata.chunkId === 0 && isChunk(metadata))
-    if (isNoted && this.received.runs.length < maxReceivedRuns) EntrySet.addInPlace(this.received, [entry])
+    if (isNoted && this.received.runs.length < Limits.maxWatched) EntrySet.addInPlace(this.received, [entry])
   }
 
   onRedeliveryRequested(entries: ReadonlyArray<EntryId>): void {
     EntrySet.removeInPlace(this.received, entries)
-    this.takeover?.onRedeliveryRequested(entries)
+    this.rescue?.onRedeliveryRequested(entries)
   }
 
   /** Keeps the standstill's time, or each period of silence would postpone the rescue. */
@@ -73,7 +74,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
 
   forgetEpoch(): void {
     this.received = EntrySet.makeMutable()
-    this.withheld.forgetEpoch()
+    this.message.forgetEpoch()
     this.endStandstill()
   }
 
@@ -85,23 +86,26 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
   }
 
   private endStandstill(): void {
-    if (this.takeover?.isRunning === true) this.eagerUntil = this.deps.timers.now + eager.forMillis
+    if (this.rescue?.isRunning === true) this.eagerUntil = this.deps.timers.now + Limits.eager.forMillis
     this.standstill?.end()
     this.standstill = undefined
   }
 
   private get isEager(): boolean {
-    return this.deps.timers.now < this.eagerUntil || this.takeover?.isRunning === true
+    return this.deps.timers.now < this.eagerUntil || this.rescue?.isRunning === true
   }
 
   private get lookMillis(): number {
     const forRescue = Math.max(100, (this.settings.rescueMillis ?? Infinity) / 4)
-    return Math.min(this.isEager ? eager.lookMillis : lookMillis, forRescue)
+    return Math.min(this.isEager ? Limits.eager.lookMillis : Limits.lookMillis, forRescue)
   }
 
   /** How long a standstill lasts before the topic is read. */
   private get patienceMillis(): number {
-    return Math.min(this.isEager ? eager.lookMillis : stalledMillis, this.settings.rescueMillis ?? Infinity)
+    return Math.min(
+      this.isEager ? Limits.eager.lookMillis : Limits.stalledMillis,
+      this.settings.rescueMillis ?? Infinity
+    )
   }
 
   look(sight: Sight): Effect.Effect<number | undefined> {
@@ -109,94 +113,130 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
     this.isWanted = false
     // Other types than Shared deliver a tail, so an explicit `onIncomplete` decides, and a non-durable cursor leaves no backlog.
     const isNeedless = shared?.isLeaving ??
-      (chunks.config.keepsExpired !== true || position.cursor.isLocal || position.readsCompacted)
+      (chunks.onExpiry !== "keep" || position.cursor.isLocal || position.readsCompacted)
     if (isNeedless) return Effect.undefined
     // A consumer that may rescue or unload keeps watching for the others.
     const staysOn = shared !== undefined && (stallCure ?? rescueMillis) !== undefined
     return Effect.map(
-      Effect.orElseSucceed(this.examine(sight), () => true),
-      (mayStall) => mayStall || staysOn || this.isEager ? this.lookMillis : undefined
+      Effect.orElseSucceed(this.examine(sight), (): Next => "lookAgain"),
+      (next) => next === "lookAgain" || staysOn || this.isEager ? this.lookMillis : undefined
     )
   }
 
-  /** Succeeds with whether the subscription may still stall without another entry arriving here. */
-  private examine({ connection, last: positions }: Sight): Answer<boolean> {
+  private examine({ connection, last: positions }: Sight): Answer<Next> {
     return Effect.gen({ self: this }, function*() {
-      const { position, position: { epoch }, subscription, timers, watch } = this.deps
+      const { position, position: { epoch }, shared, subscription, timers, watch } = this.deps
       const { last, mark } = yield* positions
-      if (mark === undefined || position.epoch !== epoch) return mark !== undefined
+      if (mark === undefined) return "rest"
+      if (position.epoch !== epoch) return "lookAgain"
       const isSilent = watch.arrivals === this.arrivalsAtLook && isBefore(watch.furthest ?? mark, last)
       this.arrivalsAtLook = watch.arrivals
-      this.hidden.onLook()
+      this.search.onLook()
       this.onMark(mark)
-      if (!isEntry(last) || !isBefore(mark, last)) return this.received.size > 0
+      if (!isEntry(last) || !isBefore(mark, last)) return this.received.size > 0 ? "lookAgain" : "rest"
 
       const standstill = this.standstill ??= this.beginStandstill({ since: timers.now, mark, last })
-      if (timers.now - standstill.since < this.patienceMillis) return true
-      if (!standstill.mayRead && !this.isStarved(standstill)) return true
-      const view = yield* subscription.view(connection)
-      const scene = { connection, isSilent, last, view }
-      if (!standstill.mayRead) return view.permits <= 0 || (yield* Effect.as(this.treatHidden(standstill, scene), true))
-      if (view.permits > 0) return yield* this.treat(standstill, scene)
-      // Leave the message to a consumer that has room for it.
-      if (standstill.takeover.hasLock) this.endStandstill()
-      return true
+      const isStarved = shared !== undefined && this.search.isStarved(standstill)
+      if (timers.now - standstill.since < this.patienceMillis || !(standstill.mayRead || isStarved)) return "lookAgain"
+      const scene = { connection, isSilent, last, standstill, view: yield* subscription.view(connection) }
+      if (scene.view.permits <= 0) {
+        // Leave the message to a consumer that has room for it.
+        if (standstill.mayRead && standstill.lock.isHeld) this.endStandstill()
+        return "lookAgain"
+      }
+      if (!standstill.mayRead) return yield* Effect.as(this.treatBacklog(scene), "lookAgain" as const)
+      return yield* Effect.ensuring(this.treatOldest(scene), Effect.sync(() => standstill.unlockIfIdle()))
     })
   }
 
   private onMark(mark: EntryId): void {
     this.received = EntrySet.makeMutable(EntrySet.after(this.received, mark))
     const { standstill } = this
-    standstill?.takeover.onMark(mark)
+    standstill?.rescue.onMark(mark)
     // A reading goes on even if a peer has settled the message, because a handler may be streaming it.
-    if (standstill === undefined || standstill.takeover.adopting !== undefined) return
+    if (standstill === undefined || standstill.rescue.arriving !== undefined) return
     if (comparePositions(standstill.mark, mark) !== 0) this.endStandstill()
-  }
-
-  /** Its result is that of `examine`. */
-  private treat(standstill: Standstill, scene: Scene): Answer<boolean> {
-    return Effect.gen({ self: this }, function*() {
-      const { shared, watch } = this.deps
-      const isShared = shared !== undefined
-      yield* standstill.read(scene, (oldest) => isShared && (scene.isSilent || this.mayBeWithheld(oldest, scene)))
-      const hasRemoved = yield* this.removeTails(standstill, scene)
-      const { isOver, mark, reading: { oldest } } = standstill
-      if (isOver) return true
-      if (!isShared || oldest === undefined) return isShared
-      const isExplained = this.mayBeWithheld(oldest, scene) && (yield* this.withheld.treat(standstill, oldest, scene))
-      if (hasRemoved || isExplained || (yield* this.treatHidden(standstill, scene))) return true
-      const mayFallSilent = !scene.isSilent && isBefore(watch.furthest ?? mark, scene.last)
-      return isChunk(oldest.head) || this.received.size > 0 || mayFallSilent
-    }).pipe(Effect.ensuring(Effect.sync(() => standstill.unlockIfIdle())))
-  }
-
-  private removeTails(standstill: Standstill, scene: Scene): Answer<boolean> {
-    return Effect.map(this.tails.remove(standstill, scene), (hasRemoved) => {
-      if (hasRemoved) this.eagerUntil = this.deps.timers.now + eager.forMillis
-      return hasRemoved
-    })
-  }
-
-  private isStarved({ since }: Standstill): boolean {
-    return this.deps.shared !== undefined && this.hidden.hasWaited && this.deps.timers.now - since >= stalledMillis
-  }
-
-  /** Succeeds with whether another look may find more. */
-  private treatHidden(standstill: Standstill, scene: Scene): Answer<boolean> {
-    return Effect.gen({ self: this }, function*() {
-      if (!this.hidden.isPossible(standstill, scene) || scene.view.isBlocked) return false
-      if (!this.isStarved(standstill)) return true
-      if (standstill.maySearch) {
-        yield* this.hidden.search(standstill, scene)
-        if (yield* this.removeTails(standstill, scene)) return true
-      }
-      if (!standstill.isOver) yield* this.hidden.report(standstill, scene)
-      return standstill.isReadByPeer
-    })
   }
 
   private mayBeWithheld({ found: [first], head }: Trace, { view }: Scene): boolean {
     return view.unacknowledged === 0 || !EntrySet.has(this.received, first.entry) ||
-      this.deps.withheld().includes(head.uuid)
+      this.deps.watch.withheld.includes(head.uuid)
+  }
+
+  // ---- remedies ------------------------------------------------------------------------------------------------
+
+  private treatOldest(scene: Scene): Answer<Next> {
+    return Effect.gen({ self: this }, function*() {
+      const { isSilent, standstill } = scene
+      const isShared = this.deps.shared !== undefined
+      yield* standstill.read(scene, (oldest) => isShared && (isSilent || this.mayBeWithheld(oldest, scene)))
+      const hasRemoved = yield* this.removeTails(scene)
+      const { isOver, reading: { oldest } } = standstill
+      if (!isShared && !isOver) return "rest"
+      if (isOver || oldest === undefined) return "lookAgain"
+      if (this.mayBeWithheld(oldest, scene)) {
+        const finding = this.message.findingOf(oldest, scene, yield* Clock.currentTimeMillis)
+        yield* this.carryOut(Verdicts.judgeOldest(finding), finding, scene)
+        if (Verdicts.explainsStall(finding)) return "lookAgain"
+      }
+      const next = hasRemoved ? "lookAgain" : yield* this.treatBacklog(scene)
+      const mayFallSilent = !isSilent && this.search.backlogOf(scene).isBehind
+      return isChunk(oldest.head) || this.received.size > 0 || mayFallSilent ? "lookAgain" : next
+    })
+  }
+
+  private treatBacklog(scene: Scene): Answer<Next> {
+    return Effect.gen({ self: this }, function*() {
+      const { standstill } = scene
+      const action = Verdicts.judgeBacklog(this.search.backlogOf(scene))
+      if (action !== "search") return action === "rest" ? "rest" : "lookAgain"
+      if (standstill.maySearch) {
+        yield* this.search.run(scene)
+        if (yield* this.removeTails(scene)) return "lookAgain"
+      }
+      const cause = Verdicts.judgeSearched(this.search.resultOf(scene, yield* Clock.currentTimeMillis))
+      if (cause !== undefined && !standstill.isOver) {
+        this.reports.hidden(cause, scene)
+        yield* this.unloading.unload(scene)
+      }
+      return standstill.isReadByPeer ? "lookAgain" : "rest"
+    })
+  }
+
+  private carryOut(action: Verdicts.OldestAction, finding: Finding, scene: Scene): Answer<void> {
+    switch (action) {
+      case "wait":
+        return Effect.void
+      case "unfinished":
+        return Effect.sync(() => this.reports.unfinished(finding, scene))
+      case "stalled":
+        if (!BrokerVersion.strandsChunks(scene.connection.serverVersion)) return Effect.void
+        this.reports.stalled(finding, scene)
+        return this.unloading.unload(scene)
+      default:
+        return this.beginRescue(action, finding, scene)
+    }
+  }
+
+  private beginRescue(verdict: Taken["verdict"], finding: Finding, scene: Scene): Answer<void> {
+    return Effect.gen({ self: this }, function*() {
+      const { connection, standstill } = scene
+      const attempt = yield* standstill.takeLock(connection)
+      if (attempt === "unknown" && finding.kind !== "small") yield* this.carryOut("stalled", finding, scene)
+      if (attempt !== "locked") return
+      // The lock's last holder may have finished the message since this look began.
+      const { mark } = yield* this.deps.subscription.last(connection)
+      if (standstill.isOver || comparePositions(mark!, standstill.mark) !== 0) return
+      this.message.onRescued(finding, scene)
+      if (verdict === "rescue") this.reports.rescued(finding, scene)
+      standstill.rescue.take({ entries: [...finding.trace.found], verdict })
+    })
+  }
+
+  private removeTails(scene: Scene): Answer<boolean> {
+    return Effect.map(this.tails.remove(scene), (hasRemoved) => {
+      if (hasRemoved) this.eagerUntil = this.deps.timers.now + Limits.eager.forMillis
+      return hasRemoved
+    })
   }
 }

@@ -221,8 +221,7 @@ export class Silence extends SessionComponent<Deps> implements Check {
     const { buffer, position: { lostCursor }, subscription, timers, watch } = this.deps
     const { singleActive, subscribe } = this.settings
     const isGranted = buffer.permits.raise({ _tag: "Nudged" }) > 0
-    // The broker doesn't count a rescued message as unacknowledged, and a resubscribe would cut it off. So the last resort waits.
-    if (idle.nudges + 1 !== nudgesToResubscribe || watch.takeover?.hasLock !== true) idle.nudges++
+    if (idle.nudges + 1 !== nudgesToResubscribe || !watch.hasOldest) idle.nudges++
     const isLastResort = idle.nudges === nudgesToResubscribe
     const isDurable = subscribe.durable === true
     // A non-durable subscription resumes after the messages that it holds. On Shared it must stay: the broker would delete it,

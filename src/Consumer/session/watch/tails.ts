@@ -8,10 +8,11 @@ import { isBefore } from "../../../MessageId/entryOrder.ts"
 import type { ReceiveStats } from "../../stats.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
+import * as Limits from "../chunks/limits.ts"
 import type { SharedChunks } from "../chunks/sharedChunks.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
-import type { Scene, Standstill } from "./standstill.ts"
+import type { Scene } from "./standstill.ts"
 
 export interface Deps {
   readonly ackSender: AckSender
@@ -22,13 +23,13 @@ export interface Deps {
 }
 
 export class Tails extends SessionComponent<Deps> {
-  private readonly reported = new BoundedMap<string, true>(1000)
+  private readonly reported = new BoundedMap<string, true>(Limits.maxRemembered)
 
   /**
    * Succeeds with whether a tail has left the backlog. A reading doesn't show acknowledgements, so it also finds the ends of handled
    * messages. The tails therefore go one by one, and the backlog tells which deserve a warning.
    */
-  remove(standstill: Standstill, { connection }: Scene): Answer<boolean> {
+  remove({ connection, standstill }: Scene): Answer<boolean> {
     return Effect.gen({ self: this }, function*() {
       const { subscription } = this.deps
       const { mark, reading } = standstill
@@ -59,20 +60,20 @@ export class Tails extends SessionComponent<Deps> {
   }
 
   private mayAcknowledge(uuid: string, entries: ReadonlyArray<EntryId>, mark: EntryId): boolean {
-    const { chunks: { config }, position: { cursor }, shared } = this.deps
+    const { chunks: { onExpiry }, position: { cursor }, shared } = this.deps
     // This consumer may still assemble the message, or its options decide about the chunks.
-    if (this.heldOf(uuid).some(({ chunks }) => chunks[0]?.chunkId === 0 || config.keepsExpired !== true)) return false
+    if (this.heldOf(uuid).some(({ chunks }) => chunks[0]?.chunkId === 0 || onExpiry !== "keep")) return false
     if (cursor.acks.withoutHeld(entries).length < entries.length) return false
     // Without an earlier entry, another client may yet write the first chunk. Only on Shared that could never be delivered.
     return shared !== undefined || isEntry(mark) || originOf(uuid) !== undefined
   }
 
   private acknowledge(uuid: string, entries: ReadonlyArray<EntryId>): void {
-    const { deps: { ackSender, chunks, redelivery }, settings: { topic } } = this
+    const { ackSender, chunks, redelivery } = this.deps
     for (const entry of entries) redelivery.cancel([entry])
     ackSender.addEntries(entries)
     for (const { entries: own, producerName } of this.heldOf(uuid)) {
-      if (!isBefore(entries.at(-1)!, own.at(-1)!)) chunks.stepOutsideRead({ _tag: "Cut", topic, producerName, uuid })
+      if (!isBefore(entries.at(-1)!, own.at(-1)!)) chunks.cut({ producerName, uuid })
     }
     ackSender.flush()
   }

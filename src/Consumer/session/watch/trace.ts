@@ -7,12 +7,8 @@ import { isBefore } from "../../../MessageId/entryOrder.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../../Protocol/uint64.ts"
 import type { StoredChunk } from "../../messages/storedChunk.ts"
+import * as Limits from "../chunks/limits.ts"
 import type { Oldest } from "./verdicts.ts"
-
-/** How far past a message's latest chunk the topic is read. Without a limit, an orphan would double the traffic for ever. */
-const maxBytesPast = 1024 * 1024 * 1024
-/** A chunk that reached the broker damaged is stored after the producer's later messages, but within its bytes in flight. */
-const bytesPastSuccessor = 64 * 1024 * 1024
 
 export class Trace {
   readonly head: MessageMetadata
@@ -75,7 +71,7 @@ export class Trace {
   /** Whether the message can never be complete, on a topic that ends with `last`. */
   isDead(last: EntryId): boolean {
     return this.successorAt !== undefined && !this.hasGap && !this.hasLastChunk &&
-      (!isBefore(this.reached, last) || this.bytesPast - this.successorAt >= bytesPastSuccessor)
+      (!isBefore(this.reached, last) || this.bytesPast - this.successorAt >= Limits.bytesPastSuccessor)
   }
 
   kindAt(last: EntryId): Oldest["kind"] {
@@ -89,6 +85,6 @@ export class Trace {
   get isCold(): boolean {
     const hasLead = !this.hasGap &&
       (this.successorAt !== undefined || (this.hint !== undefined && isBefore(this.reached, this.hint)))
-    return this.bytesPast > maxBytesPast && !hasLead
+    return this.bytesPast > Limits.maxBytesPastChunk && !hasLead
   }
 }

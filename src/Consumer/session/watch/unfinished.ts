@@ -1,7 +1,7 @@
 /**
  * Finds out why a message that this consumer holds gets no further chunk, by reading the topic after its latest one.
  *
- * - The next chunk is stored. On Shared the broker has stranded it, and on Key_Shared its key has moved. The held chunks are released.
+ * - The next chunk is stored. On Shared the broker has stranded it, and on Key_Shared its key has moved. The message is restarted.
  * - Its producer has gone on without it. It leaves the backlog.
  * - Neither. It stays, because its producer may only be slow.
  */
@@ -17,7 +17,9 @@ import { isBefore } from "../../../MessageId/entryOrder.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { slotsFor } from "../../keyShared.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
-import { type SharedChunks, strandedMillis } from "../chunks/sharedChunks.ts"
+import * as Expiry from "../chunks/expiry.ts"
+import * as Limits from "../chunks/limits.ts"
+import type { SharedChunks } from "../chunks/sharedChunks.ts"
 import type { StoredChunks } from "../chunks/storedChunks.ts"
 import type { Tie } from "../chunks/ties.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
@@ -39,19 +41,16 @@ export interface Deps {
   readonly onTail: () => void
 }
 
-const maxCases = 10_000
-const slowLookMillis = { shared: 10_000, keyShared: 10_000, singleActive: 30_000 }
-/** A look reads this much, and then judges what it has found. */
-const bytesOfLook = 64 * 1024 * 1024
-
 /** Changes with each further entry of the message. */
 const versionOf = (held: Held<unknown>): string => `${keyOf(endOf(held))} ${held.entries.length}`
 
 export class Unfinished extends SessionComponent<Deps> implements Check {
   private readonly type = this.settings.singleActive ? "singleActive" : this.deps.shared ? "shared" : "keyShared"
-  private readonly known = new BoundedMap<string, HeldCase>(maxCases)
+  private readonly known = new BoundedMap<string, HeldCase>(Limits.maxWatched)
   /** When each unfinished message was first seen with the chunks that it has now. */
-  private readonly firstSeen = new BoundedMap<string, { readonly at: number; readonly epoch: number }>(maxCases)
+  private readonly firstSeen = new BoundedMap<string, { readonly at: number; readonly epoch: number }>(
+    Limits.maxWatched
+  )
   /** The cases of the last look, and those of them that only a new hint brings further. */
   private cases: ReadonlyArray<HeldCase> = []
   private cold: ReadonlyArray<Trace> = []
@@ -85,7 +84,7 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
   }
 
   onSuspect(): void {
-    this.deps.watch.lookIn(this, strandedMillis)
+    this.deps.watch.lookIn(this, Limits.strandedMillis)
   }
 
   private get lookMillis(): number {
@@ -94,7 +93,7 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
 
   /** The time between looks once all messages have expired. */
   private get restMillis(): number {
-    return Math.min(this.deps.chunks.config.expireIncompleteAfter, slowLookMillis[this.type])
+    return Math.min(this.deps.chunks.config.expireIncompleteAfter, Limits.restMillis[this.type])
   }
 
   look(sight: Sight): Effect.Effect<number | undefined> {
@@ -120,7 +119,7 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
   /** Brings `withheld` up to the topic's end, because an expiry must not settle a message whose next chunk came after the last look. */
   readToEnd(sight: Sight): Answer<void> {
     const { chunks, stored, watch } = this.deps
-    if (this.type === "singleActive" || chunks.config.keepsExpired === true || !stored.isAvailable) return Effect.void
+    if (this.type === "singleActive" || chunks.onExpiry === "keep" || !stored.isAvailable) return Effect.void
     return Effect.gen({ self: this }, function*() {
       const { last } = yield* sight.last
       const isUnread = (one: HeldCase) =>
@@ -139,14 +138,15 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
   /** On Exclusive and Failover each nack redelivers an orphan too, which begins its expiry anew. So frequent nacks would keep it for ever. */
   private expireRedelivered(): void {
     const { buffer, chunks, position: { epoch, movedAt }, stored } = this.deps
-    if (chunks.config.keepsExpired !== true || !stored.isAvailable) return
+    if (chunks.onExpiry !== "keep" || !stored.isAvailable) return
     const now = buffer.time.now()
     for (const held of chunks.held) {
       if (!isHead(held) || held.state === "expired" || chunks.streamed?.busy.includes(held.uuid) === true) continue
       const key = `${movedAt} ${versionOf(held)}`
-      const seen = this.firstSeen.use(key)
-      if (seen === undefined) this.firstSeen.set(key, { at: now, epoch })
-      else if (seen.epoch !== epoch && now - seen.at >= chunks.expiryMillis) chunks.judge(held, "expired")
+      const seen = this.firstSeen.use(key) ?? { at: now, epoch }
+      this.firstSeen.set(key, seen)
+      const facts = { age: now - seen.at, isRedelivered: seen.epoch !== epoch }
+      if (Expiry.hasExpiredOverEpochs(facts, chunks.expiryMillis)) chunks.judge(held, "expired")
     }
   }
 
@@ -165,9 +165,9 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
 
       const versions = new Set(chunks.held.map(versionOf))
       const unchanged = this.cases.filter((one) => versions.has(versionOf(one.held)) && !this.dropIfSkipped(one, mark))
-      const { read = [], release = [], remove = [] } = Object.groupBy(unchanged, judge)
+      const { read = [], restart = [], remove = [] } = Object.groupBy(unchanged, judge)
       for (const { held } of remove) chunks.judge(held, "dead")
-      this.release(release, isSuspect)
+      this.restartStuck(restart, isSuspect)
       this.earlierLast = last
       this.cold = this.cases.flatMap(({ trace }) => trace?.isCold === true ? trace : [])
       return read.length > 0
@@ -180,7 +180,7 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
 
   /** Undefined while the message gives no cause for a look. */
   private caseOf(held: Held<MessageMetadata>, suspects: ReadonlyArray<Tie>): HeldCase | undefined {
-    if (held.uuid === this.deps.watch.takeover?.adopting) return undefined
+    if (held.uuid === this.deps.watch.rescuing) return undefined
     const key = `${this.deps.position.movedAt} ${keyOf(held.entries[0])}`
     const before = this.known.use(key)
     if (before !== undefined && compareEntries(endOf(held), before.end) === 0) return Object.assign(before, { held })
@@ -200,9 +200,9 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
       isSuspect,
       quiet: this.quietOf(one.held),
       silence: buffer.time.now() - this.freshAt,
-      // Without stall detection, a message is released when it would expire.
+      // Without stall detection, a message is restarted when it would expire.
       patience: stallTimeout === Infinity ? this.deps.chunks.config.expireIncompleteAfter : 2 * stallTimeout,
-      releases: one.releases,
+      restarts: one.restarts,
       topic: one.finding({ due: isSuspect ? last : this.earlierLast, furthest, last }, stored.isAvailable)
     }
   }
@@ -218,7 +218,7 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
         visit(stored, slot)
         if (trace.found.length > 0) open.delete(trace)
       }
-      return open.size === 0 || (bytes += stored.bytes) >= bytesOfLook
+      return open.size === 0 || (bytes += stored.bytes) >= Limits.bytesOfLook
     }
     const after = firstOf(Array.from(open.keys(), ({ reached }) => reached))
     return Effect.map(this.deps.stored.scan(after, last, visitAll), (reached) => {
@@ -231,14 +231,15 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
    * still be finished. The expiry itself would warn of chunks in the backlog, so it happens only if a stream or an option needs it.
    */
   private dropIfSkipped(one: HeldCase, mark: EntryId | undefined): boolean {
-    const { deps: { chunks, position }, settings: { positionKind, streaming, topic } } = this
-    const { held, held: { chunks: [head], producerName, state, uuid } } = one
+    const { deps: { chunks, position }, settings: { positionKind, streaming } } = this
+    const { held, held: { chunks: [head], state } } = one
     const hasHead = one.isHead || state === "expired"
     const isRemoved = hasHead && mark !== undefined && !isBefore(mark, head.entry) && !position.readsCompacted
-    one.isSkipped = isRemoved && chunks.config.keepsExpired === true && !streaming && positionKind === "durable"
-    const isDue = one.isSkipped && !this.isWithheld(one) && this.quietOf(held) >= chunks.expiryMillis
+    one.isSkipped = isRemoved && chunks.onExpiry === "keep" && !streaming && positionKind === "durable"
+    const isDue = one.isSkipped &&
+      Expiry.hasExpiredAfterSkip({ quiet: this.quietOf(held), isWithheld: this.isWithheld(one) }, chunks.expiryMillis)
     if (!isRemoved || (state !== "expired" && !isDue)) return false
-    chunks.stepOutsideRead({ _tag: "Cut", topic, producerName, uuid })
+    chunks.cut(held)
     return true
   }
 
@@ -255,14 +256,14 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
     return due.length > 0
   }
 
-  private release(stuck: ReadonlyArray<HeldCase>, isSuspect: (one: HeldCase) => boolean): void {
+  private restartStuck(stuck: ReadonlyArray<HeldCase>, isSuspect: (one: HeldCase) => boolean): void {
     const { buffer, chunks, shared } = this.deps
-    // A release would break a stream that is being read. On Key_Shared it must, because the key has another consumer now.
+    // A restart would break a stream that is being read. On Key_Shared it must, because the key has another consumer now.
     const cases = stuck.filter(({ held }) => shared === undefined || chunks.streamed?.bypassBroker(held.uuid) !== true)
     if (cases.length === 0 || buffer.permits.isExhausted) return
     const slow = cases.find((one) => !isSuspect(one))
     if (slow !== undefined && this.type !== "keyShared" && !this.deps.watch.isBlocked) this.warnOfStall(slow)
-    for (const one of cases) one.onReleased()
+    for (const one of cases) one.onRestarted()
     this.restart(cases.map(({ held }) => held.uuid))
   }
 

@@ -1,30 +1,25 @@
 /** Unloads a partition whose Shared subscription is stalled, for `chunks.unloadOnStall`. The admin API shows whether it really is. */
 import * as Effect from "effect/Effect"
 import { type StallCure, unloaderProperty } from "../../../Client/adminServices.ts"
-import type { Connection } from "../../../Client/connection/connection.ts"
 import { orFail } from "../../../Client/inquiry/answer.ts"
-import { comparePositions, type EntryId, keyOf } from "../../../MessageId.ts"
+import { comparePositions, keyOf } from "../../../MessageId.ts"
+import * as Limits from "../chunks/limits.ts"
 import { SessionComponent } from "../sessionComponent.ts"
+import type { Scene } from "./standstill.ts"
 
 export interface Deps {
   readonly stallCure: StallCure | undefined
 }
-
-/**
- * How long a consumer must have been subscribed before it unloads. An unload closes all consumers of the partition, so this bounds
- * the rate over all of them, and rules out a topic that is still loading.
- */
-const settledMillis = 60_000
 
 export class Unloading extends SessionComponent<Deps> {
   /** The entry of the last unload. If that has not helped, another won't. */
   private unloadedFor: string | undefined
   private failedFor: string | undefined
 
-  unload(head: EntryId, mark: EntryId, connection: Connection): Effect.Effect<void> {
+  unload({ connection, standstill: { first: head, mark } }: Scene): Effect.Effect<void> {
     const { deps: { stallCure, subscription }, settings: { subscribe, topic } } = this
     if (stallCure === undefined || this.unloadedFor === keyOf(head)) return Effect.void
-    if (this.deps.timers.now - subscription.subscribedAt < settledMillis) return Effect.void
+    if (this.deps.timers.now - subscription.subscribedAt < Limits.unloadAfterMillis) return Effect.void
     const unloader = subscribe.metadata!.find(({ key }) => key === unloaderProperty)!.value
     const explain = (text: string) => {
       this.unloadedFor = keyOf(head)

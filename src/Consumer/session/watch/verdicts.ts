@@ -1,9 +1,9 @@
 /** Judges why a chunked message doesn't arrive, and chooses the remedy. Pure. Times are in milliseconds. */
+import * as Expiry from "../chunks/expiry.ts"
+import * as Limits from "../chunks/limits.ts"
+import { maxEntriesOfRead } from "../flow/permits.ts"
 
-const minute = 60_000
-const hour = 60 * minute
-/** On Shared a stranded chunk silences the subscription. While other entries arrive, a pause is far more likely the producer's. */
-const busyPatience = 30_000
+const { likely, unlikely } = Limits.restartMillis
 
 /** What is known of an unfinished message that this consumer holds. */
 export interface Held {
@@ -19,7 +19,7 @@ export interface Held {
   /** Twice `stallTimeout`. */
   readonly patience: number
   /** How often its redelivery has brought nothing new. */
-  readonly releases: number
+  readonly restarts: number
   /**
    * What the topic has after its latest chunk. `"unread"`: entries that are yet to be read. `"unknown"`: entries that can't be read.
    * `"waiting"`: its next chunk, or on Key_Shared a message that it may hold up. `"passed"`: the same, and later entries have arrived.
@@ -27,29 +27,52 @@ export interface Held {
   readonly topic: "nothing" | "unread" | "unknown" | "waiting" | "passed" | "dead"
 }
 
-/** `"release"` requests redelivery of the held chunks, which lets the broker choose the message's consumer anew. */
-export const judgeHeld = (held: Held): "wait" | "read" | "release" | "remove" => {
-  const { hasExpired, isSuspect, patience, quiet, releases, silence, topic, type } = held
+/** `"restart"` requests redelivery of the held chunks, which lets the broker choose the message's consumer anew. */
+export const judgeHeld = (held: Held): "wait" | "read" | "restart" | "remove" => {
+  const { hasExpired, isSuspect, patience, quiet, restarts, silence, topic, type } = held
   const isSilent = type !== "singleActive" && (silence >= patience || isSuspect)
   const hasWaited = (longest: number) =>
-    isSuspect || quiet >= Math.max(patience, Math.min(patience * 2 ** releases, longest))
+    isSuspect || quiet >= Math.max(patience, Math.min(patience * 2 ** restarts, longest))
   if (topic === "nothing") return "wait"
-  if (!held.isTraced) return type === "shared" && isSilent && hasWaited(hour) ? "release" : "wait"
+  if (!held.isTraced) return type === "shared" && isSilent && hasWaited(unlikely) ? "restart" : "wait"
   switch (topic) {
     case "unread": {
-      const isOverdue = quiet >= (type === "shared" && !isSilent ? Math.max(patience, busyPatience) : patience)
+      const isOverdue =
+        quiet >= (type === "shared" && !isSilent ? Math.max(patience, Limits.busyPatienceMillis) : patience)
       return hasExpired || isSuspect || (type !== "singleActive" && isOverdue) ? "read" : "wait"
     }
     case "unknown":
-      return (isSilent || type === "keyShared") && hasWaited(hour) ? "release" : "wait"
+      return (isSilent || type === "keyShared") && hasWaited(unlikely) ? "restart" : "wait"
     case "waiting":
-      return isSilent && hasWaited(minute) ? "release" : "wait"
+      return isSilent && hasWaited(likely) ? "restart" : "wait"
     case "passed":
-      // On Exclusive and Failover a release redelivers everything.
-      return hasWaited(type === "singleActive" ? hour : minute) ? "release" : "wait"
+      // On Exclusive and Failover a restart redelivers everything.
+      return hasWaited(type === "singleActive" ? unlikely : likely) ? "restart" : "wait"
     case "dead":
       return hasExpired ? "remove" : "wait"
   }
+}
+
+/** What is known of a reading from the mark-delete position. */
+export interface Reading {
+  /** What was read since its start, or since the latest tail. */
+  readonly bytes: number
+  readonly entries: number
+  /** Whether a tail has further chunks. */
+  readonly followsTail: boolean
+  /** Whether the oldest message has further chunks and may be withheld, or a search goes on. */
+  readonly hasLead: boolean
+  readonly hasLock: boolean
+  /** Whether nothing arrives, so that a tail may lie within the broker's first read. */
+  readonly isSilent: boolean
+}
+
+export const judgeReading = (reading: Reading): "read" | "lock" | "stop" => {
+  const { bytes, entries, followsTail, hasLead, hasLock, isSilent } = reading
+  const isShort = bytes < Limits.maxBytesOnSuspicion
+  if (followsTail && bytes < Limits.maxBytesPastChunk) return "read"
+  if (hasLead) return isShort || hasLock ? "read" : "lock"
+  return isShort && isSilent && entries < maxEntriesOfRead ? "read" : "stop"
 }
 
 /** What is known of the oldest unacknowledged message of a Shared subscription, which this consumer doesn't hold. */
@@ -65,19 +88,70 @@ export interface Oldest {
   readonly onExpiry: "keep" | "settle" | "redeliver"
 }
 
-/** How long the mark-delete position may stand before the watch looks for the cause. It looks every 10 seconds. */
-export const stalledMillis = 35_000
+export const lacksChunks = ({ kind }: Oldest): boolean => kind === "unfinished" || kind === "dead"
+
+export type OldestAction = "wait" | "rescue" | "dead" | "expired" | "stalled" | "unfinished"
 
 /** `"rescue"`, `"dead"` and `"expired"` make this consumer take the message from the topic, and treat it so. */
-export const judgeOldest = (oldest: Oldest): "wait" | "rescue" | "dead" | "expired" | "stalled" | "unfinished" => {
+export const judgeOldest = (oldest: Oldest): OldestAction => {
   const { mayBlockOthers, expiry, kind, onExpiry, rescueAfter = Infinity, waited } = oldest
-  if (kind === "unfinished" || kind === "dead") {
-    // A consumer that holds the chunks settles them after one expiry and the wait for its next check.
-    const isOverdue = waited >= (mayBlockOthers ? expiry : expiry + minute)
+  if (lacksChunks(oldest)) {
+    const isOverdue = Expiry.hasExpiredUnheld(oldest, expiry)
     if (isOverdue && onExpiry === "settle") return "expired"
     if (kind === "dead" && onExpiry === "keep") return isOverdue ? "dead" : "wait"
-    return mayBlockOthers && waited >= stalledMillis ? "stalled" : isOverdue ? "unfinished" : "wait"
+    return mayBlockOthers && waited >= Limits.stalledMillis ? "stalled" : isOverdue ? "unfinished" : "wait"
   }
   if (kind !== "unread" && waited >= rescueAfter) return "rescue"
-  return kind !== "small" && waited >= stalledMillis ? "stalled" : "wait"
+  return kind !== "small" && waited >= Limits.stalledMillis ? "stalled" : "wait"
+}
+
+/** Whether the oldest message explains a stall, or soon may. A delayed one has waited for a negative time. */
+export const explainsStall = ({ kind, waited }: Oldest): boolean =>
+  waited >= 0 && kind !== "small" && kind !== "unfinished"
+
+/** What is known of the backlog of a Shared subscription, apart from a search. */
+export interface Backlog {
+  readonly backlog: number
+  /** The messages that this consumer holds, and whether they fill the broker's limit. */
+  readonly unacknowledged: number
+  readonly isBlocked: boolean
+  /** The entries of the oldest message. */
+  readonly ofOldest: number
+  /** Whether the topic has later entries than those that have arrived. */
+  readonly isBehind: boolean
+  /** Whether nothing new has arrived for `stalledMillis` of the standstill. */
+  readonly isStarved: boolean
+}
+
+/** Whether to search past the oldest message. `"rest"`: the backlog has only that message, or what this consumer holds. */
+export const judgeBacklog = (facts: Backlog): "rest" | "wait" | "search" => {
+  const { backlog, isBehind, isBlocked, isStarved, ofOldest, unacknowledged } = facts
+  // The broker counts the backlog in entries, and the unacknowledged in messages. So a held batch must not hide later entries.
+  if (isBlocked || backlog <= Math.max(ofOldest, isBehind ? 0 : unacknowledged)) return "rest"
+  return isStarved ? "search" : "wait"
+}
+
+/** What a search that has found no tail shows. */
+export interface Searched {
+  /** The entries of the backlog that this consumer doesn't hold, and how many entries are delayed or unfinished. */
+  readonly elsewhere: number
+  readonly waiting: number
+  readonly rescue: "none" | "running" | "failing"
+  /** Where the search has ended. */
+  readonly end: "refused" | "midway" | "limit" | "topicEnd"
+  readonly hasChunks: boolean
+  /** The entries of the smallest later whole message that the broker may withhold, or Infinity. */
+  readonly ofLater: number
+}
+
+export type HiddenCause = "refused" | "failingRescue" | "beyondSearch" | "laterMessage"
+
+/** Names the cause to warn of. A later message can't be rescued, because the broker doesn't say which later entries are acknowledged. */
+export const judgeSearched = (searched: Searched): HiddenCause | undefined => {
+  const { elsewhere, end, hasChunks, ofLater, rescue, waiting } = searched
+  if (elsewhere <= 0) return undefined
+  if (end === "refused") return "refused"
+  if (rescue !== "none") return rescue === "failing" ? "failingRescue" : undefined
+  if (end === "limit" && hasChunks && elsewhere > waiting) return "beyondSearch"
+  return end === "topicEnd" && ofLater <= elsewhere - waiting ? "laterMessage" : undefined
 }

@@ -1,6 +1,6 @@
 /**
  * The one watch of a session for messages that don't arrive. It has the timer, and asks the broker for its positions. Three checks
- * gather facts and apply remedies, and `verdicts.ts` judges the facts about chunked messages.
+ * gather facts and apply remedies. For chunked messages, the pure functions of `verdicts.ts` choose the remedy.
  *
  * | check | question |
  * | --- | --- |
@@ -23,7 +23,7 @@ import { type Deps as UnfinishedDeps, Unfinished } from "./unfinished.ts"
 
 type Deps = Omit<
   OldestDeps & SilenceDeps & UnfinishedDeps,
-  "watch" | "onIdleBacklog" | "onIdleResubscribe" | "onTail" | "withheld"
+  "watch" | "onIdleBacklog" | "onIdleResubscribe" | "onTail"
 >
 
 export class Watch extends SessionComponent<Deps> implements Watching {
@@ -44,20 +44,23 @@ export class Watch extends SessionComponent<Deps> implements Watching {
   private readonly looking = new Set<Check>()
 
   private get oldestEntry(): OldestEntry {
-    return this.oldest ??= new OldestEntry(this.deps, { ...this.deps, watch: this, withheld: () => this.withheld })
+    return this.oldest ??= new OldestEntry(this.deps, { ...this.deps, watch: this })
   }
 
   get isBlocked(): boolean {
     return this.silence.isBlocked
   }
 
-  get takeover(): Watching["takeover"] {
-    return this.oldest?.takeover
+  get rescuing(): string | undefined {
+    return this.oldest?.standstill?.rescue.arriving
   }
 
-  /** The uuids of this consumer's unfinished messages that must not expire: their next chunk is stored, or they are skipped. */
+  get hasOldest(): boolean {
+    return this.oldest?.standstill?.lock.isHeld === true
+  }
+
   get withheld(): ReadonlyArray<string> {
-    return (this.unfinished?.withheld ?? []).concat(this.takeover?.adopting ?? [])
+    return (this.unfinished?.withheld ?? []).concat(this.rescuing ?? [])
   }
 
   findWithheld(connection: Connection): Answer<void> {

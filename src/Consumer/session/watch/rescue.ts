@@ -1,15 +1,10 @@
 /**
  * Takes one message from the topic, because the broker gives it to no consumer. Its entries go the way of all others, and are
  * acknowledged by their ids. The broker ignores a request to redeliver them, so this class reads them again.
- *
- * A temporary Exclusive subscription, named after the message, is the lock that keeps the other consumers from doing the same.
  */
 import * as Effect from "effect/Effect"
-import type { Connection } from "../../../Client/connection/connection.ts"
-import { isTopicFull } from "../../../Client/connection/serverError.ts"
-import { lockOf, subscribeTemporarily } from "../../../Client/inquiry/temporarySubscription.ts"
 import { Completion } from "../../../internal/completion.ts"
-import { compareEntries, type EntryId, keyOf } from "../../../MessageId.ts"
+import { compareEntries, type EntryId } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 import type { StoredChunk } from "../../messages/storedChunk.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
@@ -28,8 +23,7 @@ export interface Taken {
   readonly verdict: "rescue" | "dead" | "expired"
 }
 
-export class Takeover extends SessionComponent<Deps> {
-  hasLock = false
+export class Rescue extends SessionComponent<Deps> {
   taken: Taken | undefined
   redeliveries = 0
   /** The entries of the latest reading. */
@@ -39,46 +33,15 @@ export class Takeover extends SessionComponent<Deps> {
   private hasRemnant = false
   /** Whether the mark-delete position has passed the message's first chunk. */
   private isSettled = false
-  private unlocked = new Completion()
   private readonly ended = new Completion()
 
   /** The message's uuid, while its assembly waits for this class and not for its producer. */
-  get adopting(): string | undefined {
+  get arriving(): string | undefined {
     return this.readings > 0 || this.hasRemnant ? this.entries[0].metadata.uuid : undefined
   }
 
   get isRunning(): boolean {
-    return this.taken !== undefined || this.adopting !== undefined
-  }
-
-  /** Tries to get the lock, until `unlock` or `end`. Consumers that can rescue don't wait for one that can't. */
-  lock(connection: Connection, entry: EntryId): Effect.Effect<"locked" | "busy" | "unknown"> {
-    if (this.hasLock) return Effect.succeed("locked")
-    const { subscription, timers } = this.deps
-    const place = lockOf(this.settings.rescueMillis === undefined ? "probe" : "rescue", keyOf(entry))
-    const answer = new Completion<"locked" | "busy" | "unknown">()
-    timers.runUntilStopped(
-      Effect.scoped(Effect.matchEffect(subscribeTemporarily(subscription.askerOn(connection), place), {
-        onFailure: ({ error }) =>
-          Effect.sync(() =>
-            answer.resolve(
-              Effect.succeed(error.reason._tag === "BusyError" && !isTopicFull(error) ? "busy" : "unknown")
-            )
-          ),
-        onSuccess: () => {
-          this.hasLock = true
-          const unlocked = this.unlocked = new Completion()
-          answer.resolve(Effect.succeed("locked"))
-          return Effect.raceFirst(unlocked.await, this.ended.await)
-        }
-      }))
-    )
-    return answer.await
-  }
-
-  unlock(): void {
-    this.hasLock = false
-    this.unlocked.resolve(Effect.void)
+    return this.taken !== undefined || this.arriving !== undefined
   }
 
   take(taken: Taken): void {
@@ -98,7 +61,7 @@ export class Takeover extends SessionComponent<Deps> {
 
   /** Drops the chunks that a reading has left behind. They would hold a streaming handler, and then expire like a broken upload. */
   onMark(mark: EntryId): void {
-    const { deps: { chunks }, entries, settings: { topic } } = this
+    const { deps: { chunks }, entries } = this
     const head = entries.findLast(({ metadata }) => metadata.chunkId === 0)
     if (head === undefined) return
     this.isSettled = !isBefore(mark, head.entry)
@@ -107,7 +70,7 @@ export class Takeover extends SessionComponent<Deps> {
     // Later entries with this uuid are a copy that the producer has resent.
     const isHeld = () =>
       chunks.held.some((one) => one.uuid === uuid && !isBefore(entries.at(-1)!.entry, one.entries.at(-1)!))
-    if (this.isSettled && isHeld()) chunks.stepOutsideRead({ _tag: "Cut", topic, producerName, uuid })
+    if (this.isSettled && isHeld()) chunks.cut({ producerName, uuid })
     else if (this.hasRemnant && isHeld()) chunks.restart(new Set([uuid]))
     // A restart spares a stream that has unread chunks.
     this.hasRemnant &&= isHeld()

@@ -1,0 +1,85 @@
+/** The warnings about a standstill, and how often they come. A command stands last, so that it is easy to copy. */
+import { keyOf } from "../../../MessageId.ts"
+import { statsCommand, unloadCommand } from "../../../Warnings/commandText.ts"
+import { cureForUnfinished } from "../chunks/advice.ts"
+import * as Limits from "../chunks/limits.ts"
+import { SessionComponent } from "../sessionComponent.ts"
+import type { Finding } from "./oldestMessage.ts"
+import type { Scene, Standstill } from "./standstill.ts"
+import { type HiddenCause, lacksChunks } from "./verdicts.ts"
+
+export class StallReports extends SessionComponent {
+  private readonly reportedUnfinished = new WeakSet<Standstill>()
+  private warnedAt = -Infinity
+
+  rescued(finding: Finding, scene: Scene): void {
+    this.warn(
+      "message_rescued",
+      `${this.describe(finding, scene)}, so this consumer reads it from the topic (chunks.rescueAfter)`
+    )
+  }
+
+  unfinished(finding: Finding, scene: Scene): void {
+    if (this.reportedUnfinished.has(scene.standstill)) return
+    this.reportedUnfinished.add(scene.standstill)
+    this.warn(
+      "message_incomplete",
+      `${this.describe(finding, scene)}. ${cureForUnfinished(this.settings, finding.first)}`
+    )
+  }
+
+  stalled(finding: Finding, scene: Scene): void {
+    const { settings } = this
+    const advice = lacksChunks(finding)
+      ? "Other consumers may be handling the later messages of the backlog. But if they get nothing either, this message holds " +
+        `those up. ${cureForUnfinished(settings, finding.first)}`
+      : "Another consumer may be handling it, or have nacked it. But if a consumer has just gone, the broker keeps the message for it; " +
+        `let the consumers take it with chunks.rescueAfter, or free it with: ${unloadCommand(settings.topic)}`
+    this.warnOfStall(`${this.describe(finding, scene)}. ${advice}`, scene)
+  }
+
+  hidden(cause: HiddenCause, scene: Scene): void {
+    const { standstill, view } = scene
+    this.warnOfStall(
+      `subscription ${this.settings.subscribe.subscription} has not got past the message at ${
+        keyOf(standstill.first)
+      }, and ` +
+        `this consumer gets nothing new from a backlog of ${view.backlog} entries. They may be delayed, or with other consumers. ` +
+        this.explain(cause),
+      scene
+    )
+  }
+
+  private explain(cause: HiddenCause): string {
+    const { topic } = this.settings
+    const unload = "If a consumer has gone in the middle of a chunked message, the broker withholds that. " +
+      `Free it with: ${unloadCommand(topic)}`
+    switch (cause) {
+      case "refused":
+        return "The broker refuses the temporary Exclusive subscriptions that find and end a stall, so allow them and restart the consumer. " +
+          unload
+      case "failingRescue":
+        return `The rescued message has failed, and the next rescue waits for it. ${unload}`
+      case "beyondSearch":
+        return "But a chunked message may block them, further on than a consumer reads. " +
+          `Look for it with: ${statsCommand(topic)}`
+      case "laterMessage":
+        return `But chunks.rescueAfter reaches only the oldest message. ${unload}`
+    }
+  }
+
+  private warnOfStall(text: string, { standstill }: Scene): void {
+    const { now } = this.deps.timers
+    if (standstill.isReadByPeer || now - this.warnedAt < Limits.warnAgainMillis) return
+    this.warnedAt = now
+    this.warn("subscription_stalled", text)
+  }
+
+  private describe(finding: Finding, { standstill }: Scene): string {
+    const { first, kind, since, trace: { found, head } } = finding
+    const seconds = Math.round((this.deps.timers.now - Math.min(since, standstill.since)) / 1000)
+    const message = `${kind === "small" ? "" : "chunked "}message at ${keyOf(first)}`
+    return `subscription ${this.settings.subscribe.subscription} has not got past the ${message} for ${seconds} s` +
+      (lacksChunks(finding) ? `. It is unfinished: ${found.length} of ${head.numChunksFromMsg} chunks are stored` : "")
+  }
+}
