@@ -95,6 +95,8 @@ export interface Settings extends Part {
   readonly restartsEarly: boolean
   /** The option `chunks.rescueAfter`. */
   readonly rescueMillis: number | undefined
+  /** Whether that option is not given, so that only a chunked message that no consumer shows as its own is rescued. */
+  readonly rescuesByDefault: boolean
   /** How encrypted messages are decrypted. Undefined if the consumer has no keys, so that they stay encrypted. */
   readonly decryption: DecryptionSettings | undefined
   /** The largest payload after decompression, in bytes. */
@@ -245,6 +247,7 @@ export const settingsOf = <A>(
     writesIncomplete: options.chunks?.onIncomplete === "deadLetter" && !options.deliverIncomplete,
     restartsEarly: options.chunks?.stallTimeout === undefined,
     rescueMillis: rescueMillis > 0 && rescueMillis < Infinity ? rescueMillis : undefined,
+    rescuesByDefault: options.chunks?.rescueAfter === undefined,
     spareBytes: (options.chunks?.maxPendingChunkBytes ?? ChunkAssembly.defaultConfig.maxPendingChunkBytes) || Infinity,
     decryption: options.encryption,
     maxUncompressedSize: Math.min(options.maxUncompressedSize ?? Infinity, largestUncompressedSize)
