@@ -26,6 +26,7 @@ import {
   type StoreError
 } from "./ClaimCheck/errors.ts"
 import * as Framing from "./ClaimCheck/framing.ts"
+import { fetchJudged } from "./ClaimCheck/refusals.ts"
 import * as StoreCalls from "./ClaimCheck/storeCalls.ts"
 import { ClaimCheckStore, type Store } from "./ClaimCheckStore.ts"
 import type { ByteSource, Codec, DecodeContext, Unsent } from "./Codec.ts"
@@ -381,7 +382,7 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
       const store = yield* findStore(this.options, key, "the value is the object")
       // The bytes may have been damaged only on their way, so wrong ones are fetched once more.
       for (let isLast = false;; isLast = true) {
-        const object = yield* this.call("get", key, () => store.get(key))
+        const object = yield* fetchJudged(store, key, (it) => this.call("get", it, () => store.get(it)))
         if (object === undefined) return yield* notFound(key)
         const wrong = mismatch(key, yield* contentOf(object))
         if (wrong === undefined) return asPlain(object)

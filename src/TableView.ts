@@ -21,6 +21,7 @@ import type { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
 import * as Reader from "./Reader.ts"
 import { Follower } from "./TableView/follower.ts"
+import { deferringRefusals, type Value } from "./TableView/refusedKeys.ts"
 import { type Change as TableChange, Table } from "./TableView/table.ts"
 import { ViewPosition } from "./TableView/viewPosition.ts"
 import type { Readable } from "./Topic.ts"
@@ -39,7 +40,8 @@ export interface Options<A>
   /**
    * What happens with a message that the codec can't decode. With `"skip"`, the default, it is skipped with a warning,
    * and its key keeps its previous value. With `"fail"`, the view fails permanently. An outage of a claim check's store
-   * skips nothing: with `"skip"` the view tries again, and `refresh` fails meanwhile.
+   * skips nothing: with `"skip"` the view tries again, and `refresh` fails meanwhile. If the store refuses only one object,
+   * the view warns, goes on, and retries that key.
    */
   readonly onUndecodable?: "skip" | "fail" | undefined
 }
@@ -105,7 +107,9 @@ export const make = Effect.fnUntraced(function*<A>(
   const topicCheck = O.read(O.topic, options?.topic, "topic")
   if (topicCheck._tag === "Failure") return yield* PulsarError.invalidConfig("createReader", topicCheck.failure)
   const { codec, name } = options.topic
-  const source = yield* Reader.makeWithInternals<A | null>({
+  const waitsForStore = options.onUndecodable !== "fail"
+  const decoder = waitsForStore ? { decode: deferringRefusals(codec, yield* Effect.context<never>()) } : codec
+  const source = yield* Reader.makeWithInternals<Value<A>>({
     ...options,
     subscriptionPrefix: options.subscriptionPrefix ?? "table-view",
     topic: {
@@ -116,7 +120,7 @@ export const make = Effect.fnUntraced(function*<A>(
         // An empty payload deletes the key, as in the broker's compaction. Copy other payloads: a decoded value may be
         // a view, which would keep its whole batch in memory.
         decode: (bytes: Uint8Array | null, context?: DecodeContext) =>
-          bytes === null || bytes.length === 0 ? Effect.succeed(null) : codec.decode(standalone(bytes), context)
+          bytes === null || bytes.length === 0 ? Effect.succeed(null) : decoder.decode(standalone(bytes), context)
       }
     },
     start: "earliest",
@@ -125,9 +129,10 @@ export const make = Effect.fnUntraced(function*<A>(
   }, ViewPosition)
   const { connection, topic } = source.reader
   const table = new Table<A>()
-  const follower = new Follower(source, table, options.onUndecodable !== "fail")
+  const follower = new Follower(source, table, waitsForStore)
   yield* follower.load
   yield* Effect.forkScoped(follower.follow)
+  yield* Effect.forkScoped(follower.retryRefused)
   // This finalizer runs before the follower is interrupted, so that a pending refresh fails.
   const closed = new PulsarError.AlreadyClosedError({ message: "the table view is closed" })
   yield* Effect.addFinalizer(() => Effect.sync(() => table.close(PulsarError.make("read", closed, topic))))

@@ -47,7 +47,9 @@ export class ClaimStoreError extends Schema.TaggedError<ClaimStoreError>(`${id}/
   key: Schema.String,
   operation: Schema.Literals(["put", "get", "has", "remove", "list"]),
   message: Schema.String,
-  cause: Schema.optional(Schema.Defect())
+  cause: Schema.optional(Schema.Defect()),
+  /** True if the store has refused this object several times, and has served others in between. */
+  servesOthers: Schema.optional(Schema.Boolean)
 }) {
   /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {

@@ -17,14 +17,17 @@ import { comparePositions, type EntryId } from "../MessageId.ts"
 import type * as PulsarError from "../PulsarError.ts"
 import type * as Reader from "../Reader.ts"
 import { logError, logWarning } from "../Warnings/log.ts"
+import { RefusedKeys, type Value } from "./refusedKeys.ts"
 import type { Table } from "./table.ts"
 import { ViewPosition } from "./viewPosition.ts"
 
 export class Follower<A> {
-  private readonly source: Reader.Internals<A | null>
+  private readonly source: Reader.Internals<Value<A>>
   private readonly table: Table<A>
   /** Whether the view outlasts an outage of a claim check's store. */
   private readonly waitsForStore: boolean
+  private refused: RefusedKeys<A>
+  private readonly hasRefused = Latch.makeUnsafe()
   private readonly wakeUp = Latch.makeUnsafe()
   private readonly refreshes = new Set<Completion<void, PulsarError.PulsarError>>()
   /**
@@ -52,10 +55,11 @@ export class Follower<A> {
   private isOver = false
   private hasWarnedOfKeyless = false
 
-  constructor(source: Reader.Internals<A | null>, table: Table<A>, waitsForStore: boolean) {
+  constructor(source: Reader.Internals<Value<A>>, table: Table<A>, waitsForStore: boolean) {
     this.waitsForStore = waitsForStore
     this.source = source
     this.table = table
+    this.refused = new RefusedKeys(source.reader.topic)
     source.afterSubscribe.add(() => {
       this.isReloading = this.isOutdated
       this.wakeUp.openUnsafe()
@@ -83,9 +87,24 @@ export class Follower<A> {
     return this.isReloading || replacements !== this.known.replacements || trims !== this.known.trims
   }
 
-  private readonly apply = ({ key, value }: Message<A | null>): void => {
-    if (key !== undefined && !this.isReloading) this.table.set(key, value)
+  private readonly set = (key: string, value: A | null): void => {
+    this.table.set(key, value)
   }
+
+  private readonly apply = (message: Message<Value<A>>): void => {
+    const { key } = message
+    if (key === undefined || this.isReloading) return
+    this.refused.apply(key, message, this.set)
+    if (!this.refused.isEmpty) this.hasRefused.openUnsafe()
+  }
+
+  /** Runs beside `follow`, so that a slow retry holds up no other key, and retries go on after the topic's end. */
+  readonly retryRefused: Effect.Effect<never> = Effect.forever(Effect.gen({ self: this }, function*() {
+    if (this.refused.isEmpty) this.hasRefused.closeUnsafe()
+    yield* this.hasRefused.await
+    yield* Effect.sleep("1 second")
+    yield* this.refused.retryNext(this.set)
+  }))
 
   /**
    * Reads the whole topic, and then replaces the table's contents in one step. It starts over if the topic is replaced
@@ -103,14 +122,19 @@ export class Follower<A> {
       const oldest = new Map<string, EntryId>()
       let count = 0
       let keyless = 0
-      const note = ({ key, received, value }: Message<A | null>) => {
-        count++
-        if (!oldest.has(received.topic)) oldest.set(received.topic, received.entries[0])
-        if (key === undefined) return void keyless++
+      const refused = new RefusedKeys<A>(this.source.reader.topic)
+      const set = (key: string, value: A | null) => {
         if (value !== null) return void found.set(key, value)
         found.delete(key)
-        // A tombstone matters only for a key that the table has.
-        if (this.table.has(key)) deleted.add(key)
+        // A tombstone matters only for a key that the table has, or may get by a retry.
+        if (this.table.has(key) || !this.refused.isEmpty) deleted.add(key)
+      }
+      const note = (message: Message<Value<A>>) => {
+        const { key, received } = message
+        count++
+        if (!oldest.has(received.topic)) oldest.set(received.topic, received.entries[0])
+        if (key === undefined) keyless++
+        else refused.apply(key, message, set)
       }
       yield* this.source.forEach(note, true)
       // Read to the end a second time: more messages may have been sent, compacted and trimmed during a long first
@@ -121,6 +145,7 @@ export class Follower<A> {
       for (const position of this.stored) position.stopReadingCompacted()
       // Read on without compaction: the tombstones of deleted keys may come after the last compacted message.
       yield* this.source.forEach(note, true)
+      yield* refused.retryAll(set)
       // Start over on another topic. Do the same if the read position was trimmed while messages were arriving,
       // because some may have been missed. Without new messages, that trim may be long past and hides nothing.
       if (replacements !== this.counts.replacements || (!wasQuiet && trims !== this.counts.trims)) continue
@@ -131,14 +156,32 @@ export class Follower<A> {
       // The topic may have been recreated while the reader was disconnected.
       const isInterrupted = (yield* state) !== before && this.stored.some(({ part }) => part.showsRecreation !== true)
       const dropsKeys = this.isCompacted || this.isProvisional || replacements !== this.known.replacements
+      this.takeOver(refused, found, deleted, dropsKeys)
       this.known = this.counts
       this.isProvisional = isInterrupted && dropsKeys
       if (count > 0 && keyless === count) yield* this.warnOfKeyless
       const missing = yield* this.table.replace(found, deleted, dropsKeys)
+      this.refused = refused
+      if (!refused.isEmpty) this.hasRefused.openUnsafe()
       this.isReloading = isInterrupted
       return yield* this.warnOfMissing(missing, dropsKeys)
     }
   })
+
+  /** Replaces the refused keys with those of a load. Such a key keeps the table's value, unless that is deleted or of another topic. */
+  private takeOver(
+    refused: RefusedKeys<A>,
+    found: Map<string, A>,
+    deleted: ReadonlySet<string>,
+    dropsKeys: boolean
+  ): void {
+    const isSameTopic = !this.isProvisional && this.counts.replacements === this.known.replacements
+    for (const key of isSameTopic ? refused.keys : []) {
+      if (this.table.has(key) && !deleted.has(key)) found.set(key, this.table.get(key)!)
+    }
+    // A message that was trimmed meanwhile is still its key's latest.
+    this.refused.moveTo(refused, (key) => !dropsKeys && !found.has(key) && !deleted.has(key))
+  }
 
   private readonly warnOfKeyless = Effect.suspend(() => {
     const { topic } = this.source.reader
@@ -184,6 +227,7 @@ export class Follower<A> {
   }).pipe(
     Effect.catch((error) => {
       this.table.fail(error)
+      this.refused = new RefusedKeys(this.source.reader.topic)
       return logError(
         "view_failed",
         this.source.reader.topic,
@@ -256,5 +300,6 @@ export class Follower<A> {
       yield* done.await
     }
     yield* this.table.read(() => {})
+    yield* this.refused.retryAll(this.set)
   })
 }

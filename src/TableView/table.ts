@@ -63,6 +63,10 @@ export class Table<A> {
     return this.values.has(key)
   }
 
+  get(key: string): A | undefined {
+    return this.values.get(key)
+  }
+
   read<B>(look: (values: ReadonlyMap<string, A>) => B): Effect.Effect<B, PulsarError> {
     return Effect.suspend(() =>
       this.failure === undefined ? Effect.succeed(look(this.values)) : Effect.fail(this.failure)

@@ -8,6 +8,7 @@
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import { isStoreOutage } from "../../ClaimCheck/errors.ts"
+import { isRefusedAlone } from "../../ClaimCheck/refusals.ts"
 import { isTransferred } from "../../internal/bytes.ts"
 import { isEffect } from "../../internal/effectInternals.ts"
 import { undoOnFailure } from "../../internal/undoOnFailure.ts"
@@ -271,15 +272,18 @@ export class MessageDelivery<A> implements MessageHolder {
       : ["incomplete", "chunks.onIncomplete", this.settings.onIncomplete, `incomplete: ${delivery.reason}`] as const
     const { isPersistent } = delivery.received.session.settings
     // A non-persistent topic redelivers nothing, so there a dead letter is the only way to keep the message.
-    const isOutage = isPersistent && delivery._tag === "Undecodable" && isStoreOutage(delivery.error)
-    const choice = isOutage ? "nack" : wanted
+    const isOfStore = isPersistent && delivery._tag === "Undecodable" && isStoreOutage(delivery.error)
+    const isOutage = isOfStore && !isRefusedAlone(delivery.error)
+    // A refused object may be served later, so its message may become a dead letter, but is never dropped.
+    const isOverruled = isOutage || (isOfStore && wanted === "ack")
+    const choice = isOverruled ? "nack" : wanted
     // Unlike `nack`, the bare event makes no dead letter at `maxRedeliverCount`.
     if (isOutage) raise(delivery, Event.nack)
     else if (choice === "ack") delivery.received.ack(delivery.batchIndex)
     else if (choice !== "deadLetter" || letters?.write(delivery, reason) !== true) this.nack(delivery)
     const isDead = stateOf(delivery) === State.deadLetteringDetached
     const fate = isDead ? "sent to the dead letter topic" : choice === "ack" || !isPersistent ? "dropped" : "nacked"
-    const basis = isOutage ? "its store has failed" : `option ${option}`
+    const basis = isOverruled ? "its store has failed" : `option ${option}`
     runFork(
       logWarning(
         "message_skipped",

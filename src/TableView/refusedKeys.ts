@@ -1,0 +1,136 @@
+/**
+ * The keys whose latest value a claim check's store has refused. The view reads on past such a message, because only the later
+ * ones can show that the store serves others. The key keeps its previous value until a retry succeeds, or a newer message arrives.
+ */
+import type * as Context from "effect/Context"
+import * as Effect from "effect/Effect"
+import { isStoreOutage } from "../ClaimCheck/errors.ts"
+import { isRefusal, isRefusedAlone, refusalsToBlame } from "../ClaimCheck/refusals.ts"
+import type { Codec, DecodeContext } from "../Codec.ts"
+import * as CodecRun from "../Codec/codecRun.ts"
+import type { MessageId } from "../MessageId.ts"
+import * as PulsarError from "../PulsarError.ts"
+import { logWarning } from "../Warnings/log.ts"
+
+/** Takes the place of a value that the store has refused. */
+export class Refused<A> {
+  error: PulsarError.DecodeError
+  readonly decode: Effect.Effect<A | null, PulsarError.DecodeError>
+
+  constructor(error: PulsarError.DecodeError, decode: Refused<A>["decode"]) {
+    this.error = error
+    this.decode = decode
+  }
+}
+
+/** The value of a message for a view. `null` deletes its key. */
+export type Value<A> = A | null | Refused<A>
+
+/** Makes a decoder that succeeds with `Refused` instead of failing with a refusal. */
+export const deferringRefusals = <A>(
+  codec: Pick<Codec<A | null>, "decode">,
+  services: Context.Context<never>
+): Codec<Value<A>>["decode"] => {
+  const decode = CodecRun.decoder(codec, services)
+  return (bytes: Uint8Array | null, context?: DecodeContext) =>
+    Effect.catchEager(decode(bytes, context!), (error) =>
+      isRefusal(error)
+        ? Effect.succeed(new Refused(error, Effect.suspend(() => decode(bytes, context!))))
+        : Effect.fail(error))
+}
+
+interface Waiting<A> {
+  readonly value: Refused<A>
+  readonly messageId: MessageId
+}
+
+type SetValue<A> = (key: string, value: A | null) => void
+
+const retriesPerWarning = 60
+
+export class RefusedKeys<A> {
+  /** In the order of their next retry. */
+  private readonly waiting = new Map<string, Waiting<A>>()
+  private readonly topic: string
+  private retriesUntilWarning = 0
+
+  constructor(topic: string) {
+    this.topic = topic
+  }
+
+  get isEmpty(): boolean {
+    return this.waiting.size === 0
+  }
+
+  get keys(): Iterable<string> {
+    return this.waiting.keys()
+  }
+
+  /** Passes a message's value to `set`, or keeps it for a retry. Either way it replaces the key's earlier message. */
+  apply(key: string, message: { readonly value: Value<A>; readonly messageId: MessageId }, set: SetValue<A>): void {
+    const { value } = message
+    if (value instanceof Refused) {
+      if (this.isEmpty) this.retriesUntilWarning = 0
+      this.waiting.set(key, { value, messageId: message.messageId })
+    } else {
+      this.waiting.delete(key)
+      set(key, value)
+    }
+  }
+
+  /** Ends the retries here. `next` continues those of the chosen keys, unless it has a message of its own for them. */
+  moveTo(next: RefusedKeys<A>, isChosen: (key: string) => boolean): void {
+    for (const [key, entry] of this.waiting) if (isChosen(key) && !next.waiting.has(key)) next.waiting.set(key, entry)
+    this.waiting.clear()
+  }
+
+  /** Returns whether the message still waits. */
+  private retry(key: string, entry: Waiting<A>, set: SetValue<A>): Effect.Effect<boolean> {
+    const { topic, waiting } = this
+    return Effect.flatMap(Effect.result(entry.value.decode), (result) => {
+      if (waiting.get(key) !== entry) return Effect.succeed(false)
+      waiting.delete(key)
+      if (result._tag === "Success") set(key, result.success)
+      else if (isStoreOutage(result.failure)) {
+        entry.value.error = result.failure
+        waiting.set(key, entry)
+      } else {
+        const text = `${topic}: message ${entry.messageId} is skipped: ${result.failure.message}`
+        return Effect.as(logWarning("message_skipped", topic, text), false)
+      }
+      return Effect.succeed(waiting.has(key))
+    })
+  }
+
+  /** Retries all keys. Fails as in an outage, unless each gets its value or is refused while the store serves others. */
+  retryAll(set: SetValue<A>): Effect.Effect<void, PulsarError.PulsarError> {
+    return Effect.gen({ self: this }, function*() {
+      for (const [key, entry] of [...this.waiting]) {
+        for (let tries = 1; (yield* this.retry(key, entry, set)) && !isRefusedAlone(entry.value.error); tries++) {
+          const cause = entry.value.error
+          if (tries < refusalsToBlame && isRefusal(cause)) continue
+          const message = `message ${entry.messageId} can't be fetched now: ${cause.message}`
+          return yield* PulsarError.make("read", new PulsarError.DecodeError({ message, cause }), this.topic)
+        }
+      }
+      yield* this.warnIfDue()
+    })
+  }
+
+  /** Retries the keys in turn, and stops at the first that fails again. So a failing store gets few requests. */
+  retryNext(set: SetValue<A>): Effect.Effect<void> {
+    return Effect.gen({ self: this }, function*() {
+      for (const [key, entry] of this.waiting) if (yield* this.retry(key, entry, set)) break
+      yield* this.warnIfDue()
+    })
+  }
+
+  private warnIfDue(): Effect.Effect<void> {
+    const { topic, waiting } = this
+    if (this.isEmpty || this.retriesUntilWarning-- > 0) return Effect.void
+    this.retriesUntilWarning = retriesPerWarning
+    const [{ messageId, value }] = waiting.values()
+    const text = `the table view lacks the latest value of ${waiting.size} of its keys, and keeps trying`
+    return logWarning("view_behind", topic, `${topic}: ${text}; message ${messageId}: ${value.error.message}`)
+  }
+}
