@@ -11,7 +11,7 @@ import { DecodeError } from "../../PulsarError.ts"
 import type { Doubts } from "../doubts.ts"
 import { definitionOf } from "../effectSchema/avroDefinition.ts"
 import { makeSchemaEncoder } from "../effectSchema/schemaEncoder.ts"
-import { schemaErrorOf } from "../effectSchema/schemaError.ts"
+import { otherCopyNote, schemaErrorOf } from "../effectSchema/schemaError.ts"
 import { makeParser, type Parse } from "../effectSchema/schemaParser.ts"
 import { onceUsedOften } from "../generated/onceUsedOften.ts"
 import { shapeOf } from "../generated/shape.ts"
@@ -128,6 +128,7 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
   const schema = inner && envelope !== undefined ? Schema.Struct({ [envelope]: inner }) as AnySchema : inner
   const given = schema === undefined ? source as AvroDefinition : options.definition
   const doubts = doubtsOf("Codec.avro", options)
+  const note = inner === undefined ? "" : otherCopyNote(inner)
   const maxSize = options.maxDecodedSize
   const hasUnit = options.jsr310 !== undefined
   const bind = (type: Type, origin: BindOptions["origin"], keepsCounts = false): Type => {
@@ -149,7 +150,7 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
         const bytes = writeGenerated(whole)
         return doubts.logBefore(Exit.succeed(bytes === gaveUp ? write(valueOf(toEncoded(whole))) : bytes))
       } catch (thrown) {
-        return doubts.logBefore(failEncoding("the value doesn't fit its schema", thrown))
+        return doubts.logBefore(failEncoding(`the value doesn't fit its schema${note}`, thrown))
       }
     })
   }
@@ -180,7 +181,7 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
       const value = readerOf(writer)(bytes)
       return Exit.succeed(envelope === undefined ? value : (value as PlainObject)[envelope])
     } catch (thrown) {
-      return failDecoding("the message can't be read as AVRO", thrown)
+      return failDecoding(`the message can't be read as AVRO${note}`, thrown)
     }
   }
 

@@ -45,3 +45,10 @@ export const schemaErrorOf = (root: SchemaIssue.Issue): Schema.SchemaError => {
   else if (!isShortened) return new Schema.SchemaError(root)
   return new Schema.SchemaError(new SchemaIssue.Composite(SchemaAST.unknown, [problems[0], ...problems.slice(1)]))
 }
+
+/** A note for the errors of a schema that another copy of Effect has made. This copy's parser refuses valid values of such a schema. */
+export const otherCopyNote = ({ ast }: Schema.Top): string =>
+  ast instanceof Object.getPrototypeOf(SchemaAST.Unknown) ?
+    "" :
+    " (probably because the schema is from another copy of Effect, as under jest; " +
+    "load one copy as ES modules, or use Codec.standard(Schema.toStandardSchemaV1(schema)))"

@@ -13,7 +13,7 @@ import type { Type } from "../avro/type.ts"
 import type { Doubts } from "../doubts.ts"
 import { definitionOf } from "../effectSchema/avroDefinition.ts"
 import { makeSchemaEncoder } from "../effectSchema/schemaEncoder.ts"
-import { schemaErrorOf } from "../effectSchema/schemaError.ts"
+import { otherCopyNote, schemaErrorOf } from "../effectSchema/schemaError.ts"
 import { makeParser } from "../effectSchema/schemaParser.ts"
 import { onceUsedOften } from "../generated/onceUsedOften.ts"
 import { shapeOf } from "../generated/shape.ts"
@@ -41,6 +41,7 @@ import { ForeignReader, toJavaForms } from "./foreign.ts"
 import { generateJsonReader } from "./generatedReader.ts"
 import { generateJsonWriter } from "./generatedWriter.ts"
 import { jsonTypeOf } from "./generic.ts"
+import { integerCheckOf, keepsIntegers } from "./integers.ts"
 import { hasRiskyNumber, jsonText, parseExactly, spendOnJson } from "./text.ts"
 
 /**
@@ -131,6 +132,7 @@ const parse = (text: string): unknown => {
 
 export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions) => {
   const doubts = doubtsOf("Codec.json", options)
+  const note = otherCopyNote(schema)
   const maxSize = options.maxDecodedSize
   const { javaForms = options.register === false } = options
   const schemaInfo = schemaInfoOf(schema, options, doubts)
@@ -161,8 +163,9 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
   const steps = () => prepared ??= prepare()
 
   /** Encodes a value to JSON text. Effect's own conversion to text starts a fiber, so it is used only to describe failures. */
-  const toText = (value: A): Result.Result<string, Issue> => {
+  const toText = (value: A, check: ((json: unknown) => void) | undefined): Result.Result<string, Issue> => {
     const json = steps().toJson(value)
+    if (Result.isSuccess(json)) check?.(json.success)
     const text = Result.isSuccess(json) ? stringify(json.success) : undefined
     return text === undefined ? steps().toText(value) : Result.succeed(text)
   }
@@ -176,22 +179,35 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
     () => isAlwaysExact ? undefined : generateJsonReader(shapeOf(steps().ast, "read"))
   )
 
-  const encodeBy = (type: Type | undefined) =>
-    makeEncode((value: A): Effect.Effect<string | Uint8Array, EncodeError> => {
+  // A derived definition has a `long` where the schema itself demands a safe integer, so only an annotated `int` needs the check.
+  const checksIntegers = options.definition !== undefined || options.register === false ||
+    (schemaInfo !== undefined && utf8.decode(schemaInfo.data).includes(`"int"`))
+
+  const encodeBy = (type: Type | undefined) => {
+    const check = checksIntegers ? integerCheckOf(type, doubts) : undefined
+    let isLikeJson: boolean | undefined
+    return makeEncode((value: A): Effect.Effect<string | Uint8Array, EncodeError> => {
       const bytes = writeGenerated(value)
-      if (bytes !== gaveUp) return doubts.logBefore(Effect.succeed(bytes))
+      if (bytes !== gaveUp) {
+        if (check !== undefined) {
+          isLikeJson ??= keepsIntegers(shapeOf(steps().ast, "write"), type)
+          check(isLikeJson ? value : parse(utf8.decode(bytes)))
+        }
+        return doubts.logBefore(Effect.succeed(bytes))
+      }
       try {
         const result = javaForms && type !== undefined
           ? Result.map(steps().toJson(value), (json) => JSON.stringify(toJavaForms(json, schema.ast, type)))
-          : toText(value)
+          : toText(value, check)
         if (Result.isSuccess(result)) return doubts.logBefore(Effect.succeed(result.success))
         const cause = schemaErrorOf(result.failure)
-        return Effect.fail(new EncodeError({ message: `the value doesn't fit its schema: ${cause}`, cause }))
+        return Effect.fail(new EncodeError({ message: `the value doesn't fit its schema${note}: ${cause}`, cause }))
       } catch (thrown) {
         if (!(thrown instanceof Mismatch) && !isStackOverflow(thrown)) throw thrown
         return failEncoding("the value doesn't fit its schema", thrown)
       }
     })
+  }
 
   /** Each decoding attempt gets its own memory budget, because a failed attempt leaves only garbage. */
   const attempt = (bytes: Uint8Array, toJson: (budget: Budget) => unknown) => {
@@ -241,7 +257,7 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
       const result = read(bytes, text, context?.schema)
       if (Result.isSuccess(result)) return doubts.logBefore(Effect.succeed(result.success))
       const cause = schemaErrorOf(result.failure)
-      return Effect.fail(new DecodeError({ message: `the message doesn't fit its schema: ${cause}`, cause }))
+      return Effect.fail(new DecodeError({ message: `the message doesn't fit its schema${note}: ${cause}`, cause }))
     } catch (thrown) {
       if (!(thrown instanceof Mismatch) && !isStackOverflow(thrown)) throw thrown
       return failDecoding("the message doesn't fit its schema", thrown)

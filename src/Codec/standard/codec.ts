@@ -10,6 +10,8 @@ import { Buffer } from "node:buffer"
 import { DecodeError, EncodeError } from "../../PulsarError.ts"
 import { parseType, type Type } from "../avro/type.ts"
 import { Doubts } from "../doubts.ts"
+import { jsonTypeOf } from "../json/generic.ts"
+import { integerCheckOf } from "../json/integers.ts"
 import { jsonText, sizeOfJson, spendOnJson } from "../json/text.ts"
 import { Budget, sizes } from "../memory/decodeLimit.ts"
 import { makeEncode } from "../memory/pooledEncoding.ts"
@@ -33,8 +35,8 @@ import { makeValidate } from "./validation.ts"
 export interface StandardOptions extends DecodeLimit {
   /**
    * The Avro definition of the schema's input, as an object or as the text of an `.avsc` file. It is registered as a
-   * `JSON` schema, which Java's `Schema.JSON` needs. It is not compared with the values. Default: none, so nothing is
-   * registered.
+   * `JSON` schema, which Java's `Schema.JSON` needs. Values are compared only with its `int` and `long`, for a warning.
+   * Default: none, so nothing is registered.
    */
   readonly definition?: Readonly<Record<string, unknown>> | string | undefined
   /**
@@ -129,12 +131,21 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Stan
         : Effect.catchEager(store(whole), (error) => Effect.mapErrorEager(withoutGetters(), () => error))
     })
 
-  const encode = makeEncode((value: I) =>
-    write(value, (written) =>
-      written.conversions.some((it) => inheritedFields(schema, it).length > 0)
-        ? storeWithGetters(value, written)
-        : store(written))
-  )
+  const encodeBy = (info: SchemaInfo | undefined) => {
+    const check = integerCheckOf(info && jsonTypeOf(info.data), doubts)
+    return makeEncode((value: I) =>
+      write(value, (written) => {
+        const encoding = written.conversions.some((it) => inheritedFields(schema, it).length > 0)
+          ? storeWithGetters(value, written)
+          : store(written)
+        return check === undefined ? encoding : Effect.flatMapEager(encoding, (text) => {
+          // Getters and defaults may have added fields.
+          check(text === written.text ? written.json : JSON.parse(text))
+          return doubts.logBefore(Effect.succeed(text))
+        })
+      })
+    )
+  }
 
   const decode = (bytes: Uint8Array | null): Effect.Effect<A, DecodeError> => {
     if (bytes === null) return Effect.fail(tombstone)
@@ -157,10 +168,11 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Stan
   }
 
   const takesDefinition = options.register === false && options.definition === undefined
+  const schemaInfo = schemaInfoOf(options)
   return withRules({
     contentType: "application/json",
-    schemaInfo: schemaInfoOf(options),
-    encode: takesDefinition ? encodeNeedsTopic<I>() : encode,
+    schemaInfo,
+    encode: takesDefinition ? encodeNeedsTopic<I>() : encodeBy(schemaInfo),
     decode
   }, {
     takesDefinition,
@@ -169,7 +181,7 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Stan
       requireJson(writer)
       return [warningAt("", "a Standard Schema can't be compared with a definition; only decoding tells")]
     },
-    writeBy: (stored) => (requireJson(stored), { encode }),
+    writeBy: (stored) => (requireJson(stored), { encode: encodeBy(stored) }),
     unitConflicts: undefined
   })
 }

@@ -1,0 +1,41 @@
+/** A JSON codec warns of a number that Java can't read as the definition's `int` or `long`. */
+import { assert, it } from "@effect/vitest"
+import { Effect, Schema } from "effect"
+import { Codec } from "../../src/index.ts"
+import { logged } from "../Warnings/support.ts"
+
+const definitionOf = (type: unknown) => ({ definition: { type: "record", name: "R", fields: [{ name: "n", type }] } })
+const plain = Schema.Struct({ n: Schema.Finite })
+const standard = (type: unknown) =>
+  Codec.standard(Schema.toStandardSchemaV1(Schema.Struct({ n: Schema.Unknown })), definitionOf(type))
+const renamed = Schema.Struct({ m: Schema.Finite }).pipe(Schema.encodeKeys({ m: "n" }))
+
+const cases: ReadonlyArray<readonly [string, () => Codec.Codec<any>, fits: unknown, unfit: unknown]> = [
+  ["a fraction", () => Codec.json(plain, definitionOf("int")), { n: 1 }, { n: 1.5 }],
+  ["a large int", () => Codec.json(plain, { ...definitionOf("int"), strict: true }), { n: -(2 ** 31) }, { n: 2 ** 31 }],
+  ["a long", () => Codec.json(plain, definitionOf("long")), { n: 3e9 }, { n: 1e19 }],
+  ["a renamed field", () => Codec.json(renamed, definitionOf("int")), { m: 1 }, { m: 1.5 }],
+  ["an annotated int", () => Codec.json(Schema.Struct({ n: Schema.Int.annotate({ avro: "int" }) }), { name: "R" }), {
+    n: 1
+  }, { n: 3e9 }],
+  ["a Standard Schema's int", () => standard(["null", "int"]), { n: null }, { n: 3e9 }],
+  ["lists in a map", () => standard({ type: "map", values: { type: "array", items: "int" } }), { n: { a: [1] } }, {
+    n: { a: [1, 1.5] }
+  }]
+]
+
+// A codec that is used often writes with generated code.
+for (const uses of [1, 2000]) {
+  for (const [name, make, fits, unfit] of cases) {
+    it.effect(`${name} is sent with one warning, after ${uses} fitting values`, () =>
+      logged(Effect.fnUntraced(function*({ lines }) {
+        const codec = make()
+        for (let i = 0; i < uses; i++) yield* codec.encode(fits)
+        assert.isEmpty(lines)
+        yield* codec.encode(unfit)
+        assert.match(lines[0].text, /R\.n: a number doesn't fit the definition's (int|long)/)
+        assert.deepStrictEqual(yield* codec.decode(yield* codec.encode(unfit)), unfit)
+        assert.lengthOf(lines, 1)
+      })))
+  }
+}
