@@ -14,7 +14,7 @@ import * as PulsarClient from "../PulsarClient.ts"
 import * as Warnings from "../Warnings.ts"
 import { authOf, tlsOf, withTlsVariables } from "./input/credentials.ts"
 import { type AdminConnection, type Connection, Quiet, Verbose } from "./input/flags.ts"
-import { setting, withConfigFile } from "./input/variables.ts"
+import { placeOf, setting, withConfigFile } from "./input/variables.ts"
 import * as Errors from "./output/errors.ts"
 import * as Output from "./output/output.ts"
 
@@ -60,7 +60,7 @@ export const run = <A, E, R>(command: string, input: Connection & Subject, work:
         isSecure ? undefined : "use a --url that begins with pulsar+ssl:// or https://"
       )
       const { auth, secret, source } = yield* authOf(connection)
-      circumstances = { ...circumstances, url, credentials: source, secret }
+      circumstances = { ...circumstances, url, urlPlace: yield* placeOf("url", input), credentials: source, secret }
       const client = PulsarClient.layer({
         serviceUrl: url,
         auth,
@@ -119,14 +119,18 @@ export const runAdmin = <A, E, R>(command: string, input: AdminConnection & Subj
       if (adminUrl === undefined) {
         return yield* Errors.usage("no admin URL: pass --admin-url http://HOST:8080, or set PULSAR_ADMIN_URL")
       }
-      yield* Effect.mapError(Effect.fromResult(parseAdminUrl(adminUrl, "--admin-url", "--basic-auth")), Errors.usage)
+      const urlPlace = yield* placeOf("adminUrl", input)
+      yield* Effect.mapError(
+        Effect.fromResult(parseAdminUrl(adminUrl, urlPlace ?? "--admin-url", "--basic-auth")),
+        Errors.usage
+      )
       const isSecure = /^https:/i.test(adminUrl)
       const isTlsForClient = !isSecure && hasTls((yield* urlOf(input)) ?? "")
       const hint = isSecure ? undefined : "use an --admin-url that begins with https://"
       const connection = yield* withTlsVariables(input, isSecure)
       const tls = isTlsForClient ? undefined : yield* tlsOf(connection, hint)
       const { auth, secret, source } = yield* authOf(connection)
-      circumstances = { ...circumstances, url: adminUrl, credentials: source, secret }
+      circumstances = { ...circumstances, url: adminUrl, urlPlace, credentials: source, secret }
       // A user is waiting, so the retries end after about two seconds.
       const admin = PulsarAdmin.layer({
         adminUrl,

@@ -15,11 +15,11 @@ const unescape = (text: string): string =>
       code === undefined ? controls[one] ?? one : String.fromCharCode(parseInt(code, 16))
   )
 
-/** Reads the format of Java's `Properties`. The last value of a key counts. */
-export const parseProperties = (text: string): ReadonlyMap<string, string> => {
+/** Reads the format of Java's `Properties`. The last value of a key counts. `lines` gets the number of the line on which it ends. */
+export const parseProperties = (text: string, lines = new Map<string, number>()): ReadonlyMap<string, string> => {
   const properties = new Map<string, string>()
   let line = ""
-  for (const part of [...text.split(/\r\n?|\n/).map((one) => one.trimStart()), ""]) {
+  for (const [index, part] of [...text.split(/\r\n?|\n/).map((one) => one.trimStart()), ""].entries()) {
     if (line === "" && /^[#!]/.test(part)) continue
     // An odd number of backslashes continues the line.
     const continues = /(?<!\\)(?:\\\\)*\\$/.test(part)
@@ -27,6 +27,7 @@ export const parseProperties = (text: string): ReadonlyMap<string, string> => {
     if (continues) continue
     const [, key, value] = /^((?:\\.|[^\s=:\\])*)\s*[=:]?\s*(.*)$/s.exec(line)!
     if (key !== "") properties.set(unescape(key), unescape(value))
+    lines.set(unescape(key), index + 1)
     line = ""
   }
   return properties
@@ -116,6 +117,24 @@ export const variablesOf = (text: string): Result.Result<Variables, string> =>
     },
     catch: (error) => (error as Error).message
   })
+
+/** Where a file has its settings, for errors and warnings. They show no value, which may be a secret. */
+export interface Places {
+  readonly url: string | undefined
+  readonly adminUrl: string | undefined
+  /** The settings that seem to end with a comment. As in Java, it is a part of the value. */
+  readonly commented: ReadonlyArray<string>
+}
+
+export const placesOf = (name: string, text: string): Places => {
+  const lines = new Map<string, number>()
+  const properties = parseProperties(text, lines)
+  const placeOf = (key: string) => `${key} in line ${lines.get(key)} of ${name}`
+  const firstOf = (...keys: ReadonlyArray<string>) => keys.filter((key) => properties.get(key)).map(placeOf).at(0)
+  const adminUrl = firstOf("webServiceUrl", "serviceUrl")
+  const commented = [...properties].filter(([key, value]) => /^(auth|tls)[A-Z]|Url$/.test(key) && /(^|\s)#/.test(value))
+  return { url: firstOf("brokerServiceUrl") ?? adminUrl, adminUrl, commented: commented.map(([key]) => placeOf(key)) }
+}
 
 /** The setting that turns certificate checks off. Only a file can set it, so that an inherited variable can't. */
 export const allowInsecure = "tlsAllowInsecureConnection"

@@ -12,7 +12,7 @@ import { join } from "node:path"
 import { readCredentialFile, shownName } from "../../internal/credentialFile.ts"
 import { decodeText, unquote } from "../../internal/credentialText.ts"
 import * as Errors from "../output/errors.ts"
-import { type Variables, variablesOf } from "./clientConf.ts"
+import { type Places, placesOf, type Variables, variablesOf } from "./clientConf.ts"
 import type { Connection } from "./flags.ts"
 
 type Given = Option.Option<string | Redacted.Redacted>
@@ -21,7 +21,9 @@ type Given = Option.Option<string | Redacted.Redacted>
  * The `client.conf` in use. It replaces all environment variables, whose addresses and credentials may be another
  * cluster's.
  */
-export const ConfigFile = Context.Reference<{ readonly name: string; readonly variables: Variables } | undefined>(
+export const ConfigFile = Context.Reference<
+  { readonly name: string; readonly variables: Variables; readonly places: Places } | undefined
+>(
   "effect-pulsar/cli/ConfigFile",
   { defaultValue: () => undefined }
 )
@@ -37,6 +39,12 @@ export const setting = Effect.fnUntraced(function*(flag: Given, variable: string
   const value = Option.getOrElse(given, () => "")
   return unquote(Redacted.isRedacted(value) ? Redacted.value(value) : value) || undefined
 })
+
+/** The line of the `client.conf` from which an address comes. Undefined if it comes from elsewhere. */
+export const placeOf = (address: "url" | "adminUrl", input: Connection & { readonly adminUrl?: Given }) =>
+  ConfigFile.useSync((file) =>
+    Option.isSome(input.url) || Option.isSome(input[address] ?? Option.none()) ? undefined : file?.places[address]
+  )
 
 const variable = (name: string) => setting(Option.none(), name)
 
@@ -70,9 +78,13 @@ const readConfigFile = Effect.fnUntraced(function*(input: Connection) {
   const path = current === undefined ? yield* chooseFile(input) : undefined
   if (path === undefined) return current
   const bytes = yield* readCredentialFile(yield* FileSystem.FileSystem, path, Errors.failure)
-  const [name, variables] = [shownName(path), variablesOf(decodeText(bytes))]
+  const [name, text] = [shownName(path), decodeText(bytes)]
+  const [variables, places] = [variablesOf(text), placesOf(name, text)]
+  for (const place of places.commented) {
+    yield* Effect.logWarning(`${place} has a #, which is a part of its value; give a comment a line of its own`)
+  }
   return variables._tag === "Success"
-    ? { name, variables: variables.success }
+    ? { name, variables: variables.success, places }
     : yield* Errors.usage(`${name}: ${variables.failure}`)
 })
 

@@ -74,6 +74,8 @@ export const oneLine = (text: string): string =>
 
 /** The facts about the command line that error messages need. */
 export interface Circumstances {
+  /** The line of a `client.conf` that has given the address. */
+  readonly urlPlace?: string | undefined
   readonly command: string
   readonly topic?: string | undefined
   readonly subscription?: string | undefined
@@ -117,7 +119,9 @@ const ofPulsar = (error: PulsarError.PulsarError, it: Circumstances): Failure =>
   const { operation, reason } = error
   if (reason._tag !== "InvalidConfigError") return failure(explain(error, it), reason)
   return usage(
-    operation === "client" ? `${reason.message}; check --url (or PULSAR_URL)` : withFlagAdvice(reason.message)
+    operation === "client"
+      ? `${reason.message}; check ${it.urlPlace ?? "--url (or PULSAR_URL)"}`
+      : withFlagAdvice(reason.message)
   )
 }
 
@@ -125,8 +129,8 @@ const explain = (error: PulsarError.PulsarError, it: Circumstances): string => {
   const { reason } = error
   const topic = error.topic ?? it.topic ?? ""
   const verb = it.command === "produce" ? "produce to" : it.command === "consume" ? "consume" : "use"
-  const flag = it.isAdmin ? "--admin-url" : "--url"
-  const url = `${flag} (or ${it.isAdmin ? "PULSAR_ADMIN_URL" : "PULSAR_URL"})`
+  const flag = it.urlPlace ?? (it.isAdmin ? "--admin-url" : "--url")
+  const url = it.urlPlace ?? `${flag} (or ${it.isAdmin ? "PULSAR_ADMIN_URL" : "PULSAR_URL"})`
   if (reason.message.endsWith(TopicName.useScalableName)) {
     return `${topic}: ${reason.message}`
   }

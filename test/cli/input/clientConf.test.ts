@@ -66,6 +66,20 @@ describe("client.conf", () => {
     assert.notInclude(failures.join(), "SECRET")
   })
 
+  it.live("a comment after a value is named with its file and line, and stops only a command that needs the value", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.make({ adminPort: 0 })
+      broker.publishRaw("t", {}, "a")
+      const file = join(yield* folder, "client.conf")
+      writeFileSync(file, `# test\nbrokerServiceUrl=${broker.serviceUrl}\nwebServiceUrl=${broker.adminUrl} # admin`)
+      const { stderr } = yield* run(["topics", "--config", file])
+      assert.match(stderr, /line 3 of .*client.conf has a #.*\n.*webServiceUrl in line 3 of .*client.conf/)
+      assert.notInclude(stderr, "--admin-url")
+      assert.strictEqual(String((yield* run(["read", "t", "--config", file])).stdout), "a\n")
+      writeFileSync(file, `brokerServiceUrl=${broker.serviceUrl} # broker`)
+      assert.match((yield* run(["read", "t", "--config", file])).stderr, /check brokerServiceUrl in line 1 of/)
+    }))
+
   it.live("replaces all environment variables, but PULSAR_URL wins over PULSAR_CLIENT_CONF", () =>
     Effect.gen(function*() {
       const [ofFile, ofVariable] = [yield* TestBroker.make({ adminPort: 0 }), yield* TestBroker.make()]
