@@ -42,12 +42,25 @@ const validationError = pulsar.proto.CommandAck.ValidationError
  * - `SizeMismatch`: the size differs from the declared one.
  * - `SeveralStreams`: more compressed data follows the first stream, as when each chunk was compressed by itself.
  * - `TooLarge`: the announced size is over the limit; nothing was read.
+ * - `WindowTooLarge`: a Zstandard frame asks for more memory than the decoder may take.
  * - `NoMemory`: the codec could not allocate memory. The payload may be fine.
  */
 export class CompressionError extends Data.TaggedError("CompressionError")<{
-  readonly reason: "UnknownCodec" | "Corrupt" | "SizeMismatch" | "SeveralStreams" | "TooLarge" | "NoMemory"
+  readonly reason:
+    | "UnknownCodec"
+    | "Corrupt"
+    | "SizeMismatch"
+    | "SeveralStreams"
+    | "TooLarge"
+    | "WindowTooLarge"
+    | "NoMemory"
   readonly message: string
 }> {
+  /** Whether the payload is no damage, but in a form that this client doesn't read. Such a message must not be discarded. */
+  get isUnsupported(): boolean {
+    return this.reason === "SeveralStreams" || this.reason === "WindowTooLarge"
+  }
+
   /** The `CommandAck.ValidationError` that reports this failure to the broker. */
   get validationError(): number {
     return this.reason === "SizeMismatch" || this.reason === "TooLarge"
@@ -331,14 +344,16 @@ const zlibOptions = (bytes: Uint8Array, uncompressedSize: number) => ({
 })
 
 /**
- * Options that limit the Zstandard decoder's memory, because a frame may declare a window of up to 2 GiB. A one-shot
- * encoder never needs more than the payload's size, and every decoder should allow 8 MiB.
+ * Limits the Zstandard decoder's memory, because a frame may declare a window of up to 2 GiB. A one-shot encoder never needs more
+ * than the payload's size. A streaming one doesn't know that size, and declares up to 128 MiB at its highest level.
  */
+export const zstdWindowLimit = (uncompressedSize: number) => ({
+  [zlib.constants.ZSTD_d_windowLogMax]: Math.max(27, Math.min(31, Math.ceil(Math.log2(uncompressedSize))))
+})
+
 const zstdOptions = (bytes: Uint8Array, uncompressedSize: number) => ({
   ...inflateOptions(bytes, uncompressedSize, zstdMaxRatio),
-  params: {
-    [zlib.constants.ZSTD_d_windowLogMax]: Math.max(23, Math.min(31, Math.ceil(Math.log2(uncompressedSize || 1))))
-  }
+  params: zstdWindowLimit(uncompressedSize)
 })
 
 /**
@@ -415,8 +430,19 @@ const failed = (type: CompressionType, cause: unknown, announced: number): Resul
   if (isTooLarge(error) || /output is too small/.test(error.message)) {
     return sizeMismatch("more", announced)
   }
-  if (error instanceof RangeError || /MEM_ERROR|memory_allocation|INITIALIZATION_FAILED/.test(`${error.code}`)) {
-    return fail("NoMemory", `no memory to decompress ${type}: ${error.message}`)
+  return Result.fail(failureOf(type, cause))
+}
+
+/** Tells a decoder's lack of memory from corrupt bytes. */
+export const failureOf = (type: CompressionType, cause: unknown): CompressionError => {
+  const { code, message } = cause as Error & { readonly code?: string }
+  if (/windowTooLarge/.test(`${code}`)) {
+    return new CompressionError({
+      reason: "WindowTooLarge",
+      message: "the zstd frame declares a window above 128 MiB and above its own size; lower its producer's windowLog"
+    })
   }
-  return fail("Corrupt", `not ${type}: ${error.message}`)
+  return cause instanceof RangeError || /MEM_ERROR|memory_allocation|INITIALIZATION_FAILED/.test(`${code}`)
+    ? new CompressionError({ reason: "NoMemory", message: `no memory to decompress ${type}: ${message}` })
+    : new CompressionError({ reason: "Corrupt", message: `not ${type}: ${message}` })
 }

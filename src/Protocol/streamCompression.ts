@@ -11,7 +11,7 @@ import * as Stream from "effect/Stream"
 import type { Transform } from "node:stream"
 import * as zlib from "node:zlib"
 import { asPlain } from "../internal/bytes.ts"
-import { CompressionError, type CompressionType } from "./compression.ts"
+import { CompressionError, type CompressionType, failureOf, zstdWindowLimit } from "./compression.ts"
 import { ZstdFrames } from "./zstdFrames.ts"
 
 export type StreamableType = "zlib" | "zstd"
@@ -75,21 +75,11 @@ export const compressStream = <E, E2, R>(
   return through(input, () => type === "zlib" ? zlib.createDeflate(options) : zlib.createZstdCompress(options), onError)
 }
 
-const failureOf = (type: StreamableType, cause: unknown): CompressionError => {
-  const { code, message } = cause as Error & { readonly code?: string }
-  return cause instanceof RangeError || /MEM_ERROR|memory_allocation|INITIALIZATION_FAILED/.test(`${code}`)
-    ? new CompressionError({ reason: "NoMemory", message: `no memory to decompress ${type}: ${message}` })
-    : new CompressionError({ reason: "Corrupt", message: `not ${type}: ${message}` })
-}
-
-/** Java never ends its zlib streams. A Zstandard frame may declare a window of 2 GiB, and needs no more than its size, or 8 MiB. */
+/** Java never ends its zlib streams. */
 const decompressorOf = (type: StreamableType, size: number): Transform & zlib.Zlib =>
   type === "zlib"
     ? zlib.createInflate({ chunkSize, finishFlush: zlib.constants.Z_SYNC_FLUSH })
-    : zlib.createZstdDecompress({
-      chunkSize,
-      params: { [zlib.constants.ZSTD_d_windowLogMax]: Math.max(23, Math.ceil(Math.log2(size))) }
-    })
+    : zlib.createZstdDecompress({ chunkSize, params: zstdWindowLimit(size) })
 
 /** Emits at most the declared `size`, and fails unless the input has exactly that. */
 export const decompressStream = <E, R>(

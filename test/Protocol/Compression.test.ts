@@ -233,12 +233,12 @@ describe("decompressing invalid input", () => {
       }
     }), 60_000)
 
-  it.effect("a small Zstandard frame that declares a 128 MiB window is refused", () =>
+  it.effect("a small Zstandard frame may declare a window of 128 MiB, and no more", () =>
     Effect.gen(function*() {
-      // no single segment, window of 2^27, one raw block of one byte, the last
-      assert.strictEqual(yield* both(3, hex("28b52ffd00" + "88" + "090000" + "61"), 1), "Corrupt")
-      // the same with a window of 8 MiB, which every decoder has to offer
-      assert.strictEqual(yield* both(3, hex("28b52ffd00" + "68" + "090000" + "61"), 1), "ok")
+      // no single segment, window of 2^28, one raw block of one byte, the last
+      assert.strictEqual(yield* both(3, hex("28b52ffd00" + "90" + "090000" + "61"), 1), "WindowTooLarge")
+      // the same with a window of 2^27
+      assert.strictEqual(yield* both(3, hex("28b52ffd00" + "88" + "090000" + "61"), 1), "ok")
     }))
 
   it.effect("reads a zlib stream that is flushed but not ended, as Java writes it", () =>

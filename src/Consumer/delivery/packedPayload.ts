@@ -21,7 +21,7 @@ export const leavePacked = (message: Envelope, packed: Uint8Array): Bytes | unde
   const type = fromWire(compression)
   if (!canStream(type) || length <= maxUnpackedBytes) return undefined
   const onUnreadable = (cause: CompressionError) => {
-    if (cause.reason === "SeveralStreams") received.raise(-1, Event.nack)
+    if (cause.isUnsupported) received.raise(-1, Event.nack)
     else session.onUnread(received, cause)
     const reason = new PulsarError.DecodeError({
       message: `the message can't be decompressed: ${cause.message}`,

@@ -57,9 +57,9 @@ const decompress = <A>(
   }
   const bytes = streaming ? leavePacked(message, payload) : undefined
   if (bytes !== undefined) return withValue(message, bytes as A)
-  // Several streams are not damaged, and the application can still recover them from the payload.
+  // The application can still recover an unsupported form from the payload.
   const onFailure = (error: Compression.CompressionError) =>
-    error.reason === "SeveralStreams"
+    error.isUnsupported
       ? spared(message).undecodable(new DecodeError({ message: error.message }))
       : void received.session.onUnread(received, error)
   if (payload.length < asyncDecompressionBytes && uncompressedSize < asyncDecompressionBytes) {
