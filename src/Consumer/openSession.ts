@@ -141,6 +141,7 @@ const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.
     ...share,
     positionKind: !isPersistent ? "none" : options.durable ? "durable" : "nonDurable",
     generation: ofSegment?.generation,
+    isLate,
     startPaused: true,
     reuseBuffers: settings.streaming && options.reuseBuffers,
     // Subscribe with AUTO_CONSUME, which skips the broker's schema compatibility check, if the codec has no single

@@ -77,6 +77,8 @@ export interface Settings extends Part {
   readonly batchIndexAck: boolean
   /** How long the broker may take to confirm acknowledgements, in milliseconds. */
   readonly receiptMillis: number
+  /** Whether the part was added to an open consumer or reader. */
+  readonly isLate: boolean
   /** Whether `ack` waits for the broker's confirmation. */
   readonly awaitReceipts: boolean
   readonly ackGroupMillis: number
@@ -133,6 +135,7 @@ export interface Checked extends
     | "consumerId"
     | "positionKind"
     | "receiptMillis"
+    | "isLate"
     | "awaitReceipts"
     | "reuseBuffers"
   >

@@ -60,6 +60,7 @@ export const codes = [
   "broker_silent",
   "backlog_not_delivered",
   "position_unconfirmed",
+  "id_beyond_end",
   "acks_unconfirmed",
   "redelivery_failed",
   "topic_replaced",

@@ -305,7 +305,8 @@ export const obstacle = (
   const isCompressed = received.metadata[0].compression !== 0 && received.batchSize === 0 && !isReady &&
     heldPayload !== null && received.storedPayload === undefined
   if (isComplete && isCompressed && encryption?.isEncrypted !== true) {
-    return "it is still compressed, because it is larger than maxUncompressedSize or has several compressed streams"
+    return "it is still compressed, because it is larger than maxUncompressedSize or has several compressed streams, " +
+      "or its zstd window is too large"
   }
   if (encryption === undefined) return undefined
   if (encryption.isEncrypted) return "it is encrypted, and without the keys that it came with nobody could read it"

@@ -138,10 +138,10 @@ export class OpenMessage implements StreamEvents {
     )
   }
 
-  /** A damaged message is discarded like an assembled one, once all its chunks have arrived. Several streams are no damage. */
+  /** A damaged message is discarded like an assembled one, once all its chunks have arrived. */
   private onUnreadable(cause: CompressionError): PulsarError.PulsarError {
     const { received, streamed } = this
-    if (cause.reason === "SeveralStreams") received.raise(-1, Event.nack)
+    if (cause.isUnsupported) received.raise(-1, Event.nack)
     else if (streamed.isComplete || cause.reason === "NoMemory") received.session.onUnread(received, cause)
     else {
       this.damage = cause
