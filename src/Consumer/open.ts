@@ -278,8 +278,14 @@ const sessionCallsOf = (
       for (const session of sessions.all) session.settling.redeliverAll()
     })
   }),
-  pause: Effect.sync(() => sessions.pause()),
-  resume: Effect.sync(() => sessions.resume()),
+  pause: Effect.sync(() => {
+    letters?.pauses.onPause()
+    sessions.pause()
+  }),
+  resume: Effect.sync(() => {
+    letters?.pauses.onResume()
+    sessions.resume()
+  }),
   queuedBytes: Effect.sync(() => sessions.all.reduce((sum, session) => sum + session.permits.queuedBytes, 0)),
   permits: Effect.suspend(() => Effect.forEach(sessions.all, ({ flow }) => flow.permits.account)),
   flushAcks: Effect.sync(() => {

@@ -45,6 +45,7 @@ import * as Topics from "../topics.ts"
 import { keptOf, LastDeliveries } from "./lastDeliveries.ts"
 import { LetterTopic, type LetterTopicDeps, type OutgoingLetter } from "./letterTopic.ts"
 import type { Packing } from "./packing.ts"
+import { Pauses } from "./pauses.ts"
 import * as DeadLetter from "./policy.ts"
 import { produceWithSchema, schemaOfLetter } from "./schemas.ts"
 
@@ -101,6 +102,7 @@ const retryOfOtherKind = "a transaction can't take both a topic:// topic and a p
 
 export class LetterWriter {
   readonly last = new LastDeliveries()
+  readonly pauses = new Pauses()
   private readonly deps: Deps
   /** The dead letter topics and the retry topic, by name. */
   private readonly targets = new Map<string, LetterTopic>()
@@ -138,9 +140,19 @@ export class LetterWriter {
     return this.deps.policy.retryTopic
   }
 
-  /** Whether the message has reached `maxRedeliverCount`, so that another nack dead-letters it. */
+  /** Whether the message has reached `maxRedeliverCount`, so that this may be its last delivery. */
   isLast(message: Envelope): boolean {
     return DeadLetter.isExhausted(this.deps.policy, message.redeliveryCount)
+  }
+
+  /** Whether a nack now dead-letters the message. */
+  isExhausted(message: Envelope): boolean {
+    return this.isLast(message) && DeadLetter.isExhausted(this.policyFor(message), message.redeliveryCount)
+  }
+
+  private policyFor(message: Envelope): DeadLetter.Policy {
+    const { policy } = this.deps
+    return { ...policy, maxRedeliverCount: policy.maxRedeliverCount + this.pauses.extraAttemptsOf(message) }
   }
 
   /** Remembers a handler's error, to store it in the properties if the message becomes a dead letter. */
@@ -150,18 +162,21 @@ export class LetterWriter {
 
   onDelivered(message: Envelope): void {
     if (this.isLast(message)) this.last.add(message)
+    if (this.isLast(message) || message.received.session.settings.baseTopic === this.retryTopic) {
+      this.pauses.onDelivered(message)
+    }
   }
 
   /** Dead-letters a nacked message if it has reached `maxRedeliverCount`. Returns false if it must be redelivered instead. */
   deadLetterIfExhausted(message: Envelope): boolean {
     if (stateOf(message) === State.void) return false
-    return this.attachIfInFlight(message) || (this.isLast(message) && this.write(message, "redelivered"))
+    return this.attachIfInFlight(message) || (this.isExhausted(message) && this.write(message, "redelivered"))
   }
 
   /** Dead-letters those messages of an entry that the application holds unsettled and that have reached `maxRedeliverCount`. */
   deadLetterDelivered(received: DeliveredEntry, error?: unknown): void {
     for (const message of [...keptOf(received)?.values() ?? []]) {
-      if (stateOf(message) !== State.delivered) continue
+      if (stateOf(message) !== State.delivered || !this.isExhausted(message)) continue
       if (error !== undefined) this.noteError(message, error)
       this.write(message, "redelivered")
     }
@@ -204,7 +219,7 @@ export class LetterWriter {
 
   /** Whether the action would write the message to the dead letter topic, and not to the retry topic. */
   isFinal(message: Envelope, action: LetterAction): boolean {
-    return action === "deadLetter" || DeadLetter.retryLetter(this.deps.policy, message, 0).isDead
+    return action === "deadLetter" || DeadLetter.retryLetter(this.policyFor(message), message, 0).isDead
   }
 
   /** Writes the dead letter or retry message that `onFailure` has chosen, in the background like `write`. */
@@ -266,7 +281,7 @@ export class LetterWriter {
     if (streamed?.isComplete !== false) write(addressed)
     else {
       const isDue = addressed.kind === "redelivered"
-        ? Effect.map(streamed.untilComplete, () => this.isLast(compacted))
+        ? Effect.map(streamed.untilComplete, () => this.isExhausted(compacted))
         : Effect.as(streamed.skipToEnd, true)
       this.runIn(
         this.pausing,
@@ -340,7 +355,7 @@ export class LetterWriter {
   private laterOf(message: Envelope, delayMillis: number, properties?: Properties): AddressedLetter | undefined {
     const { deps, retryTopic } = this
     if (retryTopic === undefined) return undefined
-    const { isDead, letter, times } = DeadLetter.retryLetter(deps.policy, message, delayMillis, properties)
+    const { isDead, letter, times } = DeadLetter.retryLetter(this.policyFor(message), message, delayMillis, properties)
     if (isDead) return { target: this.deadFor(message), kind: "reconsumed", letter }
     const deliverAt = delayMillis > 0 ? deps.clock.currentTimeMillisUnsafe() + delayMillis : undefined
     return { target: this.targetOf(retryTopic), kind: "later", letter: { ...letter, deliverAt }, times, delayMillis }

@@ -97,13 +97,16 @@ class TransactionLoop<A, R> {
         isDead ? "they go to the dead letter topic" : "they will be redelivered"
       )
     }
-    const isLast = messages.every((message) => letters?.isLast(message))
+    // It is asked twice, because the handler may pause the consumer during the search.
+    const isExhausted = () => messages.every((message) => letters?.isExhausted(message))
+    const isLast = isExhausted()
     const commitsHalves = batchIndexAck && messages.length > 1 && this.hasFailedBefore(messages[0])
     if (!isLast && !commitsHalves) return yield* this.redeliver(messages, cause)
     const bad = group.length === 1
       ? messages
       : yield* this.findFailing(messages, (half) => commitsHalves ? this.commit(half, []) : this.trial(half))
     if (!isLast) return yield* bad.length === 0 ? Effect.void : this.redeliver(bad, cause)
+    if (bad.length > 0 && !isExhausted()) return yield* this.redeliver(commitsHalves ? bad : messages, cause)
     if (bad.length > 0) yield* this.reportFailure(bad, cause, "they go to the dead letter topic")
     const again = yield* this.commit(messages, bad)
     if (again === undefined) return
