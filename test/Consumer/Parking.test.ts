@@ -182,12 +182,21 @@ describe("a broker that refuses temporary subscriptions", () => {
     })
   }
 
-  test("fails every read of a reader, and a view", function*({ put, refuse }) {
+  test("costs a reader and a view no message while the bytes fit", function*({ put, refuse }) {
     refuse()
     put(numbered(12))
-    const { readNext } = yield* Reader.make({ topic, start: "earliest" })
-    for (const read of [readNext, readNext, TableView.make({ topic })] as ReadonlyArray<Step>) {
-      assert.match(String(yield* Effect.flip(read)), /maxPendingChunkedMessages.*raise that option/)
+    const reader = yield* Reader.make({ topic, start: "earliest" })
+    assert.deepStrictEqual(valuesOf(yield* Stream.runCollect(reader.messagesToEnd)), numbered(12).map(thrice))
+    assert.sameMembers([...new Map(yield* (yield* TableView.make({ topic })).entries).keys()], numbered(12))
+  })
+
+  test("fails every read of a reader, and a view, if the bytes don't fit", function*({ put, refuse }) {
+    refuse()
+    put(numbered(12))
+    const chunks = { maxPendingChunkBytes: 20 }
+    const { readNext } = yield* Reader.make({ topic, start: "earliest", chunks })
+    for (const read of [readNext, readNext, TableView.make({ topic, chunks })] as ReadonlyArray<Step>) {
+      assert.match(String(yield* Effect.flip(read)), /maxPendingChunkBytes.*raise that option/)
     }
   })
 })

@@ -272,7 +272,7 @@ for (const policy of ["maxConsumersPerTopic", "maxSubscriptionsPerTopic"]) {
       "a reader fails before it skips a message",
       Effect.fnUntraced(function*() {
         const { sent, topic } = yield* backlog
-        const reader = yield* openReader(topic)
+        const reader = yield* openReader(topic, { maxPendingChunkBytes: 2 * tiny.size })
         const read: Array<Digest> = []
         const digests = Stream.tap(Stream.map(reader.messagesToEnd, digestOf), (it) => Effect.sync(() => read.push(it)))
         assert.strictEqual((yield* Effect.flip(collect(digests))).reason._tag, "IncompleteError")
@@ -281,10 +281,10 @@ for (const policy of ["maxConsumersPerTopic", "maxSubscriptionsPerTopic"]) {
     )
 
     onPulsar(
-      "a view fails",
+      "a view has every key while the bytes fit",
       Effect.fnUntraced(function*() {
-        const { topic } = yield* backlog
-        assert.strictEqual((yield* Effect.flip(openView(topic))).reason._tag, "IncompleteError")
+        const { sent, topic } = yield* backlog
+        assert.deepStrictEqual(yield* contentsOf(yield* openView(topic)), byKey(sent))
       })
     )
   })

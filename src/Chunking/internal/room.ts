@@ -3,6 +3,7 @@
  * has waited longest for a chunk makes room. It is parked, or else given up.
  */
 import * as HashMap from "effect/HashMap"
+import { isPersistent } from "../../TopicName.ts"
 import type { Config, Output } from "../model.ts"
 import { isOpen, isParked, survivesLackOfRoom } from "./assemblyState.ts"
 import { AssemblyStep } from "./assemblyStep.ts"
@@ -29,6 +30,10 @@ const giveUpForRoom = <M>(
   giveUp(step, assembly, state === "expired" ? "expired" : earlier ?? reason, now)
 }
 
+/** A reader would fail at a stored message that it can't park. So it holds more messages, as long as their bytes fit. */
+const exceedsCount = ({ onIncomplete, waitsForRoom }: Config, assembly: Assembly<unknown>): boolean =>
+  waitsForRoom === true && onIncomplete === "handOver" && isOpen(assembly) && isPersistent(assembly.source.topic)
+
 /** Applies `maxPendingChunkedMessages` to a new assembly. Returns false if that has given up the assembly itself. */
 export const makePlaceFor = <M>(step: AssemblyStep<M>, assembly: Assembly<M>, now: number): boolean => {
   const { config, config: { maxPendingChunkedMessages: most } } = step
@@ -39,7 +44,7 @@ export const makePlaceFor = <M>(step: AssemblyStep<M>, assembly: Assembly<M>, no
   // Never evict a message that the application is reading. If all are being read, give up the new one.
   const oldest = others.find((other) => !isRead(other))
   if (oldest !== undefined && survivesLackOfRoom(config, oldest)) park(step, oldest, "queue_full")
-  else giveUpForRoom(step, oldest ?? assembly, "queue_full", now)
+  else if (!exceedsCount(config, assembly)) giveUpForRoom(step, oldest ?? assembly, "queue_full", now)
   return oldest !== undefined
 }
 
