@@ -1,13 +1,13 @@
 /** `chunks.rescueAfter`: the survivors of a Shared subscription take a withheld message from the topic. */
 import { assert, describe } from "@effect/vitest"
 import { Clock, Effect, Stream } from "effect"
-import { Codec, Consumer, type Message, Producer, PulsarAdmin, Topic } from "../../src/index.ts"
+import { Codec, Consumer, type Message, Producer, PulsarAdmin, Topic, Transaction } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
 import { topic } from "../support/memoryClient.ts"
 import { until } from "../sweep/steps.ts"
 import { numbered } from "../Warnings/support.ts"
-import { deadLetter, files, type Options, test, type World } from "./chunkWorld.ts"
+import { deadLetter, files, type Options, type Step, test, type World } from "./chunkWorld.ts"
 
 const rescuing = { type: "shared", chunks: { rescueAfter: "30 seconds" } } as const
 
@@ -35,12 +35,10 @@ const survivors = Effect.fnUntraced(function*(
 })
 
 describe("a withheld message", () => {
-  test("stays by default, and two warnings name the option", function*(world) {
-    yield* Effect.all([withhold(world), world.worker(), Effect.sleep("3 minutes")])
+  test("stays with a rescueAfter of 0, and the warning names the option", function*(world) {
+    yield* Effect.all([withhold(world), world.worker({ chunks: { rescueAfter: 0 } }), Effect.sleep("5 minutes")])
     assert.isEmpty(world.handled)
-    for (const code of ["chunks_on_shared", "subscription_stalled"]) {
-      assert.match(world.warnings(code)[0], /rescueAfter.*unload/)
-    }
+    assert.match(world.warnings("subscription_stalled")[0], /take it with chunks.rescueAfter.*unload/)
   })
 
   for (const [effect, permits, early] of [["lets others pass", 1000, ["b:0"]], ["blocks the others", 2, []]] as const) {
@@ -94,7 +92,9 @@ describe("a withheld message", () => {
       Effect.sleep("2 minutes")
     ])
     const { other, ...rest } = world.broker.stats(topic.name).subscriptions
-    assert.deepStrictEqual([world.backlog(), Object.keys(rest)], [0, ["s"]])
+    assert.deepStrictEqual([world.backlog(), Object.keys(rest).filter((name) => !name.startsWith("other-held"))], [0, [
+      "s"
+    ]])
     assert.deepStrictEqual([world.broker.backlog(topic.name, "other"), other.consumers[0].permits.spent], [6, 6])
   })
 
@@ -369,6 +369,95 @@ describe("a message that is not withheld", () => {
     const calls = yield* Effect.tap(survivors(world), Effect.sleep("299 seconds"))
     assert.isEmpty(calls)
     yield* Effect.sleep("2 minutes")
+    assert.deepStrictEqual(calls, ["a:0"])
+  })
+})
+
+describe("the default rescue", () => {
+  const plain = { chunks: {} }
+  const subscriptions = ({ broker }: World) => Object.keys(broker.stats(topic.name).subscriptions)
+
+  for (const permits of [1000, 2]) {
+    test(`takes a withheld message once after two minutes, with a queue of ${permits}`, function*(world) {
+      const calls = yield* Effect.andThen(withhold(world, ["a"], permits), survivors(world, undefined, plain))
+      yield* Effect.sleep("119 seconds")
+      assert.isEmpty(calls)
+      assert.match(world.warnings("subscription_stalled")[0], /wait for its rescue/)
+      yield* Effect.sleep("1 minute")
+      assert.deepStrictEqual([calls, world.backlog(), subscriptions(world)], [["a:0"], 0, ["s"]])
+    })
+  }
+
+  test("is off on a broker without the stall", function*(world) {
+    world.put("a")
+    yield* Effect.all([world.open(), world.worker(), Effect.sleep("5 minutes")])
+    assert.deepStrictEqual([world.handled, subscriptions(world)], [[], ["s"]])
+  }, "5.0.1")
+
+  test("leaves a small message alone, and takes a withheld one after it", function*(world) {
+    const { consumer } = yield* world.open({ receiverQueueSize: 0 })
+    world.small("slow")
+    const slow = yield* consumer.receive
+    yield* Effect.all([withhold(world), world.worker(), Effect.sleep("5 minutes")])
+    assert.deepStrictEqual(world.handled, [])
+    yield* Effect.andThen(consumer.ack(slow), Effect.sleep("200 seconds"))
+    assert.deepStrictEqual(world.handled, ["a:0"])
+  })
+
+  const hang = () => Effect.sleep("10 minutes")
+  const holders: Record<string, [Options, (consumer: Consumer.Consumer<string>) => Step]> = {
+    "is slow": [{}, ({ run }) => run(hang)],
+    "is full": [{ receiverQueueSize: 1 }, hang],
+    "is paused": [{}, ({ pause }) => pause],
+    "drains": [{}, ({ run }) => Effect.timeout(run(hang, { drainTimeout: "6 minutes" }), "1 second")],
+    "waits for its nackDelay": [{ nackDelay: "10 minutes" }, ({ run }) => run(() => Effect.fail("no"))],
+    "has the rescue off": [{ chunks: { rescueAfter: 0 } }, hang],
+    "is in a transaction": [
+      { receiverQueueSize: 2 },
+      ({ ack, receive }) =>
+        Transaction.withTransaction(Effect.andThen(Effect.flatMap(receive, ack), hang), { timeout: "10 minutes" })
+    ]
+  }
+
+  for (const [title, [options, hold]] of Object.entries(holders)) {
+    test(`spares a consumer that ${title}`, function*(world) {
+      world.put("a")
+      yield* Effect.forkScoped(hold((yield* world.open(options)).consumer))
+      const calls = yield* Effect.tap(survivors(world, undefined, plain), Effect.sleep("5 minutes"))
+      assert.isEmpty([...calls, ...world.warnings("message_rescued"), ...world.warnings("subscription_stalled")])
+      assert.strictEqual(world.backlog(), 6)
+    })
+  }
+
+  test("spares a message that goes from one failing handler to the next", function*(world) {
+    yield* survivors(world, () => Effect.fail("no"), { ...plain, nackDelay: "7 seconds" })
+    world.put("a")
+    yield* Effect.sleep("10 minutes")
+    assert.isEmpty(world.warnings("message_rescued"))
+  })
+
+  test("spares slow handlers whose messages lie inside a rescued one", function*(world) {
+    world.put("a", 0, 3)
+    yield* Effect.flatten(world.victim())
+    const calls = yield* survivors(world, ({ value }) => Effect.sleep(value.trim() === "a" ? 0 : "5 minutes"), plain)
+    for (const name of "bc") world.put(name)
+    world.put("a", 3)
+    yield* Effect.sleep("11 minutes")
+    assert.deepStrictEqual([calls.toSorted(), world.backlog(), subscriptions(world)], [["a:0", "b:0", "c:0"], 0, ["s"]])
+  })
+
+  test("doesn't keep an explicit rescueAfter from a marked message", function*(world) {
+    world.put("a")
+    yield* Effect.all([world.open(), survivors(world, undefined, plain), Effect.sleep("3 minutes")])
+    yield* Effect.andThen(world.worker(rescuing), Effect.sleep("1 minute"))
+    assert.deepStrictEqual(world.handled, ["a:0"])
+  })
+
+  test("brings no delayed message early", function*(world) {
+    world.put("a", 0, 6, { deliverAtTime: (yield* Clock.currentTimeMillis) + 300_000 })
+    const calls = yield* Effect.tap(survivors(world, hang, plain), Effect.sleep("299 seconds"))
+    assert.isEmpty(calls)
+    yield* Effect.sleep("5 minutes")
     assert.deepStrictEqual(calls, ["a:0"])
   })
 })

@@ -359,7 +359,7 @@ describe("after a kill", () => {
   }
 
   test("the survivors name the stall and its cure within a minute, and unload nothing", function*(world) {
-    yield* kill(world)
+    yield* kill(world, { chunks: { rescueAfter: 0 } })
     yield* Effect.sleep("59 seconds")
     assert.match(
       world.warnings("subscription_stalled")[1],

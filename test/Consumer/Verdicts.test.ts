@@ -26,13 +26,16 @@ it.each(["shared", "keyShared", "singleActive"] as const)("a producer's pause is
   for (const topic of ["nothing", "unread"] as const) assert.strictEqual(restartedAt({ restarts: 0, topic, type }), -1)
 })
 
-const oldest = { mayBlockOthers: false, rescueAfter: undefined, expiry: 60_000, onExpiry: "keep" } as const
+const oldest = { mayBlockOthers: false, rescueAfter: undefined, unmarked: 0, expiry: 60_000, onExpiry: "keep" } as const
 
 it.each<[Partial<Oldest> & Pick<Oldest, "kind">, string]>([
   [{ kind: "small" }, ""],
   [{ kind: "small", rescueAfter: 20_000 }, "rescue at 20"],
   [{ kind: "whole" }, "stalled at 35"],
   [{ kind: "whole", rescueAfter: 90_000 }, "stalled at 35, rescue at 90"],
+  [{ kind: "whole", unmarked: 20_000 }, "stalled at 35"],
+  [{ kind: "whole", unmarked: 30_000 }, "stalled at 35, rescue at 120"],
+  [{ kind: "small", unmarked: 30_000 }, ""],
   [{ kind: "unread", rescueAfter: 20_000 }, "stalled at 35"],
   [{ kind: "unfinished", rescueAfter: 20_000 }, "unfinished at 120"],
   [{ kind: "unfinished", mayBlockOthers: true }, "stalled at 35"],

@@ -129,3 +129,15 @@ export const warnAgainMillis = 600_000
  * the rate over all of them, and rules out a topic that is still loading.
  */
 export const unloadAfterMillis = 60_000
+
+/** Without `chunks.rescueAfter`. A consumer of another client shows no mark, and this leaves it the time for most messages. */
+export const defaultRescueMillis = 120_000
+/** The mark by which a consumer shows that it holds the oldest message. */
+export const holder = {
+  /** It comes at the second look of a standstill, so that quick handlers need no temporary subscription. */
+  showAfterMillis: lookMillis / 2,
+  /** How long a message must be without a mark before its rescue. That takes three looks, of which a holder needs two. */
+  graceMillis: 29_000,
+  /** How long each answer is good. The broker logs a warning for each that is not `free`. */
+  askAgainMillis: { free: lookMillis / 2, held: 29_000, unknown: 29_000 }
+}

@@ -3,6 +3,7 @@
  * redelivers nothing.
  */
 import * as Effect from "effect/Effect"
+import * as Latch from "effect/Latch"
 import * as ChunkSplitter from "../../../Chunking/chunkSplitter.ts"
 import { isChunk } from "../../../Chunking/reducer.ts"
 import { type Answer, orUnknown } from "../../../Client/inquiry/answer.ts"
@@ -45,6 +46,8 @@ const isSame = (a: MessageMetadata, b: MessageMetadata): boolean =>
   a.uuid === b.uuid && a.chunkId === b.chunkId && Uint64.toNumber(a.publishTime) === Uint64.toNumber(b.publishTime)
 
 export class StoredChunks extends SessionComponent<Deps> {
+  /** Wakes its waiters at each refusal, so that they close the temporary subscriptions that they can do without. */
+  readonly refusal = Latch.makeUnsafe()
   private refusedAt: number | undefined
   /** A topic's limit of consumers may leave room for only one temporary subscription. */
   private isCrowded = false
@@ -151,6 +154,7 @@ export class StoredChunks extends SessionComponent<Deps> {
         const lost = Effect.as(subscription.sessionState.untilLost(), true)
         const result = yield* Effect.result(reading(subscription.askerOn(connection)))
         if (result._tag === "Success") return result.success
+        if (result.failure.isRefused) yield* this.refusal.release
         // A broker that unloads the topic answers with all kinds of errors.
         if (yield* Effect.raceFirst(lost, Effect.as(Effect.sleep(retryMillis), false))) {
           yield* Effect.yieldNow

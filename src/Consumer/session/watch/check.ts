@@ -21,11 +21,15 @@ export interface Watching {
   readonly furthest: EntryId | undefined
   /** Counts the arrived entries. */
   readonly arrivals: number
+  /** Whether a chunk has ever arrived. */
+  readonly hasSeenChunk: boolean
+  /** Whether `chunks.rescueAfter` is not given, on a subscription and a broker that can withhold a message. */
+  readonly rescuesByDefault: boolean
   /** Whether the broker has stopped at its limit of unacknowledged messages. */
   readonly isBlocked: boolean
   /** The uuid of the message whose chunks a rescue is reading. */
   readonly rescuing: string | undefined
-  /** Whether this consumer may have the oldest message although the broker doesn't count it, so that a resubscribe would cut it off. */
+  /** Whether this consumer may have the oldest message. The broker counts none that is rescued, or acknowledged in a transaction. */
   readonly hasOldest: boolean
   /** The uuids of this consumer's unfinished messages that must not expire: their next chunk is stored, or they are skipped. */
   readonly withheld: ReadonlyArray<string>

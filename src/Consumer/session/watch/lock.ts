@@ -4,18 +4,24 @@ import type { Connection } from "../../../Client/connection/connection.ts"
 import { isTopicFull } from "../../../Client/connection/serverError.ts"
 import { type Place, subscribeTemporarily } from "../../../Client/inquiry/temporarySubscription.ts"
 import { Completion } from "../../../internal/completion.ts"
+import type { StoredChunks } from "../chunks/storedChunks.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 
 export type Attempt = "locked" | "busy" | "unknown"
 
-export class Lock extends SessionComponent {
+interface Deps {
+  /** The lock ends when the broker refuses one of these readings, because a topic's limits may have no room for both. */
+  readonly yieldsTo?: StoredChunks
+}
+
+export class Lock extends SessionComponent<Deps> {
   isHeld = false
   private unlocked = new Completion()
 
   /** Tries to get the lock, until `unlock`. */
   take(connection: Connection, place: Place): Effect.Effect<Attempt> {
     if (this.isHeld) return Effect.succeed("locked")
-    const { deps: { subscription, timers }, unlocked } = this
+    const { deps: { subscription, timers, yieldsTo }, unlocked } = this
     const answer = new Completion<Attempt>()
     const say = (attempt: Attempt) => answer.resolve(Effect.succeed(attempt))
     timers.runUntilStopped(
@@ -25,7 +31,10 @@ export class Lock extends SessionComponent {
         onSuccess: () => {
           this.isHeld ||= !unlocked.isDone
           say(unlocked.isDone ? "busy" : "locked")
-          return unlocked.await
+          return Effect.raceFirst(
+            unlocked.await,
+            Effect.map(yieldsTo?.refusal.await ?? Effect.never, () => this.unlock())
+          )
         }
       }))
     )

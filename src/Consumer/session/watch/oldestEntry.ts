@@ -9,12 +9,13 @@ import * as BrokerVersion from "../../../Client/brokerVersion.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
 import { comparePositions, type EntryId, isEntry } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
-import * as EntrySet from "../../../MessageId/entrySet.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as Limits from "../chunks/limits.ts"
+import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { Check, Sight } from "./check.ts"
 import { type Finding, OldestMessage } from "./oldestMessage.ts"
+import { mayFollow, Received } from "./received.ts"
 import type { Rescue, Taken } from "./rescue.ts"
 import { Search } from "./search.ts"
 import { StallReports } from "./stallReports.ts"
@@ -24,7 +25,9 @@ import type { Trace } from "./trace.ts"
 import { type Deps as UnloadingDeps, Unloading } from "./unloading.ts"
 import * as Verdicts from "./verdicts.ts"
 
-export interface Deps extends StandstillDeps, TailsDeps, UnloadingDeps {}
+export interface Deps extends StandstillDeps, TailsDeps, UnloadingDeps {
+  readonly buffer: SessionBuffer
+}
 
 /** After `"rest"`, only an arriving entry or an idle backlog brings another look. */
 type Next = "lookAgain" | "rest"
@@ -32,15 +35,12 @@ type Next = "lookAgain" | "rest"
 export class OldestEntry extends SessionComponent<Deps> implements Check {
   standstill: Standstill | undefined
   private readonly message = new OldestMessage(this.deps, this.deps)
-  private readonly search: Search = new Search(this.deps, {
-    ...this.deps,
-    hasReceived: (head) => EntrySet.has(this.received, head)
-  })
+  /** It has the chunked messages, and with `rescueAfter` the others too. */
+  private readonly received = new Received()
+  private readonly search = new Search(this.deps, { ...this.deps, received: this.received })
   private readonly tails = new Tails(this.deps, this.deps)
   private readonly unloading = new Unloading(this.deps, this.deps)
   private readonly reports = new StallReports(this.deps, {})
-  /** The first chunks that this consumer holds or has acknowledged. With a rescue, the other messages too. */
-  private received = EntrySet.makeMutable()
   /** The beginning of a standstill that goes on after a resubscribe. */
   private resumed: Beginning | undefined
   /** Whether `want` was called since the last look. */
@@ -59,11 +59,12 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
 
   onEntry(entry: EntryId, metadata: MessageMetadata): void {
     const isNoted = this.settings.rescueMillis !== undefined || (metadata.chunkId === 0 && isChunk(metadata))
-    if (isNoted && this.received.runs.length < Limits.maxWatched) EntrySet.addInPlace(this.received, [entry])
+    if (isNoted) this.received.add(entry)
   }
 
   onRedeliveryRequested(entries: ReadonlyArray<EntryId>): void {
-    EntrySet.removeInPlace(this.received, entries)
+    this.noteHeld()
+    this.received.remove(entries)
     this.rescue?.onRedeliveryRequested(entries)
   }
 
@@ -73,7 +74,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
   }
 
   forgetEpoch(): void {
-    this.received = EntrySet.makeMutable()
+    this.received.clear()
     this.message.forgetEpoch()
     this.endStandstill()
   }
@@ -109,14 +110,15 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
   }
 
   look(sight: Sight): Effect.Effect<number | undefined> {
-    const { deps: { chunks, position, shared, stallCure }, settings: { rescueMillis } } = this
+    const { deps: { chunks, position, shared, stallCure, watch }, settings: { rescueMillis } } = this
     this.isWanted = false
     // Other types than Shared deliver a tail, so an explicit `onIncomplete` decides, and a non-durable cursor leaves no backlog.
     const isNeedless = shared?.isLeaving ??
       (chunks.onExpiry !== "keep" || position.cursor.isLocal || position.readsCompacted)
     if (isNeedless) return Effect.undefined
     // A consumer that may rescue or unload keeps watching for the others.
-    const staysOn = shared !== undefined && (stallCure ?? rescueMillis) !== undefined
+    const staysOn = shared !== undefined &&
+      ((stallCure ?? rescueMillis) !== undefined || (watch.rescuesByDefault && watch.hasSeenChunk))
     return Effect.map(
       Effect.orElseSucceed(this.examine(sight), (): Next => "lookAgain"),
       (next) => next === "lookAgain" || staysOn || this.isEager ? this.lookMillis : undefined
@@ -125,7 +127,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
 
   private examine({ connection, last: positions }: Sight): Answer<Next> {
     return Effect.gen({ self: this }, function*() {
-      const { position, position: { epoch }, shared, subscription, timers, watch } = this.deps
+      const { buffer, position, position: { epoch }, shared, subscription, timers, watch } = this.deps
       const { last, mark } = yield* positions
       if (mark === undefined) return "rest"
       if (position.epoch !== epoch) return "lookAgain"
@@ -133,15 +135,17 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       this.arrivalsAtLook = watch.arrivals
       this.search.onLook()
       this.onMark(mark)
-      if (!isEntry(last) || !isBefore(mark, last)) return this.received.size > 0 ? "lookAgain" : "rest"
+      if (!isEntry(last) || !isBefore(mark, last)) return this.received.isEmpty ? "rest" : "lookAgain"
 
       const standstill = this.standstill ??= this.beginStandstill({ since: timers.now, mark, last })
+      this.noteHeld()
+      if (BrokerVersion.strandsChunks(connection.serverVersion)) yield* standstill.holder.show(connection)
       const isStarved = shared !== undefined && this.search.isStarved(standstill)
       if (timers.now - standstill.since < this.patienceMillis || !(standstill.mayRead || isStarved)) return "lookAgain"
       const scene = { connection, isSilent, last, standstill, view: yield* subscription.view(connection) }
-      if (scene.view.permits <= 0) {
+      if (scene.view.permits <= 0 || buffer.permits.accountUnsafe.isPaused) {
         // Leave the message to a consumer that has room for it.
-        if (standstill.mayRead && standstill.lock.isHeld) this.endStandstill()
+        if (standstill.mayRead && standstill.hasLock) this.endStandstill()
         return "lookAgain"
       }
       if (!standstill.mayRead) return yield* Effect.as(this.treatBacklog(scene), "lookAgain" as const)
@@ -150,7 +154,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
   }
 
   private onMark(mark: EntryId): void {
-    this.received = EntrySet.makeMutable(EntrySet.after(this.received, mark))
+    this.received.onMark(mark)
     const { standstill } = this
     standstill?.rescue.onMark(mark)
     // A reading goes on even if a peer has settled the message, because a handler may be streaming it.
@@ -158,9 +162,38 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
     if (comparePositions(standstill.mark, mark) !== 0) this.endStandstill()
   }
 
-  private mayBeWithheld({ found: [first], head }: Trace, { view }: Scene): boolean {
-    return view.unacknowledged === 0 || !EntrySet.has(this.received, first.entry) ||
-      this.deps.watch.withheld.includes(head.uuid)
+  /** Notes that this consumer holds the oldest message, unless that has stopped here for lack of a chunk. */
+  private noteHeld(): void {
+    const { deps: { chunks, watch }, standstill } = this
+    const head = standstill && this.received.oldestAfter(standstill.mark)
+    if (head === undefined || !watch.hasSeenChunk) return
+    const unfinished = chunks.held.find(({ entries }) => comparePositions(entries[0], head) === 0)
+    const first = unfinished?.chunks[0]
+    // A stream gets its chunks past the broker. Another message needs the rescue if a restart has not helped.
+    const isStuck = first !== undefined && first.redeliveryCount > 0 &&
+      chunks.streamed?.canRead(first.metadata) !== true
+    if (unfinished?.state !== "expired" && !isStuck) standstill!.holder.onHeld(head)
+  }
+
+  /** Whether the oldest message is not on its way to a handler of this consumer. */
+  private isElsewhere({ found: [first], head }: Trace, { standstill: { holder }, view }: Scene): boolean {
+    const { deps: { watch }, received } = this
+    if (watch.rescuesByDefault && holder.isOwn(first.entry)) return false
+    return view.unacknowledged === 0 || !received.has(first.entry) || watch.withheld.includes(head.uuid)
+  }
+
+  /** Reads the oldest entry, and asks whether a peer holds its message, if the default rescue could take that. */
+  private askForHolder(scene: Scene): Answer<void> {
+    return Effect.gen({ self: this }, function*() {
+      const { connection, last, standstill } = scene
+      yield* standstill.read(scene, () => false)
+      const { first, holder, mark, reading: { oldest } } = standstill
+      const mayBeRescued = oldest !== undefined && ["unread", "whole"].includes(oldest.kindAt(last)) &&
+        mayFollow(mark, first) &&
+        oldest.sinceDue(yield* Clock.currentTimeMillis) >= 0 && this.isElsewhere(oldest, scene)
+      if (mayBeRescued) yield* holder.ask(connection, first)
+      else holder.forgetAnswer()
+    })
   }
 
   // ---- remedies ------------------------------------------------------------------------------------------------
@@ -169,19 +202,21 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
     return Effect.gen({ self: this }, function*() {
       const { isSilent, standstill } = scene
       const isShared = this.deps.shared !== undefined
-      yield* standstill.read(scene, (oldest) => isShared && (isSilent || this.mayBeWithheld(oldest, scene)))
+      if (this.deps.watch.rescuesByDefault) yield* this.askForHolder(scene)
+      const mayBeWithheld = isShared && !standstill.holder.isShownByPeer
+      yield* standstill.read(scene, (oldest) => mayBeWithheld && (isSilent || this.isElsewhere(oldest, scene)))
       const hasRemoved = yield* this.removeTails(scene)
       const { isOver, reading: { oldest } } = standstill
       if (!isShared && !isOver) return "rest"
       if (isOver || oldest === undefined) return "lookAgain"
-      if (this.mayBeWithheld(oldest, scene)) {
+      if (mayBeWithheld && this.isElsewhere(oldest, scene)) {
         const finding = this.message.findingOf(oldest, scene, yield* Clock.currentTimeMillis)
         yield* this.carryOut(Verdicts.judgeOldest(finding), finding, scene)
         if (Verdicts.explainsStall(finding)) return "lookAgain"
       }
       const next = hasRemoved ? "lookAgain" : yield* this.treatBacklog(scene)
       const mayFallSilent = !isSilent && this.search.backlogOf(scene).isBehind
-      return isChunk(oldest.head) || this.received.size > 0 || mayFallSilent ? "lookAgain" : next
+      return isChunk(oldest.head) || !this.received.isEmpty || mayFallSilent ? "lookAgain" : next
     })
   }
 
@@ -221,7 +256,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
   private beginRescue(verdict: Taken["verdict"], finding: Finding, scene: Scene): Answer<void> {
     return Effect.gen({ self: this }, function*() {
       const { connection, standstill } = scene
-      const attempt = yield* standstill.takeLock(connection)
+      const attempt = yield* standstill.takeLock(connection, "rescue")
       if (attempt === "unknown" && finding.kind !== "small") yield* this.carryOut("stalled", finding, scene)
       if (attempt !== "locked") return
       // The lock's last holder may have finished the message since this look began.

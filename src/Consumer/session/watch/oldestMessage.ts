@@ -1,7 +1,6 @@
 /** Gathers the facts about the oldest message of a Shared subscription, which the broker may keep for a consumer that has gone. */
 import { type EntryId, further } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
-import * as Uint64 from "../../../Protocol/uint64.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { Scene } from "./standstill.ts"
@@ -26,21 +25,21 @@ export class OldestMessage extends SessionComponent<{ readonly chunks: ChunkRece
 
   findingOf(trace: Trace, { isSilent, last, standstill, view }: Scene, wallTime: number): Finding {
     const { deps: { chunks: { expiryMillis, onExpiry }, timers }, overdue } = this
-    const { found, head, isCold } = trace
+    const { found, isCold } = trace
     const [first, end] = [found[0].entry, found.at(-1)!.entry]
     if (isBefore(standstill.topicEnd.last, end)) standstill.topicEnd = { last, at: timers.now }
     const isOverdue = overdue !== undefined && !isBefore(overdue.first, first) && !isBefore(overdue.end, end)
     const since = isOverdue ? overdue.since : standstill.topicEnd.at
-    const sinceDue = Object.hasOwn(head, "deliverAtTime") ? wallTime - Uint64.toNumber(head.deliverAtTime) : Infinity
     return {
       trace,
       first,
       end,
       since,
       kind: trace.kindAt(last),
-      waited: Math.min(timers.now - since, sinceDue),
+      waited: Math.min(timers.now - since, trace.sinceDue(wallTime)),
       mayBlockOthers: isSilent && view.backlog > view.unacknowledged + standstill.reading.unfinishedEntries,
       rescueAfter: this.settings.rescueMillis,
+      unmarked: standstill.holder.freeMillis,
       expiry: expiryMillis,
       onExpiry: onExpiry === "settle" && isCold ? "redeliver" : onExpiry
     }

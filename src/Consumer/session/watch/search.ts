@@ -8,14 +8,19 @@ import * as Limits from "../chunks/limits.ts"
 import type { StoredChunks } from "../chunks/storedChunks.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { Watching } from "./check.ts"
+import type { Received } from "./received.ts"
 import type { Scene, Standstill } from "./standstill.ts"
 import type { Backlog, Searched } from "./verdicts.ts"
 
 interface Deps {
   readonly watch: Watching
   readonly stored: StoredChunks
-  readonly hasReceived: (head: EntryId) => boolean
+  readonly received: Received
 }
+
+/** The entries of the oldest message, if another consumer shows that it holds them. */
+const shownByPeer = ({ holder, reading }: Standstill): number =>
+  holder.isShownByPeer ? reading.oldest!.head.numChunksFromMsg : 0
 
 export class Search extends SessionComponent<Deps> {
   /** The furthest entry that has arrived, and the look that first saw it. Redeliveries go on during a stall, so they don't count. */
@@ -37,7 +42,7 @@ export class Search extends SessionComponent<Deps> {
   backlogOf({ last, standstill, view }: Scene): Backlog {
     return {
       ...view,
-      ofOldest: standstill.reading.oldest?.found.length ?? 0,
+      ofOldest: Math.max(standstill.reading.oldest?.found.length ?? 0, shownByPeer(standstill)),
       isBehind: isBefore(this.deps.watch.furthest ?? standstill.mark, last),
       isStarved: this.isStarved(standstill)
     }
@@ -53,18 +58,18 @@ export class Search extends SessionComponent<Deps> {
   }
 
   resultOf({ connection, last, standstill, view }: Scene, wallTime: number): Searched {
-    const { hasReceived, stored } = this.deps
+    const { received, stored } = this.deps
     const { isSearchSpent, reading, rescue } = standstill
     const later = BrokerVersion.strandsChunks(connection.serverVersion) ? reading.laterWhole : []
     const reach = !isBefore(reading.reached, last) ? "topicEnd" : isSearchSpent ? "limit" : "midway"
     return {
-      elsewhere: view.backlog - view.unacknowledged,
+      elsewhere: view.backlog - view.unacknowledged - shownByPeer(standstill),
       waiting: reading.waitingEntries(wallTime),
       rescue: !rescue.isRunning ? "none" : rescue.redeliveries > 0 ? "failing" : "running",
       end: stored.isAvailable ? reach : "refused",
       hasChunks: reading.hasChunks,
       ofLater: later.reduce(
-        (least, { entries, head }) => hasReceived(head) ? least : Math.min(least, entries),
+        (least, { entries, head }) => received.has(head) ? least : Math.min(least, entries),
         Infinity
       )
     }

@@ -57,7 +57,7 @@ export interface Deps {
   readonly buffer: SessionBuffer
   /** Called at each check that finds no backlog, until an entry arrives. */
   readonly onNothingToReceive: () => void
-  /** Called in an idle period if the subscription has a backlog that this consumer could take, and again when that has grown. */
+  /** Called at each check that finds a backlog which this consumer could take. */
   readonly onIdleBacklog: () => void
   /** Called before a durable consumer that holds nothing resubscribes as the last resort. */
   readonly onIdleResubscribe: () => void
@@ -165,7 +165,7 @@ export class Silence extends SessionComponent<Deps> implements Check {
       // The broker is silent with good reason: this consumer has already received the whole backlog.
       if (this.hasReceived(end.last) && view.unacknowledged >= view.backlog) return
       if (view.permits > 0) {
-        if (idle.nudges === 0 || isBefore(last, end.last)) this.deps.onIdleBacklog()
+        this.deps.onIdleBacklog()
         const holdsNothing = this.holdsNothing(end, view)
         this.nudge(idle, last, holdsNothing, connection)
         const isPastRemedies = idle.nudges === nudgesToResubscribe + 1 && holdsNothing

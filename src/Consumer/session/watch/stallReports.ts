@@ -30,11 +30,14 @@ export class StallReports extends SessionComponent {
 
   stalled(finding: Finding, scene: Scene): void {
     const { settings } = this
+    const rescue = settings.rescuesByDefault || settings.rescueMillis !== undefined
+      ? "wait for its rescue (chunks.rescueAfter)"
+      : "let the consumers take it with chunks.rescueAfter"
     const advice = lacksChunks(finding)
       ? "Other consumers may be handling the later messages of the backlog. But if they get nothing either, this message holds " +
         `those up. ${cureForUnfinished(settings, finding.first)}`
       : "Another consumer may be handling it, or have nacked it. But if a consumer has just gone, the broker keeps the message for it; " +
-        `let the consumers take it with chunks.rescueAfter, or free it with: ${unloadCommand(settings.topic)}`
+        `${rescue}, or free it now with: ${unloadCommand(settings.topic)}`
     this.warnOfStall(`${this.describe(finding, scene)}. ${advice}`, scene)
   }
 

@@ -10,6 +10,7 @@ import * as Limits from "../chunks/limits.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import { BacklogStart } from "./backlogStart.ts"
 import type { Watching } from "./check.ts"
+import { HolderMark } from "./holderMark.ts"
 import { type Attempt, Lock } from "./lock.ts"
 import { type Deps as RescueDeps, Rescue } from "./rescue.ts"
 import type { Trace } from "./trace.ts"
@@ -44,8 +45,12 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
   readonly furthest = this.deps.watch.furthest
   readonly reading = new BacklogStart(this.mark)
   readonly rescue = new Rescue(this.deps, this.deps)
-  /** Keeps the other consumers from a long reading of the oldest message, and from its rescue. */
-  readonly lock = new Lock(this.deps, {})
+  /** These keep the other consumers from a rescue of the oldest message, and from a long reading of it. */
+  private readonly rescueLock = new Lock(this.deps, {})
+  private readonly readingLock = this.settings.rescueMillis === undefined
+    ? new Lock(this.deps, { yieldsTo: this.deps.stored })
+    : this.rescueLock
+  readonly holder = new HolderMark(this.deps, { ...this.deps, since: this.since })
   /** The topic's last entry at the beginning, or when the oldest message last grew. */
   topicEnd = { last: this.beginning.last, at: this.since }
   /** Whether another consumer reads the rest of the oldest message. */
@@ -56,6 +61,10 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
   /** The oldest entry, as far as it is known. */
   get first(): EntryId {
     return this.reading.first?.entry ?? next(this.mark)
+  }
+
+  get hasLock(): boolean {
+    return this.rescueLock.isHeld || this.readingLock.isHeld
   }
 
   get mayRead(): boolean {
@@ -78,7 +87,7 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
    * reading needs the lock.
    */
   read({ connection, isSilent, last }: Scene, isSuspect: (oldest: Trace) => boolean, searches = false): Answer<void> {
-    const { deps: { chunks, stored, timers }, lock, reading } = this
+    const { deps: { chunks, stored, timers }, reading, readingLock } = this
     const heldTails = chunks.held.filter((one) => one.chunks[0]?.chunkId > 0).map(({ entries }) => entries.at(-1)!)
     const judge = () =>
       reading.first === undefined ? "read" : judgeReading({
@@ -86,14 +95,14 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
         followsTail: reading.hasOpenTail || heldTails.some((end) => isBefore(reading.reached, end)),
         hasLead: (searches && !this.isSearchSpent) ||
           (reading.oldest?.kindAt(last) === "unread" && isSuspect(reading.oldest)),
-        hasLock: lock.isHeld,
+        hasLock: readingLock.isHeld,
         isSilent
       })
     return Effect.gen({ self: this }, function*() {
       this.isReadByPeer = false
       while (isBefore(reading.reached, last) && judge() !== "stop") {
         if (judge() === "lock") {
-          const attempt = yield* this.takeLock(connection)
+          const attempt = yield* this.takeLock(connection, "reading")
           this.isReadByPeer = attempt === "busy"
           if (attempt !== "locked") return
         }
@@ -114,24 +123,31 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
   search(scene: Scene): Answer<void> {
     return Effect.ensuring(
       this.read(scene, () => false, true),
-      Effect.sync(() => this.rescue.isRunning || this.lock.unlock())
+      Effect.sync(() => this.rescue.isRunning || this.unlock())
     )
   }
 
-  /** Consumers that can rescue don't wait for one that can't, so theirs is another lock. */
-  takeLock(connection: Connection): Effect.Effect<Attempt> {
-    const purpose = this.settings.rescueMillis === undefined ? "probe" : "rescue"
-    return this.isOver ? Effect.succeed("busy") : this.lock.take(connection, lockOf(purpose, keyOf(this.first)))
+  /** No consumer waits for the reading of one that would rescue later, or never. So each kind reads under another name. */
+  takeLock(connection: Connection, use: "reading" | "rescue"): Effect.Effect<Attempt> {
+    const lock = use === "rescue" ? this.rescueLock : this.readingLock
+    const purpose = lock === this.rescueLock ? "rescue" : this.deps.watch.rescuesByDefault ? "stalled" : "probe"
+    return this.isOver ? Effect.succeed("busy") : lock.take(connection, lockOf(purpose, keyOf(this.first)))
   }
 
   /** An orphan may stay for ever, so its lock lasts only for a reading. That of a whole message spares the other consumers theirs. */
   unlockIfIdle(): void {
-    if (!this.rescue.isRunning && this.reading.oldest?.hasLastChunk !== true) this.lock.unlock()
+    if (!this.rescue.isRunning && this.reading.oldest?.hasLastChunk !== true) this.unlock()
+  }
+
+  private unlock(): void {
+    this.rescueLock.unlock()
+    this.readingLock.unlock()
   }
 
   end(): void {
     this.isOver = true
-    this.lock.unlock()
+    this.unlock()
+    this.holder.end()
     this.rescue.end()
   }
 }

@@ -74,6 +74,11 @@ export class Trace {
       (!isBefore(this.reached, last) || this.bytesPast - this.successorAt >= Limits.bytesPastSuccessor)
   }
 
+  /** Negative while the message is delayed. */
+  sinceDue(wallTime: number): number {
+    return Object.hasOwn(this.head, "deliverAtTime") ? wallTime - Uint64.toNumber(this.head.deliverAtTime) : Infinity
+  }
+
   kindAt(last: EntryId): Oldest["kind"] {
     if (!isChunk(this.head)) return "small"
     if (this.hasLastChunk) return "whole"

@@ -83,6 +83,8 @@ export interface Oldest {
   /** Whether the backlog has other messages while nothing arrives. The broker doesn't say whether other consumers hold them. */
   readonly mayBlockOthers: boolean
   readonly rescueAfter: number | undefined
+  /** For how long no consumer has shown that it holds the message. Only the default rescue asks, so otherwise it is 0. */
+  readonly unmarked: number
   readonly expiry: number
   /** What the options say of an expired message. */
   readonly onExpiry: "keep" | "settle" | "redeliver"
@@ -94,7 +96,7 @@ export type OldestAction = "wait" | "rescue" | "dead" | "expired" | "stalled" | 
 
 /** `"rescue"`, `"dead"` and `"expired"` make this consumer take the message from the topic, and treat it so. */
 export const judgeOldest = (oldest: Oldest): OldestAction => {
-  const { mayBlockOthers, expiry, kind, onExpiry, rescueAfter = Infinity, waited } = oldest
+  const { mayBlockOthers, expiry, kind, onExpiry, rescueAfter = Infinity, unmarked, waited } = oldest
   if (lacksChunks(oldest)) {
     const isOverdue = Expiry.hasExpiredUnheld(oldest, expiry)
     if (isOverdue && onExpiry === "settle") return "expired"
@@ -102,6 +104,7 @@ export const judgeOldest = (oldest: Oldest): OldestAction => {
     return mayBlockOthers && waited >= Limits.stalledMillis ? "stalled" : isOverdue ? "unfinished" : "wait"
   }
   if (kind !== "unread" && waited >= rescueAfter) return "rescue"
+  if (kind === "whole" && waited >= Limits.defaultRescueMillis && unmarked >= Limits.holder.graceMillis) return "rescue"
   return kind !== "small" && waited >= Limits.stalledMillis ? "stalled" : "wait"
 }
 

@@ -29,6 +29,7 @@ type Deps = Omit<
 export class Watch extends SessionComponent<Deps> implements Watching {
   furthest: EntryId | undefined
   arrivals = 0
+  hasSeenChunk = false
   private readonly silence: Silence = new Silence(this.deps, {
     ...this.deps,
     watch: this,
@@ -56,7 +57,12 @@ export class Watch extends SessionComponent<Deps> implements Watching {
   }
 
   get hasOldest(): boolean {
-    return this.oldest?.standstill?.lock.isHeld === true
+    const standstill = this.oldest?.standstill
+    return standstill !== undefined && (standstill.hasLock || standstill.holder.own !== undefined)
+  }
+
+  get rescuesByDefault(): boolean {
+    return this.mayWithhold && this.settings.rescuesByDefault
   }
 
   get withheld(): ReadonlyArray<string> {
@@ -84,6 +90,7 @@ export class Watch extends SessionComponent<Deps> implements Watching {
     this.arrivals++
     this.silence.onEntry(entry, isFresh)
     if (metadata === undefined) return
+    this.hasSeenChunk ||= isChunk(metadata)
     if (this.mayWithhold) this.oldestEntry.want()
     if (
       this.unfinished === undefined && isChunk(metadata) && this.settings.isPersistent &&

@@ -1,0 +1,81 @@
+/**
+ * Tells a slow consumer from a killed one during a standstill. The broker doesn't say who holds a message. So the consumer that holds the
+ * oldest one takes a lock with that message's name, and its peers try whether the name is free.
+ */
+import * as Effect from "effect/Effect"
+import * as Random from "effect/Random"
+import type { Connection } from "../../../Client/connection/connection.ts"
+import { lockOf } from "../../../Client/inquiry/temporarySubscription.ts"
+import { type EntryId, keyOf } from "../../../MessageId.ts"
+import * as Limits from "../chunks/limits.ts"
+import type { StoredChunks } from "../chunks/storedChunks.ts"
+import { SessionComponent } from "../sessionComponent.ts"
+import { Lock } from "./lock.ts"
+
+/** Consumers of later versions must understand this name. */
+const placeOf = (head: EntryId) => lockOf("held", keyOf(head))
+
+export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks; readonly since: number }> {
+  private readonly lock = new Lock(this.deps, { yieldsTo: this.deps.stored })
+  /** The first chunk of the oldest message, if this consumer had it at the latest look, or just before. */
+  own: EntryId | undefined
+  /** The same since the latest look. Otherwise a message that goes from one failing handler to the next would seem free. */
+  private held: EntryId | undefined
+  /** The latest answer about the peers, when it came, and since when it has been the same. */
+  private asked:
+    | { readonly answer: "held" | "free" | "unknown"; readonly at: number; readonly since: number }
+    | undefined
+
+  get isShownByPeer(): boolean {
+    return this.asked?.answer === "held"
+  }
+
+  /** For how long no consumer has shown the message. */
+  get freeMillis(): number {
+    return this.asked?.answer === "free" ? this.asked.at - this.asked.since : 0
+  }
+
+  isOwn(head: EntryId): boolean {
+    return this.own !== undefined && keyOf(this.own) === keyOf(head)
+  }
+
+  forgetAnswer(): void {
+    this.asked = undefined
+  }
+
+  onHeld(head: EntryId): void {
+    this.held = head
+  }
+
+  /** Sets or removes this consumer's mark, at each look. */
+  show(connection: Connection): Effect.Effect<unknown> {
+    const { deps: { since, timers }, held: own, lock } = this
+    this.own = own
+    this.held = undefined
+    if (own === undefined) return Effect.sync(() => lock.unlock())
+    return timers.now - since < Limits.holder.showAfterMillis ? Effect.void : lock.take(connection, placeOf(own))
+  }
+
+  ask(connection: Connection, head: EntryId): Effect.Effect<void> {
+    return Effect.gen({ self: this }, function*() {
+      const { asked, deps: { timers } } = this
+      if (asked !== undefined && timers.now - asked.at < Limits.holder.askAgainMillis[asked.answer]) return
+      const trial = new Lock(this.deps, {})
+      const tryName = Effect.ensuring(
+        Effect.suspend(() => trial.take(connection, placeOf(head))),
+        Effect.sync(() => trial.unlock())
+      )
+      let attempt = yield* tryName
+      // Another consumer may just be asking too.
+      if (attempt === "busy" && !this.isShownByPeer) {
+        attempt = yield* Effect.delay(tryName, yield* Random.nextIntBetween(100, Limits.maxSpreadMillis))
+      }
+      const answer = attempt === "locked" ? "free" : attempt === "busy" ? "held" : attempt
+      this.asked = { answer, at: timers.now, since: asked?.answer === answer ? asked.since : timers.now }
+    })
+  }
+
+  end(): void {
+    this.lock.unlock()
+  }
+}
