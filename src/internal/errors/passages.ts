@@ -7,9 +7,9 @@ import { Buffer } from "node:buffer"
 const passageBytes = 16
 const minPassageBytes = 6
 /** The search blocks the event loop, so it ends here. */
-const searchedBytes = 64 * 1024 * 1024
-const factor = 0x9e3779b1
-/** Whether the text has a hash with these upper 16 bits. It spares most positions the lookup in a Map. */
+const searchedBytes = 16 * 1024 * 1024
+const factor = 0x1e3779b1
+/** How many of the text's hashes have these upper 16 bits. It spares most positions the lookup in a Map. */
 const filter = new Uint8Array(1 << 16)
 
 const hashAt = (bytes: Uint8Array, start: number, length: number): number => {
@@ -18,32 +18,41 @@ const hashAt = (bytes: Uint8Array, start: number, length: number): number => {
   return hash
 }
 
+/** The start of the payload's next passage that passes the filter, or -1. A call inside this loop would slow it down. */
+const nextCandidate = (payload: Uint8Array, from: number, length: number): number => {
+  const last = Math.min(payload.length, searchedBytes) - length
+  if (from > last) return -1
+  let weightOfOldest = 1
+  for (let i = 0; i < length; i++) weightOfOldest = Math.imul(weightOfOldest, factor)
+  for (let at = from, hash = hashAt(payload, from, length);; at++) {
+    if (filter[hash >>> 16] > 0) return at
+    if (at === last) return -1
+    hash = Math.imul(((hash + payload[at + length]) | 0) - Math.imul(payload[at], weightOfOldest), factor)
+  }
+}
+
 /** Sets `quoted` for each byte of the text that lies in a passage of `length` bytes from one of the payloads. */
 const mark = (text: Buffer, payloads: ReadonlyArray<Uint8Array>, length: number, quoted: Uint8Array): void => {
   const starts = Map.groupBy(text.subarray(length - 1).keys(), (start) => hashAt(text, start, length))
   if (starts.size === 0) return
   filter.fill(0)
-  for (const hash of starts.keys()) filter[hash >>> 16] = 1
-  let weightOfOldest = 1
-  for (let i = 0; i < length; i++) weightOfOldest = Math.imul(weightOfOldest, factor)
+  for (const hash of starts.keys()) filter[hash >>> 16]++
 
-  const compare = (hash: number, passage: Uint8Array): void => {
+  const compare = (payload: Uint8Array, at: number): void => {
+    const hash = hashAt(payload, at, length)
+    if (!starts.has(hash)) return
+    const passage = payload.subarray(at, at + length)
     const others: Array<number> = []
     for (const start of starts.get(hash)!) {
       if (text.subarray(start, start + length).equals(passage)) quoted.fill(1, start, start + length)
       else others.push(start)
     }
-    if (others.length === 0) starts.delete(hash)
-    else starts.set(hash, others)
+    if (others.length > 0) return void starts.set(hash, others)
+    starts.delete(hash)
+    filter[hash >>> 16]--
   }
-
   for (const payload of payloads) {
-    const last = Math.min(payload.length, searchedBytes)
-    for (let end = length, hash = hashAt(payload, 0, length);; end++) {
-      if (filter[hash >>> 16] === 1 && starts.has(hash)) compare(hash, payload.subarray(end - length, end))
-      if (end === last) break
-      hash = Math.imul(hash + payload[end] - Math.imul(payload[end - length], weightOfOldest), factor)
-    }
+    for (let at = 0; (at = nextCandidate(payload, at, length)) >= 0; at++) compare(payload, at)
   }
 }
 
