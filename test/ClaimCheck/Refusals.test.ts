@@ -134,6 +134,23 @@ it.effect(
   })
 )
 
+it.effect(
+  "a view that rereads its topic and keeps its keys retries the old and the new refused ones",
+  program(function*(log, broker) {
+    const { state, topic } = yield* stage((it) => it === "b" || it === "e")
+    const view = yield* TableView.make({ topic })
+    broker.deleteTopic("t")
+    const producer = yield* Producer.make({ topic })
+    for (const value of ["d", "e"]) yield* producer.send(value, { key: value })
+    yield* minutes(0.2)
+    assert.deepStrictEqual(yield* valuesOf(view), ["a", "c", "d"])
+    assert.include(log.codes(), "view_keys_missing")
+    state.fails = () => false
+    yield* minutes(0.1)
+    assert.deepStrictEqual(yield* valuesOf(view), [...values, "d", "e"])
+  })
+)
+
 for (let seed = 1; seed <= 8; seed++) {
   it.effect(
     `a store that refuses requests at random loses nothing (seed ${seed})`,
