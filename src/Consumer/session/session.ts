@@ -32,6 +32,7 @@ import { AckSender } from "./acknowledging/ackSender.ts"
 import { BrokerEvents } from "./brokerEvents.ts"
 import { ChunkReceiver } from "./chunks/chunkReceiver.ts"
 import { SharedChunks } from "./chunks/sharedChunks.ts"
+import { SlowMessages } from "./chunks/slowMessages.ts"
 import { StoredChunks } from "./chunks/storedChunks.ts"
 import type { EndWatch } from "./end/endWatch.ts"
 import { Termination } from "./end/termination.ts"
@@ -144,7 +145,10 @@ class WiredSession implements ConsumerSession {
       schemas,
       session: this,
       traps,
-      onExhausted: () => this.chunks.streamed?.onExhausted()
+      onExhausted: () => {
+        this.chunks.streamed?.onExhausted()
+        slow.onExhausted()
+      }
     })
     const ackSender = this.ackSender = new AckSender(core, {})
     const delivered = this.delivered = new DeliveryList({
@@ -188,6 +192,7 @@ class WiredSession implements ConsumerSession {
     const shared = this.shared = settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Shared
       ? new SharedChunks(core, { assembler, buffer, chunks, redelivery, traps, onSuspect: () => watch.onSuspect() })
       : undefined
+    const slow: SlowMessages = new SlowMessages(core, { buffer, chunks, shared, stored })
     const watch: Watch = new Watch(core, {
       ackSender,
       buffer,
