@@ -11,12 +11,24 @@ const needsOwnProcess = /--expose-gc|getActiveResourcesInfo|\bvi\.stubGlobal\(/
 /** Child processes and the real clock. */
 const waits = /"node:child_process"|\bit\.live\b/
 
-/** `npm test` has all files without a real broker, except those whose paths begin like this. */
+/** `npm test` has all files without a real broker, except these files and folders. They take as much CPU time as all others together. */
 export const slowWithoutBroker = [
-  "test/conformance/TestBroker.test.ts",
+  "test/Client/Leaks.test.ts",
+  "test/Codec/generated/",
+  "test/Codec/memory/",
+  "test/Consumer/Memory.test.ts",
+  "test/Protocol/MutatedFrames.test.ts",
+  "test/cli/cli.test.ts",
+  "test/cli/input/input.test.ts",
+  "test/conformance/",
   "test/docs.test.ts",
+  "test/examples.test.ts",
   "test/install/",
-  "test/progress/"
+  "test/model/",
+  "test/package.test.ts",
+  "test/progress/",
+  "test/scalable/TestBroker.test.ts",
+  "test/sweep/sweep.test.ts"
 ]
 
 /** Of the files with a real broker, `npm test` has only these. */
