@@ -103,7 +103,16 @@ export const open = Effect.fnUntraced(function*<A>(
     internals
   )
   const main = parts.filter((part) => !isOfRetry(part))
-  const unfit = unfitForParts(settings, main.length, parts.length > 1 || pattern !== undefined)
+  const otherSource = pattern !== undefined || hasSeveral
+    ? "each of several topics"
+    : main.length > 1
+    ? "each of several partitions"
+    : "the retry topic"
+  const unfit = unfitForParts(
+    settings,
+    main.length,
+    parts.length > 1 || pattern !== undefined ? otherSource : undefined
+  )
   if (unfit !== undefined) return yield* PulsarError.invalidConfig("subscribe", unfit, topic)
 
   const letters = policy === undefined
@@ -253,13 +262,13 @@ export const open = Effect.fnUntraced(function*<A>(
 const unfitForParts = (
   { receiverQueueSize, start }: Checked,
   partitions: number,
-  hasSeveralSessions: boolean
+  otherSource: string | undefined
 ): string | undefined => {
   if (partitions > 1 && start !== undefined && !isEnd(start.after)) {
     return `startAfter is a message of one partition, and there are ${partitions}; consume the partition, or use a reader`
   }
-  return hasSeveralSessions && receiverQueueSize === 0
-    ? "receiverQueueSize is 0, and each of several partitions would send ahead of the others; use 1 or more"
+  return otherSource !== undefined && receiverQueueSize === 0
+    ? `receiverQueueSize is 0, and ${otherSource} would send ahead of the others; use 1 or more`
     : undefined
 }
 

@@ -88,7 +88,7 @@ describe("the deadLetter option", () => {
           [{ chunks: { onIncomplete: "deadLetter" } }, "chunks.onIncomplete is \"deadLetter\", which needs"],
           [
             { type: "shared", receiverQueueSize: 0, deadLetter: { maxRedeliverCount: 1, retryTopic: true } },
-            "receiverQueueSize is 0"
+            "receiverQueueSize is 0, and the retry topic"
           ]
         ] as const
       ) {
