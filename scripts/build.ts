@@ -38,8 +38,8 @@ const bundles = {
     "Codec.ts",
     "Producer.ts",
     // The consumer and the claim check both import these, and neither is to load the other.
-    "internal/fetchedBytes.ts",
-    "ClaimCheck/errors.ts",
+    "ClaimCheck/framing.ts",
+    "ClaimCheck/refusals.ts",
     // So do the consumer and the admin client.
     "Client/adminServices.ts"
   ],
