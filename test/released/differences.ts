@@ -67,6 +67,19 @@ const inEveryRelease = (
 
 export const differences: ReadonlyArray<Difference> = [
   {
+    kind: "decision",
+    reason: "The log quotes no payload, and these errors have the payload as their message.",
+    failures: {
+      ...inEveryRelease(["Consumer/Run", "the application has judged is one line", "logs one info line", /Error: …/]),
+      fa8f3fff: [["Consumer/Run", "logs one info line", /Error: …/]]
+    }
+  },
+  {
+    kind: "correction",
+    reason: "The log had the values of an error's fields. It has their names.",
+    failures: { fa8f3fff: [["Warnings/Traps", "has the fields and place of", /to match/]] }
+  },
+  {
     kind: "correction",
     reason: "A chunked message without room was redelivered, and came late. It arrives in its place.",
     failures: inEveryRelease(
