@@ -2,7 +2,7 @@
  * `sendStream` with `spool`.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { type Cause, Deferred, Effect, Fiber, Queue, Stream } from "effect"
+import { type Cause, Deferred, Duration, Effect, Fiber, Queue, Stream } from "effect"
 import { TestClock } from "effect/testing"
 import { spawnSync } from "node:child_process"
 import { existsSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from "node:fs"
@@ -168,6 +168,23 @@ describe("Producer: a spooled stream", () => {
       yield* TestClock.adjust("4 seconds")
       for (const error of yield* Fiber.joinAll(fibers)) assert.include(error.message, "no receipt within 10000 ms")
     }))
+
+  it.effect.each(["spooled", "chunked"])(
+    "in an outage, gives a %s message behind it no second sendTimeout",
+    (kind) =>
+      Effect.gen(function*() {
+        const { broker, producer } = yield* setUp({ sendTimeout: "12 seconds" })
+        yield* broker.stop
+        yield* Effect.forkChild(Effect.flip(producer.sendStream(Stream.succeed(noise(block)), spool)))
+        yield* TestClock.adjust("2 seconds")
+        const send = kind === "spooled"
+          ? producer.sendStream(Stream.succeed(filled(1000)), spool)
+          : producer.send(noise(150_000))
+        const behind = yield* Effect.forkChild(Effect.timed(Effect.flip(send)))
+        yield* TestClock.adjust("30 seconds")
+        assert.closeTo(Duration.toSeconds((yield* Fiber.join(behind))[0]), 12.5, 0.5)
+      })
+  )
 
   it.effect("has a limit of its own, and shares one with all topics of its producer", () =>
     Effect.gen(function*() {

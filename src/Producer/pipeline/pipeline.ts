@@ -300,8 +300,7 @@ export class SendPipeline {
   private progressed(source: ByteStreamSource): void {
     const { current } = this.state
     if (current?.source !== source) return
-    current.group.progressedAt = this.deps.now()
-    if (!source.isSpooled) this.state.progressedAt = current.group.progressedAt
+    if (!source.isSpooled) this.state.progressedAt = current.group.progressedAt = this.deps.now()
     if (source.error !== undefined || current.hasNext) this.run()
   }
 
@@ -464,12 +463,14 @@ export class SendPipeline {
   private pushNext(unbatched: UnbatchedMessage, now: number): void {
     const { group, next: chunkId } = unbatched
     const entry = this.deps.entries.nextEntry(unbatched)
-    // Writing restarts the send timeout only for a send with several parts (chunks, a stream, many messages). A single
-    // unchunked message is timed from its call.
-    if (unbatched.isChunked || unbatched.source !== undefined || group.size > 1) group.progressedAt = now
     this.state.limits.hold(entry)
     this.deps.events.sent(unbatched, chunkId, entry.bytes)
     this.state.pending.push(entry)
+    // Writing restarts the send timeout only for a send with several parts (chunks, a stream, many messages), and not without a
+    // connection. A spooled message has the progress of the whole pipeline instead, which `creditProgress` gives it.
+    const { isChunked, source } = unbatched
+    const restarts = source === undefined ? isChunked || group.size > 1 : !source.isSpooled
+    if (restarts && entry.writtenOn !== undefined) group.progressedAt = now
   }
 
   // ---- a sealed segment and its successors ---------------------------------------------------------------------
