@@ -2,7 +2,7 @@
  * The probable mistakes that a producer can see in its sends and their receipts. Each is logged once, and changes nothing.
  */
 import type * as Clock from "effect/Clock"
-import type * as Context from "effect/Context"
+import * as Context from "effect/Context"
 import * as Deferred from "effect/Deferred"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -23,6 +23,12 @@ import type { Fields } from "./pipeline/pendingSend.ts"
 import type { ProducerSession } from "./session.ts"
 import type { News } from "./stats.ts"
 
+/** The property that marks a dead letter with only a part of a chunked message. */
+const incompleteMark = "INCOMPLETE_REASON"
+
+/** True for the producers of a consumer's dead letters and retry messages. */
+export const WritesLetters = Context.Reference("effect-pulsar/Producer/WritesLetters", { defaultValue: () => false })
+
 export class SendTraps {
   private readonly settings: Checked
   private readonly internals: Internals
@@ -30,6 +36,7 @@ export class SendTraps {
   private readonly once: Once
   /** The partition of the first chunked message with a key. */
   private readonly chunksWithKey = Deferred.makeUnsafe<string>()
+  private readonly writesLetters: boolean
   private hasKeys = false
   private hasOwnIds = false
 
@@ -37,6 +44,7 @@ export class SendTraps {
     this.settings = settings
     this.internals = internals
     this.clock = clock
+    this.writesLetters = Context.get(context, WritesLetters)
     this.once = new Once(internals.traps, settings.topic, context)
   }
 
@@ -98,7 +106,14 @@ export class SendTraps {
   }
 
   /** Called for each message that has send options or a key. */
-  onFields({ deliverAtTime, eventTime, partitionKey, sequenceId }: Fields): void {
+  onFields({ deliverAtTime, eventTime, partitionKey, properties, sequenceId }: Fields): void {
+    if (!this.writesLetters && properties?.some(({ key }) => key === incompleteMark) === true) {
+      this.warn(
+        "incomplete_letter_sent",
+        `a message has the property ${incompleteMark}, so it holds only a part of a chunked message, which consumers can take for ` +
+          "the whole; don't resend a dead letter whose letterInfo has isIncomplete"
+      )
+    }
     if (partitionKey !== undefined) this.hasKeys = true
     if (eventTime !== undefined && isInOtherUnit(eventTime)) this.onOddTime("eventTime", eventTime)
     if (deliverAtTime !== undefined) this.onDeliveryTime(deliverAtTime)

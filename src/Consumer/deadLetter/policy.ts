@@ -131,7 +131,6 @@ const failureProperty = {
 const ofFailure: ReadonlySet<string> = new Set(Object.values(failureProperty))
 const added: ReadonlySet<string> = new Set([
   ...Object.values(property),
-  ...Object.values(incompleteProperty),
   writerSchemaProperty,
   ...ofFailure
 ])
@@ -205,7 +204,8 @@ export const failureProperties = (
 
 /**
  * Returns a message's key, ordering key, event time and properties as options for a producer's `send`. For a dead
- * letter or retry message it leaves out the properties that the consumer added about origin, retries and failure.
+ * letter or retry message it leaves out the properties that the consumer added about origin, retries and failure. It keeps the
+ * `INCOMPLETE_*` properties, so that a part of a message never passes for the whole.
  *
  * @category conversions
  */

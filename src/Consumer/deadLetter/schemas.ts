@@ -9,6 +9,7 @@ import { faultOf } from "../../Codec/registry/registration.ts"
 import { identityOf, type SchemaInfo } from "../../Codec/schemaInfo.ts"
 import type { Envelope } from "../../Message.ts"
 import type { Producer, SendOptions } from "../../Producer.ts"
+import { WritesLetters } from "../../Producer/traps.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import { SchemaVersion, writerSchemaProperty } from "../messages/schemaCache.ts"
 
@@ -67,10 +68,11 @@ const raw = Codec.nullable(Codec.bytes)
 const unversioned: Codec.Codec<Payload> = { ...raw, autoProduce: { from: "message", schemaOf: () => undefined } }
 
 export const produceWithSchema = <R>(
-  produce: (codec: Codec.Codec<Payload>) => Effect.Effect<Producer<Payload>, PulsarError, R>,
+  open: (codec: Codec.Codec<Payload>) => Effect.Effect<Producer<Payload>, PulsarError, R>,
   schemaInfo: SchemaInfo | undefined,
   reference: string | undefined
 ): Effect.Effect<LetterProducer, PulsarError, R> => {
+  const produce = (codec: Codec.Codec<Payload>) => Effect.provideService(open(codec), WritesLetters, true)
   const isRefused = ({ reason }: PulsarError) => reason._tag === "IncompatibleSchemaError"
   const plain = Effect.catchIf(produce(raw), isRefused, () => produce(unversioned))
   if (schemaInfo === undefined || faultOf(schemaInfo) !== undefined) return plain

@@ -9,6 +9,7 @@ import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as Stream from "effect/Stream"
 import * as Consumer from "../../Consumer.ts"
+import { incompleteProperty } from "../../Consumer/deadLetter/policy.ts"
 import type { Envelope } from "../../Message.ts"
 import * as PulsarAdmin from "../../PulsarAdmin.ts"
 import { compactionSubscription } from "../../PulsarAdmin/verdict.ts"
@@ -70,6 +71,12 @@ export const findKeeper = Effect.fnUntraced(function*({ subscription: given, top
 
 export type Letter = ReturnType<typeof letterOf>
 
+const marks: ReadonlyArray<string> = Object.values(incompleteProperty)
+
+/** The sender's properties. The field `obstacle` stands for the marks of an incomplete message. */
+const ownProperties = (message: Envelope) =>
+  Object.fromEntries(Object.entries(Consumer.sentWith(message).properties).filter(([name]) => !marks.includes(name)))
+
 /** The details of a dead letter that the commands show and select by. The payload is left out. */
 const letterOf = (message: Envelope) => {
   const { error, isIncomplete, messageId, reason, retries, subscription, topic } = Consumer.letterInfo(message)
@@ -84,7 +91,7 @@ const letterOf = (message: Envelope) => {
     errorMessage: error?.message ?? null,
     retries,
     key: message.key ?? null,
-    properties: Consumer.sentWith(message).properties,
+    properties: ownProperties(message),
     size: message.payload?.length ?? 0,
     /** The number of messages in this dead letter: more than 1 for an encrypted batch. */
     messages: countOf(message),
