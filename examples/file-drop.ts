@@ -42,6 +42,7 @@ class Inbox extends Context.Service<Inbox, Consumer.Consumer<Consumer.ByteStream
   static readonly layer = Consumer.layer(this, {
     topic: files,
     subscription: "drop",
+    // Shared works on every broker. From Pulsar 4.0 on, docs/large-messages.md recommends Key_Shared.
     type: "shared",
     initialPosition: "earliest",
     assembly: "stream",
@@ -72,13 +73,14 @@ class Letters extends Context.Service<Letters, Consumer.Consumer<Consumer.ByteSt
 
 /** Answers 202 only after the broker has stored the file. */
 const upload = Effect.gen(function*() {
-  const { headers, stream } = yield* HttpServerRequest.HttpServerRequest
+  const request = yield* HttpServerRequest.HttpServerRequest
   const { filename = "" } = yield* HttpRouter.params
   const outbox = yield* Outbox
-  yield* outbox.sendStream(stream, { spool: true, properties: { filename, sha256: headers["x-sha256"] ?? "" } })
+  const sha256 = request.headers["x-sha256"] ?? ""
+  yield* outbox.sendStream(request, { spool: true, properties: { filename, sha256 } })
   return HttpServerResponse.empty({ status: 202 })
 }).pipe(Effect.catchTag("PulsarError", (error) => {
-  const status = error.reason._tag === "MessageTooLargeError" ? 413 : 503
+  const status = error.reason._tag === "MessageTooLargeError" ? 413 : error.reason._tag === "StreamError" ? 400 : 503
   return Effect.as(Effect.logWarning(error.message), HttpServerResponse.empty({ status }))
 }))
 

@@ -6,6 +6,7 @@
  * Reading starts only when it is the message's turn, and is never more than one chunk ahead.
  */
 import * as Cause from "effect/Cause"
+import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
 import * as PulsarError from "../PulsarError.ts"
@@ -119,6 +120,12 @@ const read = <E, R>(
   )
 }
 
+/** Tells the caller of `sendStream` the source that the send hands to the pipeline. */
+export const OnSource = Context.Reference<((source: ByteStreamSource) => void) | undefined>(
+  "effect-pulsar/Producer/OnSource",
+  { defaultValue: () => undefined }
+)
+
 const maxSpare = 2
 
 export class ByteStreamSource {
@@ -129,7 +136,7 @@ export class ByteStreamSource {
   /** Set if the stream has the producer's compression. */
   readonly uncompressedSize: number | undefined
   /** Whether the pipeline has taken a chunk. */
-  hasBegun = false
+  private hasBegun = false
   /** The number of bytes read from the stream so far. */
   received = 0
   /** Whether the stream has ended with exactly its declared length. */
@@ -151,6 +158,11 @@ export class ByteStreamSource {
     this.isSpooled = spooled?.isSpooled === true
     this.uncompressedSize = spooled?.uncompressedSize
     this.length = length
+  }
+
+  /** Whether the message is finished despite an interruption: a spooled one from its first chunk on, and another from its last. */
+  get isUnstoppable(): boolean {
+    return this.hasBegun && (this.isSpooled || (this.ended && this.held === 0))
   }
 
   /** The number of buffered bytes. */

@@ -43,6 +43,7 @@ export const openProducer = Effect.fnUntraced(function*<A>(settings: Checked, co
   const traps = new SendTraps(settings, internals, yield* Clock.Clock, yield* Effect.context<never>())
   const { board, segments, sessions } = yield* openSessions(settings, traps, combined)
   yield* traps.onOpened(codec, sessions)
+  yield* settings.spool.checkFolder(settings.topic)
   const plain = yield* makeSender(codec, settings, sessions, traps, segments)
   const calls = settings.tracing ?? internals.tracing
     ? traceSends(settings.baseTopic, () => internals.clusters.link.cluster.serviceUrl, plain)

@@ -25,7 +25,7 @@ import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { CurrentTransaction, type OpenTransaction, unlessCommitted } from "../Transaction/openTransaction.ts"
 import { type AddedProperties, addProperties, withAddedProperties } from "./addedProperties.ts"
-import { ByteStreamSource, exactly, whileReading } from "./byteStream.ts"
+import { ByteStreamSource, exactly, OnSource, whileReading } from "./byteStream.ts"
 import {
   type Checked,
   fieldsOf,
@@ -44,6 +44,7 @@ import type { Producer } from "./producer.ts"
 import * as Router from "./router.ts"
 import type { Segments } from "./segments/segments.ts"
 import type { ProducerSession } from "./session.ts"
+import { withWhole } from "./source/whole.ts"
 import { awaitedByCommit } from "./spool/lateSends.ts"
 import { sendSpooled } from "./spool/sendSpooled.ts"
 import type { SendTraps } from "./traps.ts"
@@ -276,12 +277,14 @@ export const makeSender = Effect.fnUntraced(
         })
         return awaitedByCommit(sent, settings.topic)
       }
-      if (encode === undefined) return sendSource(stream, new ByteStreamSource(length), fields, added)
-      const sent = Effect.flatMap(
-        encode({ bytes: exactly(stream, length, settings.topic), length }, kept),
-        ({ bytes, length }) => sendBytes(bytes, { ...sendOptions, length }, undefined, { added, kept })
-      )
-      return awaitedByCommit(sent, settings.topic)
+      return withWhole(stream, length, settings.topic, (whole) => {
+        if (encode === undefined) return sendSource(whole, new ByteStreamSource(length), fields, added)
+        const sent = Effect.flatMap(
+          encode({ bytes: exactly(whole, length, settings.topic), length }, kept),
+          ({ bytes, length }) => sendBytes(bytes, { ...sendOptions, length }, undefined, { added, kept })
+        )
+        return awaitedByCommit(sent, settings.topic)
+      })
     }
 
     const sendSource = <E, R>(
@@ -316,6 +319,7 @@ export const makeSender = Effect.fnUntraced(
           : Effect.flatMapEager(added, (pairs) => itemWith(addProperties(fields ?? noFields, pairs)))
         const exit = immediateExit(item)
         if (exit?._tag === "Failure") return Effect.failCause(exit.cause)
+        fiber.getRef(OnSource)?.(source)
         return whileReading(
           sendItem(session, exit?.value ?? item, fields, transaction),
           stream,

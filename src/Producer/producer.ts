@@ -6,8 +6,9 @@ import type * as Sink from "effect/Sink"
 import type * as Stream from "effect/Stream"
 import type * as ConnectionState from "../ConnectionState.ts"
 import type * as PulsarError from "../PulsarError.ts"
-import type { SendOptions, SendStreamOptions, SpooledSendOptions } from "./options.ts"
+import type { SendOptions } from "./options.ts"
 import type { SendReceipt } from "./pipeline/pendingSend.ts"
+import type { HttpServerRequest, StreamOptions, Widened } from "./source/parameters.ts"
 
 /**
  * A producer that sends values of type `A` to one topic. Many fibers may use it at the same time.
@@ -70,7 +71,8 @@ export interface Producer<A> {
    *
    * With `spool: true` the stream is first read into a temporary file, so it needs no `length`, holds up no other send, and
    * leaves no chunk if it fails or is interrupted. It is then compressed if the producer has `"zstd"` or `"zlib"`. Use that for
-   * uploads.
+   * uploads, and pass the `HttpServerRequest` itself: the send then fails with a `StreamError` if the request was cancelled or read
+   * before, or lacks bytes of its `Content-Length`.
    *
    * With a claim check, the bytes must be encoded for the wrapped codec. A stream at or above the threshold is written
    * to the store, whatever its size, while other sends continue. Then the message with its key is sent.
@@ -88,9 +90,9 @@ export interface Producer<A> {
    *   })
    * ```
    */
-  readonly sendStream: <E, R>(
-    stream: Stream.Stream<Uint8Array, E, R>,
-    options: SendStreamOptions | SpooledSendOptions
+  readonly sendStream: <E = never, R = never, View extends "usual" = any>(
+    stream: Widened<Stream.Stream<Uint8Array, E, R>, HttpServerRequest, View>,
+    options: StreamOptions
   ) => Effect.Effect<SendReceipt, PulsarError.PulsarError | E, R>
   /**
    * A Sink that sends its input in order, with up to `maxPendingMessages` in flight. It fails with the first failed

@@ -1,64 +1,45 @@
 /**
- * Turns the argument of `sendStream` into a Stream, and releases it when the send has ended.
+ * Turns the argument of `sendStream` into a Stream, applies the option `signal`, and releases the argument when the send has ended.
  */
-import * as NodeStream from "@effect/platform-node/NodeStream"
 import * as Effect from "effect/Effect"
-import { identity } from "effect/Function"
-import * as Stream from "effect/Stream"
-import { Readable } from "node:stream"
+import { hasProperty } from "effect/Predicate"
+import { isUint8Array } from "node:util/types"
+import { type ByteStreamSource, OnSource } from "../Producer/byteStream.ts"
+import type { StreamOptions } from "../Producer/source/parameters.ts"
+import { type Bytes, sourceOf } from "../Producer/source/plainSources.ts"
+import { withOrigin } from "../Producer/source/whole.ts"
 import * as PulsarError from "../PulsarError.ts"
 
-type Bytes = Stream.Stream<Uint8Array, unknown>
-
-interface Source {
-  readonly stream: Bytes
-  readonly release: Effect.Effect<unknown>
+/** Fails with the signal's reason, unless the message will be finished in any case. */
+const untilAborted = <A>(send: Effect.Effect<A, unknown>, signal: AbortSignal): Effect.Effect<A, unknown> => {
+  if (!hasProperty(signal, "addEventListener")) {
+    return PulsarError.invalidConfig("send", "signal must be an AbortSignal")
+  }
+  if (signal.aborted) return Effect.fail(signal.reason)
+  let source: ByteStreamSource | undefined
+  const aborted = Effect.callback<never, unknown>((resume) => {
+    const onAbort = () => source?.isUnstoppable === true || resume(Effect.fail(signal.reason))
+    signal.addEventListener("abort", onAbort, { once: true })
+    return Effect.sync(() => signal.removeEventListener("abort", onAbort))
+  })
+  return Effect.raceFirst(aborted, Effect.provideService(send, OnSource, (made) => source = made))
 }
 
-type ServerRequest = Readable & { readonly aborted?: boolean }
-
-/** A server's request of `node:http` or `node:http2`. A client's response is of the same class, and has no method. */
-const isRequest = (bytes: Readable): boolean =>
-  "httpVersion" in bytes && typeof Reflect.get(bytes, "method") === "string"
-
-const usedUp = "the request's body was read before, by an earlier send or a body parser; pass a request that is unread"
-
-/** Destroying a request would close its socket before the answer. The rest is discarded, because many clients read only after writing. */
-const ofRequest = (request: ServerRequest): Source => ({
-  stream: Stream.suspend(() =>
-    request.readableDidRead && request.readableEnded
-      ? Stream.fail(PulsarError.make("send", new PulsarError.StreamError({ message: usedUp, length: 0, received: 0 })))
-      : Stream.concat(
-        NodeStream.fromReadable({ evaluate: () => request, onError: identity, closeOnDone: false }),
-        // A cancelled request of HTTP/2 ends like a complete one.
-        Stream.suspend(() => request.aborted === true ? Stream.fail(new Error("aborted")) : Stream.empty)
-      )
-  ),
-  release: Effect.sync(() => request.readableDidRead && request.on("data", () => {}).resume())
-})
-
-const sourceOf = (bytes: AsyncIterable<Uint8Array>): Source => {
-  // A Node stream that fails before the send reads it would end the process. Reading it throws the same error.
-  const readable = bytes instanceof Readable ? bytes.on("error", () => {}) : undefined
-  if (readable !== undefined && isRequest(readable)) return ofRequest(readable)
-  const release = Effect.sync(() => readable?.destroy())
-  // Destroy it as soon as the send stops reading, because leaving its iterator would wait for its next piece.
-  const stream = Stream.transformPull(
-    Stream.fromAsyncIterable(bytes, identity),
-    (pull) => Effect.succeed(Effect.onInterrupt(pull, () => release))
-  )
-  return { stream, release }
-}
-
-/** The same argument gives the same Stream, so that the producer recognises a retry. */
-const sources = new WeakMap<object, Source>()
+const wrongSource =
+  "the bytes of sendStream must be a Node or web stream, a request, a Blob, a Uint8Array or an async iterable; " +
+  "of a framework's request or form part, pass the inner one, such as request.raw or part.file"
 
 export const withStream = <A>(
-  bytes: AsyncIterable<Uint8Array>,
-  send: (stream: Bytes) => Effect.Effect<A, unknown>
+  bytes: object,
+  options: StreamOptions & { readonly signal?: AbortSignal | undefined },
+  send: (stream: Bytes, options: StreamOptions) => Effect.Effect<A, unknown>
 ): Effect.Effect<A, unknown> =>
   Effect.suspend(() => {
-    const source = sources.get(bytes) ?? sourceOf(bytes)
-    sources.set(Object(bytes), source)
-    return Effect.ensuring(Effect.suspend(() => send(source.stream)), source.release)
+    const source = sourceOf(bytes)
+    if (source === undefined) return PulsarError.invalidConfig("send", wrongSource)
+    // An array may be filled anew after a failed send, so it must not count as a retry.
+    const stream = isUint8Array(bytes) ? source.stream : withOrigin(source.stream, bytes)
+    const { signal, ...others } = { ...options }
+    const sent = signal == null ? send(stream, options) : untilAborted(send(stream, others), signal)
+    return Effect.ensuring(sent, Effect.sync(() => source.release?.()))
   })

@@ -3,12 +3,27 @@
  */
 import * as Effect from "effect/Effect"
 import type * as Core from "../Producer.ts"
+import type { StreamOptions, Widened } from "../Producer/source/parameters.ts"
 import { withStream } from "./byteSource.ts"
 import type { Plain } from "./options.ts"
 import { Resource } from "./resource.ts"
 
 /** The options of `client.createProducer`. `A` is the type that is sent, and `Read` the type that consumers get. */
 export type ProducerOptions<A, Read = A> = Plain<Core.Options<A, Read>>
+
+type Bytes<View extends "usual"> = Widened<
+  AsyncIterable<Uint8Array>,
+  Blob | ReadableStream<Uint8Array> | Request | Uint8Array,
+  View
+>
+
+interface Abortable {
+  /**
+   * Cancels the send, which then rejects with the signal's reason, and completes no message. It is ignored once the first chunk of a
+   * spooled message, or the last chunk of another, is written. Default: none.
+   */
+  readonly signal?: AbortSignal | undefined
+}
 
 /** Sends values of type `A` to one topic. It reconnects and sends again by itself. */
 export class Producer<A> extends Resource {
@@ -33,13 +48,14 @@ export class Producer<A> extends Resource {
 
   /**
    * Sends one message from a stream, such as `createReadStream(path)` with its `length`, or a server's request with `spool: true`.
-   * The bytes must be encoded already. A message above the broker's limit needs `sending: "chunk"` or `"auto"`. A Node stream is
-   * destroyed afterwards, but a request stays open for your answer.
+   * It also takes a form parser's file, a `Blob`, a `Uint8Array` and a web `Request`. A source that is known to be short rejects with a
+   * `StreamError`. The bytes must be encoded already. A message above the broker's limit needs `sending: "chunk"` or `"auto"`. A Node
+   * stream is destroyed afterwards, but the rest of a request or of a form's file is discarded, so that you can answer.
    */
-  readonly sendStream = (
-    bytes: AsyncIterable<Uint8Array>,
-    options: Core.SendStreamOptions | Core.SpooledSendOptions
-  ): Promise<Core.SendReceipt> => this.life.call(withStream(bytes, (stream) => this.core.sendStream(stream, options)))
+  readonly sendStream = <View extends "usual" = any>(
+    bytes: Bytes<View>,
+    options: StreamOptions & Abortable
+  ): Promise<Core.SendReceipt> => this.life.call(withStream(bytes, options, this.core.sendStream))
 
   /** Waits until all earlier sends have their receipts. Rejects if one of them fails meanwhile. */
   readonly flush = (): Promise<void> => this.life.call(this.core.flush)
@@ -74,12 +90,12 @@ export class MultiProducer<A> extends Resource<undefined> {
   ): Promise<ReadonlyArray<Core.SendReceipt>> => this.life.call(Effect.suspend(() => this.core.sendAll(topic, ...rest)))
 
   /** Like {@link Producer.sendStream}. */
-  readonly sendStream = (
+  readonly sendStream = <View extends "usual" = any>(
     topic: string,
-    bytes: AsyncIterable<Uint8Array>,
-    options: Core.SendStreamOptions | Core.SpooledSendOptions
+    bytes: Bytes<View>,
+    options: StreamOptions & Abortable
   ): Promise<Core.SendReceipt> =>
-    this.life.call(withStream(bytes, (stream) => this.core.sendStream(topic, stream, options)))
+    this.life.call(withStream(bytes, options, (...rest) => this.core.sendStream(topic, ...rest)))
 
   /** Waits until all earlier sends have their receipts, on every topic. */
   readonly flush = (): Promise<void> => this.life.call(this.core.flush)

@@ -3,16 +3,18 @@
  */
 import * as NodeHttpServer from "@effect/platform-node/NodeHttpServer"
 import { Effect, Exit, Scope, Stream } from "effect"
-import { HttpServerRequest, HttpServerResponse } from "effect/http"
+import { HttpServerRequest, HttpServerResponse, Multipart } from "effect/http"
 import Fastify from "fastify"
 import { randomBytes } from "node:crypto"
 import { once } from "node:events"
 import * as Http from "node:http"
 import * as Http2 from "node:http2"
 import type { AddressInfo, Server } from "node:net"
+import { PassThrough } from "node:stream"
 import { assert, describe, it, onTestFinished } from "vitest"
 import { NodeTransport, Producer, PulsarClient } from "../../src/index.ts"
 import { Codec, Topic } from "../../src/promises.ts"
+import { Recent } from "../../src/Warnings/log.ts"
 import { gate, rejectionOf, rejects, setUp } from "./support.ts"
 
 const topic = Topic.make("uploads", { codec: Codec.bytes })
@@ -29,6 +31,16 @@ const listen = async (server: Server) => {
   await once(server.listen(0, "127.0.0.1"), "listening")
   onTestFinished(() => void server.close())
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+}
+
+/** A request whose client has written three bytes. */
+const begin = async (headers: Http.OutgoingHttpHeaders) => {
+  const server = Http.createServer()
+  const client = Http.request(await listen(server), { method: "POST", headers }).on("error", () => {})
+  onTestFinished(() => void client.destroy())
+  client.write("the")
+  const [request] = await once(server, "request")
+  return { client, request: request as Http.IncomingMessage }
 }
 
 const statusOf = async (how: How) => {
@@ -73,6 +85,7 @@ const servers: Record<string, (how: How) => Promise<Server>> = {
     await app.post("/", async (request, reply) => reply.code(await send(request.raw)).send()).ready()
     return app.server
   },
+  "Effect's request": (how) => effectServer((request, { sendStream }) => sendStream(request, how)),
   "Effect's server": (how) => effectServer((request, { sendStream }) => sendStream(request.stream, how))
 }
 
@@ -157,6 +170,73 @@ describe("sendStream of a request", () => {
       return Effect.all([request.text, Effect.flip(send(3000)), send(10)])
     }, 0)
     assert.strictEqual((await fetch(await listen(server), { method: "POST", body: "parts" })).status, 201)
+  })
+
+  it.each([["with", { "content-length": 7 }], ["without", {}]])(
+    "%s a Content-Length, refuses a body of which a listener has taken a part",
+    async (_, headers) => {
+      const { broker, client } = await setUp()
+      const { sendStream } = await client.createProducer({ topic })
+      const afterListener = async (how: How) => {
+        const { client, request } = await begin(headers)
+        await once(request.on("data", () => {}), "data")
+        client.end("rest")
+        return sendStream(request, how)
+      }
+      await rejects(afterListener({ spool: true }), "StreamError", /read before/)
+      await afterListener({ spool: true, length: 4 })
+      assert.deepStrictEqual((await broker.messages(topic)).map(({ value }) => value.length), [4])
+    }
+  )
+
+  it("holds only the request itself to its Content-Length", async () => {
+    const { broker, client } = await setUp()
+    const { sendStream } = await client.createProducer({ topic })
+    const send = async (prepare: (request: Http.IncomingMessage) => AsyncIterable<Uint8Array>) => {
+      const { client, request } = await begin({ "content-length": 7 })
+      await once(request, "readable")
+      client.end("rest")
+      return sendStream(prepare(request), { spool: true })
+    }
+    await rejects(send((it) => (it.read(1), it)), "StreamError", /gave 6 bytes, and its Content-Length is 7/)
+    await send((it) => (it.unshift(it.read(1)), it))
+    await send((it) => it.on("data", () => {}))
+    await send((it) => (it.read(1), it.pipe(new PassThrough())))
+    assert.deepStrictEqual((await broker.messages(topic)).map(({ value }) => value.length), [7, 7, 6])
+  })
+
+  it.each([["the request", 503], ["its stream", 503], ["an empty file", 201]] as const)(
+    "with Effect's server, after request.text, answers a send of %s with %i",
+    async (what, status) => {
+      const server = await effectServer((request, { sendStream }) => {
+        const source = { "the request": request, "its stream": request.stream, "an empty file": Stream.empty }[what]
+        return Effect.andThen(request.text, sendStream(source, { spool: true }))
+      }, 0)
+      assert.strictEqual((await fetch(await listen(server), { method: "POST", body: "text" })).status, status)
+    }
+  )
+
+  it("with Effect's server, warns of a file of multipartStream, and refuses one whose form is cut", async () => {
+    const [begun, result] = [gate(), gate<string>()]
+    const recent = new Map()
+    const server = await effectServer(
+      (request, { sendStream }) =>
+        Stream.runForEach(
+          Stream.filter(request.multipartStream, Multipart.isFile),
+          ({ content }) =>
+            Effect.match(sendStream(Stream.onStart(content, Effect.sync(begun.resolve)), { spool: true }), {
+              onFailure: ({ reason }) => result.resolve(reason._tag),
+              onSuccess: () => result.resolve("sent")
+            })
+        ).pipe(Effect.provideService(Recent, recent)),
+      0
+    )
+    const headers = { "content-type": "multipart/form-data; boundary=b" }
+    const request = Http.request(await listen(server), { method: "POST", headers })
+    request.write(`--b\r\nContent-Disposition: form-data; name="f"; filename="f"\r\n\r\n${"x".repeat(500)}`)
+    await begun.promise
+    await once(request.end(), "response")
+    assert.deepStrictEqual([await result.promise, [...recent.values()][0].code], ["StreamError", "form_not_checked"])
   })
 
   it.each([1, 2])("sends nothing of a cancelled request of HTTP/%i", async (version) => {

@@ -7,8 +7,9 @@ import type * as Stream from "effect/Stream"
 import type { Codec } from "../../Codec.ts"
 import type * as ConnectionState from "../../ConnectionState.ts"
 import type { PulsarError } from "../../PulsarError.ts"
-import type { Options, SendingOptions, SendOptions, SendStreamOptions, SpooledSendOptions } from "../options.ts"
+import type { Options, SendingOptions, SendOptions } from "../options.ts"
 import type { SendReceipt } from "../pipeline/pendingSend.ts"
+import type { HttpServerRequest, StreamOptions, Widened } from "../source/parameters.ts"
 
 /**
  * The options of a producer for many topics. Those of `Producer.make` apply to each topic. It has no exclusive access and no
@@ -53,10 +54,10 @@ export interface MultiProducer<A> {
     options?: SendOptions | ((value: A, index: number) => SendOptions)
   ) => Effect.Effect<ReadonlyArray<SendReceipt>, PulsarError>
   /** Like `Producer.sendStream`. */
-  readonly sendStream: <E, R>(
+  readonly sendStream: <E = never, R = never, View extends "usual" = any>(
     topic: string,
-    stream: Stream.Stream<Uint8Array, E, R>,
-    options: SendStreamOptions | SpooledSendOptions
+    stream: Widened<Stream.Stream<Uint8Array, E, R>, HttpServerRequest, View>,
+    options: StreamOptions
   ) => Effect.Effect<SendReceipt, PulsarError | E, R>
   /** Waits until all earlier sends have completed, on every topic. Fails if one of them fails during the wait. */
   readonly flush: Effect.Effect<void, PulsarError>

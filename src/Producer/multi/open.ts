@@ -170,6 +170,8 @@ export const openMulti = Effect.fnUntraced(function*<A>(
     return isFull ? PulsarError.make("send", noSlotError(waiting, limit), topic) : undefined
   }
 
+  yield* common.spool.checkFolder()
+
   const closed = new Completion<never, PulsarError.PulsarError>()
   /** `keep` copies what the caller may reuse while the call waits. */
   const sending = <V, B, E, R>(

@@ -12,7 +12,7 @@ import type * as PulsarError from "../../PulsarError.ts"
 import { ByteStreamSource, exactly } from "../byteStream.ts"
 import type { Checked } from "../options.ts"
 import type { SendReceipt } from "../pipeline/pendingSend.ts"
-import { fromItsStart } from "./repeatedStreams.ts"
+import { withWhole } from "../source/whole.ts"
 import type { Spooled } from "./spool.ts"
 
 type Step<A> = Effect.Effect<A, PulsarError.PulsarError>
@@ -40,8 +40,10 @@ const withReading = <E, R>(
 ): Effect.Effect<SendReceipt, E | PulsarError.PulsarError, R> => {
   const takeOver = takeOvers.get(stream)
   if (takeOver !== undefined) return send(takeOver)
-  if (length === undefined) return fromItsStart(stream, topic, (checked) => send(spool.read(checked, topic)))
-  return spool.checkSize(length, topic) ?? send(spool.read(exactly(stream, length, topic), topic))
+  return withWhole(stream, length, topic, (whole) =>
+    length === undefined
+      ? Effect.andThen(spool.checkForm(topic), send(spool.read(whole, topic)))
+      : spool.checkSize(length, topic) ?? send(spool.read(exactly(whole, length, topic), topic)))
 }
 
 /** Spools a stream before its topic has a producer. `send` gets a stream that `sendSpooled` doesn't copy again. */
@@ -101,5 +103,5 @@ export const sendSpooled = <E, R>(
         Effect.forkDetach({ startImmediately: true })
       )
       return yield* Effect.onInterrupt(restore(Fiber.join(fiber)), () =>
-        source?.hasBegun === true ? Effect.void : Fiber.interrupt(fiber))
+        source?.isUnstoppable === true ? Effect.void : Fiber.interrupt(fiber))
     })))

@@ -7,9 +7,12 @@ import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import * as Semaphore from "effect/Semaphore"
 import * as Stream from "effect/Stream"
+import { accessSync, constants } from "node:fs"
 import { tmpdir } from "node:os"
 import { compressStream, type StreamableType } from "../../Protocol/streamCompression.ts"
 import * as PulsarError from "../../PulsarError.ts"
+import { logWarning } from "../../Warnings/log.ts"
+import { currentRequest, isParsingForm } from "../source/currentRequest.ts"
 import { blockBytes, SpoolFile } from "./spoolFile.ts"
 
 export interface SpoolSettings {
@@ -40,28 +43,74 @@ const notSpooled = (topic: string, why: string, error?: unknown): PulsarError.Pu
   return PulsarError.make("send", new PulsarError.EncodeError({ message, cause }), topic)
 }
 
+const folderAdvice = (folder: string, code: unknown) =>
+  `no temporary file can be made in ${folder} (${code}); set spooling.folder to a writable folder that exists`
+
 const diskError = (topic: string, folder: string, cause: unknown): PulsarError.PulsarError => {
   const { code, message } = cause as Error & { readonly code?: string }
-  if (unusableFolder.has(code)) {
-    const text =
-      `no temporary file can be made in ${folder} (${code}); set spooling.folder to a writable folder that exists`
-    return PulsarError.invalidConfig("send", text, topic)
-  }
+  if (unusableFolder.has(code)) return PulsarError.invalidConfig("send", folderAdvice(folder, code), topic)
   const why = fullDisk.has(code)
     ? `the disk of ${folder} is full (${code}); free space, or choose another spooling.folder`
     : `a temporary file in ${folder} failed (${message})`
   return notSpooled(topic, why, cause)
 }
 
+const stallMinutes = 3
+
+/** Warns once if the size of a spooled stream stands still. The stream may only be slow, so its send goes on. */
+const warnOfStall = Effect.fnUntraced(function*(sizeNow: () => number, topic: string) {
+  for (let minutes = 0; minutes < stallMinutes;) {
+    const size = sizeNow()
+    yield* Effect.sleep("1 minute")
+    minutes = sizeNow() === size ? minutes + 1 : 0
+  }
+  yield* logWarning(
+    "spool_stalled",
+    topic,
+    `${topic}: a spooled stream has given nothing for ${stallMinutes} minutes, and holds ${sizeNow()} bytes of ` +
+      "spooling.maxTotalBytes until it ends; when a client cancels its upload, abort the send's signal, or interrupt the send"
+  )
+  return yield* Effect.never
+})
+
 export class Spool {
   private readonly settings: SpoolSettings
   private readonly isEncrypted: boolean
   private readonly compressions = Semaphore.makeUnsafe(maxCompressions)
   private used = 0
+  private hasCheckedFolder = false
+  private hasWarnedOfForm = false
 
   constructor(settings: SpoolSettings, isEncrypted: boolean) {
     this.settings = settings
     this.isEncrypted = isEncrypted
+  }
+
+  /** Warns once of an unusable `spooling.folder`. Small streams need no file, so a send would show it only late. */
+  checkFolder(topic?: string): Effect.Effect<void> {
+    const { folder } = this.settings
+    if (folder === undefined || this.hasCheckedFolder) return Effect.void
+    this.hasCheckedFolder = true
+    try {
+      accessSync(`${folder}/.`, constants.W_OK)
+      return Effect.void
+    } catch (error) {
+      return logWarning("spool_folder_unusable", topic, folderAdvice(folder, (error as NodeJS.ErrnoException).code))
+    }
+  }
+
+  /** Warns once of a stream without a length that is probably a file of Effect's `multipartStream`. */
+  checkForm(topic: string): Effect.Effect<void> {
+    return Effect.withFiber(({ context }) => {
+      if (this.hasWarnedOfForm || !isParsingForm(currentRequest(context) ?? {})) return Effect.void
+      this.hasWarnedOfForm = true
+      return logWarning(
+        "form_not_checked",
+        topic,
+        `${topic}: a stream is sent while its request's form is being parsed. A file of multipartStream that was cut off ` +
+          "ends without an error, and can pass for a whole one; use request.multipart, and send each file with its length"
+      )
+    })
   }
 
   /** The error for a stream that has at least this size, if that is too much. */
@@ -77,7 +126,8 @@ export class Spool {
   read<E, R>(stream: Stream.Stream<Uint8Array, E, R>, topic: string) {
     return Effect.suspend(() => {
       let size = 0
-      return this.keep(Stream.tap(stream, ({ length }) => this.checkSize(size += length, topic) ?? Effect.void), topic)
+      const limited = Stream.tap(stream, ({ length }) => this.checkSize(size += length, topic) ?? Effect.void)
+      return Effect.raceFirst(this.keep(limited, topic), warnOfStall(() => size, topic))
     })
   }
 
@@ -96,9 +146,6 @@ export class Spool {
         return file.close
       })
       const append = (bytes: Uint8Array): Effect.Effect<void, PulsarError.PulsarError> => {
-        if (!(bytes instanceof Uint8Array)) {
-          return PulsarError.invalidConfig("send", `the stream must give bytes, and gave a ${typeof bytes}`, topic)
-        }
         if (this.used + bytes.length > maxTotalBytes) {
           return notSpooled(
             topic,
