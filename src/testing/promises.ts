@@ -11,6 +11,7 @@ import { setImmediate } from "node:timers/promises"
 import * as O from "../options/rules.ts"
 import { makeSkippingClock } from "../promises/skippingClock.ts"
 import { testServices } from "../promises/start.ts"
+import { hasThreadPoolJobs } from "../Protocol/threadPool.ts"
 import { LongestGathering } from "../PulsarClient.ts"
 import { invalidConfig } from "../PulsarError.ts"
 import type { Readable } from "../Topic.ts"
@@ -28,7 +29,8 @@ export interface TestBroker extends Omit<Core.TestBroker, "messages" | "received
   readonly received: (...which: Parameters<Core.TestBroker["received"]>) => Promise<ReadonlyArray<Core.ReceivedCommand>>
   /**
    * Skips ahead in time, for the broker and its clients. The delays that have begun and would end meanwhile end now, such as
-   * `nackDelay`, `deliverAfter` and the pause of a retry.
+   * `nackDelay`, `deliverAfter` and the pause of a retry. Before and after the skip, it waits up to 5 seconds for compressions and
+   * file operations that are running.
    */
   readonly advance: (duration: Duration.Input) => Promise<void>
   /** Drops all connections, and refuses new ones until `start`. Topics keep their data. */
@@ -42,8 +44,18 @@ export interface TestBroker extends Omit<Core.TestBroker, "messages" | "received
 /** The client and the broker talk in memory, where each step takes one turn of the event loop. */
 const turnsToSettle = 50
 
+/** An application may use its files all the time. */
+const maxSettleMillis = 5000
+
+/** Compression, a spool and a handler's files take real time. A skip in the middle of that would look like a stall of minutes. */
+const isWorking = (): boolean =>
+  hasThreadPoolJobs() || process.getActiveResourcesInfo?.().some((name) => /^(FSReq|CloseReq)/.test(name)) === true
+
 const settle = async (): Promise<void> => {
-  for (let turn = 0; turn < turnsToSettle; turn++) await setImmediate()
+  const end = performance.now() + maxSettleMillis
+  for (let quiet = 0; quiet < turnsToSettle; quiet = performance.now() < end && isWorking() ? 0 : quiet + 1) {
+    await setImmediate()
+  }
 }
 
 const aheadRule = O.required(
