@@ -190,13 +190,13 @@ describe("the dead letter of a streamed message", () => {
     yield* cleared
   })
 
-  test("has the chunks of a broken upload", function*({ cleared }) {
+  test("is not written for a broken upload", function*({ broker, cleared }) {
     yield* Effect.forkChild((yield* subscribe()).run(textOf))
     const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 100 })
     yield* Effect.flip(producer.sendStream(Stream.succeed(Buffer.alloc(250, "a")), { length: 300 }))
     yield* producer.send(Buffer.from("later"))
-    assert.strictEqual((yield* nextLetter()).value, "a".repeat(200))
     yield* cleared
+    assert.lengthOf(broker.commands.filter(({ type }) => type === "PRODUCER"), 1)
   })
 
   test("is not written, and its message stays, while the broker refuses a second reading", function*(world) {
