@@ -87,7 +87,8 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     return Effect.suspend(() => {
       const connection = Effect.fromNullishOr(this.deps.subscription.connection)
       const roundTrips = Effect.flatMap(first ? Effect.tap(connection, first) : connection, (it) => it.ping())
-      // The pause ends only in memory on a TestClock, where an expiry must take no round trip.
+      // The pause ends only on TestBroker's memory transport with a TestClock. Applications' tests expect an expiry as soon as they
+      // have adjusted that clock, which leaves no time for a round trip.
       return Effect.raceFirst(this.deps.pause(Infinity), roundTrips)
     })
   }

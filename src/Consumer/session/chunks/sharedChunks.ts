@@ -20,8 +20,6 @@ import { GrantSize } from "./grantSize.ts"
 import * as Limits from "./limits.ts"
 import { type Tie, Ties } from "./ties.ts"
 
-export { strandedMillis } from "./limits.ts"
-
 interface Deps {
   /** Called when a grant has run out while a message is open. */
   readonly onSuspect: () => void

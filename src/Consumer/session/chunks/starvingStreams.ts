@@ -11,6 +11,7 @@ import type { ChunkMemory } from "../../messages/chunkMemory.ts"
 import { State } from "../../messages/messageState.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
+import { hasExpiredAhead } from "./expiry.ts"
 import * as Limits from "./limits.ts"
 import { LookAhead } from "./lookAhead.ts"
 import type { OpenMessage } from "./openMessage.ts"
@@ -120,7 +121,7 @@ export class StarvingStreams extends SessionComponent<Deps> {
           // The producer has begun again, so these chunks get no further one.
           if (found.metadata.chunkId === 0) return "expired" as const
         }
-        if (last !== undefined && age >= expiryMillis) return "expired" as const
+        if (hasExpiredAhead({ age, isEndKnown: last !== undefined }, expiryMillis)) return "expired" as const
         yield* Effect.sleep(pauseMillis)
       }
       return undefined
