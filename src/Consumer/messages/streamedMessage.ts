@@ -22,13 +22,15 @@ import type { StoredChunk } from "./storedChunk.ts"
 /** The permits and bytes that a read or dropped chunk frees. */
 export interface Freed {
   readonly permits: number
+  /** Its memory, and the part of that which counts against the receiver queue. */
   readonly bytes: number
+  readonly queuedBytes: number
   readonly parkedBytes: number
 }
 
 export type Bytes = Stream.Stream<Uint8Array, PulsarError.PulsarError>
 
-const nothing: Freed = { permits: 0, bytes: 0, parkedBytes: 0 }
+const nothing: Freed = { permits: 0, bytes: 0, queuedBytes: 0, parkedBytes: 0 }
 
 export interface Item extends StoredChunk {
   /** Undefined while the chunk is parked. */
@@ -67,6 +69,8 @@ export class StreamedMessage {
   readonly numChunks: number
   /** The chunks that were added. Those that were found ahead of the subscription have not arrived yet. */
   readonly chunks: Array<StoredChunk> = []
+  /** Whether the consumer takes the chunks without waiting for the reader, who has not got to the last one yet. */
+  isAheadOfReader = false
   private readonly events: StreamEvents
   private readonly reuseBuffers: boolean
   private readonly items = new Fifo<Item>()
@@ -118,6 +122,10 @@ export class StreamedMessage {
     return this.items.length > 0
   }
 
+  get unread(): Iterable<Item> {
+    return this.items
+  }
+
   /** Adds the next chunk. */
   push(chunk: StoredChunk, payload?: Uint8Array, freed = nothing): void {
     if (chunk.metadata.chunkId < this.known) {
@@ -156,6 +164,7 @@ export class StreamedMessage {
     for (const item of this.items) {
       all.permits += item.freed.permits
       all.bytes += item.freed.bytes
+      all.queuedBytes += item.freed.queuedBytes
       all.parkedBytes += item.freed.parkedBytes
       item.freed = nothing
     }

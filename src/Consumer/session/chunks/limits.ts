@@ -23,6 +23,17 @@ export const parkedChunkBytes = 600
 /** A resubscribe stops waiting for a stream that has neither been read nor got a chunk for this long. */
 export const idleStreamMillis = 60_000
 
+/** A message for which the broker waits, on Shared and Key_Shared. */
+export const slow = {
+  /** The sum of the waits that makes it slow. Shorter ones cost less than the second reading of its chunks. */
+  waitMillis: 2000,
+  checkMillis: 250,
+  /** How long the result of a trial reading holds. Later a topic's limit of consumers may be reached. */
+  trialMillis: 60_000,
+  /** The most unread bytes that slow streams keep if `maxPendingChunkBytes` is off, because no permits limit them. */
+  unlimitedBytes: 64 * MiB
+}
+
 /** The search for a stream's next chunk ahead of the subscription. */
 export const lookAhead = {
   /** A chunk that is on its way gets this time to arrive first. */

@@ -9,7 +9,7 @@ import { canStream, decompressStream, type StreamableType } from "../../../Proto
 import * as PulsarError from "../../../PulsarError.ts"
 import type { LetterWriter } from "../../deadLetter/writer.ts"
 import { DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
-import { Event } from "../../messages/messageState.ts"
+import { Event, State } from "../../messages/messageState.ts"
 import { keepingHead } from "../../messages/payloadHead.ts"
 import type { StoredChunk, StoredPayload } from "../../messages/storedChunk.ts"
 import {
@@ -62,15 +62,30 @@ export class OpenMessage implements StreamEvents {
   /** Whether the broker holds up its chunks although it has permits. */
   isWithheld = false
   waitingSince = 0
+  /** False if it began while the broker refused a second reading, because the reducer then keeps its bytes. */
+  readonly canPark: boolean
   hasParked = false
+  /** For how long the broker has been without permits since its first chunk. */
+  waited = 0
+  /** Whether its chunks may arrive ahead of its reader. See `slowMessages.ts`. */
+  isSlow = false
+  /** Whether it is slow and has no room as a whole, so that it keeps only the chunk that is being read. */
+  parksAll = false
+  /** Whether it is slow and with a handler. Like an assembled message, it then counts no longer against the receiver queue. */
+  hasLeftQueue = false
   isLookingAhead = false
   private readonly owner: Owner
   private readonly deps: Deps
 
-  constructor(owner: Owner, deps: Deps, { chunk, firstArrival, flow: id }: ChunkAssembly.Flow<MessageMetadata>) {
+  constructor(
+    owner: Owner,
+    deps: Deps,
+    { chunk, firstArrival, flow: id, parkedSize }: ChunkAssembly.Flow<MessageMetadata>
+  ) {
     const { session, settings: { reuseBuffers, topic } } = deps
     this.owner = owner
     this.end = chunk.entry
+    this.canPark = parkedSize !== undefined
     this.deps = deps
     this.uuid = chunk.uuid
     this.producerName = chunk.producerName
@@ -168,6 +183,14 @@ export class OpenMessage implements StreamEvents {
       chunkId,
       now: buffer.time.now()
     })
+    if (chunkId === this.streamed.numChunks - 1) this.onCaughtUp()
+  }
+
+  private onCaughtUp(): void {
+    const { received, streamed } = this
+    if (!streamed.isAheadOfReader) return
+    streamed.isAheadOfReader = false
+    if (received.stateOf(-1) === State.delivered) received.session.redelivery.startAckTimeout(received)
   }
 
   onFreed(payload: Uint8Array | undefined, freed: Freed): void {

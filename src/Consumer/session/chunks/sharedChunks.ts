@@ -96,16 +96,31 @@ export class SharedChunks extends SessionComponent<Deps> {
     this.hasFaults = this.settings.isPersistent && BrokerVersion.strandsChunks(serverVersion)
   }
 
+  get hasTies(): boolean {
+    return !this.ties.isEmpty
+  }
+
+  /** Called when the broker has been without permits for a further time. */
+  onWaited(millis: number): void {
+    this.ties.onWaited(millis)
+    this.reportNeeds()
+  }
+
   private reportNeeds(isNewMessage = false): void {
     const { settings, ties } = this
     const isFaulty = this.faulty !== undefined
-    const { chunks, heldBytes } = ties.needs
+    const { areSlow, chunks: lacking, heldBytes } = ties.needs
+    // Only a faulty broker needs them in one grant, because it can strand a message where a grant ends.
+    const chunks = areSlow && !isFaulty ? Math.min(lacking, settings.receiverQueueSize) : lacking
+    const { streamed } = this.deps.chunks
     const needs = {
-      heldBytes,
+      // A stream's bytes are queued, parked or read.
+      heldBytes: streamed === undefined ? heldBytes : 0,
       // Only with permits does a leaving consumer learn whether a restarted message is still tied to it.
       chunks: chunks || (this.awaitedRestarts[0]?.lacking ?? 0),
-      // A streamed message must not outrun its reader, and without a queue nothing may be fetched ahead.
-      mayExceedQueue: isFaulty && !settings.streaming && settings.receiverQueueSize > 0,
+      // Without a queue nothing may be fetched ahead.
+      mayExceedQueue: settings.receiverQueueSize > 0 &&
+        (streamed === undefined ? isFaulty || areSlow : areSlow && streamed.mayOutrunReaders),
       maxGrantedBytes: isFaulty ? this.grantSize.bytesFor(settings.receiverQueueSize) : Infinity,
       chunksEach: isFaulty ? ties.chunksEach : 1
     }

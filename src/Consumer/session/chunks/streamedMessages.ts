@@ -19,7 +19,7 @@ import type { ChunkMemory } from "../../messages/chunkMemory.ts"
 import type { DeliveredEntry, Session } from "../../messages/deliveredEntry.ts"
 import { State } from "../../messages/messageState.ts"
 import type { StoredChunk, StoredPayload } from "../../messages/storedChunk.ts"
-import { atOnce, type Freed, type StreamedMessage } from "../../messages/streamedMessage.ts"
+import { atOnce, type Freed, type Item, type StreamedMessage } from "../../messages/streamedMessage.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import * as Limits from "./limits.ts"
@@ -42,6 +42,7 @@ interface Deps {
   }
 }
 
+const beforeHandler: ReadonlySet<State> = new Set([State.queued, State.held])
 const inUse: ReadonlySet<State> = new Set([
   State.delivered,
   State.acknowledged,
@@ -51,7 +52,7 @@ const inUse: ReadonlySet<State> = new Set([
 
 export class StreamedMessages extends SessionComponent<Deps> {
   /** The streamed messages that still expect chunks or have unread ones, by the id that the chunk assembler gave them. */
-  private readonly open = new Map<number, OpenMessage>()
+  readonly open = new Map<number, OpenMessage>()
   readonly starving = new StarvingStreams(this.deps, { ...this.deps, open: this.open })
   private hasWarnedOfAssembly = false
 
@@ -144,26 +145,71 @@ export class StreamedMessages extends SessionComponent<Deps> {
   }
 
   private keepOrPark(open: OpenMessage, { chunk, parkedSize, permits }: ChunkAssembly.Flow<MessageMetadata>): void {
-    const { buffer, chunks, memory, stored, subscription } = this.deps
+    const { memory, stored, subscription } = this.deps
     const { entry, heldBytes, metadata, payload } = chunk
     const size = parkedSize ?? payload.length
-    const hasRoom =
-      memory.streamedBytes + heldBytes <= Math.max(this.settings.spareBytes, this.settings.maxReceiveBytes)
+    const hasRoom = !open.parksAll && this.hasRoomFor(open, heldBytes)
     const isNeeded = parkedSize === undefined || open.streamed.isWaiting || memory.streamedBytes === 0
     const isKept = payload.length === size && (hasRoom || isNeeded || !stored.isAvailable)
-    const freed = {
-      permits,
-      bytes: isKept ? heldBytes : Math.min(Limits.parkedChunkBytes, heldBytes),
-      parkedBytes: isKept ? 0 : size
-    }
-    buffer.permits.hold(freed.bytes)
-    buffer.permits.countParked(freed.parkedBytes)
-    memory.streamedBytes += freed.bytes
+    const freed = this.count(open, permits, heldBytes, isKept ? 0 : size)
     open.push({ entry, metadata, size }, isKept ? payload : undefined, freed)
     if (isKept) return
     subscription.recycle(payload)
-    if (!open.hasParked) chunks.onDiscarded(open.received, "memory_limit")
+    this.onParked(open)
+  }
+
+  private hasRoomFor({ isSlow }: OpenMessage, bytes: number): boolean {
+    const { maxReceiveBytes, spareBytes } = this.settings
+    const limit = isSlow && spareBytes === Infinity ? Limits.slow.unlimitedBytes : spareBytes
+    return this.deps.memory.streamedBytes + bytes <= Math.max(limit, maxReceiveBytes)
+  }
+
+  /** Counts an unread chunk against the limits, and returns what it will free. */
+  private count(open: OpenMessage, permits: number, heldBytes: number, parkedBytes: number): Freed {
+    const { buffer, memory, stored } = this.deps
+    const bytes = parkedBytes > 0 ? Math.min(Limits.parkedChunkBytes, heldBytes) : heldBytes
+    memory.streamedBytes += bytes
+    // While nothing can be parked, only the permits limit the memory.
+    if (open.hasLeftQueue && stored.isAvailable) {
+      buffer.permits.giveBack(permits)
+      return { permits: 0, bytes, queuedBytes: 0, parkedBytes: 0 }
+    }
+    buffer.permits.hold(bytes)
+    buffer.permits.countParked(parkedBytes)
+    return { permits, bytes, queuedBytes: bytes, parkedBytes }
+  }
+
+  private onParked(open: OpenMessage): void {
+    if (!open.hasParked) this.deps.chunks.onDiscarded(open.received, "memory_limit")
     open.hasParked = true
+  }
+
+  /** Whether all unfinished streams would park the chunks that have no room. */
+  get mayOutrunReaders(): boolean {
+    return this.deps.stored.isAvailable &&
+      [...this.open.values()].every(({ isSlow, streamed }) => isSlow || streamed.isComplete)
+  }
+
+  /** Makes a message slow, and frees its place in the receiver queue once a handler has it. */
+  takeAhead(open: OpenMessage): void {
+    const { metadata: [{ totalChunkMsgSize }], received, size, streamed } = open
+    const hasLeftQueue = !beforeHandler.has(received.stateOf(-1))
+    if (open.isSlow && open.hasLeftQueue === hasLeftQueue) return
+    open.isSlow = true
+    open.hasLeftQueue = hasLeftQueue
+    open.parksAll ||= !this.hasRoomFor(open, totalChunkMsgSize - size)
+    for (const item of streamed.unread) this.recount(open, item)
+    streamed.isAheadOfReader ||= streamed.known < streamed.numChunks
+  }
+
+  private recount(open: OpenMessage, item: Item): void {
+    const before = item.freed
+    if (open.parksAll && item.at === 0) {
+      item.payload = undefined
+      this.onParked(open)
+    }
+    item.freed = this.count(open, before.permits, before.bytes, item.payload === undefined ? item.size : 0)
+    this.giveBack({ ...before, permits: 0 })
   }
 
   private beginMessage(first: ChunkAssembly.Flow<MessageMetadata>): OpenMessage {
@@ -223,11 +269,11 @@ export class StreamedMessages extends SessionComponent<Deps> {
     this.starving.forgetEpoch()
   }
 
-  giveBack({ bytes, parkedBytes, permits }: Freed): void {
+  giveBack({ bytes, parkedBytes, permits, queuedBytes }: Freed): void {
     const { buffer, memory } = this.deps
     memory.streamedBytes -= bytes
     buffer.permits.countParked(-parkedBytes)
-    if (permits > 0 || bytes > 0) buffer.permits.giveBack(permits, bytes)
+    if (permits > 0 || queuedBytes > 0 || parkedBytes > 0) buffer.permits.giveBack(permits, queuedBytes)
   }
 
   /** The uuids of the messages whose chunks the application has yet to read, or that go on ahead of the subscription. */

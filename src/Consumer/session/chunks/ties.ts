@@ -28,6 +28,8 @@ export interface Tie {
    * ended the tie without sending them. Only a redelivery of the first chunk then frees them.
    */
   isSuspect: boolean
+  /** For how long the broker has been without permits since its first chunk. */
+  waited: number
 }
 
 const endsInOneRead = ({ chunkBytes, lacking }: Tie): boolean =>
@@ -83,7 +85,8 @@ export class Ties {
       totalBytes,
       redeliveryCount,
       at,
-      isSuspect: false
+      isSuspect: false,
+      waited: known?.waited ?? 0
     })
   }
 
@@ -94,14 +97,19 @@ export class Ties {
     }
   }
 
-  /** The chunks that the open messages lack, and the bytes that they have. */
-  get needs(): { readonly chunks: number; readonly heldBytes: number } {
-    let [chunks, heldBytes] = [0, 0]
+  onWaited(millis: number): void {
+    for (const tie of this.open.values()) tie.waited += millis
+  }
+
+  /** The chunks that the open messages lack, the bytes that they have, and whether the broker has waited long for each of them. */
+  get needs(): { readonly chunks: number; readonly heldBytes: number; readonly areSlow: boolean } {
+    let [chunks, heldBytes, areSlow] = [0, 0, !this.isEmpty]
     for (const tie of this.open.values()) {
       chunks += tie.lacking
+      areSlow &&= tie.waited >= Limits.slow.waitMillis
       heldBytes += Math.max(0, tie.totalBytes - tie.lacking * tie.chunkBytes)
     }
-    return { chunks, heldBytes }
+    return { areSlow, chunks, heldBytes }
   }
 
   /** If the broker still has the tie, the first chunk comes back to this consumer and opens it again. */

@@ -128,9 +128,10 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   startAckTimeout(received: DeliveredEntry): void {
     if (this.settings.ackTimeoutOf === undefined) return
     // Start no ack timeout on a non-persistent topic, which can't redeliver, or for a message that is redelivered anyway. For
-    // a streamed message it starts at the last chunk.
+    // a streamed message it starts at the last chunk, and taking that chunk early must not shorten the handler's time.
     if (!this.settings.isPersistent || this.deps.position.willBeRedelivered(received)) return
-    if (received.streamed?.isComplete !== false) this.restartAckTimeout(received)
+    const { streamed } = received
+    if (streamed === undefined || (streamed.isComplete && !streamed.isAheadOfReader)) this.restartAckTimeout(received)
   }
 
   private restartAckTimeout(received: DeliveredEntry): void {

@@ -1,0 +1,68 @@
+/**
+ * Ends the backpressure for a message that has made the broker wait for long. On Shared that wait stops all other consumers, and on
+ * Shared and Key_Shared a stream's unread chunks keep the permits from this consumer's idle handlers.
+ *
+ * Such a message is *slow*. The consumer takes its remaining chunks ahead of the application, and parks those that have no room.
+ */
+import * as Effect from "effect/Effect"
+import type { StoredChunk } from "../../messages/storedChunk.ts"
+import type { SessionBuffer } from "../flow/sessionBuffer.ts"
+import { SessionComponent } from "../sessionComponent.ts"
+import type { ChunkReceiver } from "./chunkReceiver.ts"
+import * as Limits from "./limits.ts"
+import type { SharedChunks } from "./sharedChunks.ts"
+import type { StoredChunks } from "./storedChunks.ts"
+
+interface Deps {
+  readonly buffer: SessionBuffer
+  readonly chunks: ChunkReceiver
+  readonly shared: SharedChunks | undefined
+  readonly stored: StoredChunks
+}
+
+const { checkMillis, trialMillis, waitMillis } = Limits.slow
+
+export class SlowMessages extends SessionComponent<Deps> {
+  /** Without a queue nothing may be fetched ahead. Where a lack of room gives a message up, further chunks could lose a healthy one. */
+  private readonly isEnabled = !this.settings.singleActive && this.settings.receiverQueueSize > 0 &&
+    this.deps.chunks.config.waitsForRoom === true
+  /** For how long the broker had been without permits in all, at the last check. */
+  private waited = 0
+  private trial = { hasPassed: false, validUntil: -Infinity }
+
+  /** Called when the broker has no permits left. */
+  onExhausted(): void {
+    const { chunks, shared, timers } = this.deps
+    const hasMessages = shared?.hasTies === true || (chunks.streamed?.open.size ?? 0) > 0
+    if (this.isEnabled && hasMessages) timers.startIn(this.check, checkMillis)
+  }
+
+  private readonly check = (now: number): void => {
+    const { buffer, chunks: { streamed }, shared, stored, subscription } = this.deps
+    const before = this.waited
+    this.waited = now - buffer.time.now()
+    // The waits between the last check and the start of this one's timer were for other messages.
+    const millis = Math.min(checkMillis, this.waited - before)
+    if (subscription.connection === undefined) return
+    for (const open of streamed?.open.values() ?? []) {
+      open.waited += millis
+      if (open.waited < waitMillis || !open.canPark || !stored.isAvailable) continue
+      if (open.isSlow || this.passesTrial(open.streamed.chunks[0], now)) streamed!.takeAhead(open)
+    }
+    shared?.onWaited(millis)
+    // This grants the freed permits, or else calls `onExhausted` again.
+    buffer.onReadEnd()
+  }
+
+  /** A parked chunk that can't be read again fails its stream, so one chunk is read on trial first. A later check finds the result. */
+  private passesTrial(chunk: StoredChunk, now: number): boolean {
+    const { stored, subscription, timers } = this.deps
+    if (now < this.trial.validUntil) return this.trial.hasPassed
+    this.trial = { hasPassed: false, validUntil: Infinity }
+    timers.runUntilStopped(Effect.map(
+      stored.readPayloads([chunk], (_, payload) => subscription.recycle(payload)),
+      (hasPassed) => void (this.trial = { hasPassed, validUntil: timers.now + trialMillis })
+    ))
+    return false
+  }
+}
