@@ -80,6 +80,16 @@ export const differences: ReadonlyArray<Difference> = [
     failures: { fa8f3fff: [["Warnings/Traps", "has the fields and place of", /to match/]] }
   },
   {
+    kind: "exception",
+    reason: "By default a broken upload is acknowledged without a dead letter.",
+    failures: {
+      "fa8f3fff": [
+        ["Consumer/BrokenUploads", "is acknowledged only after the receipt of its dead letter", /never ends/],
+        ["Consumer/StreamedLetters", "has the chunks of a broken upload", /never ends/]
+      ]
+    }
+  },
+  {
     kind: "correction",
     reason: "A chunked message without room was redelivered, and came late. It arrives in its place.",
     failures: inEveryRelease(
