@@ -45,7 +45,12 @@ const nightly: Readonly<Record<string, TestUserConfig>> = {
     hookTimeout: 600_000,
     fileParallelism: false
   },
-  libraries: { include: ["test/libraries/suite.ts"], globalSetup, testTimeout: 600_000, hookTimeout: 1_200_000 }
+  libraries: {
+    include: ["test/libraries/{suite,uploads}.ts"],
+    globalSetup,
+    testTimeout: 600_000,
+    hookTimeout: 1_200_000
+  }
 }
 
 /** The mode `quick` has the files of `npm test`, and `slow` has the others. Without a mode, Vitest runs both. */

@@ -5,15 +5,15 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Metric, Scope } from "effect"
 import { PrometheusMetrics } from "effect/observability"
 import { TestClock } from "effect/testing"
-import { existsSync } from "node:fs"
 import { get } from "node:http"
-import { delimiter, join } from "node:path"
+import { join } from "node:path"
 import { serveOnLoopback } from "../src/cli/topics/loopback.ts"
 import { Consumer, Inspector, Producer, Reader, Telemetry } from "../src/index.ts"
 import * as TestBroker from "../src/testing/TestBroker.ts"
 import { Recent } from "../src/Warnings/log.ts"
 import { start } from "./cli/runCli.ts"
 import { texts } from "./PulsarAdmin/suite.ts"
+import { chromiumPath, launchChromium } from "./support/chromium.ts"
 import { until } from "./support/eventually.ts"
 import { numberOf, one, ownRegistry, states } from "./support/metrics.ts"
 import { isMissing } from "./support/skipping.ts"
@@ -168,12 +168,8 @@ it.live("effect-pulsar inspect listens only on localhost, and leaves no subscrip
     assert.hasAllKeys(broker.stats("t").subscriptions, ["s"])
   }))
 
-const { CHROMIUM, PATH = "", SCREENSHOTS } = process.env
-const executablePath = CHROMIUM ??
-  PATH.split(delimiter).flatMap((dir) =>
-    ["chromium", "chromium-browser", "google-chrome"].map((name) => join(dir, name))
-  ).find(existsSync)
-const isSkipped = isMissing(executablePath, "the inspector's page needs Chromium on the PATH, or its path in CHROMIUM")
+const { SCREENSHOTS } = process.env
+const isSkipped = isMissing(chromiumPath, "the inspector's page needs Chromium on the PATH, or its path in CHROMIUM")
 
 it.live.skipIf(isSkipped)(
   "the inspector page updates live, escapes text, and works by keyboard and on a phone",
@@ -202,14 +198,8 @@ it.live.skipIf(isSkipped)(
         server
       )}pulsar`
 
-      const { chromium } = yield* Effect.promise(() => import("playwright-core"))
       const browser = yield* Effect.acquireRelease(
-        Effect.promise(() =>
-          chromium.launch({
-            executablePath: executablePath!,
-            args: ["--disable-gpu", "--disable-quic", "--disable-sync"]
-          })
-        ),
+        Effect.promise(launchChromium),
         (browser) => Effect.promise(() => browser.close())
       )
       const page = yield* Effect.promise(() => browser.newPage())

@@ -21,6 +21,7 @@ import * as JsFallbacks from "./jsFallbacks.ts"
 import * as NativePackages from "./nativePackages.ts"
 import { pulsar } from "./PulsarApiGenerated.js"
 import { maxSmallLz4, packSmallLz4 } from "./smallLz4.ts"
+import { asThreadPoolJob } from "./threadPool.ts"
 import { hasSeveralFrames } from "./zstdFrames.ts"
 
 /** The compression algorithms for message payloads. */
@@ -263,9 +264,9 @@ export const compress = (type: CompressionType, bytes: Uint8Array): Uint8Array =
  * is done. An interruption ends only the wait, not the work.
  */
 export const compressAsync = (type: CompressionType, bytes: Uint8Array): Effect.Effect<Uint8Array> =>
-  Effect.callback((resume) => {
+  Effect.callback<Uint8Array>((resume) => {
     algorithms[type].compressAsync(bytes, (error, out) => resume(error ? Effect.die(error) : Effect.succeed(out)))
-  })
+  }).pipe(asThreadPoolJob)
 
 /** The largest uncompressed size of a message from any client. Java stores the size in 31 bits. */
 export const largestUncompressedSize = 0x7fff_ffff
@@ -399,7 +400,7 @@ export const decompressAsync = (
       } catch (error) {
         done(failed(type, error, uncompressedSize))
       }
-    })
+    }).pipe(asThreadPoolJob)
   })
 
 const fail = (reason: CompressionError["reason"], message: string): Result.Result<never, CompressionError> =>

@@ -12,6 +12,7 @@ import type { Transform } from "node:stream"
 import * as zlib from "node:zlib"
 import { asPlain } from "../internal/bytes.ts"
 import { CompressionError, type CompressionType, failureOf, zstdWindowLimit } from "./compression.ts"
+import { asThreadPoolJob } from "./threadPool.ts"
 import { ZstdFrames } from "./zstdFrames.ts"
 
 export type StreamableType = "zlib" | "zstd"
@@ -56,7 +57,7 @@ const through = <E, E2, R>(
         if (output !== null) return Effect.succeed([output] as const)
         if (codec.readableEnded && !hasInput) return Cause.done()
         return Effect.andThen(
-          hasInput && (codec.readableEnded || codec.writableLength === 0) ? feed : changed.await,
+          hasInput && (codec.readableEnded || codec.writableLength === 0) ? feed : asThreadPoolJob(changed.await),
           pull
         )
       })
