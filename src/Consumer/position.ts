@@ -75,7 +75,7 @@ const signed = (value: bigint): bigint => BigInt.asIntN(64, value)
 
 /** The error text for a message id as a position on a non-persistent topic, where all messages have the same id. */
 export const unfitFor = (topic: string, position: TopicPosition | PublishTime | undefined): string | undefined =>
-  !TopicName.isPersistent(topic) && position?._tag === "Place" && !isEnd(position.after)
+  !TopicName.isPersistent(topic) && ifAtId(position) !== undefined
     ? `${topic} stores no messages, so a message id names no position on it`
     : undefined
 
@@ -113,6 +113,14 @@ export const ofMessage = (id: MessageId.MessageId, inclusive: boolean): TopicPos
   const from = real.firstChunk === undefined || (!inclusive && isContiguous(real)) ? entryAfter(after) : real.firstChunk
   return { _tag: "Place", from, after }
 }
+
+/** The position after a whole entry, or after a mark-delete position. */
+export const afterEntry = ({ entryId, ledgerId }: MessageId.EntryId): TopicPosition =>
+  ofMessage(new MessageId.MessageId(ledgerId, entryId), false)
+
+/** The position, if a message id has given it, and not a time or one of the topic's ends. */
+export const ifAtId = (position: TopicPosition | PublishTime | undefined): TopicPosition | undefined =>
+  position?._tag === "Place" && !isEnd(position.after) ? position : undefined
 
 /** The position before the first message of a topic. */
 export const everything: TopicPosition = ofMessage(MessageId.earliest, true)

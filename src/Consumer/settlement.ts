@@ -97,13 +97,18 @@ export class Settlement {
         ? this.unfitForCumulative(message)
         : "brokers don't keep cumulative acknowledgements apart in transactions; use ackAll"
       if (unfit !== undefined) return this.notAllowed("ackCumulative", unfit)
-      return this.settle(
+      const settled = this.settle(
         "ackCumulative",
         [message],
         ({ batchIndex, received }) => received.ackCumulative(batchIndex),
         (session, id) => session.settling.acknowledgeUpToId(id),
         () => undefined
       )
+      if (isMessage(message) || this.deps.sessions.isClosed) return settled
+      const session = this.sessionOf(message)
+      if (typeof session === "string" || isForeign(session, message)) return settled
+      // An id beyond the topic's end would cover messages that are not published yet.
+      return Effect.flatMap(session.inquiry.mayAcknowledgeUpTo(idOf(message)), (may) => may ? settled : Effect.void)
     })
 
   readonly nack = (message: Named): Settled =>

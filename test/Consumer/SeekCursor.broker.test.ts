@@ -1,6 +1,6 @@
 /** The non-durable cursor that a real broker keeps through a seek. */
 import { assert, it } from "@effect/vitest"
-import { Effect } from "effect"
+import { Effect, Struct } from "effect"
 import { describe, inject } from "vitest"
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Reader, Topic } from "../../src/index.ts"
 import { topicName } from "../conformance/support.ts"
@@ -30,10 +30,17 @@ describe.skipIf("missing" in given)("the cursor of a seek", () => {
         for (const value of values) assert.strictEqual((yield* reader.readNext).value, value)
       })
       yield* Effect.replicateEffect(Effect.scoped(read), 5)
+      for (const [i, type] of (["shared", "keyShared", "failover", "shared", "keyShared"] as const).entries()) {
+        const consumer = yield* Consumer.make({ topic, subscription: `s${i}`, type, durable: false })
+        yield* Effect.replicateEffect(consumer.seek("earliest"), 2)
+        for (const value of values) assert.strictEqual((yield* consumer.receive).value, value)
+      }
     }).pipe(Effect.provide(PulsarClient.layer({ serviceUrl: given.serviceUrl })), Effect.provide(NodeTransport.layer)))
 
-  const starts = [["reader", "earliest"], ["reader", "an id"], ["consumer", "earliest"], ["consumer", "an id"]]
-  for (const [kind, start] of starts) {
+  const kinds = ["reader", "exclusive", "failover", "shared", "keyShared"] as const
+  const firsts = { "earliest": "m0", "an id": "m1", "latest": "new" }
+  const starts = kinds.flatMap((kind) => Struct.keys(firsts).map((start) => ({ kind, start })))
+  for (const { kind, start } of starts) {
     it.live(`doesn't place the next ${kind} of that name that starts at ${start}, after a close during the seek`, () =>
       Effect.gen(function*() {
         const { client, onEach } = yield* tap(given.serviceUrl)
@@ -50,18 +57,12 @@ describe.skipIf("missing" in given)("the cursor of a seek", () => {
           return first.messageId
         }))
         onEach("SUBSCRIBE", (forward) => forward())
-        const startAfter = start === "an id" ? firstId : undefined
-        const openReader = Reader.make({ ...options, start: startAfter ?? "earliest" })
-        const openConsumer = Consumer.make({
-          ...options,
-          type: "exclusive",
-          durable: false,
-          ...(startAfter === undefined ? { initialPosition: "earliest" } : { startAfter })
-        })
-        const first = kind === "reader"
-          ? yield* (yield* use(openReader)).readNext
-          : yield* (yield* use(openConsumer)).receive
-        assert.strictEqual(first.value, startAfter === undefined ? "m0" : "m1")
+        const position = start === "an id" ? { startAfter: firstId } : { initialPosition: start }
+        const next = kind === "reader"
+          ? (yield* use(Reader.make({ ...options, start: position.startAfter ?? position.initialPosition }))).readNext
+          : (yield* use(Consumer.make({ ...options, ...position, type: kind, durable: false }))).receive
+        yield* producer.send("new")
+        assert.strictEqual((yield* next).value, firsts[start])
       }))
   }
 })

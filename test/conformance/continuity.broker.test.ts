@@ -1,6 +1,7 @@
 import { describe } from "@effect/vitest"
 import { inject } from "vitest"
 import { admin } from "../pulsar/admin.ts"
+import { beyondEnd } from "./beyondEnd.ts"
 import { ofPulsar } from "./broker.ts"
 import { continuity } from "./continuity.ts"
 import { nonDurable } from "./nonDurable.ts"
@@ -13,6 +14,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   const broker = ofPulsar(given.serviceUrl, given.adminUrl)
   const api = admin(given.adminUrl)
   continuity("continuity on Pulsar", () => broker, () => api)
+  beyondEnd("ids beyond the end on Pulsar", () => broker)
   nonDurable("non-durable redelivery on Pulsar", () => broker)
   oldTopics("old topics on Pulsar", () => broker, () => api)
 })

@@ -2,6 +2,7 @@ import { Effect, Exit, Scope } from "effect"
 import { afterAll, beforeAll } from "vitest"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { admin } from "../pulsar/admin.ts"
+import { beyondEnd } from "./beyondEnd.ts"
 import { ofTestBroker } from "./broker.ts"
 import { continuity } from "./continuity.ts"
 import { nonDurable } from "./nonDurable.ts"
@@ -16,5 +17,6 @@ beforeAll(async () => {
 afterAll(() => Effect.runPromise(Scope.close(scope, Exit.void)))
 
 continuity("continuity on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
+beyondEnd("ids beyond the end on the TestBroker", () => ofTestBroker(broker))
 nonDurable("non-durable redelivery on the TestBroker", () => ofTestBroker(broker))
 oldTopics("old topics on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))

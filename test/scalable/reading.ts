@@ -3,7 +3,7 @@ import { Effect, Fiber, Stream } from "effect"
 import { randomUUID } from "node:crypto"
 import type { EndWatch } from "../../src/Consumer/session/end/endWatch.ts"
 import { Checkpoint, Codec, MessageId, Producer, Reader, TableView, Topic } from "../../src/index.ts"
-import { rawProducer, textTopic } from "../conformance/support.ts"
+import { idOf, rawProducer, textTopic } from "../conformance/support.ts"
 import { eventually } from "../support/eventually.ts"
 import { logged } from "../Warnings/support.ts"
 import {
@@ -44,6 +44,19 @@ export const reading: Suite = (title, getBroker) =>
         assertWhole(yield* valuesOf(reader.messagesToEnd), sent)
         assert.deepStrictEqual(yield* readFrom(topic, "latest"), [])
         assert.deepStrictEqual(log.codes(), [])
+      })))
+
+    test("a checkpoint beyond a segment's end hides no new message", (broker) =>
+      logged(Effect.fnUntraced(function*(log) {
+        const topic = yield* scalableTopic(broker, 1)
+        const producer = yield* Producer.make({ topic })
+        const beyond = new MessageId.MessageId(idOf(yield* producer.send("old")).ledgerId, 9n)
+        const reader = yield* Reader.make({ topic, start: Checkpoint.make(new Map([[0, beyond]])) })
+        const checkpoint = yield* reader.checkpoint
+        yield* producer.send("new")
+        assert.deepStrictEqual(yield* valuesOf(reader.messagesToEnd), ["new"])
+        assert.deepStrictEqual(yield* readFrom(topic, checkpoint), ["new"])
+        assert.deepStrictEqual(log.codes(), ["id_beyond_end"])
       })))
 
     // A real broker does this at about one seal in 200 that meets a write.

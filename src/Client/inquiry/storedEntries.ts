@@ -7,6 +7,7 @@ import { earliest, type EntryId, isEntry } from "../../MessageId.ts"
 import { isBefore, isEnd, next } from "../../MessageId/entryOrder.ts"
 import * as BrokerVersion from "../brokerVersion.ts"
 import type { Answer } from "./answer.ts"
+import type { Last } from "./consumerQuestions.ts"
 import { openProbe, probe } from "./probe.ts"
 import { type Asker, subscribeTemporarily } from "./temporarySubscription.ts"
 
@@ -21,6 +22,15 @@ export const markOf = Effect.fnUntraced(function*(asker: Asker, from?: EntryId, 
   const { last, mark } = yield* (yield* subscribeTemporarily(asker, { from, purpose: name })).last
   return mark ?? last
 }, Effect.scoped)
+
+/**
+ * Whether an id lies beyond the topic's end. The last id of an answer is too early behind an open transaction, on a compacted or
+ * terminated topic and on a segment, so a new subscription confirms it. If the broker refuses that, the answer stands.
+ */
+export const liesBeyondEnd = (asker: Asker, id: EntryId, { last, mark = last }: Last): Effect.Effect<boolean> =>
+  isBefore(last, id) && isBefore(mark, id)
+    ? Effect.match(markOf(asker), { onSuccess: (end) => isBefore(end, id), onFailure: () => true })
+    : Effect.succeed(false)
 
 /** The number of entries in this ledger and all later ones. */
 const backlogFrom = Effect.fnUntraced(function*(asker: Asker, ledgerId: bigint) {

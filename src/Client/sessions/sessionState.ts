@@ -152,6 +152,17 @@ export class SessionState {
     this.sendClose(this.step({ _tag: "Leave" }))
   }
 
+  /** Like `leave`, and waits until the broker has answered or the connection is lost. */
+  leaveAndWait(): Effect.Effect<void> {
+    return Effect.callback((resume) => {
+      const connection = this.step({ _tag: "Leave" })
+      const { close } = this.peer
+      if (connection === undefined || connection.lost !== undefined || close === undefined) return resume(Effect.void)
+      const requestId = connection.ask("close", undefined, close, () => resume(Effect.void))
+      return Effect.sync(() => connection.forget(requestId))
+    })
+  }
+
   /** Ends the session permanently with an error. */
   fail(error: PulsarError): void {
     this.sendClose(this.end(() => error))

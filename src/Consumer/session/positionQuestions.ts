@@ -5,10 +5,10 @@ import * as BrokerVersion from "../../Client/brokerVersion.ts"
 import { type Answer, askTwice, orFail, Unknown } from "../../Client/inquiry/answer.ts"
 import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
 import { probe } from "../../Client/inquiry/probe.ts"
-import { markOf } from "../../Client/inquiry/storedEntries.ts"
+import { liesBeyondEnd, markOf } from "../../Client/inquiry/storedEntries.ts"
 import type { Asker } from "../../Client/inquiry/temporarySubscription.ts"
 import { tooLate } from "../../internal/withTimeLimit.ts"
-import { before, type EntryId, isEntry, latest } from "../../MessageId.ts"
+import { before, type EntryId, isEntry, latest, type MessageId } from "../../MessageId.ts"
 import { isBefore, next } from "../../MessageId/entryOrder.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { AckSender } from "./acknowledging/ackSender.ts"
@@ -50,6 +50,24 @@ export class PositionQuestions extends SessionComponent<Deps> implements Inquiry
     const { end } = this.deps
     if (wanted === "unread" && end.mayBeMarker) this.advanceMark()
     return this.asOperation("lastMessageIds", limit, this.ask(({ connection }) => end.lastMessage(connection, wanted)))
+  }
+
+  mayAcknowledgeUpTo(id: MessageId): Effect.Effect<boolean, PulsarError> {
+    const { position: { continuity, cursor }, subscription } = this.deps
+    continuity.onReached(cursor.furthest)
+    if (!this.settings.isPersistent || continuity.hasReached(id)) return Effect.succeed(true)
+    const asked = this.ask((asker) =>
+      Effect.flatMap(subscription.last(asker.connection), (answer) => liesBeyondEnd(asker, id, answer))
+    )
+    const limit = Duration.millis(this.settings.receiptMillis)
+    return Effect.map(this.asOperation("ackCumulative", limit, asked), (isBeyond) => {
+      if (!isBeyond) return true
+      this.warn(
+        "id_beyond_end",
+        `${id} lies beyond the topic's end, so ackCumulative has acknowledged nothing; pass a message of this topic`
+      )
+      return false
+    })
   }
 
   /**

@@ -86,8 +86,9 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
       // If the old position is unknown, so is whether the broker has left it.
       const mayBeLost = before._tag === "None" || mayHaveLostSeek(to, before.value, now) ||
         (cursor.isLocal && lostCursor.ownsCursor && mayHaveLostTime(to, now))
-      // Where the cursor can't be replaced, a second seek undoes a stale read that has ended meanwhile.
-      if (!mayBeLost && !staleRead.isSuspected) return
+      // Another consumer may have kept the old cursor, or created the new one at its own position.
+      const mayBeMoved = staleRead.wasSuspected && (!lostCursor.ownsCursor || now === undefined)
+      if (!mayBeLost && !mayBeMoved) return
       buffer.setAside()
       yield* move
     }).pipe(Effect.ensuring(Effect.sync(() => this.deps.buffer.releaseFirstPermits())))
@@ -129,7 +130,12 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
     return Effect.suspend(() => {
       ackSender.flush()
       if (position.cursor.isLocal) position.staleRead.onSeeking(position.cursor.furthest ?? subscription.markAtStart)
-      return subscription.seek(connection, to, () => {
+      // The ack set for an entry that doesn't exist yet would hide the first messages of the batch that gets its id.
+      const place = TopicPosition.ifAtId(to)
+      const sent = place === undefined || position.continuity.hasReached(place.from)
+        ? to
+        : TopicPosition.afterEntry(MessageId.before(place.from))
+      return subscription.seek(connection, sent, () => {
         // This comes first, because the next two steps forget the evidence.
         position.seeks.onSeek(position.epoch + 1, ackSender.duplicates.repeatedOrDone())
         ackSender.void()

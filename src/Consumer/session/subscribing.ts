@@ -5,13 +5,15 @@ import * as BrokerVersion from "../../Client/brokerVersion.ts"
 import type { Connection } from "../../Client/connection/connection.ts"
 import * as ServerError from "../../Client/connection/serverError.ts"
 import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
+import { liesBeyondEnd } from "../../Client/inquiry/storedEntries.ts"
 import { autoConsume, withStoredEquivalent } from "../../Client/schemas/schemas.ts"
 import { consumerJudge } from "../../Codec/registry/compatibility.ts"
 import { sleepOnEitherClock } from "../../internal/sleepOnEitherClock.ts"
 import { withTimeLimit } from "../../internal/withTimeLimit.ts"
-import type { EntryId } from "../../MessageId.ts"
+import { type EntryId, isEntry } from "../../MessageId.ts"
 import type { Schema } from "../../Protocol/PulsarApiGenerated.js"
 import type * as PulsarError from "../../PulsarError.ts"
+import { afterEntry, type TopicPosition } from "../position.ts"
 import type { AckSender } from "./acknowledging/ackSender.ts"
 import type { BrokerEvents } from "./brokerEvents.ts"
 import type { Epochs } from "./epochs.ts"
@@ -38,6 +40,9 @@ interface Deps {
 }
 
 export class Subscribing extends SessionComponent<Deps> {
+  /** The last position that lay beyond the end. A repeated seek warns only once. */
+  private warnedOf: TopicPosition | undefined
+
   /** Subscribes on a connection, with the first schema that the broker accepts. See `SessionState.open`. */
   attach(connection: Connection, time: Duration.Duration): Effect.Effect<boolean, PulsarError.PulsarError> {
     const { deps: { position: { lostCursor, reader }, subscription }, settings: { schema: own, topic } } = this
@@ -113,30 +118,62 @@ export class Subscribing extends SessionComponent<Deps> {
     if (!this.settings.isPersistent) return
     const answer = yield* subscription.locate(connection)
     // The position of an inherited cursor means nothing, but that of a seek is where the new cursor must begin.
-    const isInherited = position.lostCursor.judgeInherited(from, answer?.mark)
+    const isInherited = position.lostCursor.judgeInherited(from, answer)
     const needsNewCursor = isInherited || this.judgeStaleRead(answer)
-    if (!isInherited && this.accept(connection, from, answer) && !needsNewCursor) return
+    if (!isInherited) {
+      const isBeyondEnd = position.unchecked !== undefined && answer !== undefined &&
+        (yield* liesBeyondEnd(subscription.askerOn(connection), position.unchecked.after, answer))
+      if (this.accept(connection, from, answer, isBeyondEnd) && !needsNewCursor) return
+    }
+    if (needsNewCursor) {
+      yield* subscription.sessionState.leaveAndWait()
+      // The broker deletes the old cursor only after its answer. A test's clock must not hold up a seek.
+      yield* sleepOnEitherClock(firstPauseMillis)
+    }
     subscription.leave()
-    // The broker needs a moment to delete the old cursor. A test's clock must not hold up a seek.
-    if (needsNewCursor) yield* sleepOnEitherClock(firstPauseMillis)
     subscription.subscribeAfterLeave(connection)
   }
 
-  /** Whether to take a new cursor after a seek. Only Exclusive can, because another consumer would create it at its own position. */
+  /** Whether to take a new cursor after a seek. Another consumer would keep the old one alive, and no answer shows whether there is one. */
   private judgeStaleRead(answer: Last | undefined): boolean {
     const { lostCursor, staleRead } = this.deps.position
-    staleRead.onSubscribed(answer?.last)
-    if (!staleRead.isSuspected) return false
-    if (lostCursor.ownsCursor && answer?.mark !== undefined) return true
-    this.warnOfDoubt(
-      "that its reads from before a seek have ended",
-      "such a read can make a non-durable subscription skip messages; use a durable subscription"
-    )
-    return false
+    if (!staleRead.judge(answer?.last)) return false
+    const canReplace = answer?.mark !== undefined
+    if (!canReplace || !lostCursor.ownsCursor) {
+      this.warnOfDoubt(
+        "that its reads from before a seek have ended",
+        `${canReplace ? "if another consumer is attached, " : ""}such a read can make a non-durable subscription ` +
+          "skip messages; use a durable subscription"
+      )
+    }
+    return canReplace
+  }
+
+  /** Begins where the broker has put the subscription, and returns the first entry of a non-durable one. */
+  private beginAtEnd({ last, mark = last }: Last): EntryId | undefined {
+    const { position, position: { cursor: { isLocal }, unchecked } } = this.deps
+    // The start of a later ledger may be the topic's own, and still empty. On a non-durable subscription `Continuity` finds that out.
+    if (unchecked !== this.warnedOf && (!isLocal || isEntry(unchecked!.after))) {
+      this.warnedOf = unchecked
+      this.warn(
+        "id_beyond_end",
+        `the position after ${
+          unchecked!.after
+        } lies beyond the topic's end, so delivery begins with the next new message; ` +
+          "the id may be of another topic, or from before this one was created again"
+      )
+    }
+    position.onBeyondEnd(mark)
+    return isLocal ? afterEntry(mark).from : undefined
   }
 
   /** Acts on the verdicts of `Continuity` and `LostCursor`. Returns false if the session must subscribe again. */
-  private accept(connection: Connection, from: EntryId | undefined, answer: Last | undefined): boolean {
+  private accept(
+    connection: Connection,
+    from: EntryId | undefined,
+    answer: Last | undefined,
+    isBeyondEnd: boolean
+  ): boolean {
     const { acks, onReset, position, redelivery, seeking, subscription, subscription: { wasCutOff } } = this.deps
     const { serverVersion } = connection
     const mark = answer?.mark
@@ -146,7 +183,9 @@ export class Subscribing extends SessionComponent<Deps> {
     // Old brokers such as 2.10.5 name the last compacted message as the topic's last, even without `readCompacted`.
     const isLastCompacted = position.readsCompacted || BrokerVersion.isBefore(serverVersion, "3.2")
     const verdict = position.continuity.onSubscribed({ answer, from, isLastCompacted, broker: brokerOf(connection) })
-    if (verdict === "otherTopic") {
+    // A part that a reader opens later may have got messages since the reader's start, so it must not begin at its end.
+    const isLateStart = this.settings.isLate && subscription.subscribedOn === undefined
+    if (verdict === "otherTopic" || (isBeyondEnd && isLateStart && isEntry(position.unchecked!.after))) {
       seeking.onTopicReplaced()
       // A non-durable subscribe has begun at an id of the old topic.
       return !position.cursor.isLocal
@@ -155,8 +194,10 @@ export class Subscribing extends SessionComponent<Deps> {
       acks.onReset(verdict === "reset", position.onReset(verdict === "reset"))
       onReset?.()
     }
-    const cursor = position.lostCursor.judge(from, mark)
-    position.reader?.onLocated({ verdict, cursor, from, mark, wasCutOff, serverVersion })
+    const start = isBeyondEnd ? this.beginAtEnd(answer!) : from
+    if (answer !== undefined) position.unchecked = undefined
+    const cursor = position.lostCursor.judge(start, mark)
+    position.reader?.onLocated({ verdict, cursor, from: start, mark, wasCutOff, serverVersion })
     if (cursor === "old") return false
     if (mark !== undefined && position.cursor.missesWanted(mark)) redelivery.onOutOfReach()
     return true

@@ -107,6 +107,11 @@ export class Continuity {
     return this.correction !== undefined
   }
 
+  /** Whether the topic is known to have reached this entry. */
+  hasReached(entry: EntryId): boolean {
+    return this.reach !== undefined && !isBefore(this.reach, entry)
+  }
+
   onReached(entry: EntryId | undefined): void {
     if (entry !== undefined && isEntry(entry)) this.reach = later(this.reach, entry)
   }
@@ -162,9 +167,9 @@ export class Continuity {
     this.mark = answer?.mark
     if (answer !== undefined) this.onAnswer(answer)
     const end = answer?.mark && later(answer.last, answer.mark)
-    this.unreached = end !== undefined && from !== undefined && !isEnd(from) && end.ledgerId < from.ledgerId
-      ? { end, ledgerId: from.ledgerId }
-      : undefined
+    if (end !== undefined && from !== undefined && !isEnd(from) && end.ledgerId < from.ledgerId) {
+      this.unreached = { end, ledgerId: from.ledgerId }
+    }
     return verdict
   }
 

@@ -18,7 +18,7 @@ import {
   isEntry,
   keyOf,
   lastOf,
-  MessageId
+  type MessageId
 } from "../../../MessageId.ts"
 import { isEnd, next } from "../../../MessageId/entryOrder.ts"
 import * as EntrySet from "../../../MessageId/entrySet.ts"
@@ -105,8 +105,8 @@ export class Cursor {
   }
 
   /** Sets the position to the mark-delete position that the broker has reported. */
-  pin({ entryId, ledgerId }: EntryId): void {
-    this.moveTo(TopicPosition.ofMessage(new MessageId(ledgerId, entryId), false))
+  pin(mark: EntryId): void {
+    this.moveTo(TopicPosition.afterEntry(mark))
   }
 
   /** Rewinds to redeliver all entries after the mark-delete position, but none before the start position. */

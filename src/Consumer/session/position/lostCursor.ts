@@ -5,10 +5,13 @@
  * get the old cursor, or lose its new one. A new name prevents both. But the application knows the name of a consumer or reader,
  * and a chosen name may be the only one that its role is granted. So these keep it, and subscribe again after a pause.
  */
-import { comparePositions, earliest, type EntryId, isEntry } from "../../../MessageId.ts"
+import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
+import { comparePositions, earliest, type EntryId, isEntry, latest } from "../../../MessageId.ts"
 import { isBefore, isEnd } from "../../../MessageId/entryOrder.ts"
 import { pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import type { Settings } from "../../settings.ts"
+
+const { InitialPosition, SubType } = pulsar.proto.CommandSubscribe
 
 /** How long a broker gets to delete the old cursor: at first, and at most. */
 export const firstPauseMillis = 100
@@ -44,24 +47,23 @@ export class LostCursor {
     this.name = generation > 1 ? `${subscription}-${generation}` : subscription
     this.isNameGenerated = reader?.isNamed === false
     this.ownsCursor = reader !== undefined
-    this.mayInherit = settings.positionKind === "nonDurable" && !this.isNameGenerated && this.isExclusive
-  }
-
-  private get isExclusive(): boolean {
-    return this.settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Exclusive
+    this.mayInherit = settings.positionKind === "nonDurable" && !this.isNameGenerated
   }
 
   /**
-   * Whether a first subscribe has got a cursor past its start. A consumer that ends during its seek leaves such a cursor. A wholly
-   * trimmed topic looks the same, so the answer is yes only once. A reader's start at an id is left to `judge`.
+   * Whether a first subscribe has got a cursor that isn't at its start. A consumer that ends during its seek leaves such a cursor.
+   * A wholly trimmed topic, a new message and another consumer's cursor look the same, so the answer is yes only once. A cursor
+   * past a reader's start id is left to `judge`.
    */
-  judgeInherited(from: EntryId | undefined, mark: EntryId | undefined): boolean {
+  judgeInherited(from: EntryId | undefined, answer: Last | undefined): boolean {
     if (!this.mayInherit) return false
     this.mayInherit = false
-    const isFromEarliest = from === undefined
-      ? this.settings.subscribe.initialPosition === pulsar.proto.CommandSubscribe.InitialPosition.Earliest
-      : comparePositions(from, earliest) === 0
-    return isFromEarliest ? mark !== undefined && isEntry(mark) : !this.ownsCursor && coversStart(from, mark)
+    if (answer?.mark === undefined) return false
+    const { last, mark } = answer
+    const start = from ?? (this.settings.subscribe.initialPosition === InitialPosition.Earliest ? earliest : latest)
+    if (comparePositions(start, earliest) === 0) return isEntry(mark)
+    const isBehind = isEntry(last) && isBefore(mark, last) && isBefore(last, start)
+    return isBehind || (!this.ownsCursor && coversStart(start, mark))
   }
 
   /** Pulsar 3.0.7 deletes the subscription of a non-persistent topic late too, without any sign. A seek there needs no new one. */
@@ -88,7 +90,7 @@ export class LostCursor {
   }
 
   onSubscribed(): void {
-    this.ownsCursor = this.isExclusive
+    this.ownsCursor = this.settings.subscribe.subType === SubType.Exclusive
     this.isLikelyDeleted = !this.isNextSafe && this.isNameGenerated
     this.isNextSafe = false
   }

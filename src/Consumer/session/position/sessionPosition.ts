@@ -6,6 +6,7 @@
  */
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import * as MessageId from "../../../MessageId.ts"
+import { isBefore } from "../../../MessageId/entryOrder.ts"
 import { type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import { ClusterHistory } from "../../messages/clusterHistory.ts"
 import type { DeliveredEntry, EntryMessage } from "../../messages/deliveredEntry.ts"
@@ -30,6 +31,8 @@ export class SessionPosition {
   movedAt = 0
   /** After a cluster switch: the position to seek to before any permit is granted. */
   resumeAt: TopicPosition.TopicPosition | TopicPosition.PublishTime | undefined
+  /** The position that the application has given by an id, until the broker shows whether the topic reaches that far. */
+  unchecked: TopicPosition.TopicPosition | undefined
   /** Absent for a consumer. */
   readonly reader: ReaderHooks | undefined
   readonly cursor: Cursor
@@ -57,6 +60,7 @@ export class SessionPosition {
     const namesStart = kind === "nonDurable" && subscribe.readCompacted === true && !isFromLatest
     this.cursor = reader?.cursor ?? new Cursor(kind, !singleActive)
     this.cursor.moveTo(namesStart ? start : settings.start)
+    this.unchecked = TopicPosition.ifAtId(settings.start)
     this.continuity = new Continuity({
       durable: !this.cursor.isLocal,
       isReader: reader !== undefined,
@@ -112,6 +116,23 @@ export class SessionPosition {
   /** Whether this entry had arrived when the subscription may have been reset. */
   arrivedBeforeReset(entry: MessageId.EntryId): boolean {
     return this.reset !== undefined && MessageId.compareEntries(entry, this.reset.furthest) <= 0
+  }
+
+  /** Gives up an id beyond the topic's end, which would hide the new messages up to it. The session begins after `mark` instead. */
+  onBeyondEnd(mark: MessageId.EntryId): void {
+    this.cursor.pin(mark)
+    this.reader?.onMoved(TopicPosition.afterEntry(mark))
+  }
+
+  onArrived(entry: MessageId.EntryId): void {
+    if (this.unchecked !== undefined) {
+      // The broker has not said where the topic ends. For an id beyond that, it begins earlier than it was asked to.
+      if (isBefore(entry, this.unchecked.from)) this.onBeyondEnd(MessageId.before(entry))
+      this.unchecked = undefined
+    }
+    this.reader?.onArrived(entry)
+    this.localAcks?.onArrived(entry)
+    this.cursor.onArrived(entry)
   }
 
   onEntry(metadata: MessageMetadata): void {
@@ -174,6 +195,7 @@ export class SessionPosition {
   private forget(to: TopicPosition.TopicPosition | TopicPosition.PublishTime | undefined): void {
     this.movedAt = this.epoch + 1
     this.reset = undefined
+    this.unchecked = TopicPosition.ifAtId(to)
     this.continuity.forget()
     this.lostCursor.forget()
     this.seeks.forgetDoubts()

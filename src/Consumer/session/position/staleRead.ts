@@ -8,8 +8,8 @@ import { earliest, type EntryId, isEntry } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 
 export class StaleRead {
-  /** Whether such a read may have been in flight at the last subscribe. */
-  isSuspected = false
+  /** Whether such a read may have been in flight at the last SEEK. */
+  wasSuspected = false
   /** A broker reads only for a consumer with permits. */
   private hasGranted = false
   /** The entry after which the broker may have been reading when a SEEK was sent. */
@@ -21,14 +21,17 @@ export class StaleRead {
 
   /** Called when a SEEK is sent, because one without an answer can take effect too. */
   onSeeking(reached: EntryId = earliest): void {
+    this.wasSuspected = false
     if (this.hasGranted) this.readAfter = reached
   }
 
-  /** Takes the topic's last message at a subscribe. A consumer that had got it before its seek has left nothing to read. */
-  onSubscribed(last: EntryId | undefined): void {
+  /** Whether such a read may be in flight at a subscribe. A consumer that had got the topic's last message has left nothing to read. */
+  judge(last: EntryId | undefined): boolean {
     const { readAfter } = this
     this.hasGranted = false
     this.readAfter = undefined
-    this.isSuspected = readAfter !== undefined && (last === undefined || (isEntry(last) && isBefore(readAfter, last)))
+    const isSuspected = readAfter !== undefined && (last === undefined || (isEntry(last) && isBefore(readAfter, last)))
+    this.wasSuspected ||= isSuspected
+    return isSuspected
   }
 }

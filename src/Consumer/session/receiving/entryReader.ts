@@ -112,9 +112,7 @@ export class EntryReader extends SessionComponent<Deps> {
       this.skipEntry(command, body)
       return subscription.connection && subscription.resubscribe(subscription.connection)
     }
-    position.reader?.onArrived(entry)
-    position.localAcks?.onArrived(entry)
-    position.cursor.onArrived(entry)
+    position.onArrived(entry)
     this.firstArrived ??= entry
     const { duplicates } = ackSender
     if (duplicates.mayRepeat(entry) && duplicates.isDone(entry)) {
@@ -195,14 +193,18 @@ export class EntryReader extends SessionComponent<Deps> {
   }
 
   onEntry(arrived: Arrived): void {
-    const { ackSender, buffer, position: { cursor }, session } = this.deps
-    const { brokerEntryMetadata, command, cost, entry, metadata, payload, weight } = arrived
-    if (cursor.wasDelivered(entry)) return this.drop([entry], cost)
+    const { cost, entry, metadata } = arrived
+    if (this.deps.position.cursor.wasDelivered(entry)) return this.drop([entry], cost)
     if (ChunkAssembly.isChunk(metadata)) return this.onChunk(arrived)
     // A batch that is still encrypted, or exceeds `maxUncompressedSize`, can't be split. It is delivered as one undecodable
     // message.
     const isBatch = this.isUnpacked(metadata) && metadata.encryptionKeys.length === 0
-    const batchSize = isBatch ? metadata.numMessagesInBatch : 0
+    this.toMessages(arrived, isBatch ? metadata.numMessagesInBatch : 0)
+  }
+
+  private toMessages(arrived: Arrived, batchSize: number): void {
+    const { ackSender, buffer, position: { cursor }, session } = this.deps
+    const { brokerEntryMetadata, command, cost, entry, metadata, payload, weight } = arrived
     const received = new DeliveredEntry(session, {
       entries: [entry],
       metadata: [metadata],
@@ -248,7 +250,8 @@ export class EntryReader extends SessionComponent<Deps> {
       this.settings.maxUncompressedSize
     )
     if (body._tag === "Failure") {
-      const { message, reason, validationError } = body.failure
+      const { isUnsupported, message, reason, validationError } = body.failure
+      if (isUnsupported) return this.toMessages(arrived, 0)
       if (reason !== "NoMemory") return this.discard([entry], validationError, message, cost)
       this.warnNoMemory(notDecompressed(this.settings), body.failure)
       return this.redeliverLater(arrived)
