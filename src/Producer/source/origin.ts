@@ -1,6 +1,7 @@
 /**
  * What the object behind a stream can tell: a Node or web stream, a request of either kind, or a file of a form parser.
  */
+import * as Result from "effect/Result"
 import { Readable } from "node:stream"
 
 /** Each kind has only some of these members. */
@@ -38,10 +39,14 @@ export const contentLengthOf = (origin: Origin): number | undefined => {
   return /^\d+$/.test(header) ? Number(header) : undefined
 }
 
+/** Deno's `isDisturbed` doesn't know web streams, but its `Response` refuses one that was read. */
+const isDisturbed = (web: ReadableStream): boolean =>
+  "Deno" in globalThis ? Result.isFailure(Result.try(() => new Response(web))) : Readable.isDisturbed(web as never)
+
 /** Whether anyone has read from it. */
 export const isBegun = (origin: Origin): boolean =>
   origin.readableDidRead ?? origin.bodyUsed ??
-    (origin instanceof ReadableStream && Readable.isDisturbed(origin as never))
+    (origin instanceof ReadableStream && isDisturbed(origin))
 
 /** Whether another reader has taken bytes of an upload for good. Code that only peeks at a Node stream puts them back. */
 export const hasLostBytes = (origin: Origin): boolean =>
