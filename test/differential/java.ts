@@ -54,6 +54,10 @@ export const startJava = async (serviceUrl: string, pair: KeyPair): Promise<Java
       }
     },
     newReader: (reader, limit) => call("newReader", { ...reader, ...limit }),
+    async seek(topic, to) {
+      await call("seek", { topic, to })
+      return (limit) => call("readAfterSeek", { ...limit, topic })
+    },
     newView: (topic) => call("newView", { topic }),
     async close() {
       jvm.stdin.end()

@@ -21,7 +21,7 @@ export interface Sent extends Content, Receipt, Pick<Send, "shape" | "isEncrypte
   precedesCompaction: boolean
 }
 
-export type Observer = "consumer" | "reader" | "new reader" | "resumed reader"
+export type Observer = "consumer" | "reader" | "new reader" | "resumed reader" | "consumer after a seek"
 
 export interface MessageDifference {
   readonly observer: Observer

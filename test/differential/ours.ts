@@ -170,6 +170,16 @@ export const startOurs = async (library: Library, serviceUrl: string, pair: KeyP
         return (yield* Stream.runCollect(reader.messagesToEnd)).map(contentOf)
       }))),
 
+    async seek(topic, [ledgerId, entryId]) {
+      const { close, run } = await connect(NodeTransport.layer)
+      const consumer = await run(
+        Consumer.make({ ...reading(topic), subscription: "ours-seek", initialPosition: "earliest" })
+      )
+      await run(consumer.seek(new MessageId.MessageId(BigInt(ledgerId), BigInt(entryId))))
+      return async (limit) =>
+        (await run(Effect.tap(takeFrom(consumer.receive, limit), consumer.unsubscribe)).finally(close)).map(contentOf)
+    },
+
     newView: async (topic) =>
       Object.fromEntries(
         await direct.run(Effect.scoped(Effect.flatMap(TableView.make(reading(topic)), (view) => view.entries)))

@@ -11,7 +11,15 @@ import { type Link, makeLink } from "./link.ts"
 import { isAfter, Operator } from "./operator.ts"
 import { type Library, type OurObservers, type OurSide, startOurs } from "./ours.ts"
 import { rules } from "./rules.ts"
-import { chunkSize, type Content, type Entries, type NewReader, type Observers, subscriptionsOf } from "./side.ts"
+import {
+  chunkSize,
+  type Content,
+  type Entries,
+  type NewReader,
+  type Observers,
+  type Position,
+  subscriptionsOf
+} from "./side.ts"
 
 export interface Report {
   readonly seed: number
@@ -305,6 +313,7 @@ class Play {
       return read()
     })
 
+    const compareSeeks = await this.seekToAbsent()
     const ends = await this.sendEnds()
     const [javaView, ...javaReads] = await Promise.all([
       sides.java.newView(topic),
@@ -343,12 +352,30 @@ class Play {
         this.sent,
         readable(readsCompacted(setup))
       ),
+      ...await compareSeeks(ends, readable(false)),
       ...compareMessages("reader", given.reader, this.sent, readable(setup.readCompacted)),
       ...compareViews("new view", { java: javaView, ours: withEnds }, javaView, this.stored, readable(false)),
       ...compareViews("view", views, javaView, this.stored, readable(false))
     ])
     this.compared +=
       [...ourReads, given.consumer.ours, given.reader.ours, Object.keys(ourView), Object.keys(views.ours)].flat().length
+  }
+
+  /** Both clients seek to a position that the topic doesn't have. The result compares what they get up to the last message. */
+  private async seekToAbsent() {
+    const part = this.stored.at(-1)?.part ?? this.operator.parts[0]
+    const entries = this.stored.filter((message) => message.part === part).map(({ last }) => last)
+    const [first, last] = [entries.at(0)?.[0] ?? 1, entries.at(-1)?.[0] ?? 1]
+    const absent: ReadonlyArray<Position> = [[last, 10_000], [last + 1_000_000, 3], [first, 10_000], [0, 10_000]]
+    const to = absent[(this.history.seed + this.lastNumber) % absent.length]
+    const reads = await onBoth((side) => this.sides[side].seek(part, to))
+    return async (ends: ReadonlyArray<Sent>, readable: ReadonlySet<number>) => {
+      const until = numbersOf(ends.filter((end) => end.part === part))
+      const got = await onBoth((side) => reads[side]({ until, idleMillis: patienceMillis }))
+      this.trace.push(`  seek to ${to.join(":")}: java ${numbersOf(got.java)}; ours ${numbersOf(got.ours)}`)
+      this.compared += got.ours.length
+      return compareMessages("consumer after a seek", got, this.sent, readable)
+    }
   }
 
   private async sendEnds(): Promise<ReadonlyArray<Sent>> {

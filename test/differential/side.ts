@@ -54,6 +54,8 @@ export interface Side {
     messages: ReadonlyArray<Content>
   ): Promise<ReadonlyArray<Receipt>>
   observe(topic: string, setup: Setup, linkPort: number): Promise<Observers>
+  /** Moves a new durable subscription to a position. The result reads from there, and then unsubscribes. */
+  seek(topic: string, to: Position): Promise<(limit: Limit) => Promise<ReadonlyArray<Content>>>
   newView(topic: string): Promise<Entries>
   close(): Promise<void>
 }

@@ -30,6 +30,7 @@ import org.apache.pulsar.client.api.SubscriptionInitialPosition;
 import org.apache.pulsar.client.api.SubscriptionType;
 import org.apache.pulsar.client.api.TableView;
 import org.apache.pulsar.client.api.TypedMessageBuilder;
+import org.apache.pulsar.client.impl.MessageIdImpl;
 import org.apache.pulsar.shade.com.fasterxml.jackson.databind.JsonNode;
 import org.apache.pulsar.shade.com.fasterxml.jackson.databind.ObjectMapper;
 
@@ -55,6 +56,7 @@ public final class Differential {
     private final JsonNode settings;
     private final PulsarClient direct;
     private final Map<String, Observers> observers = new ConcurrentHashMap<>();
+    private final Map<String, Consumer<String>> seekers = new ConcurrentHashMap<>();
 
     public static void main(String[] args) throws Exception {
         Differential side = new Differential(JSON.readTree(args[0]));
@@ -99,6 +101,8 @@ public final class Differential {
             case "entries" -> entriesOf(observers.get(topic).view());
             case "close" -> close(observers.remove(topic));
             case "newReader" -> newReader(request, topic);
+            case "seek" -> seek(request.get("to"), topic);
+            case "readAfterSeek" -> readAfterSeek(request, seekers.remove(topic));
             case "newView" -> newView(topic);
             default -> throw new IllegalArgumentException("unknown command: " + request);
         };
@@ -241,6 +245,26 @@ public final class Differential {
                 .create()) {
             return contentsOf(read(request, reader::readNext));
         }
+    }
+
+    private boolean seek(JsonNode to, String topic) throws Exception {
+        Consumer<String> consumer = direct.newConsumer(Schema.STRING)
+                .topic(topic)
+                .subscriptionName("java-seek")
+                .subscriptionInitialPosition(SubscriptionInitialPosition.Earliest)
+                .startPaused(true)
+                .cryptoKeyReader(keys())
+                .subscribe();
+        seekers.put(topic, consumer);
+        consumer.seek(new MessageIdImpl(to.get(0).asLong(), to.get(1).asLong(), -1));
+        consumer.resume();
+        return true;
+    }
+
+    private static List<Content> readAfterSeek(JsonNode limit, Consumer<String> consumer) throws Exception {
+        List<Content> contents = contentsOf(read(limit, consumer::receive));
+        consumer.unsubscribe();
+        return contents;
     }
 
     private Map<String, String> newView(String topic) throws Exception {
