@@ -1,5 +1,5 @@
 /**
- * Counts the stalls of a Shared subscription with chunked messages, in rolling restarts and kills:
+ * Counts the stalls of a Shared or Key_Shared subscription with chunked messages, in rolling restarts and kills:
  *
  *     npm run bench:deploy -- [--only PATTERN] [--runs N] [--all] [--version VERSION] [--beside CHECKOUT]...
  *
@@ -26,6 +26,9 @@ const workloads: Readonly<Record<string, Workload>> = {
   "restart, loopback": restart,
   "restart, 50 Mbit/s": { ...restart, megabits: 50 },
   "kill, loopback": { ...restart, event: "kill" },
+  "Key_Shared, restart, loopback": { ...restart, isKeyShared: true },
+  "Key_Shared, restart, 50 Mbit/s": { ...restart, isKeyShared: true, megabits: 50 },
+  "Key_Shared, kill, loopback": { ...restart, isKeyShared: true, event: "kill" },
   ...values.all && {
     "restart, 3 producers, mixed sizes, loopback": { ...restart, producers: 3, isMixed: true },
     "restart, 3 producers, slow handlers, loopback": { ...restart, producers: 3, handlerMillis: 250 },
@@ -58,7 +61,14 @@ const printRow = (...cells: ReadonlyArray<number | string>) => console.log(`| ${
 printRow("workload", "client", ...Object.keys(columns))
 printRow("---", "---", ...Object.keys(columns).map(() => "---:"))
 for (const [name, workload] of Object.entries(workloads)) {
-  for (const { command, label } of [...built.peers("worker"), own, rescuing, ...others]) {
+  for (
+    const { command, label } of [
+      ...built.peers("worker"),
+      own,
+      ...workload.isKeyShared === true ? [] : [rescuing],
+      ...others
+    ]
+  ) {
     if (!new RegExp(values.only).test(`${name}: ${label}`)) continue
     const broker = await startBroker({ version: parseVersion(values.version), settings: freesDisk })
     const all = await runAll(broker, (url) => [...command, url, "--dead-letters"], workload, Number(values.runs))

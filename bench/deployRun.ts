@@ -11,6 +11,8 @@ import type { Command } from "./table.ts"
 
 export interface Workload {
   readonly event: "restart" | "start" | "kill"
+  /** The messages have no key, so Key_Shared spreads them by their uuids. */
+  readonly isKeyShared?: boolean
   readonly size: number
   /** Whether the sizes vary from half of `size` to one and a half times it. */
   readonly isMixed?: boolean
@@ -239,10 +241,11 @@ export const runAll = async (
   const runs: Array<Promise<Outcome>> = []
   const running = new Set<Promise<Outcome>>()
   const stops: Array<() => void> = []
+  const flags = workload.isKeyShared === true ? ["--key-shared"] : []
   const newTeam = async (): Promise<Team> => {
     const link = workload.megabits === undefined ? undefined : await startLink(broker.port, 0, workload.megabits)
     const serviceUrl = link?.url ?? broker.serviceUrl
-    const workers = Array.from({ length: 3 }, () => new Worker(commandFor(serviceUrl)))
+    const workers = Array.from({ length: 3 }, () => new Worker([...commandFor(serviceUrl), ...flags]))
     stops.push(...workers.map((worker) => () => worker.kill()), () => link?.close())
     return { serviceUrl, workers }
   }

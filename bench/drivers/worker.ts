@@ -1,6 +1,6 @@
 /**
- * A worker of `bench/deploy.ts`: one consumer of a Shared subscription at a time, each with a new client. Its arguments are the
- * service URL and the flags `--dead-letters`, `--rescue-after SECONDS` and `--token TOKEN`.
+ * A worker of `bench/deploy.ts`: one consumer at a time, each with a new client. Its arguments are the
+ * service URL and the flags `--dead-letters`, `--key-shared`, `--rescue-after SECONDS` and `--token TOKEN`.
  *
  * It reads the lines `open TOPIC`, `close` and `pace MILLIS`, and answers each with `ok`. It prints `message NUMBER` when a handler
  * begins, and `warning CODE`.
@@ -10,11 +10,16 @@ import { Auth, Codec, Consumer, NodeTransport, PulsarClient, Topic, Warnings } f
 import { createInterface } from "node:readline"
 import { parseArgs } from "node:util"
 
-const { positionals: [serviceUrl], values: { "dead-letters": hasDeadLetters, "rescue-after": rescueSeconds, token } } =
-  parseArgs({
-    allowPositionals: true,
-    options: { "dead-letters": { type: "boolean" }, "rescue-after": { type: "string" }, token: { type: "string" } }
-  })
+const { positionals: [serviceUrl], values } = parseArgs({
+  allowPositionals: true,
+  options: {
+    "dead-letters": { type: "boolean" },
+    "key-shared": { type: "boolean" },
+    "rescue-after": { type: "string" },
+    "token": { type: "string" }
+  }
+})
+const { "dead-letters": hasDeadLetters, "key-shared": isKeyShared, "rescue-after": rescueSeconds, token } = values
 const auth = token === undefined ? Auth.none : Auth.token(Redacted.make(token))
 const services = Layer.provide(PulsarClient.layer({ serviceUrl, auth }), NodeTransport.layer)
 const logger = Logger.make(({ fiber }) =>
@@ -28,7 +33,7 @@ const consume = Effect.fnUntraced(function*(topic: string) {
     Consumer.make({
       topic: Topic.make(topic, { codec: Codec.bytes }),
       subscription: "s",
-      type: "shared",
+      type: isKeyShared === true ? "keyShared" : "shared",
       deadLetter: hasDeadLetters === true ? { topic: `${topic}-dead`, maxRedeliverCount: 1 } : undefined,
       chunks: rescueSeconds === undefined ? {} : { rescueAfter: 1000 * Number(rescueSeconds) }
     }),

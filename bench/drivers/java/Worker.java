@@ -1,4 +1,5 @@
 import java.nio.ByteBuffer;
+import java.util.List;
 import java.util.Scanner;
 import java.util.concurrent.TimeUnit;
 import org.apache.pulsar.client.api.*;
@@ -17,7 +18,7 @@ public class Worker {
       } else if (words[0].equals("open")) {
         PulsarClient client = PulsarClient.builder().serviceUrl(args[0]).build();
         Consumer<byte[]> consumer = client.newConsumer().topic(words[1]).subscriptionName("s")
-            .subscriptionType(SubscriptionType.Shared)
+            .subscriptionType(List.of(args).contains("--key-shared") ? SubscriptionType.Key_Shared : SubscriptionType.Shared)
             .deadLetterPolicy(DeadLetterPolicy.builder().deadLetterTopic(words[1] + "-dead").maxRedeliverCount(1).build())
             .subscribe();
         isOpen = true;
