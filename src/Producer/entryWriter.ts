@@ -377,7 +377,7 @@ export class EntryWriter {
       ? unbatched.metadata
       : { ...unbatched.metadata, schemaVersion }
     if (chunked && unbatched.isWritten) this.lastChunkedId = Math.max(this.lastChunkedId, sequenceId)
-    const signed = this.signature.fields
+    const signed = this.signature.next()
     const metadata = chunked
       ? ChunkSplitter.chunkMetadata(whole, {
         uuid: unbatched.uuid,
@@ -454,7 +454,7 @@ export class EntryWriter {
         numMessagesInBatch: taken.count,
         ...(taken.isKeyed ? undefined : { highestSequenceId: lastSequenceId })
       }
-    const signed = this.signature.fields
+    const signed = single ? this.signature.next() : undefined
     return {
       isSigned: signed !== undefined,
       isKeyed: taken.isKeyed,

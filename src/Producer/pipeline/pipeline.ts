@@ -386,7 +386,10 @@ export class SendPipeline {
     const size = payloadOf(item).length
     // Check again whether the message fits a batch: it may have been prepared under a previous broker's larger size
     // limit.
-    if (item.alone !== undefined || this.deps.entries.placement(size, item.fields) === "alone") {
+    const { entries } = this.deps
+    if (
+      item.alone !== undefined || entries.placement(size, item.fields) === "alone" || entries.signature.forbidsBatch
+    ) {
       return this.admitUnbatched(group, sequenceId, now)
     }
     // Give a message with a reused sequence id its own batch. The broker deduplicates a whole batch by its lowest id,
