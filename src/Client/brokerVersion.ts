@@ -31,6 +31,12 @@ export const keepsChunksTogether = (serverVersion: string): boolean => !isBefore
 /** Whether a Shared subscription can stall when a consumer leaves in the middle of a chunked message. */
 export const stallsOnSharedChunks = (serverVersion: string): boolean => isBefore(serverVersion, "4.2.5")
 
+/**
+ * Whether a consumer that joins a Key_Shared subscription gets nothing until all earlier entries are acknowledged. The first chunks of a
+ * message whose rest is for that consumer never are.
+ */
+export const stallsOnKeySharedChunks = (serverVersion: string): boolean => isBefore(serverVersion, "4.0")
+
 /** Whether the broker ties chunked messages to consumers, and has the faults in that. */
 export const strandsChunks = (serverVersion: string): boolean =>
   keepsChunksTogether(serverVersion) && stallsOnSharedChunks(serverVersion)

@@ -93,6 +93,7 @@ export const codes = [
   "message_abandoned",
   "chunks_not_reread",
   "chunks_on_shared",
+  "chunks_on_key_shared",
   "chunks_spread",
   "chunks_stalled",
   "subscription_stalled",

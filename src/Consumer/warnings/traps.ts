@@ -35,6 +35,8 @@ export class ReceiveTraps {
   private readonly options: CheckedOptions
   private readonly deps: Deps
   private batches = 0
+  /** The broker's version at the latest chunk, which need not be parsed again. */
+  private checkedVersion = ""
   /** For each session: in how many epochs in a row there was a nack, while the mark-delete position stood still. */
   private readonly rounds = new WeakMap<Session, { epoch: number; mark: EntryId; count: number }>()
 
@@ -149,14 +151,38 @@ export class ReceiveTraps {
     )
   }
 
+  /** Before Pulsar 4.0 the rescue is the best cure there is, so only its absence is a mistake. */
   onFirstChunk(topic: string, serverVersion: string): void {
-    if (this.options.type !== "shared" || !BrokerVersion.stallsOnSharedChunks(serverVersion)) return
-    if (this.options.chunks?.unloadOnStall === true || this.options.chunks?.rescueAfter !== undefined) return
+    const { chunks, subscription, type } = this.options
+    if (type !== "shared" || !BrokerVersion.stallsOnSharedChunks(serverVersion) || chunks?.unloadOnStall === true) {
+      return
+    }
+    const rescueAfter = chunks?.rescueAfter
+    const isOff = rescueAfter !== undefined && (Duration.isZero(rescueAfter) || !Duration.isFinite(rescueAfter))
+    if (!isOff && (rescueAfter !== undefined || BrokerVersion.stallsOnKeySharedChunks(serverVersion))) return
     this.deps.once.warn(
       "chunks_on_shared",
       topic,
-      `subscription ${this.options.subscription} is Shared and gets chunked messages. The broker (${serverVersion}) can ` +
-        `stall it when a consumer is killed in the middle of one; use the type "failover" or "keyShared", or set chunks.rescueAfter or chunks.unloadOnStall`
+      `subscription ${subscription} is Shared and gets chunked messages. The broker (${serverVersion}) can stall it when a ` +
+        "consumer is killed in the middle of one, " + (isOff
+          ? "and the rescue is off; leave out chunks.rescueAfter, or set chunks.unloadOnStall"
+          : `for two minutes or more until the rescue; use the type "keyShared", or for long jobs keep Shared and silence this warning`)
+    )
+  }
+
+  onChunk(topic: string, serverVersion: string): void {
+    const { keyShared, subscription, type } = this.options
+    if (type !== "keyShared" || keyShared?.allowOutOfOrder === true || serverVersion === this.checkedVersion) return
+    this.checkedVersion = serverVersion
+    if (!BrokerVersion.stallsOnKeySharedChunks(serverVersion)) return
+    const cure = BrokerVersion.keepsChunksTogether(serverVersion)
+      ? `"shared", or "failover" if the order matters`
+      : `"failover"`
+    this.deps.once.warn(
+      "chunks_on_key_shared",
+      topic,
+      `subscription ${subscription} is Key_Shared and gets chunked messages. The broker (${serverVersion}) can stall it without ` +
+        `a warning when a consumer joins; before Pulsar 4.0, use the type ${cure}`
     )
   }
 

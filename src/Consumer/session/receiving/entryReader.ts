@@ -223,7 +223,8 @@ export class EntryReader extends SessionComponent<Deps> {
   }
 
   private onChunk(arrived: Arrived): void {
-    const { localAcks, reader } = this.deps.position
+    const { position: { localAcks, reader }, subscription, traps } = this.deps
+    traps.onChunk(this.settings.topic, subscription.connection?.serverVersion ?? "")
     // A new cursor can start inside an acknowledged message, whose later chunks would never be assembled.
     const step = localAcks?.covers([arrived.entry])
       ? "drop"
