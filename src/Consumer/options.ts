@@ -64,7 +64,8 @@ export interface StreamOptions extends
 {
   /**
    * Delivers a chunked message when its first chunk arrives, so you can read it while the other chunks are in flight.
-   * Memory use stays near `maxReceiveBytes` (here 8 MiB by default), whatever the message size. An `ack` takes effect
+   * Memory use stays near `maxReceiveBytes` (here 8 MiB by default), whatever the message size. On Shared and Key_Shared,
+   * slowly read messages can add `chunks.maxPendingChunkBytes`, so that they hold up no others. An `ack` takes effect
    * when the last chunk has arrived. A `nack` redelivers all chunks.
    *
    * Zstandard and zlib are decompressed as you read, but without `deadLetter` the compressed bytes are assembled first.
