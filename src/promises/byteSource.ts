@@ -7,7 +7,7 @@ import { isUint8Array } from "node:util/types"
 import { type ByteStreamSource, OnSource } from "../Producer/byteStream.ts"
 import type { StreamOptions } from "../Producer/source/parameters.ts"
 import { type Bytes, sourceOf } from "../Producer/source/plainSources.ts"
-import { withOrigin } from "../Producer/source/whole.ts"
+import { isInUse, withOrigin } from "../Producer/source/whole.ts"
 import * as PulsarError from "../PulsarError.ts"
 
 /** Fails with the signal's reason, unless the message will be finished in any case. */
@@ -39,7 +39,8 @@ export const withStream = <A>(
     if (source === undefined) return PulsarError.invalidConfig("send", wrongSource)
     // An array may be filled anew after a failed send, so it must not count as a retry.
     const stream = isUint8Array(bytes) ? source.stream : withOrigin(source.stream, bytes)
+    source.hold?.()
     const { signal, ...others } = { ...options }
     const sent = signal == null ? send(stream, options) : untilAborted(send(stream, others), signal)
-    return Effect.ensuring(sent, Effect.sync(() => source.release?.()))
+    return Effect.ensuring(sent, Effect.sync(() => isInUse(bytes) || source.release?.()))
   })

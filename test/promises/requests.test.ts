@@ -216,6 +216,15 @@ describe("sendStream of a request", () => {
     }
   )
 
+  it("with Effect's server, refuses two sends of the body at once, and then still sends other bytes", async () => {
+    const server = await effectServer((request, { sendStream }) => {
+      const refused = Effect.suspend(() => Effect.flip(sendStream(request.stream, { spool: true })))
+      const other = sendStream(Stream.succeed(Buffer.alloc(1)), { spool: true })
+      return Effect.andThen(Effect.all([refused, refused], { concurrency: 2 }), other)
+    }, 0)
+    assert.strictEqual((await fetch(await listen(server), { method: "POST", body: "text" })).status, 201)
+  })
+
   it("with Effect's server, warns of a file of multipartStream, and refuses one whose form is cut", async () => {
     const [begun, result] = [gate(), gate<string>()]
     const recent = new Map()

@@ -49,6 +49,34 @@ describe("the source of sendStream", () => {
     assert.deepStrictEqual(await stored(), ["abc", "abc"])
   })
 
+  it.each(Object.entries(oneTime))("%s goes whole to the first of two sends at once", async (_, make) => {
+    const { send, stored } = await open()
+    const source = make()
+    await Promise.all([send(source, spool), rejects(send(source, spool), "StreamError", /read before/)])
+    assert.deepStrictEqual(await stored(), ["abc"])
+  })
+
+  it("may be a form's file after a peek, but not after its first bytes have flowed away", async () => {
+    const { send, stored } = await open()
+    const [peeked, sniffed] = [formFile().end(abc), formFile()]
+    peeked.unshift(peeked.read(1))
+    await send(peeked.on("data", () => {}), spool)
+    sniffed.write(abc)
+    await once(sniffed, "data")
+    await rejects(send(sniffed.end(abc), spool), "StreamError", /read before/)
+    assert.deepStrictEqual(await stored(), ["abc"])
+  })
+
+  it("may have other bytes after a stale length, and the mark truncated with its exact length", async () => {
+    const { send, stored } = await open()
+    let version = 0
+    const changing = { [Symbol.asyncIterator]: () => Readable.from([Buffer.from(`v${++version}`)]).iterator() }
+    await rejects(send(changing, { length: 3 }), "StreamError")
+    await send(changing, spool)
+    await send(Object.assign(formFile().end(abc), { truncated: true }), { length: 3 })
+    assert.deepStrictEqual(await stored(), ["v2", "abc"])
+  })
+
   it("is refused if other code has read it to its end, or holds its lock", async () => {
     const { send, stored } = await open()
     const used = [Readable.from([abc]), new Blob([abc]).stream(), webRequest("abc"), new ReadableStream()] as const
@@ -81,7 +109,7 @@ describe("the source of sendStream", () => {
 
   it.each([false, true])("is refused if it is known to be short (many topics: %s)", async (isMulti) => {
     const { send, stored } = await open({}, isMulti)
-    for (const how of [spool, { length: 3 }]) {
+    for (const how of [spool, { length: 4 }]) {
       const file = formFile()
       const sent = send(file, how)
       file.end(abc).truncated = true

@@ -3,8 +3,8 @@
  */
 import * as Context from "effect/Context"
 import { errorMonitor } from "node:events"
-import { Readable, type Writable } from "node:stream"
-import { headerOf, isBegun, type Origin } from "./origin.ts"
+import { Readable } from "node:stream"
+import { headerOf, isBegun, type Origin, pipesOf } from "./origin.ts"
 
 /** An import would load all of HTTP. */
 const HttpServerRequest = Context.Service<{ readonly source: Origin }>("effect/http/HttpServerRequest")
@@ -12,25 +12,28 @@ const HttpServerRequest = Context.Service<{ readonly source: Origin }>("effect/h
 export const currentRequest = (context: Context.Context<never>): Origin | undefined =>
   Context.getOrUndefined(context, HttpServerRequest)?.source
 
-export const isParsingForm = (request: Origin): boolean =>
-  isBegun(request) && request.readableEnded !== true && /^multipart\//i.test(headerOf(request, "content-type"))
-
-/** Node has no public list of the streams into which a stream is piped. */
-const pipesOf = (request: Readable): ReadonlyArray<Writable> => Reflect.get(request, "_readableState")?.pipes ?? []
+export const hasBegunForm = (request: Origin): boolean =>
+  isBegun(request) && /^multipart\//i.test(headerOf(request, "content-type"))
 
 /** Listens to a request of Node for the time of one send. */
 export class RequestListener {
   /** Whether a reader has turned to the body, as `request.stream` does. */
   hasReader = false
+  /** Whether two readers have shared the body, so that each has only a part. */
+  hasTwoReaders = false
   /** Effect's form parser ends its current file before it fails, so that file's Stream ends without an error. */
-  hasFormFailed = false
+  formError: unknown
   readonly stop: () => void
 
   constructor(request: Origin | undefined) {
     const readable = request instanceof Readable ? request : undefined
-    const parsers = readable !== undefined && isParsingForm(readable) ? [...pipesOf(readable)] : []
-    const onListener = (event: unknown) => this.hasReader ||= event === "readable"
-    const onFormError = () => this.hasFormFailed = true
+    const parsers = readable !== undefined && hasBegunForm(readable) ? [...pipesOf(readable)] : []
+    const onListener = (event: unknown) => {
+      if (event !== "readable") return
+      this.hasReader = true
+      this.hasTwoReaders ||= readable!.listenerCount(event) > 0
+    }
+    const onFormError = (error: unknown) => this.formError = error
     readable?.on("newListener", onListener)
     for (const parser of parsers) parser.on(errorMonitor, onFormError)
     this.stop = () => {

@@ -1,6 +1,6 @@
 /**
- * What sends have read of their sources. A source that can be read only once gives a retry its rest or nothing, and only the bytes
- * tell it from a source that begins again.
+ * What failed sends have read of sources that may or may not begin again. One that doesn't gives a retry only its rest, and nothing
+ * but the bytes shows that.
  */
 import { crc32 } from "node:zlib"
 
@@ -11,39 +11,32 @@ interface Beginning {
 
 const beginnings = new WeakMap<object, Beginning>()
 
-export class Reading implements Beginning {
-  size = 0
-  checksum = 0
+export class Reading {
   /** Whether it has given the bytes of the earlier reading, if there was one. */
   repeatsEarlier: boolean
-  private readonly earlier: Beginning
+  readonly earlier: Beginning
+  private readonly source: object
+  private readonly read = { size: 0, checksum: 0 }
 
-  /** In Effect's server each `request.stream` is a new Stream, so only the `request` shows a retry. */
-  constructor(source: object, request: object = source) {
-    this.earlier = beginnings.get(source) ?? beginnings.get(request) ?? { size: 0, checksum: 0 }
+  constructor(source: object) {
+    this.source = source
+    this.earlier = beginnings.get(source) ?? { size: 0, checksum: 0 }
     this.repeatsEarlier = this.earlier.size === 0
-  }
-
-  get earlierSize(): number {
-    return this.earlier.size
   }
 
   add(bytes: Uint8Array): void {
     if (bytes.length === 0) return
-    const missing = this.earlier.size - this.size
+    const { earlier, read } = this
+    const missing = earlier.size - read.size
     if (missing > 0 && missing <= bytes.length) {
-      this.repeatsEarlier = crc32(bytes.subarray(0, missing), this.checksum) === this.earlier.checksum
+      this.repeatsEarlier = crc32(bytes.subarray(0, missing), read.checksum) === earlier.checksum
     }
-    this.size += bytes.length
-    this.checksum = crc32(bytes, this.checksum)
+    read.size += bytes.length
+    read.checksum = crc32(bytes, read.checksum)
   }
 
-  /** Makes the next reading of `source` repeat these bytes. */
-  remember(source: object): void {
-    if (this.repeatsEarlier) beginnings.set(source, { size: this.size, checksum: this.checksum })
-  }
-
-  forget(source: object): void {
-    beginnings.delete(source)
+  end(isSent: boolean): void {
+    if (isSent) beginnings.delete(this.source)
+    else if (this.repeatsEarlier) beginnings.set(this.source, this.read)
   }
 }

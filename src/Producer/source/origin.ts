@@ -2,12 +2,14 @@
  * What the object behind a stream can tell: a Node or web stream, a request of either kind, or a file of a form parser.
  */
 import * as Result from "effect/Result"
-import { Readable } from "node:stream"
+import { Readable, type Writable } from "node:stream"
 
 /** Each kind has only some of these members. */
-export interface Origin
-  extends Partial<Pick<Readable, "readableDidRead" | "readableEnded" | "readableFlowing" | "listenerCount">>
-{
+export interface Origin {
+  readonly readableDidRead?: boolean
+  readonly readableFlowing?: boolean | null
+  /** Node has no public members for these two facts. */
+  readonly _readableState?: { readonly pipes?: ReadonlyArray<Writable>; readonly resumeScheduled?: boolean }
   /** busboy, and with it multer and Fastify, ends a file at the size limit, and only sets this. */
   readonly truncated?: unknown
   readonly aborted?: unknown
@@ -48,7 +50,14 @@ export const isBegun = (origin: Origin): boolean =>
   origin.readableDidRead ?? origin.bodyUsed ??
     (origin instanceof ReadableStream && isDisturbed(origin))
 
-/** Whether another reader has taken bytes of an upload for good. Code that only peeks at a Node stream puts them back. */
+/** Whether it is certain to give its bytes only once. */
+export const isOneTime = (origin: Origin): boolean =>
+  "readableDidRead" in origin || "locked" in origin || "bodyUsed" in origin ||
+  Reflect.get(origin, Symbol.toStringTag) === "AsyncGenerator"
+
+export const pipesOf = (origin: Origin): ReadonlyArray<Writable> => origin._readableState?.pipes ?? []
+
+/** Whether bytes of an upload have flowed to another reader. Code that only peeks at a paused stream puts them back. */
 export const hasLostBytes = (origin: Origin): boolean =>
-  isUpload(origin) && isBegun(origin) &&
-  (origin.bodyUsed ?? (origin.readableFlowing === true || (origin.listenerCount?.("data") ?? 0) > 0))
+  isUpload(origin) && isBegun(origin) && origin._readableState?.resumeScheduled !== true &&
+  (origin.bodyUsed ?? (origin.readableFlowing === true || pipesOf(origin).length > 0))

@@ -13,25 +13,32 @@ export type Bytes = Stream.Stream<Uint8Array, unknown>
 
 interface Source {
   readonly stream: Bytes
+  /** Keeps the bytes from flowing to a progress listener, while the send waits for its turn. */
+  readonly hold?: () => unknown
   readonly release?: () => unknown
 }
 
 /** Destroying an upload would stop its parser or close its socket. The rest is discarded, because many clients read only after writing. */
-const ofUpload = (upload: Readable, wasFlowing: boolean): Source => ({
-  stream: NodeStream.fromReadable({ evaluate: () => upload, onError: identity, closeOnDone: false }),
-  // The server discards an unread request itself, and until then the application may try it again.
-  release: () => (!isRequest(upload) || upload.readableDidRead || wasFlowing) && upload.on("data", constVoid).resume()
-})
+const ofUpload = (upload: Readable): Source => {
+  const { readableFlowing } = upload
+  return {
+    stream: NodeStream.fromReadable({ evaluate: () => upload, onError: identity, closeOnDone: false }),
+    release: () => {
+      // The server discards an unread request itself, and until then the application may still use it.
+      const isUnread = isRequest(upload) && !upload.readableDidRead && !readableFlowing &&
+        upload.listenerCount("data") === 0
+      return isUnread ? Reflect.set(upload, "readableFlowing", readableFlowing) : upload.on("data", constVoid).resume()
+    }
+  }
+}
 
 const ofReadable = (readable: Readable): Source => {
   // A Node stream that fails before the send reads it would end the process. Reading it throws the same error.
   readable.on("error", constVoid)
-  // A progress listener makes a stream flow, and the send may have to wait for its turn.
-  const wasFlowing = readable.readableFlowing === true
-  if (wasFlowing) readable.pause()
-  return isUpload(readable)
-    ? ofUpload(readable, wasFlowing)
+  const source = isUpload(readable)
+    ? ofUpload(readable)
     : { ...ofIterable(readable), release: () => readable.destroy() }
+  return { ...source, hold: () => readable.pause() }
 }
 
 const ofWebStream = (web: ReadableStream<Uint8Array>): Source => ({

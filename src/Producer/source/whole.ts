@@ -8,7 +8,7 @@ import * as Stream from "effect/Stream"
 import * as PulsarError from "../../PulsarError.ts"
 import { currentRequest, RequestListener } from "./currentRequest.ts"
 import { Reading } from "./earlierReadings.ts"
-import { contentLengthOf, hasLostBytes, isBegun, isCancelled, type Origin } from "./origin.ts"
+import { contentLengthOf, hasLostBytes, isBegun, isCancelled, isOneTime, type Origin } from "./origin.ts"
 
 type Bytes<E, R> = Stream.Stream<Uint8Array, E | PulsarError.PulsarError, R>
 
@@ -20,8 +20,8 @@ interface Facts {
   readonly received: number
   readonly wasBegun: boolean
   readonly hadLostBytes: boolean
-  readonly repeatsEarlier: boolean
   readonly isTruncated: boolean
+  readonly hasFormFailed: boolean
   readonly isCancelled: boolean
 }
 
@@ -32,23 +32,39 @@ const readBefore =
 /** Why a stream that has ended without an error is not whole. */
 const whyShort = (facts: Facts): string | undefined => {
   const { contentLength, received, wasBegun } = facts
+  if (facts.isCancelled) return `the request was aborted after ${received} bytes`
+  // `length` says which part the application wants. It also overrules busboy, which marks a whole file of exactly its limit.
+  if (received === (facts.length ?? contentLength)) return undefined
   if (facts.isTruncated) {
     return `the form's parser has cut the file off after ${received} bytes; raise its size limit, or refuse the upload`
   }
-  if (facts.isCancelled) return `the request was aborted after ${received} bytes`
-  // With `length` the application says which part it wants, and `byteStream.ts` holds the stream to that.
-  if (received === (facts.length ?? contentLength)) return undefined
-  if (facts.hadLostBytes || !facts.repeatsEarlier || (wasBegun && received === 0)) return readBefore
+  if (facts.hasFormFailed) {
+    return "the form is broken or too large, so its parser may have cut the file off; refuse the upload"
+  }
+  if (facts.hadLostBytes || (wasBegun && received === 0)) return readBefore
+  // `byteStream.ts` holds a stream to its `length`.
   if (facts.length !== undefined || contentLength === undefined) return undefined
   return `the request gave ${received} bytes, and its Content-Length is ${contentLength}; ` +
     "pass it before anything reads it, or give the length of the part that you want to send"
 }
 
-const origins = new WeakMap<object, Origin>()
+/** The object from which a Stream reads, and what it told before the send paused it. */
+interface Traced {
+  readonly origin: Origin
+  readonly hadLostBytes: boolean
+}
 
-/** Notes the object from which a Stream reads. A Stream that is derived from this one has no origin. */
+const origins = new WeakMap<object, Traced>()
+/** The sources of which a send has taken bytes that may not come again. */
+const begunBySend = new WeakSet<object>()
+/** The sources that can be read only once, during their send. */
+const inUse = new WeakSet<object>()
+
+export const isInUse = (origin: Origin): boolean => inUse.has(origin)
+
+/** Notes a Stream's origin. A Stream that is derived from this one has none. */
 export const withOrigin = <S extends object>(stream: S, origin: Origin): S => {
-  origins.set(stream, origin)
+  origins.set(stream, { origin, hadLostBytes: hasLostBytes(origin) })
   return stream
 }
 
@@ -84,56 +100,67 @@ export const withWhole = <A, E, R, E2, R2>(
     if (!Stream.isStream(given) && !isServerRequest(given)) {
       return invalid("the stream of sendStream must be a Stream of bytes, or an HttpServerRequest")
     }
-    const origin = isServerRequest(given) ? given.source : origins.get(given)
-    const request = origin === undefined ? currentRequest(context) : undefined
+    const traced = isServerRequest(given)
+      ? { origin: given.source, hadLostBytes: isBegun(given.source) }
+      : origins.get(given)
+    const origin = traced?.origin
+    const source = origin ?? given
+    const isOnce = origin !== undefined && isOneTime(origin)
     const contentLength = origin && contentLengthOf(origin)
-    const reading = new Reading(origin ?? given, request)
-    const listener = new RequestListener(request)
+    const reading = isOnce || length !== undefined ? undefined : new Reading(source)
+    let received = 0
     const fail = (message: string, cause?: unknown) =>
       streamError(topic, {
         message,
-        length: length ?? contentLength ?? reading.earlierSize,
-        received: reading.size,
+        length: length ?? contentLength ?? reading?.earlier.size ?? 0,
+        received,
         ...(cause !== undefined && { cause })
       })
-    const count = (piece: Uint8Array) =>
-      isBytes(piece)
-        ? Effect.sync(() => reading.add(piece))
-        : invalid(
+    if (inUse.has(source) || origin?.locked === true || (origin?.destroyed === true && begunBySend.has(source))) {
+      return fail(readBefore)
+    }
+    const count = (piece: Uint8Array) => {
+      if (!isBytes(piece)) {
+        return invalid(
           `the stream must give bytes, and gave a ${typeof piece}; leave out its encoding, or encode its values`
         )
+      }
+      received += piece.length
+      reading?.add(piece)
+      return Effect.void
+    }
 
-    let wasBegun = false
-    const checked = Stream.suspend((): Bytes<E, R> => {
-      const isGone = origin?.locked === true || (origin?.destroyed === true && reading.earlierSize > 0)
-      if (isGone) return Stream.fail(fail(readBefore))
-      wasBegun = isBegun(origin ?? request ?? {})
-      const hadLostBytes = origin !== undefined && hasLostBytes(origin)
-      const verdict = Effect.suspend(() => {
-        const known = origin ?? (listener.hasReader ? request : undefined)
-        const why = whyShort({
-          length,
-          contentLength,
-          received: reading.size,
-          wasBegun: known !== undefined && wasBegun,
-          hadLostBytes,
-          repeatsEarlier: reading.repeatsEarlier,
-          isTruncated: origin?.truncated === true || (listener.hasFormFailed && length === undefined),
-          isCancelled: known !== undefined && isCancelled(known)
-        })
-        return why === undefined ? Effect.void : fail(why)
+    const request = origin === undefined ? currentRequest(context) : undefined
+    const listener = new RequestListener(request)
+    const candidate = origin ?? request ?? {}
+    const wasBegun = isBegun(candidate)
+    const hadLostBytes = (traced?.hadLostBytes ?? hasLostBytes(candidate)) ||
+      (isOneTime(candidate) && begunBySend.has(candidate))
+    const verdict = Effect.suspend(() => {
+      // The fiber's request counts only if the Stream has read from it.
+      const isKnown = origin !== undefined || listener.hasReader
+      const why = whyShort({
+        length,
+        contentLength,
+        received,
+        wasBegun: (isKnown && wasBegun) || begunBySend.has(source),
+        hadLostBytes: (isKnown && hadLostBytes) || listener.hasTwoReaders || reading?.repeatsEarlier === false,
+        isTruncated: origin?.truncated === true,
+        hasFormFailed: listener.formError !== undefined,
+        isCancelled: isKnown && isCancelled(candidate)
       })
-      const stream: Bytes<E, R> = isServerRequest(given) ? bodyOf(given, fail) : given
-      return Stream.onEnd(Stream.tap(stream, count), verdict)
+      return why === undefined ? Effect.void : fail(why, listener.formError)
     })
 
-    return Effect.onExit(send(checked), ({ _tag }) =>
+    if (isOnce) inUse.add(source)
+    const stream: Bytes<E, R> = isServerRequest(given) ? bodyOf(given, fail) : given
+    const sent = Effect.suspend(() => send(Stream.onEnd(Stream.tap(stream, count), verdict)))
+    return Effect.onExit(sent, ({ _tag }) =>
       Effect.sync(() => {
         listener.stop()
-        // A Stream may give other bytes next time, as that of a file does. An iterator never begins again.
-        if (_tag === "Success" && !hasProperty(origin, "next")) return reading.forget(origin ?? given)
-        reading.remember(origin ?? given)
-        // Only the send that began to read the body stands for it. The files of a form are streams of their own.
-        if (request !== undefined && !wasBegun && isBegun(request)) reading.remember(request)
+        inUse.delete(source)
+        reading?.end(_tag === "Success")
+        if (_tag === "Success" && !isOnce) begunBySend.delete(source)
+        else if (received > 0) begunBySend.add(listener.hasReader ? candidate : source)
       }))
   })

@@ -12,7 +12,7 @@ import { tmpdir } from "node:os"
 import { compressStream, type StreamableType } from "../../Protocol/streamCompression.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { logWarning } from "../../Warnings/log.ts"
-import { currentRequest, isParsingForm } from "../source/currentRequest.ts"
+import { currentRequest, hasBegunForm } from "../source/currentRequest.ts"
 import { blockBytes, SpoolFile } from "./spoolFile.ts"
 
 export interface SpoolSettings {
@@ -102,12 +102,12 @@ export class Spool {
   /** Warns once of a stream without a length that is probably a file of Effect's `multipartStream`. */
   checkForm(topic: string): Effect.Effect<void> {
     return Effect.withFiber(({ context }) => {
-      if (this.hasWarnedOfForm || !isParsingForm(currentRequest(context) ?? {})) return Effect.void
+      if (this.hasWarnedOfForm || !hasBegunForm(currentRequest(context) ?? {})) return Effect.void
       this.hasWarnedOfForm = true
       return logWarning(
         "form_not_checked",
         topic,
-        `${topic}: a stream is sent while its request's form is being parsed. A file of multipartStream that was cut off ` +
+        `${topic}: a stream without a length is sent from a request with a form. A file of multipartStream that was cut off ` +
           "ends without an error, and can pass for a whole one; use request.multipart, and send each file with its length"
       )
     })

@@ -27,7 +27,7 @@ interface Source {
   readonly goesOn?: true
 }
 
-const [cutOff, readBefore] = [/parser has cut the file off/, /was read before/]
+const [cutOff, readBefore] = [/cut the file off/, /was read before/]
 
 const sources: Record<string, Source> = {
   "node:http": { start: Servers.nodeHttp, afterReading: readBefore },
