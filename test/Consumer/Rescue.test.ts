@@ -164,7 +164,8 @@ describe("a withheld message that no rescue reaches", () => {
       where: ({ command }) => command.subscribe!.subscription !== "s"
     })
     yield* Effect.andThen(withhold(world), world.worker(rescuing))
-    yield* isCuredAsAdvised(world, world.handled, /refuses the temporary/)
+    yield* Effect.sleep("90 seconds")
+    assert.match(world.warnings("subscription_stalled")[0], /refuses the temporary.* effect-pulsar stats \S+$/)
   })
 
   test("is not suspected where peers have handled all but the delayed ones", function*(world) {

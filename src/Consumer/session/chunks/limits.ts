@@ -131,6 +131,10 @@ export const peerSweepMillis = 60_000
 export const maxBytesOnSuspicion = 16 * MiB
 /** How far a starved consumer searches. A delayed or failing message can lie long before the chunks that block the subscription. */
 export const maxSearch = { bytes: 256 * MiB, entries: 100_000 }
+/** How long a look searches while it finds no chunk. A search shares a topic's rate limit with the subscriptions. */
+export const plainSearchMillis = 2000
+/** How long a consumer that has seen no chunk leaves the search to a peer, before it asks whether that one still lives. */
+export const peerSearchMillis = 30_000
 /** The pause after the broker has failed to deliver even the first entry. `watch/silence.ts` warns of that. */
 export const unreadableMillis = 300_000
 /** Another consumer's slow handler can look like a stall, so the warning must not come for each of its messages. */

@@ -129,9 +129,9 @@ export class StoredChunks extends SessionComponent<Deps> {
     }).pipe(Effect.orElseSucceed(() => false))
   }
 
-  /** Like `readEntries`, for a caller that keeps no payload. */
-  scan(after: EntryId, until: EntryId, visit: (stored: StoredEntry) => boolean): Answer<EntryId> {
-    return this.insist((asker) =>
+  /** Like `readEntries`, for a caller that keeps no payload. With `isGuess` no chunk is known to need it, so a refusal only fails. */
+  scan(after: EntryId, until: EntryId, visit: (stored: StoredEntry) => boolean, isGuess = false): Answer<EntryId> {
+    const reading = (asker: Asker) =>
       !isBefore(after, until) ?
         Effect.succeed(after) :
         readEntries(asker, { from: next(after), until, purpose: "probe" }, (stored) => {
@@ -142,11 +142,11 @@ export class StoredChunks extends SessionComponent<Deps> {
           if (content !== undefined) asker.connection.recycle(content.payload)
           return isEnough
         })
-    )
+    return this.insist(reading, isGuess)
   }
 
   /** Repeats a reading after a reconnect, and a few times after a refusal. */
-  private insist<A>(reading: (asker: Asker) => Answer<A>): Answer<A> {
+  private insist<A>(reading: (asker: Asker) => Answer<A>, isGuess = false): Answer<A> {
     return Effect.gen({ self: this }, function*() {
       const { subscription } = this.deps
       for (let refusals = 0;;) {
@@ -164,7 +164,7 @@ export class StoredChunks extends SessionComponent<Deps> {
         this.isCrowded = true
         if (!failure.isRefused) return yield* Effect.fail(failure)
         if (++refusals >= maxRefusals[failure.isFinal ? "final" : "retryable"]) {
-          this.refuse(reason.message)
+          if (!isGuess) this.refuse(reason.message)
           return yield* Effect.fail(failure)
         }
       }

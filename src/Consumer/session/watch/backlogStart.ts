@@ -5,6 +5,7 @@
 import { isChunk } from "../../../Chunking/reducer.ts"
 import type { StoredEntry } from "../../../Client/inquiry/readEntries.ts"
 import type { EntryId } from "../../../MessageId.ts"
+import { isBefore } from "../../../MessageId/entryOrder.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../../Protocol/uint64.ts"
 import { Trace } from "./trace.ts"
@@ -55,6 +56,12 @@ export class BacklogStart {
   /** Whether none of the entries is a chunk, or may be one. */
   get isPlain(): boolean {
     return !this.hasChunks && !this.hasGap
+  }
+
+  /** Goes on after a stretch that is known to have no chunk. */
+  skipTo(position: EntryId | undefined): void {
+    if (position === undefined || !isBefore(this.reached, position)) return
+    this.reached = position
   }
 
   visit(stored: StoredEntry): void {

@@ -4,6 +4,7 @@ import type { Connection } from "../../../Client/connection/connection.ts"
 import { isTopicFull } from "../../../Client/connection/serverError.ts"
 import { type Place, subscribeTemporarily } from "../../../Client/inquiry/temporarySubscription.ts"
 import { Completion } from "../../../internal/completion.ts"
+import type { EntryId } from "../../../MessageId.ts"
 import type { StoredChunks } from "../chunks/storedChunks.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 
@@ -15,8 +16,12 @@ interface Deps {
 }
 
 export class Lock extends SessionComponent<Deps> {
-  isHeld = false
+  private held: { readonly acknowledgeUpTo: (entry: EntryId) => void } | undefined
   private unlocked = new Completion()
+
+  get isHeld(): boolean {
+    return this.held !== undefined
+  }
 
   /** Tries to get the lock, until `unlock`. */
   take(connection: Connection, place: Place): Effect.Effect<Attempt> {
@@ -24,12 +29,13 @@ export class Lock extends SessionComponent<Deps> {
     const { deps: { subscription, timers, yieldsTo }, unlocked } = this
     const answer = new Completion<Attempt>()
     const say = (attempt: Attempt) => answer.resolve(Effect.succeed(attempt))
+    const onLost = () => unlocked.isDone || this.unlock()
     timers.runUntilStopped(
-      Effect.scoped(Effect.matchEffect(subscribeTemporarily(subscription.askerOn(connection), place), {
+      Effect.scoped(Effect.matchEffect(subscribeTemporarily(subscription.askerOn(connection), place, { onLost }), {
         onFailure: ({ error }) =>
           Effect.sync(() => say(error.reason._tag === "BusyError" && !isTopicFull(error) ? "busy" : "unknown")),
-        onSuccess: () => {
-          this.isHeld ||= !unlocked.isDone
+        onSuccess: (held) => {
+          if (!unlocked.isDone) this.held = held
           say(unlocked.isDone ? "busy" : "locked")
           return Effect.raceFirst(
             unlocked.await,
@@ -41,10 +47,15 @@ export class Lock extends SessionComponent<Deps> {
     return answer.await
   }
 
+  /** Keeps a lasting lock from showing a backlog in the broker's statistics. */
+  keepUp(last: EntryId): void {
+    this.held?.acknowledgeUpTo(last)
+  }
+
   /** It also gives up an attempt that is on its way. */
   unlock(): void {
     const { unlocked } = this
-    this.isHeld = false
+    this.held = undefined
     this.unlocked = new Completion()
     unlocked.resolve(Effect.void)
   }

@@ -121,7 +121,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       ((stallCure ?? rescueMillis) !== undefined || (watch.rescuesByDefault && watch.hasSeenChunk))
     return Effect.map(
       Effect.orElseSucceed(this.examine(sight), (): Next => "lookAgain"),
-      (next) => next === "lookAgain" || staysOn || this.isEager ? this.lookMillis : undefined
+      (next) => next === "lookAgain" || staysOn || this.search.lock.isHeld || this.isEager ? this.lookMillis : undefined
     )
   }
 
@@ -133,7 +133,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       if (position.epoch !== epoch) return "lookAgain"
       const isSilent = watch.arrivals === this.arrivalsAtLook && isBefore(watch.furthest ?? mark, last)
       this.arrivalsAtLook = watch.arrivals
-      this.search.onLook()
+      this.search.onLook(mark, last)
       this.onMark(mark)
       if (!isEntry(last) || !isBefore(mark, last)) return this.received.isEmpty ? "rest" : "lookAgain"
 
@@ -144,8 +144,9 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       if (timers.now - standstill.since < this.patienceMillis || !(standstill.mayRead || isStarved)) return "lookAgain"
       const scene = { connection, isSilent, last, standstill, view: yield* subscription.view(connection) }
       if (scene.view.permits <= 0 || buffer.permits.accountUnsafe.isPaused) {
-        // Leave the message to a consumer that has room for it.
+        // Leave the message, and the search, to a consumer that has room.
         if (standstill.mayRead && standstill.hasLock) this.endStandstill()
+        if (isStarved) this.search.lock.unlock()
         return "lookAgain"
       }
       if (!standstill.mayRead) return yield* Effect.as(this.treatBacklog(scene), "lookAgain" as const)
@@ -204,7 +205,10 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       const isShared = this.deps.shared !== undefined
       if (this.deps.watch.rescuesByDefault) yield* this.askForHolder(scene)
       const mayBeWithheld = isShared && !standstill.holder.isShownByPeer
-      yield* standstill.read(scene, (oldest) => mayBeWithheld && (isSilent || this.isElsewhere(oldest, scene)))
+      yield* standstill.read(scene, () => {
+        const { oldest } = standstill.reading
+        return mayBeWithheld && oldest?.kindAt(scene.last) === "unread" && (isSilent || this.isElsewhere(oldest, scene))
+      })
       const hasRemoved = yield* this.removeTails(scene)
       const { isOver, reading: { oldest } } = standstill
       if (!isShared && !isOver) return "rest"
@@ -224,6 +228,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
     return Effect.gen({ self: this }, function*() {
       const { standstill } = scene
       const action = Verdicts.judgeBacklog(this.search.backlogOf(scene))
+      if (scene.view.isBlocked) this.search.lock.unlock()
       if (action !== "search") return action === "rest" ? "rest" : "lookAgain"
       if (standstill.maySearch) {
         yield* this.search.run(scene)
@@ -234,7 +239,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
         this.reports.hidden(cause, scene)
         yield* this.unloading.unload(scene)
       }
-      return standstill.isReadByPeer ? "lookAgain" : "rest"
+      return standstill.knowsOfChunks ? "lookAgain" : "rest"
     })
   }
 

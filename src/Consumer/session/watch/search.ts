@@ -2,12 +2,14 @@
 import * as Effect from "effect/Effect"
 import * as BrokerVersion from "../../../Client/brokerVersion.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
-import { type EntryId, further } from "../../../MessageId.ts"
+import { lockOf } from "../../../Client/inquiry/temporarySubscription.ts"
+import type { EntryId } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 import * as Limits from "../chunks/limits.ts"
 import type { StoredChunks } from "../chunks/storedChunks.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { Watching } from "./check.ts"
+import { Lock } from "./lock.ts"
 import type { Received } from "./received.ts"
 import type { Scene, Standstill } from "./standstill.ts"
 import type { Backlog, Searched } from "./verdicts.ts"
@@ -27,12 +29,21 @@ export class Search extends SessionComponent<Deps> {
   private newest: { readonly entry: EntryId | undefined; readonly at: number } | undefined
   /** No chunk lies between the mark-delete position and here. So a topic without chunks is searched once, however often it stands still. */
   private plain: { readonly until: EntryId; readonly movedAt: number } | undefined
+  /** One consumer searches at a time. It keeps the lock while the backlog has a part of `plain`, so that no peer reads that again. */
+  readonly lock = new Lock(this.deps, { yieldsTo: this.deps.stored })
+  private leftToPeerUntil = -Infinity
 
-  onLook(): void {
+  onLook(mark: EntryId, last: EntryId): void {
     const { deps: { timers, watch: { furthest } }, newest } = this
     if (newest === undefined || (furthest !== undefined && furthest !== newest.entry)) {
       this.newest = { entry: furthest, at: timers.now }
     }
+    if (isBefore(mark, this.plainUntil ?? mark)) this.lock.keepUp(last)
+    else this.lock.unlock()
+  }
+
+  private get plainUntil(): EntryId | undefined {
+    return this.plain?.movedAt === this.deps.position.movedAt ? this.plain.until : undefined
   }
 
   isStarved({ since }: Standstill): boolean {
@@ -48,13 +59,27 @@ export class Search extends SessionComponent<Deps> {
     }
   }
 
+  /** Reads on past the oldest message, unless a peer does. */
   run(scene: Scene): Answer<void> {
-    const { deps: { position: { movedAt } }, plain } = this
-    const { standstill, standstill: { reading } } = scene
-    if (plain?.movedAt === movedAt && reading.isPlain) reading.reached = further(reading.reached, plain.until)
-    return Effect.map(standstill.search(scene), () => {
+    const { deps: { position: { movedAt }, timers }, lock } = this
+    const { connection, last, standstill, standstill: { reading } } = scene
+    return Effect.gen({ self: this }, function*() {
+      if (reading.isPlain) reading.skipTo(this.plainUntil)
+      if (!isBefore(reading.reached, last) || standstill.isSearchSpent) return
+      if (!standstill.knowsOfChunks && timers.now < this.leftToPeerUntil) return
+      if ((yield* lock.take(connection, lockOf("search", ""))) === "busy") {
+        return void (this.leftToPeerUntil = timers.now + Limits.peerSearchMillis)
+      }
+      const until = timers.now + Limits.plainSearchMillis
+      yield* standstill.read(
+        scene,
+        () => !standstill.isSearchSpent && (standstill.knowsOfChunks || timers.now < until),
+        true
+      )
+    }).pipe(Effect.ensuring(Effect.sync(() => {
       if (reading.isPlain) this.plain = { until: reading.reached, movedAt }
-    })
+      else lock.unlock()
+    })))
   }
 
   resultOf({ connection, last, standstill, view }: Scene, wallTime: number): Searched {
@@ -66,7 +91,7 @@ export class Search extends SessionComponent<Deps> {
       elsewhere: view.backlog - view.unacknowledged - shownByPeer(standstill),
       waiting: reading.waitingEntries(wallTime),
       rescue: !rescue.isRunning ? "none" : rescue.redeliveries > 0 ? "failing" : "running",
-      end: stored.isAvailable ? reach : "refused",
+      end: stored.isAvailable && !standstill.isRefused ? reach : "refused",
       hasChunks: reading.hasChunks,
       ofLater: later.reduce(
         (least, { entries, head }) => received.has(head) ? least : Math.min(least, entries),

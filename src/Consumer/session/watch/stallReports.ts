@@ -10,6 +10,7 @@ import { type HiddenCause, lacksChunks } from "./verdicts.ts"
 
 export class StallReports extends SessionComponent {
   private readonly reportedUnfinished = new WeakSet<Standstill>()
+  private hasReportedRefusal = false
   private warnedAt = -Infinity
 
   rescued(finding: Finding, scene: Scene): void {
@@ -43,6 +44,8 @@ export class StallReports extends SessionComponent {
 
   hidden(cause: HiddenCause, scene: Scene): void {
     const { standstill, view } = scene
+    if (cause === "refused" && this.hasReportedRefusal) return
+    this.hasReportedRefusal ||= cause === "refused"
     this.warnOfStall(
       `subscription ${this.settings.subscribe.subscription} has not got past the message at ${
         keyOf(standstill.first)
@@ -59,8 +62,8 @@ export class StallReports extends SessionComponent {
       `Free it with: ${unloadCommand(topic)}`
     switch (cause) {
       case "refused":
-        return "The broker refuses the temporary Exclusive subscriptions that find and end a stall, so allow them and restart the consumer. " +
-          unload
+        return "But the broker refuses the temporary Exclusive subscriptions that would tell. If the topic has chunked messages, " +
+          `allow those. See the backlog with: ${statsCommand(topic)}`
       case "failingRescue":
         return `The rescued message has failed, and the next rescue waits for it. ${unload}`
       case "beyondSearch":

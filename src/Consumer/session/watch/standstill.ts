@@ -13,7 +13,6 @@ import type { Watching } from "./check.ts"
 import { HolderMark } from "./holderMark.ts"
 import { type Attempt, Lock } from "./lock.ts"
 import { type Deps as RescueDeps, Rescue } from "./rescue.ts"
-import type { Trace } from "./trace.ts"
 import { judgeReading } from "./verdicts.ts"
 
 export interface Deps extends RescueDeps {
@@ -55,12 +54,18 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
   topicEnd = { last: this.beginning.last, at: this.since }
   /** Whether another consumer reads the rest of the oldest message. */
   isReadByPeer = false
+  /** Whether the broker has refused the latest reading. */
+  isRefused = false
   isOver = false
   private unreadableUntil = -Infinity
 
   /** The oldest entry, as far as it is known. */
   get first(): EntryId {
     return this.reading.first?.entry ?? next(this.mark)
+  }
+
+  get knowsOfChunks(): boolean {
+    return this.reading.hasChunks || this.deps.watch.hasSeenChunk
   }
 
   get hasLock(): boolean {
@@ -82,24 +87,20 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
     return bytes >= Limits.maxSearch.bytes || entries >= Limits.maxSearch.entries
   }
 
-  /**
-   * Reads as far as a cause may lie. The oldest message is followed to its end if `isSuspect`, and `searches` goes on beyond it. A long
-   * reading needs the lock.
-   */
-  read({ connection, isSilent, last }: Scene, isSuspect: (oldest: Trace) => boolean, searches = false): Answer<void> {
+  /** Reads as far as a cause may lie, and on while `hasLead`. A long reading takes a lock, unless it is a search, which has its own. */
+  read({ connection, isSilent, last }: Scene, hasLead: () => boolean, isSearch = false): Answer<void> {
     const { deps: { chunks, stored, timers }, reading, readingLock } = this
     const heldTails = chunks.held.filter((one) => one.chunks[0]?.chunkId > 0).map(({ entries }) => entries.at(-1)!)
     const judge = () =>
       reading.first === undefined ? "read" : judgeReading({
         ...reading.sinceTail,
         followsTail: reading.hasOpenTail || heldTails.some((end) => isBefore(reading.reached, end)),
-        hasLead: (searches && !this.isSearchSpent) ||
-          (reading.oldest?.kindAt(last) === "unread" && isSuspect(reading.oldest)),
-        hasLock: readingLock.isHeld,
-        isSilent
+        hasLead: hasLead(),
+        hasLock: isSearch || readingLock.isHeld,
+        isSilent: isSilent && this.knowsOfChunks
       })
     return Effect.gen({ self: this }, function*() {
-      this.isReadByPeer = false
+      this.isReadByPeer = this.isRefused = false
       while (isBefore(reading.reached, last) && judge() !== "stop") {
         if (judge() === "lock") {
           const attempt = yield* this.takeLock(connection, "reading")
@@ -109,22 +110,15 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
         reading.reached = yield* stored.scan(reading.reached, last, (entry) => {
           reading.visit(entry)
           return judge() !== "read"
-        })
+        }, !this.knowsOfChunks)
         if (reading.oldest !== undefined) reading.oldest.reached = reading.reached
       }
-    }).pipe(Effect.tapError(() =>
+    }).pipe(Effect.tapError(({ isRefused }) =>
       Effect.sync(() => {
-        if (reading.first === undefined) this.unreadableUntil = timers.now + Limits.unreadableMillis
+        this.isRefused = isRefused
+        if (isRefused || reading.first === undefined) this.unreadableUntil = timers.now + Limits.unreadableMillis
       })
     ))
-  }
-
-  /** Reads on past the oldest message. A search must not keep the lock from a consumer that would rescue that one. */
-  search(scene: Scene): Answer<void> {
-    return Effect.ensuring(
-      this.read(scene, () => false, true),
-      Effect.sync(() => this.rescue.isRunning || this.unlock())
-    )
   }
 
   /** No consumer waits for the reading of one that would rescue later, or never. So each kind reads under another name. */

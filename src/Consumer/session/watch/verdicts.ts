@@ -63,7 +63,7 @@ export interface Reading {
   /** Whether the oldest message has further chunks and may be withheld, or a search goes on. */
   readonly hasLead: boolean
   readonly hasLock: boolean
-  /** Whether nothing arrives, so that a tail may lie within the broker's first read. */
+  /** Whether nothing arrives from a topic with chunks, so that a tail may lie within the broker's first read. */
   readonly isSilent: boolean
 }
 

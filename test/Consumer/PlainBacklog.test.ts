@@ -1,0 +1,63 @@
+/** What the watch costs a Shared subscription that stands still, on a topic without chunks. */
+import { assert } from "@effect/vitest"
+import { Clock, Effect } from "effect"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
+import { topic } from "../support/memoryClient.ts"
+import { test, type World } from "./chunkWorld.ts"
+
+const delay = ({ small }: World, count: number, seconds = 3600) =>
+  Effect.map(Clock.currentTimeMillis, (now) => {
+    for (let i = 0; i < count; i++) small("delayed", { deliverAtTime: now + 1000 * seconds })
+  })
+
+/** The temporary subscriptions that have asked for more than the oldest entry. */
+const searches = ({ broker: { commands } }: World) => {
+  const own = commands.flatMap(({ command: { subscribe } }) => subscribe?.durable ? subscribe.consumerId.low : [])
+  const reading = commands.flatMap(({ command: { flow } }) =>
+    flow && flow.messagePermits > 1 ? flow.consumerId.low : []
+  )
+  return new Set(reading.filter((id) => !own.includes(id))).size
+}
+
+const subscriptions = ({ broker }: World) => Object.keys(broker.stats(topic.name).subscriptions)
+
+test("one of six consumers searches delayed messages, once, and leaves nothing behind", function*(world) {
+  yield* Effect.forEach([150, 300, 450], (seconds) => delay(world, 150, seconds))
+  yield* Effect.andThen(Effect.replicateEffect(world.worker(), 6), Effect.sleep("8 minutes"))
+  assert.deepStrictEqual([searches(world), world.warnings("subscription_stalled"), subscriptions(world)], [1, [], [
+    "s"
+  ]])
+})
+
+for (const fate of ["stays", "closes", "is paused"]) {
+  test(`a later tail is found if the consumer that has searched ${fate}`, function*(world) {
+    const { close, consumer } = yield* Effect.andThen(delay(world, 150), world.worker({ priorityLevel: 1 }))
+    yield* Effect.all([Effect.sleep("1 minute"), world.worker(), Effect.sleep("3 minutes")])
+    yield* fate === "closes" ? close : fate === "is paused" ? consumer.pause : Effect.void
+    world.put("a", 3)
+    world.put("b")
+    yield* Effect.sleep("90 seconds")
+    assert.deepStrictEqual([world.backlog(), subscriptions(world)], [150, ["s"]])
+  })
+}
+
+test("a tail is found on a topic with room for one temporary subscription", function*(world) {
+  world.broker.on("SUBSCRIBE", "always", TestBroker.replyError("NotAllowedError", "no"), {
+    where: () => subscriptions(world).length > 1
+  })
+  yield* delay(world, 150)
+  world.put("a", 3)
+  yield* Effect.andThen(world.worker(), Effect.sleep("90 seconds"))
+  assert.strictEqual(world.backlog(), 150)
+})
+
+test("a consumer that can't look warns once, and advises no unload", function*(world) {
+  world.broker.on("SUBSCRIBE", "always", TestBroker.replyError("NotAllowedError", "no"), {
+    where: ({ command }) => command.subscribe!.subscription !== "s"
+  })
+  yield* Effect.all([delay(world, 20), world.worker(), Effect.sleep("15 minutes")])
+  const all = ["subscription_stalled", "chunks_not_reread"].flatMap(world.warnings)
+  assert.lengthOf(all, 1)
+  assert.match(all[0], /at 1:0, .* may be delayed/)
+  assert.notInclude(all[0], "unload")
+})
