@@ -76,6 +76,8 @@ const SubscriptionStats = Schema.Struct({
   lastConsumedTimestamp: number,
   /** When the oldest entry of the backlog was last acknowledged. */
   lastMarkDeleteAdvancedTimestamp: number,
+  /** On Key_Shared, whether the consumers have `allowOutOfOrder`. */
+  allowOutOfOrderDelivery: Schema.optionalKey(Schema.Boolean),
   activeConsumerName: text,
   subscriptionProperties: texts,
   consumers: or(Schema.Array(ConsumerStats), [])

@@ -101,7 +101,9 @@ export const planDrop = Effect.fnUntraced(function*(
     ([topic, ids]) => {
       const own = (stats.partitions[topic] ?? stats).subscriptions[subscription]
       const [type, isConsumed] = [types[own?.type], own?.consumers.length > 0]
-      return { topic, ids, type, isConsumed, isClosed: isConsumed && type === undefined }
+      // The broker refuses a consumer whose Key_Shared policy differs from that of the others.
+      const keyShared = type === "keyShared" ? { allowOutOfOrder: own.allowOutOfOrderDelivery } : undefined
+      return { topic, ids, type, keyShared, isConsumed, isClosed: isConsumed && type === undefined }
     }
   )
   if (partitions.some(({ ids, isClosed, topic }) => isClosed && !(areBroken && areOldest(backlog, topic, ids)))) {
@@ -130,12 +132,13 @@ export const planDrop = Effect.fnUntraced(function*(
      * consumer, nothing has been changed yet.
      */
     join: Effect.map(
-      Effect.forEach(partitions.filter(({ isClosed }) => !isClosed), ({ ids, topic, type }) =>
+      Effect.forEach(partitions.filter(({ isClosed }) => !isClosed), ({ ids, keyShared, topic, type }) =>
         Effect.map(
           Consumer.make({
             topic: rawTopic(topic),
             subscription,
             type,
+            keyShared,
             priorityLevel: lowestPriority,
             createTopic: false,
             initialPosition: "earliest",
