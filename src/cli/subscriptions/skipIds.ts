@@ -23,7 +23,7 @@ import * as Errors from "../output/errors.ts"
 import { counted, fullName, shortName } from "../output/table.ts"
 import { countOf, entryOf, planDrop } from "./ackByIds.ts"
 import { type Backlog, findBacklog, isWaiting, openBehindMarks, protectSystem, requireClassic } from "./backlog.ts"
-import { describeBroken, findChunked, type Named } from "./brokenMessages.ts"
+import { describeBroken, findChunked, findHidden, type Named } from "./brokenMessages.ts"
 
 interface Input extends AdminConnection, Choices {
   readonly topic: string
@@ -68,7 +68,7 @@ const findMessages = Effect.fnUntraced(function*(input: Input, backlog: Backlog,
   )
 }, Effect.scoped)
 
-/** Sorts the typed ids into whole messages and broken ones, each without repeats. */
+/** Sorts the typed ids into whole messages, broken ones and hidden entries, each without repeats. */
 const findAll = Effect.fnUntraced(function*(input: Input, backlog: Backlog) {
   const partitionOf = (id: MessageId) => topicOf(fullName(input.topic), id)
   const chunked = new Map<MessageId, Named>()
@@ -79,15 +79,20 @@ const findAll = Effect.fnUntraced(function*(input: Input, backlog: Backlog) {
     for (const [id, named] of yield* findChunked(backlog, topic, ids)) chunked.set(id, named)
   }
   const broken = new Map([...chunked.values()].filter(({ isBroken }) => isBroken).map((one) => [one.chunks, one]))
+  const hidden = new Map<MessageId, ReadonlyArray<MessageId>>()
+  for (const id of input.unfinished ? input.id.filter((id) => !chunked.has(id)) : []) {
+    const entries = yield* findHidden(backlog, partitionOf(id), id)
+    if (entries.length > 0) hidden.set(id, entries)
+  }
   const found = new Map<string, Found>()
   for (const id of input.id) {
     const named = chunked.get(id)
-    if (named?.isBroken === true) continue
+    if (named?.isBroken === true || hidden.has(id)) continue
     if (input.unfinished) {
       const why = named === undefined
         ? `no unfinished message waits at ${formatId(id)} in subscription ${input.subscription}`
         : `message ${formatId(id)} is whole by now, so it stays`
-      yield* broken.size === 0 ? Errors.failure(why) : Effect.logWarning(why)
+      yield* broken.size + hidden.size === 0 ? Errors.failure(why) : Effect.logWarning(why)
     } else {
       const messages = yield* findMessages(input, backlog, named?.chunks.kind === "whole" ? named.messageId : id)
       for (const one of messages) found.set(String(one.message.messageId), one)
@@ -98,7 +103,8 @@ const findAll = Effect.fnUntraced(function*(input: Input, backlog: Backlog) {
       "only a consumer with chunks.onIncomplete makes a dead letter of a message that lacks chunks; leave out --dead-letter"
     )
   }
-  return { found: [...found.values()], broken: [...broken.values()] }
+  const entries = new Map([...hidden.values()].flat().map((id) => [String(id), id]))
+  return { found: [...found.values()], broken: [...broken.values()], hidden: [...entries.values()] }
 })
 
 /** Identifies a dead letter by the message and the subscription that it comes from. */
@@ -189,9 +195,9 @@ export const skipIds = Effect.fnUntraced(function*(input: Input) {
   const { subscription, topic } = input
   yield* protectSystem(subscription, input.allowSystem)
   const backlog = yield* Client.runAdmin("skip", input, findBacklog(topic, subscription))
-  const { broken, found } = yield* findAll(input, backlog)
+  const { broken, found, hidden } = yield* findAll(input, backlog)
   const messages = found.map(({ message }) => message)
-  const messageIds = [...messages, ...broken].map(({ messageId }) => messageId)
+  const messageIds = [...messages, ...broken].map(({ messageId }) => messageId).concat(hidden)
   const { check, details, entries, join } = yield* planDrop("skip", input, backlog, messageIds, found.length === 0)
   const letters = input.deadLetter ? yield* planLetters(input, found) : undefined
 
@@ -208,6 +214,12 @@ export const skipIds = Effect.fnUntraced(function*(input: Input) {
     details: [
       `${subscription} loses ${amount}`,
       ...broken.map(describeBroken),
+      ...hidden.length === 0 ? [] : [
+        `it also loses ${
+          counted(hidden.length, "entry", "entries")
+        } that the broker hides, as it does aborted chunks and markers; ` +
+        "if the broker has an entry filter, they may be healthy messages"
+      ],
       ...letters === undefined ? [] : [letters.detail],
       ...details
     ],

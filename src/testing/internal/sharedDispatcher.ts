@@ -263,7 +263,7 @@ export class SharedDispatcher implements Dispatcher {
     let current: { readonly consumer: Consumer; left: number } | undefined
     const blocked = new Set<number>()
     for (const index of this.replay.inOrder()) {
-      if (index < this.context.log.first || passOver(this.context, index)) {
+      if (index < this.context.log.first || this.passOver(index)) {
         this.replay.delete(index)
         continue
       }
@@ -297,7 +297,7 @@ export class SharedDispatcher implements Dispatcher {
     }
     let progress = false
     for (let n = 0; n < limit && consumer.permits > 0; n++) {
-      while (this.readAt < end && (this.readAt < log.first || passOver(this.context, this.readAt))) this.readAt++
+      while (this.readAt < end && (this.readAt < log.first || this.passOver(this.readAt))) this.readAt++
       if (this.readAt >= end) break
       const index = this.readAt++
       progress = true
@@ -310,8 +310,17 @@ export class SharedDispatcher implements Dispatcher {
     return progress
   }
 
+  /** A real broker gives a chunk a consumer before it sees that the chunk is aborted. */
+  private passOver(index: number): boolean {
+    const { cursor, log, quirks, transactions } = this.context
+    const needsOwner = quirks.strandsChunks === true && this.type === "Shared" && transactions.isAborted(index) &&
+      isChunk(log.at(index))
+    return needsOwner ? cursor.isAcked(index) : passOver(this.context, index)
+  }
+
   private dispatchTo(consumer: Consumer, entry: Entry): void {
     const { index } = entry
+    if (passOver(this.context, index)) return void (isLastChunk(entry) && this.chunkOwners.delete(entry.metadata.uuid))
     if (this.context.quirks.strandsChunks === true && !this.consumers.includes(consumer)) {
       // The entry goes to nobody, and comes again only when the cursor rewinds.
       if (isLastChunk(entry)) this.chunkOwners.delete(entry.metadata.uuid)

@@ -135,6 +135,11 @@ export const maxSearch = { bytes: 256 * MiB, entries: 100_000 }
 export const plainSearchMillis = 2000
 /** How long a consumer that has seen no chunk leaves the search to a peer, before it asks whether that one still lives. */
 export const peerSearchMillis = 30_000
+/**
+ * The runs of entries that a reading leaves out. A command names at most `maxRuns`. An aborted message with a resent chunk has at least
+ * `leastEntries`, and a shorter run is probably of markers.
+ */
+export const leftOut = { maxRuns: 20, leastEntries: 3 }
 /** The pause after the broker has failed to deliver even the first entry. `watch/silence.ts` warns of that. */
 export const unreadableMillis = 300_000
 /** Another consumer's slow handler can look like a stall, so the warning must not come for each of its messages. */

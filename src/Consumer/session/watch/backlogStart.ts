@@ -1,13 +1,15 @@
 /**
- * What a gapless reading from the mark-delete position shows: the oldest message, and the *tails*. Those are chunks whose first chunk is
- * not in the reading, and so is deleted, or lies at or before that position. Mutable, without an Effect runtime.
+ * What a gapless reading from the mark-delete position shows: the oldest message, and the *tails*. Those are chunks without a first chunk
+ * of their own: it is deleted, or lies at or before that position, or its message was whole before they were resent. Mutable, without an
+ * Effect runtime.
  */
 import { isChunk } from "../../../Chunking/reducer.ts"
 import type { StoredEntry } from "../../../Client/inquiry/readEntries.ts"
-import type { EntryId } from "../../../MessageId.ts"
-import { isBefore } from "../../../MessageId/entryOrder.ts"
+import { type EntryId, isEntry } from "../../../MessageId.ts"
+import { isBefore, next } from "../../../MessageId/entryOrder.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../../Protocol/uint64.ts"
+import * as Limits from "../chunks/limits.ts"
 import { Trace } from "./trace.ts"
 
 /** A chunked message's first entry, and the number of its entries. */
@@ -16,6 +18,10 @@ interface Counted {
   readonly entries: number
 }
 
+/** The first entry after a position that lies in the ledger of `entry`. */
+const startOfRun = (after: EntryId, { ledgerId }: EntryId): EntryId =>
+  after.ledgerId === ledgerId ? next(after) : { ledgerId, entryId: 0n }
+
 export class BacklogStart {
   reached: EntryId
   first: { readonly entry: EntryId; readonly metadata: MessageMetadata | undefined } | undefined
@@ -23,13 +29,25 @@ export class BacklogStart {
   oldest: Trace | undefined
   /** The tails that are not acknowledged yet, by their uuids. */
   readonly tails = new Map<string, Array<EntryId>>()
+  /** The uuids of the tails that only repeat chunks of a whole message. */
+  readonly copies = new Set<string>()
   /** What was read since the start or the latest tail. */
   readonly sinceTail = { entries: 0, bytes: 0 }
   /** The whole chunked messages other than the oldest. */
   readonly laterWhole: Array<Counted> = []
   hasChunks = false
-  /** The messages that have begun. The value is undefined once one is whole. */
-  private readonly begun = new Map<string, Counted | undefined>()
+  /**
+   * The first entry of each suspect run that the broker has left out of the reading. It leaves out markers, aborted entries, and what a
+   * filter rejects, so a run is never evidence for an acknowledgement.
+   */
+  readonly leftOut: Array<EntryId> = []
+  /** Whether such a run lies before `first`. */
+  isOldestLeftOut = false
+  hasSkipped = false
+  /** The messages that have begun, with the chunk ids since their latest first chunk. */
+  private readonly begun = new Map<string, Counted & { readonly chunkIds: Set<number> }>()
+  /** The uuids of the messages that had all their chunks. */
+  private readonly whole = new Set<string>()
   /** The delivery times of the delayed entries. */
   private readonly dueTimes: Array<number> = []
   private readonly openTails = new Set<string>()
@@ -45,7 +63,7 @@ export class BacklogStart {
   }
 
   get unfinishedEntries(): number {
-    return [...this.begun.values()].reduce((sum, one) => sum + (one?.entries ?? 0), 0)
+    return [...this.begun.values()].reduce((sum, one) => sum + one.entries, 0)
   }
 
   /** How many of the entries can't be handled yet, because they are unfinished or delayed. */
@@ -62,12 +80,14 @@ export class BacklogStart {
   skipTo(position: EntryId | undefined): void {
     if (position === undefined || !isBefore(this.reached, position)) return
     this.reached = position
+    this.hasSkipped = true
   }
 
   visit(stored: StoredEntry): void {
     const { bytes, id } = stored
     const metadata = stored.content?.metadata
     if (this.first === undefined && metadata?.chunkId === 0) this.oldest = new Trace(metadata, this.reached)
+    this.noteLeftOut(id)
     this.first ??= { entry: id, metadata }
     this.reached = id
     this.oldest?.visit(stored)
@@ -82,16 +102,40 @@ export class BacklogStart {
     const isLast = chunkId >= numChunksFromMsg - 1
     this.openTails.delete(uuid)
     // A producer may resend the whole message, so a uuid can be that of a tail first, and of a whole copy later.
-    if (chunkId <= 0 || this.begun.has(uuid)) {
-      const { entries, head } = this.begun.get(uuid) ?? { entries: 0, head: id }
-      const counted = { entries: entries + 1, head }
-      if (isLast && head !== this.first.entry) this.laterWhole.push(counted)
-      return void this.begun.set(uuid, isLast ? undefined : counted)
-    }
+    if (chunkId <= 0 || this.begun.has(uuid)) return this.count(id, metadata)
     if (this.hasGap) return
     if (!isLast) this.openTails.add(uuid)
+    if (this.whole.has(uuid)) this.copies.add(uuid)
     if (!this.tails.has(uuid)) this.tails.set(uuid, [])
     this.tails.get(uuid)!.push(id)
     this.sinceTail.entries = this.sinceTail.bytes = 0
+  }
+
+  /** Notes the last entry before the ledger of `first`, which ids don't show. */
+  onEntryBefore(mark: EntryId, entry: EntryId): void {
+    if (!isEntry(entry) || !isBefore(mark, entry)) return
+    this.isOldestLeftOut = true
+    this.leftOut.unshift(startOfRun(mark, entry))
+  }
+
+  private noteLeftOut(id: EntryId): void {
+    const { leftOut } = this
+    const start = startOfRun(this.reached, id)
+    const entries = id.entryId - start.entryId
+    if (entries <= 0) return
+    this.isOldestLeftOut ||= this.first === undefined
+    if (this.isOldestLeftOut || entries >= Limits.leftOut.leastEntries) leftOut.push(start)
+    if (leftOut.length > Limits.leftOut.maxRuns) leftOut.splice(this.isOldestLeftOut ? -1 : 0, 1)
+  }
+
+  /** Chunks can be stored out of order, so the last one doesn't make a message whole. */
+  private count(id: EntryId, { chunkId, numChunksFromMsg, uuid }: MessageMetadata): void {
+    const { chunkIds, entries, head } = this.begun.get(uuid) ?? { chunkIds: new Set<number>(), entries: 0, head: id }
+    const counted = { entries: entries + 1, head }
+    if (chunkId <= 0) chunkIds.clear()
+    if (chunkIds.add(chunkId).size < numChunksFromMsg) return void this.begun.set(uuid, { ...counted, chunkIds })
+    this.begun.delete(uuid)
+    this.whole.add(uuid)
+    if (head !== this.first!.entry) this.laterWhole.push(counted)
   }
 }

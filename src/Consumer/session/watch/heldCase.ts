@@ -36,6 +36,8 @@ export class HeldCase {
   restarts = 0
   /** Whether its first chunk has left the backlog, so that it is dropped in place of its expiry. */
   isSkipped = false
+  /** The first chunk that it lacks, if that is stored before its latest one, and after the mark-delete position. */
+  earlierChunk: EntryId | undefined
   private readonly slots: KeySlots | undefined
   /** On Key_Shared: a stored entry of the message's hash slot, which can't move to another consumer while this one holds a chunk. */
   private ofSlot: EntryId | undefined
@@ -55,6 +57,13 @@ export class HeldCase {
     return this.trace?.found[0]?.entry
   }
 
+  /** Whether another consumer may have earlier chunks. */
+  get isSplit(): boolean {
+    const { earlierChunk, held } = this
+    return earlierChunk !== undefined && !held.entries.some((entry) => EntrySet.equals(entry, earlierChunk))
+  }
+
+  /** Whether the next chunk is stored, and probably not acknowledged. */
   isWithheld(furthest: EntryId | undefined): boolean {
     const { nextChunk } = this
     return nextChunk !== undefined &&
@@ -64,6 +73,10 @@ export class HeldCase {
   /** Lets go of the chunks' bytes, because the case outlives its message. */
   shelve(): void {
     this.held = { ...this.held, chunks: [], entries: [] }
+  }
+
+  onMark(mark: EntryId | undefined): void {
+    if (mark !== undefined && !isBefore(mark, this.earlierChunk ?? mark)) this.earlierChunk = undefined
   }
 
   onRestarted(): void {
@@ -94,14 +107,15 @@ export class HeldCase {
   finding({ due, furthest, last }: Positions, mayRead: boolean): Verdicts.Held["topic"] {
     const { end, nextChunk, trace } = this
     const hasExpired = this.held.state === "expired"
-    if (trace === undefined) return isBefore(end, last) ? "unknown" : "nothing"
+    const nothing = this.isSplit ? "split" : "nothing"
+    if (trace === undefined) return isBefore(end, last) ? "unknown" : nothing
     if (nextChunk === undefined) {
       if (this.isHead && hasExpired && trace.isDead(last)) return "dead"
       const hasReadEnough = trace.isCold && (hasExpired || !this.isHead)
       if (isBefore(trace.reached, last)) return hasReadEnough || !mayRead ? "unknown" : "unread"
     }
     const next = nextChunk ?? this.heldUp
-    if (next === undefined || isBefore(due ?? end, next)) return "nothing"
+    if (next === undefined || isBefore(due ?? end, next)) return nothing
     return isBefore(next, furthest ?? next) ? "passed" : "waiting"
   }
 }

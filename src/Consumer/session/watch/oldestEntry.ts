@@ -15,7 +15,7 @@ import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { Check, Sight } from "./check.ts"
 import { type Finding, OldestMessage } from "./oldestMessage.ts"
-import { mayFollow, Received } from "./received.ts"
+import { Received } from "./received.ts"
 import type { Rescue, Taken } from "./rescue.ts"
 import { Search } from "./search.ts"
 import { StallReports } from "./stallReports.ts"
@@ -183,14 +183,12 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
     return view.unacknowledged === 0 || !received.has(first.entry) || watch.withheld.includes(head.uuid)
   }
 
-  /** Reads the oldest entry, and asks whether a peer holds its message, if the default rescue could take that. */
+  /** Asks whether a peer holds the oldest message, if the default rescue could take that. */
   private askForHolder(scene: Scene): Answer<void> {
     return Effect.gen({ self: this }, function*() {
       const { connection, last, standstill } = scene
-      yield* standstill.read(scene, () => false)
-      const { first, holder, mark, reading: { oldest } } = standstill
+      const { first, holder, reading: { oldest } } = standstill
       const mayBeRescued = oldest !== undefined && ["unread", "whole"].includes(oldest.kindAt(last)) &&
-        mayFollow(mark, first) &&
         oldest.sinceDue(yield* Clock.currentTimeMillis) >= 0 && this.isElsewhere(oldest, scene)
       if (mayBeRescued) yield* holder.ask(connection, first)
       else holder.forgetAnswer()
@@ -203,6 +201,8 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
     return Effect.gen({ self: this }, function*() {
       const { isSilent, standstill } = scene
       const isShared = this.deps.shared !== undefined
+      if (isShared) yield* standstill.readFirst(scene)
+      if (isShared && standstill.reading.isOldestLeftOut) return yield* this.treatBacklog(scene)
       if (this.deps.watch.rescuesByDefault) yield* this.askForHolder(scene)
       const mayBeWithheld = isShared && !standstill.holder.isShownByPeer
       yield* standstill.read(scene, () => {
@@ -237,7 +237,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       const cause = Verdicts.judgeSearched(this.search.resultOf(scene, yield* Clock.currentTimeMillis))
       if (cause !== undefined && !standstill.isOver) {
         this.reports.hidden(cause, scene)
-        yield* this.unloading.unload(scene)
+        if (!standstill.reading.isOldestLeftOut) yield* this.unloading.unload(scene)
       }
       return standstill.knowsOfChunks ? "lookAgain" : "rest"
     })

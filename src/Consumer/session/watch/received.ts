@@ -5,7 +5,7 @@ import * as EntrySet from "../../../MessageId/entrySet.ts"
 import * as Limits from "../chunks/limits.ts"
 
 /** Whether no entry need lie between the two. Ids don't show where a ledger ends. */
-export const mayFollow = (position: EntryId, entry: EntryId): boolean =>
+const mayFollow = (position: EntryId, entry: EntryId): boolean =>
   entry.entryId === 0n ? isBefore(position, entry) : comparePositions(next(position), entry) === 0
 
 export class Received {

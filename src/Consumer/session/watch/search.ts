@@ -82,7 +82,8 @@ export class Search extends SessionComponent<Deps> {
     })))
   }
 
-  resultOf({ connection, last, standstill, view }: Scene, wallTime: number): Searched {
+  resultOf(scene: Scene, wallTime: number): Searched {
+    const { connection, last, standstill, view } = scene
     const { received, stored } = this.deps
     const { isSearchSpent, reading, rescue } = standstill
     const later = BrokerVersion.strandsChunks(connection.serverVersion) ? reading.laterWhole : []
@@ -92,11 +93,21 @@ export class Search extends SessionComponent<Deps> {
       waiting: reading.waitingEntries(wallTime),
       rescue: !rescue.isRunning ? "none" : rescue.redeliveries > 0 ? "failing" : "running",
       end: stored.isAvailable && !standstill.isRefused ? reach : "refused",
+      leftOut: this.leftOutOf(scene, wallTime),
       hasChunks: reading.hasChunks,
       ofLater: later.reduce(
         (least, { entries, head }) => received.has(head) ? least : Math.min(least, entries),
         Infinity
       )
     }
+  }
+
+  private leftOutOf(scene: Scene, wallTime: number): Searched["leftOut"] {
+    const { hasSkipped, isOldestLeftOut, leftOut, oldest } = scene.standstill.reading
+    if (isOldestLeftOut) return "oldest"
+    // Behind any other message, a slow peer is the likelier cause. After a skip, the delayed entries are not all counted.
+    const isWaiting = oldest !== undefined &&
+      (oldest.sinceDue(wallTime) < 0 || oldest.kindAt(scene.last) === "unfinished")
+    return leftOut.length > 0 && isWaiting && !hasSkipped && this.backlogOf(scene).isBehind ? "later" : "none"
   }
 }

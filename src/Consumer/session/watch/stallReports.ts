@@ -1,6 +1,6 @@
 /** The warnings about a standstill, and how often they come. A command stands last, so that it is easy to copy. */
 import { keyOf } from "../../../MessageId.ts"
-import { statsCommand, unloadCommand } from "../../../Warnings/commandText.ts"
+import { skipCommand, statsCommand, unloadCommand } from "../../../Warnings/commandText.ts"
 import { cureForUnfinished } from "../chunks/advice.ts"
 import * as Limits from "../chunks/limits.ts"
 import { SessionComponent } from "../sessionComponent.ts"
@@ -9,7 +9,7 @@ import type { Scene, Standstill } from "./standstill.ts"
 import { type HiddenCause, lacksChunks } from "./verdicts.ts"
 
 export class StallReports extends SessionComponent {
-  private readonly reportedUnfinished = new WeakSet<Standstill>()
+  private readonly reported = new WeakSet<Standstill>()
   private hasReportedRefusal = false
   private warnedAt = -Infinity
 
@@ -21,8 +21,7 @@ export class StallReports extends SessionComponent {
   }
 
   unfinished(finding: Finding, scene: Scene): void {
-    if (this.reportedUnfinished.has(scene.standstill)) return
-    this.reportedUnfinished.add(scene.standstill)
+    if (!this.isNews(scene)) return
     this.warn(
       "message_incomplete",
       `${this.describe(finding, scene)}. ${cureForUnfinished(this.settings, finding.first)}`
@@ -45,19 +44,21 @@ export class StallReports extends SessionComponent {
   hidden(cause: HiddenCause, scene: Scene): void {
     const { standstill, view } = scene
     if (cause === "refused" && this.hasReportedRefusal) return
+    // Each standstill at hidden entries needs a command of its own.
+    if (standstill.reading.isOldestLeftOut && this.isNews(scene)) this.warnedAt = -Infinity
     this.hasReportedRefusal ||= cause === "refused"
     this.warnOfStall(
       `subscription ${this.settings.subscribe.subscription} has not got past the message at ${
         keyOf(standstill.first)
       }, and ` +
         `this consumer gets nothing new from a backlog of ${view.backlog} entries. They may be delayed, or with other consumers. ` +
-        this.explain(cause),
+        this.explain(cause, standstill),
       scene
     )
   }
 
-  private explain(cause: HiddenCause): string {
-    const { topic } = this.settings
+  private explain(cause: HiddenCause, { reading }: Standstill): string {
+    const { partition, subscribe, topic } = this.settings
     const unload = "If a consumer has gone in the middle of a chunked message, the broker withholds that. " +
       `Free it with: ${unloadCommand(topic)}`
     switch (cause) {
@@ -69,9 +70,22 @@ export class StallReports extends SessionComponent {
       case "beyondSearch":
         return "But a chunked message may block them, further on than a consumer reads. " +
           `Look for it with: ${statsCommand(topic)}`
+      case "abortedChunks":
+        return "But the broker hides entries from a second reading, and those block a Shared subscription if they are chunks of an " +
+          (reading.isOldestLeftOut
+            ? "aborted transaction. "
+            : "aborted transaction. If the command finds none, unload the topic. ") +
+          "Unless the broker has an entry filter, which hides healthy messages too, remove them with: " +
+          skipCommand(topic, subscribe.subscription, reading.leftOut.map((entry) => `${keyOf(entry)}:${partition}`))
       case "laterMessage":
         return `But chunks.rescueAfter reaches only the oldest message. ${unload}`
     }
+  }
+
+  private isNews({ standstill }: Scene): boolean {
+    const isNews = !this.reported.has(standstill)
+    this.reported.add(standstill)
+    return isNews
   }
 
   private warnOfStall(text: string, { standstill }: Scene): void {

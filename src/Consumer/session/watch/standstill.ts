@@ -3,7 +3,7 @@ import * as Effect from "effect/Effect"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
 import type { BrokerView } from "../../../Client/inquiry/consumerQuestions.ts"
-import { lockOf } from "../../../Client/inquiry/temporarySubscription.ts"
+import { lockOf, subscribeTemporarily } from "../../../Client/inquiry/temporarySubscription.ts"
 import { type EntryId, keyOf } from "../../../MessageId.ts"
 import { isBefore, next } from "../../../MessageId/entryOrder.ts"
 import * as Limits from "../chunks/limits.ts"
@@ -57,11 +57,13 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
   /** Whether the broker has refused the latest reading. */
   isRefused = false
   isOver = false
+  private knowsLedgerEnd = false
   private unreadableUntil = -Infinity
 
   /** The oldest entry, as far as it is known. */
   get first(): EntryId {
-    return this.reading.first?.entry ?? next(this.mark)
+    const { first, isOldestLeftOut, leftOut } = this.reading
+    return isOldestLeftOut ? leftOut[0] : first?.entry ?? next(this.mark)
   }
 
   get knowsOfChunks(): boolean {
@@ -121,6 +123,20 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
     ))
   }
 
+  /** Reads the oldest entry. If that is in a later ledger, a subscription from that ledger's start shows the entry before it. */
+  readFirst(scene: Scene): Answer<void> {
+    return Effect.scoped(Effect.gen({ self: this }, function*() {
+      const { deps: { subscription }, mark, reading } = this
+      yield* this.read(scene, () => false)
+      const { ledgerId } = reading.first?.entry ?? mark
+      if (ledgerId === mark.ledgerId || this.knowsLedgerEnd) return
+      const place = { purpose: "probe", from: { ledgerId, entryId: 0n } }
+      const { last } = yield* subscribeTemporarily(subscription.askerOn(scene.connection), place)
+      reading.onEntryBefore(mark, (yield* last).mark ?? mark)
+      this.knowsLedgerEnd = true
+    }))
+  }
+
   /** No consumer waits for the reading of one that would rescue later, or never. So each kind reads under another name. */
   takeLock(connection: Connection, use: "reading" | "rescue"): Effect.Effect<Attempt> {
     const lock = use === "rescue" ? this.rescueLock : this.readingLock
@@ -130,7 +146,7 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
 
   /** An orphan may stay for ever, so its lock lasts only for a reading. That of a whole message spares the other consumers theirs. */
   unlockIfIdle(): void {
-    if (!this.rescue.isRunning && this.reading.oldest?.hasLastChunk !== true) this.unlock()
+    if (!this.rescue.isRunning && this.reading.oldest?.isWhole !== true) this.unlock()
   }
 
   private unlock(): void {

@@ -1,4 +1,4 @@
-/** Acknowledges the chunks of messages inside which the subscription has begun. On Shared they block all other messages. */
+/** Acknowledges the chunks of messages inside which the subscription has begun, and resent ones. On Shared they block all other messages. */
 import * as Effect from "effect/Effect"
 import { originOf } from "../../../Chunking/origin.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
@@ -49,7 +49,7 @@ export class Tails extends SessionComponent<Deps> {
           if (drop !== entries.length && !isLikely) continue
         }
         hasRemoved = true
-        this.report(uuid, entries[0])
+        if (!reading.copies.has(uuid)) this.report(uuid, entries[0])
       }
       return hasRemoved
     })
@@ -85,7 +85,10 @@ export class Tails extends SessionComponent<Deps> {
     this.warn(
       "first_chunk_missing",
       `subscription ${this.settings.subscribe.subscription} stands inside chunked message ${uuid}, whose first chunk is deleted or ` +
-        `acknowledged. Its chunks from ${keyOf(from)} on are acknowledged, so that they hold up nothing`
+        `acknowledged. Its chunks from ${
+          keyOf(from)
+        } on are acknowledged, so that they hold up nothing. If a producer has only resent them ` +
+        "after a reconnect, nothing is lost"
     )
   }
 }

@@ -16,7 +16,10 @@ export class Trace {
   reached: EntryId
   /** The message's entries that the reading has found. */
   readonly found: Array<StoredChunk> = []
-  hasLastChunk = false
+  /** Whether the reading has found all chunks. They can be stored out of order, so the last one proves only that the send has ended. */
+  isWhole = false
+  private hasLastChunk = false
+  private readonly chunkIds = new Set<number>()
   /** A likely successor that the consumer has received itself. It is worth reading that far. */
   private hint: EntryId | undefined
   private readonly signer: string | undefined
@@ -53,7 +56,7 @@ export class Trace {
     this.bytesPast += bytes
     if (content === undefined) return void (this.hasGap = true)
     const { metadata, payload } = content
-    if (this.hasLastChunk) return
+    if (this.isWhole) return
     if (metadata.uuid !== this.head.uuid) {
       return void (this.isSuccessor(metadata) && (this.successorAt ??= this.bytesPast))
     }
@@ -61,7 +64,9 @@ export class Trace {
     this.successorAt = undefined
     if (isKnown) return
     this.found.push({ entry: id, metadata, size: payload.length })
-    this.hasLastChunk = metadata.chunkId >= metadata.numChunksFromMsg - 1
+    if (metadata.chunkId === 0) this.chunkIds.clear()
+    this.isWhole = this.chunkIds.add(metadata.chunkId).size >= metadata.numChunksFromMsg
+    this.hasLastChunk ||= metadata.chunkId >= metadata.numChunksFromMsg - 1
   }
 
   onReceived(entry: EntryId, metadata: MessageMetadata): void {
@@ -81,14 +86,14 @@ export class Trace {
 
   kindAt(last: EntryId): Oldest["kind"] {
     if (!isChunk(this.head)) return "small"
-    if (this.hasLastChunk) return "whole"
+    if (this.isWhole) return "whole"
     if (this.isDead(last)) return "dead"
     return this.isCold || !isBefore(this.reached, last) ? "unfinished" : "unread"
   }
 
   /** Whether the reading has gone far enough without a result. */
   get isCold(): boolean {
-    const hasLead = !this.hasGap &&
+    const hasLead = !this.hasGap && !this.hasLastChunk &&
       (this.successorAt !== undefined || (this.hint !== undefined && isBefore(this.reached, this.hint)))
     return this.bytesPast > Limits.maxBytesPastChunk && !hasLead
   }

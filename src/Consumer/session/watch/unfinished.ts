@@ -2,6 +2,7 @@
  * Finds out why a message that this consumer holds gets no further chunk, by reading the topic after its latest one.
  *
  * - The next chunk is stored. On Shared the broker has stranded it, and on Key_Shared its key has moved. The message is restarted.
+ * - An earlier chunk is in the backlog. On Key_Shared without order, a busy consumer may hold that. The message waits for it.
  * - Its producer has gone on without it. It leaves the backlog.
  * - Neither. It stays, because its producer may only be slow.
  */
@@ -66,7 +67,18 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
   private spread: number | undefined
 
   get withheld(): ReadonlyArray<string> {
-    return this.cases.flatMap((one) => one.isSkipped || this.isWithheld(one) ? one.held.uuid : [])
+    const isSpared = (one: HeldCase) =>
+      one.isSkipped || this.isWithheld(one) || (this.needsProof && (one.nextChunk !== undefined || one.isSplit))
+    // A restarted message keeps its clock, so it can be overdue while its chunks are coming back.
+    const isReturning = (held: Held<unknown>) =>
+      held.chunks.some(({ now }) => now > held.lastProgress) && this.quietOf(held) < this.lookMillis
+    const returning = this.needsProof ? this.deps.chunks.held.filter(isReturning) : []
+    return [...this.cases.filter(isSpared).map(({ held }) => held), ...returning].map(({ uuid }) => uuid)
+  }
+
+  /** Whether an expiry would settle chunks of which the broker may only withhold the rest. */
+  private get needsProof(): boolean {
+    return this.type !== "singleActive" && this.deps.chunks.onExpiry === "settle"
   }
 
   private isWithheld(one: HeldCase): boolean {
@@ -121,12 +133,35 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
     const { chunks, stored, watch } = this.deps
     if (this.type === "singleActive" || chunks.onExpiry === "keep" || !stored.isAvailable) return Effect.void
     return Effect.gen({ self: this }, function*() {
-      const { last } = yield* sight.last
+      const { last, mark } = yield* sight.last
       const isUnread = (one: HeldCase) =>
-        one.isHead && !one.trace!.isCold &&
+        one.isHead && (this.needsProof || !one.trace!.isCold) &&
         one.finding({ due: last, furthest: watch.furthest, last }, true) === "unread"
       this.renewCases(chunks.held, [])
       while (this.cases.some(isUnread)) yield* this.read(this.cases.filter(isUnread), last)
+      if (this.needsProof && mark !== undefined) yield* this.findEarlierChunks(mark)
+    })
+  }
+
+  /** Searches the backlog for the first missing chunk of each message that has later ones. */
+  private findEarlierChunks(mark: EntryId): Answer<unknown> {
+    const { chunks, stored } = this.deps
+    const wanted = new Map<string, HeldCase>()
+    let until = mark
+    for (const one of this.cases) {
+      const { end, held } = one
+      const missing = held.chunks.findIndex(({ chunkId }, i) => chunkId !== i)
+      if (missing < 0 || one.isSplit || held.state === "late") continue
+      // A peer's stream has read these chunks ahead, and has acknowledged them.
+      if (!isBefore(mark, end)) chunks.cut(held)
+      else wanted.set(`${missing} ${held.uuid}`, one)
+      if (isBefore(until, end)) until = end
+    }
+    return stored.scan(mark, until, ({ content, id }) => {
+      const key = `${content?.metadata.chunkId} ${content?.metadata.uuid}`
+      const one = wanted.get(key)
+      if (one !== undefined) one.earlierChunk = id
+      return wanted.delete(key) && wanted.size === 0
     })
   }
 
@@ -163,6 +198,7 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
       yield* Effect.ignore(this.read(this.cases.filter((one) => judge(one) === "read"), last))
       if (position.epoch !== epoch) return false
 
+      for (const one of this.cases) one.onMark(mark)
       const versions = new Set(chunks.held.map(versionOf))
       const unchanged = this.cases.filter((one) => versions.has(versionOf(one.held)) && !this.dropIfSkipped(one, mark))
       const { read = [], restart = [], remove = [] } = Object.groupBy(unchanged, judge)
@@ -262,7 +298,10 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
     const cases = stuck.filter(({ held }) => shared === undefined || chunks.streamed?.bypassBroker(held.uuid) !== true)
     if (cases.length === 0 || buffer.permits.isExhausted) return
     const slow = cases.find((one) => !isSuspect(one))
-    if (slow !== undefined && this.type !== "keyShared" && !this.deps.watch.isBlocked) this.warnOfStall(slow)
+    // On Key_Shared the first restarts are the normal way of a moved key.
+    const isStall = this.type !== "keyShared" ||
+      (slow?.nextChunk !== undefined && slow.restarts === Limits.maxHopefulRestarts)
+    if (slow !== undefined && isStall && !this.deps.watch.isBlocked) this.warnOfStall(slow)
     for (const one of cases) one.onRestarted()
     this.restart(cases.map(({ held }) => held.uuid))
   }

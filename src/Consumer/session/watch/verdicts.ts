@@ -23,8 +23,9 @@ export interface Held {
   /**
    * What the topic has after its latest chunk. `"unread"`: entries that are yet to be read. `"unknown"`: entries that can't be read.
    * `"waiting"`: its next chunk, or on Key_Shared a message that it may hold up. `"passed"`: the same, and later entries have arrived.
+   * `"split"`: nothing, but an earlier chunk that it lacks is in the backlog.
    */
-  readonly topic: "nothing" | "unread" | "unknown" | "waiting" | "passed" | "dead"
+  readonly topic: "nothing" | "unread" | "unknown" | "waiting" | "passed" | "split" | "dead"
 }
 
 /** `"restart"` requests redelivery of the held chunks, which lets the broker choose the message's consumer anew. */
@@ -34,6 +35,8 @@ export const judgeHeld = (held: Held): "wait" | "read" | "restart" | "remove" =>
   const hasWaited = (longest: number) =>
     isSuspect || quiet >= Math.max(patience, Math.min(patience * 2 ** restarts, longest))
   if (topic === "nothing") return "wait"
+  // Another consumer has the other chunks, and the key may be with either. Each restart counts towards a dead letter.
+  if (topic === "split") return quiet >= Math.min(likely * 2 ** restarts, unlikely) ? "restart" : "wait"
   if (!held.isTraced) return type === "shared" && isSilent && hasWaited(unlikely) ? "restart" : "wait"
   switch (topic) {
     case "unread": {
@@ -143,18 +146,22 @@ export interface Searched {
   /** Where the search has ended. */
   readonly end: "refused" | "midway" | "limit" | "topicEnd"
   readonly hasChunks: boolean
+  /** Where the broker has left entries out that may be aborted chunks. */
+  readonly leftOut: "none" | "oldest" | "later"
   /** The entries of the smallest later whole message that the broker may withhold, or Infinity. */
   readonly ofLater: number
 }
 
-export type HiddenCause = "refused" | "failingRescue" | "beyondSearch" | "laterMessage"
+export type HiddenCause = "refused" | "failingRescue" | "beyondSearch" | "abortedChunks" | "laterMessage"
 
 /** Names the cause to warn of. A later message can't be rescued, because the broker doesn't say which later entries are acknowledged. */
 export const judgeSearched = (searched: Searched): HiddenCause | undefined => {
-  const { elsewhere, end, hasChunks, ofLater, rescue, waiting } = searched
+  const { elsewhere, end, hasChunks, leftOut, ofLater, rescue, waiting } = searched
+  if (leftOut === "oldest") return "abortedChunks"
   if (elsewhere <= 0) return undefined
   if (end === "refused") return "refused"
   if (rescue !== "none") return rescue === "failing" ? "failingRescue" : undefined
   if (end === "limit" && hasChunks && elsewhere > waiting) return "beyondSearch"
+  if (end === "topicEnd" && leftOut === "later" && elsewhere > waiting) return "abortedChunks"
   return end === "topicEnd" && ofLater <= elsewhere - waiting ? "laterMessage" : undefined
 }
