@@ -37,12 +37,15 @@ export class BacklogStart {
   readonly laterWhole: Array<Counted> = []
   hasChunks = false
   /**
-   * The first entry of each suspect run that the broker has left out of the reading. It leaves out markers, aborted entries, and what a
+   * The first entry of each run that the broker has left out of the reading. It leaves out markers, aborted entries, and what a
    * filter rejects, so a run is never evidence for an acknowledgement.
    */
   readonly leftOut: Array<EntryId> = []
   /** Whether such a run lies before `first`. */
   isOldestLeftOut = false
+  /** Whether a run is long enough for a chunked message. */
+  hasLongRun = false
+  /** Whether the reading has passed over entries, with `skipTo`. */
   hasSkipped = false
   /** The messages that have begun, with the chunk ids since their latest first chunk. */
   private readonly begun = new Map<string, Counted & { readonly chunkIds: Set<number> }>()
@@ -118,14 +121,20 @@ export class BacklogStart {
     this.leftOut.unshift(startOfRun(mark, entry))
   }
 
+  /** The runs that are likeliest to block a consumer whose entries have stopped at `furthest`. */
+  suspectRuns(furthest: EntryId | undefined): ReadonlyArray<EntryId> {
+    const { maxRuns } = Limits.leftOut
+    const passed = this.isOldestLeftOut ? 0 : this.leftOut.findLastIndex((start) => isBefore(start, furthest ?? start))
+    return this.leftOut.slice(Math.max(0, passed - maxRuns / 2)).slice(0, maxRuns)
+  }
+
   private noteLeftOut(id: EntryId): void {
-    const { leftOut } = this
     const start = startOfRun(this.reached, id)
     const entries = id.entryId - start.entryId
     if (entries <= 0) return
     this.isOldestLeftOut ||= this.first === undefined
-    if (this.isOldestLeftOut || entries >= Limits.leftOut.leastEntries) leftOut.push(start)
-    if (leftOut.length > Limits.leftOut.maxRuns) leftOut.splice(this.isOldestLeftOut ? -1 : 0, 1)
+    this.hasLongRun ||= entries >= Limits.leftOut.leastEntries
+    this.leftOut.push(start)
   }
 
   /** Chunks can be stored out of order, so the last one doesn't make a message whole. */

@@ -40,7 +40,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
   private readonly search = new Search(this.deps, { ...this.deps, received: this.received })
   private readonly tails = new Tails(this.deps, this.deps)
   private readonly unloading = new Unloading(this.deps, this.deps)
-  private readonly reports = new StallReports(this.deps, {})
+  private readonly reports = new StallReports(this.deps, this.deps)
   /** The beginning of a standstill that goes on after a resubscribe. */
   private resumed: Beginning | undefined
   /** Whether `want` was called since the last look. */

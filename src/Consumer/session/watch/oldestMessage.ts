@@ -14,6 +14,8 @@ export interface Finding extends Oldest {
   readonly end: EntryId
   /** Since when it has waited, with all the chunks that it has now. */
   readonly since: number
+  /** Whether nothing arrives, and the reading has left out entries between its chunks. */
+  readonly mayBeBlocked: boolean
 }
 
 export class OldestMessage extends SessionComponent<{ readonly chunks: ChunkReceiver }> {
@@ -35,6 +37,7 @@ export class OldestMessage extends SessionComponent<{ readonly chunks: ChunkRece
       first,
       end,
       since,
+      mayBeBlocked: isSilent && isBefore(standstill.reading.leftOut[0] ?? end, end),
       kind: trace.kindAt(last),
       waited: Math.min(timers.now - since, trace.sinceDue(wallTime)),
       mayBlockOthers: isSilent && view.backlog > view.unacknowledged + standstill.reading.unfinishedEntries,

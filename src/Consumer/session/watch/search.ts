@@ -103,11 +103,12 @@ export class Search extends SessionComponent<Deps> {
   }
 
   private leftOutOf(scene: Scene, wallTime: number): Searched["leftOut"] {
-    const { hasSkipped, isOldestLeftOut, leftOut, oldest } = scene.standstill.reading
+    const { hasLongRun, hasSkipped, isOldestLeftOut, leftOut, oldest } = scene.standstill.reading
     if (isOldestLeftOut) return "oldest"
     // Behind any other message, a slow peer is the likelier cause. After a skip, the delayed entries are not all counted.
     const isWaiting = oldest !== undefined &&
       (oldest.sinceDue(wallTime) < 0 || oldest.kindAt(scene.last) === "unfinished")
-    return leftOut.length > 0 && isWaiting && !hasSkipped && this.backlogOf(scene).isBehind ? "later" : "none"
+    const mayBeChunks = hasLongRun || (leftOut.length > 0 && scene.standstill.knowsOfChunks)
+    return mayBeChunks && isWaiting && !hasSkipped && this.backlogOf(scene).isBehind ? "later" : "none"
   }
 }

@@ -4,11 +4,12 @@ import { skipCommand, statsCommand, unloadCommand } from "../../../Warnings/comm
 import { cureForUnfinished } from "../chunks/advice.ts"
 import * as Limits from "../chunks/limits.ts"
 import { SessionComponent } from "../sessionComponent.ts"
+import type { Watching } from "./check.ts"
 import type { Finding } from "./oldestMessage.ts"
 import type { Scene, Standstill } from "./standstill.ts"
 import { type HiddenCause, lacksChunks } from "./verdicts.ts"
 
-export class StallReports extends SessionComponent {
+export class StallReports extends SessionComponent<{ readonly watch: Watching }> {
   private readonly reported = new WeakSet<Standstill>()
   private hasReportedRefusal = false
   private warnedAt = -Infinity
@@ -30,6 +31,7 @@ export class StallReports extends SessionComponent {
 
   stalled(finding: Finding, scene: Scene): void {
     const { settings } = this
+    if (finding.mayBeBlocked) return this.hidden("abortedChunks", scene)
     const rescue = settings.rescuesByDefault || settings.rescueMillis !== undefined
       ? "wait for its rescue (chunks.rescueAfter)"
       : "let the consumers take it with chunks.rescueAfter"
@@ -74,9 +76,13 @@ export class StallReports extends SessionComponent {
         return "But the broker hides entries from a second reading, and those block a Shared subscription if they are chunks of an " +
           (reading.isOldestLeftOut
             ? "aborted transaction. "
-            : "aborted transaction. If the command finds none, unload the topic. ") +
+            : "aborted transaction. If the command doesn't help, unload the topic. ") +
           "Unless the broker has an entry filter, which hides healthy messages too, remove them with: " +
-          skipCommand(topic, subscribe.subscription, reading.leftOut.map((entry) => `${keyOf(entry)}:${partition}`))
+          skipCommand(
+            topic,
+            subscribe.subscription,
+            reading.suspectRuns(this.deps.watch.furthest).map((entry) => `${keyOf(entry)}:${partition}`)
+          )
       case "laterMessage":
         return `But chunks.rescueAfter reaches only the oldest message. ${unload}`
     }
