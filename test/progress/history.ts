@@ -8,6 +8,9 @@ import { Effect, Random } from "effect"
 export const mebi = 1024
 export const entryLimit = 5 * mebi
 
+/** The delay of a delayed message, and the time of a slow handler. Both outlast the expiry and the default rescue. */
+export const longMillis = 200_000
+
 export const ways = ["exclusive", "failover", "shared", "keyShared", "reader", "view"] as const
 
 export interface Send {
@@ -19,10 +22,12 @@ export interface Send {
   readonly pause: number
   /** What happens after the first half of its chunks. After a `"kill"` the writer sends nothing more. */
   readonly mishap?: "cancel" | "kill" | "longPause" | undefined
+  /** `"lostReceipt"` stores a copy of the last chunk, and `"aborted"` does so in a transaction that aborts. */
+  readonly twist?: "lostReceipt" | "aborted" | "delayed" | "slowHandler" | undefined
 }
 
 export interface Trouble {
-  readonly kind: "reconnect" | "unload" | "join" | "kill"
+  readonly kind: "reconnect" | "unload" | "join" | "kill" | "drain"
   /** The milliseconds after the start of the reading. */
   readonly at: number
 }
@@ -39,10 +44,12 @@ export interface History {
   readonly troubles: ReadonlyArray<Trouble>
   /** The subscription is created after so many entries. */
   readonly startsAfter: number
-  /** Whether the broker has the faults of Pulsar 4.0.8 on Shared, and the consumers have `rescueAfter`. */
+  /** Whether the broker has the faults of Pulsar 4.0.8 on Shared. The consumers then have `rescueAfter`, except in a pool. */
   readonly strandsChunks: boolean
   /** Whether the consumers have the option that removes the chunks of a killed producer. */
   readonly removesByAge: boolean
+  /** A pool of workers needs no order. In a `"tight"` one, a slow handler fills its worker's queue. */
+  readonly pool?: "roomy" | "tight"
 }
 
 const oneOf = <const A>(...all: ReadonlyArray<A>) =>
@@ -115,3 +122,52 @@ const generate = Effect.fnUntraced(function*(seed: number) {
 })
 
 export const historyOf = (seed: number): History => Effect.runSync(Random.withSeed(generate(seed), seed))
+
+const hardships = ["lostReceipt", "aborted", "slowHandler", "drain", "kill", "join"] as const
+
+const generatePool = Effect.fnUntraced(function*(seed: number) {
+  const hardship = hardships[seed % hardships.length]
+  const isResent = hardship === "lostReceipt" || hardship === "aborted"
+  const way = hardship === "join" ? "keyShared" : yield* oneOf("shared", "shared", "shared", "keyShared")
+  const sendOf = (writer: number, i: number, size: number, pause: number, twist?: Send["twist"]): Send => ({
+    name: `${writer}/${i}`,
+    key: `${seed} ${writer}/${i}`,
+    size: Math.floor(size),
+    pause,
+    twist
+  })
+  // The first writer's first message is the oldest. A rescue would wait for it, so in a kill it is an ordinary one.
+  const oldest = isResent
+    ? yield* oneOf("delayed", "delayed", undefined)
+    : hardship === "kill"
+    ? undefined
+    : "slowHandler"
+  const writers = [[sendOf(0, 0, yield* oneOf(20, 12 * mebi, 12 * mebi), 1, oldest)]]
+  writers[0].push(sendOf(0, 1, 12 * mebi, isResent ? 1 : 1500, isResent ? hardship : undefined))
+  for (let writer = 1, count = yield* oneOf(1, 2); writer <= count; writer++) {
+    const [sizes, pause] = [yield* Effect.replicateEffect(sizeIn("mixed"), 6), yield* oneOf(100, 400, 1000)]
+    writers.push(sizes.map((size, i) => sendOf(writer, i, size, pause)))
+  }
+  const at = yield* Random.nextIntBetween(1500, 4500)
+  const isTight = hardship === "join"
+  return {
+    writers,
+    partitions: 0,
+    way,
+    isStreamed: yield* Random.nextBoolean,
+    isBacklog: false,
+    consumers: isTight ? 1 : 3,
+    concurrency: isTight ? 1 : 4,
+    handlerMillis: yield* oneOf(0, 100),
+    troubles: isResent || hardship === "slowHandler"
+      ? []
+      : Array.from({ length: isTight ? 3 : 1 }, () => ({ kind: hardship, at })),
+    startsAfter: 0,
+    strandsChunks: way === "shared",
+    removesByAge: isTight,
+    pool: isTight ? "tight" : "roomy"
+  } satisfies History
+})
+
+/** A few writers and a pool of workers, of which one has trouble. */
+export const poolHistoryOf = (seed: number): History => Effect.runSync(Random.withSeed(generatePool(seed), seed))

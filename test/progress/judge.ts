@@ -1,13 +1,16 @@
 /** Holds what has arrived against the list of the sends that have succeeded, by the promises of the manual. Pure. */
-import { type History, mebi, type Trouble } from "./history.ts"
+import { type History, longMillis, mebi, type Send, type Trouble } from "./history.ts"
 import { bytesOf, isBeforeStart, type Record } from "./play.ts"
 
 /** The time that a message may take beyond the work of the handlers. Undisturbed, it is far below `nackDelay` and the expiry. */
 const delayOf = (
-  { consumers, isStreamed, partitions, startsAfter, strandsChunks, troubles, way, writers }: History
+  { consumers, isStreamed, partitions, pool, startsAfter, strandsChunks, troubles, way, writers }: History
 ): number => {
   const mishap = writers.flat().find((send) => send.mishap !== undefined)?.mishap
+  const isResent = writers.flat().some(({ twist }) => twist === "lostReceipt" || twist === "aborted")
   const ofTrouble = ({ kind }: Trouble) => {
+    // The default rescue comes 100 seconds after that of the other histories.
+    if (strandsChunks && kind === "kill" && pool !== undefined) return 90 + 100
     // A consumer that is cut off in a message needs the rescue too, and an unfinished message hides that stall.
     if (strandsChunks && (kind === "kill" || kind === "reconnect")) return mishap === undefined ? 90 : 240
     if (way === "keyShared" && (kind === "join" || consumers > 1 || troubles.length > 1)) return 30
@@ -23,7 +26,7 @@ const delayOf = (
       : 0,
     strandsChunks ? 30 : 0,
     isStreamed && mishap !== undefined ? 75 * (1 + troubles.length) : 0,
-    startsAfter > 0 && way === "shared" ? 90 : 0
+    (startsAfter > 0 || isResent) && way === "shared" ? 90 : 0
   ].reduce((sum, seconds) => sum + seconds)
 }
 
@@ -33,13 +36,20 @@ const faultsOfView = ({ sent, view = new Map() }: Record): ReadonlyArray<string>
     .map(([key, { name }]) => `the view's key ${key} is not as ${name} left it`)
 
 /** The messages of one lane must first arrive in the order of their sends. */
-const laneOf = ({ concurrency, way }: History, writer: string, key: string, topic: string): string | undefined =>
-  way === "shared" ? undefined : way === "keyShared" || (way !== "reader" && concurrency > 1) ? key : writer + topic
+const laneOf = ({ concurrency, pool, way }: History, writer: string, key: string, topic: string): string | undefined =>
+  way === "shared" || pool !== undefined
+    ? undefined
+    : way === "keyShared" || (way !== "reader" && concurrency > 1)
+    ? key
+    : writer + topic
 
 export const faultsOf = (history: History, record: Record): ReadonlyArray<string> => {
   const { arrivals, beganAt, sent } = record
   const { handlerMillis, isStreamed, troubles, way } = history
-  const allowed = delayOf(history) + handlerMillis * arrivals.length
+  // What a full or a draining worker has received waits for its slow handler.
+  const waitsForSlow = history.pool === "tight" || troubles.some(({ kind }) => kind === "drain")
+  const allowed = delayOf(history) + handlerMillis * arrivals.length + (waitsForSlow ? longMillis : 0)
+  const longOf = ({ twist }: Send) => twist === "delayed" || twist === "slowHandler" ? longMillis : 0
   const lastSend = Math.max(beganAt, record.writtenAt)
   const isCalm = troubles.length === 0 && !history.strandsChunks
   const faults: Array<string> = []
@@ -57,10 +67,11 @@ export const faultsOf = (history: History, record: Record): ReadonlyArray<string
       continue
     }
     if (!all.every(({ bytes }) => bytesOf(send).equals(bytes))) faults.push(`${name} has other bytes`)
-    if (isCalm && all.length > 1) faults.push(`${name} arrives ${all.length} times`)
+    if ((isCalm || send.twist !== undefined) && all.length > 1) faults.push(`${name} arrives ${all.length} times`)
     if (isCalm && all[0].redeliveryCount > 0) faults.push(`${name} counts as redelivered`)
     // The handler of a stream waits for that message's writer, and later messages wait for the handler.
-    const late = all[0].at - (isStreamed ? lastSend : Math.max(beganAt, send.at))
+    const late = all[0].at - (isStreamed ? lastSend : Math.max(beganAt, send.at)) - longOf(send)
+    if (send.twist === "delayed" && all[0].at < beganAt + longMillis) faults.push(`${name} is early`)
     if (late > allowed) faults.push(`${name} is ${late} ms late`)
     const lane = laneOf(history, name.split("/")[0], key, all[0].topic)
     if (lane !== undefined && arrivals.indexOf(all[0]) < (reached.get(lane) ?? 0)) faults.push(`${name} overtakes`)
@@ -71,10 +82,16 @@ export const faultsOf = (history: History, record: Record): ReadonlyArray<string
   if (record.mostQueuedBytes > 1.2 * (128 * mebi + 3 * largest) + unchunked) {
     faults.push(`${record.mostQueuedBytes} bytes are queued`)
   }
+  // A join can move the key of a running stream, which then fails.
+  if (record.slowCalls > (isStreamed && history.pool === "tight" ? 2 : 1)) {
+    faults.push(`the slow handler runs ${record.slowCalls} times`)
+  }
   if (record.backlog !== record.orphans) {
     faults.push(`the backlog has ${record.backlog} entries, and not ${record.orphans}`)
   }
-  if (record.endedAt > lastSend + allowed + 180_000) faults.push("the backlog is cleared late")
+  if (record.endedAt > lastSend + Math.max(0, ...sent.map(longOf)) + allowed + 180_000) {
+    faults.push("the backlog is cleared late")
+  }
   for (const { name } of arrivals) if (!sent.some((send) => send.name === name)) faults.push(`${name} was never sent`)
   return faults
 }

@@ -1,11 +1,22 @@
 /** Plays a history with the whole client on TestBroker, and records what was sent and what has arrived. */
 import { Clock, Deferred, Effect, Fiber, Stream } from "effect"
-import { Codec, Consumer, MessageId, Producer, PulsarClient, Reader, TableView, Topic } from "../../src/index.ts"
+import {
+  Codec,
+  Consumer,
+  MessageId,
+  Producer,
+  PulsarClient,
+  Reader,
+  TableView,
+  Topic,
+  Transaction
+} from "../../src/index.ts"
 import type { Envelope } from "../../src/Message.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { clientOf, topicName } from "../support/memoryClient.ts"
 import { until } from "../sweep/steps.ts"
-import { entryLimit, type History, mebi, type Send, type Trouble } from "./history.ts"
+import type { Log } from "../Warnings/support.ts"
+import { entryLimit, type History, longMillis, mebi, type Send, type Trouble } from "./history.ts"
 
 export interface Sent extends Send {
   readonly at: number
@@ -34,6 +45,7 @@ export class Record {
   endedAt = 0
   mostQueuedBytes = 0
   backlog = 0
+  slowCalls = 0
 }
 
 /** The length of the pattern shares no factor with that of a chunk, so a chunk in the wrong place shows. */
@@ -51,7 +63,12 @@ const patience = "10 minutes"
 const write = Effect.fnUntraced(function*(sends: ReadonlyArray<Send>, record: Record) {
   const producer = yield* Producer.make({ topic, sending: "chunk", sendTimeout: 0, lazyPartitions: true })
   for (const send of sends) {
-    const { key, mishap, name, pause, size } = send
+    const { key, mishap, name, pause, size, twist } = send
+    const options = {
+      key,
+      properties: { name, ...twist && { twist } },
+      deliverAfter: twist === "delayed" ? longMillis : undefined
+    }
     const bytes = bytesOf(send)
     const count = Math.ceil(size / entryLimit)
     const pieceOf = (i: number) =>
@@ -64,25 +81,61 @@ const write = Effect.fnUntraced(function*(sends: ReadonlyArray<Send>, record: Re
         bytes.subarray(i * entryLimit, (i + 1) * entryLimit)
       )
     const sending: Effect.Effect<Producer.SendReceipt, unknown> = size < entryLimit
-      ? Effect.delay(producer.send(bytes, { key, properties: { name } }), pause)
+      ? Effect.delay(producer.send(bytes, options), pause)
       : producer.sendStream(Stream.mapEffect(Stream.range(0, count - 1), pieceOf), {
-        key,
-        properties: { name, mishap: mishap ?? "" },
+        ...options,
+        properties: { ...options.properties, mishap: mishap ?? "" },
         length: size
       })
     if (mishap === "cancel" || mishap === "kill") yield* Effect.flip(sending)
-    else record.sent.push({ ...send, id: (yield* sending) as MessageId.MessageId, at: yield* Clock.currentTimeMillis })
+    else if (twist === "aborted") {
+      yield* Effect.flip(Transaction.withTransaction(Effect.andThen(sending, Effect.fail(twist))))
+    } else {record.sent.push({
+        ...send,
+        id: (yield* sending) as MessageId.MessageId,
+        at: yield* Clock.currentTimeMillis
+      })}
   }
   record.writtenAt = yield* Clock.currentTimeMillis
 })
 
-export const play = Effect.fnUntraced(function*(history: History, record: Record) {
+/** Cuts the writers' connection in place of a last chunk's receipt. */
+const loseReceipt = (broker: TestBroker.TestBroker) => {
+  const isLastChunk = ({ metadata }: TestBroker.ReceivedCommand) =>
+    metadata!.chunkId === metadata!.numChunksFromMsg - 1 &&
+    metadata!.properties.some(({ value }) => value === "lostReceipt" || value === "aborted")
+  const cut = TestBroker.run(({ handle }) => {
+    broker.withholdReceipts()
+    handle()
+    broker.dropConnections(broker.commands.at(-1)!.connection)
+    broker.releaseReceipts()
+  })
+  broker.on("SEND", 1, cut, { where: isLastChunk })
+}
+
+/** Stands for an operator who runs the command of a warning about aborted chunks. test/large runs the command itself. */
+const followAdvice = Effect.fnUntraced(function*(broker: TestBroker.TestBroker, log: Log) {
+  const advice = () => log.lines.find(({ text }) => text.includes("aborted transaction"))?.text
+  yield* until(() => advice() !== undefined)
+  const { ackAll } = yield* Consumer.make({ topic, subscription: "s", type: "shared", startPaused: true })
+  let isNamed = false
+  yield* ackAll(
+    broker.entries(topicName).flatMap(({ entryId, ledgerId, metadata }) => {
+      isNamed = (isNamed || advice()!.includes(`--id ${ledgerId}:${entryId}:`)) &&
+        metadata.properties.some(({ value }) => value === "aborted")
+      return isNamed ? new MessageId.MessageId(ledgerId, entryId, -1) : []
+    })
+  )
+}, Effect.scoped)
+
+export const play = Effect.fnUntraced(function*(history: History, record: Record, log: Log) {
   const {
     concurrency,
     handlerMillis,
     isBacklog,
     isStreamed,
     partitions,
+    pool,
     removesByAge,
     startsAfter,
     strandsChunks,
@@ -112,7 +165,19 @@ export const play = Effect.fnUntraced(function*(history: History, record: Record
   else broker.on("SEND", startsAfter, TestBroker.run(({ handle }) => (handle(), create())))
   const withClient = Effect.provideServiceEffect(PulsarClient.PulsarClient, clientOf([broker]))
   const backlog = () => parts.reduce((sum, part) => sum + broker.backlog(part, "s"), 0)
+  if (pool !== undefined) loseReceipt(broker)
+  if (history.writers[0].some(({ twist }) => twist === "aborted")) {
+    yield* Effect.forkScoped(withClient(followAdvice(broker, log)))
+  }
 
+  let slowWorker: string | undefined
+  /** A slow handler begins to read its stream only after its time. */
+  const dawdle = ({ properties }: Envelope, worker: string) => {
+    if (properties["twist"] !== "slowHandler") return Effect.void
+    record.slowCalls++
+    slowWorker = worker
+    return Effect.sleep(longMillis)
+  }
   const handle = Effect.fnUntraced(function*(message: Envelope, bytes: Uint8Array, queued: Effect.Effect<number>) {
     const { properties: { name }, redeliveryCount, topic } = message
     record.arrivals.push({ name, topic, bytes, redeliveryCount, at: yield* Clock.currentTimeMillis })
@@ -122,7 +187,7 @@ export const play = Effect.fnUntraced(function*(history: History, record: Record
 
   const chunks = {
     ...limits.chunks,
-    rescueAfter: strandsChunks ? "20 seconds" : undefined,
+    rescueAfter: strandsChunks && pool === undefined ? "20 seconds" : undefined,
     onIncomplete: removesByAge ? "deadLetter" : undefined
   } as const
   const work = Effect.fnUntraced(
@@ -134,12 +199,14 @@ export const play = Effect.fnUntraced(function*(history: History, record: Record
         ...limits,
         chunks,
         consumerName,
+        ...pool === "tight" && { keyShared: { allowOutOfOrder: true }, receiverQueueSize: 2 },
         deadLetter: removesByAge ? { initialSubscription: "letters" } : undefined
       }
-      const how = { concurrency, ordering: "key", drainTimeout: 0 } as const
+      const drainTimeout = history.troubles.some(({ kind }) => kind === "drain") ? 2 * longMillis : 0
+      const how = { concurrency, ordering: pool === undefined ? "key" : "none", drainTimeout } as const
       if (!isStreamed) {
         const { queuedBytes, run } = yield* Consumer.make(options)
-        return yield* run((message) => handle(message, message.value, queuedBytes), how)
+        return yield* run((it) => Effect.andThen(dawdle(it, consumerName), handle(it, it.value, queuedBytes)), how)
       }
       const { queuedBytes, run } = yield* Consumer.make({
         ...options,
@@ -147,7 +214,11 @@ export const play = Effect.fnUntraced(function*(history: History, record: Record
         maxReceiveBytes: 8 * mebi
       })
       yield* run(
-        (it) => Effect.flatMap(Stream.runCollect(it.value), (pieces) => handle(it, Buffer.concat(pieces), queuedBytes)),
+        (it) =>
+          dawdle(it, consumerName).pipe(
+            Effect.andThen(Stream.runCollect(it.value)),
+            Effect.flatMap((pieces) => handle(it, Buffer.concat(pieces), queuedBytes))
+          ),
         how
       )
     },
@@ -173,6 +244,7 @@ export const play = Effect.fnUntraced(function*(history: History, record: Record
   const cause = ({ kind }: Trouble) =>
     kind === "join" ? consume : kind === "kill" ? replace : Effect.sync(() => {
       if (kind === "reconnect") broker.dropConnections()
+      else if (kind === "drain") workers.find(({ name }) => name === slowWorker)!.fiber.interruptUnsafe()
       else for (const part of parts) broker.unload(part)
     })
 
