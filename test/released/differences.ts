@@ -477,6 +477,25 @@ export const differences: ReadonlyArray<Difference> = [
     kind: "correction",
     reason: "Codec.standard left out a getter that its schema reads. This test demands the warning of that loss.",
     failures: { "203e16d": [["Codec/standard/StandardValues", "is a getter of their class", /expected '' to match/]] }
+  },
+  {
+    kind: "correction",
+    reason:
+      "A non-durable Shared consumer kept its cursor after a seek, and could skip messages. It now takes a new one.",
+    failures: {
+      fa8f3fff: [["Consumer/StaleRead", "sends SEEK SUBSCRIBE SEEK SUBSCRIBE", /actual: SEEK SUBSCRIBE CLOSE_CONSUMER/]]
+    }
+  },
+  {
+    kind: "correction",
+    reason: "Without a temporary subscription, a reader or view failed at 12 small uploads, which 203e16d could read.",
+    failures: {
+      fa8f3fff: [
+        ["Consumer/Parking", "fails every read of a reader, and a view", /"_tag":"Message"/],
+        ["large/overlap.broker", "a reader fails before it skips a message", /^{"key":"key-/],
+        ["large/overlap.broker", "a view fails", /"_id":"TableView".*"size":12/]
+      ]
+    }
   }
 ]
 
