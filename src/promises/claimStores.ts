@@ -35,7 +35,8 @@ export interface BuiltInStore extends Store {
   remove(key: string): Promise<void>
 }
 
-const builtIn = new WeakMap<Store, Core.Store>()
+/** The codecs of one store share its counterpart, and so what it has served and refused. */
+const counterparts = new WeakMap<Store, Core.Store>()
 
 const failedIn = (operation: ClaimStoreError["operation"], key: string) =>
   Effect.mapError((cause: unknown) => {
@@ -49,7 +50,7 @@ export const toPlainStore = (core: Core.Store): BuiltInStore => {
     get: (key) => Effect.runPromise(core.get(key)).catch(rejection),
     remove: (key) => Effect.runPromise(core.remove(key)).catch(rejection)
   }
-  builtIn.set(plain, core)
+  counterparts.set(plain, core)
   return plain
 }
 
@@ -63,10 +64,12 @@ export const toEffectStore = (store: Store): Core.Store => {
       if (bytes === undefined || bytes instanceof Uint8Array) return bytes
       throw new TypeError("the store must give a Uint8Array, or undefined for a missing object")
     }))
-  return builtIn.get(store) ?? Core.make({
+  const core = counterparts.get(store) ?? Core.make({
     put: (key, bytes) => failedIn("put", key)(fromAsync((call) => store.put(key, bytes, call))),
     get,
     has: (key) => Effect.map(get(key), (bytes) => bytes !== undefined),
     remove: (key) => failedIn("remove", key)(fromAsync((call) => store.remove!(key, call)))
   })
+  counterparts.set(store, core)
+  return core
 }

@@ -2,10 +2,10 @@
 import { assert, it } from "@effect/vitest"
 import { Effect, Latch, Option } from "effect"
 import { ClaimCheck, ClaimCheckStore, Codec, Consumer, Producer, TableView, Topic } from "../../src/index.ts"
-import { minutes, program } from "../Warnings/support.ts"
+import { minutes, numbered, program } from "../Warnings/support.ts"
 
 const errorWith = (fields: object) => Object.assign(new Error("no"), fields)
-const denied = errorWith({ name: "AccessDenied" })
+const denied = errorWith({ name: "AccessDenied", message: "not for assumed-role/timeout-worker" })
 const values = ["a", "b", "c"]
 
 /** Sends each value under its own key, to a store that fails where `state.fails` says. */
@@ -86,6 +86,9 @@ for (
   const fields of [
     { code: "ETIMEDOUT" },
     { status: 429 },
+    { message: "permission denied", response: { statusCode: 503 } },
+    { code: 403, message: "Quota exceeded" },
+    { code: "EPERM", syscall: "connect" },
     { name: "AccessDenied", $metadata: { httpStatusCode: 503 } },
     { code: "KMS.ThrottlingException" },
     { code: 403, message: "rateLimitExceeded" },
@@ -148,6 +151,16 @@ it.effect(
     state.fails = () => false
     yield* minutes(0.1)
     assert.deepStrictEqual(yield* valuesOf(view), [...values, "d", "e"])
+  })
+)
+
+it.effect(
+  "a refusal of most objects is an outage",
+  program(function*() {
+    const { consume, producer, topic } = yield* stage((it) => it !== "c")
+    for (const value of numbered(20)) yield* producer.send(value, { key: value })
+    assert.isTrue((yield* Effect.flip(TableView.make({ topic }))).isRetryable)
+    assert.sameMembers(yield* consume({ deadLetter }), [...values, ...numbered(20)])
   })
 )
 
