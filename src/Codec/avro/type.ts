@@ -254,3 +254,15 @@ export const parseDefinition = (data: Uint8Array): unknown =>
 
 /** Parses a schema's data: a definition as JSON text. */
 export const parseType = (data: Uint8Array): Type => new Parser().parse(parseDefinition(data), "", 0)
+
+/** The types directly inside a type. */
+export const partsOf = (type: Type): ReadonlyArray<Type> =>
+  type.kind === "record"
+    ? type.fields.map((field) => field.type)
+    : type.kind === "array"
+    ? [type.items]
+    : type.kind === "map"
+    ? [type.values]
+    : type.kind === "union"
+    ? type.branches
+    : []

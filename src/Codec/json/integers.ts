@@ -2,7 +2,7 @@
  * Warns of a number that doesn't fit the `int` or `long` of a JSON definition. Brokers don't validate messages, and Java cuts off
  * a fraction or throws. A strict codec also only warns, because consumers of this client read such a number correctly.
  */
-import { branchesOf, type Type } from "../avro/type.ts"
+import { partsOf, type Type } from "../avro/type.ts"
 import type { Doubts } from "../doubts.ts"
 import type { Shape } from "../generated/shape.ts"
 import type { PlainObject } from "../plainData.ts"
@@ -11,15 +11,6 @@ import { onlyBranchOf, typeAt } from "./javaForms.ts"
 type Check = (json: unknown) => void
 
 const limits = { int: 2 ** 31, long: 2 ** 63 }
-
-const partsOf = (type: Type): ReadonlyArray<Type> =>
-  type.kind === "record"
-    ? type.fields.map((field) => field.type)
-    : type.kind === "array"
-    ? [type.items]
-    : type.kind === "map"
-    ? [type.values]
-    : branchesOf(type)
 
 /** A time doesn't count, because Java's JSON has it as seconds with a fraction. */
 const hasIntegers = (root: Type): boolean => {

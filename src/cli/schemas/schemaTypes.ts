@@ -8,6 +8,7 @@ import {
   type Field,
   isDecimal,
   nameOf,
+  partsOf,
   type RecordType,
   source,
   type Type,
@@ -53,17 +54,6 @@ const leafOf = (type: Type, format: Format): Code | undefined => {
       return undefined
   }
 }
-
-const partsOf = (type: Type): ReadonlyArray<Type> =>
-  type.kind === "record"
-    ? type.fields.map((field) => field.type)
-    : type.kind === "array"
-    ? [type.items]
-    : type.kind === "map"
-    ? [type.values]
-    : type.kind === "union"
-    ? type.branches
-    : []
 
 /** The type and all types in it. */
 export const typesIn = (root: Type): ReadonlyArray<Type> => {
