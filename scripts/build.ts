@@ -38,6 +38,7 @@ const bundles = {
     "Codec.ts",
     "Producer.ts",
     // The consumer and the claim check both import these, and neither is to load the other.
+    "internal/unframedBytes.ts",
     "ClaimCheck/framing.ts",
     "ClaimCheck/refusals.ts",
     // So do the consumer and the admin client.

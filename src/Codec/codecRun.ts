@@ -12,8 +12,6 @@ import * as Exit from "effect/Exit"
 import * as Stream from "effect/Stream"
 import type { ByteSource, Codec, DecodeContext, Unsent } from "../Codec.ts"
 import { immediateExit } from "../internal/effectInternals.ts"
-import { messageOf, type Payloads } from "../internal/errors/errorText.ts"
-import { unframedOf } from "../internal/unframedBytes.ts"
 import { unwrapUnknown } from "../internal/unwrapUnknown.ts"
 import { codecEffect } from "../internal/userResult.ts"
 import * as PulsarError from "../PulsarError.ts"
@@ -27,32 +25,18 @@ const around = <A, E, R>(effect: Effect.Effect<A, E, R>, made: Services): Effect
 
 const maxCauseLength = 500
 
-const detailsOf = (subject: string, thrown: unknown, payloads: Payloads | undefined) => {
+const detailsOf = (subject: string, thrown: unknown) => {
   const cause = unwrapUnknown(unwrapped(thrown))
-  const clean = (text: string) => payloads === undefined ? text : messageOf(cause, payloads)
   // Any other object may be the user's data.
-  const text = cause instanceof Error
-    ? `${cause.name}: ${clean(cause.message)}`
-    : typeof cause === "string"
-    ? clean(cause)
-    : ""
+  const text = cause instanceof Error ? `${cause.name}: ${cause.message}` : typeof cause === "string" ? cause : ""
   return { message: text === "" ? subject : `${subject}: ${text.slice(0, maxCauseLength)}`, cause }
 }
 
-/**
- * The codec's own error. For a defect, or what it threw in `Effect.try`, a new error of the given class. Its text is cleaned if
- * `payloads` is given, because the client logs a failed decoding.
- */
-const typed = <E>(
-  cause: Cause.Cause<E>,
-  Typed: new(details: ReturnType<typeof detailsOf>) => E,
-  payloads?: Payloads
-): E => {
+/** The codec's own error. For a defect, or what it threw in `Effect.try`, a new error of the given class. */
+const typed = <E>(cause: Cause.Cause<E>, Typed: new(details: ReturnType<typeof detailsOf>) => E): E => {
   const error = Cause.findErrorOption(cause)
-  if (error._tag === "None") return new Typed(detailsOf("the codec died", Cause.squash(cause), payloads))
-  return Cause.isUnknownError(error.value)
-    ? new Typed(detailsOf("the codec failed", error.value, payloads))
-    : error.value
+  if (error._tag === "None") return new Typed(detailsOf("the codec died", Cause.squash(cause)))
+  return Cause.isUnknownError(error.value) ? new Typed(detailsOf("the codec failed", error.value)) : error.value
 }
 
 /**
@@ -61,20 +45,20 @@ const typed = <E>(
 const settled = <I, A, E, E2, J = void>(
   run: (input: I, context: J) => Effect.Effect<A, E>,
   made: Services,
-  failed: (cause: Cause.Cause<E>, input: I, context: J) => E2
+  failed: (cause: Cause.Cause<E>) => E2
 ) => {
-  const onCause = (input: I, context: J, cause: Cause.Cause<E>) => Exit.fail(failed(cause, input, context))
+  const onCause = (cause: Cause.Cause<E>) => Exit.fail(failed(cause))
   return (input: I, context: J): Effect.Effect<A, E2> => {
     let effect: Effect.Effect<A, E>
     try {
       effect = codecEffect(run(input, context))
     } catch (defect) {
-      return onCause(input, context, Cause.die(defect))
+      return onCause(Cause.die(defect))
     }
     const exit = immediateExit(effect)
     // `catchCause` turns a codec that interrupts itself into an error. It doesn't run when the calling fiber is interrupted.
-    if (exit === undefined) return Effect.catchCause(around(effect, made), onCause.bind(undefined, input, context))
-    return exit._tag === "Success" ? exit as Exit.Exit<A, never> : onCause(input, context, exit.cause)
+    if (exit === undefined) return Effect.catchCause(around(effect, made), onCause)
+    return exit._tag === "Success" ? exit as Exit.Exit<A, never> : onCause(exit.cause)
   }
 }
 
@@ -147,8 +131,7 @@ export const decoder = <A>(codec: Pick<Codec<A>, "decode">, made: Services) =>
   settled(
     (bytes: Uint8Array | null, context: DecodeContext) => codec.decode(bytes, context),
     made,
-    (cause, bytes, context) =>
-      typed(cause, PulsarError.DecodeError, bytes === null ? [] : [bytes, ...unframedOf(context) ?? []])
+    (cause) => typed(cause, PulsarError.DecodeError)
   )
 
 /**

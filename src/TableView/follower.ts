@@ -231,8 +231,7 @@ export class Follower<A> {
       return logError(
         "view_failed",
         this.source.reader.topic,
-        `${this.source.reader.topic}: the table view has failed`,
-        error
+        `${this.source.reader.topic}: the table view has failed: ${error.reason.message}`
       )
     }),
     Effect.ensuring(Effect.sync(() => {

@@ -8,6 +8,8 @@ import { isStoreOutage } from "../ClaimCheck/errors.ts"
 import { isRefusal, isRefusedAlone, refusalsToBlame } from "../ClaimCheck/refusals.ts"
 import type { Codec, DecodeContext } from "../Codec.ts"
 import * as CodecRun from "../Codec/codecRun.ts"
+import { decodeErrorText } from "../internal/errors/loggedError.ts"
+import { unframedOf } from "../internal/unframedBytes.ts"
 import type { MessageId } from "../MessageId.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { logWarning } from "../Warnings/log.ts"
@@ -16,8 +18,10 @@ import { logWarning } from "../Warnings/log.ts"
 export class Refused<A> {
   error: PulsarError.DecodeError
   readonly decode: Effect.Effect<A | null, PulsarError.DecodeError>
+  readonly context: DecodeContext | undefined
 
-  constructor(error: PulsarError.DecodeError, decode: Refused<A>["decode"]) {
+  constructor(error: PulsarError.DecodeError, decode: Refused<A>["decode"], context: DecodeContext | undefined) {
+    this.context = context
     this.error = error
     this.decode = decode
   }
@@ -35,7 +39,7 @@ export const deferringRefusals = <A>(
   return (bytes: Uint8Array | null, context?: DecodeContext) =>
     Effect.catchEager(decode(bytes, context!), (error) =>
       isRefusal(error)
-        ? Effect.succeed(new Refused(error, Effect.suspend(() => decode(bytes, context!))))
+        ? Effect.succeed(new Refused(error, Effect.suspend(() => decode(bytes, context!)), context))
         : Effect.fail(error))
 }
 
@@ -95,7 +99,8 @@ export class RefusedKeys<A> {
         entry.value.error = result.failure
         waiting.set(key, entry)
       } else {
-        const text = `${topic}: message ${entry.messageId} is skipped: ${result.failure.message}`
+        const why = decodeErrorText(result.failure, unframedOf(entry.value.context) ?? [])
+        const text = `${topic}: message ${entry.messageId} is skipped: ${why}`
         return Effect.as(logWarning("message_skipped", topic, text), false)
       }
       return Effect.succeed(waiting.has(key))

@@ -53,6 +53,7 @@ describe.each([
   ["a plain object", { ...fields, "SECRET@example.com": 1 }, /\{ password, authorization \}/],
   ["a cause", new Error("not saved", { cause: { ...fields } }), /not saved/],
   ["a secret field in a message", Object.assign(new Error("SECRET1 is wrong"), fields), /… is wrong/],
+  ["a tagged cause", new Error("not saved", { cause: new Login(fields) }), /not saved \(cause: Login\)/],
   ["a URL", new Error("no postgres://app:SECRET@db/orders"), /postgres:..…@db/],
   ["a passage", `bad ${passage}`, /bad …/]
 ])("%s shows no value", (_, error, expected) => {
@@ -128,10 +129,34 @@ it.each([
   "Cookie: a=1; id=SECRET",
   `"password": SECRET`,
   "AccountKey=SECRET",
+  "Command failed: tool -u bob:SECRET",
+  "tool --password SECRET",
+  "DB_PASS=SECRET",
+  "API key: SECRET",
+  "postgres://bob:a/SECRET@db",
   `no key AKIA${"SECRET".padEnd(16, "0")}`,
   `near ann","pin":"SECRET","b`
 ])("the error text hides the secret in %s", (text) => {
   assert.notInclude(messageOf(text, [Buffer.from(`{"a":"ann","pin":"SECRET","b":1}`)]), "SECRET")
+})
+
+it("the error text hides a passage that the payload has escaped", () => {
+  const address = "Jane Roe\n12 Elm Street\nSpringfield"
+  assert.strictEqual(messageOf(`bad ${address}`, [Buffer.from(JSON.stringify({ address }))]), "bad …")
+})
+
+it.each([
+  "Cannot find package '@a/b' imported from /app",
+  "Cannot destructure property 'id' of 'order.user' as it is undefined",
+  "Basic validation failed"
+])("the error text keeps %s", (text) => assert.strictEqual(messageOf(text, []), text))
+
+it.live("the log cleans a codec's own error", () => {
+  const read = {
+    ...Codec.string,
+    decode: () => Effect.fail(new PulsarError.DecodeError({ message: `token=SECRET ${passage}` }))
+  }
+  return Effect.map(shownOf(({ receive }) => receive, { read }), ({ log }) => assert.include(log, "skipped: token=… …"))
 })
 
 it("the error text keeps the advice in an error of the client", () => {

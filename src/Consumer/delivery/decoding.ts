@@ -10,9 +10,8 @@ import * as Stream from "effect/Stream"
 import * as Framing from "../../ClaimCheck/framing.ts"
 import type { DecodeContext, SchemaInfo } from "../../Codec.ts"
 import * as CodecRun from "../../Codec/codecRun.ts"
-import { tagOf } from "../../internal/errors/errorText.ts"
+import { isOfClaimCheck } from "../../internal/errors/loggedError.ts"
 import { type KeepsUnframed, unframed } from "../../internal/unframedBytes.ts"
-import { causesOf } from "../../internal/unwrapUnknown.ts"
 import type { Message } from "../../Message.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import type * as Topic from "../../Topic.ts"
@@ -64,7 +63,7 @@ class MessageContext implements DecodeContext, KeepsUnframed {
 
 /** Names the likely cause if a codec has failed on a claim check's frame, and no claim check has looked at that frame. */
 const explainFrame = (message: Message<never>, error: PulsarError.DecodeError): PulsarError.DecodeError => {
-  const isWrapped = (message.unframed?.length ?? 0) > 0 || causesOf(error).some((it) => tagOf(it).startsWith("Claim"))
+  const isWrapped = (message.unframed?.length ?? 0) > 0 || isOfClaimCheck(error)
   return isWrapped || Framing.parse(message.payload!)._tag === "Foreign" ? error : new PulsarError.DecodeError({
     message: `the message begins like a claim check, so its codec may lack ClaimCheck.wrap: ${error.message}`,
     cause: error.cause

@@ -11,6 +11,7 @@ import { isStoreOutage } from "../../ClaimCheck/errors.ts"
 import { isRefusedAlone } from "../../ClaimCheck/refusals.ts"
 import { isTransferred } from "../../internal/bytes.ts"
 import { isEffect } from "../../internal/effectInternals.ts"
+import { decodeErrorText } from "../../internal/errors/loggedError.ts"
 import { undoOnFailure } from "../../internal/undoOnFailure.ts"
 import type { Delivery, Envelope, Message } from "../../Message.ts"
 import type * as PulsarError from "../../PulsarError.ts"
@@ -20,6 +21,7 @@ import { raise, stateOf } from "../messages/deliveredEntry.ts"
 import { type MessageHolder, MessageIndex } from "../messages/messageIndex.ts"
 import type { MessageQueue, Undecoded } from "../messages/messageQueue.ts"
 import { Event, State } from "../messages/messageState.ts"
+import { payloadsOf } from "../messages/payloadHead.ts"
 import type { Options } from "../options.ts"
 import type { ConsumerSession } from "../session/interfaces.ts"
 import type { Checked } from "../settings.ts"
@@ -268,7 +270,12 @@ export class MessageDelivery<A> implements MessageHolder {
   private skip(delivery: Exclude<Delivery<A>, Message<A>>): void {
     const { letters, runFork } = this.deps
     const [reason, option, wanted, why] = delivery._tag === "Undecodable"
-      ? ["undecodable", "onUndecodable", this.settings.onUndecodable, delivery.error.message] as const
+      ? [
+        "undecodable",
+        "onUndecodable",
+        this.settings.onUndecodable,
+        decodeErrorText(delivery.error, payloadsOf(delivery))
+      ] as const
       : ["incomplete", "chunks.onIncomplete", this.settings.onIncomplete, `incomplete: ${delivery.reason}`] as const
     const { isPersistent } = delivery.received.session.settings
     // A non-persistent topic redelivers nothing, so there a dead letter is the only way to keep the message.

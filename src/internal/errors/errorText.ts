@@ -80,19 +80,23 @@ const data: ReadonlyArray<RegExp> = [
   // Keep the names of a database's objects too.
   /(\["\w{1,40}"\]|\b(?:constraint|relation|column|table) "\w{1,63}")|"(?:[^"\\]|\\.)*"?/g,
   // SQL and MySQL's errors have values in single quotes. An apostrophe within a word neither begins nor ends one.
-  /(\((?:reading|setting) '\w{1,40}'\))|(?<!\w)'.*?(?:'(?![\w'])|$)/gs
+  // Keep the names from the source code in the errors of V8 and Node.
+  /((?:\((?:reading|setting)|Cannot (?:access|find (?:module|package)|destructure property(?: '\w+' of)?)) '[\w$@./-]{1,200}')|(?<!\w)'.*?(?:'(?![\w'])|$)/gs
 ]
 
-const secretName = /pass(?:word|wd|phrase)|pwd|secret|token|(?:api|access|account|private)[-_]?key/i
+const secretName = /pass(?:word|wd|phrase)|_pass\b|pwd|credential|secret|token|(?:api|access|account|private)[-_ ]?key/i
 const secretHeader = /authorization|cookie/i
 
 const credentials: ReadonlyArray<RegExp> = [
   /-----BEGIN .*/gs,
-  /(:\/\/)[^\s/]+(?=@)/g,
+  /(:\/\/)(?:[^\s/:]+:\S+|[^\s/]+)(?=@)/g,
+  // The error of a child process has its command line.
+  /(Command failed: \S+ ).+/g,
+  new RegExp(`(--(?:[a-z]+-)?(?:${secretName.source}) +)\\S+`, "gi"),
   /(:\/\/[^\s?]+\?)\S+/g,
-  /\b(?:[Bb]earer|Basic) [\w.~+/=-]+|\beyJ[\w.-]{8,}/g,
+  /\b(?:Bearer|(?:bearer|Basic)(?! [a-z]+\b(?![\w=]))) [\w.~+/=-]+|\beyJ[\w.-]{8,}/g,
   // The keys of AWS, GitHub, Slack, Stripe and others have known prefixes.
-  /\b(?:A[KS]IA[A-Z\d]{16}|(?:gh[oprsu]_|github_pat_|xox[a-z]-|[rs]k_(?:live|test)_|sk-)[\w-]{12,})/g,
+  /\b(?:A[KS]IA[A-Z\d]{16}|(?:gh[oprsu]_|github_pat_|xox[a-z]-|[rs]k_(?:live|test)_|sk-|AIza)[\w-]{12,})/g,
   new RegExp(`((?:${secretHeader.source})["']?\\s*[=:]\\s*).+`, "gi"),
   new RegExp(`((?:${secretName.source})\\w*["']?\\s*[=:]\\s*)(?:'[^']*'|"[^"]*"|\\S+)`, "gi")
 ]

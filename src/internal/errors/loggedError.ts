@@ -2,7 +2,7 @@
  * The two forms in which the log shows an application's error: one line, or a copy with its stack. `errorText.ts` decides their text.
  */
 import * as Cause from "effect/Cause"
-import { unwrapUnknown } from "../unwrapUnknown.ts"
+import { causesOf, unwrapUnknown } from "../unwrapUnknown.ts"
 import { bounded, fieldsOf, messageOf, type Payloads, textOf } from "./errorText.ts"
 
 /** The `name` of an object without a stack is a field like any other. */
@@ -13,23 +13,43 @@ const nameOf = (error: unknown): string =>
 const framesOf = (error: unknown): ReadonlyArray<string> =>
   textOf(error, "stack")?.replace(textOf(error, "message") ?? "", "").match(/^ {4}at .*:\d+\)?$/gm) ?? []
 
-/** An error without a message, as most tagged errors are, is described by the names of its fields. */
+const hasMessage = (error: unknown): boolean => textOf(error, "message") !== undefined
+
+/** The causes below an error that have a name or a stack to show. */
+const innerErrorsOf = (error: unknown): ReadonlyArray<unknown> =>
+  [...new Set(causesOf(error))].slice(1).filter((it) => (textOf(it, "_tag") ?? textOf(it, "stack")) !== undefined)
+
+/** An error without a message, as most tagged errors are, is described by the names of its fields, and such a cause by its name. */
 const describe = (error: unknown, payloads: Payloads): string => {
   if (Object(error) !== error) return messageOf(String(error), payloads)
   const text = messageOf(error, payloads)
-  if (textOf(error, "message") !== undefined) return text
+  const silent = innerErrorsOf(error).filter((it) => !hasMessage(it)).map(nameOf)
   const names = fieldsOf(error).filter((name) => !["_tag", "name", "message", "cause"].includes(name))
-  return [names.length > 0 && bounded(`{ ${names.join(", ")} }`), text && `(cause: ${text})`].filter(Boolean).join(" ")
+  const own = hasMessage(error) ? text : names.length > 0 && bounded(`{ ${names.join(", ")} }`)
+  const causes = [...silent, !hasMessage(error) && text].filter(Boolean).join(": ")
+  return [own, causes && `(cause: ${causes})`].filter(Boolean).join(" ")
 }
 
 export const errorLine = (failure: unknown, payloads: Payloads): string => {
   const error = unwrapUnknown(failure)
   const text = describe(error, payloads)
   if (Object(error) !== error) return typeof error === "string" ? `"${text}"` : text
-  if (textOf(error, "message") !== undefined) return `${nameOf(error)}: ${text}`
+  if (hasMessage(error)) return `${nameOf(error)}: ${text}`
   const place = framesOf(error).find((frame) => !/at new |node_modules.effect\b/.test(frame))
   return [nameOf(error), text, place?.trim()].filter(Boolean).join(" ")
 }
+
+/**
+ * The text of a codec's failure. The package's own texts about a schema or a claim check stay whole, because the fields and the key
+ * that they name are in the payload too.
+ */
+export const decodeErrorText = (error: { readonly message: string }, payloads: Payloads): string =>
+  /^the message (doesn't fit its schema|can't be read as)/.test(error.message) || isOfClaimCheck(error)
+    ? error.message
+    : messageOf(error.message, payloads)
+
+export const isOfClaimCheck = (error: unknown): boolean =>
+  causesOf(error).some((it) => /^Claim\w+Error$/.test(nameOf(it)))
 
 const originals = new WeakMap<object, unknown>()
 
@@ -37,12 +57,19 @@ const originals = new WeakMap<object, unknown>()
 export const originalOf = (copy: unknown): unknown =>
   originals.has(copy as object) ? originals.get(copy as object) : copy
 
+const copyOf = (error: unknown, text: string, cause: Error | undefined): Error => {
+  const copy = Object.defineProperty(new Error(text, cause && { cause }), "name", { value: nameOf(error) })
+  copy.stack = [`${copy.name}: ${text}`, ...framesOf(error)].join("\n")
+  return copy
+}
+
 /** A copy that has only the error's name, its cleaned text and its frames, so that no way of printing it shows more. */
 export const cleanError = (failure: unknown, payloads: Payloads): unknown => {
   if (originals.has(failure as object)) return failure
   const error = unwrapUnknown(failure)
-  const copy = Object.defineProperty(new Error(describe(error, payloads)), "name", { value: nameOf(error) })
-  copy.stack = [`${copy.name}: ${copy.message}`, ...framesOf(error)].join("\n")
+  // The outer text has the causes' messages already.
+  const cause = innerErrorsOf(error).reduceRight<Error | undefined>((inner, it) => copyOf(it, "", inner), undefined)
+  const copy = copyOf(error, describe(error, payloads), cause)
   originals.set(copy, failure)
   return copy
 }

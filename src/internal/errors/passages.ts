@@ -58,16 +58,17 @@ const mark = (text: Buffer, payloads: ReadonlyArray<Uint8Array>, length: number,
 
 /** For each UTF-16 unit of the text, whether it quotes one of the payloads. */
 export const findPassages = (text: string, payloads: ReadonlyArray<Uint8Array>): ReadonlyArray<boolean> => {
-  const bytes = Buffer.from(text)
+  const characters = Array.from(text)
+  // A JSON payload has line breaks and quotation marks escaped, so that spelling of the text is searched too.
+  const spellings = [...characters, ...characters.map((character) => JSON.stringify(character).slice(1, -1))]
+  const bytes = Buffer.from(spellings.join(""))
   const quoted = new Uint8Array(bytes.length)
   for (const [length, group] of Map.groupBy(payloads, (payload) => Math.min(passageBytes, payload.length))) {
     if (length >= minPassageBytes) mark(bytes, group, length, quoted)
   }
-  const units: Array<boolean> = []
-  let at = 0
-  for (const character of text) {
-    for (let i = 0; i < character.length; i++) units.push(quoted[at] === 1)
-    at += Buffer.byteLength(character)
-  }
-  return units
+  let end = 0
+  const isQuoted = spellings.map((spelling) => quoted[(end += Buffer.byteLength(spelling)) - 1] === 1)
+  return characters.flatMap((character, i) =>
+    character.split("").map(() => isQuoted[i] || isQuoted[characters.length + i])
+  )
 }
