@@ -24,6 +24,7 @@ import { isStoreOutage } from "./ClaimCheck/errors.ts"
 import * as Supervisor from "./Client/sessions/supervisor.ts"
 import type * as ConnectionState from "./ConnectionState.ts"
 import * as Consumer from "./Consumer.ts"
+import { payloadsOf } from "./Consumer/messages/payloadHead.ts"
 import { open as openConsumer } from "./Consumer/open.ts"
 import { receivingRules } from "./Consumer/optionRules.ts"
 import * as TopicPosition from "./Consumer/position.ts"
@@ -31,6 +32,7 @@ import type { Destination } from "./Consumer/position.ts"
 import type { ConsumerSession } from "./Consumer/session/interfaces.ts"
 import type * as Encryption from "./Encryption.ts"
 import { Completion } from "./internal/completion.ts"
+import { decodeErrorText } from "./internal/errors/loggedError.ts"
 import { undoOnFailure } from "./internal/undoOnFailure.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import type { Delivery, Message } from "./Message.ts"
@@ -341,15 +343,16 @@ const open = Effect.fnUntraced(function*<A>(
         return delivery
       case "Undecodable": {
         const { error, messageId } = delivery
+        const why = decodeErrorText(error, payloadsOf(delivery))
         const isOutage = isStoreOutage(error)
         if (isOutage) messageDelivery.putBack([delivery])
         else settle(delivery)
         if (isOutage || onUndecodable === "fail") {
           const problem = isOutage ? "can't be fetched now, and the next read tries it again" : "can't be decoded"
-          const message = `message ${messageId} ${problem}: ${error.message}`
+          const message = `message ${messageId} ${problem}: ${why}`
           return PulsarError.make("read", new PulsarError.DecodeError({ message, cause: error }), delivery.topic)
         }
-        warn(delivery, error.message)
+        warn(delivery, why)
         return undefined
       }
       case "Incomplete": {
