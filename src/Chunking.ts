@@ -10,7 +10,7 @@
  *
  * @category options
  */
-export type { ChunkOptions } from "./Chunking/chunkAssembler.ts"
+export type { ChunkOptions, SpoolingOptions } from "./Chunking/chunkAssembler.ts"
 
 /**
  * Why a consumer gave up assembling a chunked message.

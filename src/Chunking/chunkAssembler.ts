@@ -30,6 +30,18 @@ import {
 export { isForRoom } from "./internal/setbacks.ts"
 
 /**
+ * Where a consumer or reader keeps its parked chunks, and how many.
+ *
+ * @category options
+ */
+export interface SpoolingOptions {
+  /** An existing folder for the temporary files. Default: the system's, as `os.tmpdir()` gives it. */
+  readonly folder?: string | undefined
+  /** The most bytes in those files, for all partitions together. Further chunks are read from the broker again. Default 4 GiB. */
+  readonly maxTotalBytes?: number | undefined
+}
+
+/**
  * The limits and policies with which a consumer or reader assembles chunked messages.
  *
  * @category options
@@ -45,6 +57,11 @@ export interface ChunkOptions {
    * longest are parked. One message that is larger than the limit is held beside the others. 0 means no limit. Default 64 MiB.
    */
   readonly maxPendingChunkBytes?: number | undefined
+  /**
+   * Keeps parked chunks in temporary files, which is much faster than their second reading when many large messages overlap. What
+   * the disk can't take is still read again. Default false, because a temporary folder may be memory or have a quota.
+   */
+  readonly spooling?: boolean | SpoolingOptions | undefined
   /**
    * How long a message may wait for its next chunk before it expires; see `onIncomplete`. 0 means no limit.
    * Default 60 seconds.
@@ -137,6 +154,7 @@ export interface Resolved {
   readonly cleanupInterval: number | undefined
   /** The stall timeout in milliseconds. `Infinity` turns stall detection off. */
   readonly stallTimeout: number
+  readonly spooling?: { readonly folder: string | undefined; readonly maxTotalBytes: number }
 }
 
 /**
@@ -157,10 +175,16 @@ export const defaultStallTimeout = 5_000
 const streamingCleanupInterval = 1000
 const maxStreamedSize = 0x7fff_ffff
 
+const spoolingRules = O.struct<SpoolingOptions>()({
+  folder: O.nonEmptyText,
+  maxTotalBytes: O.withDefault(O.byteSize(1), "4 GiB")
+})
+
 /** @internal */
 export const chunkRules = O.struct<ChunkOptions>()({
   maxPendingChunkedMessages: O.withDefault(O.integer(0), defaultConfig.maxPendingChunkedMessages),
   maxPendingChunkBytes: O.withDefault(O.byteSize(0), defaultConfig.maxPendingChunkBytes),
+  spooling: O.orFlag(spoolingRules),
   expireIncompleteAfter: O.withDefault(O.duration, defaultConfig.expireIncompleteAfter),
   maxIncompleteAge: O.withDefault(O.duration, defaultConfig.maxIncompleteAge),
   stallTimeout: O.duration,
@@ -220,7 +244,9 @@ export const resolve = (
       const stallTimeout = checked.stallTimeout === undefined
         ? defaultStallTimeout
         : millisOrNever(checked.stallTimeout)
-      return { config, cleanupInterval: interval === Infinity ? undefined : interval, stallTimeout }
+      const spooling = checked.spooling === true ? O.defaultsOf(spoolingRules) : checked.spooling
+      const cleanupInterval = interval === Infinity ? undefined : interval
+      return { config, cleanupInterval, stallTimeout, ...(spooling ? { spooling } : undefined) }
     }
   })
 

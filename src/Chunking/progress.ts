@@ -1,4 +1,5 @@
 /** The progress of a topic's messages under assembly, for metrics, the inspector and the session. Pure. */
+import * as HashMap from "effect/HashMap"
 import type { EntryId } from "../MessageId.ts"
 import * as EntrySet from "../MessageId/entrySet.ts"
 import { type AssemblyState, isOpen, isParked } from "./internal/assemblyState.ts"
@@ -39,6 +40,8 @@ export interface MessageName {
   readonly uuid: string
 }
 
+export type MessageOnTopic = Pick<Chunk<unknown>, "producerName" | "source" | "uuid">
+
 /** The chunks that a consumer holds of one message. */
 export interface Held<M> extends MessageName {
   readonly state: AssemblyState
@@ -60,14 +63,23 @@ export const heldOf = <M>(state: State<M>, topic: string): ReadonlyArray<Held<M>
   })).filter(({ entries }) => entries.length > 0)
 
 /** The state of this chunk's message. Undefined if the reducer doesn't hold it. */
-export const stateOf = <M>(state: State<M>, { producerName, source, uuid }: Chunk<M>): AssemblyState | undefined =>
-  find(ofTopic(state, source.topic), keyOf(producerName, uuid))?.state
+export const stateOf = <M>(
+  state: State<M>,
+  { producerName, source, uuid }: MessageOnTopic
+): AssemblyState | undefined => find(ofTopic(state, source.topic), keyOf(producerName, uuid))?.state
 
 /** How many chunks the reducer has of this chunk's message. Undefined if the message is complete or given up. */
 export const countOf = <M>(state: State<M>, { producerName, source, uuid }: Chunk<M>): number | undefined => {
   const assembly = find(ofTopic(state, source.topic), keyOf(producerName, uuid))
   return assembly !== undefined && isOpen(assembly) ? assembly.slots.count : undefined
 }
+
+/** The chunks, with their payloads, of each message that a step has parked. */
+export const parkedBetween = <M>(before: State<M>, after: State<M>): ReadonlyArray<ReadonlyArray<Chunk<M>>> =>
+  before.bytes === 0 || after.idBytes <= before.idBytes ? [] : Array.from(HashMap.values(before.topics))
+    .flatMap(({ pending }) => HashMap.toValues(pending))
+    .filter((assembly) => assembly.state !== "copies" && stateOf(after, assembly) === "parked")
+    .map((assembly) => collect(assembly, (chunk) => chunk))
 
 /** Whether a message waits for chunks, and has not expired. */
 export const hasUnfinished = (state: State<unknown>, topic: string): boolean => {

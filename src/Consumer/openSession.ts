@@ -35,6 +35,7 @@ import type { ReaderHooks } from "./session/position/readerHooks.ts"
 import { makeSession } from "./session/session.ts"
 import type { Opening } from "./sessions.ts"
 import { type Checked, retrySettings } from "./settings.ts"
+import { makeParking } from "./spool/parking.ts"
 import * as Topics from "./topics.ts"
 import type { ReceiveTraps } from "./warnings/traps.ts"
 
@@ -85,7 +86,8 @@ const prepare = Effect.fnUntraced(
     const clock = yield* Clock.Clock
     const runFork = yield* makeRunFork()
     const cache = new SchemaCache(clock)
-    const memory = new ChunkMemory(settings.maxReceiveBytes)
+    const parking = yield* makeParking(shared.assembler.options, options.encryption !== undefined, topic, runFork)
+    const memory = new ChunkMemory(settings.maxReceiveBytes, parking)
     const starts = reading?.startOf(main)
     if (starts?._tag === "Failure") return yield* PulsarError.invalidConfig("createReader", starts.failure, topic)
     const mayUnload = options.chunks?.unloadOnStall === true && options.type === "shared"

@@ -4,6 +4,7 @@
  * Permits can't limit it: each partition needs at least one, and those granted for small messages may bring large ones. So new messages
  * are parked while this memory is full, and parked ones are read again as it empties, in the order of their arrival.
  */
+import type { Parking } from "../spool/parking.ts"
 import type { DeliveredEntry, Session } from "./deliveredEntry.ts"
 
 interface Claim {
@@ -18,6 +19,8 @@ export class ChunkMemory {
   readings = 0
   /** A function of each streaming session, which is called while a handler waits long for a chunk, and so frees nothing. */
   readonly onLongWait = new Set<() => void>()
+  /** Where the bytes stay that have no room here. */
+  readonly parking: Parking
   private readonly limit: number
   private bytes = 0
   /** The size of the newest message, which may exceed the limit. */
@@ -27,7 +30,8 @@ export class ChunkMemory {
   private readonly admitted = new Set<DeliveredEntry>()
   private readonly claims = new Map<DeliveredEntry, Claim>()
 
-  constructor(maxReceiveBytes: number) {
+  constructor(maxReceiveBytes: number, parking: Parking) {
+    this.parking = parking
     this.limit = maxReceiveBytes || Infinity
   }
 

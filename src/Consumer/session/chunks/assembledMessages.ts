@@ -39,13 +39,19 @@ export class AssembledMessages extends SessionComponent<Deps> {
     this.enqueue(new Message<never>(received, -1, payload, undefined, -1, parts.permits), parts)
   }
 
-  enqueue(message: Undecoded, { heldBytes, parkedSizes }: ChunkAssembly.Parts<MessageMetadata>): void {
-    const { buffer, memory } = this.deps
+  enqueue(message: Undecoded, parts: ChunkAssembly.Parts<MessageMetadata>): void {
+    const { heldBytes, parkedSizes } = parts
+    const { buffer, memory, parkedBytes } = this.deps
     if (parkedSizes === undefined) {
       memory.hold(message.received, heldBytes)
       return buffer.addMessage(message, heldBytes)
     }
-    buffer.addParked(message, heldBytes, () => this.restore(message, parkedSizes, () => buffer.unpark(message)))
+    parkedBytes.keep(message, parts)
+    const onEnd = () => {
+      parkedBytes.free(message)
+      buffer.unpark(message)
+    }
+    buffer.addParked(message, heldBytes, () => this.restore(message, parkedSizes, onEnd))
   }
 
   restore(message: Undecoded, sizes: ReadonlyArray<number>, onEnd: () => void): void {

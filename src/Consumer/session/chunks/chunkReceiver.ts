@@ -8,7 +8,15 @@ import type * as Scope from "effect/Scope"
 import * as ChunkAssembler from "../../../Chunking/chunkAssembler.ts"
 import * as ChunkPlacement from "../../../Chunking/chunkPlacement.ts"
 import * as ChunkTelemetry from "../../../Chunking/chunkTelemetry.ts"
-import { countOf, hasUnfinished, type Held, heldOf, type MessageName, stateOf } from "../../../Chunking/progress.ts"
+import {
+  countOf,
+  hasUnfinished,
+  type Held,
+  heldOf,
+  type MessageName,
+  parkedBetween,
+  stateOf
+} from "../../../Chunking/progress.ts"
 import * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import { pinsMore } from "../../../internal/bytes.ts"
@@ -22,12 +30,16 @@ import { SessionComponent } from "../sessionComponent.ts"
 import { AssembledMessages, type Deps as AssembledDeps } from "./assembledMessages.ts"
 import { IncompleteMessages } from "./incompleteMessages.ts"
 import { MovedKeys } from "./movedKeys.ts"
+import { ParkedBytes } from "./parkedBytes.ts"
 import { ReaderChunks } from "./readerChunks.ts"
 import { StreamedMessages } from "./streamedMessages.ts"
 
 const { Key_Shared } = pulsar.proto.CommandSubscribe.SubType
 
-interface Deps extends AssembledDeps {
+/** After any other output, the reducer may have let a message go. */
+const routineOutputs: ReadonlySet<ChunkAssembly.Output<unknown>["_tag"]> = new Set(["Permits", "Emit", "Flow"])
+
+interface Deps extends Omit<AssembledDeps, "parkedBytes"> {
   readonly assembler: ChunkAssembler.ChunkAssembler<MessageMetadata>
   readonly emit: Emit | undefined
   readonly letters: LetterWriter | undefined
@@ -39,15 +51,17 @@ interface Deps extends AssembledDeps {
 }
 
 export class ChunkReceiver extends SessionComponent<Deps> {
+  private readonly parkedBytes = new ParkedBytes(this.deps, { memory: this.deps.memory, stored: this.deps.stored })
   /** The chunked messages that the application reads as streams. */
   readonly streamed: StreamedMessages | undefined = this.settings.streaming
     ? new StreamedMessages(this.deps, {
       ...this.deps,
       expiryMillis: this.expiryMillis,
+      parkedBytes: this.parkedBytes,
       chunks: this
     })
     : undefined
-  private readonly assembled = new AssembledMessages(this.deps, this.deps)
+  private readonly assembled = new AssembledMessages(this.deps, { ...this.deps, parkedBytes: this.parkedBytes })
   private readonly reader = this.deps.position.reader && new ReaderChunks(this.deps, { ackSender: this.deps.ackSender })
   /** Made at the first need, because most sessions never have one. */
   private incomplete: IncompleteMessages | undefined
@@ -152,13 +166,19 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     const placed = isStreamed ? payload : ChunkPlacement.place(this.config, this.assembly, chunk, this.assembled.spare)
     chunk.payload = placed === payload && pinsMore(payload) ? new Uint8Array(payload) : placed
     session.acks.ackGuard?.hold([entry])
+    const before = this.assembly
     const outputs = this.stepUnsafe(chunk)
     const state = stateOf(this.assembly, chunk)
+    const isParked = !isStreamed &&
+      (state === "parked" || outputs.some((it) => it._tag === "Deliver" && it.parkedSizes !== undefined))
+    const hasSpool = memory.parking.spool !== undefined
+    if (hasSpool) {
+      for (const chunks of parkedBetween(before, this.assembly)) this.parkedBytes.spoolUnfinished(chunks)
+      if (isParked) this.parkedBytes.spoolUnfinished([chunk])
+    }
     this.onOutputs(outputs)
     this.movedKeys?.onChunk(chunk, countOf(this.assembly, chunk))
-    const isDropped = !isStreamed &&
-      (state === "parked" || state === "expired" ||
-        outputs.some((it) => it._tag === "Deliver" && it.parkedSizes !== undefined))
+    const isDropped = isParked ? !hasSpool : !isStreamed && state === "expired"
     if (isDropped || chunk.payload !== payload) this.deps.subscription.recycle(payload)
     if (state === "expired") this.reader?.acknowledgeExpired([entry])
     else if (state !== undefined && this.reader?.endsDeliveredMessage(chunk) === true) this.cutInRead(chunk)
@@ -202,7 +222,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   }
 
   private onOutputs(outputs: ReadonlyArray<ChunkAssembly.Output<MessageMetadata>>): void {
-    const { ackSender, buffer, position: { cursor }, redelivery } = this.deps
+    const { ackSender, buffer, memory, position: { cursor }, redelivery } = this.deps
     const restarted: Array<ReadonlyArray<MessageId.EntryId>> = []
     for (const output of outputs) {
       if (output._tag === "Deliver" || output._tag === "FlowEnd") {
@@ -247,6 +267,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     }
     // One command gives the broker fewer chances for the race that `movedKeys.ts` describes.
     if (restarted.length > 0) redelivery.redeliver(restarted.flat())
+    if (outputs.some(({ _tag }) => !routineOutputs.has(_tag))) memory.parking.prune(this.settings.topic, this.assembly)
   }
 
   private onIncomplete(parts: ChunkAssembly.Incomplete<MessageMetadata>): void {
@@ -356,10 +377,12 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     this.stop()
   }
 
-  /** Frees the session's share of the consumer's memory. */
+  /** Frees the session's share of the consumer's memory and spool. */
   stop(): void {
     this.streamed?.forgetEpoch()
     this.assembled.forgetEpoch()
+    this.parkedBytes.freeAll()
+    this.deps.memory.parking.prune(this.settings.topic, ChunkAssembly.initial)
     this.deps.memory.freeAllOf(this.deps.session)
   }
 }

@@ -13,11 +13,13 @@ import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import * as Limits from "./limits.ts"
+import type { ParkedBytes } from "./parkedBytes.ts"
 import type { StoredChunks } from "./storedChunks.ts"
 
 export interface Deps {
   readonly buffer: SessionBuffer
   readonly memory: ChunkMemory
+  readonly parkedBytes: ParkedBytes
   readonly queue: MessageQueue
   readonly redelivery: Redelivery
   readonly stored: StoredChunks
@@ -78,7 +80,7 @@ export class ParkedMessages extends SessionComponent<Deps> {
   }
 
   private read(all: ReadonlyArray<Parked>): Effect.Effect<void> {
-    const { position, position: { epoch }, stored, subscription } = this.deps
+    const { parkedBytes, position, position: { epoch } } = this.deps
     return Effect.gen({ self: this }, function*() {
       const unread = new Set<Parked>()
       const chunks = all.flatMap((parked) => {
@@ -99,14 +101,13 @@ export class ParkedMessages extends SessionComponent<Deps> {
           at: (end += size) - size
         }))
       })
-      yield* stored.readPayloads(chunks, ({ at, target }, payload) => {
+      yield* parkedBytes.read(chunks, ({ at, target }, payload) => {
         target.whole.set(payload, at)
-        subscription.recycle(payload)
         if (--target.lacking > 0) return
         unread.delete(target.parked)
         target.parked.message.payload = target.whole
         target.parked.onEnd()
-      })
+      }, "lent")
       if (unread.size > 0 && position.epoch === epoch) this.redeliver([...unread])
     })
   }

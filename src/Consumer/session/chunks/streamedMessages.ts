@@ -24,12 +24,14 @@ import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import * as Limits from "./limits.ts"
 import { OpenMessage } from "./openMessage.ts"
+import type { ParkedBytes } from "./parkedBytes.ts"
 import { StarvingStreams } from "./starvingStreams.ts"
 import type { StoredChunks } from "./storedChunks.ts"
 
 interface Deps {
   readonly session: Session
   readonly memory: ChunkMemory
+  readonly parkedBytes: ParkedBytes
   readonly stored: StoredChunks
   readonly letters: LetterWriter | undefined
   readonly expiryMillis: number
@@ -81,14 +83,18 @@ export class StreamedMessages extends SessionComponent<Deps> {
     )
   }
 
-  /** Reads chunks of one message from the topic. `why` explains the need for that in the error. */
+  /** Reads parked chunks of one message. `why` explains the need for that in the error. */
   read<A extends StoredChunk>(
     chunks: ReadonlyArray<A>,
     use: (chunk: A, payload: Uint8Array) => void,
     why: string
   ): Effect.Effect<void, PulsarError.PulsarError> {
-    const message = `chunked message ${chunks[0].metadata.uuid} ${why}, and could not be read again`
-    return Effect.flatMap(this.deps.stored.readPayloads(chunks, use), (hasAll) =>
+    return this.orFail(this.deps.parkedBytes.read(chunks, use, "given"), chunks[0], why)
+  }
+
+  private orFail(reading: Effect.Effect<boolean>, { metadata }: StoredChunk, why: string) {
+    const message = `chunked message ${metadata.uuid} ${why}, and could not be read again`
+    return Effect.flatMap(reading, (hasAll) =>
       hasAll
         ? Effect.void
         : PulsarError.make(
@@ -104,7 +110,8 @@ export class StreamedMessages extends SessionComponent<Deps> {
     const count = Math.min(atOnce.chunks, Math.ceil(atOnce.bytes / largest))
     const bytes = Stream.flatMap(Stream.grouped(Stream.fromArray(chunks), count), (group) => {
       const payloads: Array<Uint8Array> = []
-      return this.read(group, (chunk, payload) => payloads[group.indexOf(chunk)] = payload, "is streamed").pipe(
+      const reading = this.deps.stored.readPayloads(group, (chunk, payload) => payloads[group.indexOf(chunk)] = payload)
+      return this.orFail(reading, group[0], "is streamed").pipe(
         Effect.as(payloads),
         Stream.fromArrayEffect,
         Stream.onEnd(Effect.sync(() => payloads.forEach((payload) => this.deps.subscription.recycle(payload))))
@@ -145,7 +152,7 @@ export class StreamedMessages extends SessionComponent<Deps> {
   }
 
   private keepOrPark(open: OpenMessage, { chunk, parkedSize, permits }: ChunkAssembly.Flow<MessageMetadata>): void {
-    const { memory, stored, subscription } = this.deps
+    const { memory, parkedBytes, stored, subscription } = this.deps
     const { entry, heldBytes, metadata, payload } = chunk
     const size = parkedSize ?? payload.length
     const hasRoom = !open.parksAll && this.hasRoomFor(open, heldBytes)
@@ -154,7 +161,9 @@ export class StreamedMessages extends SessionComponent<Deps> {
     const freed = this.count(open, permits, heldBytes, isKept ? 0 : size)
     open.push({ entry, metadata, size }, isKept ? payload : undefined, freed)
     if (isKept) return
-    subscription.recycle(payload)
+    const isAwaited = payload.length === size && open.streamed.hasUnread && open.end === entry
+    if (isAwaited) parkedBytes.park(open, chunk)
+    else subscription.recycle(payload)
     this.onParked(open)
   }
 
@@ -205,6 +214,8 @@ export class StreamedMessages extends SessionComponent<Deps> {
   private recount(open: OpenMessage, item: Item): void {
     const before = item.freed
     if (open.parksAll && item.at === 0) {
+      const { metadata, payload } = item
+      if (payload !== undefined) this.deps.parkedBytes.park(open, { metadata, payload })
       item.payload = undefined
       this.onParked(open)
     }
@@ -241,7 +252,7 @@ export class StreamedMessages extends SessionComponent<Deps> {
   onLost({ flow: id, reason }: ChunkAssembly.FlowLost, why: string): void {
     const open = this.open.get(id)
     if (open === undefined) return
-    this.open.delete(id)
+    this.forget(open)
     const { receivedChunks } = open.received.chunk!
     const message =
       `chunked message ${open.uuid} ends after ${receivedChunks} of ${open.streamed.numChunks} chunks: ${why}`
@@ -303,6 +314,12 @@ export class StreamedMessages extends SessionComponent<Deps> {
   }
 
   forgetIfDrained(id: number): void {
-    if (this.open.get(id)?.streamed.isDrained === true) this.open.delete(id)
+    const open = this.open.get(id)
+    if (open?.streamed.isDrained === true) this.forget(open)
+  }
+
+  private forget(open: OpenMessage): void {
+    this.open.delete(open.streamed.id)
+    this.deps.parkedBytes.free(open)
   }
 }

@@ -1,0 +1,70 @@
+/** Where a session leaves the bytes of parked chunks, and gets them back: the consumer's spool if it has one, and else the topic. */
+import * as Effect from "effect/Effect"
+import type * as ChunkAssembly from "../../../Chunking/reducer.ts"
+import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import type { ChunkMemory } from "../../messages/chunkMemory.ts"
+import type { StoredChunk } from "../../messages/storedChunk.ts"
+import { type ArrivedChunk, SpooledMessage } from "../../spool/chunkSpool.ts"
+import { SessionComponent } from "../sessionComponent.ts"
+import type { StoredChunks } from "./storedChunks.ts"
+
+interface Deps {
+  readonly memory: ChunkMemory
+  readonly stored: StoredChunks
+}
+
+export class ParkedBytes extends SessionComponent<Deps> {
+  private readonly parking = this.deps.memory.parking
+  /** The spooled messages that are streamed or complete, each by the object that stands for it in the session. */
+  private readonly spooled = new Map<object, SpooledMessage>()
+  private readonly recycle = (payload: Uint8Array) => this.deps.subscription.recycle(payload)
+
+  /** Spools chunks of one message under assembly. */
+  spoolUnfinished(chunks: ReadonlyArray<ChunkAssembly.Chunk<MessageMetadata>>): void {
+    this.parking.spool?.add(this.parking.placeOf(chunks[0], this.recycle), chunks)
+  }
+
+  /** Keeps the spooled chunks of a message that has left the reducer, until `free`. */
+  keep(owner: object, parts: ChunkAssembly.Parts<unknown>): void {
+    const spooled = this.parking.take(parts)
+    if (spooled !== undefined) this.spooled.set(owner, spooled)
+  }
+
+  /** Takes over the buffer of a stream's chunk. */
+  park(owner: object, chunk: ArrivedChunk): void {
+    const { spool } = this.parking
+    if (spool === undefined) return this.recycle(chunk.payload)
+    if (!this.spooled.has(owner)) this.spooled.set(owner, new SpooledMessage(this.recycle))
+    spool.add(this.spooled.get(owner)!, [chunk])
+  }
+
+  free(owner: object): void {
+    if (this.spooled.has(owner)) this.parking.spool!.free(this.spooled.get(owner)!)
+    this.spooled.delete(owner)
+  }
+
+  freeAll(): void {
+    for (const owner of this.spooled.keys()) this.free(owner)
+  }
+
+  /** Reads payloads in any order, and succeeds with whether `use` has got them all. See `ChunkSpool.read` for `payloads`. */
+  read<A extends StoredChunk>(
+    chunks: ReadonlyArray<A>,
+    use: (chunk: A, payload: Uint8Array) => void,
+    payloads: "lent" | "given"
+  ): Effect.Effect<boolean> {
+    const { deps: { stored, subscription, timers }, parking, recycle } = this
+    return Effect.gen(function*() {
+      const left = parking.spool === undefined ? chunks : yield* parking.spool.read(chunks, use, payloads)
+      if (left.length === 0) return true
+      const [connection, since] = [subscription.connection, timers.now]
+      const hasAll = yield* stored.readPayloads(left, (chunk, payload) => {
+        use(chunk, payload)
+        if (payloads === "lent") recycle(payload)
+      })
+      // The time of an outage says nothing about second readings.
+      if (hasAll && subscription.connection === connection) parking.onSecondReading(since, timers.now)
+      return hasAll
+    })
+  }
+}
