@@ -282,6 +282,7 @@ const tables = [
   table<Chunking.ChunkOptions>("consumer", (chunks) => consumer({ chunks }), {
     maxPendingChunkedMessages: count,
     maxPendingChunkBytes: size,
+    spooling: object,
     expireIncompleteAfter: time,
     maxIncompleteAge: time,
     stallTimeout: time,
@@ -293,6 +294,10 @@ const tables = [
     maxChunkedMessageSize: positiveSize,
     rememberedMessages: count
   }, "chunks."),
+  table<Chunking.SpoolingOptions>("consumer", (spooling) => consumer({ chunks: { spooling } }), {
+    folder: name,
+    maxTotalBytes: positiveSize
+  }, "chunks.spooling."),
   table<Consumer.ReceiveBatchOptions>("receiveBatch", onConsumer((it, options) => it.receiveBatch(options)), group),
   table<Consumer.RunOptions<string, never>>("run", onConsumer((it, options) => it.run(idle, options)), {
     ...loop,

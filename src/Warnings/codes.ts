@@ -92,6 +92,8 @@ export const codes = [
   "message_incomplete",
   "message_abandoned",
   "chunks_not_reread",
+  "second_readings_slow",
+  "chunks_not_spooled",
   "chunks_on_shared",
   "chunks_on_key_shared",
   "chunks_spread",

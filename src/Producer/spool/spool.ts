@@ -7,8 +7,8 @@ import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import * as Semaphore from "effect/Semaphore"
 import * as Stream from "effect/Stream"
-import { accessSync, constants } from "node:fs"
 import { tmpdir } from "node:os"
+import { checkFolder, folderAdvice } from "../../Chunking/namelessFile.ts"
 import { compressStream, type StreamableType } from "../../Protocol/streamCompression.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { logWarning } from "../../Warnings/log.ts"
@@ -43,12 +43,11 @@ const notSpooled = (topic: string, why: string, error?: unknown): PulsarError.Pu
   return PulsarError.make("send", new PulsarError.EncodeError({ message, cause }), topic)
 }
 
-const folderAdvice = (folder: string, code: unknown) =>
-  `no temporary file can be made in ${folder} (${code}); set spooling.folder to a writable folder that exists`
-
 const diskError = (topic: string, folder: string, cause: unknown): PulsarError.PulsarError => {
   const { code, message } = cause as Error & { readonly code?: string }
-  if (unusableFolder.has(code)) return PulsarError.invalidConfig("send", folderAdvice(folder, code), topic)
+  if (unusableFolder.has(code)) {
+    return PulsarError.invalidConfig("send", folderAdvice(folder, code, "spooling.folder"), topic)
+  }
   const why = fullDisk.has(code)
     ? `the disk of ${folder} is full (${code}); free space, or choose another spooling.folder`
     : `a temporary file in ${folder} failed (${message})`
@@ -91,12 +90,7 @@ export class Spool {
     const { folder } = this.settings
     if (folder === undefined || this.hasCheckedFolder) return Effect.void
     this.hasCheckedFolder = true
-    try {
-      accessSync(`${folder}/.`, constants.W_OK)
-      return Effect.void
-    } catch (error) {
-      return logWarning("spool_folder_unusable", topic, folderAdvice(folder, (error as NodeJS.ErrnoException).code))
-    }
+    return checkFolder(folder, "spooling.folder", topic)
   }
 
   /** Warns once of a stream without a length that is probably a file of Effect's `multipartStream`. */
