@@ -27,7 +27,7 @@ export interface LogEntry {
   readonly error: unknown
 }
 
-/** A function for each line, or an object like pino's, which gets `({ pulsar_code, err }, message)`. */
+/** A function for each line, or an object like pino's, which gets `({ pulsar_code, err }, message)` with a cleaned copy of the error. */
 export type Logger =
   | ((entry: LogEntry) => unknown)
   | Readonly<Record<LogLevel, (fields: object, message: string) => unknown>>
@@ -73,8 +73,8 @@ export const loggingContext = (logger: Logger, lowest: LogLevel | "silent"): Con
     const code = fiber.getRef(References.CurrentLogAnnotations)[annotation] as Code | undefined
     const handlerError = code === "handler_failed" ? handlerErrors.get(fiber) : undefined
     const clean = cause.reasons.length > 0 ? Cause.squash(cause) : handlerError
-    // The application's logger decides by itself what it shows of an error.
-    const error = logger === toConsole ? clean : originalOf(clean)
+    // The application's function decides what it shows of an error. The console and pino would print all of it.
+    const error = typeof logger === "function" && logger !== toConsole ? originalOf(clean) : clean
     const message = [parts].flat().map((part) => format("%s", part)).join(" ")
     try {
       muteIfPromise(

@@ -212,6 +212,17 @@ describe("observing", () => {
     ])
   })
 
+  it("a logger like pino's, which prints an error's fields, gets none of their values", async () => {
+    const { promise, resolve: warn } = Promise.withResolvers<object>()
+    const { client, fill } = await setUp({ logger: { debug() {}, info() {}, warn, error: warn } })
+    await fill("a")
+    const error = Object.assign(new Error("refused"), { password: "hunter22" })
+    void (await client.subscribe(work)).run(() => Promise.reject(error))
+    const printed = inspect(await promise)
+    assert.include(printed, "Error: refused")
+    assert.notInclude(printed, "hunter22")
+  })
+
   it("a logger that throws or rejects stops nothing", async () => {
     for (const logger of [() => assert.fail("broken"), async () => assert.fail("broken")]) {
       const { client } = await setUp({ logger })
