@@ -113,6 +113,16 @@ describe("a spool", () => {
     yield* untilFiles(world.disk, 0)
   })
 
+  test("makes the broker wait for its disk, but not for long", function*(world) {
+    world.disk.faultOf = () => new Promise(() => {})
+    putFiles(world, names)
+    const consumer = yield* Consumer.make({ ...from, chunks, maxReceiveBytes: 50_000 })
+    yield* Effect.sleep(500)
+    assert.isBelow(world.broker.stats(topic.name).subscriptions["s"].consumers[0].permits.spent, 20)
+    const messages = yield* Effect.timeout(receive(consumer, names.length), "10 seconds")
+    assert.deepStrictEqual(valuesOf(messages), names.map(fileOf))
+  })
+
   test("holds no decrypted text", function*({ disk, readings }) {
     const keys = sourceOf({ a: makePair("P-256") })
     const consumer = yield* Consumer.make({ ...from, chunks, encryption: { keys } })

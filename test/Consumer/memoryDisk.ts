@@ -1,4 +1,5 @@
 /** A disk in memory for a consumer's spool. It answers at once, so a test clock skips none of its work. */
+import { Effect, Random } from "effect"
 import type { OpenFile } from "../../src/Chunking/namelessFile.ts"
 
 export type Operation = "open" | "write" | "read" | "close"
@@ -49,3 +50,14 @@ export class MemoryDisk {
     }
   }
 }
+
+/** Disturbs one operation in five. Some take a moment on the caller's clock, and a few take longer than a read may. */
+export const failAtRandom = Effect.fnUntraced(function*(disk: MemoryDisk) {
+  const context = yield* Effect.context<never>()
+  const delay = (millis: number) => Effect.runPromiseWith(context)(Effect.sleep(millis))
+  disk.faultOf = () => {
+    const draw = Effect.runSyncWith(context)(Random.nextIntBetween(0, 200))
+    if (draw < 10) return delay(draw === 0 ? 6000 : 20)
+    return draw < 40 ? (["error", "short", "wrong"] as const)[draw % 3] : undefined
+  }
+})

@@ -39,6 +39,9 @@ export interface ArrivedChunk extends Chunk {
   readonly payload: Uint8Array
 }
 
+/** Gets each payload back when the spool no longer needs its buffer. */
+type Release = (payload: Uint8Array) => void
+
 interface Piece extends Chunk {
   readonly message: SpooledMessage
   readonly position: number
@@ -47,20 +50,15 @@ interface Piece extends Chunk {
   checksum: number
   /** Undefined once it is written. */
   payload: Uint8Array | undefined
+  readonly release: Release
 }
 
 export class SpooledMessage {
   readonly pieces: Array<Piece> = []
   readonly unwritten = new Fifo<Piece>()
-  /** Gets each payload whose buffer the spool no longer needs. */
-  readonly recycle: (payload: Uint8Array) => void
   file: NamelessFile | undefined
   size = 0
   isFreed = false
-
-  constructor(recycle: (payload: Uint8Array) => void) {
-    this.recycle = recycle
-  }
 }
 
 const endOf = ({ position, size }: Piece): number => position + size
@@ -92,18 +90,18 @@ export class ChunkSpool {
   }
 
   /** Takes over the chunks' buffers. They come together when their message is parked, and are in memory already. */
-  add(message: SpooledMessage, chunks: ReadonlyArray<ArrivedChunk>): void {
+  add(message: SpooledMessage, chunks: ReadonlyArray<ArrivedChunk>, release: Release): void {
     const { settings: { folder, isEncrypted, openFile }, used } = this
     const isBehind = this.isStuck || used.unwrittenBytes >= maxUnwrittenBytes
     if (isBehind) this.warnOfSlowness()
     for (const { metadata, payload, payload: { length: size } } of chunks) {
       if (isBehind || message.isFreed || this.pieces.has(metadata) || !this.hasRoom(message, size)) {
-        message.recycle(payload)
+        release(payload)
         continue
       }
       if (message.file === undefined) used.files++
       message.file ??= new NamelessFile(folder, isEncrypted, openFile)
-      const piece = { message, metadata, payload, position: message.size, size, checksum: 0 }
+      const piece = { message, metadata, payload, position: message.size, release, size, checksum: 0 }
       this.pieces.set(metadata, piece)
       message.pieces.push(piece)
       message.unwritten.push(piece)
@@ -138,9 +136,10 @@ export class ChunkSpool {
   }
 
   private dropPayload(piece: Piece): void {
-    this.used.unwrittenBytes -= piece.size
-    piece.message.recycle(piece.payload!)
+    const { payload, release, size } = piece
+    this.used.unwrittenBytes -= size
     piece.payload = undefined
+    release(payload!)
   }
 
   private schedule(message: SpooledMessage): void {

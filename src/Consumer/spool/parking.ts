@@ -34,9 +34,9 @@ export class Parking {
   }
 
   /** The place in the spool of a message under assembly. */
-  placeOf({ producerName, source, uuid }: MessageOnTopic, recycle: SpooledMessage["recycle"]): SpooledMessage {
+  placeOf({ producerName, source, uuid }: MessageOnTopic): SpooledMessage {
     const key = keyOf({ producerName, source, uuid })
-    const spooled = this.unfinished.get(key)?.spooled ?? new SpooledMessage(recycle)
+    const spooled = this.unfinished.get(key)?.spooled ?? new SpooledMessage()
     this.unfinished.set(key, { producerName, source, spooled, uuid })
     return spooled
   }

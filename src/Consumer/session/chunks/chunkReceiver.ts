@@ -51,7 +51,7 @@ interface Deps extends Omit<AssembledDeps, "parkedBytes"> {
 }
 
 export class ChunkReceiver extends SessionComponent<Deps> {
-  private readonly parkedBytes = new ParkedBytes(this.deps, { memory: this.deps.memory, stored: this.deps.stored })
+  private readonly parkedBytes = new ParkedBytes(this.deps, this.deps)
   /** The chunked messages that the application reads as streams. */
   readonly streamed: StreamedMessages | undefined = this.settings.streaming
     ? new StreamedMessages(this.deps, {

@@ -5,23 +5,52 @@ import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import type { ChunkMemory } from "../../messages/chunkMemory.ts"
 import type { StoredChunk } from "../../messages/storedChunk.ts"
 import { type ArrivedChunk, SpooledMessage } from "../../spool/chunkSpool.ts"
+import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { StoredChunks } from "./storedChunks.ts"
 
 interface Deps {
+  readonly buffer: SessionBuffer
   readonly memory: ChunkMemory
   readonly stored: StoredChunks
 }
+
+/**
+ * A broker can be faster than a healthy disk, so unwritten chunks count against the receiver queue. They count twice, which leaves room
+ * for those on their way, and only briefly, so that a slow disk falls behind instead of stopping the consumer.
+ */
+const backpressure = { weight: 2, millis: 1000 }
 
 export class ParkedBytes extends SessionComponent<Deps> {
   private readonly parking = this.deps.memory.parking
   /** The spooled messages that are streamed or complete, each by the object that stands for it in the session. */
   private readonly spooled = new Map<object, SpooledMessage>()
+  private readonly counted = new Set<Uint8Array>()
   private readonly recycle = (payload: Uint8Array) => this.deps.subscription.recycle(payload)
 
   /** Spools chunks of one message under assembly. */
   spoolUnfinished(chunks: ReadonlyArray<ChunkAssembly.Chunk<MessageMetadata>>): void {
-    this.parking.spool?.add(this.parking.placeOf(chunks[0], this.recycle), chunks)
+    const { deps: { buffer, timers }, parking } = this
+    for (const { payload } of chunks) {
+      this.counted.add(payload)
+      buffer.permits.countParked(backpressure.weight * payload.length)
+    }
+    timers.startIn(this.uncountAll, backpressure.millis)
+    parking.spool!.add(parking.placeOf(chunks[0]), chunks, this.onReleased)
+  }
+
+  private readonly onReleased = (payload: Uint8Array): void => {
+    this.uncount(payload)
+    this.recycle(payload)
+  }
+
+  private readonly uncountAll = (): void => this.counted.forEach((payload) => this.uncount(payload))
+
+  private uncount(payload: Uint8Array): void {
+    if (!this.counted.delete(payload)) return
+    const { permits } = this.deps.buffer
+    permits.countParked(-backpressure.weight * payload.length)
+    permits.refill()
   }
 
   /** Keeps the spooled chunks of a message that has left the reducer, until `free`. */
@@ -34,8 +63,8 @@ export class ParkedBytes extends SessionComponent<Deps> {
   park(owner: object, chunk: ArrivedChunk): void {
     const { spool } = this.parking
     if (spool === undefined) return this.recycle(chunk.payload)
-    if (!this.spooled.has(owner)) this.spooled.set(owner, new SpooledMessage(this.recycle))
-    spool.add(this.spooled.get(owner)!, [chunk])
+    if (!this.spooled.has(owner)) this.spooled.set(owner, new SpooledMessage())
+    spool.add(this.spooled.get(owner)!, [chunk], this.recycle)
   }
 
   free(owner: object): void {
@@ -44,6 +73,7 @@ export class ParkedBytes extends SessionComponent<Deps> {
   }
 
   freeAll(): void {
+    this.uncountAll()
     for (const owner of this.spooled.keys()) this.free(owner)
   }
 
