@@ -14,91 +14,127 @@ import { byConvention, hasMillis } from "./metricNames.ts"
 
 export type Attributes = Readonly<Record<string, string>>
 
-interface Series {
+type Read = () => number
+type Combine = (a: number, b: number) => number
+/** Puts a new series into Effect's registry. */
+type Register<State> = (
+  metric: Metric.Metric<number, State>,
+  context: Context.Context<never>,
+  series: Series
+) => Metric.Registration
+
+export const add: Combine = (a, b) => a + b
+
+/** A producer has dozens of series, so each keeps few objects, and no closure that would keep its `Metric`. */
+class Series {
+  readonly name: string
+  readonly isCounter: boolean
+  readonly combine: Combine
   /** One function per contributor to the series, which reads its current value. */
-  readonly parts: Set<() => number>
+  parts: ReadonlyArray<Read> = []
   /** The total counted by contributors that have since closed. */
-  before: number
-  readonly remove: () => void
+  before = 0
+  registration: Metric.Registration | undefined
+
+  constructor(name: string, isCounter: boolean, combine: Combine) {
+    this.name = name
+    this.isCounter = isCounter
+    this.combine = combine
+  }
+
+  get sum(): number {
+    return this.parts.reduce((sum, read) => this.combine(sum, read()), this.before)
+  }
 }
 
-/** All series of a registry of metrics, by name and attributes. */
-const registries = new WeakMap<object, Map<string, Series>>()
+interface AllSeries {
+  /** By the attributes of their meters, and then by name. */
+  readonly groups: Map<string, Map<string, Series>>
+  count: number
+}
+
+const registries = new WeakMap<object, AllSeries>()
 
 /** The number of series that meters have in the current registry. */
 export const countSeries: Effect.Effect<number> = Effect.map(
   Metric.MetricRegistry,
-  (registry) => registries.get(registry)?.size ?? 0
+  (registry) => registries.get(registry)?.count ?? 0
 )
 
 const ignore = () => {}
+const zero: Read = () => 0
+
+const readWith = <State>(get: (this: Series) => State): Register<State> => (metric, context, series) =>
+  Metric.registerUnsafe(metric, context, { get: get.bind(series), update: ignore, modify: ignore })
+
+const asGauge = readWith(function() {
+  return { value: this.sum }
+})
+
+const asCounter = readWith<Metric.CounterState<number>>(function() {
+  return { count: this.sum, incremental: true }
+})
 
 export class Meter {
   private readonly attributes: Attributes
   private readonly context: Context.Context<never>
-  private readonly series: Map<string, Series>
-  private readonly leave: Array<() => void> = []
+  private readonly all: AllSeries
+  private readonly key: string
+  private readonly joined: Array<{ readonly series: Series; readonly read: Read }> = []
   private isClosed = false
 
   constructor(attributes: Attributes, context: Context.Context<never>) {
     this.attributes = attributes
     this.context = context
+    this.key = JSON.stringify([attributes, Context.get(context, Metric.CurrentMetricAttributes)])
     const registry = Context.get(context, Metric.MetricRegistry)
-    this.series = registries.get(registry) ?? new Map()
-    registries.set(registry, this.series)
+    this.all = registries.get(registry) ?? { groups: new Map(), count: 0 }
+    registries.set(registry, this.all)
   }
 
   /** Contributes to a series. The first contributor creates the series, and the last one to close removes it. */
   private join<State>(
     metric: Metric.Metric<number, State>,
     more: Attributes,
-    read: () => number,
-    make: (metric: Metric.Metric<number, State>, sum: () => number) => () => void,
-    combine = (a: number, b: number) => a + b
+    read: Read,
+    register: Register<State>,
+    combine = add
   ): void {
     if (this.isClosed) return
-    const attributes = { ...this.attributes, ...more }
-    const named = byConvention(metric, this.context)
-    const key = JSON.stringify([
-      named.id,
-      named.attributes,
-      attributes,
-      Context.get(this.context, Metric.CurrentMetricAttributes)
-    ])
-    let series = this.series.get(key)
+    const { all, context, key } = this
+    const named = byConvention(metric, context)
+    const name = [named.id, ...Object.entries(more).flat()].join("\n")
+    const group = all.groups.get(key) ?? new Map<string, Series>()
+    let series = group.get(name)
     if (series === undefined) {
-      const sum = () => [...series!.parts].reduce((sum, part) => combine(sum, part()), series!.before)
-      series = { parts: new Set(), before: 0, remove: make(Metric.withAttributes(named, attributes), sum) }
-      this.series.set(key, series)
+      series = new Series(name, metric.type === "Counter", combine)
+      series.registration = register(Metric.withAttributes(named, { ...this.attributes, ...more }), context, series)
+      all.groups.set(key, group.set(name, series))
+      all.count++
     }
-    const { parts, remove } = series
-    parts.add(read)
-    this.leave.push(() => {
-      parts.delete(read)
-      if (metric.type === "Counter") series.before += read()
-      if (parts.size > 0) return
-      this.series.delete(key)
-      remove()
-    })
+    series.parts = series.parts.concat(read)
+    this.joined.push({ series, read })
+  }
+
+  private leave(series: Series, read: Read): void {
+    const { all, key } = this
+    series.parts = series.parts.toSpliced(series.parts.indexOf(read), 1)
+    if (series.isCounter) series.before += read()
+    if (series.parts.length > 0) return
+    series.registration!.remove()
+    all.count--
+    const group = all.groups.get(key)!
+    group.delete(series.name)
+    if (group.size === 0) all.groups.delete(key)
   }
 
   /** Exports a gauge. The values of a series' contributors are summed, unless `combine` is given. */
-  gauge(metric: Metric.Gauge<number>, read: () => number, combine?: (a: number, b: number) => number): void {
-    this.join(metric, {}, read, (metric, sum) =>
-      Metric.registerUnsafe(metric, this.context, {
-        get: () => ({ value: sum() }),
-        update: ignore,
-        modify: ignore
-      }).remove, combine)
+  gauge(metric: Metric.Gauge<number>, read: Read, combine?: Combine): void {
+    this.join(metric, {}, read, asGauge, combine)
   }
 
-  counter(metric: Metric.Counter<number>, read: () => number, more: Attributes = {}): void {
-    this.join(metric, more, read, (metric, sum) =>
-      Metric.registerUnsafe(metric, this.context, {
-        get: () => ({ count: sum(), incremental: true }),
-        update: ignore,
-        modify: ignore
-      }).remove)
+  counter(metric: Metric.Counter<number>, read: Read, more: Attributes = {}): void {
+    this.join(metric, more, read, asCounter)
   }
 
   /** One series for each key of `counts`. Each begins at zero, so that an alert on its increase sees the first event. */
@@ -110,7 +146,7 @@ export class Meter {
   histogram(metric: Metric.Histogram<number>): (value: number) => void {
     const { context } = this
     const bound = Metric.withAttributes(byConvention(metric, context), this.attributes)
-    this.join(metric, {}, () => 0, (metric) => () => Metric.removeUnsafe(metric, context))
+    this.join(metric, {}, zero, () => ({ remove: () => Metric.removeUnsafe(bound, context) }))
     const update = updaterOf(bound, context)
     // An update after closing would register the series again, and nothing would remove it.
     return (value) => this.isClosed ? undefined : update(value)
@@ -136,18 +172,13 @@ export class Meter {
         sum: sum / 1000
       }
     }
-    this.join(
-      seconds,
-      {},
-      () => 0,
-      (metric) => Metric.registerUnsafe(metric, this.context, { get, update: ignore, modify: ignore }).remove
-    )
+    this.join(seconds, {}, zero, readWith(get))
     return this.histogram(millis)
   }
 
   close(): void {
     this.isClosed = true
-    for (const leave of this.leave.splice(0)) leave()
+    for (const { read, series } of this.joined.splice(0)) this.leave(series, read)
   }
 }
 

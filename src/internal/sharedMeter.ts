@@ -6,7 +6,7 @@ import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Metric from "effect/Metric"
 import type * as Scope from "effect/Scope"
-import { type Attributes, Meter } from "./meter.ts"
+import { add, type Attributes, Meter } from "./meter.ts"
 import { MetricConvention } from "./metricNames.ts"
 
 export class SharedMeter<Member> {
@@ -41,8 +41,6 @@ export class SharedMeter<Member> {
     return total
   }
 }
-
-const add = (a: number, b: number): number => a + b
 
 /**
  * Returns the function that exports a member until its scope closes. `define` registers the series for the first member with

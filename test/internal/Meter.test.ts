@@ -1,6 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Context, Metric } from "effect"
 import { Meter } from "../../src/internal/meter.ts"
+import { MetricConvention } from "../../src/internal/metricNames.ts"
 
 const histogram = Metric.histogram("h", { boundaries: [1, 10] })
 
@@ -14,6 +15,22 @@ const start = () => {
     ) => [series.attributes?.topic, "sum" in series.state && series.state.sum])
   return { registry, sums, updateAll: () => updates.forEach((update, i) => update(10 ** i)) }
 }
+
+it("meters of different conventions share the series that have the same name, until the last one closes", () => {
+  const context = Context.make(Metric.MetricRegistry, new Map())
+  const meters = (["compatible", "compatible", "prometheus"] as const).map((convention, i) => {
+    const meter = new Meter({ topic: "a" }, Context.add(context, MetricConvention, convention))
+    meter.gauge(Metric.gauge("g"), () => 10 ** i)
+    meter.counter(Metric.counter("c"), () => 10 ** i)
+    return meter
+  })
+  const series = () => Metric.snapshotUnsafe(context).map(({ id, state }) => `${id} ${Object.values(state)[0]}`)
+  assert.deepStrictEqual(series(), ["g 111", "c 11", "c_total 100"])
+  meters[0].close()
+  assert.deepStrictEqual(series(), ["g 110", "c 11", "c_total 100"])
+  for (const meter of meters) meter.close()
+  assert.deepStrictEqual(series(), [])
+})
 
 describe("a meter's histogram", () => {
   it("a histogram records in its own series when several meters alternate", () => {
