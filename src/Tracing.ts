@@ -9,8 +9,6 @@
 import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
-import * as Headers from "effect/http/Headers"
-import * as HttpTraceContext from "effect/http/HttpTraceContext"
 import * as Option from "effect/Option"
 import * as Result from "effect/Result"
 import * as Tracer from "effect/Tracer"
@@ -22,6 +20,8 @@ import { isPulsarError, isTransactionError } from "./PulsarError.ts"
 /** @internal The property that names the span in which a message was sent. */
 export const parentProperty = "traceparent"
 const stateProperty = "tracestate"
+/** Version 00 of `traceparent`: a trace id and a span id that are not zero, and flags. */
+const parentFormat = /^00-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-f]{16})-([0-9a-f]{2})$/
 
 /** The `tracestate` that other systems added to a trace. It is forwarded unchanged. */
 class TraceState extends Context.Service<TraceState, string>()("effect-pulsar/Tracing/TraceState") {}
@@ -49,11 +49,13 @@ export const parentOf = (
   { properties }: { readonly properties: Readonly<Record<string, string>> }
 ): Tracer.ExternalSpan | undefined => {
   const { [parentProperty]: parent, [stateProperty]: state } = properties
-  if (parent === undefined) return undefined
-  const span = Option.getOrUndefined(HttpTraceContext.w3c(Headers.fromRecordUnsafe({ traceparent: parent })))
-  return span === undefined || !state
-    ? span
-    : Tracer.externalSpan({ ...span, annotations: Context.make(TraceState, state) })
+  const match = parent === undefined ? null : parentFormat.exec(parent)
+  return match === null ? undefined : Tracer.externalSpan({
+    traceId: match[1],
+    spanId: match[2],
+    sampled: (parseInt(match[3], 16) & 1) === 1,
+    annotations: state ? Context.make(TraceState, state) : undefined
+  })
 }
 
 const stateOf = (span: Tracer.AnySpan): string | undefined => {

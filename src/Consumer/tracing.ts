@@ -6,6 +6,7 @@ import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Record from "effect/Record"
 import * as Tracer from "effect/Tracer"
+import { BoundedMap } from "../internal/boundedMap.ts"
 import { beginningWith, ReceivedProperties } from "../internal/spanProperties.ts"
 import type { Envelope } from "../Message.ts"
 import * as TopicName from "../TopicName.ts"
@@ -18,26 +19,45 @@ export interface TraceContext {
   readonly serviceUrl: () => string
 }
 
+/** What the spans of one partition have in common. */
+interface Common {
+  readonly serviceUrl: string
+  readonly name: string
+  readonly attributes: Readonly<Record<string, unknown>>
+}
+
+/** A consumer of a pattern can see any number of topics in its life. */
+const maxRememberedTopics = 5000
+const remembered = new WeakMap<TraceContext, BoundedMap<string, Common>>()
+
+const commonOf = ({ topic: partition }: Envelope, context: TraceContext): Common => {
+  const serviceUrl = context.serviceUrl()
+  const known = remembered.get(context)?.get(partition)
+  if (known?.serviceUrl === serviceUrl) return known
+  const topic = TopicName.baseOf(partition)
+  const attributes = {
+    ...attributesOf("process", topic, serviceUrl),
+    "messaging.destination.subscription.name": context.subscription
+  }
+  const common = { serviceUrl, name: `process ${topic}`, attributes }
+  remembered.set(context, (remembered.get(context) ?? new BoundedMap(maxRememberedTopics)).set(partition, common))
+  return common
+}
+
 const inSpan = <A, E, R>(
   first: Envelope,
-  { serviceUrl, subscription }: TraceContext,
-  options: Tracer.SpanOptionsNoTrace,
+  context: TraceContext,
+  own: Pick<Tracer.SpanOptionsNoTrace, "annotations" | "attributes" | "links" | "parent">,
   work: Effect.Effect<A, E, R>
 ): Effect.Effect<A, E, R> => {
-  const topic = TopicName.baseOf(first.topic)
-  const attributes = {
-    ...attributesOf("process", topic, serviceUrl()),
-    "messaging.destination.subscription.name": subscription,
-    ...options.attributes
-  }
+  const common = commonOf(first, context)
+  const { annotations, attributes } = beginningWith(
+    Object.assign({}, common.attributes, own.attributes),
+    own.annotations
+  )
   return Effect.useSpan(
-    `process ${topic}`,
-    {
-      ...options,
-      kind: "consumer",
-      root: options.parent === undefined,
-      ...beginningWith(attributes, options.annotations)
-    },
+    common.name,
+    { annotations, attributes, kind: "consumer", links: own.links, parent: own.parent, root: own.parent === undefined },
     (span) => Effect.provideService(withErrorType(work, span), Tracer.ParentSpan, span)
   )
 }
