@@ -33,6 +33,7 @@ export interface Trouble {
 }
 
 export interface History {
+  readonly spooling?: { readonly maxTotalBytes?: number }
   readonly writers: ReadonlyArray<ReadonlyArray<Send>>
   readonly partitions: number
   readonly way: typeof ways[number]

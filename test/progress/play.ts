@@ -57,7 +57,6 @@ export const isBeforeStart = ({ before }: Record, partition: number, entry: Mess
 }
 
 const topic = Topic.make(topicName, { codec: Codec.bytes })
-const limits = { maxReceiveBytes: 64 * mebi, chunks: { maxPendingChunkBytes: 64 * mebi } }
 const patience = "10 minutes"
 
 const write = Effect.fnUntraced(function*(sends: ReadonlyArray<Send>, record: Record) {
@@ -141,6 +140,7 @@ export const play = Effect.fnUntraced(function*(history: History, record: Record
     strandsChunks,
     way
   } = history
+  const limits = { maxReceiveBytes: 64 * mebi, chunks: { maxPendingChunkBytes: 64 * mebi, spooling: history.spooling } }
   const broker = yield* TestBroker.make({
     transport: "memory",
     maxMessageSize: entryLimit,
