@@ -65,7 +65,8 @@ export class Settlement {
   readonly ackAll = (messages: Iterable<Named>): Settled =>
     Effect.withFiber((fiber) => {
       const transaction = fiber.getRef(CurrentTransaction)
-      return transaction === undefined ? this.ackOutside(messages) : this.ackIn(transaction, Array.from(messages))
+      return this.withinTopic("ack", Array.from(messages), (stored) =>
+        transaction === undefined ? this.ackOutside(stored) : this.ackIn(transaction, stored))
     })
 
   private readonly ackOutside = (messages: Iterable<Named>): Settled =>
@@ -97,19 +98,40 @@ export class Settlement {
         ? this.unfitForCumulative(message)
         : "brokers don't keep cumulative acknowledgements apart in transactions; use ackAll"
       if (unfit !== undefined) return this.notAllowed("ackCumulative", unfit)
-      const settled = this.settle(
-        "ackCumulative",
-        [message],
-        ({ batchIndex, received }) => received.ackCumulative(batchIndex),
-        (session, id) => session.settling.acknowledgeUpToId(id),
-        () => undefined
-      )
-      if (isMessage(message) || this.deps.sessions.isClosed) return settled
-      const session = this.sessionOf(message)
-      if (typeof session === "string" || isForeign(session, message)) return settled
-      // An id beyond the topic's end would cover messages that are not published yet.
-      return Effect.flatMap(session.inquiry.mayAcknowledgeUpTo(idOf(message)), (may) => may ? settled : Effect.void)
+      return this.withinTopic("ackCumulative", [message], (stored) =>
+        this.settle(
+          "ackCumulative",
+          stored,
+          ({ batchIndex, received }) => received.ackCumulative(batchIndex),
+          (session, id) => session.settling.acknowledgeUpToId(id),
+          () => undefined
+        ))
     })
+
+  /** Acknowledges without the ids beyond their topic's end, which would hide messages that are not published yet. */
+  private withinTopic(
+    operation: "ack" | "ackCumulative",
+    all: ReadonlyArray<Named>,
+    acknowledge: (stored: ReadonlyArray<Named>) => Settled
+  ): Settled {
+    if (this.deps.sessions.isClosed || all.every(isMessage)) return acknowledge(all)
+    const unknown = Map.groupBy(all, (named) => {
+      const session = this.sessionOf(named)
+      if (isMessage(named) || typeof session === "string" || isForeign(session, named)) return undefined
+      const isRefused = operation === "ack" && session.settling.unfitForAck(idOf(named)) !== undefined
+      return !isRefused && session.inquiry.mayBeBeyondEnd(idOf(named)) ? session : undefined
+    })
+    unknown.delete(undefined)
+    if (unknown.size === 0) return acknowledge(all)
+    const asked = Effect.forEach(
+      unknown,
+      ([session, some]) => session!.inquiry.findBeyondEnd(operation, some.map(idOf))
+    )
+    return Effect.flatMap(asked, (found) => {
+      const beyond = new Set(found.flat())
+      return acknowledge(all.filter((named) => !beyond.has(named && idOf(named))))
+    })
+  }
 
   readonly nack = (message: Named): Settled =>
     this.settle(

@@ -22,6 +22,11 @@ const seek = (options: Pick<Consumer.Options<string>, "durable" | "type">, inclu
 const durableWays: Record<string, Way> = {
   "a seek": seek({}),
   "an inclusive seek on Shared": seek({ type: "shared" }, true),
+  "ack": (topic, id) =>
+    Effect.flatMap(
+      Consumer.make({ topic, subscription: "s", batchIndexAck: true }),
+      (it) => Effect.as(it.ack(id), it.receive)
+    ),
   "ackCumulative": (topic, id) =>
     Effect.flatMap(Consumer.make({ topic, subscription: "s" }), (it) => Effect.as(it.ackCumulative(id), it.receive))
 }
@@ -65,6 +70,14 @@ export const beyondEnd = (title: string, getBroker: () => Broker) =>
           })))
       }
     }
+
+    test("a reader's seek to a later ledger succeeds, and reads the whole topic", () =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        const { ledgerId } = idOf(yield* (yield* Producer.make({ topic })).send("old"))
+        const next = yield* ways["a reader's seek"](topic, new MessageId(ledgerId + 1000n, 5n))
+        assert.deepStrictEqual(yield* take(next, 1), ["old"])
+      }))
 
     test("a partition that is added to a reader is read from its beginning", (broker) =>
       Effect.gen(function*() {

@@ -126,8 +126,13 @@ export interface Inquiry {
   /** The first entry that has arrived in this epoch. */
   readonly firstArrived: EntryId | undefined
   last(limit: Duration.Duration, wanted?: Wanted): Effect.Effect<Last, PulsarError>
-  /** Whether a cumulative acknowledgement may name this id. If it lies beyond the topic's end, the session warns. */
-  mayAcknowledgeUpTo(id: MessageId): Effect.Effect<boolean, PulsarError>
+  /** Whether the session has no evidence that the topic has reached this id. */
+  mayBeBeyondEnd(id: MessageId): boolean
+  /** Asks which ids of an acknowledgement lie beyond the topic's end, and warns that those are left out. */
+  findBeyondEnd(
+    operation: "ack" | "ackCumulative",
+    ids: ReadonlyArray<MessageId>
+  ): Effect.Effect<ReadonlyArray<MessageId>, PulsarError>
   /** Puts a question of `Client/inquiry` to the session's broker, and again after a reconnect. */
   ask<A>(question: (asker: Asker) => Answer<A>): Effect.Effect<A, PulsarError>
   /** Asks for the mark-delete position after the current socket read. Afterwards it queues the messages that `decide` has released. */

@@ -82,6 +82,8 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
       // With permits, the broker would begin a read that can outlast a repeated seek. `staleRead.ts` says what that does.
       if (cursor.isLocal) buffer.holdFirstPermits()
       yield* move
+      // The id has turned out to be another topic's, and the session has chosen its position.
+      if (history.switches !== switches && TopicPosition.ifAtId(to) !== undefined) return
       const { markAtStart: now } = subscription
       // If the old position is unknown, so is whether the broker has left it.
       const mayBeLost = before._tag === "None" || mayHaveLostSeek(to, before.value, now) ||

@@ -5,7 +5,7 @@ import * as BrokerVersion from "../../Client/brokerVersion.ts"
 import type { Connection } from "../../Client/connection/connection.ts"
 import * as ServerError from "../../Client/connection/serverError.ts"
 import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
-import { liesBeyondEnd } from "../../Client/inquiry/storedEntries.ts"
+import { findBeyondEnd } from "../../Client/inquiry/storedEntries.ts"
 import { autoConsume, withStoredEquivalent } from "../../Client/schemas/schemas.ts"
 import { consumerJudge } from "../../Codec/registry/compatibility.ts"
 import { sleepOnEitherClock } from "../../internal/sleepOnEitherClock.ts"
@@ -122,7 +122,7 @@ export class Subscribing extends SessionComponent<Deps> {
     const needsNewCursor = isInherited || this.judgeStaleRead(answer)
     if (!isInherited) {
       const isBeyondEnd = position.unchecked !== undefined && answer !== undefined &&
-        (yield* liesBeyondEnd(subscription.askerOn(connection), position.unchecked.after, answer))
+        (yield* findBeyondEnd(subscription.askerOn(connection), [position.unchecked.after], answer)).length > 0
       if (this.accept(connection, from, answer, isBeyondEnd) && !needsNewCursor) return
     }
     if (needsNewCursor) {
@@ -152,14 +152,14 @@ export class Subscribing extends SessionComponent<Deps> {
   /** Begins where the broker has put the subscription, and returns the first entry of a non-durable one. */
   private beginAtEnd({ last, mark = last }: Last): EntryId | undefined {
     const { position, position: { cursor: { isLocal }, unchecked } } = this.deps
-    // The start of a later ledger may be the topic's own, and still empty. On a non-durable subscription `Continuity` finds that out.
-    if (unchecked !== this.warnedOf && (!isLocal || isEntry(unchecked!.after))) {
+    // A checkpoint may name the start of a segment's own ledger that is still empty. `Continuity` finds out whether it does.
+    if (unchecked !== this.warnedOf && (this.settings.segment < 0 || isEntry(unchecked!.after))) {
       this.warnedOf = unchecked
       this.warn(
         "id_beyond_end",
         `the position after ${
           unchecked!.after
-        } lies beyond the topic's end, so delivery begins with the next new message; ` +
+        } lies beyond the topic's end as far as the broker shows it, so delivery begins with the next new message; ` +
           "the id may be of another topic, or from before this one was created again"
       )
     }

@@ -14,6 +14,7 @@ import type { Envelope } from "../../Message.ts"
 import { compareEntries } from "../../MessageId.ts"
 import * as Reader from "../../Reader.ts"
 import { isScalable } from "../../TopicName.ts"
+import * as Warnings from "../../Warnings.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import { isMeant, parseId } from "../input/values.ts"
@@ -108,7 +109,12 @@ const runShow = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<
   const source = wanted === undefined ? input : { ...input, topic: topicOf(input.topic, wanted) }
   // A reader of a scalable topic can't start at an id, and its ids don't rise.
   const start = isScalable(input.topic) ? undefined : wanted
-  const reader = yield* unlessMissing(source.topic, Reader.make(readerOptions(source, start ?? "earliest", true)))
+  // The command has its own error for an id that the topic lacks.
+  const opened = Effect.provide(
+    Reader.make(readerOptions(source, start ?? "earliest", true)),
+    Warnings.silence("id_beyond_end")
+  )
+  const reader = yield* unlessMissing(source.topic, opened)
   const isNotPast = ({ messageId }: Envelope) =>
     start === undefined || compareEntries(messageId.firstChunk ?? messageId, start) <= 0
   const messages = Stream.filter(
