@@ -454,6 +454,24 @@ describe("the default rescue", () => {
     assert.deepStrictEqual(world.handled, ["a:0"])
   })
 
+  test("lets one consumer search behind slow handlers", function*(world) {
+    for (const name of numbered(30)) world.put(name)
+    yield* Effect.all([world.open(), survivors(world, undefined, plain), Effect.sleep("3 minutes")])
+    const searches = world.broker.commands.filter(({ command: { subscribe } }) =>
+      subscribe?.subscription.includes("-probe-") === true && subscribe.startMessageId!.entryId.low > 0
+    )
+    assert.lengthOf(searches, 1)
+  })
+
+  test("keeps its time through a pause of the consumer that has read a large message", function*(world) {
+    world.put("a", 0, 3, { size: 4e6 })
+    const { consumer } = yield* Effect.andThen(Effect.flatten(world.victim()), world.worker())
+    world.put("a", 3, 6, { size: 4e6 })
+    yield* Effect.all([Effect.delay(consumer.pause, "90 seconds"), Effect.delay(consumer.resume, "20 seconds")])
+    yield* Effect.sleep("1 minute")
+    assert.deepStrictEqual(world.handled, ["a:0"])
+  })
+
   test("brings no delayed message early", function*(world) {
     world.put("a", 0, 6, { deliverAtTime: (yield* Clock.currentTimeMillis) + 300_000 })
     const calls = yield* Effect.tap(survivors(world, hang, plain), Effect.sleep("299 seconds"))

@@ -1,6 +1,13 @@
 /** The watch's decisions, by tables. */
 import { assert, it } from "@effect/vitest"
-import { type Held, judgeHeld, judgeOldest, type Oldest } from "../../src/Consumer/session/watch/verdicts.ts"
+import {
+  type Held,
+  judgeHeld,
+  judgeOldest,
+  judgeSearched,
+  type Oldest,
+  type Searched
+} from "../../src/Consumer/session/watch/verdicts.ts"
 
 const seconds = Array.from({ length: 4000 }, (_, i) => i)
 
@@ -49,3 +56,29 @@ it.each<[Partial<Oldest> & Pick<Oldest, "kind">, string]>([
   const changes = actions.flatMap((action, i) => action === (actions[i - 1] ?? "wait") ? [] : `${action} at ${i}`)
   assert.strictEqual(changes.join(", "), expected)
 })
+
+const searched: Searched = {
+  elsewhere: 8,
+  waiting: 0,
+  withHandlers: 0,
+  rescue: "none",
+  end: "topicEnd",
+  hasChunks: true,
+  leftOut: "none",
+  ofLater: Infinity
+}
+
+it.each<[Partial<Searched>, string | undefined]>([
+  [{}, undefined],
+  [{ ofLater: 4 }, "laterMessage"],
+  [{ ofLater: 4, waiting: 5 }, undefined],
+  [{ ofLater: 4, end: "midway" }, undefined],
+  [{ end: "limit" }, "beyondSearch"],
+  [{ end: "limit", hasChunks: false }, undefined],
+  [{ end: "limit", withHandlers: 50 }, undefined],
+  [{ end: "refused" }, "refused"],
+  [{ rescue: "failing" }, "failingRescue"],
+  [{ leftOut: "oldest", end: "midway" }, "abortedChunks"],
+  [{ leftOut: "later" }, "abortedChunks"],
+  [{ leftOut: "later", waiting: 8 }, undefined]
+])("a search with %j: %s", (facts, cause) => assert.strictEqual(judgeSearched({ ...searched, ...facts }), cause))

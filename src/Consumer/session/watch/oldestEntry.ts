@@ -133,8 +133,8 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       if (position.epoch !== epoch) return "lookAgain"
       const isSilent = watch.arrivals === this.arrivalsAtLook && isBefore(watch.furthest ?? mark, last)
       this.arrivalsAtLook = watch.arrivals
-      this.search.onLook(mark, last)
       this.onMark(mark)
+      this.search.onLook(mark, last)
       if (!isEntry(last) || !isBefore(mark, last)) return this.received.isEmpty ? "rest" : "lookAgain"
 
       const standstill = this.standstill ??= this.beginStandstill({ since: timers.now, mark, last })
@@ -145,7 +145,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       const scene = { connection, isSilent, last, standstill, view: yield* subscription.view(connection) }
       if (scene.view.permits <= 0 || buffer.permits.accountUnsafe.isPaused) {
         // Leave the message, and the search, to a consumer that has room.
-        if (standstill.mayRead && standstill.hasLock) this.endStandstill()
+        if (standstill.mayRead) standstill.unlock()
         if (isStarved) this.search.lock.unlock()
         return "lookAgain"
       }

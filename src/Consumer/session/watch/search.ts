@@ -31,6 +31,8 @@ export class Search extends SessionComponent<Deps> {
   private plain: { readonly until: EntryId; readonly movedAt: number } | undefined
   /** One consumer searches at a time. It keeps the lock while the backlog has a part of `plain`, so that no peer reads that again. */
   readonly lock = new Lock(this.deps, { yieldsTo: this.deps.stored })
+  /** It also keeps the lock through a standstill at a slow handler, which is the normal state of a pool with long jobs. */
+  private atSlowHandler: Standstill | undefined
   private leftToPeerUntil = -Infinity
 
   onLook(mark: EntryId, last: EntryId): void {
@@ -38,7 +40,7 @@ export class Search extends SessionComponent<Deps> {
     if (newest === undefined || (furthest !== undefined && furthest !== newest.entry)) {
       this.newest = { entry: furthest, at: timers.now }
     }
-    if (isBefore(mark, this.plainUntil ?? mark)) this.lock.keepUp(last)
+    if (isBefore(mark, this.plainUntil ?? mark) || this.atSlowHandler?.isOver === false) this.lock.keepUp(last)
     else this.lock.unlock()
   }
 
@@ -62,7 +64,7 @@ export class Search extends SessionComponent<Deps> {
   /** Reads on past the oldest message, unless a peer does. */
   run(scene: Scene): Answer<void> {
     const { deps: { position: { movedAt }, timers }, lock } = this
-    const { connection, last, standstill, standstill: { reading } } = scene
+    const { connection, last, standstill, standstill: { holder, reading } } = scene
     return Effect.gen({ self: this }, function*() {
       if (reading.isPlain) reading.skipTo(this.plainUntil)
       if (!isBefore(reading.reached, last) || standstill.isSearchSpent) return
@@ -77,8 +79,9 @@ export class Search extends SessionComponent<Deps> {
         true
       )
     }).pipe(Effect.ensuring(Effect.sync(() => {
+      this.atSlowHandler = holder.isShownByPeer || holder.isOwn(standstill.first) ? standstill : undefined
       if (reading.isPlain) this.plain = { until: reading.reached, movedAt }
-      else lock.unlock()
+      else if (this.atSlowHandler === undefined) lock.unlock()
     })))
   }
 
@@ -87,10 +90,13 @@ export class Search extends SessionComponent<Deps> {
     const { received, stored } = this.deps
     const { isSearchSpent, reading, rescue } = standstill
     const later = BrokerVersion.strandsChunks(connection.serverVersion) ? reading.laterWhole : []
+    const { laterWhole, oldest } = reading
+    const isSlow = oldest?.isWhole === true && oldest.sinceDue(wallTime) >= 0
     const reach = !isBefore(reading.reached, last) ? "topicEnd" : isSearchSpent ? "limit" : "midway"
     return {
       elsewhere: view.backlog - view.unacknowledged - shownByPeer(standstill),
       waiting: reading.waitingEntries(wallTime),
+      withHandlers: isSlow ? laterWhole.reduce((sum, { entries }) => sum + entries, oldest.found.length) : 0,
       rescue: !rescue.isRunning ? "none" : rescue.redeliveries > 0 ? "failing" : "running",
       end: stored.isAvailable && !standstill.isRefused ? reach : "refused",
       leftOut: this.leftOutOf(scene, wallTime),

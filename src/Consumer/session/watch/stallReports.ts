@@ -70,7 +70,7 @@ export class StallReports extends SessionComponent<{ readonly watch: Watching }>
       case "failingRescue":
         return `The rescued message has failed, and the next rescue waits for it. ${unload}`
       case "beyondSearch":
-        return "But a chunked message may block them, further on than a consumer reads. " +
+        return "But a later chunked message may block them, which no rescue reaches before it is the oldest. " +
           `Look for it with: ${statsCommand(topic)}`
       case "abortedChunks":
         return "But the broker hides entries from a second reading, and those block a Shared subscription if they are chunks of an " +

@@ -149,7 +149,7 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
     if (!this.rescue.isRunning && this.reading.oldest?.isWhole !== true) this.unlock()
   }
 
-  private unlock(): void {
+  unlock(): void {
     this.rescueLock.unlock()
     this.readingLock.unlock()
   }

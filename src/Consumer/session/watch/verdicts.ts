@@ -142,6 +142,8 @@ export interface Searched {
   /** The entries of the backlog that this consumer doesn't hold, and how many entries are delayed or unfinished. */
   readonly elsewhere: number
   readonly waiting: number
+  /** The entries of the whole messages in the search, if the oldest is one and is due. Slow handlers may have them all. */
+  readonly withHandlers: number
   readonly rescue: "none" | "running" | "failing"
   /** Where the search has ended. */
   readonly end: "refused" | "midway" | "limit" | "topicEnd"
@@ -161,7 +163,9 @@ export const judgeSearched = (searched: Searched): HiddenCause | undefined => {
   if (elsewhere <= 0) return undefined
   if (end === "refused") return "refused"
   if (rescue !== "none") return rescue === "failing" ? "failingRescue" : undefined
-  if (end === "limit" && hasChunks && elsewhere > waiting) return "beyondSearch"
-  if (end === "topicEnd" && leftOut === "later" && elsewhere > waiting) return "abortedChunks"
-  return end === "topicEnd" && ofLater <= elsewhere - waiting ? "laterMessage" : undefined
+  if (end === "midway" || elsewhere <= waiting) return undefined
+  if (end === "topicEnd" && leftOut === "later") return "abortedChunks"
+  // At its limit, a search may also have missed a tail, which no unload cures.
+  if (end === "limit") return hasChunks && elsewhere > waiting + searched.withHandlers ? "beyondSearch" : undefined
+  return ofLater <= elsewhere - waiting ? "laterMessage" : undefined
 }
