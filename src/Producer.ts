@@ -33,6 +33,7 @@ export type { Deduplicated, SendReceipt }
 export type { MessageProperties } from "./options/messageProperties.ts"
 export { type EncodedMessage, type Encoder, type EncoderOptions, makeEncoder } from "./Producer/encoder.ts"
 export type { HashingScheme, Routing } from "./Producer/router.ts"
+export type { HttpServerRequest, StreamOptions, Widened, WrappedOptions } from "./Producer/source/parameters.ts"
 export type { CompressionType } from "./Protocol/compression.ts"
 
 export type {

@@ -17,7 +17,7 @@ type Bytes<View extends "usual"> = Widened<
   View
 >
 
-interface Abortable {
+type Abortable = {
   /**
    * Cancels the send, which then rejects with the signal's reason, and completes no message. It is ignored once the first chunk of a
    * spooled message, or the last chunk of another, is written. Default: none.

@@ -16,6 +16,7 @@ import type {
   Transport
 } from "effect-pulsar"
 import { Chunking, Codec, Consumer, NodeTransport, Producer, PulsarClient, Reader, Topic } from "effect-pulsar"
+import type { Producer as PromiseProducer } from "effect-pulsar/promises"
 import * as TestBroker from "effect-pulsar/testing/TestBroker"
 
 export class Order extends Schema.Class<Order>("Order")({ id: Schema.String }) {}
@@ -54,6 +55,7 @@ export const members = () => ({
   streamOptions: membersOf<Consumer.StreamOptions>(),
   runOptions: membersOf<Consumer.RunOptions<Order, string>>(),
   producer: membersOf<Producer.Producer<Order>>(),
+  promisedSendStream: membersOf<PromiseProducer<Order>>().sendStream,
   producerOptions: membersOf<Producer.Options<Order>>(),
   sendOptions: membersOf<Producer.SendOptions>(),
   receipt: membersOf<Producer.SendReceipt>(),
