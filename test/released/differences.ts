@@ -496,6 +496,24 @@ export const differences: ReadonlyArray<Difference> = [
         ["large/overlap.broker", "a view fails", /"_id":"TableView".*"size":12/]
       ]
     }
+  },
+  {
+    kind: "exception",
+    reason:
+      "The rescue is on by default, and a consumer that holds the oldest message shows that with a temporary subscription.",
+    failures: {
+      "203e16d": [["Consumer/SharedChunks", "the survivors name the stall", /expected \[ \[ 'a:0' \], 2 \]/]],
+      fa8f3fff: [
+        ["Consumer/SharedChunks", "the survivors name the stall", /expected \[ \[ 'a:0' \], 2 \]/],
+        ["Consumer/Rescue", "stays by default", /expected \[ 'a:0' \] to be empty/],
+        ["Consumer/Rescue", "without a trace on other subscriptions", /other-held-/]
+      ]
+    }
+  },
+  {
+    kind: "decision",
+    reason: "A consumer that can't read the topic advises no unload, because the messages may only be delayed.",
+    failures: { fa8f3fff: [["Consumer/Rescue", "if the broker refuses temporary", /to match \/effect-pulsar unload/]] }
   }
 ]
 

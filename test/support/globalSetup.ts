@@ -27,7 +27,11 @@ export default async (project: TestProject) => {
   try {
     const broker = await startBroker({
       version: PULSAR_TEST_VERSION ? parseVersion(PULSAR_TEST_VERSION) : undefined,
-      settings: { acknowledgmentAtBatchIndexLevelEnabled: "true" }
+      settings: {
+        acknowledgmentAtBatchIndexLevelEnabled: "true",
+        // Only the suite `large` aborts transactions on this broker.
+        transactionCoordinatorEnabled: String(process.env["FULL_SIZE"] === "1")
+      }
     })
     project.provide("broker", shared.pulsarOfTheRun = { serviceUrl: broker.serviceUrl, adminUrl: broker.adminUrl })
     return () => broker.stop()
