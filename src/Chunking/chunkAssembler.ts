@@ -184,7 +184,7 @@ const spoolingRules = O.struct<SpoolingOptions>()({
 export const chunkRules = O.struct<ChunkOptions>()({
   maxPendingChunkedMessages: O.withDefault(O.integer(0), defaultConfig.maxPendingChunkedMessages),
   maxPendingChunkBytes: O.withDefault(O.byteSize(0), defaultConfig.maxPendingChunkBytes),
-  spooling: O.orFlag(spoolingRules),
+  spooling: O.orTrue(O.orFlag(spoolingRules)),
   expireIncompleteAfter: O.withDefault(O.duration, defaultConfig.expireIncompleteAfter),
   maxIncompleteAge: O.withDefault(O.duration, defaultConfig.maxIncompleteAge),
   stallTimeout: O.duration,

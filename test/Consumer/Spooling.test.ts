@@ -119,7 +119,7 @@ describe("a spool", () => {
     const consumer = yield* Consumer.make({ ...from, chunks, maxReceiveBytes: 50_000 })
     yield* Effect.sleep(500)
     assert.isBelow(world.broker.stats(topic.name).subscriptions["s"].consumers[0].permits.spent, 20)
-    const messages = yield* Effect.timeout(receive(consumer, names.length), "10 seconds")
+    const messages = yield* Effect.timeout(receive(consumer, names.length), "4 seconds")
     assert.deepStrictEqual(valuesOf(messages), names.map(fileOf))
   })
 

@@ -17,25 +17,27 @@ interface Deps {
 
 /**
  * A broker can be faster than a healthy disk, so unwritten chunks count against the receiver queue. They count twice, which leaves room
- * for those on their way, and only briefly, so that a slow disk falls behind instead of stopping the consumer.
+ * for those on their way. A disk that takes longer than `patienceMillis` is left to fall behind for `pauseMillis`.
  */
-const backpressure = { weight: 2, millis: 1000 }
+const backpressure = { weight: 2, patienceMillis: 3000, pauseMillis: 60_000 }
 
 export class ParkedBytes extends SessionComponent<Deps> {
   private readonly parking = this.deps.memory.parking
   /** The spooled messages that are streamed or complete, each by the object that stands for it in the session. */
   private readonly spooled = new Map<object, SpooledMessage>()
-  private readonly counted = new Set<Uint8Array>()
+  /** The unwritten payloads that count against the receiver queue, each with the time at which it is overdue. */
+  private readonly counted = new Map<Uint8Array, number>()
+  private countsFrom = -Infinity
   private readonly recycle = (payload: Uint8Array) => this.deps.subscription.recycle(payload)
 
   /** Spools chunks of one message under assembly. */
   spoolUnfinished(chunks: ReadonlyArray<ChunkAssembly.Chunk<MessageMetadata>>): void {
     const { deps: { buffer, timers }, parking } = this
-    for (const { payload } of chunks) {
-      this.counted.add(payload)
+    for (const { payload } of timers.now < this.countsFrom ? [] : chunks) {
+      this.counted.set(payload, timers.now + backpressure.patienceMillis)
       buffer.permits.countParked(backpressure.weight * payload.length)
     }
-    timers.startIn(this.uncountAll, backpressure.millis)
+    timers.startIn(this.checkDisk, backpressure.patienceMillis)
     parking.spool!.add(parking.placeOf(chunks[0]), chunks, this.onReleased)
   }
 
@@ -44,7 +46,16 @@ export class ParkedBytes extends SessionComponent<Deps> {
     this.recycle(payload)
   }
 
-  private readonly uncountAll = (): void => this.counted.forEach((payload) => this.uncount(payload))
+  private readonly checkDisk = (now: number): void => {
+    const [due] = this.counted.values()
+    if (due === undefined || due > now) return this.deps.timers.setAt(this.checkDisk, due)
+    this.countsFrom = now + backpressure.pauseMillis
+    this.uncountAll()
+  }
+
+  private uncountAll(): void {
+    for (const payload of this.counted.keys()) this.uncount(payload)
+  }
 
   private uncount(payload: Uint8Array): void {
     if (!this.counted.delete(payload)) return
