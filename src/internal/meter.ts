@@ -15,6 +15,10 @@ import { byConvention, hasMillis } from "./metricNames.ts"
 export type Attributes = Readonly<Record<string, string>>
 
 type Read = () => number
+/** A contributor to a series. */
+export interface Part {
+  read(): number
+}
 type Combine = (a: number, b: number) => number
 /** Puts a new series into Effect's registry. */
 type Register<State> = (
@@ -30,8 +34,7 @@ class Series {
   readonly name: string
   readonly isCounter: boolean
   readonly combine: Combine
-  /** One function per contributor to the series, which reads its current value. */
-  parts: ReadonlyArray<Read> = []
+  parts: ReadonlyArray<Part> = []
   /** The total counted by contributors that have since closed. */
   before = 0
   registration: Metric.Registration | undefined
@@ -43,7 +46,7 @@ class Series {
   }
 
   get sum(): number {
-    return this.parts.reduce((sum, read) => this.combine(sum, read()), this.before)
+    return this.parts.reduce((sum, part) => this.combine(sum, part.read()), this.before)
   }
 }
 
@@ -62,7 +65,16 @@ export const countSeries: Effect.Effect<number> = Effect.map(
 )
 
 const ignore = () => {}
-const zero: Read = () => 0
+const zero: Part = { read: () => 0 }
+const partOf = (source: Read | Part): Part => typeof source === "function" ? { read: source } : source
+
+/** The names are few, and all meters share one copy of each. */
+const names = new Map<string, string>()
+
+const nameOf = (id: string, more: Attributes): string => {
+  const name = JSON.stringify([id, more])
+  return names.get(name) ?? names.set(name, name).get(name)!
+}
 
 const readWith = <State>(get: (this: Series) => State): Register<State> => (metric, context, series) =>
   Metric.registerUnsafe(metric, context, { get: get.bind(series), update: ignore, modify: ignore })
@@ -80,7 +92,7 @@ export class Meter {
   private readonly context: Context.Context<never>
   private readonly all: AllSeries
   private readonly key: string
-  private readonly joined: Array<{ readonly series: Series; readonly read: Read }> = []
+  private readonly joined: Array<{ readonly series: Series; readonly part: Part }> = []
   private isClosed = false
 
   constructor(attributes: Attributes, context: Context.Context<never>) {
@@ -96,14 +108,14 @@ export class Meter {
   private join<State>(
     metric: Metric.Metric<number, State>,
     more: Attributes,
-    read: Read,
+    part: Part,
     register: Register<State>,
     combine = add
   ): void {
     if (this.isClosed) return
     const { all, context, key } = this
     const named = byConvention(metric, context)
-    const name = [named.id, ...Object.entries(more).flat()].join("\n")
+    const name = nameOf(named.id, more)
     const group = all.groups.get(key) ?? new Map<string, Series>()
     let series = group.get(name)
     if (series === undefined) {
@@ -112,14 +124,14 @@ export class Meter {
       all.groups.set(key, group.set(name, series))
       all.count++
     }
-    series.parts = series.parts.concat(read)
-    this.joined.push({ series, read })
+    series.parts = series.parts.concat(part)
+    this.joined.push({ series, part })
   }
 
-  private leave(series: Series, read: Read): void {
+  private leave(series: Series, part: Part): void {
     const { all, key } = this
-    series.parts = series.parts.toSpliced(series.parts.indexOf(read), 1)
-    if (series.isCounter) series.before += read()
+    series.parts = series.parts.toSpliced(series.parts.indexOf(part), 1)
+    if (series.isCounter) series.before += part.read()
     if (series.parts.length > 0) return
     series.registration!.remove()
     all.count--
@@ -129,12 +141,12 @@ export class Meter {
   }
 
   /** Exports a gauge. The values of a series' contributors are summed, unless `combine` is given. */
-  gauge(metric: Metric.Gauge<number>, read: Read, combine?: Combine): void {
-    this.join(metric, {}, read, asGauge, combine)
+  gauge(metric: Metric.Gauge<number>, source: Read | Part, combine?: Combine): void {
+    this.join(metric, {}, partOf(source), asGauge, combine)
   }
 
-  counter(metric: Metric.Counter<number>, read: Read, more: Attributes = {}): void {
-    this.join(metric, more, read, asCounter)
+  counter(metric: Metric.Counter<number>, source: Read | Part, more: Attributes = {}): void {
+    this.join(metric, more, partOf(source), asCounter)
   }
 
   /** One series for each key of `counts`. Each begins at zero, so that an alert on its increase sees the first event. */
@@ -178,7 +190,7 @@ export class Meter {
 
   close(): void {
     this.isClosed = true
-    for (const { read, series } of this.joined.splice(0)) this.leave(series, read)
+    for (const { part, series } of this.joined.splice(0)) this.leave(series, part)
   }
 }
 

@@ -6,39 +6,52 @@ import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Metric from "effect/Metric"
 import type * as Scope from "effect/Scope"
-import { add, type Attributes, Meter } from "./meter.ts"
+import { add, type Attributes, Meter, type Part } from "./meter.ts"
 import { MetricConvention } from "./metricNames.ts"
+
+class Total<Member> implements Part {
+  /** For a counter: what the members that have left had counted. */
+  before = 0
+  readonly ofMember: (member: Member) => number
+  private readonly members: ReadonlySet<Member>
+  private readonly combine: typeof add
+
+  constructor(members: ReadonlySet<Member>, ofMember: (member: Member) => number, combine: typeof add) {
+    this.members = members
+    this.ofMember = ofMember
+    this.combine = combine
+  }
+
+  read(): number {
+    let total = this.before
+    for (const member of this.members) total = this.combine(total, this.ofMember(member))
+    return total
+  }
+}
 
 export class SharedMeter<Member> {
   /** For the series that don't read the members. */
   readonly meter: Meter
   readonly members = new Set<Member>()
-  /** Each counter, with the total of the members that have left. */
-  private readonly counters: Array<{ readonly read: (member: Member) => number; before: number }> = []
+  private readonly counters: Array<Total<Member>> = []
 
   constructor(meter: Meter) {
     this.meter = meter
   }
 
   gauge(metric: Metric.Gauge<number>, read: (member: Member) => number, combine = add): void {
-    this.meter.gauge(metric, () => this.fold(read, combine), combine)
+    this.meter.gauge(metric, new Total(this.members, read, combine), combine)
   }
 
   counter(metric: Metric.Counter<number>, read: (member: Member) => number, more?: Attributes): void {
-    const counter = { read, before: 0 }
+    const counter = new Total(this.members, read, add)
     this.counters.push(counter)
-    this.meter.counter(metric, () => counter.before + this.fold(read, add), more)
+    this.meter.counter(metric, counter, more)
   }
 
   leave(member: Member): void {
-    for (const counter of this.counters) counter.before += counter.read(member)
+    for (const counter of this.counters) counter.before += counter.ofMember(member)
     this.members.delete(member)
-  }
-
-  private fold(read: (member: Member) => number, combine: typeof add): number {
-    let total = 0
-    for (const member of this.members) total = combine(total, read(member))
-    return total
   }
 }
 
