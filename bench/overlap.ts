@@ -1,14 +1,15 @@
 /**
  * Reads a backlog of messages of 30 MB whose chunks overlap, beside Java:
  *
- *     npm run bench:overlap -- [--version 5.0.1] [--writers 1,8,40] [--rounds 3] [--patience SECONDS] [--read-ahead ENTRIES] [--beside FOLDER]
+ *     npm run bench:overlap -- [--version 5.0.1] [--writers 1,8,40] [--rounds 3] [--patience SECONDS]
+ *       [--only PATTERN] [--read-ahead ENTRIES] [--beside FOLDER]
  *
  * bench/README.md describes the workload and the columns.
  */
 import { Effect, Layer } from "effect"
 import { randomUUID } from "node:crypto"
 import { parseArgs } from "node:util"
-import { NodeTransport, PulsarClient } from "../src/index.ts"
+import { type Chunking, NodeTransport, PulsarClient } from "../src/index.ts"
 import { writeOverlapping } from "../test/large/uploads.ts"
 import { admin } from "../test/pulsar/admin.ts"
 import { pulsarVersion, startBroker } from "../test/pulsar/broker.ts"
@@ -23,6 +24,7 @@ const { values } = parseArgs({
     writers: { type: "string", default: "1,8,40" },
     rounds: { type: "string", default: "3" },
     patience: { type: "string", default: "120" },
+    only: { type: "string", default: "" },
     "read-ahead": { type: "string" },
     beside: { type: "string", multiple: true, default: [] }
   }
@@ -50,10 +52,19 @@ interface Report {
 }
 
 const clients = await buildClients(values.beside)
+const [own, ...beside] = clients.own("overlap")
+const ownWith = (label: string, chunks: Chunking.ChunkOptions): Row => ({
+  ...own,
+  label: `${own.label}, ${label}`,
+  lastArgument: JSON.stringify(chunks)
+})
 const rows: ReadonlyArray<Row> = [
   ...clients.peers("overlap").flatMap((java) => [java, { ...java, label: "Java, no limit", lastArgument: "0" }]),
-  ...clients.own("overlap")
-]
+  ownWith("spooling", { spooling: true }),
+  ownWith("no limits", { maxPendingChunkBytes: 0, maxPendingChunkedMessages: 0 }),
+  own,
+  ...beside
+].filter(({ label }) => new RegExp(values.only).test(label))
 const readAhead = values["read-ahead"]
 const settings = readAhead === undefined ? {} : { dbStorage_readAheadCacheBatchSize: `${countOf(readAhead)}` }
 // Java grants 1,000 permits at once, so the broker may hold a whole topic in its buffers.

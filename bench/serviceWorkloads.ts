@@ -31,11 +31,21 @@ export const compareServices = async ({ clients, only, rounds, scale }: Settings
         await api.createSubscription(topic, "keep", "earliest")
         for (const [mode, result] of results) {
           await result.measure(label, [...command, url, topic, mode + kind, format, String(count), ...caFile])
+          if (mode + kind === "consume" && label === own[0].label) {
+            await result.measure("with `Effect.gen`", [...command, url, topic, "consume-gen", format, String(count)])
+          }
         }
         await api.deleteTopic(topic, true)
       }
       for (const [mode, result] of kind === "" ? results : []) {
         await result.measure("no client", [...clients.floor("service"), mode, format, String(count)])
+        if (mode !== "consume") continue
+        await result.measure("no client, `Effect.gen`", [
+          ...clients.floor("service"),
+          "consume-gen",
+          format,
+          String(count)
+        ])
       }
     }
     for (const [mode, result] of results) result.print(`${mode} ${name}`, count)

@@ -32,16 +32,29 @@ interface OrderMessage {
   readonly properties: Readonly<Record<string, string>>
 }
 
-/** A handler that awaits one promise. It measures its second `count` of messages, and then calls `onEnd`. */
-export const makeHandler = (count: number, onEnd: Effect.Effect<unknown>) => {
+/**
+ * A handler that awaits one promise, in two forms. It measures its second `count` of messages, and then calls `onEnd`. The form `"gen"`
+ * makes a generator function for each message.
+ */
+export const makeHandler = (count: number, onEnd: Effect.Effect<unknown>, form: "fn" | "gen" = "fn") => {
   let seen = 0
   let endRound = () => {}
-  return Effect.fnUntraced(function*(message: OrderMessage) {
+  const check = (message: OrderMessage) => {
     const isRight = message.value.customer === message.key && message.properties.tenant === "north"
-    if (!(yield* Effect.promise(async () => isRight))) process.exit(1)
+    return Effect.promise(async () => isRight)
+  }
+  const countIsReached = (isRight: boolean) => {
+    if (!isRight) process.exit(1)
     if (++seen === count) endRound = startRound(count)
-    if (seen !== 2 * count) return
-    endRound()
-    yield* onEnd
-  })
+    if (seen === 2 * count) endRound()
+    return seen === 2 * count
+  }
+  return form === "gen"
+    ? (message: OrderMessage) =>
+      Effect.gen(function*() {
+        if (countIsReached(yield* check(message))) yield* onEnd
+      })
+    : Effect.fnUntraced(function*(message: OrderMessage) {
+      if (countIsReached(yield* check(message))) yield* onEnd
+    })
 }

@@ -1,18 +1,19 @@
 /**
- * The consumer of `bench/overlap.ts`. Its arguments are the service URL, the topic, the subscription, the number of messages, and
- * the seconds to wait for each. It prints one JSON line, whose times run from the subscribe to the last message that arrived.
+ * The consumer of `bench/overlap.ts`. Its arguments are the service URL, the topic, the subscription, the number of messages, the
+ * seconds to wait for each, and the option `chunks` as JSON. It prints one JSON line, whose
+ * times run from the subscribe to the last message that arrived.
  */
 import { Effect, Layer, Option } from "effect"
 import { Codec, Consumer, NodeTransport, PulsarClient, Topic } from "effect-pulsar"
 import { readFileSync } from "node:fs"
 import { crc32 } from "node:zlib"
 
-const [serviceUrl, name, subscription, count, patience] = process.argv.slice(2)
+const [serviceUrl, name, subscription, count, patience, chunks = "{}"] = process.argv.slice(2)
 
 await Effect.gen(function*() {
   const [startedAt, cpuAtStart] = [performance.now(), process.cpuUsage()]
   const topic = Topic.make(name, { codec: Codec.bytes })
-  const consumer = yield* Consumer.make({ topic, subscription, type: "failover" })
+  const consumer = yield* Consumer.make({ topic, subscription, type: "failover", chunks: JSON.parse(chunks) })
   const checksums: Array<number> = []
   let [seconds, cpu_s] = [0, 0]
   while (new Set(checksums).size < Number(count)) {

@@ -41,7 +41,8 @@ const consume = Effect.gen(function*() {
     deadLetter: { maxRedeliverCount: 5 }
   })
   const done = yield* Latch.make()
-  yield* Effect.forkScoped(consumer.run(makeHandler(count, done.open), { concurrency: 64, ordering: "none" }))
+  const handler = makeHandler(count, done.open, mode.endsWith("gen") ? "gen" : "fn")
+  yield* Effect.forkScoped(consumer.run(handler, { concurrency: 64, ordering: "none" }))
   yield* done.await
 })
 

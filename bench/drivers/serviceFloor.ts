@@ -46,7 +46,7 @@ const produce = Effect.gen(function*() {
 
 const consume = Effect.suspend(() => {
   const payloads = orders.map((order) => Buffer.from(JSON.stringify(order)))
-  const handler = makeHandler(count, Effect.void)
+  const handler = makeHandler(count, Effect.void, mode.endsWith("gen") ? "gen" : "fn")
   return workers(64, 2 * count, (i) => {
     const value = isJson ? checked(JSON.parse(payloads[i].toString())) : orders[i]
     return handler({ value, key: orders[i].customer, properties: { tenant: "north", source: "shop" } })

@@ -21,6 +21,7 @@ public class Scale {
   static PulsarClient client;
   static double sinceCpu, sinceWall = now();
 
+  static final int LATENCY_ROUNDS = 3;
   static double now() { return System.nanoTime() / 1e6; }
 
   /** `figures` are names and values in turn. */
@@ -97,11 +98,11 @@ public class Scale {
       repeat(200, 200, i -> producer.sendAsync(ORDERS[i]));
       handle(consumer, 200);
     }
-    run(args[2], Integer.parseInt(args[3]));
+    run(args[2], Integer.parseInt(args[3]), args.length > 4 ? args[4] : null);
     System.exit(0);
   }
 
-  static void run(String scenario, int n) throws Exception {
+  static void run(String scenario, int n, String givenTopic) throws Exception {
     switch (scenario) {
       case "producers" -> {
         var producers = opened("open", () -> join(IntStream.range(0, n).mapToObj(i -> produce("public/t" + n + "/t-" + i).createAsync())));
@@ -163,25 +164,30 @@ public class Scale {
         }
       }
       case "latency" -> {
-        double[] times = new double[4 * n];
+        double[] times = new double[LATENCY_ROUNDS * 4 * n];
         var arrived = new AtomicInteger();
         subscribe(JSON, UNIQUE).messageListener((consumer, m) -> {
           double sentAt = m.getValue().sentAt;
           times[arrived.getAndIncrement()] = now() - sentAt;
           consumer.acknowledgeAsync(m);
         }).subscribe();
-        var producer = produce(UNIQUE).blockIfQueueFull(true).create();
-        for (String name : List.of("", "work")) {
-          arrived.set(0);
+        ask("sender " + UNIQUE);
+        do Thread.sleep(50); while (arrived.get() < times.length);
+        double[] last = Arrays.copyOfRange(times, times.length - 4 * n, times.length);
+        Arrays.sort(last);
+        phase("work", "p50", last[last.length / 2], "p99", last[(int) (last.length * 0.99)]);
+      }
+      case "sender" -> {
+        var producer = produce(givenTopic).blockIfQueueFull(true).create();
+        for (int round = 0; round < LATENCY_ROUNDS; round++) {
           double start = now();
-          for (int sent = 0; sent < times.length; sent++) {
+          for (int sent = 0; sent < 4 * n; sent++) {
             double due = start + sent * 1000.0 / n;
             while (due > now()) LockSupport.parkNanos(1_000_000);
             producer.sendAsync(order(sent, Math.min(now(), due + 2)));
           }
-          do Thread.sleep(50); while (arrived.get() < times.length);
-          Arrays.sort(times);
-          phase(name, "p50", times[times.length / 2], "p99", times[(int) (times.length * 0.99)]);
+          producer.flush();
+          Thread.sleep(500);
         }
       }
       default -> throw new IllegalArgumentException("only scale.ts has " + scenario);
