@@ -91,7 +91,7 @@ describe("a slow stream", () => {
     assert.deepStrictEqual([world.handled, readings(world)], [[whole("slow")], 1])
   })
 
-  test("has its ack timeout only from the reading of its last chunk", function*(world) {
+  test("has its ack timeout only once its rest fits into the queue", function*(world) {
     yield* streamer(world, { ackTimeout: "30 seconds", deadLetter: { ...deadLetter, maxRedeliverCount: 1 } })
     putFile(world, "slow")
     yield* Effect.sleep("5 minutes")
@@ -101,10 +101,48 @@ describe("a slow stream", () => {
   test("still times out after that", function*(world) {
     yield* streamer(world, { ackTimeout: "5 seconds" })
     putFile(world, "slow")
-    yield* Effect.sleep("194 seconds")
+    yield* Effect.sleep("184 seconds")
     assert.strictEqual(world.restarts(), 0)
     yield* Effect.sleep("4 seconds")
     assert.strictEqual(world.restarts(), 1)
+  })
+})
+
+test("a file that was slow only in the queue times out unread", function*(world) {
+  const options = { ...limits, subscription: "s", type: "shared", assembly: "stream", ackTimeout: "5 seconds" } as const
+  const consumer = yield* Consumer.make({ topic: files, ...options })
+  world.small("a".repeat(size))
+  world.put("b", 0, 2, { count: 2, size })
+  yield* Effect.sleep("10 seconds")
+  yield* consumer.ack(yield* consumer.receive)
+  yield* Effect.andThen(consumer.receive, Effect.sleep("6 seconds"))
+  assert.strictEqual(world.restarts(), 1)
+})
+
+describe("a paused consumer in the middle of a message", () => {
+  const pauseInside = Effect.fnUntraced(function*({ open, put, worker }: World) {
+    put("a", 0, 1, { count })
+    yield* (yield* open({ receiverQueueSize: 1 })).consumer.pause
+    yield* worker()
+  })
+
+  test("stops no peer, however many messages lie between the chunks", function*(world) {
+    yield* pauseInside(world)
+    for (let chunkId = 1; chunkId < count; chunkId++) {
+      for (let i = 0; i < 20; i++) yield* Effect.delay(Effect.sync(() => world.small("between")), 1)
+      world.put("a", chunkId, chunkId + 1, { count })
+    }
+    yield* Effect.sleep("15 seconds")
+    world.small("last")
+    yield* Effect.sleep("1 second")
+    assert.include(world.names(), "last")
+    assert.isAtLeast(world.handled.length, 19 * 20 - 60)
+  })
+
+  test("takes few other messages if the rest never comes", function*(world) {
+    yield* pauseInside(world)
+    for (let i = 0; i < 600; i++) yield* Effect.delay(Effect.sync(() => world.small("later")), 100)
+    assert.isAtMost(taken(world), 50)
   })
 })
 

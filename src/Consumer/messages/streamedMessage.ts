@@ -69,7 +69,7 @@ export class StreamedMessage {
   readonly numChunks: number
   /** The chunks that were added. Those that were found ahead of the subscription have not arrived yet. */
   readonly chunks: Array<StoredChunk> = []
-  /** Whether the consumer takes the chunks without waiting for the reader, who has not got to the last one yet. */
+  /** Whether the consumer takes the chunks without waiting for the reader. */
   isAheadOfReader = false
   private readonly events: StreamEvents
   private readonly reuseBuffers: boolean
@@ -120,6 +120,14 @@ export class StreamedMessage {
 
   get hasUnread(): boolean {
     return this.items.length > 0
+  }
+
+  /** Whether the last chunk has arrived, and would have done so too if the broker had waited for room in this queue. */
+  isCompleteWithin(queue: { readonly maxReceiveBytes: number; readonly receiverQueueSize: number }): boolean {
+    const beforeLast = this.items.length - 1
+    const fits = beforeLast < queue.receiverQueueSize &&
+      beforeLast * (this.items.peek()?.size ?? 0) < (queue.maxReceiveBytes || Infinity)
+    return this.isWhole && (fits || !this.isAheadOfReader)
   }
 
   get unread(): Iterable<Item> {

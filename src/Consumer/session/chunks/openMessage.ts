@@ -183,14 +183,11 @@ export class OpenMessage implements StreamEvents {
       chunkId,
       now: buffer.time.now()
     })
-    if (chunkId === this.streamed.numChunks - 1) this.onCaughtUp()
-  }
-
-  private onCaughtUp(): void {
     const { received, streamed } = this
-    if (!streamed.isAheadOfReader) return
-    streamed.isAheadOfReader = false
-    if (received.stateOf(-1) === State.delivered) received.session.redelivery.startAckTimeout(received)
+    // Progress restarts the ack timeout, which may have begun earlier than with backpressure.
+    if (streamed.isAheadOfReader && received.stateOf(-1) === State.delivered) {
+      received.session.redelivery.startAckTimeout(received)
+    }
   }
 
   onFreed(payload: Uint8Array | undefined, freed: Freed): void {

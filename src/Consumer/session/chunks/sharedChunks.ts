@@ -12,6 +12,7 @@ import { sleepOnEitherClock } from "../../../internal/sleepOnEitherClock.ts"
 import { type EntryId } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import type { ReceiveTraps } from "../../warnings/traps.ts"
+import type { Begins } from "../flow/permits.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
@@ -70,7 +71,9 @@ export class SharedChunks extends SessionComponent<Deps> {
     ties.lastEntryAt = now
     if (ties.isEmpty && !endsGrant && !ChunkAssembly.isChunk(metadata)) return !this.isLeaving
     if (endsGrant) ties.onGrantUsedUp(now)
-    this.reportNeeds(metadata.chunkId === 0)
+    this.reportNeeds(
+      metadata.chunkId > 0 ? { mayProbe: true } : { begins: ChunkAssembly.isChunk(metadata) ? "chunked" : "plain" }
+    )
     if (endsGrant && !ties.isEmpty && this.hasFaults && this.settings.restartsEarly) this.deps.onSuspect()
     this.changed.openUnsafe()
     return !this.isLeaving
@@ -102,11 +105,10 @@ export class SharedChunks extends SessionComponent<Deps> {
 
   /** Called when the broker has been without permits for a further time. */
   onWaited(millis: number): void {
-    this.ties.onWaited(millis)
-    this.reportNeeds()
+    this.reportNeeds({ mayProbe: this.ties.onWaited(millis) })
   }
 
-  private reportNeeds(isNewMessage = false): void {
+  private reportNeeds({ begins, mayProbe = false }: { begins?: Begins; mayProbe?: boolean } = {}): void {
     const { settings, ties } = this
     const isFaulty = this.faulty !== undefined
     const { areSlow, chunks: lacking, heldBytes } = ties.needs
@@ -121,10 +123,11 @@ export class SharedChunks extends SessionComponent<Deps> {
       // Without a queue nothing may be fetched ahead.
       mayExceedQueue: settings.receiverQueueSize > 0 &&
         (streamed === undefined ? isFaulty || areSlow : areSlow && streamed.mayOutrunReaders),
+      mayProbe: mayProbe && areSlow,
       maxGrantedBytes: isFaulty ? this.grantSize.bytesFor(settings.receiverQueueSize) : Infinity,
       chunksEach: isFaulty ? ties.chunksEach : 1
     }
-    this.deps.buffer.permits.tie({ _tag: "Tied", needs, isNewMessage })
+    this.deps.buffer.permits.tie({ _tag: "Tied", needs, begins })
   }
 
   // ---- stalls --------------------------------------------------------------------------------------------------

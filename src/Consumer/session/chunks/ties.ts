@@ -28,8 +28,9 @@ export interface Tie {
    * ended the tie without sending them. Only a redelivery of the first chunk then frees them.
    */
   isSuspect: boolean
-  /** For how long the broker has been without permits since its first chunk. */
+  /** For how long the broker has been without permits since its first chunk, and since its latest. */
   waited: number
+  waitedForNext: number
 }
 
 const endsInOneRead = ({ chunkBytes, lacking }: Tie): boolean =>
@@ -86,7 +87,8 @@ export class Ties {
       redeliveryCount,
       at,
       isSuspect: false,
-      waited: known?.waited ?? 0
+      waited: known?.waited ?? 0,
+      waitedForNext: 0
     })
   }
 
@@ -97,8 +99,15 @@ export class Ties {
     }
   }
 
-  onWaited(millis: number): void {
-    for (const tie of this.open.values()) tie.waited += millis
+  /** Returns whether the wait for a message's next chunk has doubled. */
+  onWaited(millis: number): boolean {
+    let hasDoubled = false
+    for (const tie of this.open.values()) {
+      hasDoubled ||= Math.floor(Math.log2(tie.waitedForNext + millis)) > Math.floor(Math.log2(tie.waitedForNext))
+      tie.waited += millis
+      tie.waitedForNext += millis
+    }
+    return hasDoubled
   }
 
   /** The chunks that the open messages lack, the bytes that they have, and whether the broker has waited long for each of them. */

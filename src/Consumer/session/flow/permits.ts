@@ -41,15 +41,23 @@ export interface Needs {
   readonly heldBytes: number
   /** Whether those chunks are granted beyond the room in the queue. Otherwise they only overrule a pause. */
   readonly mayExceedQueue: boolean
+  /**
+   * Whether one permit is granted although too many other messages have come. Only that shows whether the broker waits with a chunk. It
+   * is tried after each chunk, and then at doubling intervals, so that a broken upload brings few other messages.
+   */
+  readonly mayProbe: boolean
   /** The most bytes to have permits out for. */
   readonly maxGrantedBytes: number
   /** The chunks of the latest message. A grant should end with a message, and the next ones are often as long. */
   readonly chunksEach: number
 }
 
+/** The kind of the message that an entry begins. */
+export type Begins = "plain" | "chunked"
+
 interface Tied extends Needs {
   /** How many other messages have begun since permits went beyond the window. Undefined while they are within it. */
-  readonly intruders: number | undefined
+  readonly intruders: Readonly<Record<Begins, number>> | undefined
   /** Whether the consumer is closing. It keeps nothing then, so no limit applies. */
   readonly isLeaving: boolean
 }
@@ -58,6 +66,7 @@ const untied: Tied = {
   chunks: 0,
   heldBytes: 0,
   mayExceedQueue: false,
+  mayProbe: false,
   maxGrantedBytes: Infinity,
   chunksEach: 1,
   intruders: undefined,
@@ -66,6 +75,7 @@ const untied: Tied = {
 
 /** The broker may use a chunk's permit for another message, which may lack chunks in turn. This ends that chain. */
 const maxIntruders = 20
+const noIntruders = { plain: 0, chunked: 0 }
 /** A broker reads at most this many entries at once, so a consumer with more permits is not short of them yet. */
 export const maxEntriesOfRead = 100
 
@@ -105,7 +115,7 @@ export type Event =
   | { readonly _tag: "Returned"; readonly permits: number; readonly bytes: number; readonly outsideBytes?: number }
   /** The limits have changed. Permits already granted beyond a smaller limit are used up first. */
   | { readonly _tag: "Resized"; readonly limits: Limits }
-  | { readonly _tag: "Tied"; readonly needs: Needs; readonly isNewMessage: boolean }
+  | { readonly _tag: "Tied"; readonly needs: Needs; readonly begins: Begins | undefined }
   | { readonly _tag: "Leaving" }
   | { readonly _tag: "Paused" }
   | { readonly _tag: "Resumed" }
@@ -169,14 +179,15 @@ const roomOf = (account: Account): number => {
 }
 
 /** The permits that the tied messages may have. */
-const neededBy = ({ chunks, heldBytes, intruders = 0, isLeaving, mayExceedQueue }: Tied, account: Account): number => {
+const neededBy = (tied: Tied, account: Account): number => {
+  const { chunks, heldBytes, intruders: { chunked, plain } = noIntruders, isLeaving, mayExceedQueue, mayProbe } = tied
   if (isLeaving) return chunks
   const { limits: { maxBytes, spareBytes }, queuedBytes } = account
   // One unfinished message may exceed its own limit.
   const freeBytes = maxBytes + Math.max(0, spareBytes - heldBytes) - queuedBytes
-  return intruders >= maxIntruders
-    ? 0
-    : Math.min(chunks, mayExceedQueue ? fitting(account, freeBytes) : roomOf(account))
+  const needed = Math.min(chunks, mayExceedQueue ? fitting(account, freeBytes) : roomOf(account))
+  if (chunked + plain < maxIntruders) return needed
+  return mayProbe && chunked < maxIntruders ? Math.min(needed, 1) : 0
 }
 
 /** Grants all the permits that there is room for, but none if those are fewer than `least` and no tied message lacks them. */
@@ -194,7 +205,7 @@ const grantFrom = (least: number, account: Account): Transition => {
   const permits = odd < most ? most - odd : most
   if (permits === 0) return [account, 0]
   return granting(
-    { ...account, tied: { ...tied, intruders: isShort && isBeyond ? tied.intruders ?? 0 : undefined } },
+    { ...account, tied: { ...tied, intruders: isShort && isBeyond ? tied.intruders ?? noIntruders : undefined } },
     permits
   )
 }
@@ -228,11 +239,11 @@ export const step = (account: Account, event: Event): Transition => {
       return refill({ ...account, limits: event.limits })
     case "Tied": {
       const { intruders, isLeaving } = account.tied ?? untied
-      const { isNewMessage, needs } = event
+      const { begins, needs } = event
       const tied = {
         ...needs,
         isLeaving,
-        intruders: isNewMessage && intruders !== undefined ? intruders + 1 : intruders
+        intruders: begins && intruders ? { ...intruders, [begins]: intruders[begins] + 1 } : intruders
       }
       return [{ ...account, tied }, 0]
     }

@@ -130,8 +130,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     // Start no ack timeout on a non-persistent topic, which can't redeliver, or for a message that is redelivered anyway. For
     // a streamed message it starts at the last chunk, and taking that chunk early must not shorten the handler's time.
     if (!this.settings.isPersistent || this.deps.position.willBeRedelivered(received)) return
-    const { streamed } = received
-    if (streamed === undefined || (streamed.isComplete && !streamed.isAheadOfReader)) this.restartAckTimeout(received)
+    if (received.streamed?.isCompleteWithin(this.settings) !== false) this.restartAckTimeout(received)
   }
 
   private restartAckTimeout(received: DeliveredEntry): void {
