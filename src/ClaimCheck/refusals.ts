@@ -28,8 +28,8 @@ const signsOf = (error: unknown): string => {
   const statuses = [code, status, statusCode, $metadata?.httpStatusCode, response?.status, response?.statusCode]
   return [error, name, code, message, ...statuses.filter(Predicate.isNumber).map((it) => `status ${it}`)]
     .filter(Predicate.isString).join("\n")
-    // The name of a role, a bucket or a folder may contain any word.
-    .replace(/\S+/g, (word) => /[/\\]|arn:/.test(word) ? "" : word)
+    // The name of a role, an account, a bucket or a folder may contain any word.
+    .replace(/\S+/g, (word) => /[/\\@]|arn:/.test(word) ? "" : word)
 }
 
 /** Whether the request has not reached the store. A missing file that isn't the object's may be a socket, or hold credentials. */

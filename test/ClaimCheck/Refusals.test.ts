@@ -5,7 +5,7 @@ import { ClaimCheck, ClaimCheckStore, Codec, Consumer, Producer, TableView, Topi
 import { minutes, numbered, program } from "../Warnings/support.ts"
 
 const errorWith = (fields: object) => Object.assign(new Error("no"), fields)
-const denied = errorWith({ name: "AccessDenied", message: "not for assumed-role/timeout-worker" })
+const denied = errorWith({ name: "AccessDenied", message: "not for assumed-role/timeout-worker or quota@example.com" })
 const values = ["a", "b", "c"]
 
 /** Sends each value under its own key, to a store that fails where `state.fails` says. */

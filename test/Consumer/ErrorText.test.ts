@@ -159,6 +159,15 @@ it.live("the log cleans a codec's own error", () => {
   return Effect.map(shownOf(({ receive }) => receive, { read }), ({ log }) => assert.include(log, "skipped: token=… …"))
 })
 
+it.live.each([
+  Object.assign(new Error(passage), { name: "ClaimValidationError" }),
+  Object.assign(new Error("SECRET1"), fields)
+])("the log cleans a codec's error whose cause is a $name", (cause) => {
+  const error = new PulsarError.DecodeError({ message: `bad ${cause.message}`, cause })
+  const read = { ...Codec.string, decode: () => Effect.fail(error) }
+  return Effect.map(shownOf(({ receive }) => receive, { read }), ({ log }) => assert.include(log, "skipped: bad …"))
+})
+
 it("the error text keeps the advice in an error of the client", () => {
   const error = PulsarError.invalidConfig("send", `set sending: "chunk"`)
   assert.strictEqual(messageOf(error, []), error.message)

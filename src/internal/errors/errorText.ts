@@ -151,6 +151,10 @@ const cleanTextsOf = (errors: ReadonlyArray<unknown>, payloads: Payloads): Reado
   })
 }
 
+/** The message of an error alone. It may quote the secret fields of its causes. */
+export const outerMessageOf = (error: object, payloads: Payloads): string =>
+  bounded(cleanTextsOf(causesOf(error).map(unwrapUnknown), payloads)[0])
+
 /** The messages of an error and of its causes, each once. */
 export const messageOf = (failure: unknown, payloads: Payloads): string => {
   const texts = cleanTextsOf(causesOf(failure).map(unwrapUnknown), payloads)

@@ -3,7 +3,7 @@
  */
 import * as Cause from "effect/Cause"
 import { causesOf, unwrapUnknown } from "../unwrapUnknown.ts"
-import { bounded, fieldsOf, messageOf, type Payloads, textOf } from "./errorText.ts"
+import { bounded, fieldsOf, messageOf, outerMessageOf, type Payloads, textOf } from "./errorText.ts"
 
 /** The `name` of an object without a stack is a field like any other. */
 const nameOf = (error: unknown): string =>
@@ -46,10 +46,13 @@ export const errorLine = (failure: unknown, payloads: Payloads): string => {
 export const decodeErrorText = (error: { readonly message: string }, payloads: Payloads): string =>
   /^the message (doesn't fit its schema|can't be read as)/.test(error.message) || isOfClaimCheck(error)
     ? error.message
-    : messageOf(error.message, payloads)
+    : outerMessageOf(error, payloads)
+
+/** The tags of `ClaimCheck/errors.ts`. An application's errors may begin with the same word. */
+const claimTag = /^Claim(NoStore|NotFound|Store|Key|Framing|Length|Digest)Error$/
 
 export const isOfClaimCheck = (error: unknown): boolean =>
-  causesOf(error).some((it) => /^Claim\w+Error$/.test(nameOf(it)))
+  causesOf(error).some((it) => claimTag.test(textOf(it, "_tag") ?? ""))
 
 const originals = new WeakMap<object, unknown>()
 
