@@ -41,6 +41,8 @@ export const withStream = <A>(
     const stream = isUint8Array(bytes) ? source.stream : withOrigin(source.stream, bytes)
     source.hold?.()
     const { signal, ...others } = { ...options }
-    const sent = signal == null ? send(stream, options) : untilAborted(send(stream, others), signal)
+    const sent = signal == null
+      ? send(stream, signal === null ? others : options)
+      : untilAborted(send(stream, others), signal)
     return Effect.ensuring(sent, Effect.sync(() => isInUse(bytes) || source.release?.()))
   })

@@ -248,6 +248,19 @@ describe("sendStream of a request", () => {
     assert.deepStrictEqual([await result.promise, [...recent.values()][0].code], ["StreamError", "form_not_checked"])
   })
 
+  it.each<How>([{ spool: true }, { length: 300_000 }])("sends a whole request of HTTP/2, with %o", async (how) => {
+    const { broker, client } = await setUp()
+    const producer = await client.createProducer({ topic })
+    const server = Http2.createServer((request, response) =>
+      producer.sendStream(request, how).then(() => response.end())
+    )
+    const session = Http2.connect(await listen(server))
+    onTestFinished(() => session.destroy())
+    const body = randomBytes(300_000)
+    await once(session.request({ ":method": "POST" }).end(body), "response")
+    assert.isTrue(body.equals((await broker.messages(topic))[0].value))
+  })
+
   it.each([1, 2])("sends nothing of a cancelled request of HTTP/%i", async (version) => {
     const { broker, client } = await setUp()
     const producer = await client.createProducer({ topic })

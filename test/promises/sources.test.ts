@@ -64,6 +64,10 @@ describe("the source of sendStream", () => {
     sniffed.write(abc)
     await once(sniffed, "data")
     await rejects(send(sniffed.end(abc), spool), "StreamError", /read before/)
+    const counted = formFile()
+    counted.write(abc)
+    await once(counted.on("data", () => {}), "data")
+    await rejects(send(counted.pause().end(abc), spool), "StreamError", /read before/)
     assert.deepStrictEqual(await stored(), ["abc"])
   })
 
@@ -75,6 +79,16 @@ describe("the source of sendStream", () => {
     await send(changing, spool)
     await send(Object.assign(formFile().end(abc), { truncated: true }), { length: 3 })
     assert.deepStrictEqual(await stored(), ["v2", "abc"])
+  })
+
+  it("is refused if it is an iterator that a send has used up, or has left midway", async () => {
+    const { send, stored } = await open()
+    const [used, left] = [0, 1].map(() => ReadableStream.from([abc, Buffer.from("def")]))
+    const [values, rest] = [used.values(), { [Symbol.asyncIterator]: () => left.values({ preventCancel: true }) }]
+    await send(values, spool)
+    await rejects(send(rest, { length: 1 }), "StreamError")
+    for (const source of [values, rest]) await rejects(send(source, spool), "StreamError", /read before/)
+    assert.deepStrictEqual(await stored(), ["abcdef"])
   })
 
   it("is refused if other code has read it to its end, or holds its lock", async () => {

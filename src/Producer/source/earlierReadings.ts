@@ -35,8 +35,8 @@ export class Reading {
     read.checksum = crc32(bytes, read.checksum)
   }
 
-  end(isSent: boolean): void {
-    if (isSent) beginnings.delete(this.source)
+  end(mustBeRepeated: boolean): void {
+    if (!mustBeRepeated) beginnings.delete(this.source)
     else if (this.repeatsEarlier) beginnings.set(this.source, this.read)
   }
 }

@@ -8,6 +8,7 @@ import { Readable, type Writable } from "node:stream"
 export interface Origin {
   readonly readableDidRead?: boolean
   readonly readableFlowing?: boolean | null
+  readonly listenerCount?: (event: "data") => number
   /** Node has no public members for these two facts. */
   readonly _readableState?: { readonly pipes?: ReadonlyArray<Writable>; readonly resumeScheduled?: boolean }
   /** busboy, and with it multer and Fastify, ends a file at the size limit, and only sets this. */
@@ -60,4 +61,4 @@ export const pipesOf = (origin: Origin): ReadonlyArray<Writable> => origin._read
 /** Whether bytes of an upload have flowed to another reader. Code that only peeks at a paused stream puts them back. */
 export const hasLostBytes = (origin: Origin): boolean =>
   isUpload(origin) && isBegun(origin) && origin._readableState?.resumeScheduled !== true &&
-  (origin.bodyUsed ?? (origin.readableFlowing === true || pipesOf(origin).length > 0))
+  (origin.bodyUsed ?? (origin.readableFlowing === true || (origin.listenerCount?.("data") ?? 0) > 0))

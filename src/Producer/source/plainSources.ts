@@ -38,7 +38,8 @@ const ofReadable = (readable: Readable): Source => {
   const source = isUpload(readable)
     ? ofUpload(readable)
     : { ...ofIterable(readable), release: () => readable.destroy() }
-  return { ...source, hold: () => readable.pause() }
+  // `pause` would also stop the inner stream of an HTTP/2 request, which no reading starts again.
+  return { ...source, hold: () => Reflect.set(readable, "readableFlowing", false) }
 }
 
 const ofWebStream = (web: ReadableStream<Uint8Array>): Source => ({

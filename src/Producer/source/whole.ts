@@ -107,8 +107,9 @@ export const withWhole = <A, E, R, E2, R2>(
     const source = origin ?? given
     const isOnce = origin !== undefined && isOneTime(origin)
     const contentLength = origin && contentLengthOf(origin)
-    const reading = isOnce || length !== undefined ? undefined : new Reading(source)
+    const reading = isOnce ? undefined : new Reading(source)
     let received = 0
+    let hasEnded = false
     const fail = (message: string, cause?: unknown) =>
       streamError(topic, {
         message,
@@ -137,6 +138,7 @@ export const withWhole = <A, E, R, E2, R2>(
     const hadLostBytes = (traced?.hadLostBytes ?? hasLostBytes(candidate)) ||
       (isOneTime(candidate) && begunBySend.has(candidate))
     const verdict = Effect.suspend(() => {
+      hasEnded = true
       // The fiber's request counts only if the Stream has read from it.
       const isKnown = origin !== undefined || listener.hasReader
       const why = whyShort({
@@ -159,8 +161,9 @@ export const withWhole = <A, E, R, E2, R2>(
       Effect.sync(() => {
         listener.stop()
         inUse.delete(source)
-        reading?.end(_tag === "Success")
-        if (_tag === "Success" && !isOnce) begunBySend.delete(source)
+        // A source that has ended has no rest. If its `length` was stale, it may well give other bytes next time.
+        reading?.end(_tag === "Failure" && !(hasEnded && length !== undefined && reading.repeatsEarlier))
+        if (_tag === "Success" && !isOnce && !hasProperty(source, "next")) begunBySend.delete(source)
         else if (received > 0) begunBySend.add(listener.hasReader ? candidate : source)
       }))
   })
