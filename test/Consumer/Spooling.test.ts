@@ -121,6 +121,7 @@ describe("a spool", () => {
     assert.isBelow(world.broker.stats(topic.name).subscriptions["s"].consumers[0].permits.spent, 20)
     const messages = yield* Effect.timeout(receive(consumer, names.length), "4 seconds")
     assert.deepStrictEqual(valuesOf(messages), names.map(fileOf))
+    assert.deepStrictEqual(world.log.codes(), ["chunks_not_spooled"])
   })
 
   test("holds no decrypted text", function*({ disk, readings }) {

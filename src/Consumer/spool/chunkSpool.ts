@@ -2,7 +2,7 @@
  * A consumer's spool: it keeps parked chunks in one temporary file for each message. It is only a cache of the topic, so it leaves out
  * what the disk can't take or give back in time, and its caller reads those chunks from the broker.
  *
- * One write and one read run at a time, so a disk that hangs takes only two threads of Node's pool.
+ * One write or close, and one read, run at a time, so a disk that hangs takes only two threads of Node's pool.
  */
 import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
@@ -245,7 +245,7 @@ export class ChunkSpool {
     this.warnOnce("failure", `${failure}; set chunks.spooling.folder to a writable folder with free space`)
   }
 
-  private warnOfSlowness(): void {
+  warnOfSlowness(): void {
     this.warnOnce("slow", `the disk of ${this.settings.folder} doesn't keep up; choose a faster chunks.spooling.folder`)
   }
 

@@ -83,7 +83,7 @@ export const makeParking = Effect.fnUntraced(
       isEncrypted,
       maxTotalBytes,
       openFile: yield* OpenFile,
-      warn: (why) => warn("chunks_not_spooled", `some parked chunks are read from the broker again, because ${why}`)
+      warn: (why) => warn("chunks_not_spooled", `parked chunks may be read from the broker again, because ${why}`)
     })
     return new Parking(spool, warn)
   }

@@ -50,6 +50,7 @@ export class ParkedBytes extends SessionComponent<Deps> {
     const [due] = this.counted.values()
     if (due === undefined || due > now) return this.deps.timers.setAt(this.checkDisk, due)
     this.countsFrom = now + backpressure.pauseMillis
+    this.parking.spool!.warnOfSlowness()
     this.uncountAll()
   }
 
