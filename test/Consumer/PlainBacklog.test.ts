@@ -1,8 +1,6 @@
 /** What the watch costs a Shared subscription that stands still, on a topic without chunks. */
 import { assert } from "@effect/vitest"
 import { Clock, Effect } from "effect"
-import * as TestBroker from "../../src/testing/TestBroker.ts"
-import { topic } from "../support/memoryClient.ts"
 import { test, type World } from "./chunkWorld.ts"
 
 const delay = ({ small }: World, count: number, seconds = 3600) =>
@@ -19,12 +17,10 @@ const searches = ({ broker: { commands } }: World) => {
   return new Set(reading.filter((id) => !own.includes(id))).size
 }
 
-const subscriptions = ({ broker }: World) => Object.keys(broker.stats(topic.name).subscriptions)
-
 test("one of six consumers searches delayed messages, once, and leaves nothing behind", function*(world) {
   yield* Effect.forEach([150, 300, 450], (seconds) => delay(world, 150, seconds))
   yield* Effect.andThen(Effect.replicateEffect(world.worker(), 6), Effect.sleep("8 minutes"))
-  assert.deepStrictEqual([searches(world), world.warnings("subscription_stalled"), subscriptions(world)], [1, [], [
+  assert.deepStrictEqual([searches(world), world.warnings("subscription_stalled"), world.subscriptions()], [1, [], [
     "s"
   ]])
 })
@@ -37,14 +33,12 @@ for (const fate of ["stays", "closes", "is paused"]) {
     world.put("a", 3)
     world.put("b")
     yield* Effect.sleep("90 seconds")
-    assert.deepStrictEqual([world.backlog(), subscriptions(world)], [150, ["s"]])
+    assert.deepStrictEqual([world.backlog(), world.subscriptions()], [150, ["s"]])
   })
 }
 
 test("a tail is found on a topic with room for one temporary subscription", function*(world) {
-  world.broker.on("SUBSCRIBE", "always", TestBroker.replyError("NotAllowedError", "no"), {
-    where: () => subscriptions(world).length > 1
-  })
+  world.limitSubscriptions(2)
   yield* delay(world, 150)
   world.put("a", 3)
   yield* Effect.andThen(world.worker(), Effect.sleep("90 seconds"))
@@ -52,12 +46,16 @@ test("a tail is found on a topic with room for one temporary subscription", func
 })
 
 test("a consumer that can't look warns once, and advises no unload", function*(world) {
-  world.broker.on("SUBSCRIBE", "always", TestBroker.replyError("NotAllowedError", "no"), {
-    where: ({ command }) => command.subscribe!.subscription !== "s"
-  })
+  world.limitSubscriptions(1)
   yield* Effect.all([delay(world, 20), world.worker(), Effect.sleep("15 minutes")])
   const all = ["subscription_stalled", "chunks_not_reread"].flatMap(world.warnings)
   assert.lengthOf(all, 1)
   assert.match(all[0], /at 1:0, .* may be delayed/)
   assert.notInclude(all[0], "unload")
+})
+
+test("a search keeps no place of a topic that is near its limit", function*(world) {
+  world.limitSubscriptions(5)
+  yield* Effect.all([delay(world, 150), world.worker(), Effect.sleep("3 minutes")])
+  assert.deepStrictEqual([searches(world), world.subscriptions()], [1, ["s"]])
 })

@@ -376,7 +376,6 @@ describe("a message that is not withheld", () => {
 
 describe("the default rescue", () => {
   const plain = { chunks: {} }
-  const subscriptions = ({ broker }: World) => Object.keys(broker.stats(topic.name).subscriptions)
 
   for (const permits of [1000, 2]) {
     test(`takes a withheld message once after two minutes, with a queue of ${permits}`, function*(world) {
@@ -385,14 +384,14 @@ describe("the default rescue", () => {
       assert.isEmpty(calls)
       assert.match(world.warnings("subscription_stalled")[0], /wait for its rescue/)
       yield* Effect.sleep("1 minute")
-      assert.deepStrictEqual([calls, world.backlog(), subscriptions(world)], [["a:0"], 0, ["s"]])
+      assert.deepStrictEqual([calls, world.backlog(), world.subscriptions()], [["a:0"], 0, ["s"]])
     })
   }
 
   test("is off on a broker without the stall", function*(world) {
     world.put("a")
     yield* Effect.all([world.open(), world.worker(), Effect.sleep("5 minutes")])
-    assert.deepStrictEqual([world.handled, subscriptions(world)], [[], ["s"]])
+    assert.deepStrictEqual([world.handled, world.subscriptions()], [[], ["s"]])
   }, "5.0.1")
 
   test("leaves a small message alone, and takes a withheld one after it", function*(world) {
@@ -444,7 +443,9 @@ describe("the default rescue", () => {
     for (const name of "bc") world.put(name)
     world.put("a", 3)
     yield* Effect.sleep("11 minutes")
-    assert.deepStrictEqual([calls.toSorted(), world.backlog(), subscriptions(world)], [["a:0", "b:0", "c:0"], 0, ["s"]])
+    assert.deepStrictEqual([calls.toSorted(), world.backlog(), world.subscriptions()], [["a:0", "b:0", "c:0"], 0, [
+      "s"
+    ]])
   })
 
   test("doesn't keep an explicit rescueAfter from a marked message", function*(world) {
@@ -461,6 +462,7 @@ describe("the default rescue", () => {
       subscribe?.subscription.includes("-probe-") === true && subscribe.startMessageId!.entryId.low > 0
     )
     assert.lengthOf(searches, 1)
+    assert.notInclude(world.warnings("subscription_stalled").join(), "effect-pulsar unload")
   })
 
   test("keeps its time through a pause of the consumer that has read a large message", function*(world) {
@@ -469,6 +471,44 @@ describe("the default rescue", () => {
     world.put("a", 3, 6, { size: 4e6 })
     yield* Effect.all([Effect.delay(consumer.pause, "90 seconds"), Effect.delay(consumer.resume, "20 seconds")])
     yield* Effect.sleep("1 minute")
+    assert.deepStrictEqual(world.handled, ["a:0"])
+  })
+
+  test("works in a pool that is always busy", function*(world) {
+    yield* withhold(world)
+    for (const name of numbered(100)) world.small(name)
+    const calls = yield* survivors(world, () => Effect.sleep("7 seconds"), { ...plain, receiverQueueSize: 1 })
+    yield* Effect.sleep("3 minutes")
+    assert.include(calls, "a:0")
+  })
+
+  test("spares a restarted message whose consumer is full", function*(world) {
+    yield* world.open({ receiverQueueSize: 2 })
+    world.put("a", 0, 2)
+    yield* Effect.sleep(10)
+    world.small("first")
+    yield* Effect.andThen(until(() => world.restarts() > 0), Effect.sleep(10))
+    for (const name of numbered(30)) world.small(name)
+    world.put("a", 2)
+    yield* Effect.all([Effect.sleep(10), world.worker(), Effect.sleep("4 minutes")])
+    assert.deepStrictEqual([world.names().includes("a"), world.warnings("message_rescued")], [false, []])
+    assert.isBelow(world.count("GET_LAST_MESSAGE_ID"), 200)
+  })
+
+  test("takes no topic's last place, and says that it needs two", function*(world) {
+    world.limitSubscriptions(2)
+    world.put("a")
+    yield* Effect.all([world.open(), world.worker(), Effect.sleep("3 minutes")])
+    assert.deepStrictEqual([world.subscriptions(), world.warnings("message_rescued")], [["s"], []])
+    assert.match(world.warnings("subscription_stalled")[0], /two temporary subscriptions/)
+  })
+
+  test("needs no more than two places for a large message", function*(world) {
+    world.limitSubscriptions(3)
+    world.put("a", 0, 3, { size: 4e6 })
+    yield* Effect.andThen(Effect.flatten(world.victim()), world.worker())
+    world.put("a", 3, 6, { size: 4e6 })
+    yield* Effect.sleep("3 minutes")
     assert.deepStrictEqual(world.handled, ["a:0"])
   })
 

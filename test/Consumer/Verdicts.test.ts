@@ -64,6 +64,7 @@ const searched: Searched = {
   rescue: "none",
   end: "topicEnd",
   hasChunks: true,
+  isAtSlowHandler: false,
   leftOut: "none",
   ofLater: Infinity
 }
@@ -71,6 +72,7 @@ const searched: Searched = {
 it.each<[Partial<Searched>, string | undefined]>([
   [{}, undefined],
   [{ ofLater: 4 }, "laterMessage"],
+  [{ ofLater: 4, isAtSlowHandler: true }, "behindHandler"],
   [{ ofLater: 4, waiting: 5 }, undefined],
   [{ ofLater: 4, end: "midway" }, undefined],
   [{ end: "limit" }, "beyondSearch"],

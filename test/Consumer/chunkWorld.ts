@@ -69,6 +69,7 @@ const worldOf = (broker: TestBroker.TestBroker, log: Log) => {
         return Effect.delay(close, 1)
       }))
   const count = (type: TestBroker.CommandName) => broker.commands.filter((it) => it.type === type).length
+  const subscriptions = () => Object.keys(broker.stats(topic.name).subscriptions)
   return {
     broker,
     count,
@@ -79,6 +80,12 @@ const worldOf = (broker: TestBroker.TestBroker, log: Log) => {
     victim,
     worker,
     small: (value: string, metadata: Metadata = {}) => broker.publishRaw(topic.name, metadata, value),
+    subscriptions,
+    limitSubscriptions: (most: number) =>
+      broker.on("SUBSCRIBE", "always", TestBroker.replyError("NotAllowedError", "no"), {
+        where: ({ command }) =>
+          subscriptions().length >= most && !subscriptions().includes(command.subscribe!.subscription)
+      }),
     names: () => handled.map((it) => it.split(":")[0]),
     backlog: () => broker.backlog(topic.name, "s"),
     deadLetters: broker.messages(Topic.make(deadLetter.topic, { codec: Codec.string })),

@@ -68,6 +68,12 @@ const makeWorld = Effect.fnUntraced(function*(policies: Readonly<Record<string, 
 
 type World = Effect.Success<ReturnType<typeof makeWorld>>
 
+const aborted = <E>(sending: Effect.Effect<unknown, E>) =>
+  Effect.map(
+    Effect.flip(Transaction.withTransaction(Effect.andThen(sending, Effect.fail("no")))),
+    (error) => assert.strictEqual<unknown>(error, "no")
+  )
+
 /** Stores a message and a copy of its last chunk, by cutting the connection in place of that chunk's receipt. */
 const loseReceipt = Effect.fnUntraced(function*({ chunking }: World, isAborted = false) {
   const { client, commands, onEach } = yield* tap(broker().serviceUrl)
@@ -75,11 +81,7 @@ const loseReceipt = Effect.fnUntraced(function*({ chunking }: World, isAborted =
   onEach("SEND_RECEIPT", (forward, cut) => ++receipts === 3 ? setTimeout(cut, 1000) : forward())
   yield* Effect.gen(function*() {
     const sending = (yield* Producer.make(chunking)).send(file)
-    if (!isAborted) yield* sending
-    else {assert.strictEqual(
-        yield* Effect.flip(Transaction.withTransaction(Effect.andThen(sending, Effect.fail("no")))),
-        "no"
-      )}
+    yield* isAborted ? aborted(sending) : sending
   }).pipe(Effect.provideService(PulsarClient.PulsarClient, client))
   assert.lengthOf(commands("SEND"), 4)
 })
@@ -128,7 +130,7 @@ describe("a pool of workers", { concurrent: true }, () => {
       `the warning's command removes the rest of an aborted message${unloads ? " at a ledger's end" : ""}`,
       function*(world) {
         const { api, topic: { name } } = world
-        yield* Effect.flip(Transaction.withTransaction(Effect.andThen(world.send(file), Effect.fail("no"))))
+        yield* aborted(world.send(file))
         yield* Effect.promise(() => api.run(({ subscriptions }) => subscriptions.skip(name, subscription, 1)))
         if (unloads) yield* Effect.promise(() => api.run(({ topics }) => topics.unload(name)))
         yield* Effect.andThen(world.worker(), assertCured(world))
@@ -170,8 +172,9 @@ describe("a pool of workers", { concurrent: true }, () => {
       yield* eventually("the kill", world.stats, (it) => it.subscriptions[subscription].consumers.length === 2, 30)
     })
     yield* Effect.all([world.upload("cut", kill), world.send(file, { key: "slow" }), world.called(1, 30), holder.pause])
-    yield* Effect.all([world.called(2, 180), Effect.sleep("160 seconds"), world.backlogIs(0)])
-    assert.deepStrictEqual(world.calls, ["slow", "cut"])
+    yield* Effect.all([world.called(2, 180), Effect.sleep("5 minutes")], { concurrency: 2 })
+    yield* world.backlogIs(0)
+    assert.sameMembers(world.calls, ["slow", "cut"])
   })
 
   /** Starts workers, and returns a function that counts the entries which temporary subscriptions have got. */

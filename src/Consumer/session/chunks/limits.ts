@@ -133,6 +133,8 @@ export const maxBytesOnSuspicion = 16 * MiB
 export const maxSearch = { bytes: 256 * MiB, entries: 100_000 }
 /** How long a look searches while it finds no chunk. A search shares a topic's rate limit with the subscriptions. */
 export const plainSearchMillis = 2000
+/** A search keeps its lock only if the topic's limits have room for so many further consumers, as those of a deploy. */
+export const sparePlaces = 8
 /** How long a consumer that has seen no chunk leaves the search to a peer, before it asks whether that one still lives. */
 export const peerSearchMillis = 30_000
 /**
@@ -141,7 +143,7 @@ export const peerSearchMillis = 30_000
  */
 export const leftOut = { maxRuns: 20, leastEntries: 3 }
 /** The pause after the broker has failed to deliver even the first entry. `watch/silence.ts` warns of that. */
-export const unreadableMillis = 300_000
+export const unreadableMillis = 30_000
 /** Another consumer's slow handler can look like a stall, so the warning must not come for each of its messages. */
 export const warnAgainMillis = 600_000
 /**

@@ -15,19 +15,34 @@ import { Lock } from "./lock.ts"
 /** Consumers of later versions must understand this name. */
 const placeOf = (head: EntryId) => lockOf("held", keyOf(head))
 
+/** A rescue needs two places in the topic's limits. So the last one is of no use for a mark, and stays free for the application. */
+const takeUnlessLast = Effect.fnUntraced(function*(lock: Lock, connection: Connection, head: EntryId) {
+  const attempt = yield* lock.take(connection, placeOf(head))
+  if (attempt !== "locked" || (yield* lock.hasRoomFor(1, connection))) return attempt
+  lock.unlock()
+  return "unknown" as const
+})
+
 export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks; readonly since: number }> {
   private readonly lock = new Lock(this.deps, { yieldsTo: this.deps.stored })
   /** The first chunk of the oldest message, if this consumer had it at the latest look, or just before. */
   own: EntryId | undefined
   /** The same since the latest look. Otherwise a message that goes from one failing handler to the next would seem free. */
   private held: EntryId | undefined
+  private wasShown = false
   /** The latest answer about the peers, when it came, and since when it has been the same. */
   private asked:
     | { readonly answer: "held" | "free" | "unknown"; readonly at: number; readonly since: number }
     | undefined
 
+  /** A mark is missing for a moment when its message goes to another consumer. */
   get isShownByPeer(): boolean {
-    return this.asked?.answer === "held"
+    return this.wasShown && !this.isUnknown && this.freeMillis < Limits.holder.graceMillis
+  }
+
+  /** Whether the broker has not allowed the question, or has no room for a rescue. */
+  get isUnknown(): boolean {
+    return this.asked?.answer === "unknown"
   }
 
   /** For how long no consumer has shown the message. */
@@ -41,6 +56,7 @@ export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks
 
   forgetAnswer(): void {
     this.asked = undefined
+    this.wasShown = false
   }
 
   onHeld(head: EntryId): void {
@@ -48,29 +64,34 @@ export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks
   }
 
   /** Sets or removes this consumer's mark, at each look. */
-  show(connection: Connection): Effect.Effect<unknown> {
+  show(connection: Connection, last: EntryId): Effect.Effect<unknown> {
     const { deps: { since, timers }, held: own, lock } = this
     this.own = own
     this.held = undefined
     if (own === undefined) return Effect.sync(() => lock.unlock())
-    return timers.now - since < Limits.holder.showAfterMillis ? Effect.void : lock.take(connection, placeOf(own))
+    if (lock.isHeld) return Effect.sync(() => lock.keepUp(last))
+    return timers.now - since < Limits.holder.showAfterMillis ? Effect.void : takeUnlessLast(lock, connection, own)
   }
 
-  ask(connection: Connection, head: EntryId): Effect.Effect<void> {
+  /** `hasPlace` says that this consumer has another lock, which would make way for a rescue. */
+  ask(connection: Connection, head: EntryId, hasPlace: boolean): Effect.Effect<void> {
     return Effect.gen({ self: this }, function*() {
       const { asked, deps: { timers } } = this
       if (asked !== undefined && timers.now - asked.at < Limits.holder.askAgainMillis[asked.answer]) return
       const trial = new Lock(this.deps, {})
       const tryName = Effect.ensuring(
-        Effect.suspend(() => trial.take(connection, placeOf(head))),
+        Effect.suspend(() =>
+          hasPlace ? trial.take(connection, placeOf(head)) : takeUnlessLast(trial, connection, head)
+        ),
         Effect.sync(() => trial.unlock())
       )
       let attempt = yield* tryName
       // Another consumer may just be asking too.
-      if (attempt === "busy" && !this.isShownByPeer) {
+      if (attempt !== "locked" && asked?.answer !== "held") {
         attempt = yield* Effect.delay(tryName, yield* Random.nextIntBetween(100, Limits.maxSpreadMillis))
       }
       const answer = attempt === "locked" ? "free" : attempt === "busy" ? "held" : attempt
+      this.wasShown ||= answer === "held"
       this.asked = { answer, at: timers.now, since: asked?.answer === answer ? asked.since : timers.now }
     })
   }

@@ -44,7 +44,18 @@ export class Lock extends SessionComponent<Deps> {
         }
       }))
     )
-    return answer.await
+    // The yield lets the lock begin its wait, so that an `unlock` frees the place before the caller needs it.
+    return Effect.tap(answer.await, Effect.yieldNow)
+  }
+
+  /** Whether the topic's limits of consumers and subscriptions have room for so many more. Only an attempt tells. */
+  hasRoomFor(places: number, connection: Connection): Effect.Effect<boolean> {
+    const one = subscribeTemporarily(this.deps.subscription.askerOn(connection), { purpose: "room" })
+    return Effect.replicateEffect(one, places).pipe(
+      Effect.flatMap(Effect.forEach(({ close }) => close)),
+      Effect.isSuccess,
+      Effect.scoped
+    )
   }
 
   /** Keeps a lasting lock from showing a backlog in the broker's statistics. */

@@ -131,7 +131,8 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       const { last, mark } = yield* positions
       if (mark === undefined) return "rest"
       if (position.epoch !== epoch) return "lookAgain"
-      const isSilent = watch.arrivals === this.arrivalsAtLook && isBefore(watch.furthest ?? mark, last)
+      const isReceiving = watch.arrivals !== this.arrivalsAtLook
+      const isSilent = !isReceiving && isBefore(watch.furthest ?? mark, last)
       this.arrivalsAtLook = watch.arrivals
       this.onMark(mark)
       this.search.onLook(mark, last)
@@ -139,18 +140,27 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
 
       const standstill = this.standstill ??= this.beginStandstill({ since: timers.now, mark, last })
       this.noteHeld()
-      if (BrokerVersion.strandsChunks(connection.serverVersion)) yield* standstill.holder.show(connection)
+      if (BrokerVersion.strandsChunks(connection.serverVersion)) yield* standstill.holder.show(connection, last)
       const isStarved = shared !== undefined && this.search.isStarved(standstill)
       if (timers.now - standstill.since < this.patienceMillis || !(standstill.mayRead || isStarved)) return "lookAgain"
       const scene = { connection, isSilent, last, standstill, view: yield* subscription.view(connection) }
-      if (scene.view.permits <= 0 || buffer.permits.accountUnsafe.isPaused) {
-        // Leave the message, and the search, to a consumer that has room.
-        if (standstill.mayRead) standstill.unlock()
-        if (isStarved) this.search.lock.unlock()
-        return "lookAgain"
+      const action = Verdicts.judgeLook({
+        permits: scene.view.permits,
+        isPaused: buffer.permits.accountUnsafe.isPaused,
+        isReceiving,
+        rescuesByDefault: watch.rescuesByDefault,
+        mayRead: standstill.mayRead
+      })
+      if (action === "oldest") {
+        return yield* Effect.ensuring(
+          this.treatOldest(scene),
+          Effect.sync(() => standstill.unlockIfIdle())
+        )
       }
-      if (!standstill.mayRead) return yield* Effect.as(this.treatBacklog(scene), "lookAgain" as const)
-      return yield* Effect.ensuring(this.treatOldest(scene), Effect.sync(() => standstill.unlockIfIdle()))
+      if (!standstill.rescue.isRunning) standstill.unlock()
+      if (action === "backlog") yield* this.treatBacklog(scene)
+      else if (isStarved) this.search.lock.unlock()
+      return "lookAgain"
     })
   }
 
@@ -165,15 +175,18 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
 
   /** Notes that this consumer holds the oldest message, unless that has stopped here for lack of a chunk. */
   private noteHeld(): void {
-    const { deps: { chunks, watch }, standstill } = this
+    const { deps: { buffer, chunks, watch }, standstill } = this
     const head = standstill && this.received.oldestAfter(standstill.mark)
     if (head === undefined || !watch.hasSeenChunk) return
     const unfinished = chunks.held.find(({ entries }) => comparePositions(entries[0], head) === 0)
     const first = unfinished?.chunks[0]
-    // A stream gets its chunks past the broker. Another message needs the rescue if a restart has not helped.
-    const isStuck = first !== undefined && first.redeliveryCount > 0 &&
-      chunks.streamed?.canRead(first.metadata) !== true
-    if (unfinished?.state !== "expired" && !isStuck) standstill!.holder.onHeld(head)
+    const isStuck = first !== undefined && Verdicts.isStuck({
+      hasExpired: unfinished!.state === "expired",
+      isRedelivered: first.redeliveryCount > 0,
+      isStreamed: chunks.streamed?.canRead(first.metadata) === true,
+      hasPermits: !buffer.permits.isExhausted
+    })
+    if (!isStuck) standstill!.holder.onHeld(head)
   }
 
   /** Whether the oldest message is not on its way to a handler of this consumer. */
@@ -190,7 +203,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       const { first, holder, reading: { oldest } } = standstill
       const mayBeRescued = oldest !== undefined && ["unread", "whole"].includes(oldest.kindAt(last)) &&
         oldest.sinceDue(yield* Clock.currentTimeMillis) >= 0 && this.isElsewhere(oldest, scene)
-      if (mayBeRescued) yield* holder.ask(connection, first)
+      if (mayBeRescued) yield* holder.ask(connection, first, standstill.hasLock)
       else holder.forgetAnswer()
     })
   }
@@ -262,6 +275,8 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
     return Effect.gen({ self: this }, function*() {
       const { connection, standstill } = scene
       const attempt = yield* standstill.takeLock(connection, "rescue")
+      // The reading's lock may have the topic's last place.
+      if (attempt === "unknown") standstill.unlock()
       if (attempt === "unknown" && finding.kind !== "small") yield* this.carryOut("stalled", finding, scene)
       if (attempt !== "locked") return
       // The lock's last holder may have finished the message since this look began.

@@ -33,6 +33,8 @@ export class Search extends SessionComponent<Deps> {
   readonly lock = new Lock(this.deps, { yieldsTo: this.deps.stored })
   /** It also keeps the lock through a standstill at a slow handler, which is the normal state of a pool with long jobs. */
   private atSlowHandler: Standstill | undefined
+  /** It keeps none on a topic near its limits, where the lock could keep a consumer out. Undefined before the first search. */
+  private mayKeepLock: boolean | undefined
   private leftToPeerUntil = -Infinity
 
   onLook(mark: EntryId, last: EntryId): void {
@@ -64,7 +66,7 @@ export class Search extends SessionComponent<Deps> {
   /** Reads on past the oldest message, unless a peer does. */
   run(scene: Scene): Answer<void> {
     const { deps: { position: { movedAt }, timers }, lock } = this
-    const { connection, last, standstill, standstill: { holder, reading } } = scene
+    const { connection, last, standstill, standstill: { reading } } = scene
     return Effect.gen({ self: this }, function*() {
       if (reading.isPlain) reading.skipTo(this.plainUntil)
       if (!isBefore(reading.reached, last) || standstill.isSearchSpent) return
@@ -72,6 +74,7 @@ export class Search extends SessionComponent<Deps> {
       if ((yield* lock.take(connection, lockOf("search", ""))) === "busy") {
         return void (this.leftToPeerUntil = timers.now + Limits.peerSearchMillis)
       }
+      if (lock.isHeld) this.mayKeepLock ??= yield* lock.hasRoomFor(Limits.sparePlaces, connection)
       const until = timers.now + Limits.plainSearchMillis
       yield* standstill.read(
         scene,
@@ -79,9 +82,9 @@ export class Search extends SessionComponent<Deps> {
         true
       )
     }).pipe(Effect.ensuring(Effect.sync(() => {
-      this.atSlowHandler = holder.isShownByPeer || holder.isOwn(standstill.first) ? standstill : undefined
+      this.atSlowHandler = standstill.isAtSlowHandler ? standstill : undefined
       if (reading.isPlain) this.plain = { until: reading.reached, movedAt }
-      else if (this.atSlowHandler === undefined) lock.unlock()
+      if (this.mayKeepLock !== true || !(reading.isPlain || this.atSlowHandler)) lock.unlock()
     })))
   }
 
@@ -100,6 +103,7 @@ export class Search extends SessionComponent<Deps> {
       rescue: !rescue.isRunning ? "none" : rescue.redeliveries > 0 ? "failing" : "running",
       end: stored.isAvailable && !standstill.isRefused ? reach : "refused",
       leftOut: this.leftOutOf(scene, wallTime),
+      isAtSlowHandler: standstill.isAtSlowHandler,
       hasChunks: reading.hasChunks,
       ofLater: later.reduce(
         (least, { entries, head }) => received.has(head) ? least : Math.min(least, entries),

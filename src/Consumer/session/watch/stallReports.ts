@@ -32,7 +32,9 @@ export class StallReports extends SessionComponent<{ readonly watch: Watching }>
   stalled(finding: Finding, scene: Scene): void {
     const { settings } = this
     if (finding.mayBeBlocked) return this.hidden("abortedChunks", scene)
-    const rescue = settings.rescuesByDefault || settings.rescueMillis !== undefined
+    const rescue = scene.standstill.holder.isUnknown ?
+      "leave room for two temporary subscriptions, which a rescue needs" :
+      settings.rescuesByDefault || settings.rescueMillis !== undefined
       ? "wait for its rescue (chunks.rescueAfter)"
       : "let the consumers take it with chunks.rescueAfter"
     const advice = lacksChunks(finding)
@@ -83,6 +85,9 @@ export class StallReports extends SessionComponent<{ readonly watch: Watching }>
             subscribe.subscription,
             reading.suspectRuns(this.deps.watch.furthest).map((entry) => `${keyOf(entry)}:${partition}`)
           )
+      case "behindHandler":
+        return "A live consumer holds that message. If another has gone in the middle of a later one, its rescue waits for that " +
+          `handler. See the backlog with: ${statsCommand(topic)}`
       case "laterMessage":
         return `But chunks.rescueAfter reaches only the oldest message. ${unload}`
     }

@@ -70,6 +70,10 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
     return this.reading.hasChunks || this.deps.watch.hasSeenChunk
   }
 
+  get isAtSlowHandler(): boolean {
+    return this.holder.isShownByPeer || this.holder.isOwn(this.first)
+  }
+
   get hasLock(): boolean {
     return this.rescueLock.isHeld || this.readingLock.isHeld
   }
@@ -118,7 +122,8 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
     }).pipe(Effect.tapError(({ isRefused }) =>
       Effect.sync(() => {
         this.isRefused = isRefused
-        if (isRefused || reading.first === undefined) this.unreadableUntil = timers.now + Limits.unreadableMillis
+        if (isRefused) this.unreadableUntil = timers.now + Limits.rereading.refusedMillis / 2
+        else if (reading.first === undefined) this.unreadableUntil = timers.now + Limits.unreadableMillis
       })
     ))
   }

@@ -59,6 +59,7 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
     ? new KeySlots(slotsFor(this.settings.subscribe.keySharedMeta))
     : undefined
   private isWatching = false
+  private examinedAt = -Infinity
   /** When the latest entry arrived that was neither redelivered nor delayed. */
   private freshAt = 0
   /** The topic's last entry at the look before. */
@@ -123,7 +124,11 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
       }
       const isResting = held.every(({ state }) => state === "expired")
       const next = Math.min(millis ?? Infinity, isResting ? this.restMillis : this.lookMillis)
+      // The wait for a suspect brings many looks, and without permits it doesn't end.
+      const isEarly = millis !== undefined && suspects.length === 0 && began - this.examinedAt < this.lookMillis
+      if (isEarly) return next
       const readsOn = this.cases.length + suspects.length > 0 && (yield* this.examine(sight, suspects))
+      if (!readsOn && this.cases.length > 0) this.examinedAt = began
       return readsOn ? 1 : Math.max(1, next - (timers.now - began))
     }).pipe(Effect.orElseSucceed(() => this.lookMillis))
   }

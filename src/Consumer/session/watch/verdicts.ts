@@ -56,6 +56,37 @@ export const judgeHeld = (held: Held): "wait" | "read" | "restart" | "remove" =>
   }
 }
 
+/** What is known of the oldest message of a Shared subscription, which this consumer has only in part. */
+export interface PartlyHeld {
+  readonly hasExpired: boolean
+  readonly isRedelivered: boolean
+  readonly isStreamed: boolean
+  readonly hasPermits: boolean
+}
+
+/** Whether to leave the message to a rescue, because neither permits nor a restart bring its chunks. A stream reads them itself. */
+export const isStuck = ({ hasExpired, hasPermits, isRedelivered, isStreamed }: PartlyHeld): boolean =>
+  hasExpired || (isRedelivered && hasPermits && !isStreamed)
+
+/** What is known of this consumer during a standstill. */
+export interface Look {
+  readonly permits: number
+  readonly isPaused: boolean
+  /** Whether entries have arrived since the look before. */
+  readonly isReceiving: boolean
+  readonly rescuesByDefault: boolean
+  /** Whether the topic can be read, and no rescue is running. */
+  readonly mayRead: boolean
+}
+
+/** What to treat. `"leave"` leaves the standstill to a consumer that has room for a message. */
+export const judgeLook = (look: Look): "leave" | "oldest" | "backlog" => {
+  const { isPaused, isReceiving, mayRead, permits, rescuesByDefault } = look
+  // A busy pool hardly ever has permits. But there an explicit `rescueAfter` would repeat the messages that wait in its queues.
+  if (isPaused || (permits <= 0 && !(isReceiving && rescuesByDefault))) return "leave"
+  return mayRead ? "oldest" : "backlog"
+}
+
 /** What is known of a reading from the mark-delete position. */
 export interface Reading {
   /** What was read since its start, or since the latest tail. */
@@ -148,13 +179,21 @@ export interface Searched {
   /** Where the search has ended. */
   readonly end: "refused" | "midway" | "limit" | "topicEnd"
   readonly hasChunks: boolean
+  /** Whether a consumer shows that it holds the oldest message, which an unload would deliver again. */
+  readonly isAtSlowHandler: boolean
   /** Where the broker has left entries out that may be aborted chunks. */
   readonly leftOut: "none" | "oldest" | "later"
   /** The entries of the smallest later whole message that the broker may withhold, or Infinity. */
   readonly ofLater: number
 }
 
-export type HiddenCause = "refused" | "failingRescue" | "beyondSearch" | "abortedChunks" | "laterMessage"
+export type HiddenCause =
+  | "refused"
+  | "failingRescue"
+  | "beyondSearch"
+  | "abortedChunks"
+  | "behindHandler"
+  | "laterMessage"
 
 /** Names the cause to warn of. A later message can't be rescued, because the broker doesn't say which later entries are acknowledged. */
 export const judgeSearched = (searched: Searched): HiddenCause | undefined => {
@@ -167,5 +206,6 @@ export const judgeSearched = (searched: Searched): HiddenCause | undefined => {
   if (end === "topicEnd" && leftOut === "later") return "abortedChunks"
   // At its limit, a search may also have missed a tail, which no unload cures.
   if (end === "limit") return hasChunks && elsewhere > waiting + searched.withHandlers ? "beyondSearch" : undefined
-  return ofLater <= elsewhere - waiting ? "laterMessage" : undefined
+  if (ofLater > elsewhere - waiting) return undefined
+  return searched.isAtSlowHandler ? "behindHandler" : "laterMessage"
 }
