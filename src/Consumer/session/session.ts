@@ -204,7 +204,7 @@ class WiredSession implements ConsumerSession {
       stats,
       stored,
       stallTimeout: assembler.options.stallTimeout,
-      adopt: (found, redeliveryCount) => this.entryReader.adopt(found, redeliveryCount),
+      onRescued: (found, redeliveryCount) => this.entryReader.onRescued(found, redeliveryCount),
       // Ask only while the application waits, because it can't seek after the end.
       onNothingToReceive: () => queue.isAwaited && this.end.askForAnnouncement()
     })

@@ -147,7 +147,7 @@ export class EntryReader extends SessionComponent<Deps> {
   }
 
   /** Takes in an entry that was read beside the subscription, and waits while entries await their data key. */
-  adopt({ bytes, command, content, id: entry }: Found, redeliveryCount: number): Effect.Effect<void> {
+  onRescued({ bytes, command, content, id: entry }: Found, redeliveryCount: number): Effect.Effect<void> {
     const { buffer } = this.deps
     const { metadata } = content
     if (ChunkAssembly.isChunk(metadata)) ChunkSplitter.restore(metadata)

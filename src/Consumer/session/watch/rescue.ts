@@ -15,7 +15,7 @@ export interface Deps {
   readonly chunks: ChunkReceiver
   readonly stored: StoredChunks
   /** Treats an entry as if the broker had delivered it, and waits until it is decrypted. */
-  readonly adopt: (found: Found, redeliveryCount: number) => Effect.Effect<void>
+  readonly onRescued: (found: Found, redeliveryCount: number) => Effect.Effect<void>
 }
 
 export interface Taken {
@@ -45,17 +45,20 @@ export class Rescue extends SessionComponent<Deps> {
   }
 
   take(taken: Taken): void {
-    const { adopt, chunks, stored, timers } = this.deps
+    const { onRescued, chunks, stored, timers } = this.deps
     const { entries, verdict } = this.taken = taken
     const count = this.redeliveries
     this.entries = entries
     this.readings++
-    const read = Effect.map(stored.read(entries, 1, (_, found) => Effect.as(adopt(found, count), true)), (hasAll) => {
-      this.readings--
-      this.hasRemnant = !hasAll || this.isSettled
-      if (this.hasRemnant) this.taken = undefined
-      else if (verdict !== "rescue") chunks.judge(entries[0].metadata, verdict)
-    })
+    const read = Effect.map(
+      stored.read(entries, 1, (_, found) => Effect.as(onRescued(found, count), true)),
+      (hasAll) => {
+        this.readings--
+        this.hasRemnant = !hasAll || this.isSettled
+        if (this.hasRemnant) this.taken = undefined
+        else if (verdict !== "rescue") chunks.judge(entries[0].metadata, verdict)
+      }
+    )
     timers.runUntilStopped(Effect.raceFirst(this.ended.await, read))
   }
 
