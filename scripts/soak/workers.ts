@@ -199,7 +199,11 @@ execFileSync(process.execPath, [`${import.meta.dirname}/../build.ts`], { stdio: 
 const { PULSAR_ADMIN_URL: adminUrl = "", PULSAR_URL: serviceUrl = "" } = process.env
 if (serviceUrl !== "") await playAll({ adminUrl, serviceUrl }, serviceUrl, ["shared", "keyShared"])
 for (const version of serviceUrl === "" ? values.version.map(parseVersion) : []) {
-  const broker = await startBroker({ version })
+  // A stalled 3.0.7 rereads the withheld chunks all the time. With a small read buffer, its bookie on busy cores then times out.
+  const broker = await startBroker({
+    version,
+    settings: version === "3.0.7" ? { readBufferSizeBytes: "65536" } : {}
+  })
   // Before 4.0, Key_Shared stalls on chunks.
   await playAll(broker, version, parseInt(version) < 4 ? ["shared"] : ["shared", "keyShared"]).finally(() =>
     broker.stop()
