@@ -16,14 +16,14 @@ import { CurrentTransaction, type OpenTransaction, useOutside } from "../Transac
 import { type LetterWriter, missingTopicFor, wholeMillis } from "./deadLetter/writer.ts"
 import type { Returns } from "./delivery/delivery.ts"
 import { closedError, ofAnotherCluster } from "./errors.ts"
-import { type Receipt, stateOf } from "./messages/deliveredEntry.ts"
+import { stateOf } from "./messages/deliveredEntry.ts"
 import { idKeyOf, type MessageHolder } from "./messages/messageIndex.ts"
 import { State } from "./messages/messageState.ts"
 import type { SubscriptionType } from "./options.ts"
 import type { TopicMessageId } from "./position.ts"
 import { cumulativeRefusal, isOfPastPart, kindOfPart } from "./segments/ids.ts"
 import type { ScalableTopic } from "./segments/open.ts"
-import type { ConsumerSession } from "./session/interfaces.ts"
+import type { AckWait, ConsumerSession } from "./session/interfaces.ts"
 import type { Sessions } from "./sessions.ts"
 import type { Checked } from "./settings.ts"
 import * as Topics from "./topics.ts"
@@ -65,8 +65,7 @@ export class Settlement {
   readonly ackAll = (messages: Iterable<Named>): Settled =>
     Effect.withFiber((fiber) => {
       const transaction = fiber.getRef(CurrentTransaction)
-      return this.withinTopic("ack", Array.from(messages), (stored) =>
-        transaction === undefined ? this.ackOutside(stored) : this.ackIn(transaction, stored))
+      return transaction === undefined ? this.ackOutside(messages) : this.ackIn(transaction, Array.from(messages))
     })
 
   private readonly ackOutside = (messages: Iterable<Named>): Settled =>
@@ -98,40 +97,14 @@ export class Settlement {
         ? this.unfitForCumulative(message)
         : "brokers don't keep cumulative acknowledgements apart in transactions; use ackAll"
       if (unfit !== undefined) return this.notAllowed("ackCumulative", unfit)
-      return this.withinTopic("ackCumulative", [message], (stored) =>
-        this.settle(
-          "ackCumulative",
-          stored,
-          ({ batchIndex, received }) => received.ackCumulative(batchIndex),
-          (session, id) => session.settling.acknowledgeUpToId(id),
-          () => undefined
-        ))
+      return this.settle(
+        "ackCumulative",
+        [message],
+        ({ batchIndex, received }) => received.ackCumulative(batchIndex),
+        (session, id) => session.settling.acknowledgeUpToId(id),
+        () => undefined
+      )
     })
-
-  /** Acknowledges without the ids beyond their topic's end, which would hide messages that are not published yet. */
-  private withinTopic(
-    operation: "ack" | "ackCumulative",
-    all: ReadonlyArray<Named>,
-    acknowledge: (stored: ReadonlyArray<Named>) => Settled
-  ): Settled {
-    if (this.deps.sessions.isClosed || all.every(isMessage)) return acknowledge(all)
-    const unknown = Map.groupBy(all, (named) => {
-      const session = this.sessionOf(named)
-      if (isMessage(named) || typeof session === "string" || isForeign(session, named)) return undefined
-      const isRefused = operation === "ack" && session.settling.unfitForAck(idOf(named)) !== undefined
-      return !isRefused && session.inquiry.mayBeBeyondEnd(idOf(named)) ? session : undefined
-    })
-    unknown.delete(undefined)
-    if (unknown.size === 0) return acknowledge(all)
-    const asked = Effect.forEach(
-      unknown,
-      ([session, some]) => session!.inquiry.findBeyondEnd(operation, some.map(idOf))
-    )
-    return Effect.flatMap(asked, (found) => {
-      const beyond = new Set(found.flat())
-      return acknowledge(all.filter((named) => !beyond.has(named && idOf(named))))
-    })
-  }
 
   readonly nack = (message: Named): Settled =>
     this.settle(
@@ -167,11 +140,11 @@ export class Settlement {
   private ackIn(transaction: OpenTransaction, all: ReadonlyArray<Named>): Settled {
     const sessions = this.sessionsIn(transaction, "ack", all)
     if (Effect.isEffect(sessions)) return sessions
-    all.forEach((named, i) => {
+    const checks = all.flatMap((named, i) => {
       const message = isMessage(named) ? named : this.messagesOf(sessions[i], idOf(named)).at(-1)
-      sessions[i].settling.acknowledgeIn(transaction, message ?? idOf(named), this.deps.messageDelivery)
+      return sessions[i].settling.acknowledgeIn(transaction, message ?? idOf(named), this.deps.messageDelivery) ?? []
     })
-    return Effect.void
+    return checks.length === 0 ? Effect.void : Effect.forEach(checks, (check) => check.await, { discard: true })
   }
 
   /** The session of each message, or the failure of the first message that can't take part in the transaction. */
@@ -241,8 +214,8 @@ export class Settlement {
   private settle(
     operation: string,
     messages: Iterable<Named>,
-    byMessage: (message: Envelope) => Receipt | undefined | void,
-    byId: (session: ConsumerSession, id: MessageId.MessageId) => Receipt | undefined | void,
+    byMessage: (message: Envelope) => AckWait | undefined | void,
+    byId: (session: ConsumerSession, id: MessageId.MessageId) => AckWait | undefined | void,
     unfit: (session: ConsumerSession, id: MessageId.MessageId) => string | undefined
   ): Settled {
     return Effect.suspend(() => {
@@ -263,8 +236,8 @@ export class Settlement {
         if (wrong !== undefined) return this.notAllowed(operation, wrong)
         sessions.push(session)
       }
-      const receipts = new Set<Receipt>()
-      const note = (receipt: Receipt | undefined | void) => receipt && receipts.add(receipt)
+      const receipts = new Set<AckWait>()
+      const note = (receipt: AckWait | undefined | void) => receipt && receipts.add(receipt)
       for (let i = 0; i < all.length; i++) {
         const named = all[i]
         if (isMessage(named)) {

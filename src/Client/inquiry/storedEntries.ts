@@ -24,20 +24,13 @@ export const markOf = Effect.fnUntraced(function*(asker: Asker, from?: EntryId, 
 }, Effect.scoped)
 
 /**
- * Finds the ids that lie beyond the topic's end. The last id of an answer is too early behind an open transaction, on a compacted or
+ * Whether an id lies beyond the topic's end. The last id of an answer is too early behind an open transaction, on a compacted or
  * terminated topic and on a segment, so a new subscription confirms it. If the broker refuses that, the answer stands.
  */
-export const findBeyondEnd = <A extends EntryId>(
-  asker: Asker,
-  ids: ReadonlyArray<A>,
-  { last, mark = last }: Last
-): Effect.Effect<ReadonlyArray<A>> => {
-  const suspects = ids.filter((id) => isBefore(last, id) && isBefore(mark, id))
-  return suspects.length === 0 ? Effect.succeed(suspects) : Effect.match(markOf(asker), {
-    onSuccess: (end) => suspects.filter((id) => isBefore(end, id)),
-    onFailure: () => suspects
-  })
-}
+export const liesBeyondEnd = (asker: Asker, id: EntryId, { last, mark = last }: Last): Effect.Effect<boolean> =>
+  isBefore(last, id) && isBefore(mark, id)
+    ? Effect.match(markOf(asker), { onSuccess: (end) => isBefore(end, id), onFailure: () => true })
+    : Effect.succeed(false)
 
 /** The number of entries in this ledger and all later ones. */
 const backlogFrom = Effect.fnUntraced(function*(asker: Asker, ledgerId: bigint) {

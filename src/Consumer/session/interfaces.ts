@@ -65,15 +65,18 @@ export interface Observing {
 export interface Settling {
   unfitForAck(id: MessageId): string | undefined
   unfitForNack(id: MessageId): string | undefined
-  acknowledgeId(id: MessageId): Receipt | undefined
-  acknowledgeUpToId(id: MessageId): Receipt | undefined
+  acknowledgeId(id: MessageId): AckWait | undefined
+  acknowledgeUpToId(id: MessageId): AckWait | undefined
   /** Nacks for the application. */
   declineId(id: MessageId): void
-  acknowledgeIn(transaction: OpenTransaction, message: Envelope | MessageId, returns: AbortedMessages): void
+  acknowledgeIn(transaction: OpenTransaction, message: Envelope | MessageId, returns: AbortedMessages): AckWait | void
   flushAcks(): void
   redeliverAll(): void
   redeliverAfter(millis: number): void
 }
+
+/** What the caller of an acknowledgement waits for: the check of its id, its ack receipt, or both. */
+export type AckWait = Pick<Receipt, "await">
 
 /** Takes back the messages of an aborted transaction. */
 export interface AbortedMessages {
@@ -126,13 +129,6 @@ export interface Inquiry {
   /** The first entry that has arrived in this epoch. */
   readonly firstArrived: EntryId | undefined
   last(limit: Duration.Duration, wanted?: Wanted): Effect.Effect<Last, PulsarError>
-  /** Whether the session has no evidence that the topic has reached this id. */
-  mayBeBeyondEnd(id: MessageId): boolean
-  /** Asks which ids of an acknowledgement lie beyond the topic's end, and warns that those are left out. */
-  findBeyondEnd(
-    operation: "ack" | "ackCumulative",
-    ids: ReadonlyArray<MessageId>
-  ): Effect.Effect<ReadonlyArray<MessageId>, PulsarError>
   /** Puts a question of `Client/inquiry` to the session's broker, and again after a reconnect. */
   ask<A>(question: (asker: Asker) => Answer<A>): Effect.Effect<A, PulsarError>
   /** Asks for the mark-delete position after the current socket read. Afterwards it queues the messages that `decide` has released. */

@@ -5,10 +5,10 @@ import * as BrokerVersion from "../../Client/brokerVersion.ts"
 import { type Answer, askTwice, orFail, Unknown } from "../../Client/inquiry/answer.ts"
 import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
 import { probe } from "../../Client/inquiry/probe.ts"
-import { findBeyondEnd, markOf } from "../../Client/inquiry/storedEntries.ts"
+import { markOf } from "../../Client/inquiry/storedEntries.ts"
 import type { Asker } from "../../Client/inquiry/temporarySubscription.ts"
 import { tooLate } from "../../internal/withTimeLimit.ts"
-import { before, type EntryId, isEntry, latest, type MessageId } from "../../MessageId.ts"
+import { before, type EntryId, isEntry, latest } from "../../MessageId.ts"
 import { isBefore, next } from "../../MessageId/entryOrder.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { AckSender } from "./acknowledging/ackSender.ts"
@@ -50,43 +50,6 @@ export class PositionQuestions extends SessionComponent<Deps> implements Inquiry
     const { end } = this.deps
     if (wanted === "unread" && end.mayBeMarker) this.advanceMark()
     return this.asOperation("lastMessageIds", limit, this.ask(({ connection }) => end.lastMessage(connection, wanted)))
-  }
-
-  mayBeBeyondEnd(id: MessageId): boolean {
-    const { continuity, cursor } = this.deps.position
-    continuity.onReached(cursor.furthest)
-    return this.settings.isPersistent && !continuity.hasReached(id)
-  }
-
-  findBeyondEnd(operation: "ack" | "ackCumulative", ids: ReadonlyArray<MessageId>) {
-    const { subscription, subscription: { connection } } = this.deps
-    const question = (asker: Asker) =>
-      Effect.flatMap(subscription.last(asker.connection), (answer) => findBeyondEnd(asker, ids, answer))
-    const goOn = () => {
-      this.warnOfDoubt(
-        "that the topic has an acknowledged id",
-        "the id is acknowledged unchecked; if it is not of this topic, a new message with that id may be lost"
-      )
-      return []
-    }
-    // `ack` also works during an outage. `ackCumulative` must wait, because one wrong id could hide any number of messages.
-    const found: Effect.Effect<ReadonlyArray<MessageId>, PulsarError> = operation === "ackCumulative"
-      ? this.asOperation(operation, Duration.millis(this.settings.receiptMillis), this.ask(question))
-      : connection === undefined
-      ? Effect.sync(goOn)
-      : Effect.orElseSucceed(question(subscription.askerOn(connection)), goOn)
-    return Effect.map(found, (beyond) => {
-      if (beyond.length === 0) return beyond
-      const others = beyond.length > 1 ? ` and ${beyond.length - 1} more` : ""
-      this.warn(
-        "id_beyond_end",
-        `${
-          beyond[0]
-        } lies beyond the topic's end as far as the broker shows it, so ${operation} has left it${others} out; ` +
-          "pass a message of this topic"
-      )
-      return beyond
-    })
   }
 
   /**

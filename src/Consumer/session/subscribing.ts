@@ -5,7 +5,7 @@ import * as BrokerVersion from "../../Client/brokerVersion.ts"
 import type { Connection } from "../../Client/connection/connection.ts"
 import * as ServerError from "../../Client/connection/serverError.ts"
 import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
-import { findBeyondEnd } from "../../Client/inquiry/storedEntries.ts"
+import { liesBeyondEnd } from "../../Client/inquiry/storedEntries.ts"
 import { autoConsume, withStoredEquivalent } from "../../Client/schemas/schemas.ts"
 import { consumerJudge } from "../../Codec/registry/compatibility.ts"
 import { sleepOnEitherClock } from "../../internal/sleepOnEitherClock.ts"
@@ -122,7 +122,7 @@ export class Subscribing extends SessionComponent<Deps> {
     const needsNewCursor = isInherited || this.judgeStaleRead(answer)
     if (!isInherited) {
       const isBeyondEnd = position.unchecked !== undefined && answer !== undefined &&
-        (yield* findBeyondEnd(subscription.askerOn(connection), [position.unchecked.after], answer)).length > 0
+        (yield* liesBeyondEnd(subscription.askerOn(connection), position.unchecked.after, answer))
       if (this.accept(connection, from, answer, isBeyondEnd) && !needsNewCursor) return
     }
     if (needsNewCursor) {

@@ -17,6 +17,7 @@ import * as PulsarError from "../../../PulsarError.ts"
 import type { Receipt } from "../../messages/deliveredEntry.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import { slices } from "../subscription.ts"
+import { IdChecks } from "./idChecks.ts"
 import { type Acks, type Part, UnconfirmedAcks } from "./unconfirmedAcks.ts"
 
 const ackType = pulsar.proto.CommandAck.AckType
@@ -29,6 +30,7 @@ export class AckSender extends SessionComponent {
   )
   /** The acknowledged entries that the broker may still redeliver. */
   readonly duplicates = this.unconfirmed.duplicates
+  readonly idChecks = new IdChecks(this.deps, {})
   private isStopped = false
   /** Whether the acknowledgements being added belong to a committed transaction, and so need no ACK command. */
   private isCommitted = false
@@ -39,10 +41,12 @@ export class AckSender extends SessionComponent {
 
   /** Sends the pending acknowledgements. With `ackReceipt` and a connection it waits for the receipts, so that their callers get them. */
   drain(): Effect.Effect<void> {
-    this.flush()
-    const isAwaited = this.settings.awaitReceipts && this.deps.subscription.connection !== undefined
-    const receipts = isAwaited ? this.unconfirmed.unconfirmed : []
-    return Effect.forEach(receipts, (receipt) => Effect.ignore(receipt.await), { discard: true })
+    return Effect.flatMap(this.idChecks.drain(), () => {
+      this.flush()
+      const isAwaited = this.settings.awaitReceipts && this.deps.subscription.connection !== undefined
+      const receipts = isAwaited ? this.unconfirmed.unconfirmed : []
+      return Effect.forEach(receipts, (receipt) => Effect.ignore(receipt.await), { discard: true })
+    })
   }
 
   /** Queues the unconfirmed acknowledgements again, for a new subscribe. */
@@ -55,6 +59,7 @@ export class AckSender extends SessionComponent {
    * Drops the pending acknowledgements after a seek or a cluster switch, and completes their receipts with `outcome`.
    */
   void(outcome: Exit.Exit<void, PulsarError.PulsarError> = Exit.void): void {
+    this.idChecks.void(outcome)
     for (const receipt of this.unconfirmed.void()) receipt.resolve(outcome)
     this.forgetAnswers()
   }
@@ -66,6 +71,7 @@ export class AckSender extends SessionComponent {
       PulsarError.alreadyClosed("ack", "the consumer was closed before the broker confirmed", this.settings.topic)
     )
     for (const receipt of this.unconfirmed.giveUp(Infinity)) receipt.resolve(closed)
+    this.idChecks.void(closed)
     this.void()
   }
 

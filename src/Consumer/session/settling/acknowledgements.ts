@@ -26,6 +26,7 @@ import type { ReceiveTraps } from "../../warnings/traps.ts"
 import { covers, type Marks } from "../acknowledging/ackedDuplicates.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
+import type { AckWait } from "../interfaces.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 
@@ -143,8 +144,16 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
     return `${id} is one message of a batch, and ${why}; acknowledge with the message itself`
   }
 
+  acknowledgeId(id: MessageId.MessageId): AckWait | undefined {
+    return this.deps.ackSender.idChecks.unlessBeyondEnd("individual", id, () => this.acknowledgeCheckedId(id))
+  }
+
+  acknowledgeUpToId(id: MessageId.MessageId): AckWait | undefined {
+    return this.deps.ackSender.idChecks.unlessBeyondEnd("cumulative", id, () => this.acknowledgeUpToCheckedId(id))
+  }
+
   /** Acknowledges the message with this id, which may be one message of a batch. */
-  acknowledgeId(id: MessageId.MessageId): Receipt | undefined {
+  acknowledgeCheckedId(id: MessageId.MessageId): Receipt | undefined {
     const { batchIndex, batchSize, chunks } = id
     if (batchIndex >= 0 && batchSize > 1) return this.afterId(id, this.acknowledgeInBatch(id, batchIndex))
     this.deps.redelivery.cancel(chunks ?? entriesOf(id))
@@ -152,7 +161,7 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
   }
 
   /** Acknowledges cumulatively up to an id. For a chunked message that is its last chunk, which even a deserialized id names. */
-  acknowledgeUpToId(id: MessageId.MessageId): Receipt | undefined {
+  private acknowledgeUpToCheckedId(id: MessageId.MessageId): Receipt | undefined {
     const { ackSender, position } = this.deps
     // After a subscription reset, ignore a cumulative acknowledgement by id until that message is delivered again. It would
     // undo the reset.
@@ -225,6 +234,8 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
   /** Forgets the acknowledgements that would suppress redelivery after a subscription reset. */
   onReset(isCertain: boolean, affectsPending: boolean): void {
     this.earlierMarks = undefined
-    if (affectsPending) this.deps.ackSender.unconfirmed.onReset(isCertain)
+    if (!affectsPending) return
+    this.deps.ackSender.unconfirmed.onReset(isCertain)
+    this.deps.ackSender.idChecks.onReset()
   }
 }

@@ -21,7 +21,7 @@ import { ackSetOf, allOf, type DeliveredEntry, entriesOf, raise } from "../../me
 import { Event } from "../../messages/messageState.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
-import type { AbortedMessages } from "../interfaces.ts"
+import type { AbortedMessages, AckWait } from "../interfaces.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import { slices } from "../subscription.ts"
@@ -63,6 +63,8 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
   private readonly notes = new Map<string, Note>()
   /** The messages that this transaction has added to their entry's `committing`. */
   private readonly taken: Array<Envelope> = []
+  /** The checks of ids against the topic's end. The commit waits for them, even if the application has not. */
+  private readonly idChecks: Array<AckWait> = []
   private lastNote: Note | undefined
   /**
    * Waits until the broker has answered all these acknowledgements, or the consumer is disconnected. Undefined until they
@@ -93,10 +95,14 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
     note.readAhead ??= this.deps.chunks.restOf(received)
   }
 
-  noteId(id: MessageId.MessageId): void {
+  noteId(id: MessageId.MessageId): AckWait | void {
     if (this.deps.position.history.isForeignId(id)) return this.doomForConflict(ofAnotherCluster)
-    const { messages } = this.noteOf(id)
-    if (!messages.has(id.batchIndex)) messages.set(id.batchIndex, id)
+    const check = this.deps.ackSender.idChecks.unlessBeyondEnd("transactional", id, () => {
+      const { messages } = this.noteOf(id)
+      if (!messages.has(id.batchIndex)) messages.set(id.batchIndex, id)
+    })
+    if (check !== undefined) this.idChecks.push(check)
+    return check
   }
 
   private noteOf(id: MessageId.MessageId): Note {
@@ -114,6 +120,8 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
   }
 
   readonly check: Effect.Effect<void, PulsarError> = Effect.suspend(() => {
+    const idCheck = this.idChecks.pop()
+    if (idCheck !== undefined) return Effect.andThen(idCheck.await, this.check)
     for (const { id, messages, received } of this.valid) {
       if (received === undefined) continue
       if (received.isDone || [...messages.keys()].some((index) => received.isAcked(index))) {
@@ -273,7 +281,7 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
   private acknowledge(): void {
     for (const { messages } of this.notes.values()) {
       for (const named of messages.values()) {
-        if (MessageId.isMessageId(named)) this.deps.acks.acknowledgeId(named)
+        if (MessageId.isMessageId(named)) this.deps.acks.acknowledgeCheckedId(named)
         else named.received.ack(named.batchIndex)
       }
     }
