@@ -144,6 +144,7 @@ const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.
     positionKind: !isPersistent ? "none" : options.durable ? "durable" : "nonDurable",
     generation: ofSegment?.generation,
     isLate,
+    mayStartInEmptyLedger: part.segment >= 0,
     startPaused: true,
     reuseBuffers: settings.streaming && options.reuseBuffers,
     // Subscribe with AUTO_CONSUME, which skips the broker's schema compatibility check, if the codec has no single

@@ -79,6 +79,8 @@ export interface Settings extends Part {
   readonly receiptMillis: number
   /** Whether the part was added to an open consumer or reader. */
   readonly isLate: boolean
+  /** Whether a valid position may name a ledger that is still empty, as a checkpoint does. */
+  readonly mayStartInEmptyLedger: boolean
   /** Whether `ack` waits for the broker's confirmation. */
   readonly awaitReceipts: boolean
   readonly ackGroupMillis: number
@@ -136,6 +138,7 @@ export interface Checked extends
     | "positionKind"
     | "receiptMillis"
     | "isLate"
+    | "mayStartInEmptyLedger"
     | "awaitReceipts"
     | "reuseBuffers"
   >

@@ -153,7 +153,7 @@ export class Subscribing extends SessionComponent<Deps> {
   private beginAtEnd({ last, mark = last }: Last): EntryId | undefined {
     const { position, position: { cursor: { isLocal }, unchecked } } = this.deps
     // A checkpoint may name the start of a segment's own ledger that is still empty. `Continuity` finds out whether it does.
-    if (unchecked !== this.warnedOf && (this.settings.segment < 0 || isEntry(unchecked!.after))) {
+    if (unchecked !== this.warnedOf && (!this.settings.mayStartInEmptyLedger || isEntry(unchecked!.after))) {
       this.warnedOf = unchecked
       this.warn(
         "id_beyond_end",
