@@ -42,7 +42,7 @@ class Inbox extends Context.Service<Inbox, Consumer.Consumer<Consumer.ByteStream
   static readonly layer = Consumer.layer(this, {
     topic: files,
     subscription: "drop",
-    // Shared works on every broker. From Pulsar 4.0 on, docs/large-messages.md recommends Key_Shared.
+    // Shared needs Pulsar 3.0. From Pulsar 4.0 on, docs/large-messages.md recommends Key_Shared.
     type: "shared",
     initialPosition: "earliest",
     assembly: "stream",
@@ -51,7 +51,7 @@ class Inbox extends Context.Service<Inbox, Consumer.Consumer<Consumer.ByteStream
     chunks: {
       // A killed server leaves the first chunks of a file, which would stay in the backlog.
       onIncomplete: "deadLetter",
-      // A broker can withhold the files of a killed worker. A file that takes longer, with its retries, is handled twice.
+      // This rescues a killed worker's files sooner than the default. But a file that takes longer, with its retries, is handled twice.
       rescueAfter: "30 seconds"
     }
   })
