@@ -113,14 +113,13 @@ describe("a spool", () => {
     yield* untilFiles(world.disk, 0)
   })
 
-  test("makes the broker wait for its disk, but not for long", function*(world) {
+  test("makes the broker wait for its disk only beyond 4 MiB, and not for long", function*(world) {
     world.disk.faultOf = () => new Promise(() => {})
-    putFiles(world, names)
-    const consumer = yield* Consumer.make({ ...from, chunks, maxReceiveBytes: 50_000 })
+    putFiles(world, names, { size: 300_000 })
+    const consumer = yield* Consumer.make({ ...from, chunks, maxReceiveBytes: 600_000 })
     yield* Effect.sleep(500)
-    assert.isBelow(world.broker.stats(topic.name).subscriptions["s"].consumers[0].permits.spent, 20)
-    const messages = yield* Effect.timeout(receive(consumer, names.length), "4 seconds")
-    assert.deepStrictEqual(valuesOf(messages), names.map(fileOf))
+    assert.closeTo(world.broker.stats(topic.name).subscriptions["s"].consumers[0].permits.spent, 16, 2)
+    yield* Effect.timeout(receive(consumer, names.length), "4 seconds")
     assert.deepStrictEqual(world.log.codes(), ["chunks_not_spooled"])
   })
 

@@ -89,6 +89,10 @@ export class ChunkSpool {
     this.settings = settings
   }
 
+  get unwrittenBytes(): number {
+    return this.used.unwrittenBytes
+  }
+
   /** Takes over the chunks' buffers. They come together when their message is parked, and are in memory already. */
   add(message: SpooledMessage, chunks: ReadonlyArray<ArrivedChunk>, release: Release): void {
     const { settings: { folder, isEncrypted, openFile }, used } = this

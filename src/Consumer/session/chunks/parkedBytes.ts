@@ -16,28 +16,33 @@ interface Deps {
 }
 
 /**
- * A broker can be faster than a healthy disk, so unwritten chunks count against the receiver queue. They count twice, which leaves room
- * for those on their way. A disk that takes longer than `patienceMillis` is left to fall behind for `pauseMillis`.
+ * A broker can be faster than a healthy disk, so unwritten chunks beyond `freeBytes` count against the receiver queue. They count twice,
+ * which leaves room for those on their way. A disk that takes `looks` timers for a chunk is left to fall behind for `pauseMillis`.
+ * Unlike the clock, timers don't blame the disk for a blocked event loop.
  */
-const backpressure = { weight: 2, patienceMillis: 3000, pauseMillis: 60_000 }
+const backpressure = { freeBytes: 4 * 1024 * 1024, weight: 2, lookMillis: 500, looks: 6, pauseMillis: 60_000 }
 
 export class ParkedBytes extends SessionComponent<Deps> {
   private readonly parking = this.deps.memory.parking
   /** The spooled messages that are streamed or complete, each by the object that stands for it in the session. */
   private readonly spooled = new Map<object, SpooledMessage>()
-  /** The unwritten payloads that count against the receiver queue, each with the time at which it is overdue. */
-  private readonly counted = new Map<Uint8Array, number>()
+  /** The unwritten payloads, oldest first, with the bytes that they count, and the look at which they are overdue. */
+  private readonly counted = new Map<Uint8Array, { readonly bytes: number; readonly due: number }>()
+  private looks = 0
   private countsFrom = -Infinity
   private readonly recycle = (payload: Uint8Array) => this.deps.subscription.recycle(payload)
 
   /** Spools chunks of one message under assembly. */
   spoolUnfinished(chunks: ReadonlyArray<ChunkAssembly.Chunk<MessageMetadata>>): void {
     const { deps: { buffer, timers }, parking } = this
+    let { unwrittenBytes } = parking.spool!
     for (const { payload } of timers.now < this.countsFrom ? [] : chunks) {
-      this.counted.set(payload, timers.now + backpressure.patienceMillis)
-      buffer.permits.countParked(backpressure.weight * payload.length)
+      unwrittenBytes += payload.length
+      const bytes = unwrittenBytes > backpressure.freeBytes ? backpressure.weight * payload.length : 0
+      this.counted.set(payload, { bytes, due: this.looks + backpressure.looks })
+      buffer.permits.countParked(bytes)
     }
-    timers.startIn(this.checkDisk, backpressure.patienceMillis)
+    timers.startIn(this.checkDisk, backpressure.lookMillis)
     parking.spool!.add(parking.placeOf(chunks[0]), chunks, this.onReleased)
   }
 
@@ -47,8 +52,9 @@ export class ParkedBytes extends SessionComponent<Deps> {
   }
 
   private readonly checkDisk = (now: number): void => {
-    const [due] = this.counted.values()
-    if (due === undefined || due > now) return this.deps.timers.setAt(this.checkDisk, due)
+    const [oldest] = this.counted.values()
+    if (oldest === undefined) return
+    if (++this.looks < oldest.due) return this.deps.timers.startIn(this.checkDisk, backpressure.lookMillis)
     this.countsFrom = now + backpressure.pauseMillis
     this.parking.spool!.warnOfSlowness()
     this.uncountAll()
@@ -59,9 +65,11 @@ export class ParkedBytes extends SessionComponent<Deps> {
   }
 
   private uncount(payload: Uint8Array): void {
-    if (!this.counted.delete(payload)) return
+    const bytes = this.counted.get(payload)?.bytes ?? 0
+    this.counted.delete(payload)
+    if (bytes === 0) return
     const { permits } = this.deps.buffer
-    permits.countParked(-backpressure.weight * payload.length)
+    permits.countParked(-bytes)
     permits.refill()
   }
 
