@@ -436,6 +436,15 @@ describe("the default rescue", () => {
     assert.isEmpty(world.warnings("message_rescued"))
   })
 
+  for (const seconds of [13, 25, 40]) {
+    test(`advises no unload for a message that fails every ${seconds} s`, function*(world) {
+      yield* survivors(world, () => Effect.fail("no"), { ...plain, nackDelay: 1000 * seconds })
+      world.put("a")
+      yield* Effect.sleep("10 minutes")
+      assert.deepStrictEqual(world.warnings("subscription_stalled"), [])
+    })
+  }
+
   test("spares slow handlers whose messages lie inside a rescued one", function*(world) {
     world.put("a", 0, 3)
     yield* Effect.flatten(world.victim())
@@ -503,6 +512,16 @@ describe("the default rescue", () => {
     assert.match(world.warnings("subscription_stalled")[0], /two temporary subscriptions/)
   })
 
+  test("tries a topic's last place ever more rarely, and rescues when there is room", function*(world) {
+    world.limitSubscriptions(2)
+    yield* Effect.all([withhold(world), world.worker(), Effect.sleep("10 minutes")])
+    const tries = world.broker.commands.filter(({ command }) => command.subscribe?.subscription.includes("-held-"))
+    assert.isBelow(tries.length, 20)
+    world.broker.clearScript()
+    yield* Effect.sleep("3 minutes")
+    assert.deepStrictEqual(world.handled, ["a:0"])
+  })
+
   test("needs no more than two places for a large message", function*(world) {
     world.limitSubscriptions(3)
     world.put("a", 0, 3, { size: 4e6 })
@@ -518,5 +537,75 @@ describe("the default rescue", () => {
     assert.isEmpty(calls)
     yield* Effect.sleep("5 minutes")
     assert.deepStrictEqual(calls, ["a:0"])
+  })
+})
+
+describe("a pool whose queues stay full for minutes", () => {
+  const work = () => Effect.sleep("7 seconds")
+  const fill = ({ small }: World) => numbered(600).forEach((name) => small(name))
+
+  for (const [title, chunks] of [["by default", {}], ["with rescueAfter", rescuing.chunks]] as const) {
+    const options = { chunks, receiverQueueSize: 100 }
+
+    test(`handles a withheld message once within three minutes, ${title}`, function*(world) {
+      yield* withhold(world)
+      fill(world)
+      const calls = yield* Effect.tap(survivors(world, work, options), Effect.sleep("3 minutes"))
+      assert.deepStrictEqual(calls.filter((call) => call.startsWith("a:")), ["a:0"])
+    })
+
+    for (const kind of ["put", "small"] as const) {
+      test(`spares a slow peer's message, and searches nothing, ${title} (${kind})`, function*(world) {
+        world[kind]("a")
+        yield* world.open({ receiverQueueSize: 10 })
+        fill(world)
+        yield* Effect.andThen(survivors(world, work, options), Effect.sleep("5 minutes"))
+        assert.deepStrictEqual(["message_rescued", "subscription_stalled"].flatMap(world.warnings), [])
+        assert.isFalse(
+          world.broker.commands.some(({ command }) => command.subscribe?.subscription.includes("-search-"))
+        )
+      })
+    }
+  }
+
+  test("streams a withheld message within three minutes", function*(world) {
+    yield* withhold(world)
+    fill(world)
+    const { run } = yield* Consumer.make({
+      topic: files,
+      subscription: "s",
+      type: "shared",
+      assembly: "stream",
+      receiverQueueSize: 100
+    })
+    yield* Effect.forkScoped(
+      run(({ value }) =>
+        Stream.mkString(Stream.decodeText(value)).pipe(
+          Effect.map((text) => world.handled.push(text)),
+          Effect.andThen(work)
+        )
+      )
+    )
+    yield* Effect.sleep("3 minutes")
+    assert.include(world.handled, "a".padEnd(60))
+  })
+
+  test("leaves the rescue to others if its handlers hang", function*(world) {
+    yield* withhold(world)
+    fill(world)
+    yield* survivors(world, () => Effect.sleep("10 minutes"), { chunks: {}, receiverQueueSize: 100 })
+    yield* Effect.all([Effect.sleep("3 minutes"), world.worker(), Effect.sleep("3 minutes")])
+    assert.include(world.handled, "a:0")
+  })
+
+  test("reads nothing for small jobs of a minute", function*(world) {
+    fill(world)
+    yield* survivors(world, ({ value }) => Effect.sleep(value.endsWith("1") ? "1 minute" : "7 seconds"), {
+      chunks: {},
+      receiverQueueSize: 100
+    })
+    const subscribes = world.count("SUBSCRIBE")
+    yield* Effect.sleep("5 minutes")
+    assert.strictEqual(world.count("SUBSCRIBE"), subscribes)
   })
 })

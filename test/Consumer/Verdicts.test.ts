@@ -33,7 +33,14 @@ it.each(["shared", "keyShared", "singleActive"] as const)("a producer's pause is
   for (const topic of ["nothing", "unread"] as const) assert.strictEqual(restartedAt({ restarts: 0, topic, type }), -1)
 })
 
-const oldest = { mayBlockOthers: false, rescueAfter: undefined, unmarked: 0, expiry: 60_000, onExpiry: "keep" } as const
+const oldest = {
+  mayBlockOthers: false,
+  rescueAfter: undefined,
+  sparesHolder: false,
+  unmarked: 0,
+  expiry: 60_000,
+  onExpiry: "keep"
+} as const
 
 it.each<[Partial<Oldest> & Pick<Oldest, "kind">, string]>([
   [{ kind: "small" }, ""],
@@ -42,6 +49,9 @@ it.each<[Partial<Oldest> & Pick<Oldest, "kind">, string]>([
   [{ kind: "whole", rescueAfter: 90_000 }, "stalled at 35, rescue at 90"],
   [{ kind: "whole", unmarked: 20_000 }, "stalled at 35"],
   [{ kind: "whole", unmarked: 30_000 }, "stalled at 35, rescue at 120"],
+  [{ kind: "whole", rescueAfter: 20_000, sparesHolder: true }, "stalled at 35"],
+  [{ kind: "whole", rescueAfter: 300_000, sparesHolder: true, unmarked: 30_000 }, "stalled at 35, rescue at 300"],
+  [{ kind: "small", rescueAfter: 20_000, sparesHolder: true }, ""],
   [{ kind: "small", unmarked: 30_000 }, ""],
   [{ kind: "unread", rescueAfter: 20_000 }, "stalled at 35"],
   [{ kind: "unfinished", rescueAfter: 20_000 }, "unfinished at 120"],

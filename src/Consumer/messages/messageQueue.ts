@@ -23,12 +23,16 @@ export type Queued = Undecoded | QueuedBatch
 export const unpack = (queued: ReadonlyArray<Queued>): Array<Undecoded> =>
   queued.flatMap<Undecoded>((it) => it._tag === "Batch" ? it.shiftAll() : it)
 
-const laterFirst = (a: Undecoded, b: Undecoded): number =>
-  b.received.takenAs - a.received.takenAs || b.batchIndex - a.batchIndex
+/** A rescued message is put back without having been taken. It follows the others, because `delivery.ts` expects those first. */
+const turnOf = ({ received }: Undecoded): number => received.takenAs || Number.MAX_SAFE_INTEGER
+
+const laterFirst = (a: Undecoded, b: Undecoded): number => turnOf(b) - turnOf(a) || b.batchIndex - a.batchIndex
 
 export class MessageQueue {
   /** What a receive gets from the empty queue once the topic has ended or the consumer has failed. Undefined until then. */
   ending: Effect.Effect<never, PulsarError.PulsarError | Cause.Done> | undefined
+  /** Counts the messages that have left at the front. */
+  taken = 0
   private readonly dispatcher: Scheduler.SchedulerDispatcher
   private readonly messages = new Fifo<Queued>()
   /**
@@ -89,6 +93,8 @@ export class MessageQueue {
   }
 
   shift(): Undecoded | undefined {
+    if (this.isEmpty) return undefined
+    this.taken++
     if (this.returned.length > 0) return this.sortedReturned.pop()
     const { front } = this
     const first = front.peek()

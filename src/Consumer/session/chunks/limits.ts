@@ -154,6 +154,8 @@ export const unloadAfterMillis = 60_000
 
 /** Without `chunks.rescueAfter`. A consumer of another client shows no mark, and this leaves it the time for most messages. */
 export const defaultRescueMillis = 120_000
+/** In place of `stalledMillis`, for a consumer without permits that knows of no chunk. It leaves just the time for the default rescue. */
+export const busyStalledMillis = 75_000
 /** The mark by which a consumer shows that it holds the oldest message. */
 export const holder = {
   /** It comes at the second look of a standstill, so that quick handlers need no temporary subscription. */
@@ -161,5 +163,7 @@ export const holder = {
   /** How long a message must be without a mark before its rescue. That takes three looks, of which a holder needs two. */
   graceMillis: 29_000,
   /** How long each answer is good. The broker logs a warning for each that is not `free`. */
-  askAgainMillis: { free: lookMillis / 2, held: 29_000, unknown: 29_000 }
+  askAgainMillis: { free: lookMillis / 2, held: 29_000, unknown: 29_000 },
+  /** A question can take a topic's last place for a moment. So the time for `unknown` doubles, up to this. */
+  maxBackoffMillis: 120_000
 }

@@ -51,6 +51,8 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   hasMoved = false
   /** The time before which a new subscribe gets no permits. */
   pausedUntil = -Infinity
+  /** The uuid of a rescued message. It has waited longest, and the next rescue waits for it, so it goes to the queue's front. */
+  urgent: string | undefined
   readonly permits = new FlowControl(this.deps, { emit: this.deps.emit, onGrant: () => this.time.start() })
   /** The connection of a subscribe whose first permits wait for `pausedUntil`. */
   private awaitsPermitsOn: Connection | undefined
@@ -169,8 +171,20 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     if (ready === 0) return
     const messages = this.gathered
     this.gathered = messages.splice(ready)
-    if (this.aside === undefined) this.deps.queue.offer(messages)
+    if (this.aside === undefined) this.offer(messages)
     else for (const message of messages) this.aside.push(message)
+  }
+
+  private offer(messages: Array<Queued>): void {
+    const { deps: { queue }, urgent } = this
+    const at = urgent ? messages.findIndex(({ received }) => received.metadata[0].uuid === urgent) : -1
+    if (at >= 0 && queue.ending === undefined) queue.putBack(unpack(messages.splice(at, 1)))
+    queue.offer(messages)
+  }
+
+  /** Counts the messages that the application has taken, from any partition. */
+  get taken(): number {
+    return this.deps.queue.taken
   }
 
   private countBeforeParked(): number {

@@ -23,21 +23,31 @@ const takeUnlessLast = Effect.fnUntraced(function*(lock: Lock, connection: Conne
   return "unknown" as const
 })
 
+/** The latest answer about the peers, when it came, and since when it has been the same. */
+interface Asked {
+  readonly answer: "held" | "free" | "unknown"
+  readonly at: number
+  readonly since: number
+}
+
+const goodUntil = ({ answer, at, since }: Asked): number => {
+  const { askAgainMillis, maxBackoffMillis } = Limits.holder
+  return at + Math.max(askAgainMillis[answer], answer === "unknown" ? Math.min(at - since, maxBackoffMillis) : 0)
+}
+
 export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks; readonly since: number }> {
   private readonly lock = new Lock(this.deps, { yieldsTo: this.deps.stored })
   /** The first chunk of the oldest message, if this consumer had it at the latest look, or just before. */
   own: EntryId | undefined
   /** The same since the latest look. Otherwise a message that goes from one failing handler to the next would seem free. */
   private held: EntryId | undefined
-  private wasShown = false
-  /** The latest answer about the peers, when it came, and since when it has been the same. */
-  private asked:
-    | { readonly answer: "held" | "free" | "unknown"; readonly at: number; readonly since: number }
-    | undefined
+  /** Whether any consumer is known to have held the message during this standstill. */
+  private wasHeld = false
+  private asked: Asked | undefined
 
   /** A mark is missing for a moment when its message goes to another consumer. */
   get isShownByPeer(): boolean {
-    return this.wasShown && !this.isUnknown && this.freeMillis < Limits.holder.graceMillis
+    return this.wasHeld && this.asked !== undefined && !this.isUnknown && this.freeMillis < Limits.holder.graceMillis
   }
 
   /** Whether the broker has not allowed the question, or has no room for a rescue. */
@@ -56,14 +66,14 @@ export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks
 
   forgetAnswer(): void {
     this.asked = undefined
-    this.wasShown = false
   }
 
   onHeld(head: EntryId): void {
     this.held = head
+    this.wasHeld = true
   }
 
-  /** Sets or removes this consumer's mark, at each look. */
+  /** Sets or removes this consumer's mark, at each look. With a backoff, a peer could find new room first, and rescue the message. */
   show(connection: Connection, last: EntryId): Effect.Effect<unknown> {
     const { deps: { since, timers }, held: own, lock } = this
     this.own = own
@@ -77,7 +87,7 @@ export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks
   ask(connection: Connection, head: EntryId, hasPlace: boolean): Effect.Effect<void> {
     return Effect.gen({ self: this }, function*() {
       const { asked, deps: { timers } } = this
-      if (asked !== undefined && timers.now - asked.at < Limits.holder.askAgainMillis[asked.answer]) return
+      if (asked !== undefined && timers.now < goodUntil(asked)) return
       const trial = new Lock(this.deps, {})
       const tryName = Effect.ensuring(
         Effect.suspend(() =>
@@ -91,7 +101,7 @@ export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks
         attempt = yield* Effect.delay(tryName, yield* Random.nextIntBetween(100, Limits.maxSpreadMillis))
       }
       const answer = attempt === "locked" ? "free" : attempt === "busy" ? "held" : attempt
-      this.wasShown ||= answer === "held"
+      this.wasHeld ||= answer === "held"
       this.asked = { answer, at: timers.now, since: asked?.answer === answer ? asked.since : timers.now }
     })
   }

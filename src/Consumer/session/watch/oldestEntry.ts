@@ -11,7 +11,6 @@ import { comparePositions, type EntryId, isEntry } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as Limits from "../chunks/limits.ts"
-import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { Check, Sight } from "./check.ts"
 import { type Finding, OldestMessage } from "./oldestMessage.ts"
@@ -25,9 +24,7 @@ import type { Trace } from "./trace.ts"
 import { type Deps as UnloadingDeps, Unloading } from "./unloading.ts"
 import * as Verdicts from "./verdicts.ts"
 
-export interface Deps extends StandstillDeps, TailsDeps, UnloadingDeps {
-  readonly buffer: SessionBuffer
-}
+export type Deps = StandstillDeps & TailsDeps & UnloadingDeps
 
 /** After `"rest"`, only an arriving entry or an idle backlog brings another look. */
 type Next = "lookAgain" | "rest"
@@ -46,6 +43,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
   /** Whether `want` was called since the last look. */
   private isWanted = false
   private arrivalsAtLook = 0
+  private takenAtLook = 0
   private eagerUntil = -Infinity
 
   private get rescue(): Rescue | undefined {
@@ -103,6 +101,8 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
 
   /** How long a standstill lasts before the topic is read. */
   private get patienceMillis(): number {
+    const isSuspect = this.isEager || this.standstill!.knowsOfChunks
+    if (!isSuspect && this.deps.buffer.permits.isExhausted) return Limits.busyStalledMillis
     return Math.min(
       this.isEager ? Limits.eager.lookMillis : Limits.stalledMillis,
       this.settings.rescueMillis ?? Infinity
@@ -132,7 +132,9 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       if (mark === undefined) return "rest"
       if (position.epoch !== epoch) return "lookAgain"
       const isReceiving = watch.arrivals !== this.arrivalsAtLook
-      const isSilent = !isReceiving && isBefore(watch.furthest ?? mark, last)
+      const isBehind = isBefore(watch.furthest ?? mark, last)
+      const isWorking = isReceiving || buffer.taken !== this.takenAtLook
+      this.takenAtLook = buffer.taken
       this.arrivalsAtLook = watch.arrivals
       this.onMark(mark)
       this.search.onLook(mark, last)
@@ -140,17 +142,29 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
 
       const standstill = this.standstill ??= this.beginStandstill({ since: timers.now, mark, last })
       this.noteHeld()
-      if (BrokerVersion.strandsChunks(connection.serverVersion)) yield* standstill.holder.show(connection, last)
+      const holdersShow = shared !== undefined && BrokerVersion.strandsChunks(connection.serverVersion)
+      if (holdersShow) yield* standstill.holder.show(connection, last)
       const isStarved = shared !== undefined && this.search.isStarved(standstill)
       if (timers.now - standstill.since < this.patienceMillis || !(standstill.mayRead || isStarved)) return "lookAgain"
-      const scene = { connection, isSilent, last, standstill, view: yield* subscription.view(connection) }
+      const view = yield* subscription.view(connection)
+      const isBusy = view.permits <= 0
+      const scene: Scene = {
+        connection,
+        last,
+        standstill,
+        view,
+        isFull: !isReceiving && isBusy,
+        isSilent: !isReceiving && !isBusy && isBehind,
+        sparesHolder: watch.rescuesByDefault || (isBusy && holdersShow && this.settings.rescueMillis !== undefined)
+      }
       const action = Verdicts.judgeLook({
-        permits: scene.view.permits,
+        permits: view.permits,
         isPaused: buffer.permits.accountUnsafe.isPaused,
-        isReceiving,
-        rescuesByDefault: watch.rescuesByDefault,
+        isWorking,
+        sparesHolder: scene.sparesHolder,
         mayRead: standstill.mayRead
       })
+      if (isStarved && (action === "leave" || scene.isFull)) this.search.lock.unlock()
       if (action === "oldest") {
         return yield* Effect.ensuring(
           this.treatOldest(scene),
@@ -159,7 +173,6 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       }
       if (!standstill.rescue.isRunning) standstill.unlock()
       if (action === "backlog") yield* this.treatBacklog(scene)
-      else if (isStarved) this.search.lock.unlock()
       return "lookAgain"
     })
   }
@@ -190,13 +203,13 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
   }
 
   /** Whether the oldest message is not on its way to a handler of this consumer. */
-  private isElsewhere({ found: [first], head }: Trace, { standstill: { holder }, view }: Scene): boolean {
+  private isElsewhere({ found: [first], head }: Trace, { sparesHolder, standstill: { holder }, view }: Scene): boolean {
     const { deps: { watch }, received } = this
-    if (watch.rescuesByDefault && holder.isOwn(first.entry)) return false
+    if (sparesHolder && holder.isOwn(first.entry)) return false
     return view.unacknowledged === 0 || !received.has(first.entry) || watch.withheld.includes(head.uuid)
   }
 
-  /** Asks whether a peer holds the oldest message, if the default rescue could take that. */
+  /** Asks whether a peer holds the oldest message, if a rescue could take that. */
   private askForHolder(scene: Scene): Answer<void> {
     return Effect.gen({ self: this }, function*() {
       const { connection, last, standstill } = scene
@@ -212,12 +225,12 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
 
   private treatOldest(scene: Scene): Answer<Next> {
     return Effect.gen({ self: this }, function*() {
-      const { isSilent, standstill } = scene
+      const { isSilent, sparesHolder, standstill } = scene
       const isShared = this.deps.shared !== undefined
       if (isShared) yield* standstill.readFirst(scene)
       if (isShared && standstill.reading.isOldestLeftOut) return yield* this.treatBacklog(scene)
-      if (this.deps.watch.rescuesByDefault) yield* this.askForHolder(scene)
-      const mayBeWithheld = isShared && !standstill.holder.isShownByPeer
+      if (sparesHolder) yield* this.askForHolder(scene)
+      const mayBeWithheld = isShared && !(sparesHolder && standstill.holder.isShownByPeer)
       yield* standstill.read(scene, () => {
         const { oldest } = standstill.reading
         return mayBeWithheld && oldest?.kindAt(scene.last) === "unread" && (isSilent || this.isElsewhere(oldest, scene))
@@ -240,6 +253,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
   private treatBacklog(scene: Scene): Answer<Next> {
     return Effect.gen({ self: this }, function*() {
       const { standstill } = scene
+      if (scene.isFull) return "lookAgain"
       const action = Verdicts.judgeBacklog(this.search.backlogOf(scene))
       if (scene.view.isBlocked) this.search.lock.unlock()
       if (action !== "search") return action === "rest" ? "rest" : "lookAgain"

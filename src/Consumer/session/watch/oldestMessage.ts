@@ -25,7 +25,7 @@ export class OldestMessage extends SessionComponent<{ readonly chunks: ChunkRece
    */
   private overdue: Pick<Finding, "first" | "end" | "since"> | undefined
 
-  findingOf(trace: Trace, { isSilent, last, standstill, view }: Scene, wallTime: number): Finding {
+  findingOf(trace: Trace, { isSilent, last, sparesHolder, standstill, view }: Scene, wallTime: number): Finding {
     const { deps: { chunks: { expiryMillis, onExpiry }, timers }, overdue } = this
     const { found, isCold } = trace
     const [first, end] = [found[0].entry, found.at(-1)!.entry]
@@ -42,6 +42,7 @@ export class OldestMessage extends SessionComponent<{ readonly chunks: ChunkRece
       waited: Math.min(timers.now - since, trace.sinceDue(wallTime)),
       mayBlockOthers: isSilent && view.backlog > view.unacknowledged + standstill.reading.unfinishedEntries,
       rescueAfter: this.settings.rescueMillis,
+      sparesHolder,
       unmarked: standstill.holder.freeMillis,
       expiry: expiryMillis,
       onExpiry: onExpiry === "settle" && isCold ? "redeliver" : onExpiry

@@ -9,9 +9,11 @@ import { isBefore } from "../../../MessageId/entryOrder.ts"
 import type { StoredChunk } from "../../messages/storedChunk.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
 import type { Found, StoredChunks } from "../chunks/storedChunks.ts"
+import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 
 export interface Deps {
+  readonly buffer: SessionBuffer
   readonly chunks: ChunkReceiver
   readonly stored: StoredChunks
   /** Treats an entry as if the broker had delivered it, and waits until it is decrypted. */
@@ -45,10 +47,11 @@ export class Rescue extends SessionComponent<Deps> {
   }
 
   take(taken: Taken): void {
-    const { onRescued, chunks, stored, timers } = this.deps
+    const { buffer, onRescued, chunks, stored, timers } = this.deps
     const { entries, verdict } = this.taken = taken
     const count = this.redeliveries
     this.entries = entries
+    buffer.urgent = entries[0].metadata.uuid
     this.readings++
     const read = Effect.map(
       stored.read(entries, 1, (_, found) => Effect.as(onRescued(found, count), true)),
@@ -88,6 +91,7 @@ export class Rescue extends SessionComponent<Deps> {
   }
 
   end(): void {
+    this.deps.buffer.urgent = undefined
     this.ended.resolve(Effect.void)
   }
 }

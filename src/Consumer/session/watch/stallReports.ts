@@ -33,7 +33,7 @@ export class StallReports extends SessionComponent<{ readonly watch: Watching }>
     const { settings } = this
     if (finding.mayBeBlocked) return this.hidden("abortedChunks", scene)
     const rescue = scene.standstill.holder.isUnknown ?
-      "leave room for two temporary subscriptions, which a rescue needs" :
+      "leave room for two temporary subscriptions and one more for each consumer, so that it can be rescued" :
       settings.rescuesByDefault || settings.rescueMillis !== undefined
       ? "wait for its rescue (chunks.rescueAfter)"
       : "let the consumers take it with chunks.rescueAfter"

@@ -25,8 +25,12 @@ export interface Scene {
   readonly connection: Connection
   readonly last: EntryId
   readonly view: BrokerView
-  /** Whether nothing has arrived since the look before, although the topic has later entries. */
+  /** Whether nothing has arrived since the look before, although the broker has permits and later entries. */
   readonly isSilent: boolean
+  /** Whether nothing has arrived since then, and the broker has no permits. */
+  readonly isFull: boolean
+  /** Whether a rescue spares a message that a consumer shows as its own. */
+  readonly sparesHolder: boolean
 }
 
 /** The time at which a standstill began, and the positions then. */

@@ -72,18 +72,18 @@ export const isStuck = ({ hasExpired, hasPermits, isRedelivered, isStreamed }: P
 export interface Look {
   readonly permits: number
   readonly isPaused: boolean
-  /** Whether entries have arrived since the look before. */
-  readonly isReceiving: boolean
-  readonly rescuesByDefault: boolean
+  /** Whether entries have arrived since the look before, or the application has taken messages. */
+  readonly isWorking: boolean
+  readonly sparesHolder: boolean
   /** Whether the topic can be read, and no rescue is running. */
   readonly mayRead: boolean
 }
 
-/** What to treat. `"leave"` leaves the standstill to a consumer that has room for a message. */
+/** What to treat. `"leave"` leaves the standstill to a consumer that would soon handle a message. */
 export const judgeLook = (look: Look): "leave" | "oldest" | "backlog" => {
-  const { isPaused, isReceiving, mayRead, permits, rescuesByDefault } = look
-  // A busy pool hardly ever has permits. But there an explicit `rescueAfter` would repeat the messages that wait in its queues.
-  if (isPaused || (permits <= 0 && !(isReceiving && rescuesByDefault))) return "leave"
+  const { isPaused, isWorking, mayRead, permits, sparesHolder } = look
+  // A busy pool hardly ever has permits. But there a rescue by the time alone would repeat the messages that wait in its queues.
+  if (isPaused || (permits <= 0 && !(isWorking && sparesHolder))) return "leave"
   return mayRead ? "oldest" : "backlog"
 }
 
@@ -117,7 +117,8 @@ export interface Oldest {
   /** Whether the backlog has other messages while nothing arrives. The broker doesn't say whether other consumers hold them. */
   readonly mayBlockOthers: boolean
   readonly rescueAfter: number | undefined
-  /** For how long no consumer has shown that it holds the message. Only the default rescue asks, so otherwise it is 0. */
+  readonly sparesHolder: boolean
+  /** For how long no consumer has shown that it holds the message, or 0 if this one has not asked. */
   readonly unmarked: number
   readonly expiry: number
   /** What the options say of an expired message. */
@@ -130,15 +131,17 @@ export type OldestAction = "wait" | "rescue" | "dead" | "expired" | "stalled" | 
 
 /** `"rescue"`, `"dead"` and `"expired"` make this consumer take the message from the topic, and treat it so. */
 export const judgeOldest = (oldest: Oldest): OldestAction => {
-  const { mayBlockOthers, expiry, kind, onExpiry, rescueAfter = Infinity, unmarked, waited } = oldest
+  const { mayBlockOthers, expiry, kind, onExpiry, rescueAfter, sparesHolder, unmarked, waited } = oldest
   if (lacksChunks(oldest)) {
     const isOverdue = Expiry.hasExpiredUnheld(oldest, expiry)
     if (isOverdue && onExpiry === "settle") return "expired"
     if (kind === "dead" && onExpiry === "keep") return isOverdue ? "dead" : "wait"
     return mayBlockOthers && waited >= Limits.stalledMillis ? "stalled" : isOverdue ? "unfinished" : "wait"
   }
-  if (kind !== "unread" && waited >= rescueAfter) return "rescue"
-  if (kind === "whole" && waited >= Limits.defaultRescueMillis && unmarked >= Limits.holder.graceMillis) return "rescue"
+  const mayRescue = sparesHolder || rescueAfter === undefined
+    ? kind === "whole" && unmarked >= Limits.holder.graceMillis
+    : kind !== "unread"
+  if (mayRescue && waited >= (rescueAfter ?? Limits.defaultRescueMillis)) return "rescue"
   return kind !== "small" && waited >= Limits.stalledMillis ? "stalled" : "wait"
 }
 
