@@ -88,7 +88,7 @@ export interface ChunkOptions {
   /**
    * How long a Shared subscription may stand at a message that this consumer doesn't hold. One consumer then reads that message from the
    * topic and handles it, because the broker may be keeping it for a consumer that was killed. It needs no admin right. A message that
-   * another consumer holds for longer is handled twice. 0 turns it off.
+   * another consumer holds for longer is handled twice. A consumer with a full queue rescues only what the default would. 0 turns it off.
    *
    * Default: 2 minutes on Pulsar 3.0 to 4.2.4, and only for a chunked message that no consumer of effect-pulsar 0.4.0 or newer holds.
    */
