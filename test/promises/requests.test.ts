@@ -248,11 +248,15 @@ describe("sendStream of a request", () => {
     assert.deepStrictEqual([await result.promise, [...recent.values()][0].code], ["StreamError", "form_not_checked"])
   })
 
-  it.each<How>([{ spool: true }, { length: 300_000 }])("sends a whole request of HTTP/2, with %o", async (how) => {
+  it.each<[How, string]>([
+    [{ spool: true }, "new"],
+    [{ length: 300_000 }, "new"],
+    [{ spool: true }, "paused"]
+  ])("sends a whole request of HTTP/2, with %o, if it is %s", async (how, state) => {
     const { broker, client } = await setUp()
     const producer = await client.createProducer({ topic })
     const server = Http2.createServer((request, response) =>
-      producer.sendStream(request, how).then(() => response.end())
+      producer.sendStream(state === "paused" ? request.pause() : request, how).then(() => response.end())
     )
     const session = Http2.connect(await listen(server))
     onTestFinished(() => session.destroy())

@@ -81,6 +81,15 @@ describe("the source of sendStream", () => {
     assert.deepStrictEqual(await stored(), ["v2", "abc"])
   })
 
+  it("is refused only once if it begins with other bytes after a failed send", async () => {
+    const { send, stored } = await open()
+    let version = 0
+    const source = { [Symbol.asyncIterator]: () => ReadableStream.from([Buffer.from(`v${version++}`), abc]).values() }
+    for (const how of [{ length: 1 }, spool]) await rejects(send(source, how), "StreamError")
+    await send(source, spool)
+    assert.deepStrictEqual(await stored(), ["v2abc"])
+  })
+
   it("is refused if it is an iterator that a send has used up, or has left midway", async () => {
     const { send, stored } = await open()
     const [used, left] = [0, 1].map(() => ReadableStream.from([abc, Buffer.from("def")]))

@@ -38,8 +38,12 @@ const ofReadable = (readable: Readable): Source => {
   const source = isUpload(readable)
     ? ofUpload(readable)
     : { ...ofIterable(readable), release: () => readable.destroy() }
-  // `pause` would also stop the inner stream of an HTTP/2 request, which no reading starts again.
-  return { ...source, hold: () => Reflect.set(readable, "readableFlowing", false) }
+  const hold = () => {
+    // `pause` also stops the inner stream of an HTTP/2 request, which only `resume` starts again.
+    if (Reflect.get(readable, "httpVersionMajor") === 2 && readable.isPaused()) readable.resume()
+    Reflect.set(readable, "readableFlowing", false)
+  }
+  return { ...source, hold }
 }
 
 const ofWebStream = (web: ReadableStream<Uint8Array>): Source => ({

@@ -161,8 +161,8 @@ export const withWhole = <A, E, R, E2, R2>(
       Effect.sync(() => {
         listener.stop()
         inUse.delete(source)
-        // A source that has ended has no rest. If its `length` was stale, it may well give other bytes next time.
-        reading?.end(_tag === "Failure" && !(hasEnded && length !== undefined && reading.repeatsEarlier))
+        // A source that has ended has no rest. If its `length` was stale or its bytes have changed, it may well give other bytes next time.
+        reading?.end(_tag === "Failure" && !(hasEnded && (length !== undefined || !reading.repeatsEarlier)))
         if (_tag === "Success" && !isOnce && !hasProperty(source, "next")) begunBySend.delete(source)
         else if (received > 0) begunBySend.add(listener.hasReader ? candidate : source)
       }))
