@@ -29,7 +29,7 @@ const signsOf = (error: unknown): string => {
   return [error, name, code, message, ...statuses.filter(Predicate.isNumber).map((it) => `status ${it}`)]
     .filter(Predicate.isString).join("\n")
     // The name of a role, an account, a bucket or a folder may contain any word.
-    .replace(/\S+/g, (word) => /[/\\@]|arn:/.test(word) ? "" : word)
+    .replace(/[^\s",]+/g, (word) => /[/\\@]|arn:/.test(word) ? "" : word)
 }
 
 /** Whether the request has not reached the store. A missing file that isn't the object's may be a socket, or hold credentials. */

@@ -87,6 +87,7 @@ for (
     { code: "ETIMEDOUT" },
     { status: 429 },
     { message: "permission denied", response: { statusCode: 503 } },
+    { code: 403, message: `{"reason":"rateLimitExceeded","user":"a@example.com"}` },
     { code: 403, message: "Quota exceeded" },
     { code: "EPERM", syscall: "connect" },
     { name: "AccessDenied", $metadata: { httpStatusCode: 503 } },

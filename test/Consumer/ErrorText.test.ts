@@ -160,7 +160,7 @@ it.live("the log cleans a codec's own error", () => {
 })
 
 it.live.each([
-  Object.assign(new Error(passage), { name: "ClaimValidationError" }),
+  Object.assign(new Error(passage), { _tag: "ClaimNotFoundError", name: "ClaimNotFoundError" }),
   Object.assign(new Error("SECRET1"), fields)
 ])("the log cleans a codec's error whose cause is a $name", (cause) => {
   const error = new PulsarError.DecodeError({ message: `bad ${cause.message}`, cause })

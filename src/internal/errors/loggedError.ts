@@ -48,11 +48,9 @@ export const decodeErrorText = (error: { readonly message: string }, payloads: P
     ? error.message
     : outerMessageOf(error, payloads)
 
-/** The tags of `ClaimCheck/errors.ts`. An application's errors may begin with the same word. */
-const claimTag = /^Claim(NoStore|NotFound|Store|Key|Framing|Length|Digest)Error$/
-
+/** It goes by the full names of `ClaimCheck/errors.ts`, because an application's errors may have the same tags. */
 export const isOfClaimCheck = (error: unknown): boolean =>
-  causesOf(error).some((it) => claimTag.test(textOf(it, "_tag") ?? ""))
+  causesOf(error).some((it) => textOf(it, "name")?.startsWith("effect-pulsar/ClaimCheck/"))
 
 const originals = new WeakMap<object, unknown>()
 
