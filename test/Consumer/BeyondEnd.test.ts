@@ -106,7 +106,7 @@ for (const call of ["ack", "ackCumulative"] as const) {
     assert.deepStrictEqual(log.codes(), ["position_unconfirmed"])
   })
 
-  test(`${call} takes an id that the broker can't confirm`, function*({ log, refuse }) {
+  test(`${call} warns of an id that the broker can't confirm`, function*({ log, refuse }) {
     const { consumer, next, producer, send } = yield* unreceived()
     refuse()
     yield* Transaction.withTransaction(Effect.gen(function*() {
@@ -114,8 +114,25 @@ for (const call of ["ack", "ackCumulative"] as const) {
       yield* Transaction.outside(consumer[call](yield* send("a")))
     }))
     yield* send("new")
-    for (const value of call === "ack" ? ["old", "open", "new"] : ["new"]) assert.strictEqual(yield* next, value)
+    // A wrong cumulative id would hide all new messages, so it is left out.
+    for (const value of ["old", "open", call === "ack" ? "new" : "a"]) assert.strictEqual(yield* next, value)
     assert.deepStrictEqual(log.codes(), ["position_unconfirmed"])
+  })
+
+  test(`${call} checks an id during the consumer's own resubscribe`, function*({ broker, log }) {
+    const { beyond, consumer, next, send } = yield* unreceived()
+    yield* next
+    broker.on("SUBSCRIBE", 1, slowly)
+    yield* Effect.all([consumer.redeliverUnacknowledged, Effect.sleep(10), consumer[call](beyond), send("new")])
+    assert.deepStrictEqual([log.codes(), yield* next, yield* next], [["id_beyond_end"], "old", "new"])
+  })
+
+  test(`an unsubscribe completes a running ${call} by id`, function*({ broker }) {
+    const { consumer, id } = yield* unreceived({ ackReceipt: true })
+    broker.on("GET_LAST_MESSAGE_ID", 1, slowly)
+    const running = yield* begin(consumer[call](id))
+    yield* consumer.unsubscribe
+    assert.strictEqual((yield* Fiber.await(running))._tag, "Success")
   })
 
   for (const [kind, action] of [["slow", slowly], ["silent", TestBroker.drop]] as const) {

@@ -359,7 +359,7 @@ class WiredSession implements ConsumerSession {
   }
 
   readonly unsubscribe = (force: boolean): Effect.Effect<void, PulsarError.PulsarError> =>
-    Effect.uninterruptible(Effect.suspend(() => {
+    Effect.uninterruptible(Effect.flatMap(Effect.suspend(() => this.ackSender.idChecks.drain()), () => {
       this.ackSender.flush()
       return Effect.map(this.subscription.unsubscribe(force), () => void this.stop())
     }))

@@ -40,7 +40,8 @@ export class IdChecks extends SessionComponent {
     if (!isBefore(id, latest)) return void this.warnOfLeftOut(id, 0)
     const check: Check = { acknowledge, id, kind, outcome: new Completion(), released: new Completion() }
     this.waiting.add(check)
-    if (subscription.connection === undefined || this.question === "overdue") this.release(check)
+    // A resubscribe on a healthy connection is no outage, so the call waits for it.
+    if (subscription.subscribedOn?.lost !== undefined || this.question === "overdue") this.release(check)
     if (this.question === "none") timers.runUntilStopped(Effect.gen(() => this.askWhileWaiting()))
     if (!awaitReceipts) return check.released
     const limit = Duration.millis(2 * patienceMillis + ackGroupMillis + receiptMillis)
@@ -87,7 +88,7 @@ export class IdChecks extends SessionComponent {
         Effect.catch(({ reason }) =>
           Effect.sync(() => {
             const asksAgain = reason._tag === "TimeoutError" && !this.deps.subscription.sessionState.isClosed
-            asked.forEach((check) => asksAgain ? this.release(check) : this.acceptUnchecked(check))
+            asked.forEach((check) => asksAgain ? this.release(check) : this.onRefused(check))
           })
         )
       )
@@ -123,6 +124,15 @@ export class IdChecks extends SessionComponent {
       "the id is checked when the broker answers; if it is not of this topic, messages published until then may be lost"
     )
     check.released.resolve(Effect.void)
+  }
+
+  private onRefused(check: Check): void {
+    if (check.kind !== "cumulative" || !this.waiting.has(check)) return this.acceptUnchecked(check)
+    this.warnOfDoubt(
+      "that the topic has the id of an ackCumulative",
+      "the id is left out, so its messages come again; acknowledge a received message instead"
+    )
+    this.finish(check)
   }
 
   private acceptReached(): void {
