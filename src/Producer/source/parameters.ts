@@ -10,7 +10,9 @@ import type { SendStreamOptions, SpooledSendOptions } from "../options.ts"
  * @category models
  */
 export interface WrappedOptions extends SendStreamOptions {
+  /** It is `any`, which absorbs the `undefined` of a spooled send's length. */
   readonly length: any
+  /** It keeps every real value from matching. */
   readonly spool: never
 }
 
