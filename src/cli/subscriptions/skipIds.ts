@@ -11,6 +11,7 @@ import type { Envelope } from "../../Message.ts"
 import { compareEntries, type MessageId } from "../../MessageId.ts"
 import * as PulsarAdmin from "../../PulsarAdmin.ts"
 import * as TopicName from "../../TopicName.ts"
+import * as Warnings from "../../Warnings.ts"
 import { carryOut, type Choices } from "../change.ts"
 import * as Client from "../client.ts"
 import type { AdminConnection } from "../input/flags.ts"
@@ -45,11 +46,12 @@ interface Found {
 /** Finds the messages that a typed id refers to: one message, or a whole batch. */
 const findMessages = Effect.fnUntraced(function*(input: Input, backlog: Backlog, id: MessageId) {
   const topic = topicOf(fullName(input.topic), id)
+  // The command has its own error for an id that the topic lacks.
   const reader = yield* openReader(
     { ...input, topic, receiverQueueSize: 10 },
     id.batchIndex < 0 ? id : entryOf(id),
     true
-  )
+  ).pipe(Effect.provide(Warnings.silence("id_beyond_end")))
   const found = yield* reader.deliveriesToEnd.pipe(
     Stream.takeWhile(({ messageId }) => compareEntries(messageId.firstChunk ?? messageId, id) <= 0),
     Stream.filter((message) => message.isComplete && isMeant(id, message.messageId) && isWaiting(backlog, message)),
