@@ -156,9 +156,11 @@ describe.skipIf("missing" in broker).concurrent("a chunked message that holds a 
     yield* backlogIs(name, 0)
   })
 
-  test("stats names a whole message that the broker keeps for a consumer that has gone", function*(_, name) {
+  test("stats names a whole message that the broker keeps for a consumer that has gone", function*({ topics }, name) {
     const first = yield* worker(name, { type: "shared" })
     const { finish } = yield* upload(name)
+    // A busy broker could otherwise give the chunks to the second worker.
+    yield* soon("the dispatch", topics.stats(name), (it) => it.subscriptions["s"].unackedMessages === 3)
     const { handles } = yield* worker(name, { type: "shared" })
     yield* first.close
     yield* finish
