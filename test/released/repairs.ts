@@ -23,6 +23,18 @@ const since = (first: Release) => releases.slice(releases.indexOf(first))
 
 const repairs: ReadonlyArray<Repair> = [
   {
+    releases: since("fa8f3fff"),
+    file: "test/Producer/Spooling.test.ts",
+    // The test calls an internal class in a child process, where the selection can't see that.
+    edits: [[/"says when the system refuses more bytes", \(\) => \{/, `$& usesInternal("Spool");`]]
+  },
+  {
+    releases: since("fa8f3fff"),
+    file: "test/errors.test.ts",
+    // The test loads a source file twice, and the package has only bundles.
+    edits: [[/const \[ours, theirs\] = /, `usesInternal("a source file"); $&`]]
+  },
+  {
     releases: since("ae51ba5"),
     file: "test/cli/runCli.ts",
     // The helper calls the command line through an internal, so today's helper takes its place. It runs the sources, and not the build.
