@@ -92,6 +92,7 @@ export const codes = [
   "message_incomplete",
   "message_abandoned",
   "chunks_not_reread",
+  "topic_near_limit",
   "second_readings_slow",
   "chunks_not_spooled",
   "chunks_on_shared",

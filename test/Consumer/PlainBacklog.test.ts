@@ -59,3 +59,11 @@ test("a search keeps no place of a topic that is near its limit", function*(worl
   yield* Effect.all([delay(world, 150), world.worker(), Effect.sleep("3 minutes")])
   assert.deepStrictEqual([searches(world), world.subscriptions()], [1, ["s"]])
 })
+
+test("a search gives its place to the last consumer that the limit allows", function*(world) {
+  world.limitSubscriptions(12)
+  yield* Effect.all([delay(world, 150), world.worker(), Effect.sleep("3 minutes")])
+  assert.lengthOf(world.subscriptions(), 2)
+  for (const subscription of "abcdefghijk") yield* world.open({ subscription })
+  assert.lengthOf(world.warnings("topic_near_limit"), 1)
+})

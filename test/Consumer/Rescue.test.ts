@@ -512,6 +512,17 @@ describe("the default rescue", () => {
     assert.match(world.warnings("subscription_stalled")[0], /two temporary subscriptions/)
   })
 
+  test("keeps no joining consumer out, and still spares the holder", function*(world) {
+    world.limitSubscriptions(3)
+    world.put("a")
+    const calls = yield* Effect.tap(survivors(world, hang, plain), Effect.sleep("1 minute"))
+    assert.lengthOf(world.subscriptions(), 2)
+    yield* Effect.all([world.open({ subscription: "t" }), world.open({ subscription: "u" }), Effect.sleep("5 minutes")])
+    assert.deepStrictEqual([calls, world.warnings("topic_near_limit").length], [["a:0"], 1])
+    const { reason } = yield* Effect.flip(world.open({ subscription: "v" }))
+    assert.strictEqual(reason._tag, "NotAllowedError")
+  })
+
   test("tries a topic's last place ever more rarely, and rescues when there is room", function*(world) {
     world.limitSubscriptions(2)
     yield* Effect.all([withhold(world), world.worker(), Effect.sleep("10 minutes")])

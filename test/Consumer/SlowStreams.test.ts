@@ -91,6 +91,27 @@ describe("a slow stream", () => {
     assert.deepStrictEqual([world.handled, readings(world)], [[whole("slow")], 1])
   })
 
+  test("is not parked on a topic whose last places other consumers may take", function*(world) {
+    world.limitSubscriptions(3)
+    yield* streamer(world)
+    putFile(world, "slow")
+    yield* Effect.sleep("25 seconds")
+    yield* Effect.all([world.open({ subscription: "t" }), world.open({ subscription: "u" }), Effect.sleep("5 minutes")])
+    assert.deepStrictEqual([world.handled, world.restarts()], [[whole("slow")], 0])
+    assert.lengthOf(world.warnings("topic_near_limit"), 1)
+  })
+
+  test("waits for its parked chunks while the topic is full for a moment", function*(world) {
+    yield* streamer(world)
+    putFile(world, "slow")
+    yield* Effect.sleep("5 seconds")
+    world.limitSubscriptions(1)
+    yield* Effect.sleep("20 seconds")
+    world.broker.clearScript()
+    yield* Effect.sleep("5 minutes")
+    assert.deepStrictEqual([world.handled, world.restarts()], [[whole("slow")], 0])
+  })
+
   test("has its ack timeout only once its rest fits into the queue", function*(world) {
     yield* streamer(world, { ackTimeout: "30 seconds", deadLetter: { ...deadLetter, maxRedeliverCount: 1 } })
     putFile(world, "slow")

@@ -14,6 +14,8 @@ export type Metadata = Partial<MessageMetadataInput>
 export const files = Topic.make(topic.name, { codec: Codec.bytes })
 export const deadLetter = { topic: `${topic.name}-dead`, initialSubscription: "s" }
 
+const topicFull = `Exceed the maximum number of subscriptions of the topic: ${topic.name}`
+
 const worldOf = (broker: TestBroker.TestBroker, log: Log) => {
   broker.createSubscription(topic.name, "s", "earliest")
   const handled: Array<string> = []
@@ -82,7 +84,7 @@ const worldOf = (broker: TestBroker.TestBroker, log: Log) => {
     small: (value: string, metadata: Metadata = {}) => broker.publishRaw(topic.name, metadata, value),
     subscriptions,
     limitSubscriptions: (most: number) =>
-      broker.on("SUBSCRIBE", "always", TestBroker.replyError("NotAllowedError", "no"), {
+      broker.on("SUBSCRIBE", "always", TestBroker.replyError("NotAllowedError", topicFull), {
         where: ({ command }) =>
           subscriptions().length >= most && !subscriptions().includes(command.subscribe!.subscription)
       }),

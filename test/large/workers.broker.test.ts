@@ -177,6 +177,16 @@ describe("a pool of workers", { concurrent: true }, () => {
     assert.sameMembers(world.calls, ["slow", "cut"])
   })
 
+  for (const policy of ["maxConsumersPerTopic", "maxSubscriptionsPerTopic"]) {
+    slowTest(`a slow handler keeps no consumer from the last place of ${policy}`, function*(world) {
+      const names = async () => Object.keys((await world.stats()).subscriptions)
+      yield* Effect.all([world.worker({}, () => Effect.never), world.send(file)])
+      yield* eventually("the holder's mark", names, (all) => all.some((name) => name.includes("-held-")), 60)
+      yield* Effect.all([world.worker({ subscription: "t" }), world.worker({ subscription: "u" })])
+      yield* eventually("no other subscription", names, (all) => all.toSorted().join() === "s,t,u", 30)
+    }, { [policy]: 3 })
+  }
+
   /** Starts workers, and returns a function that counts the entries which temporary subscriptions have got. */
   const countingWorkers = Effect.fnUntraced(
     function*(world: World, count: number, handler?: (key?: string) => Effect.Effect<void>) {

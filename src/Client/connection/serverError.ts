@@ -205,9 +205,9 @@ export const isHostFailure = ({ reason }: PulsarError.PulsarError): boolean =>
 
 export const isTopicNotFound = ({ reason }: PulsarError.PulsarError): boolean => reason._tag === "TopicNotFoundError"
 
-/** Whether the topic has as many consumers as `maxConsumersPerTopic` allows. */
+/** Whether the topic has reached a limit of its consumers or subscriptions. */
 export const isTopicFull = ({ reason }: PulsarError.PulsarError): boolean =>
-  reason.message.includes("Topic reached max consumers limit")
+  /Topic reached max (same address )?consumers limit|Exceed the maximum number of subscriptions/.test(reason.message)
 
 export const isMissingListener = ({ reason }: PulsarError.PulsarError): boolean => missingListener.test(reason.message)
 

@@ -6,41 +6,21 @@
  * only while it holds a claim: an Exclusive, non-durable subscription on the first active segment, which the broker frees with a dead
  * connection. Even if two hold a name for a moment, the broker gives each key to one of them.
  */
-import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
-import * as Schedule from "effect/Schedule"
 import { isTopicFull } from "../../Client/connection/serverError.ts"
 import { orUnknown } from "../../Client/inquiry/answer.ts"
 import { claimOf, subscribeTemporarily } from "../../Client/inquiry/temporarySubscription.ts"
+import { checkMillis } from "../../Client/inquiry/topicLimits.ts"
 import type { LayoutWatch } from "../../Client/segments/layoutWatch.ts"
 import { type Member, uniqueName } from "../../Client/segments/membership.ts"
-import type { Deadline } from "../../Client/sessions/supervisor.ts"
-import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import type { Internals } from "../../PulsarClient.ts"
-import type { PulsarError } from "../../PulsarError.ts"
 
 type Claimant = Pick<Member, "name" | "subscription">
 
 /** The first 30 tries take two minutes, in which a broker notices any dead connection. After them, the holder is alive. */
 const pauseMillis = (failures: number) => failures < 30 ? Math.min(5000, 100 * 2 ** failures) : 20_000
-
-/** How often the holder clears the claim's backlog, and so learns whether the segment has room for another consumer. */
-const checkSeconds = 15
-
-/** Repeats a subscribe that a full segment refuses, until other consumers' claims have had the time to make room. */
-export const outlastClaims =
-  (deadline: Deadline | undefined) =>
-  <A, R>(subscribe: Effect.Effect<A, PulsarError, R>): Effect.Effect<A, PulsarError, R> =>
-    Clock.clockWith((clock) =>
-      Effect.retry(subscribe, {
-        schedule: Schedule.spaced("1 second"),
-        times: checkSeconds + 2,
-        // The steps that follow need some of the time.
-        while: (error) => isTopicFull(error) && deadline !== undefined && deadline.at - monotonicMillis(clock) > 5000
-      })
-    )
 
 /** Takes the claim, and holds it until it is lost or its segment is sealed. */
 const hold = Effect.fnUntraced(
@@ -73,7 +53,7 @@ const hold = Effect.fnUntraced(
       Effect.scoped,
       Effect.catch(({ error }) => isTopicFull(error) ? full.open : Effect.void)
     )
-    yield* Effect.raceFirst(over.await, Effect.forever(Effect.delay(skip, Duration.seconds(checkSeconds))))
+    yield* Effect.raceFirst(over.await, Effect.forever(Effect.delay(skip, checkMillis)))
   },
   Effect.scoped
 )

@@ -27,7 +27,6 @@ import type { MessageQueue } from "../messages/messageQueue.ts"
 import * as TopicPosition from "../position.ts"
 import type { ConsumerSession } from "../session/interfaces.ts"
 import type { SegmentOpening, Sessions } from "../sessions.ts"
-import { outlastClaims } from "./nameClaim.ts"
 import * as Plan from "./plan.ts"
 import type { Visit } from "./protection.ts"
 
@@ -139,7 +138,6 @@ export class Segments {
     return (segment, isFromEarliest) =>
       this.deps.sessions.visit(partOfSegment(this.known, segment), this.openingOf(segment, deadline, isFromEarliest))
         .pipe(
-          outlastClaims(deadline),
           // Java's members have a segment of their own as Exclusive consumers.
           Effect.catchIf(
             (error) => isTopicNotFound(error) || (this.isAssigned && error.reason._tag === "BusyError"),
@@ -158,9 +156,7 @@ export class Segments {
         start: TopicPosition.everything,
         subscribe: { subscription }
       }
-      const session = yield* this.deps.sessions.visit(partOfSegment(current, segment), opening).pipe(
-        outlastClaims(deadline)
-      )
+      const session = yield* this.deps.sessions.visit(partOfSegment(current, segment), opening)
       const { entryId, ledgerId } = yield* findTime(session, segment.isSealed, time, this.deps.operationTimeout).pipe(
         Effect.provideService(StartDeadline, deadline.at)
       )
@@ -258,7 +254,6 @@ export class Segments {
     const { sessions } = this.deps
     const add = (deadline: Deadline | undefined) =>
       sessions.addSegment(partOfSegment(this.known, segment), this.openingOf(segment, deadline, true))
-        .pipe(outlastClaims(deadline))
     // The former owner of an assigned segment may still have it.
     const added = Effect.catchIf(add(this.isAssigned ? undefined : deadline), isTopicNotFound, () => add(undefined))
     return Effect.map(added, (session) => {

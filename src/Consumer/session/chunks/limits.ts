@@ -98,6 +98,9 @@ export const rereading = {
   refusedMillis: 600_000
 }
 
+/** A stream becomes slow, and a search keeps its lock, only if the topic's limits allow so many further consumers, as those of a deploy. */
+export const sparePlaces = 8
+
 // ---- watching a held message -----------------------------------------------------------------------------------
 
 /** The time between looks once all held messages have expired. Exclusive and Failover withhold no chunk. */
@@ -133,8 +136,6 @@ export const maxBytesOnSuspicion = 16 * MiB
 export const maxSearch = { bytes: 256 * MiB, entries: 100_000 }
 /** How long a look searches while it finds no chunk. A search shares a topic's rate limit with the subscriptions. */
 export const plainSearchMillis = 2000
-/** A search keeps its lock only if the topic's limits have room for so many further consumers, as those of a deploy. */
-export const sparePlaces = 8
 /** How long a consumer that has seen no chunk leaves the search to a peer, before it asks whether that one still lives. */
 export const peerSearchMillis = 30_000
 /**

@@ -128,7 +128,7 @@ export class ParkedMessages extends SessionComponent<Deps> {
     for (const { message } of stored.isAvailable ? unread.filter(({ message }) => !isFinal(stateOf(message))) : []) {
       this.warn(
         reader === undefined ? "message_incomplete" : "reader_missed_messages",
-        `chunked message ${message.messageId} was parked, and its second reading lacks chunks. It is redelivered, unless the broker ` +
+        `chunked message ${message.messageId} was parked, and some of its chunks could not be read again. It is redelivered, unless the broker ` +
           "has deleted them; then raise the topic's retention or TTL"
       )
     }

@@ -5,6 +5,9 @@
  * Such a message is *slow*. The consumer takes its remaining chunks ahead of the application, and parks those that have no room.
  */
 import * as Effect from "effect/Effect"
+import type { Connection } from "../../../Client/connection/connection.ts"
+import type { Answer } from "../../../Client/inquiry/answer.ts"
+import { hasRoomFor } from "../../../Client/inquiry/topicLimits.ts"
 import type { StoredChunk } from "../../messages/storedChunk.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
@@ -38,31 +41,42 @@ export class SlowMessages extends SessionComponent<Deps> {
   }
 
   private readonly check = (now: number): void => {
-    const { buffer, chunks: { streamed }, shared, stored, subscription } = this.deps
+    const { buffer, chunks: { streamed }, shared, stored, subscription: { connection } } = this.deps
     const before = this.waited
     this.waited = now - buffer.time.now()
     // The waits between the last check and the start of this one's timer were for other messages.
     const millis = Math.min(checkMillis, this.waited - before)
-    if (subscription.connection === undefined) return
+    if (connection === undefined) return
     for (const open of streamed?.open.values() ?? []) {
       open.waited += millis
       if (open.waited < waitMillis || !open.canPark || !stored.isAvailable) continue
-      if (open.isSlow || this.passesTrial(open.streamed.chunks[0], now)) streamed!.takeAhead(open)
+      if (open.isSlow || this.passesTrial(open.streamed.chunks[0], connection)) streamed!.takeAhead(open)
     }
     shared?.onWaited(millis)
     // This grants the freed permits, or else calls `onExhausted` again.
     buffer.onReadEnd()
   }
 
-  /** A parked chunk that can't be read again fails its stream, so one chunk is read on trial first. A later check finds the result. */
-  private passesTrial(chunk: StoredChunk, now: number): boolean {
-    const { stored, subscription, timers } = this.deps
-    if (now < this.trial.validUntil) return this.trial.hasPassed
+  /** A later check finds the result of a new trial. */
+  private passesTrial(chunk: StoredChunk, connection: Connection): boolean {
+    const { timers } = this.deps
+    if (timers.now < this.trial.validUntil) return this.trial.hasPassed
     this.trial = { hasPassed: false, validUntil: Infinity }
-    timers.runUntilStopped(Effect.map(
-      stored.readPayloads([chunk], (_, payload) => subscription.recycle(payload)),
-      (hasPassed) => void (this.trial = { hasPassed, validUntil: timers.now + trialMillis })
-    ))
+    timers.runUntilStopped(Effect.match(this.runTrial(chunk, connection), {
+      onFailure: () => void (this.trial.validUntil = timers.now + waitMillis),
+      onSuccess: (hasPassed) => void (this.trial = { hasPassed, validUntil: timers.now + trialMillis })
+    }))
     return false
+  }
+
+  /** A parked chunk that can't be read again fails its stream. So a reading must work now, and after further consumers have joined. */
+  private runTrial(chunk: StoredChunk, connection: Connection): Answer<boolean> {
+    const { stored, subscription } = this.deps
+    return Effect.gen(function*() {
+      if (!(yield* stored.readPayloads([chunk], (_, payload) => subscription.recycle(payload)))) return false
+      const hasRoom = yield* hasRoomFor(Limits.sparePlaces, subscription.askerOn(connection))
+      if (!hasRoom) stored.onNearLimit()
+      return hasRoom
+    })
   }
 }

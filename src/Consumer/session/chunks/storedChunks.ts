@@ -6,9 +6,11 @@ import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
 import * as ChunkSplitter from "../../../Chunking/chunkSplitter.ts"
 import { isChunk } from "../../../Chunking/reducer.ts"
+import { isTopicFull } from "../../../Client/connection/serverError.ts"
 import { type Answer, orUnknown } from "../../../Client/inquiry/answer.ts"
 import { readEntries, type StoredEntry } from "../../../Client/inquiry/readEntries.ts"
 import type { Asker } from "../../../Client/inquiry/temporarySubscription.ts"
+import { makeWayMillis } from "../../../Client/inquiry/topicLimits.ts"
 import { compareEntries, type EntryId, keyOf } from "../../../MessageId.ts"
 import { isBefore, next } from "../../../MessageId/entryOrder.ts"
 import type { Entry } from "../../../Protocol/frame.ts"
@@ -51,6 +53,9 @@ export class StoredChunks extends SessionComponent<Deps> {
   private refusedAt: number | undefined
   /** A topic's limit of consumers may leave room for only one temporary subscription. */
   private isCrowded = false
+  /** Whether entries were read by their ids since the last such reading was refused. A full topic then probably has room again soon. */
+  private hasRead = false
+  private hasWarnedOfLimit = false
   /** The first entry that the last failed reading has not found. */
   private missed: string | undefined
 
@@ -106,20 +111,20 @@ export class StoredChunks extends SessionComponent<Deps> {
         Effect.forEach(runsOf([...left]), (run) => readRun(asker, run, readCompacted), {
           concurrency: this.isCrowded ? 1 : concurrency,
           discard: true
-        })
-      ).pipe(Effect.retry({
-        while: ({ error: { reason } }) => {
-          if (reason._tag !== "TimeoutError") return false
-          this.warnOfDoubt(
-            "the second reading of a chunked message",
-            `${reason.message}; later messages wait while the consumer tries again`
-          )
-          return true
-        }
-      }))
+        }), "entries").pipe(Effect.retry({
+          while: ({ error: { reason } }) => {
+            if (reason._tag !== "TimeoutError") return false
+            this.warnOfDoubt(
+              "a request for the stored chunks of a message",
+              `${reason.message}; later messages wait while the consumer tries again`
+            )
+            return true
+          }
+        }))
     return Effect.gen({ self: this }, function*() {
       yield* readLeft(false)
       if (left.size > 0 && this.deps.position.readsCompacted) yield* readLeft(true)
+      this.hasRead = true
       if (left.size === 0) return true
       // A deleted entry isn't redelivered. So one that is missed twice is hidden only from temporary subscriptions.
       const [{ entry }] = left
@@ -142,11 +147,11 @@ export class StoredChunks extends SessionComponent<Deps> {
           if (content !== undefined) asker.connection.recycle(content.payload)
           return isEnough
         })
-    return this.insist(reading, isGuess)
+    return this.insist(reading, isGuess ? "guess" : "scan")
   }
 
   /** Repeats a reading after a reconnect, and a few times after a refusal. */
-  private insist<A>(reading: (asker: Asker) => Answer<A>, isGuess = false): Answer<A> {
+  private insist<A>(reading: (asker: Asker) => Answer<A>, kind: "entries" | "scan" | "guess"): Answer<A> {
     return Effect.gen({ self: this }, function*() {
       const { subscription } = this.deps
       for (let refusals = 0;;) {
@@ -163,12 +168,26 @@ export class StoredChunks extends SessionComponent<Deps> {
         const { failure, failure: { error: { reason } } } = result
         this.isCrowded = true
         if (!failure.isRefused) return yield* Effect.fail(failure)
-        if (++refusals >= maxRefusals[failure.isFinal ? "final" : "retryable"]) {
-          if (!isGuess) this.refuse(reason.message)
+        const waitsForRoom = kind === "entries" && this.hasRead && isTopicFull(failure.error)
+        const most = waitsForRoom ? makeWayMillis / retryMillis : maxRefusals[failure.isFinal ? "final" : "retryable"]
+        if (++refusals >= most) {
+          if (kind === "entries") this.hasRead = false
+          if (kind !== "guess") this.refuse(reason.message)
           return yield* Effect.fail(failure)
         }
       }
     })
+  }
+
+  onNearLimit(): void {
+    if (this.hasWarnedOfLimit) return
+    this.hasWarnedOfLimit = true
+    this.warn(
+      "topic_near_limit",
+      "the topic is near its limit of consumers or subscriptions, to which the temporary subscriptions of " +
+        `${this.settings.subscribe.subscription} count. So a slow stream can hold up other handlers, a rescue may not work, and ` +
+        `a joining consumer can be refused. Allow at least ${Limits.sparePlaces} more than your applications need`
+    )
   }
 
   private refuse(why: string): void {

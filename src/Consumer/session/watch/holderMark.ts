@@ -6,22 +6,15 @@ import * as Effect from "effect/Effect"
 import * as Random from "effect/Random"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import { lockOf } from "../../../Client/inquiry/temporarySubscription.ts"
+import { hasRoomFor } from "../../../Client/inquiry/topicLimits.ts"
 import { type EntryId, keyOf } from "../../../MessageId.ts"
 import * as Limits from "../chunks/limits.ts"
 import type { StoredChunks } from "../chunks/storedChunks.ts"
 import { SessionComponent } from "../sessionComponent.ts"
-import { Lock } from "./lock.ts"
+import { type Attempt, Lock } from "./lock.ts"
 
 /** Consumers of later versions must understand this name. */
 const placeOf = (head: EntryId) => lockOf("held", keyOf(head))
-
-/** A rescue needs two places in the topic's limits. So the last one is of no use for a mark, and stays free for the application. */
-const takeUnlessLast = Effect.fnUntraced(function*(lock: Lock, connection: Connection, head: EntryId) {
-  const attempt = yield* lock.take(connection, placeOf(head))
-  if (attempt !== "locked" || (yield* lock.hasRoomFor(1, connection))) return attempt
-  lock.unlock()
-  return "unknown" as const
-})
 
 /** The latest answer about the peers, when it came, and since when it has been the same. */
 interface Asked {
@@ -80,7 +73,7 @@ export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks
     this.held = undefined
     if (own === undefined) return Effect.sync(() => lock.unlock())
     if (lock.isHeld) return Effect.sync(() => lock.keepUp(last))
-    return timers.now - since < Limits.holder.showAfterMillis ? Effect.void : takeUnlessLast(lock, connection, own)
+    return timers.now - since < Limits.holder.showAfterMillis ? Effect.void : this.takeUnlessLast(lock, connection, own)
   }
 
   /** `hasPlace` says that this consumer has another lock, which would make way for a rescue. */
@@ -91,7 +84,7 @@ export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks
       const trial = new Lock(this.deps, {})
       const tryName = Effect.ensuring(
         Effect.suspend(() =>
-          hasPlace ? trial.take(connection, placeOf(head)) : takeUnlessLast(trial, connection, head)
+          hasPlace ? trial.take(connection, placeOf(head)) : this.takeUnlessLast(trial, connection, head)
         ),
         Effect.sync(() => trial.unlock())
       )
@@ -103,6 +96,17 @@ export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks
       const answer = attempt === "locked" ? "free" : attempt === "busy" ? "held" : attempt
       this.wasHeld ||= answer === "held"
       this.asked = { answer, at: timers.now, since: asked?.answer === answer ? asked.since : timers.now }
+    })
+  }
+
+  /** A rescue needs two places in the topic's limits. So the last one is of no use for a mark, and stays free for the application. */
+  private takeUnlessLast(lock: Lock, connection: Connection, head: EntryId): Effect.Effect<Attempt> {
+    return Effect.gen({ self: this }, function*() {
+      const attempt = yield* lock.take(connection, placeOf(head))
+      const hasRoom = Effect.orElseSucceed(hasRoomFor(1, this.deps.subscription.askerOn(connection)), () => false)
+      if (attempt !== "locked" || (yield* hasRoom)) return attempt
+      lock.unlock()
+      return "unknown"
     })
   }
 

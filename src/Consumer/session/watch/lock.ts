@@ -2,7 +2,8 @@
 import * as Effect from "effect/Effect"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import { isTopicFull } from "../../../Client/connection/serverError.ts"
-import { type Place, subscribeTemporarily } from "../../../Client/inquiry/temporarySubscription.ts"
+import { type Asker, type Place, subscribeTemporarily } from "../../../Client/inquiry/temporarySubscription.ts"
+import { untilFull } from "../../../Client/inquiry/topicLimits.ts"
 import { Completion } from "../../../internal/completion.ts"
 import type { EntryId } from "../../../MessageId.ts"
 import type { StoredChunks } from "../chunks/storedChunks.ts"
@@ -11,7 +12,7 @@ import { SessionComponent } from "../sessionComponent.ts"
 export type Attempt = "locked" | "busy" | "unknown"
 
 interface Deps {
-  /** The lock ends when the broker refuses one of these readings, because a topic's limits may have no room for both. */
+  /** The lock ends when the broker refuses one of these readings, or the topic is full. Others may then need its place. */
   readonly yieldsTo?: StoredChunks
 }
 
@@ -27,20 +28,20 @@ export class Lock extends SessionComponent<Deps> {
   take(connection: Connection, place: Place): Effect.Effect<Attempt> {
     if (this.isHeld) return Effect.succeed("locked")
     const { deps: { subscription, timers, yieldsTo }, unlocked } = this
+    const asker = subscription.askerOn(connection)
     const answer = new Completion<Attempt>()
     const say = (attempt: Attempt) => answer.resolve(Effect.succeed(attempt))
     const onLost = () => unlocked.isDone || this.unlock()
     timers.runUntilStopped(
-      Effect.scoped(Effect.matchEffect(subscribeTemporarily(subscription.askerOn(connection), place, { onLost }), {
+      Effect.scoped(Effect.matchEffect(subscribeTemporarily(asker, place, { onLost }), {
         onFailure: ({ error }) =>
           Effect.sync(() => say(error.reason._tag === "BusyError" && !isTopicFull(error) ? "busy" : "unknown")),
         onSuccess: (held) => {
           if (!unlocked.isDone) this.held = held
           say(unlocked.isDone ? "busy" : "locked")
-          return Effect.raceFirst(
-            unlocked.await,
-            Effect.map(yieldsTo?.refusal.await ?? Effect.never, () => this.unlock())
-          )
+          return yieldsTo === undefined
+            ? unlocked.await
+            : Effect.raceFirst(unlocked.await, this.makeWay(yieldsTo, asker))
         }
       }))
     )
@@ -48,14 +49,9 @@ export class Lock extends SessionComponent<Deps> {
     return Effect.tap(answer.await, Effect.yieldNow)
   }
 
-  /** Whether the topic's limits of consumers and subscriptions have room for so many more. Only an attempt tells. */
-  hasRoomFor(places: number, connection: Connection): Effect.Effect<boolean> {
-    const one = subscribeTemporarily(this.deps.subscription.askerOn(connection), { purpose: "room" })
-    return Effect.replicateEffect(one, places).pipe(
-      Effect.flatMap(Effect.forEach(({ close }) => close)),
-      Effect.isSuccess,
-      Effect.scoped
-    )
+  private makeWay(stored: StoredChunks, asker: Asker): Effect.Effect<void> {
+    const full = Effect.map(untilFull(asker), () => stored.onNearLimit())
+    return Effect.map(Effect.raceFirst(stored.refusal.await, full), () => this.unlock())
   }
 
   /** Keeps a lasting lock from showing a backlog in the broker's statistics. */

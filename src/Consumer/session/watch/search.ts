@@ -3,6 +3,7 @@ import * as Effect from "effect/Effect"
 import * as BrokerVersion from "../../../Client/brokerVersion.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
 import { lockOf } from "../../../Client/inquiry/temporarySubscription.ts"
+import { hasRoomFor } from "../../../Client/inquiry/topicLimits.ts"
 import type { EntryId } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 import * as Limits from "../chunks/limits.ts"
@@ -65,7 +66,7 @@ export class Search extends SessionComponent<Deps> {
 
   /** Reads on past the oldest message, unless a peer does. */
   run(scene: Scene): Answer<void> {
-    const { deps: { position: { movedAt }, timers }, lock } = this
+    const { deps: { position: { movedAt }, subscription, timers }, lock } = this
     const { connection, last, standstill, standstill: { reading } } = scene
     return Effect.gen({ self: this }, function*() {
       if (reading.isPlain) reading.skipTo(this.plainUntil)
@@ -74,7 +75,8 @@ export class Search extends SessionComponent<Deps> {
       if ((yield* lock.take(connection, lockOf("search", ""))) === "busy") {
         return void (this.leftToPeerUntil = timers.now + Limits.peerSearchMillis)
       }
-      if (lock.isHeld) this.mayKeepLock ??= yield* lock.hasRoomFor(Limits.sparePlaces, connection)
+      const hasRoom = hasRoomFor(Limits.sparePlaces, subscription.askerOn(connection))
+      if (lock.isHeld) this.mayKeepLock ??= yield* Effect.orElseSucceed(hasRoom, () => undefined)
       const until = timers.now + Limits.plainSearchMillis
       yield* standstill.read(
         scene,

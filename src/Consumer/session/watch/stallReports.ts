@@ -75,7 +75,7 @@ export class StallReports extends SessionComponent<{ readonly watch: Watching }>
         return "But a later chunked message may block them, which no rescue reaches before it is the oldest. " +
           `Look for it with: ${statsCommand(topic)}`
       case "abortedChunks":
-        return "But the broker hides entries from a second reading, and those block a Shared subscription if they are chunks of an " +
+        return "But the broker hides entries from a temporary subscription, and those block a Shared subscription if they are chunks of an " +
           (reading.isOldestLeftOut
             ? "aborted transaction. "
             : "aborted transaction. If the command doesn't help, unload the topic. ") +
