@@ -20,7 +20,6 @@ import { Search } from "./search.ts"
 import { StallReports } from "./stallReports.ts"
 import { type Beginning, type Deps as StandstillDeps, type Scene, Standstill } from "./standstill.ts"
 import { type Deps as TailsDeps, Tails } from "./tails.ts"
-import type { Trace } from "./trace.ts"
 import { type Deps as UnloadingDeps, Unloading } from "./unloading.ts"
 import * as Verdicts from "./verdicts.ts"
 
@@ -31,9 +30,9 @@ type Next = "lookAgain" | "rest"
 
 export class OldestEntry extends SessionComponent<Deps> implements Check {
   standstill: Standstill | undefined
-  private readonly message = new OldestMessage(this.deps, this.deps)
   /** It has the chunked messages, and with `rescueAfter` the others too. */
   private readonly received = new Received()
+  private readonly message = new OldestMessage(this.deps, { ...this.deps, received: this.received })
   private readonly search = new Search(this.deps, { ...this.deps, received: this.received })
   private readonly tails = new Tails(this.deps, this.deps)
   private readonly unloading = new Unloading(this.deps, this.deps)
@@ -51,7 +50,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
   }
 
   want(): void {
-    if (!this.isWanted) this.deps.watch.lookIn(this, this.lookMillis)
+    if (!this.isWanted) this.deps.watch.lookIn(this, this.pace.look)
     this.isWanted = true
   }
 
@@ -61,7 +60,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
   }
 
   onRedeliveryRequested(entries: ReadonlyArray<EntryId>): void {
-    this.noteHeld()
+    if (this.standstill !== undefined) this.message.noteHeld(this.standstill)
     this.received.remove(entries)
     this.rescue?.onRedeliveryRequested(entries)
   }
@@ -94,19 +93,13 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
     return this.deps.timers.now < this.eagerUntil || this.rescue?.isRunning === true
   }
 
-  private get lookMillis(): number {
-    const forRescue = Math.max(100, (this.settings.rescueMillis ?? Infinity) / 4)
-    return Math.min(this.isEager ? Limits.eager.lookMillis : Limits.lookMillis, forRescue)
-  }
-
-  /** How long a standstill lasts before the topic is read. */
-  private get patienceMillis(): number {
-    const isSuspect = this.isEager || this.standstill!.knowsOfChunks
-    if (!isSuspect && this.deps.buffer.permits.isExhausted) return Limits.busyStalledMillis
-    return Math.min(
-      this.isEager ? Limits.eager.lookMillis : Limits.stalledMillis,
-      this.settings.rescueMillis ?? Infinity
-    )
+  private get pace(): Verdicts.Pace {
+    return Verdicts.judgePace({
+      isEager: this.isEager,
+      knowsOfChunks: this.standstill?.knowsOfChunks === true,
+      hasPermits: !this.deps.buffer.permits.isExhausted,
+      rescueAfter: this.settings.rescueMillis
+    })
   }
 
   look(sight: Sight): Effect.Effect<number | undefined> {
@@ -121,7 +114,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       ((stallCure ?? rescueMillis) !== undefined || (watch.rescuesByDefault && watch.hasSeenChunk))
     return Effect.map(
       Effect.orElseSucceed(this.examine(sight), (): Next => "lookAgain"),
-      (next) => next === "lookAgain" || staysOn || this.search.lock.isHeld || this.isEager ? this.lookMillis : undefined
+      (next) => next === "lookAgain" || staysOn || this.search.lock.isHeld || this.isEager ? this.pace.look : undefined
     )
   }
 
@@ -141,11 +134,11 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       if (!isEntry(last) || !isBefore(mark, last)) return this.received.isEmpty ? "rest" : "lookAgain"
 
       const standstill = this.standstill ??= this.beginStandstill({ since: timers.now, mark, last })
-      this.noteHeld()
+      this.message.noteHeld(standstill)
       const holdersShow = shared !== undefined && BrokerVersion.strandsChunks(connection.serverVersion)
       if (holdersShow) yield* standstill.holder.show(connection, last)
       const isStarved = shared !== undefined && this.search.isStarved(standstill)
-      if (timers.now - standstill.since < this.patienceMillis || !(standstill.mayRead || isStarved)) return "lookAgain"
+      if (timers.now - standstill.since < this.pace.patience || !(standstill.mayRead || isStarved)) return "lookAgain"
       const view = yield* subscription.view(connection)
       const isBusy = view.permits <= 0
       const scene: Scene = {
@@ -186,41 +179,6 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
     if (comparePositions(standstill.mark, mark) !== 0) this.endStandstill()
   }
 
-  /** Notes that this consumer holds the oldest message, unless that has stopped here for lack of a chunk. */
-  private noteHeld(): void {
-    const { deps: { buffer, chunks, watch }, standstill } = this
-    const head = standstill && this.received.oldestAfter(standstill.mark)
-    if (head === undefined || !watch.hasSeenChunk) return
-    const unfinished = chunks.held.find(({ entries }) => comparePositions(entries[0], head) === 0)
-    const first = unfinished?.chunks[0]
-    const isStuck = first !== undefined && Verdicts.isStuck({
-      hasExpired: unfinished!.state === "expired",
-      isRedelivered: first.redeliveryCount > 0,
-      isStreamed: chunks.streamed?.canRead(first.metadata) === true,
-      hasPermits: !buffer.permits.isExhausted
-    })
-    if (!isStuck) standstill!.holder.onHeld(head)
-  }
-
-  /** Whether the oldest message is not on its way to a handler of this consumer. */
-  private isElsewhere({ found: [first], head }: Trace, { sparesHolder, standstill: { holder }, view }: Scene): boolean {
-    const { deps: { watch }, received } = this
-    if (sparesHolder && holder.isOwn(first.entry)) return false
-    return view.unacknowledged === 0 || !received.has(first.entry) || watch.withheld.includes(head.uuid)
-  }
-
-  /** Asks whether a peer holds the oldest message, if a rescue could take that. */
-  private askForHolder(scene: Scene): Answer<void> {
-    return Effect.gen({ self: this }, function*() {
-      const { connection, last, standstill } = scene
-      const { first, holder, reading: { oldest } } = standstill
-      const mayBeRescued = oldest !== undefined && ["unread", "whole"].includes(oldest.kindAt(last)) &&
-        oldest.sinceDue(yield* Clock.currentTimeMillis) >= 0 && this.isElsewhere(oldest, scene)
-      if (mayBeRescued) yield* holder.ask(connection, first, standstill.hasLock)
-      else holder.forgetAnswer()
-    })
-  }
-
   // ---- remedies ------------------------------------------------------------------------------------------------
 
   private treatOldest(scene: Scene): Answer<Next> {
@@ -229,17 +187,18 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       const isShared = this.deps.shared !== undefined
       if (isShared) yield* standstill.readFirst(scene)
       if (isShared && standstill.reading.isOldestLeftOut) return yield* this.treatBacklog(scene)
-      if (sparesHolder) yield* this.askForHolder(scene)
+      if (sparesHolder) yield* this.message.askForHolder(scene)
       const mayBeWithheld = isShared && !(sparesHolder && standstill.holder.isShownByPeer)
       yield* standstill.read(scene, () => {
         const { oldest } = standstill.reading
-        return mayBeWithheld && oldest?.kindAt(scene.last) === "unread" && (isSilent || this.isElsewhere(oldest, scene))
+        return mayBeWithheld && oldest?.kindAt(scene.last) === "unread" &&
+          (isSilent || this.message.isElsewhere(oldest, scene))
       })
       const hasRemoved = yield* this.removeTails(scene)
       const { isOver, reading: { oldest } } = standstill
       if (!isShared && !isOver) return "rest"
       if (isOver || oldest === undefined) return "lookAgain"
-      if (mayBeWithheld && this.isElsewhere(oldest, scene)) {
+      if (mayBeWithheld && this.message.isElsewhere(oldest, scene)) {
         const finding = this.message.findingOf(oldest, scene, yield* Clock.currentTimeMillis)
         yield* this.carryOut(Verdicts.judgeOldest(finding), finding, scene)
         if (Verdicts.explainsStall(finding)) return "lookAgain"

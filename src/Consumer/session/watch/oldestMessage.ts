@@ -1,13 +1,19 @@
 /** Gathers the facts about the oldest message of a Shared subscription, which the broker may keep for a consumer that has gone. */
-import { type EntryId, further } from "../../../MessageId.ts"
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import type { Answer } from "../../../Client/inquiry/answer.ts"
+import { comparePositions, type EntryId, further } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
+import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
-import type { Scene } from "./standstill.ts"
+import type { Watching } from "./check.ts"
+import type { Received } from "./received.ts"
+import type { Scene, Standstill } from "./standstill.ts"
 import type { Trace } from "./trace.ts"
-import type { Oldest } from "./verdicts.ts"
+import * as Verdicts from "./verdicts.ts"
 
-export interface Finding extends Oldest {
+export interface Finding extends Verdicts.Oldest {
   readonly trace: Trace
   /** The message's first and latest entry. */
   readonly first: EntryId
@@ -18,12 +24,54 @@ export interface Finding extends Oldest {
   readonly mayBeBlocked: boolean
 }
 
-export class OldestMessage extends SessionComponent<{ readonly chunks: ChunkReceiver }> {
+interface Deps {
+  readonly buffer: SessionBuffer
+  readonly chunks: ChunkReceiver
+  readonly received: Received
+  readonly watch: Watching
+}
+
+export class OldestMessage extends SessionComponent<Deps> {
   /**
    * A consumer that dies leaves all the messages that it had open, and they need not wait one by one. Those that begin up to `first`,
    * and end up to `end`, have waited as long as a message that this consumer has rescued.
    */
   private overdue: Pick<Finding, "first" | "end" | "since"> | undefined
+
+  /** Notes that this consumer holds the oldest message, unless that has stopped here for lack of a chunk. */
+  noteHeld(standstill: Standstill): void {
+    const { buffer, chunks, received, watch } = this.deps
+    const head = received.oldestAfter(standstill.mark)
+    if (head === undefined || !watch.hasSeenChunk) return
+    const unfinished = chunks.held.find(({ entries }) => comparePositions(entries[0], head) === 0)
+    const first = unfinished?.chunks[0]
+    const isStuck = first !== undefined && Verdicts.isStuck({
+      hasExpired: unfinished!.state === "expired",
+      isRedelivered: first.redeliveryCount > 0,
+      isStreamed: chunks.streamed?.canRead(first.metadata) === true,
+      hasPermits: !buffer.permits.isExhausted
+    })
+    if (!isStuck) standstill.holder.onHeld(head)
+  }
+
+  /** Whether the oldest message is not on its way to a handler of this consumer. */
+  isElsewhere({ found: [first], head }: Trace, { sparesHolder, standstill: { holder }, view }: Scene): boolean {
+    const { received, watch } = this.deps
+    if (sparesHolder && holder.isOwn(first.entry)) return false
+    return view.unacknowledged === 0 || !received.has(first.entry) || watch.withheld.includes(head.uuid)
+  }
+
+  /** Asks whether a peer holds the oldest message, if a rescue could take that. */
+  askForHolder(scene: Scene): Answer<void> {
+    return Effect.gen({ self: this }, function*() {
+      const { connection, last, standstill } = scene
+      const { first, holder, reading: { oldest } } = standstill
+      const mayBeRescued = oldest !== undefined && ["unread", "whole"].includes(oldest.kindAt(last)) &&
+        oldest.sinceDue(yield* Clock.currentTimeMillis) >= 0 && this.isElsewhere(oldest, scene)
+      if (mayBeRescued) yield* holder.ask(connection, first, standstill.hasLock)
+      else holder.forgetAnswer()
+    })
+  }
 
   findingOf(trace: Trace, { isSilent, last, sparesHolder, standstill, view }: Scene, wallTime: number): Finding {
     const { deps: { chunks: { expiryMillis, onExpiry }, timers }, overdue } = this

@@ -68,6 +68,27 @@ export interface PartlyHeld {
 export const isStuck = ({ hasExpired, hasPermits, isRedelivered, isStreamed }: PartlyHeld): boolean =>
   hasExpired || (isRedelivered && hasPermits && !isStreamed)
 
+/** What makes a standstill urgent. `isEager` holds during a rescue, and for a while after a remedy. */
+export interface Urgency {
+  readonly isEager: boolean
+  readonly knowsOfChunks: boolean
+  readonly hasPermits: boolean
+  readonly rescueAfter: number | undefined
+}
+
+export interface Pace {
+  /** The time between two looks at the mark-delete position. */
+  readonly look: number
+  /** How long a standstill lasts before the topic is read. */
+  readonly patience: number
+}
+
+export const judgePace = ({ hasPermits, isEager, knowsOfChunks, rescueAfter = Infinity }: Urgency): Pace => {
+  const look = Math.min(isEager ? Limits.eager.lookMillis : Limits.lookMillis, Math.max(100, rescueAfter / 4))
+  if (!isEager && !knowsOfChunks && !hasPermits) return { look, patience: Limits.busyStalledMillis }
+  return { look, patience: Math.min(isEager ? Limits.eager.lookMillis : Limits.stalledMillis, rescueAfter) }
+}
+
 /** What is known of this consumer during a standstill. */
 export interface Look {
   readonly permits: number
