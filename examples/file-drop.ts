@@ -30,7 +30,7 @@ const deadFiles = Topic.make(`${topicName}-dead`, { codec: Codec.bytes })
 class Outbox extends Context.Service<Outbox, Producer.Producer<Uint8Array>>()("drop/Outbox") {
   static readonly layer = Producer.layer(this, {
     topic: files,
-    sending: "auto",
+    sending: "chunk",
     compression: "zstd",
     spooling: { maxBytes: "500 MB", maxTotalBytes: "5 GB" },
     // The broker keeps the files that arrive before the first worker.
@@ -42,18 +42,14 @@ class Inbox extends Context.Service<Inbox, Consumer.Consumer<Consumer.ByteStream
   static readonly layer = Consumer.layer(this, {
     topic: files,
     subscription: "drop",
-    // Shared needs Pulsar 3.0. From Pulsar 4.0 on, docs/large-messages.md recommends Key_Shared.
-    type: "shared",
+    // On Pulsar 3, or for long jobs, use "shared".
+    type: "keyShared",
     initialPosition: "earliest",
     assembly: "stream",
     nackDelay: "5 seconds",
     deadLetter: { topic: deadFiles.name, maxRedeliverCount: 2, initialSubscription: "support" },
-    chunks: {
-      // A killed server leaves the first chunks of a file, which would stay in the backlog.
-      onIncomplete: "deadLetter",
-      // This rescues a killed worker's files sooner than the default. But a file that takes longer, with its retries, is handled twice.
-      rescueAfter: "30 seconds"
-    }
+    // A killed server leaves the first chunks of a file, which would stay in the backlog.
+    chunks: { onIncomplete: "deadLetter" }
   })
 }
 
@@ -77,7 +73,7 @@ const upload = Effect.gen(function*() {
   const { filename = "" } = yield* HttpRouter.params
   const outbox = yield* Outbox
   const sha256 = request.headers["x-sha256"] ?? ""
-  yield* outbox.sendStream(request, { spool: true, properties: { filename, sha256 } })
+  yield* outbox.sendStream(request, { spool: true, key: randomUUID(), properties: { filename, sha256 } })
   return HttpServerResponse.empty({ status: 202 })
 }).pipe(Effect.catchTag("PulsarError", (error) => {
   const status = error.reason._tag === "MessageTooLargeError" ? 413 : error.reason._tag === "StreamError" ? 400 : 503
@@ -116,6 +112,7 @@ const nameOf = ({ properties }: File) => properties["filename"] ?? randomUUID()
 const worker = Inbox.use((inbox) =>
   inbox.run((file) => write(file, nameOf(file), file.properties["sha256"]), {
     concurrency: 4,
+    ordering: "none",
     onFailure: (error) => error._tag === "WrongChecksum" ? "deadLetter" : "nack",
     drainTimeout: "20 seconds"
   })
