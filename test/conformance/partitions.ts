@@ -143,13 +143,10 @@ export const partitions = (name: string, getBroker: () => Broker) =>
         Effect.gen(function*() {
           const topic = textTopic()
           const options = { topic, subscription: "s", type: "keyShared" } as const
-          const consumers = [
-            yield* Consumer.make(options),
-            yield* Consumer.make(options),
-            yield* Consumer.make(options)
-          ]
+          // The names and the keys decide the shares, so neither is random.
+          const consumers = yield* Effect.forEach(["a", "b", "c"], (name) => Consumer.make({ ...options, name }))
           const producer = yield* Producer.make({ topic, batching })
-          const sent = Array.from({ length: 1000 }, (_, i) => `${Math.floor(Math.random() * 300)}:${i}`)
+          const sent = Array.from({ length: 1000 }, (_, i) => `${i * 7 % 300}:${i}`)
           const keyOf = (value: string) => value.split(":")[0]
           yield* producer.sendAll(sent, (value) => ({ key: keyOf(value) }))
           const seen: Array<readonly [consumer: number, value: string]> = []
