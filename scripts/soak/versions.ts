@@ -38,8 +38,18 @@ const runs = [
   [...promises, "--experimental.viteModuleRunner=true"]
 ]
 
+// The two test commands run all generated cases, and a twentieth of them shows whether a version differs.
+const fewCases = {
+  APPLICATIONS: "2",
+  CHUNK_HISTORIES: "100",
+  CONSUMER_HISTORIES: "3",
+  HISTORIES: "5",
+  MUTATIONS: "500"
+}
+const env = { ...fewCases, ...process.env }
+
 const test = (args: ReadonlyArray<string>) => {
-  if (spawnSync("npm", ["run", "-s", "test:only", "--", ...args], { cwd, stdio: "inherit" }).status !== 0) {
+  if (spawnSync("npm", ["run", "-s", "test:only", "--", ...args], { cwd, env, stdio: "inherit" }).status !== 0) {
     process.exitCode = 1
   }
 }

@@ -166,6 +166,10 @@ describe("a withheld message that no rescue reaches", () => {
     yield* Effect.andThen(withhold(world), world.worker(rescuing))
     yield* Effect.sleep("90 seconds")
     assert.match(world.warnings("subscription_stalled")[0], /refuses the temporary.* effect-pulsar stats \S+$/)
+    assert.isEmpty(world.handled)
+    yield* PulsarAdmin.PulsarAdmin.use(({ topics }) => topics.unload(topic.name))
+    yield* Effect.sleep("5 seconds")
+    assert.deepStrictEqual(world.handled, ["a:0"])
   })
 
   test("is not suspected where peers have handled all but the delayed ones", function*(world) {

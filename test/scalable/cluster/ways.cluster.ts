@@ -1,6 +1,7 @@
 /**
  * Each way to a secured cluster of Pulsar 5, with this client and with Java's. The table in docs/scalable-topics.md gives the expected
- * results. `npm run verify -- cluster -- ways`; with PULSAR_CLUSTER, it uses the cluster of `scripts/cluster.ts --secured`.
+ * results. `npm run test:only -- --mode cluster ways` runs it. With PULSAR_CLUSTER, it uses
+ * the cluster of `scripts/cluster.ts --secured`.
  */
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Cause, Effect, Exit, Layer, type Scope } from "effect"
