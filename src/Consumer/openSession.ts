@@ -119,7 +119,7 @@ type Prepared = Effect.Success<ReturnType<typeof prepare>>
 const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.Part, opening: Opening) {
   const { cache, clock, internals, mayCreate, memory, options, owner, reading, runFork, shared, stallCure, startOf } =
     prepared
-  const { assembler, board, emit, isOfRetry, letters, queue, runs, selection, settings } = shared
+  const { assembler, board, deadline, emit, isOfRetry, letters, queue, runs, selection, settings } = shared
   const { hasSeveral, name: topic, pattern } = selection
   const { isLate, ofSegment, onEnded, ...share } = opening
   const onState = yield* ConnectionState.entry([board, internals.board], part.topic, {
@@ -193,12 +193,11 @@ const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.
     onReset: ofSegment?.onReset
   })
   yield* internals.clusters.onSwitch((change) => session.seeking.onSwitch(change))
-  const deadline = ofSegment?.deadline ?? shared.deadline
   const supervise = (isLate: boolean) =>
     Parts.supervise(part, internals, {
       subscription: options.subscription,
       owner,
-      deadline: isLate ? undefined : deadline,
+      deadline: isLate ? undefined : ofSegment?.deadline ?? deadline,
       // Keep retrying while the other topics continue. The consumer's `connection` reports the failure.
       isFinal: hasSeveral || isLate || ofSegment
         ? ({ reason }) => reason._tag === "AlreadyClosedError"
@@ -212,7 +211,7 @@ const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.
       fail: (error) => session.fail(error)
     })
   yield* Effect.catchIf(
-    retryWhileFull(supervise(isLate), deadline.at),
+    retryWhileFull(supervise(isLate)),
     // The topic was deleted between the listing and the subscribe. The next listing removes its session.
     ({ reason }) => pattern?.isScalable === false && reason._tag === "TopicNotFoundError",
     () => supervise(true)

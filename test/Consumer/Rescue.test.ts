@@ -527,6 +527,27 @@ describe("the default rescue", () => {
     assert.strictEqual(reason._tag, "NotAllowedError")
   })
 
+  test("keeps no other consumer from reading its parked chunks", function*(world) {
+    world.limitSubscriptions(3)
+    world.put("a")
+    yield* Effect.all([world.open(), Effect.sleep("25 seconds")])
+    yield* world.worker({ subscription: "t", type: "exclusive", chunks: { maxPendingChunkedMessages: 1 } })
+    for (const from of [0, 3]) for (const name of "bc") world.put(name, from, from + 3)
+    yield* Effect.sleep("25 seconds")
+    assert.deepStrictEqual([world.handled, world.warnings("chunks_not_reread")], [["b:0", "c:0"], []])
+  })
+
+  test("comes in time although the topic was full for a while", function*(world) {
+    yield* Effect.all([withhold(world), world.worker()])
+    world.put("b")
+    world.limitSubscriptions(1)
+    yield* Effect.sleep("80 seconds")
+    assert.isNotEmpty(world.warnings("chunks_not_reread"))
+    world.broker.clearScript()
+    yield* Effect.sleep("100 seconds")
+    assert.include(world.handled, "a:0")
+  })
+
   test("tries a topic's last place ever more rarely, and rescues when there is room", function*(world) {
     world.limitSubscriptions(2)
     yield* Effect.all([withhold(world), world.worker(), Effect.sleep("10 minutes")])

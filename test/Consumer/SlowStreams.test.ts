@@ -101,6 +101,16 @@ describe("a slow stream", () => {
     assert.lengthOf(world.warnings("topic_near_limit"), 1)
   })
 
+  test("is parked if the topic was near its limit only for a moment", function*(world) {
+    world.limitSubscriptions(3)
+    yield* streamer(world)
+    putFile(world, "slow")
+    yield* Effect.sleep(2400)
+    world.broker.clearScript()
+    yield* Effect.sleep("5 seconds")
+    assert.deepStrictEqual([taken(world), world.warnings("topic_near_limit")], [count, []])
+  })
+
   test("waits for its parked chunks while the topic is full for a moment", function*(world) {
     yield* streamer(world)
     putFile(world, "slow")

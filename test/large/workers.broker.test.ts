@@ -1,7 +1,7 @@
 /** One worker's or one producer's trouble stops no other worker, on a real broker. All times are the defaults, so most tests need `FULL_SIZE=1`. */
 import { assert, describe } from "@effect/vitest"
 import { Effect, Latch, Stream } from "effect"
-import { Consumer, Producer, PulsarClient, Transaction } from "../../src/index.ts"
+import { Consumer, NodeTransport, Producer, PulsarClient, Transaction } from "../../src/index.ts"
 import { run as runCli } from "../cli/runCli.ts"
 import { admin } from "../pulsar/admin.ts"
 import { eventually } from "../support/eventually.ts"
@@ -182,7 +182,10 @@ describe("a pool of workers", { concurrent: true }, () => {
       const names = async () => Object.keys((await world.stats()).subscriptions)
       yield* Effect.all([world.worker({}, () => Effect.never), world.send(file)])
       yield* eventually("the holder's mark", names, (all) => all.some((name) => name.includes("-held-")), 60)
-      yield* Effect.all([world.worker({ subscription: "t" }), world.worker({ subscription: "u" })])
+      const options = { serviceUrl: broker().serviceUrl, operationTimeout: "10 seconds" } as const
+      const impatient = yield* Effect.provide(PulsarClient.make(options), NodeTransport.layer)
+      yield* world.worker({ subscription: "t" })
+      yield* Effect.provideService(world.worker({ subscription: "u" }), PulsarClient.PulsarClient, impatient)
       yield* eventually("no other subscription", names, (all) => all.toSorted().join() === "s,t,u", 30)
     }, { [policy]: 3 })
   }

@@ -2,10 +2,8 @@
  * Temporary subscriptions count towards a topic's limits of consumers and of subscriptions, and must keep no application's consumer out.
  * So one that lasts ends when it finds the topic full, and a refused consumer waits for that. Only a refusal shows a limit.
  */
-import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
-import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import { isTopicFull } from "../connection/serverError.ts"
 import type { Answer } from "./answer.ts"
@@ -32,15 +30,10 @@ export const untilFull = Effect.fnUntraced(function*(asker: Asker) {
   while (true) if (!(yield* hasRoomIn(checkMillis)) && !(yield* hasRoomIn(retryMillis))) return
 })
 
-/** Repeats a subscribe that a full topic refuses. It stops before the monotonic time `deadline`, because further steps follow. */
-export const retryWhileFull = <A, R>(
-  subscribe: Effect.Effect<A, PulsarError, R>,
-  deadline: number
-): Effect.Effect<A, PulsarError, R> =>
-  Clock.clockWith((clock) =>
-    Effect.retry(subscribe, {
-      schedule: Schedule.spaced(retryMillis),
-      times: makeWayMillis / retryMillis,
-      while: (error) => isTopicFull(error) && deadline - monotonicMillis(clock) > 5000
-    })
-  )
+/** Repeats a subscribe that a full topic refuses. A short `operationTimeout` doesn't end this wait, which the client itself may cause. */
+export const retryWhileFull = <A, R>(subscribe: Effect.Effect<A, PulsarError, R>): Effect.Effect<A, PulsarError, R> =>
+  Effect.retry(subscribe, {
+    schedule: Schedule.spaced(retryMillis),
+    times: makeWayMillis / retryMillis,
+    while: isTopicFull
+  })

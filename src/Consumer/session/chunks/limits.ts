@@ -30,6 +30,8 @@ export const slow = {
   checkMillis: 250,
   /** How long the result of a trial reading holds. Later a topic's limit of consumers may be reached. */
   trialMillis: 60_000,
+  /** How often a trial counts the free places again. Peers that count at the same time take each other's. */
+  recounts: 3,
   /** The most unread bytes that slow streams keep if `maxPendingChunkBytes` is off, because no permits limit them. */
   unlimitedBytes: 64 * MiB
 }
@@ -94,8 +96,9 @@ export const rereading = {
   /** How often in a row a broker may refuse a temporary subscription with an error that could pass, and with one that won't. */
   maxRefusals: { retryable: 6, final: 2 },
   retryMillis: 500,
-  /** How long after a refusal no message is parked. */
-  refusedMillis: 600_000
+  /** How long after a refusal no message is parked, and how often a full topic is tried meanwhile. */
+  refusedMillis: 600_000,
+  fullMillis: 30_000
 }
 
 /** A stream becomes slow, and a search keeps its lock, only if the topic's limits allow so many further consumers, as those of a deploy. */

@@ -5,6 +5,7 @@
  * Such a message is *slow*. The consumer takes its remaining chunks ahead of the application, and parks those that have no room.
  */
 import * as Effect from "effect/Effect"
+import * as Schedule from "effect/Schedule"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
 import { hasRoomFor } from "../../../Client/inquiry/topicLimits.ts"
@@ -23,7 +24,7 @@ interface Deps {
   readonly stored: StoredChunks
 }
 
-const { checkMillis, trialMillis, waitMillis } = Limits.slow
+const { checkMillis, recounts, trialMillis, waitMillis } = Limits.slow
 
 export class SlowMessages extends SessionComponent<Deps> {
   /** Without a queue nothing may be fetched ahead. Where a lack of room gives a message up, further chunks could lose a healthy one. */
@@ -74,7 +75,11 @@ export class SlowMessages extends SessionComponent<Deps> {
     const { stored, subscription } = this.deps
     return Effect.gen(function*() {
       if (!(yield* stored.readPayloads([chunk], (_, payload) => subscription.recycle(payload)))) return false
-      const hasRoom = yield* hasRoomFor(Limits.sparePlaces, subscription.askerOn(connection))
+      const hasRoom = yield* Effect.repeat(hasRoomFor(Limits.sparePlaces, subscription.askerOn(connection)), {
+        until: (hasRoom) => hasRoom,
+        times: recounts,
+        schedule: Schedule.jittered(Schedule.spaced("1 second"))
+      })
       if (!hasRoom) stored.onNearLimit()
       return hasRoom
     })

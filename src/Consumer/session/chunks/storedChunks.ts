@@ -10,7 +10,7 @@ import { isTopicFull } from "../../../Client/connection/serverError.ts"
 import { type Answer, orUnknown } from "../../../Client/inquiry/answer.ts"
 import { readEntries, type StoredEntry } from "../../../Client/inquiry/readEntries.ts"
 import type { Asker } from "../../../Client/inquiry/temporarySubscription.ts"
-import { makeWayMillis } from "../../../Client/inquiry/topicLimits.ts"
+import { hasRoomFor, makeWayMillis } from "../../../Client/inquiry/topicLimits.ts"
 import { compareEntries, type EntryId, keyOf } from "../../../MessageId.ts"
 import { isBefore, next } from "../../../MessageId/entryOrder.ts"
 import type { Entry } from "../../../Protocol/frame.ts"
@@ -27,7 +27,7 @@ interface Deps {
 
 export type Found = StoredEntry & { readonly content: Entry }
 
-const { maxRefusals, maxSubscriptions, refusedMillis, retryMillis, runBytes } = Limits.rereading
+const { fullMillis, maxRefusals, maxSubscriptions, refusedMillis, retryMillis, runBytes } = Limits.rereading
 
 const runsOf = <A extends StoredChunk>(chunks: ReadonlyArray<A>): ReadonlyArray<ReadonlyArray<A>> => {
   const runs: Array<Array<A>> = []
@@ -53,8 +53,8 @@ export class StoredChunks extends SessionComponent<Deps> {
   private refusedAt: number | undefined
   /** A topic's limit of consumers may leave room for only one temporary subscription. */
   private isCrowded = false
-  /** Whether entries were read by their ids since the last such reading was refused. A full topic then probably has room again soon. */
-  private hasRead = false
+  /** A full topic may only have other consumers' locks, which make way. After a wait in vain, only a success allows another. */
+  private waitsForRoom = true
   private hasWarnedOfLimit = false
   /** The first entry that the last failed reading has not found. */
   private missed: string | undefined
@@ -111,20 +111,20 @@ export class StoredChunks extends SessionComponent<Deps> {
         Effect.forEach(runsOf([...left]), (run) => readRun(asker, run, readCompacted), {
           concurrency: this.isCrowded ? 1 : concurrency,
           discard: true
-        }), "entries").pipe(Effect.retry({
-          while: ({ error: { reason } }) => {
-            if (reason._tag !== "TimeoutError") return false
-            this.warnOfDoubt(
-              "a request for the stored chunks of a message",
-              `${reason.message}; later messages wait while the consumer tries again`
-            )
-            return true
-          }
-        }))
+        })
+      ).pipe(Effect.retry({
+        while: ({ error: { reason } }) => {
+          if (reason._tag !== "TimeoutError") return false
+          this.warnOfDoubt(
+            "a request for the stored chunks of a message",
+            `${reason.message}; later messages wait while the consumer tries again`
+          )
+          return true
+        }
+      }))
     return Effect.gen({ self: this }, function*() {
       yield* readLeft(false)
       if (left.size > 0 && this.deps.position.readsCompacted) yield* readLeft(true)
-      this.hasRead = true
       if (left.size === 0) return true
       // A deleted entry isn't redelivered. So one that is missed twice is hidden only from temporary subscriptions.
       const [{ entry }] = left
@@ -147,17 +147,18 @@ export class StoredChunks extends SessionComponent<Deps> {
           if (content !== undefined) asker.connection.recycle(content.payload)
           return isEnough
         })
-    return this.insist(reading, isGuess ? "guess" : "scan")
+    return this.insist(reading, isGuess)
   }
 
   /** Repeats a reading after a reconnect, and a few times after a refusal. */
-  private insist<A>(reading: (asker: Asker) => Answer<A>, kind: "entries" | "scan" | "guess"): Answer<A> {
+  private insist<A>(reading: (asker: Asker) => Answer<A>, isGuess = false): Answer<A> {
     return Effect.gen({ self: this }, function*() {
       const { subscription } = this.deps
       for (let refusals = 0;;) {
         const connection = yield* orUnknown(subscription.positioned)
         const lost = Effect.as(subscription.sessionState.untilLost(), true)
         const result = yield* Effect.result(reading(subscription.askerOn(connection)))
+        this.waitsForRoom ||= result._tag === "Success"
         if (result._tag === "Success") return result.success
         if (result.failure.isRefused) yield* this.refusal.release
         // A broker that unloads the topic answers with all kinds of errors.
@@ -168,11 +169,12 @@ export class StoredChunks extends SessionComponent<Deps> {
         const { failure, failure: { error: { reason } } } = result
         this.isCrowded = true
         if (!failure.isRefused) return yield* Effect.fail(failure)
-        const waitsForRoom = kind === "entries" && this.hasRead && isTopicFull(failure.error)
-        const most = waitsForRoom ? makeWayMillis / retryMillis : maxRefusals[failure.isFinal ? "final" : "retryable"]
-        if (++refusals >= most) {
-          if (kind === "entries") this.hasRead = false
-          if (kind !== "guess") this.refuse(reason.message)
+        const isFull = isTopicFull(failure.error)
+        const isPatient = isFull && this.waitsForRoom && !isGuess
+        if (
+          ++refusals >= (isPatient ? makeWayMillis / retryMillis : maxRefusals[failure.isFinal ? "final" : "retryable"])
+        ) {
+          if (!isGuess) this.refuse(reason.message, isFull)
           return yield* Effect.fail(failure)
         }
       }
@@ -186,13 +188,29 @@ export class StoredChunks extends SessionComponent<Deps> {
       "topic_near_limit",
       "the topic is near its limit of consumers or subscriptions, to which the temporary subscriptions of " +
         `${this.settings.subscribe.subscription} count. So a slow stream can hold up other handlers, a rescue may not work, and ` +
-        `a joining consumer can be refused. Allow at least ${Limits.sparePlaces} more than your applications need`
+        `a joining consumer can be refused. Allow at least ${2 * Limits.sparePlaces} more than your applications need`
     )
   }
 
-  private refuse(why: string): void {
+  /** Ends a refusal as soon as the topic has room for a rescue, because a deploy can fill it just after a kill. */
+  private awaitRoom(): Effect.Effect<void> {
+    return Effect.gen({ self: this }, function*() {
+      const { subscription } = this.deps
+      const ask = Effect.flatMap(
+        subscription.positioned,
+        (connection) => hasRoomFor(2, subscription.askerOn(connection))
+      )
+      for (const since = this.refusedAt; this.refusedAt === since && !this.isAvailable;) {
+        if (yield* Effect.delay(Effect.orElseSucceed(ask, () => false), fullMillis)) this.refusedAt = undefined
+      }
+    })
+  }
+
+  private refuse(why: string, isFull = false): void {
+    this.waitsForRoom = false
     if (!this.isAvailable) return
     this.refusedAt = this.deps.timers.now
+    if (isFull) this.deps.timers.runUntilStopped(this.awaitRoom())
     this.warn(
       "chunks_not_reread",
       `subscription ${this.settings.subscribe.subscription} can't read chunks again with a temporary subscription (${why}). ` +

@@ -126,7 +126,8 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
     }).pipe(Effect.tapError(({ isRefused }) =>
       Effect.sync(() => {
         this.isRefused = isRefused
-        if (isRefused) this.unreadableUntil = timers.now + Limits.rereading.refusedMillis / 2
+        // `stored` keeps the pause after a refusal, unless the reading was only a guess.
+        if (isRefused && stored.isAvailable) this.unreadableUntil = timers.now + Limits.rereading.refusedMillis / 2
         else if (reading.first === undefined) this.unreadableUntil = timers.now + Limits.unreadableMillis
       })
     ))
