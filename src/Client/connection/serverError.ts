@@ -34,12 +34,15 @@ export const permanentRejectionOf = (message: string): PulsarError.Reason | unde
   return remedy === undefined ? undefined : new PulsarError.NotAllowedError({ message: `${message}; ${remedy}` })
 }
 
+const topicFull = /Topic reached max (same address )?consumers limit|Exceed the maximum number of subscriptions/
+
 /** The remedies for the refusals that a new user meets first. */
 const remedies: ReadonlyArray<readonly [words: RegExp, remedy: string]> = [
   [
     /^Exclusive consumer is already connected$/,
     `choose another subscription, or give all its consumers one type, such as "shared"`
   ],
+  [topicFull, "raise that limit, to which readers and temporary subscriptions count too"],
   [/Namespace not found/, "check the topic's name, or create its tenant and namespace"]
 ]
 
@@ -92,7 +95,7 @@ export const toReason = (code: number, text: string): PulsarError.Reason => {
     case codes.ConsumerAssignError:
     case codes.NotAllowedError:
     case codes.TransactionConflict:
-      return new PulsarError.NotAllowedError({ message })
+      return new PulsarError.NotAllowedError({ message: withRemedy(message) })
     // Metadata, persistence, checksum and transaction errors, and unknown codes, are all retryable.
     default:
       return new PulsarError.ServerError({ message, code })
@@ -206,8 +209,7 @@ export const isHostFailure = ({ reason }: PulsarError.PulsarError): boolean =>
 export const isTopicNotFound = ({ reason }: PulsarError.PulsarError): boolean => reason._tag === "TopicNotFoundError"
 
 /** Whether the topic has reached a limit of its consumers or subscriptions. */
-export const isTopicFull = ({ reason }: PulsarError.PulsarError): boolean =>
-  /Topic reached max (same address )?consumers limit|Exceed the maximum number of subscriptions/.test(reason.message)
+export const isTopicFull = ({ reason }: PulsarError.PulsarError): boolean => topicFull.test(reason.message)
 
 export const isMissingListener = ({ reason }: PulsarError.PulsarError): boolean => missingListener.test(reason.message)
 

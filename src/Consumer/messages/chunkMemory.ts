@@ -17,6 +17,8 @@ export class ChunkMemory {
   streamedBytes = 0
   /** How many sessions are reading parked messages again. */
   readings = 0
+  /** Whether a reading waits for other consumers' locks to make way. Sessions read in turn, so one wait in vain counts for all. */
+  waitsOnFullTopic = true
   /** A function of each streaming session, which is called while a handler waits long for a chunk, and so frees nothing. */
   readonly onLongWait = new Set<() => void>()
   /** Where the bytes stay that have no room here. */

@@ -171,7 +171,10 @@ class WiredSession implements ConsumerSession {
       onRedelivery,
       onRequested: (entries) => watch.onRedeliveryRequested(entries)
     })
-    const stored = new StoredChunks(core, { decrypt: (entry) => this.entryReader.decryption.decryptApart(entry) })
+    const stored = new StoredChunks(core, {
+      memory,
+      decrypt: (entry) => this.entryReader.decryption.decryptApart(entry)
+    })
     this.chunks = new ChunkReceiver(core, {
       ackSender,
       assembler,

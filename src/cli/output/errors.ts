@@ -12,7 +12,7 @@ import * as PlatformError from "effect/PlatformError"
 import * as Predicate from "effect/Predicate"
 import * as Record from "effect/Record"
 import * as Runtime from "effect/Runtime"
-import { withoutRemedy } from "../../Client/connection/serverError.ts"
+import { isTopicFull, withoutRemedy } from "../../Client/connection/serverError.ts"
 import { type Advice, advice } from "../../internal/advice.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import * as TopicName from "../../TopicName.ts"
@@ -167,6 +167,7 @@ const explain = (error: PulsarError.PulsarError, it: Circumstances): string => {
     case "TopicTerminatedError":
       return `${topic} is terminated: nothing can be written to it any more; use another topic`
     case "BusyError":
+      if (isTopicFull(error)) return `${topic}: ${reason.message}`
       if (it.command === "letters" || it.command === "skip") {
         return `${topic}: ${withoutRemedy(reason.message)}; stop the other client first`
       }

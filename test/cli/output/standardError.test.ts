@@ -70,6 +70,11 @@ describe("failures as one line", () => {
       ...some
     })
 
+  it("a full topic is not blamed on the subscription's type", () => {
+    const reason = new PulsarError.BusyError({ message: "Topic reached max consumers limit", holder: "consumer" })
+    assert.strictEqual(describe_(PulsarError.make("subscribe", reason, "t")).message, `t: ${reason.message}`)
+  })
+
   it("every PulsarError reason gives one line without a stack, and exit code 1 or 2", () => {
     const message = "first\r\n    at second (x.ts:1)\u001b[31m"
     const reasons: ReadonlyArray<PulsarError.Reason> = [

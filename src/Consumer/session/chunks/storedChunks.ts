@@ -16,11 +16,13 @@ import { isBefore, next } from "../../../MessageId/entryOrder.ts"
 import type { Entry } from "../../../Protocol/frame.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../../Protocol/uint64.ts"
+import type { ChunkMemory } from "../../messages/chunkMemory.ts"
 import type { StoredChunk } from "../../messages/storedChunk.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import * as Limits from "./limits.ts"
 
 interface Deps {
+  readonly memory: ChunkMemory
   /** Succeeds with undefined if the entry can't be decrypted. */
   readonly decrypt: (entry: Entry) => Effect.Effect<Uint8Array | undefined>
 }
@@ -53,8 +55,6 @@ export class StoredChunks extends SessionComponent<Deps> {
   private refusedAt: number | undefined
   /** A topic's limit of consumers may leave room for only one temporary subscription. */
   private isCrowded = false
-  /** A full topic may only have other consumers' locks, which make way. After a wait in vain, only a success allows another. */
-  private waitsForRoom = true
   private hasWarnedOfLimit = false
   /** The first entry that the last failed reading has not found. */
   private missed: string | undefined
@@ -153,12 +153,12 @@ export class StoredChunks extends SessionComponent<Deps> {
   /** Repeats a reading after a reconnect, and a few times after a refusal. */
   private insist<A>(reading: (asker: Asker) => Answer<A>, isGuess = false): Answer<A> {
     return Effect.gen({ self: this }, function*() {
-      const { subscription } = this.deps
+      const { memory, subscription } = this.deps
       for (let refusals = 0;;) {
         const connection = yield* orUnknown(subscription.positioned)
         const lost = Effect.as(subscription.sessionState.untilLost(), true)
         const result = yield* Effect.result(reading(subscription.askerOn(connection)))
-        this.waitsForRoom ||= result._tag === "Success"
+        memory.waitsOnFullTopic ||= result._tag === "Success"
         if (result._tag === "Success") return result.success
         if (result.failure.isRefused) yield* this.refusal.release
         // A broker that unloads the topic answers with all kinds of errors.
@@ -170,10 +170,9 @@ export class StoredChunks extends SessionComponent<Deps> {
         this.isCrowded = true
         if (!failure.isRefused) return yield* Effect.fail(failure)
         const isFull = isTopicFull(failure.error)
-        const isPatient = isFull && this.waitsForRoom && !isGuess
-        if (
-          ++refusals >= (isPatient ? makeWayMillis / retryMillis : maxRefusals[failure.isFinal ? "final" : "retryable"])
-        ) {
+        const isPatient = isFull && memory.waitsOnFullTopic && !isGuess
+        const most = isPatient ? makeWayMillis / retryMillis : maxRefusals[failure.isFinal ? "final" : "retryable"]
+        if (++refusals >= most) {
           if (!isGuess) this.refuse(reason.message, isFull)
           return yield* Effect.fail(failure)
         }
@@ -207,7 +206,7 @@ export class StoredChunks extends SessionComponent<Deps> {
   }
 
   private refuse(why: string, isFull = false): void {
-    this.waitsForRoom = false
+    if (isFull) this.deps.memory.waitsOnFullTopic = false
     if (!this.isAvailable) return
     this.refusedAt = this.deps.timers.now
     if (isFull) this.deps.timers.runUntilStopped(this.awaitRoom())
