@@ -277,8 +277,6 @@ export const differences: ReadonlyArray<Difference> = [
         ["Client/Reconnect", "a consumer comes back under its id", /"SUBSCRIBE", "GET_LAST_MESSAGE_ID", "FLOW", \]/],
         ["Client/Reconnect", "hands over > and the consumer", /"SUBSCRIBE", "GET_LAST_MESSAGE_ID", "FLOW", \]/],
         ["Consumer/Silence", "a busy consumer asks nothing", /expected 1 to equal \+0/],
-        // The test counts SUBSCRIBE commands, three of which are for temporary subscriptions.
-        ["Consumer/Silence", "a backlog that is delayed", /expected 5 to equal 2/],
         ["Client/AllOrNothing", "leaves nothing of SUBSCRIBE", /expected \[ \[\], \[ \+0, 1, 3 \] \]/],
         ["Consumer/HandOver", "nor what comes again by itself", /expected 2 to equal 1/]
       ]

@@ -116,6 +116,15 @@ const repairs: ReadonlyArray<Repair> = [
     ]
   },
   {
+    releases: ["0fbd6d1"],
+    file: "test/Consumer/Silence.test.ts",
+    // The test shows that no consumer resubscribes, so it must not count temporary subscriptions.
+    edits: [[
+      /(a backlog that is delayed[^]*?)commandsOf\(broker, "SUBSCRIBE"\)/,
+      `$1broker.commands.filter(({ command }) => command.subscribe?.subscription === "s")`
+    ]]
+  },
+  {
     releases: ["ae51ba5"],
     file: "test/ClaimCheck/bigStream.ts",
     // A warning would spoil the JSON that the program prints.
