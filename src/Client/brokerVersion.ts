@@ -64,3 +64,10 @@ export const toleratesUnusedTransactions = (serverVersion: string): boolean => !
 
 /** Whether the broker lacks the faults that transactions have on 2.10. */
 export const hasSoundTransactions = (serverVersion: string): boolean => !isBefore(serverVersion, "2.11")
+
+/**
+ * Whether a Key_Shared dispatcher can overlook the permits of a consumer that had run out, until the next FLOW or message (seen on 4.0.8;
+ * apache/pulsar#26236).
+ */
+export const overlooksPermits = (serverVersion: string): boolean =>
+  !isBefore(serverVersion, "4.0") && isBefore(serverVersion, "5.0")

@@ -67,3 +67,17 @@ test("a search gives its place to the last consumer that the limit allows", func
   for (const subscription of "abcdefghijk") yield* world.open({ subscription })
   assert.lengthOf(world.warnings("topic_near_limit"), 1)
 })
+
+for (
+  const [limit, most] of [[{ receiverQueueSize: 1 }, 2], [{ maxReceiveBytes: 1 }, 2], [
+    { receiverQueueSize: 0 },
+    1
+  ]] as const
+) {
+  test(`an idle Key_Shared consumer with ${JSON.stringify(limit)} grants ${most} permits in all`, function*(world) {
+    yield* Effect.all([delay(world, 1), world.worker({ type: "keyShared", ...limit }), Effect.sleep("5 seconds")])
+    assert.strictEqual(world.granted(), most)
+    yield* Effect.sleep("5 minutes")
+    assert.strictEqual(world.granted(), most)
+  })
+}

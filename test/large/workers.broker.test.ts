@@ -160,6 +160,28 @@ describe("a pool of workers", { concurrent: true }, () => {
     assert.includeMembers(world.calls, sent.map(({ key }) => key))
   })
 
+  // The broker overlooks a permit only in a race, hence the many rounds.
+  slowTest("Key_Shared workers with one permit each get all messages beside long handlers", function*(world) {
+    let handled = 0
+    const work = Effect.gen(function*() {
+      const consumer = yield* Consumer.make({
+        topic: world.topic,
+        subscription,
+        type: "keyShared",
+        receiverQueueSize: 1
+      })
+      const takeOne = Effect.tap(consumer.receive, () => Effect.sync(() => handled++))
+      yield* Effect.forkScoped(
+        Effect.andThen(takeOne, Effect.forever(Effect.flatMap(takeOne, (it) => consumer.ack(it))))
+      )
+    })
+    yield* Effect.replicateEffect(work, 3)
+    for (let round = 1; round <= 60; round++) {
+      yield* Effect.replicateEffect(world.send(Buffer.alloc(10), { key: `key-${round}` }), 10, { concurrency: 10 })
+      yield* eventually(`round ${round}`, () => handled, (count) => count === 10 * round, 45)
+    }
+  })
+
   slowTest("a killed worker's file is rescued, and a slow handler's runs once", function*(world) {
     const { client, stop } = yield* tap(broker().serviceUrl)
     yield* Effect.provideService(world.worker(), PulsarClient.PulsarClient, client)

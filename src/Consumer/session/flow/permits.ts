@@ -122,10 +122,10 @@ export type Event =
   | { readonly _tag: "Receivers"; readonly change: 1 | -1 }
   | { readonly _tag: "WaitingReaders"; readonly change: 1 | -1 }
   /**
-   * Grants one extra permit to make a silent broker dispatch again. The next grant is smaller by
-   * one.
+   * Grants one extra permit to make a silent broker dispatch again. The next grant is smaller by one. Extra permits add up to a quarter
+   * of the window. `isUrgent` allows one for a smaller window too.
    */
-  | { readonly _tag: "Nudged" }
+  | { readonly _tag: "Nudged"; readonly isUrgent?: boolean }
 
 /** The next account, and the permits to grant. A FLOW of 0 must not be sent: the broker would close the connection. */
 export type Transition = readonly [next: Account, grant: number]
@@ -266,7 +266,8 @@ export const step = (account: Account, event: Event): Transition => {
     }
     case "Nudged": {
       const window = windowOf(account)
-      return granting(account, account.isPaused || account.available >= window + Math.floor(window / 4) ? 0 : 1)
+      const extra = Math.max(Math.floor(window / 4), event.isUrgent === true ? Math.min(window, 1) : 0)
+      return granting(account, account.isPaused || account.available >= window + extra ? 0 : 1)
     }
   }
 }

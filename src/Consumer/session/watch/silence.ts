@@ -10,6 +10,7 @@
  * GET_LAST_MESSAGE_ID keeps failing.
  */
 import * as Effect from "effect/Effect"
+import * as BrokerVersion from "../../../Client/brokerVersion.ts"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import * as ServerError from "../../../Client/connection/serverError.ts"
 import type { BrokerView, Last } from "../../../Client/inquiry/consumerQuestions.ts"
@@ -18,6 +19,7 @@ import { findHiddenLast } from "../../../Client/inquiry/storedEntries.ts"
 import type { SilenceCause } from "../../../ConnectionState.ts"
 import { comparePositions, earliest, type EntryId, firstOf, isEntry } from "../../../MessageId.ts"
 import { isBefore, next } from "../../../MessageId/entryOrder.ts"
+import { pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../../PulsarError.ts"
 import { logWarning } from "../../../Warnings/log.ts"
 import { cureForUnfinished } from "../chunks/advice.ts"
@@ -25,6 +27,8 @@ import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { Check, Sight, Watching } from "./check.ts"
+
+const keyShared = pulsar.proto.CommandSubscribe.SubType.Key_Shared
 
 const firstWaitMillis = 1000
 const longestWaitMillis = 60_000
@@ -220,7 +224,9 @@ export class Silence extends SessionComponent<Deps> implements Check {
   private nudge(idle: IdlePeriod, last: EntryId, holdsNothing: boolean, connection: Connection): void {
     const { buffer, position: { lostCursor }, subscription, timers, watch } = this.deps
     const { singleActive, subscribe } = this.settings
-    const isGranted = buffer.permits.raise({ _tag: "Nudged" }) > 0
+    // The smaller the window, the more often permits run out. With streamed chunks it is a single one.
+    const isUrgent = subscribe.subType === keyShared && BrokerVersion.overlooksPermits(connection.serverVersion)
+    const isGranted = buffer.permits.raise({ _tag: "Nudged", isUrgent }) > 0
     if (idle.nudges + 1 !== nudgesToResubscribe || !watch.hasOldest) idle.nudges++
     const isLastResort = idle.nudges === nudgesToResubscribe
     const isDurable = subscribe.durable === true
