@@ -4,8 +4,8 @@
  *
  *     npm run verify -- workers -- [--version VERSION]... [--only PATTERN]
  *
- * It runs on the Pulsar that PULSAR_URL names, or on a fresh one of each version. The cases send one after the other, and wait side
- * by side. PATTERN is matched against "TYPE: TROUBLE".
+ * It runs on the Pulsar that PULSAR_URL names, or on a fresh one of each version. The cases run one after the other.
+ * PATTERN is matched against "TYPE: TROUBLE".
  */
 import assert from "node:assert"
 import { type ChildProcess, execFileSync, fork } from "node:child_process"
@@ -141,8 +141,8 @@ const troubles: Record<string, Trouble> = {
   }
 }
 
-/** `onSent` is called when only waiting is left. */
-const play = async ({ adminUrl, serviceUrl }: Addresses, type: Type, trouble: Trouble, onSent: () => void) => {
+/** `onQuiet` is called when only the slow handlers are left. Until then, a stalled subscription's reads would delay another case. */
+const play = async ({ adminUrl, serviceUrl }: Addresses, type: Type, trouble: Trouble, onQuiet: () => void) => {
   const api = admin(adminUrl)
   const topic = Topic.make(`persistent://public/default/workers-${randomUUID()}`, { codec: Codec.bytes })
   await using client = new Client({ serviceUrl, logLevel: "error" })
@@ -151,12 +151,16 @@ const play = async ({ adminUrl, serviceUrl }: Addresses, type: Type, trouble: Tr
     await Promise.all([1, 2, 3].map(() => pool.addWorker()))
     const slow = await trouble.begin(pool)
     for (let i = 0; i < 30; i++) await Promise.all([pool.send(i % 2 === 0 ? 20e6 : 1000), sleep(1000)])
-    onSent()
     const files = [...pool.files.values()]
     const patience = sleep(600_000, undefined, { ref: false })
-    await Promise.race([Promise.all(files.map(({ done }) => done.promise)), patience])
+    const others = files.filter((file) => !slow.includes(file))
+    const untilDone = (some: ReadonlyArray<File>) =>
+      Promise.race([Promise.all(some.map(({ done }) => done.promise)), patience])
+    await untilDone(others)
+    onQuiet()
+    await untilDone(slow)
 
-    const waits = files.filter((file) => !slow.includes(file)).map(({ doneAt, sentAt }) => (doneAt - sentAt) / 1000)
+    const waits = others.map(({ doneAt, sentAt }) => (doneAt - sentAt) / 1000)
     const late = waits.filter((seconds) => seconds > trouble.seconds[type]).length
     const ends = [files[0].sentAt, ...files.map(({ doneAt }) => doneAt)].filter(Number.isFinite).sort((a, b) => a - b)
     const pause = Math.max(...ends.map((end, i) => (end - (ends[i - 1] ?? end)) / 1000))
@@ -177,16 +181,17 @@ const play = async ({ adminUrl, serviceUrl }: Addresses, type: Type, trouble: Tr
 
 const playAll = async (broker: Addresses, name: string, types: ReadonlyArray<Type>) => {
   const cases: Array<Promise<void>> = []
-  for (const [title, trouble] of Object.entries(troubles)) {
-    for (const type of types.filter((type) => new RegExp(values.only).test(`${type}: ${title}`))) {
-      const sent = Promise.withResolvers<void>()
+  for (const type of types) {
+    for (const [title, trouble] of Object.entries(troubles)) {
+      if (!new RegExp(values.only).test(`${type}: ${title}`)) continue
+      const quiet = Promise.withResolvers<void>()
       cases.push(
-        play(broker, type, trouble, sent.resolve).then(({ hasPassed, text }) => {
+        play(broker, type, trouble, quiet.resolve).then(({ hasPassed, text }) => {
           console.log(`${hasPassed ? "passed" : "FAILED"}: ${name}, ${type}: ${title}: ${text}`)
           if (!hasPassed) process.exitCode = 1
         })
       )
-      await Promise.race([sent.promise, Promise.all(cases)])
+      await Promise.race([quiet.promise, Promise.all(cases)])
     }
   }
   assert.notStrictEqual(cases.length, 0, `no case matches ${values.only}`)
