@@ -509,6 +509,12 @@ export const differences: ReadonlyArray<Difference> = [
     }
   },
   {
+    kind: "exception",
+    reason:
+      "A search's lock checks the topic's limits with a subscription, which the test counts although it reads nothing.",
+    failures: { fa8f3fff: [["Consumer/BrokenUploads", "is searched only once", /expected \[ 8, \[\] \]/]] }
+  },
+  {
     kind: "decision",
     reason: "A consumer that can't read the topic advises no unload, because the messages may only be delayed.",
     failures: { fa8f3fff: [["Consumer/Rescue", "if the broker refuses temporary", /to match \/effect-pulsar unload/]] }
