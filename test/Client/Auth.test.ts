@@ -35,6 +35,7 @@ import { CommandType as type } from "../../src/Protocol/frame.ts"
 import * as PulsarClient from "../../src/PulsarClient.ts"
 import * as PulsarError from "../../src/PulsarError.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
+import { stepUntil } from "../support/eventually.ts"
 import { clientOf, connectionTo, producer, start } from "../support/memoryClient.ts"
 
 const secret = "eyJhbGciOi.S3CRET.token"
@@ -544,32 +545,30 @@ describe("Auth: OAuth 2", () => {
     return { issued, auth: yield* Effect.provideService(Auth.oauth2(options), HttpClient.HttpClient, http) }
   })
 
-  /** Advances the TestClock until `isDone`, and lets real asynchronous work run too, such as reading a Response. */
-  const until = Effect.fnUntraced(function*(isDone: () => boolean) {
-    while (!isDone()) {
-      yield* Effect.promise(() => new Promise((resolve) => setImmediate(resolve)))
-      yield* TestClock.adjust("100 millis")
-    }
-  })
+  /** Advances the TestClock, and lets real asynchronous work run too, such as reading a Response. */
+  const tick = Effect.andThen(
+    Effect.promise(() => new Promise((resolve) => setImmediate(resolve))),
+    TestClock.adjust("100 millis")
+  )
 
   it.effect("an unexpired OAuth 2 token that the broker rejects is replaced, on a reconnect and on Producer.make", () =>
     Effect.gen(function*() {
       const { auth, issued: tokens } = yield* issued
       const { broker, client } = yield* start({ token: "t1" }, { auth })
       const creating = yield* Effect.forkChild(producer(client), { startImmediately: true })
-      yield* until(() => creating.pollUnsafe() !== undefined)
+      yield* stepUntil(tick, () => creating.pollUnsafe() !== undefined)
       const sender = yield* Fiber.join(creating)
       broker.setToken("t2")
       broker.dropConnections()
       const sending = yield* Effect.forkChild(sender.send("after"), { startImmediately: true })
-      yield* until(() => sending.pollUnsafe() !== undefined)
+      yield* stepUntil(tick, () => sending.pollUnsafe() !== undefined)
       yield* Fiber.join(sending)
       assert.strictEqual(tokens.count, 2)
       // The second broker accepts only the third token.
       const other = yield* TestBroker.make({ transport: "memory", token: "t3" })
       const second = yield* clientOf([other], { auth })
       const again = yield* Effect.forkChild(producer(second), { startImmediately: true })
-      yield* until(() => again.pollUnsafe() !== undefined)
+      yield* stepUntil(tick, () => again.pollUnsafe() !== undefined)
       yield* Fiber.join(again)
       assert.strictEqual(tokens.count, 3)
     }))
@@ -579,7 +578,7 @@ describe("Auth: OAuth 2", () => {
       const { auth, issued: tokens } = yield* issued
       const { client } = yield* start({ token: "another" }, { auth })
       const creating = yield* Effect.forkChild(Effect.exit(producer(client)), { startImmediately: true })
-      yield* until(() => creating.pollUnsafe() !== undefined)
+      yield* stepUntil(tick, () => creating.pollUnsafe() !== undefined)
       assert.strictEqual(reasonOf(yield* Fiber.join(creating))._tag, "AuthenticationError")
       assert.strictEqual(tokens.count, 1)
     }))
@@ -589,10 +588,10 @@ describe("Auth: OAuth 2", () => {
       const { auth, issued: tokens } = yield* issued
       const { broker, client } = yield* start({ token: "t1" }, { auth })
       const creating = yield* Effect.forkChild(producer(client), { startImmediately: true })
-      yield* until(() => creating.pollUnsafe() !== undefined)
+      yield* stepUntil(tick, () => creating.pollUnsafe() !== undefined)
       broker.setToken("t2")
       broker.authChallenge()
-      yield* until(() => broker.commands.some(({ type }) => type === "AUTH_RESPONSE"))
+      yield* stepUntil(tick, () => broker.commands.some(({ type }) => type === "AUTH_RESPONSE"))
       yield* TestClock.adjust("1 minute")
       assert.deepStrictEqual([tokens.count, broker.connectionCount], [2, 1])
     }))

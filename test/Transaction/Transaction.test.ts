@@ -10,6 +10,7 @@ import { CommandType } from "../../src/Protocol/frame.ts"
 import * as Uint64 from "../../src/Protocol/uint64.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { receiveN, textTopic } from "../conformance/support.ts"
+import { stepUntil } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
 import { clientOf } from "../support/memoryClient.ts"
 import { aborted, committed, contentOf, numbered, outcomeOf, pipeline, valuesOf } from "./support.ts"
@@ -32,8 +33,6 @@ const inTime = <A, E, R>(effect: Effect.Effect<A, E, R>) =>
 
 const sent = (broker: TestBroker.TestBroker, name: TestBroker.CommandName) =>
   broker.commands.filter(({ type }) => type === name).map(({ command }) => command)
-
-const until = (holds: () => boolean) => Effect.repeat(Effect.yieldNow, { until: holds })
 
 describe("beginning a transaction", () => {
   test("a transaction's time to live is its timeout plus the operation timeout plus 5 s, in ms", function*(broker) {
@@ -355,7 +354,7 @@ describe("runTransactions", () => {
         yield* producer.sendAll(valuesOf(messages))
         if (valuesOf(messages).includes("bad")) return yield* Effect.fail(tries.push(broker.commands.at(-1)!.at))
       })))
-      yield* inTime(until(() => tries.length === 3))
+      yield* inTime(stepUntil(Effect.yieldNow, () => tries.length === 3))
       assert.isAtLeast(Math.min(tries[1] - tries[0], tries[2] - tries[1]), 10_000)
       assert.strictEqual(broker.backlog(input.name, "s"), 1)
       assert.deepStrictEqual(yield* contentOf(output), ["a", "c"])
@@ -370,7 +369,7 @@ describe("runTransactions", () => {
       const stolen = messages.filter(({ value }) => value === "b").map(({ messageId }) => messageId)
       return Effect.andThen(Transaction.outside(rival.ackAll(stolen)), producer.sendAll(valuesOf(messages)))
     }))
-    yield* until(() => broker.backlog(input.name, "s") === 0)
+    yield* stepUntil(Effect.yieldNow, () => broker.backlog(input.name, "s") === 0)
     assert.deepStrictEqual(yield* contentOf(output), ["a", "c"])
   })
 
@@ -396,7 +395,7 @@ describe("runTransactions", () => {
     broker.on("ACK", 1, TestBroker.replyError("TransactionConflict"))
     yield* feed("a")
     yield* Effect.forkChild(consumer.runTransactions(() => Effect.void))
-    yield* inTime(until(() => broker.backlog(input.name, "s") === 0))
+    yield* inTime(stepUntil(Effect.yieldNow, () => broker.backlog(input.name, "s") === 0))
     assert.lengthOf(sent(broker, "ACK"), 2)
   })
 
@@ -414,7 +413,7 @@ describe("runTransactions", () => {
       yield* broker.received("SEND")
       broker.unload(output.name)
       broker.releaseReceipts()
-      yield* inTime(until(() => broker.backlog(input.name, "s") === 0))
+      yield* inTime(stepUntil(Effect.yieldNow, () => broker.backlog(input.name, "s") === 0))
       assert.deepStrictEqual(yield* contentOf(output), numbered(4))
       assert.lengthOf(sent(broker, "NEW_TXN"), 3)
     })
@@ -427,7 +426,7 @@ describe("runTransactions", () => {
     yield* Effect.forkChild(consumer.runTransactions((messages) => producer.sendAll(valuesOf(messages))))
     yield* inTime(Effect.sleep("6 seconds"))
     answer()
-    yield* inTime(until(() => broker.backlog(input.name, "s") === 0))
+    yield* inTime(stepUntil(Effect.yieldNow, () => broker.backlog(input.name, "s") === 0))
     assert.deepStrictEqual([yield* contentOf(output), lettersOn(broker, input)], [["a"], 0])
   }, { client: { operationTimeout: "1 second" } })
 
@@ -438,7 +437,7 @@ describe("runTransactions", () => {
     const last = yield* inTime(consumer.receive)
     broker.on("PRODUCER", 1, TestBroker.delay("3 seconds"))
     assert.strictEqual(yield* inTime(outcomeOf(committed(Effect.delay(move(last), 1300)))), "conflict")
-    yield* inTime(until(() => broker.backlog(input.name, "s") === 0))
+    yield* inTime(stepUntil(Effect.yieldNow, () => broker.backlog(input.name, "s") === 0))
     assert.deepStrictEqual([yield* contentOf(output), lettersOn(broker, input)], [[], 1])
   })
 
@@ -449,7 +448,7 @@ describe("runTransactions", () => {
     yield* Effect.forkChild(log.within(
       consumer.runTransactions(({ length }) => Effect.sleep(110 * length), { maxMessages: 5, timeout: "2 seconds" })
     ))
-    yield* inTime(until(() => log.lines.length === 3))
+    yield* inTime(stepUntil(Effect.yieldNow, () => log.lines.length === 3))
     for (const line of log.lines) {
       assert.include(line, "a batch of 20 messages can't be cut, and must be handled within the timeout of 2000 ms")
     }
@@ -464,7 +463,9 @@ describe("runTransactions", () => {
     const running = yield* Effect.forkChild(consumer.runTransactions(() => Effect.void))
     yield* inTime(Effect.sleep("1 second"))
     broker.setToken("secret")
-    yield* inTime(Effect.raceFirst(Fiber.join(running), until(() => broker.backlog(input.name, "s") === 0)))
+    yield* inTime(
+      Effect.raceFirst(Fiber.join(running), stepUntil(Effect.yieldNow, () => broker.backlog(input.name, "s") === 0))
+    )
   }, { token: "secret", client: { auth: Auth.token(Redacted.make("secret")) } })
 
   test("runTransactions refuses invalid options", function*() {
@@ -491,7 +492,7 @@ describe("a transaction that the cluster aborts while its handler runs", () => {
       yield* Effect.forkScoped(
         consumer.runTransactions((messages) => Effect.andThen(fault, copy(valuesOf(messages))), { maxMessages: 1 })
       )
-      yield* inTime(until(() => broker.backlog(input.name, "s") === 0))
+      yield* inTime(stepUntil(Effect.yieldNow, () => broker.backlog(input.name, "s") === 0))
       assert.deepStrictEqual(yield* inTime(contentOf(output)), numbered(3))
     })
   }

@@ -11,12 +11,13 @@
  * `APPLICATIONS=2000 PROPERTY_SEED=2` runs more of them, and others.
  */
 import { assert, it } from "@effect/vitest"
-import { Clock, Effect, Exit, Fiber, References, Scheduler, Schema, Scope } from "effect"
+import { Clock, Effect, Exit, Fiber, References, Schedule, Scheduler, Schema, Scope } from "effect"
 import { TestClock } from "effect/testing"
 import { Codec, Consumer, type Message, Producer, PulsarClient, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { Ledger, payloadOf } from "../chaos/Ledger.ts"
 import { settle } from "../support/consuming.ts"
+import { until } from "../support/eventually.ts"
 import { history } from "../support/histories.ts"
 import { topicName } from "../support/memoryClient.ts"
 import { workers } from "./workers.ts"
@@ -111,10 +112,13 @@ const live = Effect.fnUntraced(function*(application: Application, broker: TestB
       buffer.set(bytes)
       return Effect.map(producer.send(buffer.subarray(0, bytes.length), options), () => ledger.answered(stamp))
     }))
-  const until = Effect.fnUntraced(function*(holds: Effect.Effect<boolean>) {
-    for (let i = 0; i < 200 && !(yield* Effect.andThen(settle, holds)); i++) yield* pass(1000)
-  })
-  const connected = until(Effect.map(client.connection.state, ({ _tag }) => _tag === "Connected"))
+  const within200Seconds = (holds: Effect.Effect<boolean>) =>
+    until(
+      Effect.tap(Effect.andThen(settle, holds), (isSo) => isSo ? Effect.void : pass(1000)),
+      Boolean,
+      Schedule.recurs(199)
+    )
+  const connected = within200Seconds(Effect.map(client.connection.state, ({ _tag }) => _tag === "Connected"))
 
   for (const { act, n } of steps) {
     const index = n % services.length
@@ -168,7 +172,7 @@ const live = Effect.fnUntraced(function*(application: Application, broker: TestB
   }
 
   failsIn = -1
-  yield* until(Effect.sync(() => ledger.unanswered === 0 && broker.backlog(topicName, "s") === 0))
+  yield* within200Seconds(Effect.sync(() => ledger.unanswered === 0 && broker.backlog(topicName, "s") === 0))
   assert.deepStrictEqual([ledger.unanswered, ledger.missing(), ledger.violations, ledger.repeats], [0, [], [], []])
   assert.strictEqual(broker.backlog(topicName, "s"), 0, "backlog")
   assert.strictEqual(yield* client.memoryUsed, 0)

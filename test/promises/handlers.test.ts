@@ -3,8 +3,6 @@ import { assert, describe, it, vi } from "vitest"
 import { Codec, letterInfo, Topic } from "../../src/promises.ts"
 import { collect, gate, input, rejectionOf, rejects, setUp, work } from "./support.ts"
 
-const soon = (check: () => unknown) => vi.waitFor(check, { interval: 2, timeout: 10_000 })
-
 describe("an async handler", () => {
   it("acknowledges by resolving, and not before", async () => {
     const { broker, client, fill } = await setUp()
@@ -71,7 +69,7 @@ describe("an async handler", () => {
       retry: { times: 2, min: 0, when: (error) => (error === "busy" || undefined)! },
       onFailure: (error) => (failed.push(error), "ack")
     })
-    await soon(() => assert.deepStrictEqual(failed, ["busy", "invalid"]))
+    await vi.waitFor(() => assert.deepStrictEqual(failed, ["busy", "invalid"]), { interval: 2, timeout: 10_000 })
     assert.deepStrictEqual(calls, ["busy", "busy", "busy", "invalid"])
   })
 

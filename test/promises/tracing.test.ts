@@ -11,8 +11,6 @@ import { Auth, ClaimCheck, PulsarAdmin } from "../../src/promises.ts"
 import { activeHeaders, headersOf, inRequest, inSpan, startSdk, traceIdOf } from "./openTelemetry.ts"
 import { input, output, rejectionOf, rejects, setUp, work } from "./support.ts"
 
-const until = (holds: () => boolean) => vi.waitUntil(holds, { timeout: 30_000, interval: 5 })
-
 describe("tracing", () => {
   it.each(["a producer", "a producer for many topics"])(
     "100 concurrent requests each reach their handler, with sampling, state and baggage: %s",
@@ -33,7 +31,7 @@ describe("tracing", () => {
         : (await client.createMultiProducer({ codec: input.codec })).send.bind(undefined, input.name)
       const requests = Array.from({ length: 100 }, (_, i) => headersOf(i + 1, i % 2 === 0))
       await Promise.all(requests.map((headers, i) => inRequest(headers, () => send(`${i}`))))
-      await until(() => Object.keys(seen).length === 100)
+      await vi.waitUntil(() => Object.keys(seen).length === 100, 30_000)
       await client.close()
       assert.deepStrictEqual(seen, requests)
       assert.deepStrictEqual(pathsTo("child"), Array(50).fill("request > send > process > child"))
@@ -53,7 +51,7 @@ describe("tracing", () => {
     void consumer.run(() => {
       if (seen.push(activeHeaders()) < 6) throw new Error("not yet")
     }, { retry: { times: 1, min: 1 }, onFailure: () => seen.length === 2 ? "nack" : { reconsumeLater: 1 } })
-    await until(() => spans("process").length === 3)
+    await vi.waitUntil(() => spans("process").length === 3, 30_000)
     assert.deepStrictEqual(seen, Array(6).fill(headersOf(1)))
     assert.deepStrictEqual(pathsTo("process"), Array(3).fill("request > send > process"))
     const { ERROR, UNSET } = api.SpanStatusCode
@@ -75,7 +73,7 @@ describe("tracing", () => {
     assert.deepStrictEqual(pathsTo("send"), ["request > transaction > send"])
     const consumer = await client.subscribe(work)
     void inSpan("start", () => consumer.runBatches(() => inSpan("child", async () => {})))
-    await until(() => spans("process").length === 1)
+    await vi.waitUntil(() => spans("process").length === 1, 30_000)
     await client.close()
     assert.deepStrictEqual(pathsTo("child"), ["process > child"])
     assert.deepStrictEqual(spans("process")[0].links.map(({ context }) => context.traceId), [traceIdOf(1)])
@@ -94,7 +92,7 @@ describe("tracing", () => {
     const { client, fill } = await setUp({ tracing: api })
     await fill("a")
     void (await client.subscribe(work)).run(() => {})
-    await until(() => seen.length === 2)
+    await vi.waitUntil(() => seen.length === 2, 30_000)
     const common = { "messaging.system": "pulsar", "messaging.destination.name": "persistent://public/default/input" }
     expect(seen).toMatchObject([
       { ...common, "messaging.operation.name": "send" },
@@ -116,7 +114,7 @@ describe("tracing", () => {
       void (await client.subscribe(work))[method](() =>
         seen.add(api.propagation.getActiveBaggage()?.getEntry("user")?.value)
       )
-      await until(() => spans("process").length === 1)
+      await vi.waitUntil(() => spans("process").length === 1, 30_000)
       assert.deepStrictEqual([...seen], [common])
       assert.isUndefined(spans("process")[0].parentSpanContext)
       for (const { links } of [...spans("send"), ...spans("process")]) {

@@ -9,12 +9,16 @@ type Question<A, E, R> = Effect.Effect<A, E, R> | (() => A | Promise<A>)
 export const until = <A, E = never, R = never>(
   ask: Question<A, E, R>,
   holds: (answer: A) => boolean = Boolean,
-  pause: Duration.Input = "25 millis"
+  pause: Duration.Input | Schedule.Schedule<unknown> = "25 millis"
 ): Effect.Effect<A, E, R> =>
   Effect.repeat(Effect.isEffect(ask) ? ask : Effect.promise(async () => ask()), {
     until: (answer) => holds(answer),
-    schedule: Schedule.spaced(pause)
+    schedule: Schedule.isSchedule(pause) ? pause : Schedule.spaced(pause)
   })
+
+/** `until` on a TestClock, where a pause would never end. `step` runs before each question in its place. */
+export const stepUntil = (step: Effect.Effect<unknown>, isSo: () => boolean) =>
+  until(Effect.map(step, isSo), Boolean, Schedule.forever)
 
 /** `until` with a limit. Only the pauses count towards it, so a slow answer doesn't fail the test. */
 export const eventually = Effect.fnUntraced(function*<A, E = never, R = never>(

@@ -3,6 +3,7 @@ import { Effect, Schedule, Stream } from "effect"
 import type { Consumer, Producer, Reader } from "../../src/index.ts"
 import { CommandType } from "../../src/Protocol/frame.ts"
 import { fullName } from "../../src/testing/internal/cluster.ts"
+import * as Polling from "../support/eventually.ts"
 import type { Step, World } from "./program.ts"
 
 type SendOptions = Partial<Producer.Options<string>>
@@ -54,11 +55,9 @@ export const noteStored = (world: World, name = world.topic.name) =>
 export const readToEnd = (world: World, options?: Partial<Reader.Options<string>>) =>
   Effect.flatMap(openReader(world, options), (reader) => Stream.runForEach(reader.messagesToEnd, note(world)))
 
-export const until = (isSo: () => boolean) =>
-  Effect.repeat(Effect.void, {
-    until: isSo,
-    schedule: Schedule.min([Schedule.exponential("100 millis"), Schedule.spaced("10 seconds")])
-  })
+const growingPauses = Schedule.min([Schedule.exponential("100 millis"), Schedule.spaced("10 seconds")])
+
+export const until = (isSo: () => boolean) => Effect.asVoid(Polling.until(Effect.sync(isSo), Boolean, growingPauses))
 
 export const untilResults = ({ results }: World, count: number) => until(() => new Set(results).size >= count)
 
