@@ -94,7 +94,7 @@ const live = Effect.fnUntraced(function*(application: Application, broker: TestB
         const mayRepeat = messageId.batchIndex >= 0 && publishTime <= unloadedAt
         // A Stream may hold two deliveries of a message, or be interrupted between handler and acknowledgement.
         if (type === "exclusive" && worker === "run" && !mayRepeat && !steps.some(({ act }) => act === "interrupt")) {
-          ledger.acknowledged(topicName, `${messageId} of consumer ${instance}`)
+          ledger.acknowledged(topicName, instance, `${messageId}`)
         }
         return Effect.void
       })

@@ -58,28 +58,51 @@ interface ProducerBook {
   readonly failed: Map<number, string>
 }
 
+interface ConsumerBook {
+  readonly topic: string
+  /** The acknowledgements that the broker has had no occasion to forget. */
+  readonly acknowledged: Set<string>
+  /** Whether a kill or an unload has begun since the consumer last subscribed. */
+  isOutdated: boolean
+}
+
 export class Ledger {
   private readonly topics = new Map<string, TopicBook>()
   private readonly producers = new Map<string, ProducerBook>()
   /** What can't be right, in the order it was found. */
   readonly violations: Array<string> = []
 
-  /** The acknowledgements of each topic that its broker has had no occasion to forget. */
-  private readonly acknowledgements = new Map<string, Set<string>>()
+  private readonly consumers = new Map<number, ConsumerBook>()
   /** Messages that a consumer handled again after it had acknowledged them. */
   readonly repeats: Array<string> = []
 
-  /** A consumer acknowledges a message; `what` names both. */
-  acknowledged(topic: string, what: string): void {
-    const known = this.acknowledgements.get(topic) ?? new Set()
-    if (known.has(what)) this.repeats.push(`${topic} ${what} was handled again after its acknowledgement`)
-    this.acknowledgements.set(topic, known.add(what))
+  acknowledged(topic: string, consumer: number, message: string): void {
+    const book = this.consumers.get(consumer) ?? { topic, acknowledged: new Set(), isOutdated: false }
+    this.consumers.set(consumer, book)
+    if (book.isOutdated) return
+    if (book.acknowledged.has(message)) {
+      this.repeats.push(`${topic} ${message} of consumer ${consumer} was handled again after its acknowledgement`)
+    }
+    book.acknowledged.add(message)
   }
 
-  /** A broker confirms acknowledgements before it has stored them. A kill or an unload can lose them. */
-  mayForget(topic?: string): void {
-    if (topic === undefined) this.acknowledgements.clear()
-    else this.acknowledgements.delete(topic)
+  /**
+   * Runs a kill, or the unload of a topic. Both can lose acknowledgements, also those of the messages that a consumer still handles
+   * before it has resubscribed.
+   */
+  async forgetting(fault: () => Promise<void>, topic?: string): Promise<void> {
+    const affected = () => [...this.consumers.values()].filter((book) => topic === undefined || book.topic === topic)
+    for (const book of affected()) {
+      book.isOutdated = true
+      book.acknowledged.clear()
+    }
+    await fault()
+    for (const book of affected()) book.acknowledged.clear()
+  }
+
+  subscribed(consumer: number): void {
+    const book = this.consumers.get(consumer)
+    if (book !== undefined) book.isOutdated = false
   }
 
   topic(name: string, guarantee: Guarantee): void {

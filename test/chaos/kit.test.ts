@@ -47,6 +47,21 @@ describe("ledger", () => {
     assert.isString(stampOf(changed))
   })
 
+  it("an unload excuses the repeats of its topic's messages that were handled before the resubscribe", async () => {
+    const ledger = new Ledger()
+    const handle = (...messages: ReadonlyArray<string>) => messages.forEach((it) => ledger.acknowledged("t", 1, it))
+    handle("before")
+    ledger.acknowledged("other", 2, "before")
+    await ledger.forgetting(async () => {}, "t")
+    handle("late")
+    ledger.subscribed(1)
+    handle("before", "late", "after")
+    ledger.subscribed(1)
+    handle("after")
+    ledger.acknowledged("other", 2, "before")
+    assert.deepStrictEqual(ledger.repeats.map((it) => it.split(" of ")[0]), ["t after", "other before"])
+  })
+
   it("a confirmed message that never arrives is missing, and a duplicate delivery is no fault", () => {
     const ledger = sent(3)
     for (const n of [0, 1, 1]) ledger.delivered("t", "s", payload(n))

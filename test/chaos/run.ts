@@ -6,7 +6,7 @@
  * fault nothing waits: no send, no subscription. A run with silent cuts also checks that no consumer handles a message
  * again that it has acknowledged, unless the broker was killed or the topic unloaded in between.
  */
-import { Cause, Duration, Effect, Exit, Fiber, Layer, References, Scope } from "effect"
+import { Cause, Duration, Effect, Exit, Fiber, Layer, References, Scope, Stream } from "effect"
 import { setTimeout as sleep } from "node:timers/promises"
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Telemetry, Topic } from "../../src/index.ts"
 import { type Admin, admin } from "../pulsar/admin.ts"
@@ -218,13 +218,18 @@ const consume = Effect.fnUntraced(function*(
 ) {
   const consumer = yield* Consumer.make(subscriptionOptions(traffic, name, type))
   const instance = ++consumers
+  yield* consumer.connection.changes.pipe(
+    Stream.filter(({ _tag }) => _tag === "Connected"),
+    Stream.runForEach(() => Effect.sync(() => ledger.subscribed(instance))),
+    Effect.forkScoped
+  )
   let count = 0
   yield* consumer.run((message) => {
     const fault = ledger.delivered(traffic.topic, name, message.value)
     trace?.line(`  delivered by ${instance} ${traffic.topic} ${name} ${message.messageId} ${fault ?? ""}`)
     return type === "shared" && message.redeliveryCount === 0 && ++count % 300 === 0
       ? Effect.fail("not this time")
-      : Effect.sync(() => ledger.acknowledged(traffic.topic, `${name} ${message.messageId} of consumer ${instance}`))
+      : Effect.sync(() => ledger.acknowledged(traffic.topic, instance, `${name} ${message.messageId}`))
   }).pipe(
     Effect.onExit((exit) =>
       Effect.sync(() => {
@@ -274,17 +279,17 @@ const inflict = async (
   ledger: Ledger
 ): Promise<void> => {
   switch (fault._tag) {
-    case "Unload":
+    case "Unload": {
+      const topic = topics[fault.pick % topics.length]
       // While the broker is down or frozen there is nobody to ask.
-      await fetchUnload(broker.adminUrl, topics[fault.pick % topics.length])
-      return ledger.mayForget(topics[fault.pick % topics.length])
+      return ledger.forgetting(() => fetchUnload(broker.adminUrl, topic), topic)
+    }
     case "PauseBroker":
       broker.pause()
       await sleep(fault.forMillis)
       return broker.resume()
     case "KillBroker":
-      await broker.kill()
-      ledger.mayForget()
+      await ledger.forgetting(() => broker.kill())
       await sleep(fault.downMillis)
       return broker.restart()
     default:
