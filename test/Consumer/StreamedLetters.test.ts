@@ -5,6 +5,7 @@ import { isTemporary } from "../../src/Client/inquiry/temporarySubscription.ts"
 import { Codec, Consumer, type Message, Producer, type PulsarClient, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
+import { logs } from "../support/logs.ts"
 import { bytesTopic as topic } from "../support/producing.ts"
 import { until } from "../sweep/steps.ts"
 import { runToEnd } from "../sweep/time.ts"
@@ -188,6 +189,18 @@ describe("the dead letter of a streamed message", () => {
     const letter = yield* nextLetter()
     assert.deepStrictEqual([letter.value, Consumer.letterInfo(letter)?.isIncomplete], ["ab", true])
     yield* cleared
+  })
+
+  test("of an expired message comes with no promise of a redelivery in the log", function*({ cleared, put }) {
+    const log = logs()
+    const { run } = yield* subscribe({ chunks: { onIncomplete: "deadLetter" } })
+    yield* Effect.forkChild(log.within(run(textOf)))
+    yield* Effect.all([put("abc", 0, 2), nextLetter(), cleared])
+    assert.match(
+      log.lines.join(),
+      /the handler failed on message \S+ its stream has broken off; .*ends after 2 of 3 chunks/
+    )
+    assert.notInclude(log.lines.join(), "redelivered")
   })
 
   test("is not written for a broken upload", function*({ broker, cleared }) {

@@ -227,6 +227,8 @@ const describeOutcome = (message: Envelope, action: FailureAction, letters: Lett
     case State.deadLetteringDetached:
       return `it goes to the ${isForRetryTopic(message, action, letters) ? "retry" : "dead letter"} topic`
     default:
+      // A nack does nothing to an incomplete message. Whether it comes again depends on why its stream has failed.
+      if (message.received.streamed?.isLost === true) return "its stream has broken off"
       return `it ${fateOn(message.received.session.settings)}`
   }
 }
