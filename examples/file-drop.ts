@@ -84,7 +84,8 @@ const upload = Effect.gen(function*() {
 const server = HttpRouter.serve(HttpRouter.add("PUT", "/files/:filename", upload)).pipe(
   Layer.provide(NodeHttpServer.layerConfig(createServer, {
     host: Config.withDefault(Config.String("HTTP_HOST"), "127.0.0.1"),
-    port: Config.withDefault(Config.Int("HTTP_PORT"), 3000)
+    port: Config.withDefault(Config.Int("HTTP_PORT"), 3000),
+    gracefulShutdownTimeout: Config.succeed("5 minutes" as const)
   })),
   Layer.provide(Outbox.layer)
 )

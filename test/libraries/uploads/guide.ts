@@ -2,9 +2,13 @@
  * The programs of docs/large-messages.md, as processes. Only their addresses, their topic and their size limit are replaced.
  */
 import { randomBytes, randomUUID } from "node:crypto"
+import { once } from "node:events"
 import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from "node:fs"
+import * as Http from "node:http"
 import { join } from "node:path"
 import { PassThrough } from "node:stream"
+import { json } from "node:stream/consumers"
+import { setTimeout as sleep } from "node:timers/promises"
 import { assert, describe, it, onTestFinished } from "vitest"
 import { Client, Codec, letterInfo, Topic } from "../../../src/promises.ts"
 import { start } from "../../install/shell.ts"
@@ -79,6 +83,30 @@ export const testGuide = () =>
         await expect(large, empty, large, empty, small)
         await Promise.all([serving.stop(), working.stop()])
         assert.lengthOf(filesLike(/^file-|\.part$/), 5)
+      })
+
+      it("finish a slow form after SIGTERM, and answer with the file's key and name", async () => {
+        const { expect, filesLike, launch, url } = await setUp()
+        const serving = launch(server)
+        await serving.printed(/listening/i)
+        const { bytes, type } = await formOf(large)
+        const headers = { "content-type": type, "expect": "100-continue" }
+        const request = Http.request(`${url}/form`, { method: "POST", headers })
+        const answer = once(request, "response")
+        await once(request, "continue")
+        request.write(bytes.subarray(0, 1000))
+        const stopped = serving.stop()
+        // By default Effect's server gives up its requests after 20 seconds.
+        await sleep(22_000)
+        request.end(bytes.subarray(1000))
+        const [response] = await answer
+        assert.strictEqual(response.statusCode, 202)
+        const [{ key, name }] = await json(response) as Array<Record<string, string>>
+        assert.include(bytes.toString("latin1", 0, 1000), `filename="${name}"`)
+        await stopped
+        launch(worker)
+        await expect(large)
+        assert.deepStrictEqual(filesLike(/^file-/), [`file-${key}`])
       })
 
       it("take a form from Chromium", async () => {
