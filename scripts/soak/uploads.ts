@@ -4,7 +4,7 @@
  *
  *     npm run verify -- uploads
  *
- * On the Pulsar that PULSAR_URL and PULSAR_ADMIN_URL name, or a fresh one. It needs Linux, for the peak memory of the processes, whose
+ * On the standalone Pulsar that PULSAR_URL and PULSAR_ADMIN_URL name, or a fresh one. It needs Linux, for the peak memory of the processes, whose
  * logs stay in .cache/uploads.
  */
 import { Effect } from "effect"
@@ -19,10 +19,10 @@ import { join } from "node:path"
 import { pipeline } from "node:stream/promises"
 import { setTimeout as sleep } from "node:timers/promises"
 import manifest from "../../package.json" with { type: "json" }
-import { Client, Codec, Topic } from "../../src/promises.ts"
 import { type ConsumedLine, javaPeer } from "../../test/interop/peers.ts"
 import { startBroker } from "../../test/pulsar/broker.ts"
 import * as Polling from "../../test/support/eventually.ts"
+import { passBytes, startProxy } from "../../test/support/proxy.ts"
 import { waitFor } from "../../test/support/waitFor.ts"
 
 interface Upload {
@@ -89,6 +89,16 @@ const subscriptionOf = async (name: string, subscription: string) =>
     subscriptions?: Record<string, { msgBacklog: number; consumers: ReadonlyArray<unknown> }>
   }).subscriptions?.[subscription]
 
+// A consumer can be minutes behind, so only the server's connection shows in time that it is inside a file. Each chunk has the file's name.
+const fatalChunk = Promise.withResolvers<void>()
+const tap = await startProxy(serviceUrl, (client, dial) => {
+  passBytes(client, dial)
+  let chunks = 0
+  client.on("data", (bytes) => {
+    if (bytes.includes(uploads[killsServer].name) && ++chunks === 3) fatalChunk.resolve()
+  })
+})
+
 const parts: Array<Part> = []
 
 /** One process of the example. */
@@ -100,7 +110,8 @@ class Part {
 
   constructor(...args: ReadonlyArray<string>) {
     this.name = `${args[0].slice(2)}-${parts.push(this)}`
-    const env = { PULSAR_URL: serviceUrl, TOPIC: topic, HTTP_PORT: "0", TMPDIR: spool }
+    const url = args[0] === "--serve" ? tap.serviceUrl : serviceUrl
+    const env = { PULSAR_URL: url, TOPIC: topic, HTTP_PORT: "0", TMPDIR: spool }
     this.child = spawn(process.execPath, ["file-drop.ts", ...args], { cwd: home, env })
     const log = Fs.createWriteStream(join(logs, `${this.name}.log`))
     for (const out of [this.child.stdout, this.child.stderr]) {
@@ -208,19 +219,6 @@ const writerOf = async ({ name }: Upload): Promise<Part> => {
   return writer()!
 }
 
-/** Calls back when the broker has a file's first chunk. The workers can be too far behind to show that. */
-const atFirstChunk = async ({ name }: Upload, act: () => Promise<void>) => {
-  await using client = new Client({ serviceUrl })
-  const watcher = await client.subscribe({
-    topic: Topic.make(topic, { codec: Codec.bytes }),
-    subscription: "watch",
-    assembly: "stream"
-  })
-  for (let file; (file = await watcher.receive()).properties["filename"] !== name;) await watcher.ack(file)
-  await act()
-  await watcher.unsubscribe()
-}
-
 try {
   install()
   let server = new Part("--serve")
@@ -241,7 +239,7 @@ try {
     workers[workers.indexOf(victim)] = work()
     return victim.stop("SIGKILL")
   })
-  const killServer = atFirstChunk(uploads[killsServer], async () => {
+  const killServer = fatalChunk.promise.then(async () => {
     const killed = server.stop("SIGKILL")
     server = new Part("--serve")
     await killed
@@ -308,6 +306,7 @@ try {
 } finally {
   for (const { child } of parts) child.kill("SIGKILL")
   for (const name of [topic, `${topic}-dead`, `${topic}-scraps`]) await admin(`${name}?force=true`, "DELETE")
+  tap.stop()
   await own?.stop()
   Fs.rmSync(home, { recursive: true, force: true })
 }

@@ -26,7 +26,7 @@ const addressOf = (target: Target) =>
     ? { host, port: target }
     : { host: new URL(target).hostname, port: Number(new URL(target).port) }
 
-const passBytes: Relay = (client, dial) => {
+export const passBytes: Relay = (client, dial) => {
   const server = dial()
   for (const [from, to] of [[client, server], [server, client]]) from.on("close", () => to.destroySoon()).pipe(to)
 }
