@@ -203,7 +203,9 @@ describe("a pool of workers", { concurrent: true }, () => {
     slowTest(`a slow handler keeps no consumer from the last place of ${policy}`, function*(world) {
       const names = async () => Object.keys((await world.stats()).subscriptions)
       yield* Effect.all([world.worker({}, () => Effect.never), world.send(file)])
-      yield* eventually("the holder's mark", names, (all) => all.some((name) => name.includes("-held-")), 60)
+      // Pulsar 5 withholds no killed consumer's message, so a holder sets no mark there.
+      if (process.env["PULSAR_TEST_VERSION"]?.startsWith("5.")) yield* world.called(1, 60)
+      else yield* eventually("the holder's mark", names, (all) => all.some((name) => name.includes("-held-")), 60)
       const options = { serviceUrl: broker().serviceUrl, operationTimeout: "10 seconds" } as const
       const impatient = yield* Effect.provide(PulsarClient.make(options), NodeTransport.layer)
       yield* world.worker({ subscription: "t" })
