@@ -71,3 +71,6 @@ export const hasSoundTransactions = (serverVersion: string): boolean => !isBefor
  */
 export const overlooksPermits = (serverVersion: string): boolean =>
   !isBefore(serverVersion, "4.0") && isBefore(serverVersion, "5.0")
+
+/** Whether a subscribe during an unload or a deletion can leave its consumer on the closed topic. No Pulsar is known to prevent that. */
+export const orphansConsumers = (serverVersion: string): boolean => serverVersion.startsWith("Pulsar Server")

@@ -208,6 +208,10 @@ export const isHostFailure = ({ reason }: PulsarError.PulsarError): boolean =>
 
 export const isTopicNotFound = ({ reason }: PulsarError.PulsarError): boolean => reason._tag === "TopicNotFoundError"
 
+/** Whether the broker doesn't own the topic. The same code also stands for passing faults, so the text is matched. */
+export const isOfOtherBroker = ({ reason }: PulsarError.PulsarError): boolean =>
+  reason.message.includes("not served by this instance")
+
 /** Whether the topic has reached a limit of its consumers or subscriptions. */
 export const isTopicFull = ({ reason }: PulsarError.PulsarError): boolean => topicFull.test(reason.message)
 

@@ -68,6 +68,15 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
     this.lose({ error: undefined, assigned: assigned ?? here, onPurpose: isSeeking })
   }
 
+  /** Makes up for a CLOSE_CONSUMER that the broker has left out. The topic may have moved or be gone, so it is looked up again. */
+  onOrphaned(): void {
+    const { subscription } = this.deps
+    subscription.wasOrphaned = true
+    this.stepDown()
+    subscription.sessionState.leave()
+    this.lose({ error: undefined })
+  }
+
   onMigrated(command: CommandTopicMigrated): void {
     this.lose(this.deps.lookup.migrated(command, this.settings.topic))
   }

@@ -1,10 +1,11 @@
 /**
- * The one watch of a session for messages that don't arrive. It has the timer, and asks the broker for its positions. Three checks
+ * The one watch of a session for messages that don't arrive. It has the timer, and asks the broker for its positions. Four checks
  * gather facts and apply remedies. For chunked messages, the pure functions of `verdicts.ts` choose the remedy.
  *
  * | check | question |
  * | --- | --- |
  * | `silence.ts` | Does the broker know this consumer and its permits? |
+ * | `orphan.ts` | Is this consumer attached to a topic that the broker has closed? |
  * | `unfinished.ts` | Why does a message that this consumer holds get no further chunk? |
  * | `oldestEntry.ts` | Why does the subscription not get past its oldest entry? |
  */
@@ -18,11 +19,12 @@ import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { Check, Sight, Watching } from "./check.ts"
 import { type Deps as OldestDeps, OldestEntry } from "./oldestEntry.ts"
+import { type Deps as OrphanDeps, Orphan } from "./orphan.ts"
 import { type Deps as SilenceDeps, Silence } from "./silence.ts"
 import { type Deps as UnfinishedDeps, Unfinished } from "./unfinished.ts"
 
 type Deps = Omit<
-  OldestDeps & SilenceDeps & UnfinishedDeps,
+  OldestDeps & OrphanDeps & SilenceDeps & UnfinishedDeps,
   "watch" | "onIdleBacklog" | "onIdleResubscribe" | "onTail"
 >
 
@@ -36,6 +38,7 @@ export class Watch extends SessionComponent<Deps> implements Watching {
     onIdleBacklog: () => this.deps.shared && this.oldestEntry.want(),
     onIdleResubscribe: () => this.oldest?.onIdleResubscribe()
   })
+  private orphan: Orphan | undefined
   /** Most sessions never need these two. */
   private unfinished: Unfinished | undefined
   private oldest: OldestEntry | undefined
@@ -74,11 +77,17 @@ export class Watch extends SessionComponent<Deps> implements Watching {
   }
 
   onSubscribed({ serverVersion }: Connection): void {
-    const { deps: { shared, stallCure }, settings: { isPersistent, rescueMillis } } = this
+    const { deps: { shared, stallCure }, settings: { isPersistent, lastIdLags, rescueMillis } } = this
     this.furthest = undefined
     // A non-persistent topic has no backlog.
     if (!isPersistent) return
     this.silence.onSubscribed()
+    // A last id that lags shows no growth.
+    if (BrokerVersion.orphansConsumers(serverVersion) && lastIdLags !== true) {
+      const { buffer, onOrphaned, onSilence } = this.deps
+      this.orphan ??= new Orphan(this.deps, { buffer, onOrphaned, onSilence, watch: this })
+    }
+    this.orphan?.onSubscribed()
     this.mayWithhold = shared !== undefined &&
       (BrokerVersion.strandsChunks(serverVersion) || rescueMillis !== undefined)
     if (this.mayWithhold && (stallCure ?? rescueMillis) !== undefined) this.oldestEntry.want()

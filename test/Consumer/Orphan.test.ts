@@ -1,0 +1,151 @@
+/** A consumer that the broker has left on a closed topic. `conformance/orphans.broker.test.ts` provokes the same on a real broker. */
+import { assert, describe, it } from "@effect/vitest"
+import { Effect } from "effect"
+import { TestClock } from "effect/testing"
+import { CommandType } from "../../src/Protocol/frame.ts"
+import * as Uint64 from "../../src/Protocol/uint64.ts"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
+import { commandsOf, rest, settle, stage } from "../support/consuming.ts"
+import { logs } from "../support/logs.ts"
+
+const pulsar = stage({ serverVersion: "Pulsar Server4.0.8" })
+
+const pass = (seconds: number) => Effect.replicateEffect(Effect.andThen(TestClock.adjust("1 second"), settle), seconds)
+
+const isOwn = ({ command }: TestBroker.ReceivedCommand) => command.subscribe?.subscription === "s"
+const isCheck = ({ command }: TestBroker.ReceivedCommand) =>
+  command.subscribe?.subscription.startsWith("s-idle-") === true
+
+const emptyTopic = TestBroker.reply(({ command }) => ({
+  type: CommandType.GET_LAST_MESSAGE_ID_RESPONSE,
+  getLastMessageIdResponse: {
+    requestId: command.getLastMessageId!.requestId,
+    lastMessageId: { ledgerId: -1, entryId: -1 },
+    consumerMarkDeletePosition: { ledgerId: 0, entryId: -1 }
+  }
+}))
+
+/** The first subscribe succeeds without reaching the topic, and its requests get the answers of a closed one. */
+const orphanFirst = (broker: TestBroker.TestBroker, lastId = emptyTopic) => {
+  const where = ({ command }: TestBroker.ReceivedCommand) => {
+    const [first, ...later] = broker.commands.filter(isOwn)
+    const { consumerId } = (command.getLastMessageId ?? command.consumerStats)!
+    return later.length === 0 && Uint64.toNumber(consumerId) === Uint64.toNumber(first.command.subscribe!.consumerId)
+  }
+  const success = TestBroker.reply(({ command }) => ({
+    type: CommandType.SUCCESS,
+    success: { requestId: command.subscribe!.requestId }
+  }))
+  const noBacklog = TestBroker.reply(({ command }) => ({
+    type: CommandType.CONSUMER_STATS_RESPONSE,
+    consumerStatsResponse: { requestId: command.consumerStats!.requestId, availablePermits: 1000 }
+  }))
+  broker.on("SUBSCRIBE", 1, success)
+  broker.on("GET_LAST_MESSAGE_ID", "always", lastId, { where })
+  broker.on("CONSUMER_STATS", "always", noBacklog, { where })
+}
+
+describe("a consumer on a closed topic", () => {
+  for (const type of ["exclusive", "failover", "shared", "keyShared"] as const) {
+    it.effect(`${type}: subscribes again with a warning, and gets what was sent meanwhile`, () =>
+      Effect.gen(function*() {
+        const { broker, consume, plain } = yield* pulsar
+        const log = logs()
+        orphanFirst(broker)
+        const consumer = yield* log.within(consume({ type, initialPosition: "latest" }))
+        plain("a")
+        yield* pass(12)
+        assert.deepStrictEqual(yield* rest(consumer), ["a"])
+        assert.lengthOf(log.lines, 1)
+        assert.include(log.lines[0], "subscription s was silent: the broker had unloaded or deleted the topic")
+      }))
+  }
+
+  it.effect("gets a message that is sent much later within five minutes", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* pulsar
+      broker.createTopic("t")
+      orphanFirst(broker)
+      const consumer = yield* consume()
+      yield* pass(430)
+      assert.lengthOf(broker.commands.filter(isOwn), 1)
+      plain("a")
+      yield* pass(302)
+      assert.deepStrictEqual(yield* rest(consumer), ["a"])
+    }))
+
+  it.effect("subscribes again if only its own topic can't read the last entry", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* pulsar
+      orphanFirst(broker, TestBroker.replyError("MetadataError", "No such ledger exists"))
+      const consumer = yield* consume()
+      plain("a")
+      yield* pass(12)
+      assert.deepStrictEqual(yield* rest(consumer), ["a"])
+    }))
+
+  const absences = {
+    "is deleted": TestBroker.replyError("TopicNotFound", "Topic t does not exist"),
+    "has moved": TestBroker.replyError("ServiceNotReady", "Namespace bundle for topic (t) not served by this instance")
+  }
+  for (const [absence, answer] of Object.entries(absences)) {
+    it.effect(`looks up a topic that ${absence}`, () =>
+      Effect.gen(function*() {
+        const { broker, consume, plain } = yield* pulsar
+        orphanFirst(broker)
+        broker.on("SUBSCRIBE", "always", answer, { where: isCheck })
+        const consumer = yield* consume()
+        yield* pass(12)
+        assert.lengthOf(commandsOf(broker, "LOOKUP"), 2)
+        plain("a")
+        assert.deepStrictEqual(yield* rest(consumer), ["a"])
+      }))
+  }
+})
+
+describe("a consumer on an open topic", () => {
+  it.effect("checks ever more rarely, and stops once the topic has grown", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* pulsar
+      yield* consume()
+      yield* pass(120)
+      assert.lengthOf(broker.commands.filter(isCheck), 2)
+      plain("a")
+      yield* pass(400)
+      assert.lengthOf(broker.commands.filter(isCheck), 2)
+      assert.lengthOf(broker.commands.filter(isOwn), 1)
+      assert.deepStrictEqual(Object.keys(broker.stats("t").subscriptions), ["s"])
+    }))
+
+  it.effect("stays when a message is stored between the two answers", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* pulsar
+      const consumer = yield* consume()
+      broker.on("SUBSCRIBE", 1, TestBroker.delay("2 seconds"), { where: isCheck })
+      yield* pass(9)
+      assert.lengthOf(broker.commands.filter(isCheck), 1)
+      plain("a")
+      yield* pass(30)
+      assert.deepStrictEqual(yield* rest(consumer), ["a"])
+      assert.lengthOf(broker.commands.filter(isOwn), 1)
+    }))
+
+  const noEvidence = {
+    "is full": TestBroker.replyError("ConsumerBusy", "Topic reached max consumers limit"),
+    "is not ready": TestBroker.replyError("ServiceNotReady", "Topic is temporarily unavailable"),
+    "doesn't answer": TestBroker.drop
+  }
+  for (const [state, answer] of Object.entries(noEvidence)) {
+    it.effect(`stays, without a warning, if the topic ${state}`, () =>
+      Effect.gen(function*() {
+        const { broker, consume } = yield* pulsar
+        const log = logs()
+        broker.on("SUBSCRIBE", "always", answer, { where: isCheck })
+        yield* log.within(consume())
+        yield* pass(100)
+        assert.lengthOf(broker.commands.filter(isCheck), 2)
+        assert.lengthOf(broker.commands.filter(isOwn), 1)
+        assert.deepStrictEqual(log.lines, [])
+      }))
+  }
+})
