@@ -73,4 +73,7 @@ export const overlooksPermits = (serverVersion: string): boolean =>
   !isBefore(serverVersion, "4.0") && isBefore(serverVersion, "5.0")
 
 /** Whether a subscribe during an unload or a deletion can leave its consumer on the closed topic. No Pulsar is known to prevent that. */
-export const orphansConsumers = (serverVersion: string): boolean => serverVersion.startsWith("Pulsar Server")
+export const leavesOnClosedTopics = (serverVersion: string): boolean => serverVersion.startsWith("Pulsar Server")
+
+/** Whether a topic at its limit of consumers keeps the new subscription of a consumer that it refuses, even a non-durable one. */
+export const keepsRefusedSubscriptions = (serverVersion: string): boolean => isBefore(serverVersion, "3.0")

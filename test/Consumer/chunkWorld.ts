@@ -70,7 +70,9 @@ const worldOf = (broker: TestBroker.TestBroker, log: Log) => {
         broker.closeConsumer({ name: "victim" })
         return Effect.delay(close, 1)
       }))
-  const count = (type: TestBroker.CommandName) => broker.commands.filter((it) => it.type === type).length
+  /** Leaves out the subscriptions that check an idle topic. They read nothing, and `ClosedTopic.test.ts` counts them. */
+  const count = (type: TestBroker.CommandName) =>
+    broker.commands.filter((it) => it.type === type && !it.command.subscribe?.subscription.includes("-idle-")).length
   const subscriptions = () => Object.keys(broker.stats(topic.name).subscriptions)
   return {
     broker,

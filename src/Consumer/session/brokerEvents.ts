@@ -69,9 +69,9 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
   }
 
   /** Makes up for a CLOSE_CONSUMER that the broker has left out. The topic may have moved or be gone, so it is looked up again. */
-  onOrphaned(): void {
+  onTopicClosed(): void {
     const { subscription } = this.deps
-    subscription.wasOrphaned = true
+    subscription.wasOnClosedTopic = true
     this.stepDown()
     subscription.sessionState.leave()
     this.lose({ error: undefined })

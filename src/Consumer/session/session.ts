@@ -207,7 +207,7 @@ class WiredSession implements ConsumerSession {
       stats,
       stored,
       stallTimeout: assembler.options.stallTimeout,
-      onOrphaned: () => events.onOrphaned(),
+      onTopicClosed: () => events.onTopicClosed(),
       onRescued: (found, redeliveryCount) => this.entryReader.onRescued(found, redeliveryCount),
       // Ask only while the application waits, because it can't seek after the end.
       onNothingToReceive: () => queue.isAwaited && this.end.askForAnnouncement()

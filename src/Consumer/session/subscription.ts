@@ -99,7 +99,7 @@ export class Subscription extends Component<Deps> {
   /** Whether the broker or the network has ended the last subscribe, and not the session itself. */
   wasCutOff = false
   /** Whether the last subscribe has ended up on a closed topic. */
-  wasOrphaned = false
+  wasOnClosedTopic = false
   /** Whether the topic is in use without a schema, so that the broker refuses a subscribe with one. */
   isSchemaless = false
   /** The connection of the last subscribe that succeeded. */
@@ -204,7 +204,7 @@ export class Subscription extends Component<Deps> {
     mustExist: boolean
   ) {
     const { deps: { position }, settings: { consumerId, subscribe, topic } } = this
-    const mayBeMissing = this.wasOrphaned || (this.subscribedOn !== undefined && this.subscribedOn !== connection)
+    const mayBeMissing = this.wasOnClosedTopic || (this.subscribedOn !== undefined && this.subscribedOn !== connection)
     const startMessageId = from && TopicPosition.toStart(from)
     return connection.request("subscribe", topic, (requestId) => ({
       type: Frame.CommandType.SUBSCRIBE,
@@ -218,8 +218,8 @@ export class Subscription extends Component<Deps> {
         consumerEpoch: this.epoch,
         ...(mustExist ? { forceTopicCreation: false } : undefined),
         ...(subscribe.readCompacted === true ? { readCompacted: position.readsCompacted } : undefined),
-        // A new connection may lead to another cluster, where the subscription doesn't exist yet. An orphan's may be missing
-        // too. Create it at the earliest message, or it would skip what producers have already sent.
+        // A new connection may lead to another cluster, where the subscription doesn't exist yet. A closed topic may
+        // not have stored it. Create it at the earliest message, or it would skip what producers have already sent.
         ...(mayBeMissing && subscribe.durable === true ? { initialPosition: earliestPosition } : undefined),
         // With a start id, always send Latest as the initial position. The broker falls back to it if the id is past the
         // topic's end, and Earliest would replay the topic.

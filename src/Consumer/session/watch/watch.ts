@@ -5,7 +5,7 @@
  * | check | question |
  * | --- | --- |
  * | `silence.ts` | Does the broker know this consumer and its permits? |
- * | `orphan.ts` | Is this consumer attached to a topic that the broker has closed? |
+ * | `closedTopic.ts` | Is this consumer attached to a topic that the broker has closed? |
  * | `unfinished.ts` | Why does a message that this consumer holds get no further chunk? |
  * | `oldestEntry.ts` | Why does the subscription not get past its oldest entry? |
  */
@@ -18,13 +18,13 @@ import { type EntryId, further } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { Check, Sight, Watching } from "./check.ts"
+import { ClosedTopic, type Deps as ClosedDeps } from "./closedTopic.ts"
 import { type Deps as OldestDeps, OldestEntry } from "./oldestEntry.ts"
-import { type Deps as OrphanDeps, Orphan } from "./orphan.ts"
 import { type Deps as SilenceDeps, Silence } from "./silence.ts"
 import { type Deps as UnfinishedDeps, Unfinished } from "./unfinished.ts"
 
 type Deps = Omit<
-  OldestDeps & OrphanDeps & SilenceDeps & UnfinishedDeps,
+  OldestDeps & ClosedDeps & SilenceDeps & UnfinishedDeps,
   "watch" | "onIdleBacklog" | "onIdleResubscribe" | "onTail"
 >
 
@@ -38,7 +38,7 @@ export class Watch extends SessionComponent<Deps> implements Watching {
     onIdleBacklog: () => this.deps.shared && this.oldestEntry.want(),
     onIdleResubscribe: () => this.oldest?.onIdleResubscribe()
   })
-  private orphan: Orphan | undefined
+  private closedTopic: ClosedTopic | undefined
   /** Most sessions never need these two. */
   private unfinished: Unfinished | undefined
   private oldest: OldestEntry | undefined
@@ -83,11 +83,11 @@ export class Watch extends SessionComponent<Deps> implements Watching {
     if (!isPersistent) return
     this.silence.onSubscribed()
     // A last id that lags shows no growth.
-    if (BrokerVersion.orphansConsumers(serverVersion) && lastIdLags !== true) {
-      const { buffer, onOrphaned, onSilence } = this.deps
-      this.orphan ??= new Orphan(this.deps, { buffer, onOrphaned, onSilence, watch: this })
+    if (BrokerVersion.leavesOnClosedTopics(serverVersion) && lastIdLags !== true) {
+      const { buffer, onTopicClosed, onSilence } = this.deps
+      this.closedTopic ??= new ClosedTopic(this.deps, { buffer, onTopicClosed, onSilence, watch: this })
     }
-    this.orphan?.onSubscribed()
+    this.closedTopic?.onSubscribed()
     this.mayWithhold = shared !== undefined &&
       (BrokerVersion.strandsChunks(serverVersion) || rescueMillis !== undefined)
     if (this.mayWithhold && (stallCure ?? rescueMillis) !== undefined) this.oldestEntry.want()

@@ -1,4 +1,4 @@
-/** A consumer that the broker has left on a closed topic. `conformance/orphans.broker.test.ts` provokes the same on a real broker. */
+/** A consumer that the broker has left on a closed topic. `conformance/closedTopic.broker.test.ts` provokes the same on a real broker. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
@@ -26,7 +26,7 @@ const emptyTopic = TestBroker.reply(({ command }) => ({
 }))
 
 /** The first subscribe succeeds without reaching the topic, and its requests get the answers of a closed one. */
-const orphanFirst = (broker: TestBroker.TestBroker, lastId = emptyTopic) => {
+const leaveFirstBehind = (broker: TestBroker.TestBroker, lastId = emptyTopic) => {
   const where = ({ command }: TestBroker.ReceivedCommand) => {
     const [first, ...later] = broker.commands.filter(isOwn)
     const { consumerId } = (command.getLastMessageId ?? command.consumerStats)!
@@ -51,7 +51,7 @@ describe("a consumer on a closed topic", () => {
       Effect.gen(function*() {
         const { broker, consume, plain } = yield* pulsar
         const log = logs()
-        orphanFirst(broker)
+        leaveFirstBehind(broker)
         const consumer = yield* log.within(consume({ type, initialPosition: "latest" }))
         plain("a")
         yield* pass(12)
@@ -65,7 +65,7 @@ describe("a consumer on a closed topic", () => {
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* pulsar
       broker.createTopic("t")
-      orphanFirst(broker)
+      leaveFirstBehind(broker)
       const consumer = yield* consume()
       yield* pass(430)
       assert.lengthOf(broker.commands.filter(isOwn), 1)
@@ -77,7 +77,7 @@ describe("a consumer on a closed topic", () => {
   it.effect("subscribes again if only its own topic can't read the last entry", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* pulsar
-      orphanFirst(broker, TestBroker.replyError("MetadataError", "No such ledger exists"))
+      leaveFirstBehind(broker, TestBroker.replyError("MetadataError", "No such ledger exists"))
       const consumer = yield* consume()
       plain("a")
       yield* pass(12)
@@ -92,7 +92,7 @@ describe("a consumer on a closed topic", () => {
     it.effect(`looks up a topic that ${absence}`, () =>
       Effect.gen(function*() {
         const { broker, consume, plain } = yield* pulsar
-        orphanFirst(broker)
+        leaveFirstBehind(broker)
         broker.on("SUBSCRIBE", "always", answer, { where: isCheck })
         const consumer = yield* consume()
         yield* pass(12)
@@ -128,6 +128,15 @@ describe("a consumer on an open topic", () => {
       yield* pass(30)
       assert.deepStrictEqual(yield* rest(consumer), ["a"])
       assert.lengthOf(broker.commands.filter(isOwn), 1)
+    }))
+
+  it.effect("checks under one name on Pulsar 2, which keeps each refused subscription", () =>
+    Effect.gen(function*() {
+      const { broker, consume } = yield* stage({ serverVersion: "Pulsar Server2.10.5" })
+      yield* Effect.replicateEffect(consume({ type: "failover" }), 2)
+      yield* pass(40)
+      const names = broker.commands.filter(isCheck).map(({ command }) => command.subscribe!.subscription)
+      assert.deepStrictEqual(names, Array(4).fill(names[0]))
     }))
 
   const noEvidence = {

@@ -62,8 +62,8 @@ describe.skipIf("missing" in given || isSkipped)("a subscription that is created
           concurrency: "unbounded"
         })
         assert.strictEqual(got.filter(Option.isNone).length, 0, "silent consumers")
-        const orphans = log.lines.filter((line) => line.includes("without closing the consumer"))
-        yield* Effect.promise(() => annotate(`${orphans.length} warnings of orphans`))
+        const warnings = log.lines.filter((line) => line.includes("without closing the consumer"))
+        yield* Effect.promise(() => annotate(`${warnings.length} consumers were left behind`))
       }).pipe(Effect.scoped, Effect.provide(client)), 300_000)
   }
 })

@@ -1,5 +1,5 @@
 /**
- * Detects an *orphan*: a consumer that the broker has left on a closed topic. That happens to a subscription that is created while its
+ * Detects a consumer that the broker has left on a closed topic. That happens to a subscription that is created while its
  * topic is unloaded or deleted.
  *
  * The closed topic answers every request as an idle one does. Only a new subscription reaches the open topic, and it shows a difference only
@@ -7,11 +7,12 @@
  */
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
+import * as BrokerVersion from "../../../Client/brokerVersion.ts"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import * as ServerError from "../../../Client/connection/serverError.ts"
 import type { Unknown } from "../../../Client/inquiry/answer.ts"
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
-import { subscribeTemporarily } from "../../../Client/inquiry/temporarySubscription.ts"
+import { lockOf, subscribeTemporarily } from "../../../Client/inquiry/temporarySubscription.ts"
 import type { SilenceCause } from "../../../ConnectionState.ts"
 import type { EntryId } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
@@ -19,6 +20,7 @@ import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { Check, Sight, Watching } from "./check.ts"
 
+const purpose = "idle"
 /** A topic that is closing still stores the writes in flight, so its growth counts only after this time. */
 const closingMillis = 4000
 const longestWaitMillis = 300_000
@@ -29,7 +31,7 @@ export interface Deps {
   readonly watch: Watching
   readonly buffer: SessionBuffer
   readonly onSilence: (cause: SilenceCause) => void
-  readonly onOrphaned: () => void
+  readonly onTopicClosed: () => void
 }
 
 interface Found {
@@ -48,7 +50,7 @@ const seemsClosed = (own: End, fresh: End): boolean => {
   return ServerError.isTopicNotFound(fresh.failure.error) || ServerError.isOfOtherBroker(fresh.failure.error)
 }
 
-export class Orphan extends SessionComponent<Deps> implements Check {
+export class ClosedTopic extends SessionComponent<Deps> implements Check {
   /** The previous look since the subscribe. */
   private before: Found | undefined
 
@@ -77,14 +79,16 @@ export class Orphan extends SessionComponent<Deps> implements Check {
         `subscription ${this.settings.subscribe.subscription} was silent: the broker had unloaded or deleted the topic ` +
           "without closing the consumer, which subscribes again"
       )
-      this.deps.onOrphaned()
+      this.deps.onTopicClosed()
       return undefined
     })
   }
 
   private freshEnd(connection: Connection): Effect.Effect<End> {
     const { position: { readsCompacted: readCompacted }, subscription } = this.deps
-    return subscribeTemporarily(subscription.askerOn(connection), { purpose: "idle", readCompacted }).pipe(
+    // With a fixed name, refusals leave only one subscription behind, and the next success removes it.
+    const place = BrokerVersion.keepsRefusedSubscriptions(connection.serverVersion) ? lockOf(purpose, "") : { purpose }
+    return subscribeTemporarily(subscription.askerOn(connection), { ...place, readCompacted }).pipe(
       Effect.flatMap(({ last }) => last),
       Effect.scoped,
       Effect.result
