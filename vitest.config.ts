@@ -9,7 +9,7 @@ process.env.NODE_COMPILE_CACHE ??= join(import.meta.dirname, ".cache/node")
 
 /** Vitest starts the largest files first. These are small and take minutes, so they would end the run alone. */
 const longFiles =
-  /(conformance|scalable)\/(pulsar|TestBroker)\.|(chaos|transactions)\.broker|\/(cli|continuity|model|progress)\.(broker|test)/
+  /(conformance|scalable)\/(pulsar|TestBroker)\.|(chaos|transactions)\.broker|\/(cli|continuity|docs|Memory|model|progress)\.(broker|test)/
 /** The files of `unit` are the shortest, and keep all workers busy until the end. */
 const projectOrder = ["broker", "install", "unit-alone", "unit"]
 

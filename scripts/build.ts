@@ -88,7 +88,11 @@ await buildCommonJs(sources, dist, ["promises", "testing/promises"])
 const namespaces = index.match(/^export \* .*/gm)!.map((line) => `${line}\n`)
 writeFileSync(join(dist, "index.js"), namespaces.join("").replaceAll(`.ts"`, `.js"`))
 
-const run = spawnSync(process.execPath, [tsc, "-p", "tsconfig.build.json"], { cwd: root, stdio: "inherit" })
+// Each further checker resolves the same types of Effect again.
+const run = spawnSync(process.execPath, [tsc, "-p", "tsconfig.build.json", "--checkers", "1"], {
+  cwd: root,
+  stdio: "inherit"
+})
 if (run.status !== 0) process.exit(run.status ?? 1)
 copyFileSync(join(sources, "Protocol/PulsarApiGenerated.d.ts"), join(dist, "Protocol/PulsarApiGenerated.d.ts"))
 writeNode10Types(dist, ["index", ...entries.map((file) => file.replace(/\.ts$/, ""))])

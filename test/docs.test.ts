@@ -58,7 +58,7 @@ describe("the documentation", () => {
       })
     )
     const tsc = join(dirname(createRequire(import.meta.url).resolve("typescript/package.json")), "bin/tsc")
-    const run = spawnSync(process.execPath, [tsc, "-p", folder], { cwd: root, encoding: "utf8" })
+    const run = spawnSync(process.execPath, [tsc, "-p", folder, "--checkers", "1"], { cwd: root, encoding: "utf8" })
     // The sources don't use `noUncheckedIndexedAccess`. Users compile against their declarations only.
     assert.deepStrictEqual(
       run.stdout.split(/\n(?=\S)/).filter((error) => error !== "" && !error.startsWith("src/")),

@@ -41,7 +41,7 @@ const compile = (name: string, options: Readonly<Record<string, unknown>>): stri
     ...options
   }
   writeFileSync(join(folder, name, "tsconfig.json"), JSON.stringify({ compilerOptions, include: ["*.ts"] }))
-  return node(tsc, "-p", name).stdout
+  return node(tsc, "-p", name, "--checkers", "1").stdout
 }
 
 /** A program of `test/package`, whose mistakes the compiler is to see. */

@@ -30,7 +30,7 @@ export const compileAndLoad = async (name: string, texts: ReadonlyArray<string>)
   const folder = dirname(files[0])
   writeFileSync(join(folder, "tsconfig.json"), JSON.stringify({ extends: "../../tsconfig.json", include: ["*.ts"] }))
   const tsc = join(dirname(createRequire(import.meta.url).resolve("typescript/package.json")), "bin/tsc")
-  const { code, stdout } = await exec(process.execPath, [tsc, "-p", folder])
+  const { code, stdout } = await exec(process.execPath, [tsc, "-p", folder, "--checkers", "1"])
   assert.deepStrictEqual({ code, stdout }, { code: 0, stdout: "" })
   return Promise.all(files.map((file) => import(file)))
 }

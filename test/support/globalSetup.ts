@@ -29,12 +29,18 @@ export default async (project: TestProject) => {
       version: PULSAR_TEST_VERSION ? parseVersion(PULSAR_TEST_VERSION) : undefined,
       settings: {
         acknowledgmentAtBatchIndexLevelEnabled: "true",
+        // Each eviction visits all topics, and the tests leave thousands. The default is 100 times a second.
+        managedLedgerCacheEvictionFrequency: "2",
         // Only the suite `large` aborts transactions on this broker.
         transactionCoordinatorEnabled: String(process.env["FULL_SIZE"] === "1")
       }
     })
     project.provide("broker", shared.pulsarOfTheRun = { serviceUrl: broker.serviceUrl, adminUrl: broker.adminUrl })
-    return () => broker.stop()
+    return async () => {
+      // A clean stop would close each topic, whose data is removed anyway. A broker that has died by itself keeps its log.
+      await broker.kill()
+      await broker.stop()
+    }
   } catch (error) {
     const missing = error instanceof Error ? error.message : String(error)
     if (CI !== undefined && CI !== "") throw error
