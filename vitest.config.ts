@@ -34,6 +34,13 @@ const common = {
   maxWorkers: 3
 }
 
+/** Tests with large messages would cause a full garbage collection every few of them. Other modes keep Node's defaults, to measure memory. */
+const fewerCollections = [
+  "--external-memory-accounted-in-global-limit",
+  "--initial-old-space-size=768",
+  "--no-flush-bytecode"
+]
+
 const globalSetup = ["test/support/globalSetup.ts"]
 
 /** These suites of `npm run verify` run only in the mode of their name. */
@@ -70,6 +77,7 @@ export default defineConfig(({ mode }) => {
             ...common,
             name: "broker",
             include: files.broker,
+            execArgv: [...common.execArgv, ...(mode === "slow" ? fewerCollections : [])],
             isolate: false,
             globalSetup,
             testTimeout: 120_000,

@@ -146,8 +146,4 @@ export const maven = (goal: string, options: Readonly<Record<string, string>>, p
     ...(pom === undefined ? [] : ["-f", pom]),
     `${dependencyPlugin}:${goal}`,
     ...Object.entries(options).map(([key, value]) => `-D${key}=${value}`)
-  ], {
-    cwd: pom === undefined ? cacheDir() : dirname(pom),
-    // Maven ends before the optimizing compiler has paid for itself.
-    env: { MAVEN_OPTS: "-XX:TieredStopAtLevel=1", ...process.env }
-  })
+  ], { cwd: pom === undefined ? cacheDir() : dirname(pom) })
