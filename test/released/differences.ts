@@ -515,6 +515,20 @@ export const differences: ReadonlyArray<Difference> = [
     failures: { fa8f3fff: [["Consumer/BrokenUploads", "is searched only once", /expected \[ 8, \[\] \]/]] }
   },
   {
+    kind: "exception",
+    reason: "A consumer checks an idle topic with a subscription, which the test counts although it reads nothing.",
+    failures: {
+      fa8f3fff: [
+        [
+          "Consumer/BrokenUploads",
+          "is not read again and again",
+          /\[ 7, \+0 \].*\[ 6, \+0 \]|\[ 9, 12 \].*\[ 8, 12 \]/
+        ],
+        ["Consumer/BrokenUploads", "is read once by each survivor", /expected 26 to equal 24/]
+      ]
+    }
+  },
+  {
     kind: "decision",
     reason: "A consumer that can't read the topic advises no unload, because the messages may only be delayed.",
     failures: { fa8f3fff: [["Consumer/Rescue", "if the broker refuses temporary", /to match \/effect-pulsar unload/]] }
