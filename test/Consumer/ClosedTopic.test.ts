@@ -1,16 +1,13 @@
 /** A consumer that the broker has left on a closed topic. `conformance/closedTopic.broker.test.ts` provokes the same on a real broker. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { TestClock } from "effect/testing"
 import { CommandType } from "../../src/Protocol/frame.ts"
 import * as Uint64 from "../../src/Protocol/uint64.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
-import { commandsOf, rest, settle, stage } from "../support/consuming.ts"
+import { commandsOf, pass, rest, stage } from "../support/consuming.ts"
 import { logs } from "../support/logs.ts"
 
 const pulsar = stage({ serverVersion: "Pulsar Server4.0.8" })
-
-const pass = (seconds: number) => Effect.replicateEffect(Effect.andThen(TestClock.adjust("1 second"), settle), seconds)
 
 const isOwn = ({ command }: TestBroker.ReceivedCommand) => command.subscribe?.subscription === "s"
 const isCheck = ({ command }: TestBroker.ReceivedCommand) =>

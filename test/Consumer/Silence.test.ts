@@ -1,16 +1,22 @@
 /** A broker that silently loses permits, consumers or seeks, and a network that drops all traffic. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber, Stream } from "effect"
-import { TestClock } from "effect/testing"
 import { Codec, type Consumer, Reader, TableView, Topic } from "../../src/index.ts"
 import * as MessageId from "../../src/MessageId.ts"
 import { CommandType } from "../../src/Protocol/frame.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
-import { assertAllAcked, commandsOf, flowsOf, receive, rest, settle, stage, valuesOf } from "../support/consuming.ts"
+import {
+  assertAllAcked,
+  commandsOf,
+  flowsOf,
+  pass,
+  receive,
+  rest,
+  settle,
+  stage,
+  valuesOf
+} from "../support/consuming.ts"
 import { logs } from "../support/logs.ts"
-
-const pass = (seconds: number) =>
-  Effect.repeat(Effect.andThen(TestClock.adjust("1 second"), settle), { times: seconds - 1 })
 
 /** Collects the silence causes that `connection.changes` reports from now on. */
 const silencesOf = (consumer: Consumer.Consumer<string>) => {

@@ -124,6 +124,10 @@ export const settle = Effect.andThen(
   })
 )
 
+/** Moves the test clock, and settles after each second. */
+export const pass = (seconds: number) =>
+  Effect.repeat(Effect.andThen(TestClock.adjust("1 second"), settle), { times: seconds - 1 })
+
 /** As many messages as that, in order. */
 export const receive = <A>(consumer: Consumer.Consumer<A>, count: number) =>
   Effect.forEach(Array.from({ length: count }), () => consumer.receive)

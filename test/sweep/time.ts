@@ -9,10 +9,7 @@ const limitMillis = 20 * 60_000
 /** A program that takes this many turns of the event loop spins without waiting. */
 const maxTurns = 100_000
 
-/**
- * Effect's `TestClock` would cost more than most programs. The client also shortens some pauses for that clock, and the sweep must see
- * them.
- */
+/** A program wakes thousands of timers, and each costs less here than on Effect's `TestClock`. */
 const makeClock = () => {
   let now = start
   const timers = new Set<{ readonly due: number; readonly wake: () => void }>()
