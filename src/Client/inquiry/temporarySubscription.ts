@@ -8,10 +8,12 @@ import { type EntryId, entryToProto } from "../../MessageId.ts"
 import { CommandType } from "../../Protocol/frame.ts"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
+import { keepsRefusedSubscriptions } from "../brokerVersion.ts"
 import type { Connection } from "../connection/connection.ts"
 import type { ConsumerHandler } from "../connection/handlers.ts"
 import { orUnknown, Unknown } from "./answer.ts"
 import { lastOf, viewOf } from "./consumerQuestions.ts"
+import { subscribeAfterLeftovers } from "./leftovers.ts"
 
 export interface Asker {
   readonly connection: Connection
@@ -61,12 +63,23 @@ interface Listener {
 const { CommandAck, CommandSubscribe } = pulsar.proto
 
 /** Subscribes until the scope closes, and grants no permits. */
-export const subscribeTemporarily = Effect.fnUntraced(function*(
-  { connection, nextConsumerId, subscription, topic }: Asker,
-  place: Place,
+export const subscribeTemporarily = (asker: Asker, place: Place, listener?: Listener) =>
+  Effect.suspend(() => {
+    const name = temporaryName(asker.subscription, place)
+    const subscribe = subscribeAs(name, asker, place, listener)
+    // A fixed name stays behind only once, and its removal would take a lock.
+    if (place.id !== undefined || !keepsRefusedSubscriptions(asker.connection.serverVersion)) return subscribe
+    const remove = (leftover: string) =>
+      Effect.scoped(Effect.flatMap(subscribeAs(leftover, asker, {}), ({ close }) => close))
+    return subscribeAfterLeftovers(asker, name, subscribe, remove)
+  })
+
+const subscribeAs = Effect.fnUntraced(function*(
+  subscription: string,
+  { connection, nextConsumerId, topic }: Asker,
+  { from, readCompacted }: Pick<Place, "from" | "readCompacted">,
   { onEndOfTopic = constVoid, onLost = constVoid, onMessage = constVoid, onReadEnd = constVoid }: Listener = {}
 ) {
-  const { from, readCompacted } = place
   const consumerId = nextConsumerId()
   const onConnectionLost = (error: PulsarError.PulsarError) => onLost(new Unknown(error))
   const onClosed = () =>
@@ -99,7 +112,7 @@ export const subscribeTemporarily = Effect.fnUntraced(function*(
       consumerId,
       readCompacted,
       startMessageId: from && entryToProto(from),
-      subscription: temporaryName(subscription, place),
+      subscription,
       subType: CommandSubscribe.SubType.Exclusive,
       durable: false,
       forceTopicCreation: false,
