@@ -4,7 +4,7 @@ import { Effect } from "effect"
 import { CommandType } from "../../src/Protocol/frame.ts"
 import * as Uint64 from "../../src/Protocol/uint64.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
-import { commandsOf, pass, rest, stage } from "../support/consuming.ts"
+import { commandsOf, pass, rest, settle, stage } from "../support/consuming.ts"
 import { logs } from "../support/logs.ts"
 
 const pulsar = stage({ serverVersion: "Pulsar Server4.0.8" })
@@ -112,6 +112,19 @@ describe("a consumer on an open topic", () => {
       assert.lengthOf(broker.commands.filter(isCheck), 2)
       assert.lengthOf(broker.commands.filter(isOwn), 1)
       assert.deepStrictEqual(Object.keys(broker.stats("t").subscriptions), ["s"])
+    }))
+
+  it.effect("asks twice for the last id and opens no subscription, if it is busy", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* pulsar
+      yield* consume()
+      const atStart = commandsOf(broker, "GET_LAST_MESSAGE_ID").length
+      for (let second = 0; second < 140; second++) {
+        plain("a")
+        yield* Effect.andThen(settle, pass(1))
+      }
+      assert.lengthOf(commandsOf(broker, "GET_LAST_MESSAGE_ID"), atStart + 2)
+      assert.isEmpty(broker.commands.filter(isCheck))
     }))
 
   it.effect("stays when a message is stored between the two answers", () =>

@@ -13,7 +13,6 @@ import * as ServerError from "../../../Client/connection/serverError.ts"
 import type { Unknown } from "../../../Client/inquiry/answer.ts"
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import { lockOf, subscribeTemporarily } from "../../../Client/inquiry/temporarySubscription.ts"
-import type { SilenceCause } from "../../../ConnectionState.ts"
 import type { EntryId } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
@@ -30,7 +29,6 @@ const confirmMillis = 1000
 export interface Deps {
   readonly watch: Watching
   readonly buffer: SessionBuffer
-  readonly onSilence: (cause: SilenceCause) => void
   readonly onTopicClosed: () => void
 }
 
@@ -73,12 +71,6 @@ export class ClosedTopic extends SessionComponent<Deps> implements Check {
       found.isSuspect = isWaiting && seemsClosed(own, yield* this.freshEnd(connection)) && !subscription.isSeeking
       if (!found.isSuspect) return Math.min(3 * age, longestWaitMillis)
       if (!before.isSuspect) return confirmMillis
-      this.deps.onSilence("consumer_forgotten")
-      this.warn(
-        "broker_silent",
-        `subscription ${this.settings.subscribe.subscription} was silent: the broker had unloaded or deleted the topic ` +
-          "without closing the consumer, which subscribes again"
-      )
       this.deps.onTopicClosed()
       return undefined
     })
@@ -86,7 +78,7 @@ export class ClosedTopic extends SessionComponent<Deps> implements Check {
 
   private freshEnd(connection: Connection): Effect.Effect<End> {
     const { position: { readsCompacted: readCompacted }, subscription } = this.deps
-    // With a fixed name, refusals leave only one subscription behind, and the next success removes it.
+    // With a fixed name, refusals leave only one subscription behind, however often a service restarts.
     const place = BrokerVersion.keepsRefusedSubscriptions(connection.serverVersion) ? lockOf(purpose, "") : { purpose }
     return subscribeTemporarily(subscription.askerOn(connection), { ...place, readCompacted }).pipe(
       Effect.flatMap(({ last }) => last),

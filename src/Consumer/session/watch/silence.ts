@@ -104,6 +104,13 @@ export class Silence extends SessionComponent<Deps> implements Check {
     this.deps.watch.lookIn(this, firstWaitMillis)
   }
 
+  onTopicClosed(): void {
+    this.announce(
+      "consumer_forgotten",
+      "the broker had unloaded or deleted the topic without closing the consumer, which subscribes again"
+    )
+  }
+
   /** Records an arrived entry. `isFresh` means that it is neither a redelivery nor a delayed message. */
   onEntry(entry: EntryId, isFresh: boolean): void {
     const { idle } = this
@@ -302,9 +309,13 @@ export class Silence extends SessionComponent<Deps> implements Check {
         }`
   }
 
-  private report(idle: IdlePeriod, cause: SilenceCause, explanation = explanations[cause]): void {
+  private report(idle: IdlePeriod, cause: SilenceCause, explanation?: string): void {
     if (idle.reported === cause) return
     idle.reported = cause
+    this.announce(cause, explanation)
+  }
+
+  private announce(cause: SilenceCause, explanation = explanations[cause]): void {
     this.deps.onSilence(cause)
     this.warn(
       "broker_silent",

@@ -84,8 +84,11 @@ export class Watch extends SessionComponent<Deps> implements Watching {
     this.silence.onSubscribed()
     // A last id that lags shows no growth.
     if (BrokerVersion.leavesOnClosedTopics(serverVersion) && lastIdLags !== true) {
-      const { buffer, onTopicClosed, onSilence } = this.deps
-      this.closedTopic ??= new ClosedTopic(this.deps, { buffer, onTopicClosed, onSilence, watch: this })
+      const onTopicClosed = () => {
+        this.silence.onTopicClosed()
+        this.deps.onTopicClosed()
+      }
+      this.closedTopic ??= new ClosedTopic(this.deps, { buffer: this.deps.buffer, onTopicClosed, watch: this })
     }
     this.closedTopic?.onSubscribed()
     this.mayWithhold = shared !== undefined &&
