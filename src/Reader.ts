@@ -436,7 +436,7 @@ const open = Effect.fnUntraced(function*<A>(
       let emitted = new WeakMap<ConsumerSession, MessageId.MessageId>()
       const isDone = (): boolean =>
         targets !== undefined && targets.every((end) => {
-          if (Targets.isForeign(end)) return false
+          if (Targets.isStale(end)) return false
           const { last, session } = end
           const position = emitted.get(session)
           return (position !== undefined && MessageId.Order(last, position) <= 0 &&
@@ -446,7 +446,7 @@ const open = Effect.fnUntraced(function*<A>(
 
       const updateTargets = Effect.suspend(() =>
         targets === undefined ? Effect.void : Effect.map(lastIds, (now) => {
-          if (targets!.some(Targets.isForeign)) emitted = new WeakMap()
+          if (targets!.some(Targets.isStale)) emitted = new WeakMap()
           targets = Targets.remaining(targets!, now)
         })
       )
@@ -486,7 +486,7 @@ const open = Effect.fnUntraced(function*<A>(
         () => {
           while (true) {
             if (needsTargets()) return Effect.andThen(findTargets, pull)
-            if (targets?.[0] !== undefined && Targets.isForeign(targets[0])) {
+            if (targets?.[0] !== undefined && Targets.isStale(targets[0])) {
               return Effect.andThen(updateTargets, pull)
             }
             if (toEnd && isDone()) return finish
@@ -499,7 +499,8 @@ const open = Effect.fnUntraced(function*<A>(
             if (admitted === undefined) continue
             return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed([admitted] as const)
           }
-          return Effect.flatMap(more, () => pull)
+          // A cluster switch shows in the first target. A closed topic affects a single partition, so all are checked here.
+          return Effect.flatMap(targets?.some(Targets.isStale) ? updateTargets : more, () => pull)
         }
       )
       yield* Effect.addFinalizer(() => Effect.sync(() => messageDelivery.putBack(taken.slice(at))))

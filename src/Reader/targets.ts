@@ -18,8 +18,8 @@ import type { ReaderPosition } from "./readerPosition.ts"
 
 export interface Target extends Last {
   readonly session: ConsumerSession
-  /** The session's count of cluster switches when the broker answered. */
-  readonly switches: number
+  /** The session's count of departures when the broker answered. */
+  readonly departures: number
   /**
    * The session's epoch when the broker answered. A resubscribe changes the epoch, and makes `mark` stale. Undefined if
    * `mark` can't be trusted, because the broker may have skipped entries.
@@ -27,8 +27,11 @@ export interface Target extends Last {
   readonly epoch: number | undefined
 }
 
-/** Whether this last message id came from a cluster that the client has since left. */
-export const isForeign = ({ session, switches }: Target): boolean => switches !== session.position.history.switches
+const departuresOf = ({ inquiry, position }: ConsumerSession): number =>
+  position.history.switches + inquiry.closedTopics
+
+/** Whether this last message id came from a cluster or a closed topic that the session has since left. */
+export const isStale = ({ departures, session }: Target): boolean => departures !== departuresOf(session)
 
 /** Requests the last message id of each partition, and leaves out the empty partitions. */
 export const askForAll = (
@@ -49,7 +52,7 @@ const askFor = (session: ConsumerSession, limit: Duration.Duration): Effect.Effe
       // The answer has revealed skipped entries, and the reader is resubscribing for them. Ask again afterwards.
       if (session.state.connection === undefined) return askFor(session, limit)
       const epoch = session.reader?.cursor.gap === undefined ? session.epoch : undefined
-      return Effect.succeed([{ ...answer, session, switches: session.position.history.switches, epoch }])
+      return Effect.succeed([{ ...answer, session, departures: departuresOf(session), epoch }])
     }
   })
 
@@ -80,13 +83,13 @@ export const isReached = (target: Target, isQueueEmpty: boolean): boolean => {
 
 /**
  * Updates the last message ids at which a reader's Stream ends, from the broker's newer answers. An id moves back if its
- * message was deleted, and is replaced after a cluster switch.
+ * message was deleted, and is replaced once any is stale.
  */
 export const remaining = (
   awaited: ReadonlyArray<Target>,
   now: ReadonlyArray<Target>
 ): ReadonlyArray<Target> => {
-  if (awaited.some(isForeign)) return now
+  if (awaited.some(isStale)) return now
   const bySession = new Map(now.map((target) => [target.session, target]))
   return awaited.flatMap(({ last, session }) => {
     const target = bySession.get(session)

@@ -1,11 +1,13 @@
 /** A consumer that the broker has left on a closed topic. `conformance/closedTopic.broker.test.ts` provokes the same on a real broker. */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect } from "effect"
+import { Effect, Fiber, Stream } from "effect"
+import { Codec, PulsarClient, Reader, Topic } from "../../src/index.ts"
 import { CommandType } from "../../src/Protocol/frame.ts"
 import * as Uint64 from "../../src/Protocol/uint64.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
-import { commandsOf, pass, rest, settle, stage } from "../support/consuming.ts"
+import { commandsOf, pass, rest, settle, stage, valuesOf } from "../support/consuming.ts"
 import { logs } from "../support/logs.ts"
+import { clientOf } from "../support/memoryClient.ts"
 
 const pulsar = stage({ serverVersion: "Pulsar Server4.0.8" })
 
@@ -13,21 +15,24 @@ const isOwn = ({ command }: TestBroker.ReceivedCommand) => command.subscribe?.su
 const isCheck = ({ command }: TestBroker.ReceivedCommand) =>
   command.subscribe?.subscription.startsWith("s-idle-") === true
 
-const emptyTopic = TestBroker.reply(({ command }) => ({
-  type: CommandType.GET_LAST_MESSAGE_ID_RESPONSE,
-  getLastMessageIdResponse: {
-    requestId: command.getLastMessageId!.requestId,
-    lastMessageId: { ledgerId: -1, entryId: -1 },
-    consumerMarkDeletePosition: { ledgerId: 0, entryId: -1 }
-  }
-}))
+const endsAt = (ledgerId: number, entryId: number) =>
+  TestBroker.reply(({ command }) => ({
+    type: CommandType.GET_LAST_MESSAGE_ID_RESPONSE,
+    getLastMessageIdResponse: {
+      requestId: command.getLastMessageId!.requestId,
+      lastMessageId: { ledgerId, entryId },
+      consumerMarkDeletePosition: { ledgerId: 0, entryId: -1 }
+    }
+  }))
 
 /** The first subscribe succeeds without reaching the topic, and its requests get the answers of a closed one. */
-const leaveFirstBehind = (broker: TestBroker.TestBroker, lastId = emptyTopic) => {
+const leaveFirstBehind = (broker: TestBroker.TestBroker, lastId = endsAt(-1, -1), topic = "t") => {
+  const isOfTopic = (it: TestBroker.ReceivedCommand) => isOwn(it) && it.command.subscribe!.topic.endsWith(topic)
   const where = ({ command }: TestBroker.ReceivedCommand) => {
-    const [first, ...later] = broker.commands.filter(isOwn)
+    const [first, ...later] = broker.commands.filter(isOfTopic)
     const { consumerId } = (command.getLastMessageId ?? command.consumerStats)!
-    return later.length === 0 && Uint64.toNumber(consumerId) === Uint64.toNumber(first.command.subscribe!.consumerId)
+    return first !== undefined && later.length === 0 &&
+      Uint64.toNumber(consumerId) === Uint64.toNumber(first.command.subscribe!.consumerId)
   }
   const success = TestBroker.reply(({ command }) => ({
     type: CommandType.SUCCESS,
@@ -37,7 +42,7 @@ const leaveFirstBehind = (broker: TestBroker.TestBroker, lastId = emptyTopic) =>
     type: CommandType.CONSUMER_STATS_RESPONSE,
     consumerStatsResponse: { requestId: command.consumerStats!.requestId, availablePermits: 1000 }
   }))
-  broker.on("SUBSCRIBE", 1, success)
+  broker.on("SUBSCRIBE", 1, success, { where: isOfTopic })
   broker.on("GET_LAST_MESSAGE_ID", "always", lastId, { where })
   broker.on("CONSUMER_STATS", "always", noBacklog, { where })
 }
@@ -80,6 +85,39 @@ describe("a consumer on a closed topic", () => {
       yield* pass(12)
       assert.deepStrictEqual(yield* rest(consumer), ["a"])
     }))
+
+  it.effect("warns of no other cause, although it has prompted the broker for a backlog", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* pulsar
+      const log = logs()
+      leaveFirstBehind(broker, endsAt(Number(plain("a").ledgerId), 0))
+      const consumer = yield* log.within(consume())
+      plain("b")
+      yield* pass(12)
+      assert.deepStrictEqual(yield* rest(consumer), ["a", "b"])
+      assert.lengthOf(log.lines, 1)
+    }))
+
+  for (const partitions of [1, 2]) {
+    it.effect(`a reader of ${partitions} partitions reads beyond the end that a closed one has named`, () =>
+      Effect.gen(function*() {
+        const { broker } = yield* pulsar
+        broker.createPartitionedTopic("parts", partitions)
+        const closed = `parts-partition-${partitions - 1}`
+        broker.publishRaw("parts-partition-0", {}, "a")
+        const { entryId, ledgerId } = broker.publishRaw(closed, {}, "b")
+        leaveFirstBehind(broker, endsAt(Number(ledgerId), Number(entryId)), closed)
+        const reader = yield* Effect.provideService(
+          Reader.make({ topic: Topic.make("parts", { codec: Codec.string }), subscription: "s", start: "earliest" }),
+          PulsarClient.PulsarClient,
+          yield* clientOf([broker])
+        )
+        broker.publishRaw(closed, {}, "c")
+        const reading = yield* Effect.forkChild(Stream.runCollect(reader.messagesToEnd))
+        yield* pass(12)
+        assert.deepStrictEqual(valuesOf(yield* Fiber.join(reading)), ["a", "b", "c"])
+      }))
+  }
 
   const absences = {
     "is deleted": TestBroker.replyError("TopicNotFound", "Topic t does not exist"),

@@ -72,6 +72,7 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
   onTopicClosed(): void {
     const { subscription } = this.deps
     subscription.wasOnClosedTopic = true
+    subscription.closedTopics++
     this.stepDown()
     subscription.sessionState.leave()
     this.lose({ error: undefined })

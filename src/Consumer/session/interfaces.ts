@@ -128,6 +128,8 @@ export interface Inquiry {
   readonly beganAtEnd: boolean
   /** The first entry that has arrived in this epoch. */
   readonly firstArrived: EntryId | undefined
+  /** How often the session has found itself on a closed topic, whose answers were out of date. */
+  readonly closedTopics: number
   last(limit: Duration.Duration, wanted?: Wanted): Effect.Effect<Last, PulsarError>
   /** Puts a question of `Client/inquiry` to the session's broker, and again after a reconnect. */
   ask<A>(question: (asker: Asker) => Answer<A>): Effect.Effect<A, PulsarError>

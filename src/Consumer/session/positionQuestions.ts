@@ -41,6 +41,10 @@ export class PositionQuestions extends SessionComponent<Deps> implements Inquiry
     return this.deps.entryReader.firstArrived
   }
 
+  get closedTopics(): number {
+    return this.deps.subscription.closedTopics
+  }
+
   ask<A>(question: (asker: Asker) => Answer<A>): Effect.Effect<A, PulsarError> {
     const { subscription } = this.deps
     return subscription.ask((connection) => orFail(question(subscription.askerOn(connection))))

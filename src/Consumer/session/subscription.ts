@@ -100,6 +100,8 @@ export class Subscription extends Component<Deps> {
   wasCutOff = false
   /** Whether the last subscribe has ended up on a closed topic. */
   wasOnClosedTopic = false
+  /** How many subscribes have. */
+  closedTopics = 0
   /** Whether the topic is in use without a schema, so that the broker refuses a subscribe with one. */
   isSchemaless = false
   /** The connection of the last subscribe that succeeded. */

@@ -105,6 +105,8 @@ export class Silence extends SessionComponent<Deps> implements Check {
   }
 
   onTopicClosed(): void {
+    // The next entry is no answer to a nudge.
+    this.idle = undefined
     this.announce(
       "consumer_forgotten",
       "the broker had unloaded or deleted the topic without closing the consumer, which subscribes again"
