@@ -18,6 +18,8 @@ export interface Broker extends SchemaAdmin {
   readonly backlog: (topic: string, subscription: string) => Promise<number>
   /** Entries acknowledged behind one that is not. */
   readonly ackHoles: (topic: string, subscription: string) => Promise<number>
+  /** Whether the subscription has written its first acknowledgements. They wait for a new ledger, and an unload meanwhile forgets them. */
+  readonly hasStoredAcks: (topic: string, subscription: string) => Promise<boolean>
   readonly clients: (topic: string) => Promise<{ readonly producers: number; readonly consumers: number }>
   readonly subscriptions: (topic: string) => Promise<ReadonlyArray<string>>
   /** The permits that a subscription's consumer has at the broker. */
@@ -48,6 +50,7 @@ export const ofTestBroker = (broker: TestBroker.TestBroker): Broker => ({
   setPartitions: async (topic, partitions) => broker.createPartitionedTopic(topic, partitions),
   backlog: async (topic, subscription) => broker.backlog(topic, subscription),
   ackHoles: async (topic, subscription) => broker.ackBook(topic, subscription).holes.length,
+  hasStoredAcks: async () => true,
   clients: async (topic) => {
     const stats = broker.stats(topic)
     return {
@@ -76,6 +79,8 @@ export const ofPulsar = (serviceUrl: string, adminUrl: string): Broker => {
     createPartitionedTopic: async (topic, partitions) => void await api.createPartitionedTopic(topic, partitions),
     setPartitions: async (topic, partitions) => void await api.updatePartitions(topic, partitions),
     backlog: (topic, subscription) => api.backlog(topic, subscription),
+    hasStoredAcks: async (topic, subscription) =>
+      (await api.internalStats(topic)).cursors[subscription].state === "Open",
     ackHoles: async (topic, subscription) => {
       const { cursors } = await api.internalStats(topic)
       const { individuallyDeletedMessages } = cursors[subscription]

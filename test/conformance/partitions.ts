@@ -87,6 +87,9 @@ export const partitions = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual(values(again).sort(), values(left).sort())
         const [moved, ...others] = again
         yield* consumer.ackAll(others.filter(({ topic }) => topic !== moved.topic))
+        if (done.some(({ topic }) => topic === moved.topic)) {
+          yield* eventually("the stored acknowledgements", () => broker.hasStoredAcks(moved.topic, "s"))
+        }
         yield* Effect.promise(() => broker.unload(moved.topic))
         const last = again.filter(({ topic }) => topic === moved.topic)
         const seen = new Set<string>()

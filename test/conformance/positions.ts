@@ -595,6 +595,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         yield* consumer.ackAll(first)
         yield* consumer.flushAcks
         yield* nothingFor(consumer, 300)
+        yield* eventually("the stored acknowledgements", () => broker.hasStoredAcks(topic.name, "s"))
         yield* Effect.promise(() => broker.unload(topic.name))
         yield* back(broker, topic.name)
         yield* nothingFor(consumer, 300)
