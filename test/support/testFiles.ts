@@ -11,15 +11,26 @@ const needsOwnProcess = /--expose-gc|getActiveResourcesInfo|\bvi\.stubGlobal\(/
 /** Child processes and the real clock. */
 const waits = /"node:child_process"|\bit\.live\b/
 
-/** `npm test` has all files without a real broker, except these files and folders. They take as much CPU time as all others together. */
+/** `npm test` has all files without a real broker, except these files and folders. They take more CPU time than all others together. */
 export const slowWithoutBroker = [
   "test/Client/Leaks.test.ts",
+  "test/Client/connection/Dispatch.test.ts",
   "test/Codec/generated/",
   "test/Codec/memory/",
+  "test/Codec/unions/KeptKeys.test.ts",
+  "test/Codec/unions/NestedUnions.test.ts",
+  "test/Consumer/Histories.test.ts",
   "test/Consumer/Memory.test.ts",
+  "test/Consumer/MovedKeys.test.ts",
+  "test/Consumer/Rescue.test.ts",
+  "test/Consumer/SharedChunks.test.ts",
   "test/Protocol/MutatedFrames.test.ts",
+  "test/Transaction/ExactlyOnce.test.ts",
+  "test/Warnings/Stalls.test.ts",
+  "test/applications/applications.test.ts",
   "test/cli/cli.test.ts",
   "test/cli/input/input.test.ts",
+  "test/cli/schemas/schema.test.ts",
   "test/conformance/",
   "test/docs.test.ts",
   "test/examples.test.ts",
@@ -28,6 +39,7 @@ export const slowWithoutBroker = [
   "test/package.test.ts",
   "test/progress/",
   "test/scalable/TestBroker.test.ts",
+  "test/secrets/secrets.test.ts",
   "test/sweep/sweep.test.ts"
 ]
 
