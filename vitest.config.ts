@@ -2,7 +2,7 @@ import { join } from "node:path"
 import { defineConfig } from "vitest/config"
 import { BaseSequencer, type TestSpecification, type TestUserConfig } from "vitest/node"
 import { startTimeoutMs } from "./test/pulsar/versions.ts"
-import { filesOf } from "./test/support/testFiles.ts"
+import { filesOf, tiers } from "./test/support/testFiles.ts"
 
 // Tests start hundreds of Node processes. With the cache, only the first one strips the types of the sources.
 process.env.NODE_COMPILE_CACHE ??= join(import.meta.dirname, ".cache/node")
@@ -60,10 +60,10 @@ const nightly: Readonly<Record<string, TestUserConfig>> = {
   }
 }
 
-/** The mode `quick` has the files of `npm test`, and `slow` has the others. Without a mode, Vitest runs both. */
+/** Each tier of test files has the mode of its name. Without a mode, Vitest runs all tiers. */
 export default defineConfig(({ mode }) => {
   if (Object.hasOwn(nightly, mode)) return { test: nightly[mode] }
-  const files = filesOf(mode === "quick" || mode === "slow" ? mode : "both")
+  const files = filesOf(tiers.find((tier) => tier === mode) ?? "all")
   return {
     test: {
       reporters: ["default", "./test/support/skipReporter.ts"],
@@ -77,7 +77,7 @@ export default defineConfig(({ mode }) => {
             ...common,
             name: "broker",
             include: files.broker,
-            execArgv: [...common.execArgv, ...(mode === "slow" ? fewerCollections : [])],
+            execArgv: [...common.execArgv, ...(mode === "slow" || mode === "costly" ? fewerCollections : [])],
             isolate: false,
             globalSetup,
             testTimeout: 120_000,

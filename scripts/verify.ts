@@ -12,7 +12,7 @@ import { once } from "node:events"
 import { appendFileSync, copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { parseArgs } from "node:util"
 import { countTests } from "./verify/countTests.ts"
-import { nightlySuites, releaseSuites, suites } from "./verify/suites.ts"
+import { nightlySuites, rareSuites, releaseSuites, suites } from "./verify/suites.ts"
 
 const stop = (why: string): never => {
   console.error([
@@ -20,7 +20,8 @@ const stop = (why: string): never => {
     "Usage: npm run verify -- [--release] [--nightly] [--list] [SUITE]...",
     "       npm run verify -- SUITE -- ARGUMENT...",
     `The release check has ${Object.keys(releaseSuites).join(", ")}.`,
-    `The nightly suites are ${Object.keys(nightlySuites).join(", ")}.`
+    `The nightly suites are ${Object.keys(nightlySuites).join(", ")}.`,
+    `The suites ${Object.keys(rareSuites).join(" and ")} run only by name.`
   ].join("\n"))
   process.exit(1)
 }

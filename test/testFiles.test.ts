@@ -1,10 +1,18 @@
 import { assert, it } from "@effect/vitest"
-import { filesInMemory, filesOf, quickWithBroker, slowWithoutBroker } from "./support/testFiles.ts"
+import { costly, filesInMemory, filesOf, quickWithBroker, slowWithoutBroker, tiers } from "./support/testFiles.ts"
 
-const [quick, slow, both] = (["quick", "slow", "both"] as const).map((tier) => Object.values(filesOf(tier)).flat())
+const all = Object.values(filesOf("all")).flat()
 
-it("each test file belongs to exactly one of the two test commands", () => {
-  assert.sameMembers([...quick, ...slow], both)
+it("each test file belongs to exactly one tier", () => {
+  assert.sameMembers(tiers.flatMap((tier) => Object.values(filesOf(tier)).flat()), all)
+})
+
+it("the two test commands have chunks, conformance, transactions and scalable topics on a real broker", () => {
+  assert.includeMembers(
+    [...filesOf("quick").broker, ...filesOf("slow").broker],
+    ["interop/chunks", "conformance/basics", "conformance/pulsar", "Transaction/transactions", "scalable/pulsar"]
+      .map((name) => `test/${name}.broker.test.ts`)
+  )
 })
 
 it("the files in memory use the TestClock, and no child process, real clock or real broker", () => {
@@ -16,10 +24,10 @@ it("the files in memory use the TestClock, and no child process, real clock or r
 })
 
 it("the install test runs only in its own project, because it builds the package again", () => {
-  assert.notInclude(filesOf("both").unit, "test/install/install.test.ts")
+  assert.notInclude(filesOf("all").unit, "test/install/install.test.ts")
 })
 
-it("each path that is listed for a test command has a test", () => {
-  const listed = [...slowWithoutBroker, ...quickWithBroker]
-  assert.deepStrictEqual(listed.filter((path) => !both.some((file) => file.startsWith(path))), [])
+it("each path that is listed for a tier has a test", () => {
+  const listed = [...slowWithoutBroker, ...quickWithBroker, ...costly]
+  assert.deepStrictEqual(listed.filter((path) => !all.some((file) => file.startsWith(path))), [])
 })

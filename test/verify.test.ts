@@ -6,16 +6,17 @@ import { execFileSync, spawnSync } from "node:child_process"
 import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { nightlySuites, releaseSuites, suites } from "../scripts/verify/suites.ts"
+import { nightlySuites, rareSuites, releaseSuites, suites } from "../scripts/verify/suites.ts"
 
 const root = join(import.meta.dirname, "..")
 
 it("verify has every long suite, and the manual says what each shows and when it runs", () => {
   const used = Object.values(suites).flatMap(({ command }) => command)
   assert.deepStrictEqual(globSync("scripts/soak/*.ts", { cwd: root }).filter((script) => !used.includes(script)), [])
-  const [release, nightly] = readFileSync(join(root, "docs/verification.md"), "utf8").split("## The nightly suites")
+  const [, release, nightly, rare] = readFileSync(join(root, "docs/verification.md"), "utf8").split(/^## /m)
   for (const name of Object.keys(releaseSuites)) assert.include(release, `\`${name}\``)
   for (const name of Object.keys(nightlySuites)) assert.include(nightly, `\`${name}\``)
+  for (const name of Object.keys(rareSuites)) assert.include(rare, `\`${name}\``)
 })
 
 const verify = (cwd: string, ...args: Array<string>) =>

@@ -1,13 +1,15 @@
-# `npm run verify`, with a job for each suite. At night it runs all suites, and otherwise the chosen ones.
+# `npm run verify`, with a job for each suite. It runs the release check and the nightly suites every night, `frames` on
+# Sundays, and otherwise the chosen ones.
 name: verify
 
 on:
   schedule:
     - cron: "17 1 * * *"
+    - cron: "17 5 * * 0"
   workflow_dispatch:
     inputs:
       suites:
-        description: Names of suites, --release or --nightly. Leave it empty for all suites.
+        description: Names of suites, --release or --nightly. Leave it empty for both.
         type: string
   workflow_call:
     inputs:
@@ -36,7 +38,7 @@ jobs:
           names=$(xargs npm run -s verify -- --list <<< "$SUITES")
           echo "suites=$names" >> "$GITHUB_OUTPUT"
         env:
-          SUITES: ${{ inputs.suites || '--release --nightly' }}
+          SUITES: ${{ inputs.suites || (github.event.schedule == '17 5 * * 0' && 'frames') || '--release --nightly' }}
 
   suite:
     needs: list

@@ -25,6 +25,7 @@ const testsOf = (commits: Words) => soak("released", ...commits.flatMap((commit)
 export const releaseSuites: Suites = {
   "test": npm("test"),
   "slow": npm("test:slow"),
+  "costly": vitest("--mode", "costly"),
   "package": npm("check:package"),
   "install": { ...vitest("--project", "install"), env: { FULL_SIZE: "1" } },
   ...Object.fromEntries(pulsarVersions.map((version) => [`pulsar-${version}`, soak("brokers", "--version", version)])),
@@ -54,10 +55,19 @@ export const nightlySuites: Suites = {
     env: { DEPLOYS: "500", GENERATED_SCHEMAS: "3000", MEMORY_SHARES: "1,0.4,0.15,0.06,0.02" }
   },
   "progress": { ...vitest("test/progress"), env: { HISTORIES: "5000" } },
-  ...soaks("histories"),
+  ...soaks("histories")
+}
+
+/** Each takes an hour or more, and runs only by name. The workflows run `older-releases` before a release, and `frames` weekly. */
+export const rareSuites: Suites = {
   "older-releases": testsOf(releases.slice(0, -1)),
   ...soaks("frames")
 }
 
 /** The last three run only by name, because the suites above include them. */
-export const suites: Suites = { ...releaseSuites, ...nightlySuites, ...soaks("brokers", "released", "sweep") }
+export const suites: Suites = {
+  ...releaseSuites,
+  ...nightlySuites,
+  ...rareSuites,
+  ...soaks("brokers", "released", "sweep")
+}

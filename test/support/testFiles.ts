@@ -1,5 +1,5 @@
 /**
- * Sorts the test files into the two test commands and into Vitest's projects. A new file needs no entry in a list.
+ * Sorts the test files into three tiers and into Vitest's projects. A new file needs no entry in a list.
  */
 import { globSync, readFileSync } from "node:fs"
 import { dirname, join } from "node:path"
@@ -11,7 +11,7 @@ const needsOwnProcess = /--expose-gc|getActiveResourcesInfo|\bvi\.stubGlobal\(/
 /** Child processes and the real clock. */
 const waits = /"node:child_process"|\bit\.live\b/
 
-/** `npm test` has all files without a real broker, except these files and folders. They take more CPU time than all others together. */
+/** These files and folders need no real broker, but take too much CPU time for `npm test`. */
 export const slowWithoutBroker = [
   "test/Client/Leaks.test.ts",
   "test/Client/connection/Dispatch.test.ts",
@@ -46,6 +46,16 @@ export const slowWithoutBroker = [
 /** Of the files with a real broker, `npm test` has only these. */
 export const quickWithBroker = ["test/conformance/basics.broker.test.ts"]
 
+/** These files and folders are left to the release check, so that `.ci/run` stays short. */
+export const costly = [
+  // They start brokers of their own.
+  "test/Clusters/clusters.broker.test.ts",
+  "test/chaos/chaos.broker.test.ts",
+  "test/cli/roles.broker.test.ts",
+  "test/conformance/http.broker.test.ts",
+  "test/conformance/unreadable.broker.test.ts"
+]
+
 /** Whether a file has a sign, or imports a helper that has it. */
 const has = (sign: RegExp, file: string, seen = new Set<string>()): boolean => {
   if (seen.has(file) || !file.startsWith(join(root, "test"))) return false
@@ -58,8 +68,16 @@ const has = (sign: RegExp, file: string, seen = new Set<string>()): boolean => {
 
 const needsBroker = (file: string) => file.endsWith(".broker.test.ts")
 
-const isQuick = (file: string) =>
-  needsBroker(file) ? quickWithBroker.includes(file) : !slowWithoutBroker.some((path) => file.startsWith(path))
+/** The files of `npm test`, `npm run test:slow` and `npm run verify -- costly`. */
+export const tiers = ["quick", "slow", "costly"] as const
+type Tier = typeof tiers[number]
+
+const tierOf = (file: string): Tier => {
+  const isIn = (paths: ReadonlyArray<string>) => paths.some((path) => file.startsWith(path))
+  if (isIn(costly)) return "costly"
+  if (needsBroker(file)) return isIn(quickWithBroker) ? "quick" : "slow"
+  return isIn(slowWithoutBroker) ? "slow" : "quick"
+}
 
 /**
  * - `unit`: no real broker. The files run one after the other in a process, which loads Effect and the sources only once.
@@ -73,12 +91,12 @@ const projectOf = (file: string) => {
   return has(needsOwnProcess, join(root, file)) ? "alone" : "unit"
 }
 
-export const filesOf = (tier: "quick" | "slow" | "both") => {
+export const filesOf = (tier: Tier | "all") => {
   const files = globSync(["test/**/*.test.ts", "examples/**/*.test.ts"], { cwd: root })
     .map((file) => file.replaceAll("\\", "/"))
-    .filter((file) => tier === "both" || isQuick(file) === (tier === "quick"))
+    .filter((file) => tier === "all" || tierOf(file) === tier)
   return { unit: [], alone: [], broker: [], install: [], ...Object.groupBy(files, projectOf) }
 }
 
 /** The files that start no process and don't use the real clock. */
-export const filesInMemory = (): Array<string> => filesOf("both").unit.filter((file) => !has(waits, join(root, file)))
+export const filesInMemory = (): Array<string> => filesOf("all").unit.filter((file) => !has(waits, join(root, file)))
