@@ -1,7 +1,8 @@
 /**
  * Every TypeScript block in README.md, in docs/ and in the comments of src/ compiles unchanged. Blocks marked `run` must
  * exit successfully against the embedded broker, and blocks marked `test` run as tests. Neither kind may cause a
- * warning of the client. Only the package's name is replaced, by the path of the sources.
+ * warning of the client. The README's programs must each handle their message.
+ * Only the package's name is replaced, by the path of the sources.
  */
 import { assert, beforeEach, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
@@ -10,7 +11,9 @@ import { globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { createRequire } from "node:module"
 import { dirname, join } from "node:path"
 import { fileURLToPath } from "node:url"
+import * as TestBroker from "../src/testing/TestBroker.ts"
 import { annotation, Recent } from "../src/Warnings/log.ts"
+import { start } from "./install/shell.ts"
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..")
 const folder = join(root, ".cache/docs")
@@ -74,6 +77,19 @@ describe("the documentation", () => {
     assert.strictEqual(run.status, 0)
     assert.notInclude(run.stdout, annotation)
   })
+
+  it.live("each program of the README handles its message, and runs until Ctrl-C", () =>
+    Effect.gen(function*() {
+      const { serviceUrl } = yield* TestBroker.make()
+      const programs = blocks.filter(({ name }) => name.startsWith("README_"))
+      const outputs = [/charging 9\.5/, /: 50000000 bytes/]
+      assert.lengthOf(programs, outputs.length)
+      for (const [i, { name }] of programs.entries()) {
+        const program = start(folder, [process.execPath, name], { PULSAR_URL: serviceUrl })
+        yield* Effect.promise(() => program.printed(outputs[i]))
+        assert.strictEqual(yield* Effect.promise(() => program.stop("SIGINT")), 130)
+      }
+    }), 130_000)
 
   describe.each(blocks.filter(({ kind }) => kind === "test"))("$name", async ({ name }) => {
     beforeEach(() => {
