@@ -11,6 +11,7 @@ const unexported = [
   "ConsumerSource",
   "Change",
   "SizeOption",
+  "Abortable",
   "AckRecord",
   "AckSet"
 ]
@@ -37,10 +38,11 @@ const describeEvents = (text: string): string =>
     "$&/**\n$1 */\n"
   )
 
-/** TypeDoc can't inline a generic type. So the body of a file's own `type Name<A> = ...` replaces the text `Name<A>`. */
+/** TypeDoc can't inline a generic type. So the body of a file's own `type Name<A extends B> = ...` replaces the text `Name<A>`. */
 const inlineGenerics = (text: string): string =>
-  Array.from(text.matchAll(/^type (\w+<[\w, ]+>) = ([^]*?);\n(?![ }])/gm)).reduce(
-    (text, [declaration, name, body]) => text.replace(declaration, "").replaceAll(name, () => `(${body})`),
+  Array.from(text.matchAll(/^type (\w+<[\w, "]+>) = ([^]*?);\n(?![ }])/gm)).reduce(
+    (text, [declaration, name, body]) =>
+      text.replace(declaration, "").replaceAll(name.replace(/ extends [^,>]+/g, ""), () => `(${body})`),
     text
   )
 
