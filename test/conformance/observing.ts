@@ -6,7 +6,7 @@ import { Context, Effect, Layer, Stream } from "effect"
 import { ClaimCheck, ClaimCheckStore, Codec, Consumer, Producer, Reader, Telemetry, Topic } from "../../src/index.ts"
 import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
-import { allAcked, bytesTopic, noise, receiveN, testOn, textTopic, topicName } from "./support.ts"
+import { acksStored, allAcked, bytesTopic, noise, receiveN, testOn, textTopic, topicName } from "./support.ts"
 
 class Journal extends Context.Service<Journal, Array<Telemetry.Event>>()("test/Journal") {}
 
@@ -94,6 +94,7 @@ export const observing = (name: string, getBroker: () => Broker) =>
           assert.strictEqual(granted - (33 + 37 + 2), (yield* consumer.permits)[0].available)
           yield* allAcked(broker, topic.name)
 
+          yield* acksStored(broker, topic.name)
           yield* Effect.promise(() =>
             broker.unload(topic.name)
           )

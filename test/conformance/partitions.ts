@@ -6,7 +6,7 @@ import { Deferred, Effect, Exit, Scope } from "effect"
 import { Consumer, Producer } from "../../src/index.ts"
 import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
-import { bytesTopic, idOf, needs, noise, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
+import { acksStored, bytesTopic, idOf, needs, noise, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
 
 const values = <A>(messages: ReadonlyArray<{ readonly value: A }>) => messages.map((message) => message.value)
 
@@ -87,9 +87,7 @@ export const partitions = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual(values(again).sort(), values(left).sort())
         const [moved, ...others] = again
         yield* consumer.ackAll(others.filter(({ topic }) => topic !== moved.topic))
-        if (done.some(({ topic }) => topic === moved.topic)) {
-          yield* eventually("the stored acknowledgements", () => broker.hasStoredAcks(moved.topic, "s"))
-        }
+        if (done.some(({ topic }) => topic === moved.topic)) yield* acksStored(broker, moved.topic)
         yield* Effect.promise(() => broker.unload(moved.topic))
         const last = again.filter(({ topic }) => topic === moved.topic)
         const seen = new Set<string>()

@@ -7,7 +7,7 @@ import { Effect, Exit, Fiber, Scope, Stream } from "effect"
 import { Consumer, MessageId, Producer, Reader } from "../../src/index.ts"
 import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
-import { allAcked, bytesTopic, idOf, noise, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
+import { acksStored, allAcked, bytesTopic, idOf, noise, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
 
 const numbers = (count: number, from = 0) => Array.from({ length: count }, (_, i) => String(from + i))
 const values = <A>(messages: ReadonlyArray<{ readonly value: A }>) => messages.map((message) => message.value)
@@ -595,7 +595,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         yield* consumer.ackAll(first)
         yield* consumer.flushAcks
         yield* nothingFor(consumer, 300)
-        yield* eventually("the stored acknowledgements", () => broker.hasStoredAcks(topic.name, "s"))
+        yield* acksStored(broker, topic.name)
         yield* Effect.promise(() => broker.unload(topic.name))
         yield* back(broker, topic.name)
         yield* nothingFor(consumer, 300)

@@ -9,6 +9,7 @@ import { eventually } from "../support/eventually.ts"
 import * as Raw from "../testing/RawClient.ts"
 import type { Broker } from "./broker.ts"
 import {
+  acksStored,
   bytesTopic,
   generated,
   idOf,
@@ -240,6 +241,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
             yield* consumer.ack(message)
             yield* consumer.flushAcks
             yield* eventually("backlog", () => broker.backlog(topic.name, "s"), (n) => n === 0)
+            yield* acksStored(broker, topic.name)
           }
         }
       }))

@@ -10,7 +10,7 @@ import { Consumer, type Message, Producer, Telemetry } from "../../src/index.ts"
 import { eventually } from "../support/eventually.ts"
 import { heldMemory } from "../support/memory.ts"
 import type { Broker } from "./broker.ts"
-import { bytesTopic, idOf, needs, noise, rawProducer, receiveN, testOn, textTopic } from "./support.ts"
+import { acksStored, bytesTopic, idOf, needs, noise, rawProducer, receiveN, testOn, textTopic } from "./support.ts"
 
 export interface Size {
   readonly producers: number
@@ -188,6 +188,7 @@ export const storms = (name: string, getBroker: () => Broker, size: Size) =>
             yield* eventually("messages", async () => got.length, (n) => n >= sent.length)
             yield* consumer.flushAcks
             yield* allAcked(broker, topic.name)
+            yield* acksStored(broker, topic.name)
             assert.deepStrictEqual(got, sent)
           }
         }),
@@ -246,6 +247,7 @@ export const storms = (name: string, getBroker: () => Broker, size: Size) =>
             yield* Fiber.join(sending)
             yield* eventually("messages", async () => got.length, (n) => n >= sent.length)
             yield* allAcked(broker, topic.name)
+            yield* acksStored(broker, topic.name)
             assert.deepStrictEqual(got, sent)
           }
         }),

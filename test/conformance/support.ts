@@ -101,6 +101,13 @@ export const allAcked = (broker: Broker, topic: string, subscription = "s") =>
     assert.strictEqual(yield* Effect.promise(() => broker.ackHoles(topic, subscription)), 0)
   })
 
+/**
+ * Precedes each unload that earlier acknowledgements must survive. The first ones after a topic is loaded wait for a new ledger, and an
+ * unload meanwhile forgets them, although the backlog no longer counts them. At least one whole entry must have been acknowledged.
+ */
+export const acksStored = (broker: Broker, topic: string) =>
+  eventually("the stored acknowledgements", () => broker.hasStoredAcks(topic, "s"), Boolean, 30)
+
 /** Bytes that are made while they are read; `at` is told how far that is. */
 export const generated = (length: number, piece: number, at: (bytes: number) => Effect.Effect<void>) => {
   const hash = createHash("sha256")

@@ -19,7 +19,7 @@ import { logs } from "../support/logs.ts"
 import { aborted, committed, contentOf, numbered, outcomeOf, pipeline, valuesOf } from "../Transaction/support.ts"
 import { type Tap, tap } from "../Transaction/tap.ts"
 import type { Broker } from "./broker.ts"
-import { allAcked, idOf, needs, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
+import { acksStored, allAcked, idOf, needs, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
 
 export const transactions = (name: string, getBroker: () => Broker) =>
   describe(name, () => {
@@ -254,11 +254,12 @@ export const transactions = (name: string, getBroker: () => Broker) =>
         const { consumer, input, output, producer, source } = yield* pipeline({ type, batchIndexAck: true })
         yield* source.sendAll(["0", "1"])
         yield* source.sendAll(["2", "3"])
+        const unload = Effect.andThen(acksStored(broker, input.name), Effect.promise(() => broker.unload(input.name)))
         let calls = 0
         yield* Effect.forkScoped(consumer.runTransactions(
           Effect.fnUntraced(function*(messages) {
             yield* producer.sendAll(valuesOf(messages))
-            if (calls++ === 0) yield* Transaction.afterCommit(Effect.promise(() => broker.unload(input.name)))
+            if (calls++ === 0) yield* Transaction.afterCommit(unload)
           }),
           { maxMessages: 3, maxWait: "1 second" }
         ))
@@ -344,6 +345,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       yield* source.sendAll(["2", "3"])
       yield* committed(move(...yield* receiveN(consumer, 3)))
       yield* consumer.receive
+      yield* acksStored(broker, input.name)
       yield* Effect.promise(() => broker.unload(input.name))
       assert.strictEqual((yield* consumer.receive).value, "3")
     })
@@ -415,6 +417,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       yield* committed(source.send("a"))
       yield* aborted(source.send("aborted"))
       yield* committed(move(yield* consumer.receive))
+      yield* acksStored(broker, input.name)
       yield* Effect.promise(() => broker.unload(input.name))
       yield* feed("b")
       yield* Effect.forkScoped(consumer.runTransactions((messages) => producer.sendAll(valuesOf(messages))))
