@@ -4,6 +4,8 @@
  *     npm run verify -- addon
  *
  * It uses the broker that PULSAR_URL and PULSAR_ADMIN_URL name, or starts one. `bench/README.md` says what the addon needs.
+ *
+ * It runs on x64. Every key must stay on its partition, and the manual must name all options and methods of the addon.
  */
 import { spawnSync } from "node:child_process"
 import { join } from "node:path"

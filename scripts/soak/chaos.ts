@@ -4,6 +4,9 @@
  * [--trace FILE]`. Exit code 1 when it found a fault. `--schedule` only prints the faults of the seed. `--only` takes
  * the topics with this in their name, `--copies` so many of each, and `--trace` writes down what happens to each
  * message.
+ *
+ * Connections are reset, delayed and stalled, and the broker is frozen and killed. Every message must be accounted for 30 seconds after the
+ * last fault, which needs two idle cores.
  */
 import { parseArgs } from "node:util"
 import { format, runChaos } from "../../test/chaos/run.ts"

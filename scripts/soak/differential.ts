@@ -6,6 +6,8 @@
  * The histories have the seeds from `--seed` on. `--trace` prints the steps of a failed history. `--client` names the
  * `src/index.ts` of another checkout. With PULSAR_URL and PULSAR_ADMIN_URL, and without `--version`, that broker is used.
  * Exit code 1 when a difference has no rule.
+ *
+ * A history has sends, compaction, trimming, resets, deletions and seeks to absent positions.
  */
 import { resolve } from "node:path"
 import { pathToFileURL } from "node:url"

@@ -3,6 +3,9 @@
  * says. They are the properties of ChunkHistories.test.ts and ChunkReuse.test.ts in test/Chunking, with fresh seeds each
  * time; a failure prints a shrunk history and a token that replays it. A fiftieth as many whole applications run, too.
  * Then the whole frame sweep runs.
+ *
+ * The sweep puts a pause of up to 40 seconds, a cut or an error at each frame. Each program must give its undisturbed result or a typed
+ * error, and no pause up to 6 seconds may give an error.
  */
 import { spawnSync } from "node:child_process"
 import { createRequire } from "node:module"

@@ -4,6 +4,13 @@
  *     npm run verify -- large -- [--version VERSION]... [-t PATTERN] [PART_OF_A_FILE_NAME]...
  *
  * Each version gets a fresh broker, which stores about 6 GB of messages.
+ *
+ * - Consumers, readers and views with default limits must read the messages of up to 40 overlapping writers in order.
+ * - Where a policy refuses temporary subscriptions, a consumer must warn and lose nothing. A view must have every key while the bytes fit,
+ *   and a reader must fail before it skips a message.
+ * - A slow handler gets messages of 20 MB from up to 64 partitions, and its process must stay below 400 MB.
+ * - A broken upload may delay an assembled message by 5 seconds. It must leave the backlog within 3 minutes if its producer sends again.
+ * - A subscription that begins inside a message must flow within 90 seconds.
  */
 import { spawn } from "node:child_process"
 import { once } from "node:events"

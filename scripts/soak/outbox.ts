@@ -10,6 +10,8 @@
  * - `released`: tables shared with release ae51ba5, which needs git's history.
  *
  * With PULSAR_URL and PULSAR_ADMIN_URL it uses that broker, and unloads the topic in place of killing the broker.
+ *
+ * Each committed row must have one effect, and first copies must keep each key's order. Ten times the rows may cost twelve times the pages.
  */
 import { Effect, type Scope } from "effect"
 import { SqlClient } from "effect/sql"

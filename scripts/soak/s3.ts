@@ -8,6 +8,8 @@
  * - `faults` runs the store's tests, with every fault at every step of a transfer.
  *
  * It uses the broker of PULSAR_URL and PULSAR_ADMIN_URL, or starts one.
+ *
+ * For the faults, a proxy loses, cuts, stalls or garbles each answer in turn. A warning must name every leftover.
  */
 import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
 import { Effect, Stream } from "effect"

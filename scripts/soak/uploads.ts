@@ -6,6 +6,9 @@
  *
  * On the standalone Pulsar that PULSAR_URL and PULSAR_ADMIN_URL name, or a fresh one. It needs Linux, for the peak memory of the processes, whose
  * logs stay in .cache/uploads.
+ *
+ * The files have 1 kB to 200 MB, and Java exchanges compressed ones. Each answered upload must be stored or be a whole dead letter. The
+ * backlog must be cleared, and no process may take more than 400 MB.
  */
 import { Effect } from "effect"
 import assert from "node:assert/strict"

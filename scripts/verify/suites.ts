@@ -26,6 +26,7 @@ export const releaseSuites: Suites = {
   "test": npm("test"),
   "slow": npm("test:slow"),
   "costly": vitest("--mode", "costly"),
+  // `attw` may find that `require` loads an ES module, which every supported Node allows.
   "package": npm("check:package"),
   "install": { ...vitest("--project", "install"), env: { FULL_SIZE: "1" } },
   ...Object.fromEntries(pulsarVersions.map((version) => [`pulsar-${version}`, soak("brokers", "--version", version)])),
@@ -42,6 +43,8 @@ export const nightlySuites: Suites = {
   "cluster": vitest("--mode", "cluster"),
   ...soaks("scalable"),
   "http": soak("brokers", "--http"),
+  // A client with 100 senders switches between two clusters. The command line copies 100,000 messages and resends 1,000 dead letters.
+  // Java exchanges spooled and streamed messages with zstd and zlib.
   "full-size": {
     // The files share a broker. Beside thousands of new topics, it can take longer to answer than the command line waits.
     ...vitest(
@@ -54,6 +57,8 @@ export const nightlySuites: Suites = {
     ...vitest("SharedChunks", "GeneratedCodecs", "KeptKeys", "Codec/memory"),
     env: { DEPLOYS: "500", GENERATED_SCHEMAS: "3000", MEMORY_SHARES: "1,0.4,0.15,0.06,0.02" }
   },
+  // Up to 64 writers overlap, break off and die, and every kind of consumer reads them through reconnects and kills. In a quarter as many
+  // histories, a pool of workers meets lost receipts, aborted transactions, delayed messages, slow handlers and drains.
   "progress": { ...vitest("test/progress"), env: { HISTORIES: "5000" } },
   ...soaks("histories")
 }

@@ -2,6 +2,9 @@
  * Runs the code of docs/promises-production.md with the real libraries, in a copy of the folder `application`.
  *
  * The package is built from a clone of the last commit that has Windows line ends.
+ *
+ * With Prisma, TypeORM, Knex, Sequelize and postgres.js, only commits may publish, and duplicates must have one effect. A standalone build
+ * of Next.js must compress and recognise errors. An idle relay must make no spans under OpenTelemetry's instrumentation of `pg`.
  */
 import { Effect } from "effect"
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs"
