@@ -267,11 +267,12 @@ export const storms = (name: string, getBroker: () => Broker, size: Size) =>
         const raw = yield* rawProducer(broker, topic.name)
         const part = "x".repeat(10_000)
         const parts = [part, part, part]
-        const fresh = (n: number) =>
-          Effect.gen(function*() {
-            yield* raw.chunk(`lost${n}`, 0, parts)
-            yield* raw.chunk(`lost${n}`, 2, parts)
-          })
+        const fresh = (from: number, to: number) =>
+          Effect.all(
+            Array.from({ length: to - from }, (_, n) => [0, 2].map((id) => raw.chunk(`lost${from + n}`, id, parts)))
+              .flat(),
+            { concurrency: "unbounded" }
+          )
         const good = (value: string) =>
           Effect.gen(function*() {
             yield* raw.plain(value)
@@ -280,10 +281,10 @@ export const storms = (name: string, getBroker: () => Broker, size: Size) =>
             yield* consumer.ack(message)
             yield* eventually("permits", () => broker.permits(topic.name, "s"), (n) => n > window / 2 && n <= window)
           })
-        for (let n = 0; n < 100; n++) yield* fresh(n)
+        for (let n = 0; n < 100; n += 5) yield* fresh(n, n + 5)
         yield* good("after a hundred")
         const before = heldBytes()
-        for (let n = 100; n < 1000; n++) yield* fresh(n)
+        for (let n = 100; n < 1000; n += 5) yield* fresh(n, n + 5)
         yield* good("after a thousand")
         // Kept, they would be 18 MB. The embedded broker keeps its topics in this very process.
         if (broker.isElsewhere) assert.isBelow(heldBytes() - before, 9_000_000)
