@@ -51,7 +51,7 @@ export class ChunkSplitError extends Data.TaggedError("ChunkSplitError")<{
 
 /**
  * Builds the uuid that all chunks of a message share, from the producer name, the sequence id and `instance`.
- * `instance` is a random text of at most 36 characters per producer instance. So a resent message keeps its uuid, while
+ * `instance` is a random UUID for each producer instance. So a resent message keeps its uuid, while
  * a restarted producer with the same name and sequence id gets a new one.
  *
  * @category constructors
@@ -210,7 +210,7 @@ const identityOf = (metadata: MessageMetadataInput, uuid: string): Partial<Messa
  * The chunks of a message without a key get the uuid as their ordering key. Otherwise Key_Shared would route them by
  * producer name and sequence id, and send the last chunk to another consumer than the rest.
  *
- * On the consumer's side, {@link restore} undoes both changes.
+ * On the consumer's side, {@link restore} undoes both changes. `Assembly.chunk` takes the result as it is.
  *
  * @category constructors
  */

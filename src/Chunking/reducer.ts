@@ -31,7 +31,8 @@
 import * as HashMap from "effect/HashMap"
 import { type EntryId, further, lastOf } from "../MessageId.ts"
 import * as EntrySet from "../MessageId/entrySet.ts"
-import type { MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
+import { encodeMetadata } from "../Protocol/frame.ts"
+import { type MessageMetadata, type MessageMetadataInput, pulsar } from "../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../Protocol/uint64.ts"
 import { arrive, taken } from "./internal/arrivals.ts"
 import { isOpen } from "./internal/assemblyState.ts"
@@ -41,6 +42,7 @@ import { allEntriesOf, assembliesOf, keyOf, ofTopic, type State } from "./intern
 import { fit, giveUpSurplus } from "./internal/room.ts"
 import { cut, epoch, judged, stalled, sweep } from "./internal/setbacks.ts"
 import type { Chunk, Config, Event, Output, Verdict } from "./model.ts"
+import { originOf } from "./origin.ts"
 
 export type { OfTopic, State } from "./internal/partialMessage.ts"
 export type {
@@ -95,7 +97,7 @@ export const defaultConfig: Config = {
  *
  * @category guards
  */
-export const isChunk = (header: MessageMetadata): boolean => header.numChunksFromMsg > 1
+export const isChunk = (header: MessageMetadata | MessageMetadataInput): boolean => (header.numChunksFromMsg ?? 0) > 1
 
 /** The bytes that encryption adds to each chunk: the tag of AES-GCM, the only cipher that Pulsar clients use. */
 const encryptionTagBytes = 16
@@ -109,35 +111,48 @@ const isPlain = (header: MessageMetadata): boolean => header.compression === 0 &
 const agrees = (header: MessageMetadata, chunkSize: number): boolean =>
   !isPlain(header) || [0, chunkSize, header.totalChunkMsgSize].includes(header.uncompressedSize)
 
+const isDecoded = (header: MessageMetadata | MessageMetadataInput): header is MessageMetadata =>
+  typeof header.publishTime === "object" && header.encryptionKeys != null && header.numMessagesInBatch != null
+
+/** The splitter leaves the producer name on only the last chunk, and the reducer needs the same one on all. */
+const asReceived = (header: MessageMetadataInput): MessageMetadata =>
+  pulsar.proto.MessageMetadata.decode(
+    encodeMetadata({ ...header, producerName: originOf(header.uuid ?? "")?.name ?? "" })
+  )
+
 /**
  * Builds the {@link Chunk} event of an entry that passes {@link isChunk}. A chunk without a uuid or chunk id, or with
  * conflicting sizes, is marked so that the reducer rejects it as invalid.
  *
+ * `header` is a received entry's metadata, or the result of `Splitter.chunkMetadata`. For the latter the producer name comes from the
+ * uuid. It is empty unless `Splitter.uuid` has made that, with a UUID as the instance.
+ *
  * @category events
  */
 export const chunk = <M>(
-  header: MessageMetadata,
+  header: MessageMetadata | MessageMetadataInput,
   rest: Pick<Chunk<M>, "source" | "entry" | "payload" | "heldBytes" | "metadata" | "redeliveryCount" | "now">
-): Chunk<M> => ({
-  _tag: "Chunk",
-  source: rest.source,
-  producerName: header.producerName,
-  uuid: header.uuid,
-  chunkId: Object.hasOwn(header, "chunkId") && agrees(header, rest.payload.length) ? header.chunkId : -1,
-  numChunks: header.numChunksFromMsg,
-  // Add the authentication tag of each encrypted chunk, which `total_chunk_msg_size` doesn't include.
-  totalSize: header.totalChunkMsgSize +
-    (header.encryptionKeys.length > 0 ? encryptionTagBytes * Math.max(0, header.numChunksFromMsg) : 0),
-  publishTime: Uint64.toNumber(header.publishTime),
-  isPlain: isPlain(header),
-  batchSize: header.numMessagesInBatch,
-  entry: rest.entry,
-  payload: rest.payload,
-  heldBytes: rest.heldBytes,
-  metadata: rest.metadata,
-  redeliveryCount: rest.redeliveryCount,
-  now: rest.now
-})
+): Chunk<M> =>
+  !isDecoded(header) ? chunk(asReceived(header), rest) : ({
+    _tag: "Chunk",
+    source: rest.source,
+    producerName: header.producerName,
+    uuid: header.uuid,
+    chunkId: Object.hasOwn(header, "chunkId") && agrees(header, rest.payload.length) ? header.chunkId : -1,
+    numChunks: header.numChunksFromMsg,
+    // Add the authentication tag of each encrypted chunk, which `total_chunk_msg_size` doesn't include.
+    totalSize: header.totalChunkMsgSize +
+      (header.encryptionKeys.length > 0 ? encryptionTagBytes * Math.max(0, header.numChunksFromMsg) : 0),
+    publishTime: Uint64.toNumber(header.publishTime),
+    isPlain: isPlain(header),
+    batchSize: header.numMessagesInBatch,
+    entry: rest.entry,
+    payload: rest.payload,
+    heldBytes: rest.heldBytes,
+    metadata: rest.metadata,
+    redeliveryCount: rest.redeliveryCount,
+    now: rest.now
+  })
 
 /**
  * The reducer's initial state, which holds no chunks.

@@ -2,6 +2,7 @@ import { assert, describe, it } from "@effect/vitest"
 import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
 import * as ChunkSplitter from "../../src/Chunking/chunkSplitter.ts"
+import * as ChunkAssembly from "../../src/Chunking/reducer.ts"
 import { encodeMetadata } from "../../src/Protocol/frame.ts"
 import type { MessageMetadataInput } from "../../src/Protocol/PulsarApiGenerated.js"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
@@ -148,6 +149,21 @@ describe("ChunkSplitter", () => {
       encryptionParam: new Uint8Array(12)
     })
     assert.isAtMost(sealed.length + sizeFor(1000, base) + 16, 1000)
+  })
+
+  it.each([
+    [ChunkSplitter.uuid(plain.producerName, 3, "8c5ddd75-0b5f-4a25-8a3e-5b9c3f1d1234"), plain.producerName],
+    ["any text", ""]
+  ])("the reducer gets all chunks of the uuid %s under one producer name", (uuid, producerName) => {
+    const source = { topic: "t", baseTopic: "t", subscriptionName: "s", consumerId: 1 }
+    const entry = { ledgerId: 1n, entryId: 0n }
+    const rest = { source, entry, payload: Uint8Array.of(1), heldBytes: 1, metadata: null, redeliveryCount: 0, now: 0 }
+    for (const chunkId of [0, 1]) {
+      const fields = { uuid, chunkId, numChunks: 2, totalSize: 2 }
+      const header = ChunkSplitter.chunkMetadata({ ...plain, uncompressedSize: 2 }, fields)
+      assert.isTrue(ChunkAssembly.isChunk(header))
+      assert.deepInclude(ChunkAssembly.chunk(header, rest), { ...fields, producerName, batchSize: 1, isPlain: true })
+    }
   })
 
   it("split refuses a message above the protocol's limit with MessageTooLarge", () => {
