@@ -11,6 +11,7 @@ import { allOrNothing } from "./Client/sessions/supervisor.ts"
 import type { Consumer } from "./Consumer/consumer.ts"
 import { open } from "./Consumer/open.ts"
 import type { ByteStream, Options, StreamOptions } from "./Consumer/options.ts"
+import { type Configurable, readConfigs } from "./options/configurable.ts"
 import type { Lenient } from "./options/lenient.ts"
 import type { PulsarClient } from "./PulsarClient.ts"
 import type * as PulsarError from "./PulsarError.ts"
@@ -171,7 +172,7 @@ export const layer = <I, A, S extends "whole" | "stream" = "whole">(
 ): Layer.Layer<I, PulsarError.PulsarError, PulsarClient> => Layer.effect(service, make(options))
 
 /**
- * Creates a layer that provides a consumer, with options read from `Config`.
+ * Like {@link layer}, but any option, nested option or the whole object can be a `Config`.
  *
  * **Example** (The subscription from the environment)
  *
@@ -182,10 +183,7 @@ export const layer = <I, A, S extends "whole" | "stream" = "whole">(
  * const greetings = Topic.make("greetings", { codec: Codec.string })
  *
  * class Greeter extends Context.Service<Greeter, Consumer.Consumer<string>>()("app/Greeter") {
- *   static readonly layer = Consumer.layerConfig(
- *     this,
- *     Config.map(Config.String("SUBSCRIPTION"), (subscription) => ({ topic: greetings, subscription }))
- *   )
+ *   static readonly layer = Consumer.layerConfig(this, { topic: greetings, subscription: Config.String("SUBSCRIPTION") })
  * }
  * ```
  *
@@ -193,6 +191,6 @@ export const layer = <I, A, S extends "whole" | "stream" = "whole">(
  */
 export const layerConfig = <I, A, S extends "whole" | "stream" = "whole">(
   service: Context.Key<I, Made<A, S>>,
-  options: Config.Config<AnyOptions<A, S>>
+  options: Configurable<AnyOptions<A, S>>
 ): Layer.Layer<I, PulsarError.PulsarError | Config.ConfigError, PulsarClient> =>
-  Layer.effect(service, Effect.flatMap(options, (options) => make(options)))
+  Layer.effect(service, Effect.flatMap(readConfigs<AnyOptions<A, S>>(options), (options) => make(options)))

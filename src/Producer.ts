@@ -8,6 +8,7 @@ import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
 import type * as Scope from "effect/Scope"
 import * as Supervisor from "./Client/sessions/supervisor.ts"
+import { type Configurable, readConfigs } from "./options/configurable.ts"
 import type { Lenient } from "./options/lenient.ts"
 import type { MultiOptions, MultiProducer } from "./Producer/multi/multiProducer.ts"
 import { openMulti } from "./Producer/multi/open.ts"
@@ -113,7 +114,7 @@ export const layer = <I, A, Read = A>(
 ): Layer.Layer<I, PulsarError.PulsarError, PulsarClient> => Layer.effect(service, make(options))
 
 /**
- * Like {@link layer}, with options that come from a `Config`.
+ * Like {@link layer}, but any option, nested option or the whole object can be a `Config`.
  *
  * @example The topic from the environment
  * ```ts
@@ -121,10 +122,10 @@ export const layer = <I, A, Read = A>(
  * import { Codec, Producer, Topic } from "effect-pulsar"
  *
  * class Greetings extends Context.Service<Greetings, Producer.Producer<string>>()("app/Greetings") {
- *   static readonly layer = Producer.layerConfig(
- *     this,
- *     Config.map(Config.String("GREETINGS_TOPIC"), (name) => ({ topic: Topic.make(name, { codec: Codec.string }) }))
- *   )
+ *   static readonly layer = Producer.layerConfig(this, {
+ *     topic: Config.map(Config.String("GREETINGS_TOPIC"), (name) => Topic.make(name, { codec: Codec.string })),
+ *     compression: "lz4"
+ *   })
  * }
  * ```
  *
@@ -132,9 +133,9 @@ export const layer = <I, A, Read = A>(
  */
 export const layerConfig = <I, A, Read = A>(
   service: Context.Key<I, Producer<A>>,
-  options: Config.Config<Lenient<Options<A, Read>>>
+  options: Configurable<Lenient<Options<A, Read>>>
 ): Layer.Layer<I, PulsarError.PulsarError | Config.ConfigError, PulsarClient> =>
-  Layer.effect(service, Effect.flatMap(options, (options) => make(options)))
+  Layer.effect(service, Effect.flatMap(readConfigs<Lenient<Options<A, Read>>>(options), (options) => make(options)))
 
 /**
  * Creates a producer that takes the topic with each send, as for a topic for each tenant. A topic's producer opens at its first

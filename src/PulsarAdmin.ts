@@ -3,12 +3,13 @@
  *
  * The implementation is loaded at the first use, so that programs without an admin client do not pay for it.
  */
-import * as Config from "effect/Config"
+import type * as Config from "effect/Config"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import type { HttpClient } from "effect/http/HttpClient"
 import * as Layer from "effect/Layer"
 import { adminKey } from "./Client/adminServices.ts"
+import { type Configurable, readConfigs } from "./options/configurable.ts"
 import type { Options, Service } from "./PulsarAdmin/admin.ts"
 import type * as Diagnosis from "./PulsarAdmin/diagnosis.ts"
 import type { PulsarError } from "./PulsarError.ts"
@@ -72,14 +73,14 @@ export const layer = (options: Options): Layer.Layer<PulsarAdmin, PulsarError, H
   Layer.effect(PulsarAdmin, make(options))
 
 /**
- * The admin client as a layer. Each option, or the whole object, can be a Config.
+ * Like {@link layer}, but any option, nested option or the whole object can be a `Config`.
  *
  * @category layers
  */
 export const layerConfig = (
-  options: Config.Wrap<Options>
+  options: Configurable<Options>
 ): Layer.Layer<PulsarAdmin, PulsarError | Config.ConfigError, HttpClient> =>
-  Layer.effect(PulsarAdmin, Effect.flatMap(Config.unwrap(options), make))
+  Layer.effect(PulsarAdmin, Effect.flatMap(readConfigs<Options>(options), make))
 
 /**
  * A Node.js `HttpClient` that takes the same `tls` option as `PulsarClient`. If `tls` is an Effect, it runs before each

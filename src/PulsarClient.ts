@@ -2,7 +2,7 @@
  * The Pulsar client. It owns what producers and consumers share: connections, lookups, the memory limit and ids.
  */
 import * as Clock from "effect/Clock"
-import * as Config from "effect/Config"
+import type * as Config from "effect/Config"
 import * as Context from "effect/Context"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -37,6 +37,7 @@ import { metered } from "./internal/meter.ts"
 import { gauge } from "./internal/metricNames.ts"
 import { sleepOnEitherClock } from "./internal/sleepOnEitherClock.ts"
 import { withInspection } from "./internal/withInspection.ts"
+import { type Configurable, readConfigs } from "./options/configurable.ts"
 import type { Lenient } from "./options/lenient.ts"
 import { type MessageProperties, messagePropertiesRule } from "./options/messageProperties.ts"
 import * as O from "./options/rules.ts"
@@ -47,6 +48,7 @@ import * as TopicName from "./TopicName.ts"
 import { type TlsOptions, Transport } from "./Transport.ts"
 import { Traps } from "./Warnings/once.ts"
 
+export type { Configurable, WithConfigs } from "./options/configurable.ts"
 export type { Lenient, Size } from "./options/lenient.ts"
 
 /**
@@ -406,22 +408,22 @@ export const layer = (
 ): Layer.Layer<PulsarClient, PulsarError.PulsarError, Transport> => Layer.effect(PulsarClient, make(options))
 
 /**
- * Like {@link layer}, with options from `Config`. Any single option, or the whole options object, can be a `Config`.
+ * Like {@link layer}, but any option, nested option or the whole object can be a `Config`.
  *
  * @example The service URL from the environment
  * ```ts
  * import { Config } from "effect"
  * import { PulsarClient } from "effect-pulsar"
  *
- * const client = PulsarClient.layerConfig({ serviceUrl: Config.String("PULSAR_URL") })
+ * const client = PulsarClient.layerConfig({ serviceUrl: Config.String("PULSAR_URL"), operationTimeout: "5 seconds" })
  * ```
  *
  * @category layers
  */
 export const layerConfig = (
-  options: Config.Wrap<Lenient<Options>> | Config.Config<Lenient<Options | ClustersOptions>>
+  options: Configurable<Lenient<Options | ClustersOptions>>
 ): Layer.Layer<PulsarClient, PulsarError.PulsarError | Config.ConfigError, Transport> =>
   Layer.effect(
     PulsarClient,
-    Effect.flatMap(Config.isConfig(options) ? options : Config.unwrap<Lenient<Options>>(options), make)
+    Effect.flatMap(readConfigs<Lenient<Options | ClustersOptions>>(options), make)
   )

@@ -37,6 +37,7 @@ import { undoOnFailure } from "./internal/undoOnFailure.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import type { Delivery, Message } from "./Message.ts"
 import * as MessageId from "./MessageId.ts"
+import { type Configurable, readConfigs } from "./options/configurable.ts"
 import type { Lenient } from "./options/lenient.ts"
 import * as O from "./options/rules.ts"
 import { PulsarClient } from "./PulsarClient.ts"
@@ -564,7 +565,7 @@ export const layer = <I, A>(
 ): Layer.Layer<I, PulsarError.PulsarError, PulsarClient> => Layer.effect(service, make(options))
 
 /**
- * Like {@link layer}, with options that come from a `Config`.
+ * Like {@link layer}, but any option, nested option or the whole object can be a `Config`.
  *
  * @example How far back, from the environment
  * ```ts
@@ -574,10 +575,7 @@ export const layer = <I, A>(
  * const audit = Topic.make("audit", { codec: Codec.string })
  *
  * class Audit extends Context.Service<Audit, Reader.Reader<string>>()("app/Audit") {
- *   static readonly layer = Reader.layerConfig(
- *     this,
- *     Config.map(Config.Duration("AUDIT_SINCE"), (ago) => ({ topic: audit, start: { ago } }))
- *   )
+ *   static readonly layer = Reader.layerConfig(this, { topic: audit, start: { ago: Config.Duration("AUDIT_SINCE") } })
  * }
  * ```
  *
@@ -585,6 +583,6 @@ export const layer = <I, A>(
  */
 export const layerConfig = <I, A>(
   service: Context.Key<I, Reader<A>>,
-  options: Config.Config<Lenient<Options<A>>>
+  options: Configurable<Lenient<Options<A>>>
 ): Layer.Layer<I, PulsarError.PulsarError | Config.ConfigError, PulsarClient> =>
-  Layer.effect(service, Effect.flatMap(options, (options) => make(options)))
+  Layer.effect(service, Effect.flatMap(readConfigs<Lenient<Options<A>>>(options), (options) => make(options)))

@@ -15,6 +15,7 @@ import type { DecodeContext } from "./Codec.ts"
 import type * as ConnectionState from "./ConnectionState.ts"
 import { standalone } from "./internal/bytes.ts"
 import { withInspection } from "./internal/withInspection.ts"
+import { type Configurable, readConfigs } from "./options/configurable.ts"
 import type { Lenient } from "./options/lenient.ts"
 import * as O from "./options/rules.ts"
 import type { PulsarClient } from "./PulsarClient.ts"
@@ -170,12 +171,12 @@ export const layer = <I, A>(
 ): Layer.Layer<I, PulsarError.PulsarError, PulsarClient> => Layer.effect(service, make(options))
 
 /**
- * Like {@link layer}, with options that come from a `Config`.
+ * Like {@link layer}, but any option, nested option or the whole object can be a `Config`.
  *
  * @category layers
  */
 export const layerConfig = <I, A>(
   service: Context.Key<I, TableView<A>>,
-  options: Config.Config<Lenient<Options<A>>>
+  options: Configurable<Lenient<Options<A>>>
 ): Layer.Layer<I, PulsarError.PulsarError | Config.ConfigError, PulsarClient> =>
-  Layer.effect(service, Effect.flatMap(options, (options) => make(options)))
+  Layer.effect(service, Effect.flatMap(readConfigs<Lenient<Options<A>>>(options), (options) => make(options)))

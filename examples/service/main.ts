@@ -15,7 +15,7 @@ import { Payments } from "./payments.ts"
 import { service } from "./service.ts"
 import { worker } from "./worker.ts"
 
-const pulsar = PulsarClient.layerConfig({ serviceUrl: Config.String("PULSAR_URL"), tracing: Config.succeed(true) })
+const pulsar = PulsarClient.layerConfig({ serviceUrl: Config.String("PULSAR_URL"), tracing: true })
   .pipe(
     Layer.provide(NodeTransport.layer)
   )

@@ -2,7 +2,7 @@
  * What the compiler says of common mistakes. Each comment has the words that matter; `test/package.test.ts` looks for them.
  */
 import { Config, Context, Effect, Schema } from "effect"
-import { Codec, Consumer, Producer, Reader, Topic } from "effect-pulsar"
+import { Codec, Consumer, Producer, PulsarClient, Reader, Topic } from "effect-pulsar"
 
 class Order extends Schema.Class<Order>("Order")({ id: Schema.String }) {}
 const orders = Topic.make("orders", { codec: Codec.json(Order) })
@@ -50,6 +50,14 @@ export class Billing extends Context.Service<Billing, Consumer.Consumer<Order>>(
     Consumer.layer(this, { topic: orders, subscription, receiveQueueSize: 10 }),
     // @ts-expect-error Property 'subscription' is missing
     Consumer.layerConfig(this, Config.succeed({ topic: orders })),
+    // @ts-expect-error Property 'subscription' is missing
+    Consumer.layerConfig(this, { topic: orders, name: Config.String("NAME") }),
+    // @ts-expect-error 'receiveQueueSize' does not exist
+    Consumer.layerConfig(this, { topic: orders, subscription, receiveQueueSize: Config.Int("SIZE") }),
+    // @ts-expect-error Type 'string' is not assignable to type 'number'
+    Consumer.layerConfig(this, { topic: orders, subscription, deadLetter: { maxRedeliverCount: Config.String("N") } }),
+    // @ts-expect-error Topics<Order>
+    Consumer.layerConfig(this, { topic: files, subscription: Config.String("NAME") }),
     // @ts-expect-error is not assignable to type 'Topics<Order>'
     Consumer.layer(this, { topic: files, subscription })
   ]
@@ -63,6 +71,13 @@ export class Orders extends Context.Service<Orders, Producer.Producer<Order>>()(
     Producer.layerConfig(this, Config.succeed({ name: "shop" }))
   ]
 }
+
+export const clients = [
+  // @ts-expect-error 'operationTimout' does not exist
+  PulsarClient.layerConfig({ serviceUrl: Config.String("URL"), operationTimout: "5 seconds" }),
+  // @ts-expect-error Type 'number' is not assignable to type 'string'
+  PulsarClient.layerConfig({ serviceUrl: Config.Int("URL") })
+]
 
 export const sends = (producer: Producer.Producer<Order>) => [
   // @ts-expect-error Property 'id' is missing
