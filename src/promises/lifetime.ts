@@ -10,7 +10,8 @@ import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
 import * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
-import { captureAsyncContext, isolated } from "../internal/asyncContext.ts"
+import { captureForHandlers } from "../Consumer/run/inHandler.ts"
+import { isolated } from "../internal/asyncContext.ts"
 import type { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { CurrentTransaction } from "../Transaction/openTransaction.ts"
@@ -130,7 +131,7 @@ export class Lifetime<R = PulsarClient> {
     const interrupt = () => fiber.interruptUnsafe()
     signal?.addEventListener("abort", interrupt)
     // A callback such as `onFailure` runs in the loop's fiber, and its `enterWith` must not reach later handlers.
-    const fiber = this.#fork(Effect.provideService(effect, UserContext, captureAsyncContext()))
+    const fiber = this.#fork(Effect.provideService(effect, UserContext, captureForHandlers()))
     const ended = new Promise<Exit.Exit<void, unknown>>((resolve) => fiber.addObserver(resolve))
     const stop = () => {
       // Start the timer first, so that it fires before the loop's own.

@@ -30,7 +30,8 @@ import type { Selection } from "../topics.ts"
 import type { ReceiveTraps } from "../warnings/traps.ts"
 import { batchJobs } from "./batchLoop.ts"
 import type { GroupDeps } from "./groupLoop.ts"
-import { messageJobs } from "./messageLoop.ts"
+import { InHandler, isInHandler } from "./inHandler.ts"
+import { messageJobs, type Ordering } from "./messageLoop.ts"
 import { RunningMessages } from "./runningMessages.ts"
 import { transactionJobs } from "./transactionLoop.ts"
 import { Turn } from "./turn.ts"
@@ -55,7 +56,9 @@ interface Deps<A> {
   readonly context: Context.Context<never>
 }
 
-type Shutdown = Pick<PoolSettings, "concurrency" | "drainMillis" | "graceMillis">
+interface LoopSettings extends Pick<PoolSettings, "concurrency" | "drainMillis" | "graceMillis" | "handOverMillis"> {
+  readonly ordering?: Ordering | undefined
+}
 
 export class Runs<A> {
   readonly running = new RunningMessages<A>()
@@ -116,7 +119,7 @@ export class Runs<A> {
       ({ ordering, ...options }) => {
         const { traps } = this.deps
         if (ordering === undefined && options.concurrency > 1) traps.onUnorderedRun("run")
-        return this.start("run", poolOf(options), (deps) =>
+        return this.start("run", { ...poolOf(options), ordering }, (deps) =>
           messageJobs({ ...deps, traps }, handler, ordering ?? "none", given?.onFailure))
       }
     )
@@ -151,7 +154,7 @@ export class Runs<A> {
       return this.start(
         "runTransactions",
         // A shutdown aborts open transactions at once, but waits for a commit that has begun.
-        { concurrency: options.concurrency, drainMillis: 0, graceMillis: Infinity },
+        { concurrency: options.concurrency, drainMillis: 0, graceMillis: Infinity, handOverMillis: own.timeoutMillis },
         (deps) => transactionJobs({ ...deps, ...own }, handler, limits)
       )
     })
@@ -174,7 +177,20 @@ export class Runs<A> {
     return Effect.fail(PulsarError.invalidConfig(operation, message, this.topic))
   }
 
-  private start<J, R>(operation: string, shutdown: Shutdown, jobsOf: (deps: GroupDeps<A>) => Jobs<J, R>): Work<R> {
+  /**
+   * Waits for the loops that are stopping, whose running handlers a new loop would overtake. It yields first, because `FiberHandle.run`
+   * starts the new fiber before it interrupts the old one.
+   */
+  private readonly takeOver = Effect.flatMap(
+    Effect.yieldNow,
+    () => Effect.forEach([...this.loops.keys()], (loop) => loop.handOver, { concurrency: "unbounded", discard: true })
+  )
+
+  private start<J, R>(
+    operation: string,
+    { ordering = "none", ...pool }: LoopSettings,
+    jobsOf: (deps: GroupDeps<A>) => Jobs<J, R>
+  ): Work<R> {
     const { deps, deps: { clock, internals, messageDelivery }, options, running, topic } = this
     return Effect.withFiber((fiber) => {
       if (fiber.getRef(CurrentTransaction) !== undefined) {
@@ -194,16 +210,21 @@ export class Runs<A> {
         turn
       })
       const loop = new WorkerPool(jobs, {
-        ...shutdown,
+        ...pool,
         maxWaiting: messageDelivery.most,
         maxWaitingBytes: deps.maxReceiveBytes || Infinity,
         ending: internals.ending,
         turn
       })
+      // A handler that waits for its new loop would otherwise wait for itself.
+      const waits = (pool.concurrency === 1 || ordering !== "none") && !isInHandler(fiber)
+      const ready = waits && this.loops.size > 0 ? this.takeOver : Effect.void
       this.loops.set(loop, operation)
       // The loop logs in its caller's fiber, and the consumer's own layer may have silenced codes too.
       const silenced = new Set([...fiber.getRef(Silenced), ...Context.get(deps.context, Silenced)])
-      return Effect.provideService(loop.effect, Silenced, silenced).pipe(
+      return Effect.andThen(ready, loop.effect).pipe(
+        Effect.provideService(Silenced, silenced),
+        Effect.provideService(InHandler, true),
         Effect.flatMap((): Work<never> =>
           this.isClosing
             ? Effect.fail(closedError(operation, topic))
@@ -217,4 +238,4 @@ export class Runs<A> {
 
 const poolOf = (
   { concurrency, drainTimeout }: { readonly concurrency: number; readonly drainTimeout: Duration.Duration }
-): Shutdown => ({ concurrency, drainMillis: Math.max(0, Duration.toMillis(drainTimeout)), graceMillis })
+): LoopSettings => ({ concurrency, drainMillis: Math.max(0, Duration.toMillis(drainTimeout)), graceMillis })

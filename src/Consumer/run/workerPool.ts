@@ -63,6 +63,8 @@ export interface PoolSettings {
   readonly drainMillis: number
   /** How long a closing consumer waits for the handlers after it has interrupted them. */
   readonly graceMillis: number
+  /** How long a new loop waits for this one to stop. Default: as long as a closing consumer. */
+  readonly handOverMillis?: number | undefined
   /** Wraps the wait for the handlers at shutdown, so that a test layer can advance its clock meanwhile. */
   readonly ending: <B>(wait: Effect.Effect<B>) => Effect.Effect<B>
   readonly turn: Turn
@@ -74,6 +76,8 @@ export interface Loop {
   readonly running: ReadonlyArray<ReadonlyArray<Envelope>>
   /** Stops taking messages. Completes when the handlers have ended, or the drain and grace periods have passed. */
   readonly stop: Effect.Effect<void>
+  /** Waits for the handlers if the loop is stopping, for at most `handOverMillis`. Otherwise it completes at once. */
+  readonly handOver: Effect.Effect<void>
 }
 
 /** Holds the job that a worker is handling, so that the job can still be settled if the worker's fiber crashes. */
@@ -315,4 +319,10 @@ export class WorkerPool<J, R> implements Loop {
     this.stopTaking()
     return this.hasBegun ? this.finished.await : Effect.void
   })
+
+  readonly handOver: Effect.Effect<void> = Effect.suspend(() =>
+    this.hasBegun && this.stopped.isDone
+      ? Effect.asVoid(Effect.timeoutOption(this.finished.await, this.settings.handOverMillis ?? Infinity))
+      : Effect.void
+  )
 }
