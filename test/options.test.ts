@@ -245,6 +245,7 @@ const tables = [
     stalledAfter: [...time, 999],
     ackTimeoutBackoff: [...object, { min: 1, max: 2 }],
     deadLetter: object,
+    maxMessagesPerPull: positiveCount,
     poolMessages: flag,
     deliverIncomplete: flag,
     tracing: flag,

@@ -35,7 +35,7 @@ export interface Consumer<out A> {
   readonly activeState: Effect.Effect<ActiveState>
   /**
    * A Stream of complete, decoded messages, which you must acknowledge. It ends after the last message of a terminated
-   * topic.
+   * topic. The option `maxMessagesPerPull` sets how many it emits at once.
    */
   readonly messages: Stream.Stream<Message<A>, PulsarError.PulsarError>
   /**

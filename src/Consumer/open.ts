@@ -73,7 +73,7 @@ export const open = Effect.fnUntraced(function*<A>(
   if (topics._tag === "Failure") return yield* PulsarError.invalidConfig("subscribe", topics.failure)
   const selection = topics.success
   const topic = selection.name
-  const { policy, ...settings } = yield* settingsOf(options, selection, internals.longestGathering)
+  const { maxMessagesPerPull, policy, ...settings } = yield* settingsOf(options, selection, internals.longestGathering)
   const { streaming } = settings
   const emit = yield* emitter
   const assembler = ChunkAssembler.make<MessageMetadata>(
@@ -214,7 +214,7 @@ export const open = Effect.fnUntraced(function*<A>(
     traps
   })
   const poison = new PoisonMessages({ clock, runFork, ackTimeoutOf: settings.ackTimeoutOf })
-  const streamOf = messageStreams(messageDelivery, { letters, poison, queue, sessions, settings })
+  const streamOf = messageStreams(messageDelivery, { letters, maxMessagesPerPull, poison, queue, sessions })
   const failAtEnd = <B>(operation: string, taking: Taking<B>) =>
     Effect.catchIf(taking, Cause.isDone, () => Effect.fail(terminatedError(operation, topic)))
   const consumer = withInspection<Consumer<A>>({
@@ -243,7 +243,7 @@ export const open = Effect.fnUntraced(function*<A>(
     nack: settlement.nack,
     deadLetter: settlement.deadLetter,
     reconsumeLater: settlement.reconsumeLater,
-    ...(yield* seekCallsOf(sessions, selection, traps)),
+    ...(yield* seekCallsOf(sessions, selection, traps, messageDelivery.streams)),
     ...sessionCallsOf(sessions, scalable, letters, shut, topic)
   }, () => ({ _id: "Consumer", topic, subscription: options.subscription, connection: board }))
   const segments = Array.from(scalable, (one) => one.segments)

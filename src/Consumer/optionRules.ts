@@ -82,6 +82,7 @@ export const consumerRules = O.struct<Options<unknown> | StreamOptions>()({
   replicateSubscription: off,
   consumerName: O.text,
   priorityLevel: O.number(-(2 ** 31), 2 ** 31 - 1),
+  maxMessagesPerPull: O.integer(1),
   startPaused: off,
   ackGrouping: O.withDefault(
     O.struct<NonNullable<Options<unknown>["ackGrouping"]>>()({

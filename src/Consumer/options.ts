@@ -162,6 +162,14 @@ export interface Options<A> {
    * protocol allows.
    */
   readonly maxUncompressedSize?: number | undefined
+  /**
+   * The most messages that `messages` and `deliveries` emit at once. Emitted messages are yours: neither a seek nor a lost
+   * connection takes them back, and their ack timeouts run. Raise it if you handle whole arrays, as with `Stream.runForEachArray`.
+   *
+   * Default 1 on Failover, with `ackTimeout`, and on a durable Key_Shared subscription of a persistent topic without
+   * `allowOutOfOrder`. Otherwise half of `receiverQueueSize`.
+   */
+  readonly maxMessagesPerPull?: number | undefined
   /** Whether the consumer asks the broker for no messages until `resume` is called. Default false. */
   readonly startPaused?: boolean | undefined
   /**
@@ -311,6 +319,8 @@ export interface RunOptions<in A, in E> {
   /**
    * How long running handlers may continue after `run` is interrupted or the consumer closes. After that they are
    * interrupted, and their messages are redelivered. Default 10 seconds.
+   *
+   * A loop that keeps an order and starts meanwhile waits for these handlers, unless a handler has started it.
    */
   readonly drainTimeout?: Duration.Input | undefined
 }

@@ -17,6 +17,7 @@ import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Consumer } from "./consumer.ts"
+import type { UnsettledMessages } from "./delivery/unsettledMessages.ts"
 import { closedError, terminatedError } from "./errors.ts"
 import { seekRules } from "./optionRules.ts"
 import * as TopicPosition from "./position.ts"
@@ -106,7 +107,8 @@ export const seekCallsOf = Effect.fnUntraced(
   function*(
     sessions: Sessions,
     { hasScalable, hasSeveral, name: topic }: Topics.Selection<unknown>,
-    traps: ReceiveTraps
+    traps: ReceiveTraps,
+    streams: ReadonlySet<UnsettledMessages>
   ) {
     const { internals } = yield* PulsarClient
     const clock = yield* Clock.Clock
@@ -114,6 +116,10 @@ export const seekCallsOf = Effect.fnUntraced(
     /** Ignore the error of a topic that was deleted during the request. */
     const unlessGone = <B>(session: ConsumerSession, asked: Effect.Effect<B, PulsarError.PulsarError>) =>
       Effect.catchIf(asked, () => !sessions.isClosed && !sessions.all.includes(session), () => Effect.undefined)
+
+    const warnOfEmitted = Effect.sync(() => {
+      if ([...streams].some(({ hasVoidWaiting }) => hasVoidWaiting)) traps.onSeekPastEmitted()
+    })
 
     const seeking = yield* Semaphore.make(1)
     const seekAll: Consumer<unknown>["seek"] = (to, options) =>
@@ -150,7 +156,7 @@ export const seekCallsOf = Effect.fnUntraced(
             Effect.sync(() => moves.success.forEach(({ session }) => session.flow.restoreSetAside()))
           ))
         }
-      ).pipe(seeking.withPermit)
+      ).pipe(Effect.andThen(warnOfEmitted), seeking.withPermit)
 
     const lastMessageIds: Consumer<unknown>["lastMessageIds"] = Effect.suspend(() =>
       sessions.isClosed ? Effect.fail(closedError("lastMessageIds", topic)) : Effect.map(

@@ -115,6 +115,14 @@ const subTypes = {
 }
 
 /**
+ * Whether the subscription promises an order, and the broker passes a disconnected consumer's messages to a peer. Handling them here
+ * later would overwrite the peer's newer results. On Key_Shared, only a durable subscription is sure to deliver them again.
+ */
+export const handsOverInOrder = ({ durable, keySharedMeta, subType }: Settings["subscribe"]): boolean =>
+  subType === subTypes.failover ||
+  (subType === subTypes.keyShared && durable === true && keySharedMeta?.allowOutOfOrderDelivery !== true)
+
+/**
  * The settings for the retry topic. Brokers delay messages only on Shared and Key_Shared subscriptions. The
  * subscription starts at the earliest message, so that no waiting retry is skipped.
  */
@@ -146,6 +154,8 @@ export interface Checked extends
 
 interface Resolved extends Checked {
   readonly policy: DeadLetter.Policy | undefined
+  /** The most messages that a Stream emits at once. Undefined: half the receiver queue. */
+  readonly maxMessagesPerPull: number | undefined
 }
 
 /** Converts `ackTimeout` and `ackTimeoutBackoff` into a delay function, or into an error text. */
@@ -220,8 +230,28 @@ export const settingsOf = <A>(
   })
   if (policy?._tag === "Failure") return invalid(policy.failure)
   const rescueMillis = Duration.toMillis(options.chunks?.rescueAfter ?? Duration.zero)
+  const subscribe = {
+    subscription: options.subscription,
+    subType: subTypes[type],
+    durable,
+    initialPosition: options.initialPosition === "earliest"
+      ? pulsar.proto.CommandSubscribe.InitialPosition.Earliest
+      : pulsar.proto.CommandSubscribe.InitialPosition.Latest,
+    consumerName: options.consumerName ?? options.name ?? processName(),
+    priorityLevel: options.priorityLevel,
+    readCompacted: options.readCompacted,
+    replicateSubscriptionState: options.replicateSubscription || undefined,
+    metadata: pairsOf(options.properties),
+    subscriptionProperties: pairsOf(options.subscriptionProperties),
+    ...(keyShared === undefined ? undefined : { keySharedMeta: keyShared.success })
+  }
+  // An emitted message can't be taken back when a peer takes over, and its ack timeout runs while earlier ones are handled.
+  const hasPersistent = selection.isPersistent || named.some(({ isPersistent }) => isPersistent)
+  const emitsSingly = ackTimeoutOf !== undefined || type === "failover" ||
+    (hasPersistent && handsOverInOrder(subscribe))
   return Effect.succeed({
     policy: policy?.success,
+    maxMessagesPerPull: options.maxMessagesPerPull ?? (emitsSingly ? 1 : undefined),
     receiverQueueSize: options.receiverQueueSize,
     maxReceiveBytes: options.maxReceiveBytes ?? (streaming ? 8 : 64) * 1024 * 1024,
     // Don't pool the buffers of streamed messages, because such a message may be acknowledged before it is read.
@@ -230,21 +260,7 @@ export const settingsOf = <A>(
     streaming,
     singleActive,
     start: options.startAfter === undefined ? undefined : TopicPosition.ofMessage(options.startAfter, false),
-    subscribe: {
-      subscription: options.subscription,
-      subType: subTypes[type],
-      durable,
-      initialPosition: options.initialPosition === "earliest"
-        ? pulsar.proto.CommandSubscribe.InitialPosition.Earliest
-        : pulsar.proto.CommandSubscribe.InitialPosition.Latest,
-      consumerName: options.consumerName ?? options.name ?? processName(),
-      priorityLevel: options.priorityLevel,
-      readCompacted: options.readCompacted,
-      replicateSubscriptionState: options.replicateSubscription || undefined,
-      metadata: pairsOf(options.properties),
-      subscriptionProperties: pairsOf(options.subscriptionProperties),
-      ...(keyShared === undefined ? undefined : { keySharedMeta: keyShared.success })
-    },
+    subscribe,
     nackDelayOf: nackDelayOf.success,
     ackTimeoutOf,
     batchIndexAck: options.batchIndexAck,

@@ -20,6 +20,7 @@ export const codes = [
   "drain_timed_out",
   "ack_timeout",
   "stream_blocked",
+  "emitted_before_seek",
   "stream_assembled",
   "redelivered_without_limit",
   "redeliveries_not_counted",

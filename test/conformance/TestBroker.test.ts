@@ -22,6 +22,7 @@ import { small, storms } from "./storms.ts"
 import { streams } from "./streams.ts"
 import { subscriptions } from "./subscriptions.ts"
 import { conformance } from "./suite.ts"
+import { takeover } from "./takeover.ts"
 import { topics } from "./topics.ts"
 import { transactions } from "./transactions.ts"
 
@@ -49,6 +50,7 @@ describe.concurrent("side by side", () => {
   activity("activity on the TestBroker", () => broker)
   nonPersistent("non-persistent topics on the TestBroker", () => broker)
   refusals("refusals of the TestBroker", () => broker)
+  takeover("takeover on the TestBroker", () => broker, ["exclusive", "failover", "shared", "keyShared"])
   topics("topics on the TestBroker", () => broker)
 })
 

@@ -18,6 +18,7 @@ import { settling } from "./settling.ts"
 import { full, small, storms } from "./storms.ts"
 import { streams } from "./streams.ts"
 import { subscriptions } from "./subscriptions.ts"
+import { takeover } from "./takeover.ts"
 import { topics } from "./topics.ts"
 
 const given = inject("broker")
@@ -42,6 +43,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
     nonPersistent("non-persistent topics on Pulsar", () => broker)
     refusals("refusals of Pulsar", () => broker)
     activity("activity on Pulsar", () => broker)
+    takeover("takeover on Pulsar", () => broker, ["keyShared"], (way) => way !== "runTransactions")
     topics("topics on Pulsar", () => broker)
   })
 

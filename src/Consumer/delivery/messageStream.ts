@@ -10,12 +10,10 @@ import * as Arr from "effect/Array"
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
 import type { Delivery, Envelope } from "../../Message.ts"
-import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import type { Sessions } from "../sessions.ts"
-import type { Checked } from "../settings.ts"
 import type { MessageDelivery, Taking } from "./delivery.ts"
 import type { PoisonMessages } from "./poisonMessages.ts"
 import { UnsettledMessages } from "./unsettledMessages.ts"
@@ -25,7 +23,7 @@ interface Deps {
   readonly poison: PoisonMessages
   readonly queue: MessageQueue
   readonly sessions: Sessions
-  readonly settings: Pick<Checked, "ackTimeoutOf" | "subscribe">
+  readonly maxMessagesPerPull: number | undefined
 }
 
 /** The pause between two checks for the end of the topic doubles, from the first value to the longest. */
@@ -40,14 +38,10 @@ const lookAtSuspectMillis = 10
 export const messageStreams =
   <A>(messageDelivery: MessageDelivery<A>, deps: Deps) =>
   <B extends Delivery<A>>(deliver: (deliveries: Array<Delivery<A>>) => Array<B>): Stream.Stream<B, PulsarError> => {
-    const { letters, poison, queue, sessions, settings } = deps
+    const { letters, maxMessagesPerPull = messageDelivery.most, poison, queue, sessions } = deps
     // Emit a message alone if it has reached `maxRedeliverCount`. Otherwise it could be dead-lettered while it still waits
     // inside the Stream, unseen by the application.
     const isApart = letters === undefined ? undefined : (message: Envelope) => letters.isLast(message)
-    // With an ack timeout, emit messages singly. Otherwise a message's timeout would run while earlier ones are
-    // handled. On Failover too, because emitted messages can't be taken back when the consumer turns passive.
-    const isFailover = settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Failover
-    const most = settings.ackTimeoutOf === undefined && !isFailover ? messageDelivery.most : 1
     const keep = (deliveries: Array<Delivery<A>>) => {
       const delivered = deliver(deliveries)
       return Arr.isArrayNonEmpty(delivered) ? delivered : undefined
@@ -72,7 +66,8 @@ export const messageStreams =
         unsettled.shrink()
         // Each pull takes up to twice as many messages as the last, so a Stream that ends early has decoded at most twice what
         // it used.
-        return Effect.flatMap(messageDelivery.take(Math.min(most, emitted + 1), keep, options), (delivered) => {
+        const most = poison.hasSuspects ? 1 : Math.min(maxMessagesPerPull, emitted + 1)
+        return Effect.flatMap(messageDelivery.take(most, keep, options), (delivered) => {
           if (messageDelivery.streams.has(unsettled)) {
             unsettled.add(delivered)
             emitted += delivered.length

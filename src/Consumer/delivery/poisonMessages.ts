@@ -57,6 +57,10 @@ export class PoisonMessages {
     else this.suspects = 1 + others
   }
 
+  get hasSuspects(): boolean {
+    return this.suspects > 0
+  }
+
   /** Whether the message that a Stream has just emitted is a suspect. */
   takeSuspect(): boolean {
     return this.suspects > 0 && this.suspects-- > 0

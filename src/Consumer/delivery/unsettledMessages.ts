@@ -8,7 +8,7 @@
 import type { Delivery, Envelope } from "../../Message.ts"
 import { allOf, type DeliveredEntry, type Session, stateOf } from "../messages/deliveredEntry.ts"
 import { type MessageHolder, MessageIndex } from "../messages/messageIndex.ts"
-import { isUnsettled } from "../messages/messageState.ts"
+import { isUnsettled, State } from "../messages/messageState.ts"
 
 const maxMessages = 10_000
 const maxBytes = 32 * 1024 * 1024
@@ -104,6 +104,11 @@ export class UnsettledMessages implements MessageHolder {
     this.sweepAt = 2 * open.length
     if (this.indexedUntil > 0) this.index.clear()
     this.indexedUntil = 0
+  }
+
+  /** Whether the application may yet begin a message from before a seek. It has begun the first one of the last pull. */
+  get hasVoidWaiting(): boolean {
+    return this.messages.slice(this.lastFrom + 1).some((message) => stateOf(message) === State.void)
   }
 
   /** The unsettled messages, oldest first. */

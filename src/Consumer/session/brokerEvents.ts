@@ -10,6 +10,7 @@ import {
   pulsar
 } from "../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../PulsarError.ts"
+import { handsOverInOrder } from "../settings.ts"
 import type { AckSender } from "./acknowledging/ackSender.ts"
 import type { EndWatch } from "./end/endWatch.ts"
 import type { Epochs } from "./epochs.ts"
@@ -95,11 +96,11 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
   }
 
   /**
-   * Drops the undelivered messages of a Failover consumer, before the application can learn that it is passive. The active one gets
-   * them too, and handling them here later would overwrite its newer results. A non-persistent topic delivers a message only once.
+   * Drops the undelivered messages of a Failover or Key_Shared consumer, before the application can learn that a peer may have them.
+   * A non-persistent topic delivers a message only once.
    */
   private stepDown(): void {
-    const { epochs, subscription } = this.deps
-    if (this.isFailover && this.settings.isPersistent && subscription.connection !== undefined) epochs.startOver()
+    const { deps: { epochs, subscription }, settings: { isPersistent, subscribe } } = this
+    if (isPersistent && handsOverInOrder(subscribe) && subscription.connection !== undefined) epochs.startOver()
   }
 }

@@ -269,6 +269,16 @@ export class ReceiveTraps {
     )
   }
 
+  /** Called after a seek, if a Stream has emitted messages of the old position that still wait for the application. */
+  onSeekPastEmitted(): void {
+    this.deps.once.warn(
+      "emitted_before_seek",
+      this.deps.selection.name,
+      `subscription ${this.options.subscription} has moved, but a Stream or for await loop still has messages from before the seek, ` +
+        "and goes on with them; set maxMessagesPerPull: 1, or use run"
+    )
+  }
+
   /** Called for a seek to a time, which is also how a reader starts at one. */
   onSeekToTime(topic: string, millis: number): void {
     const { clock, once } = this.deps
