@@ -63,16 +63,16 @@ describe("a consumer on a closed topic", () => {
       }))
   }
 
-  it.effect("gets a message that is sent much later within five minutes", () =>
+  it.effect("gets a message that is sent much later, before the subscribe is four times as old", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* pulsar
       broker.createTopic("t")
       leaveFirstBehind(broker)
       const consumer = yield* consume()
-      yield* pass(430)
+      yield* pass(130)
       assert.lengthOf(broker.commands.filter(isOwn), 1)
       plain("a")
-      yield* pass(302)
+      yield* pass(390)
       assert.deepStrictEqual(yield* rest(consumer), ["a"])
     }))
 
@@ -185,6 +185,26 @@ describe("a consumer on an open topic", () => {
       yield* pass(40)
       const names = broker.commands.filter(isCheck).map(({ command }) => command.subscribe!.subscription)
       assert.deepStrictEqual(names, Array(4).fill(names[0]))
+    }))
+
+  for (const refusal of ["AuthorizationError", "NotAllowedError"] as const) {
+    it.effect(`stops checking after the refusal ${refusal}`, () =>
+      Effect.gen(function*() {
+        const { broker, consume } = yield* pulsar
+        broker.on("SUBSCRIBE", "always", TestBroker.replyError(refusal, "no"), { where: isCheck })
+        yield* Effect.andThen(consume(), pass(40))
+        assert.lengthOf(broker.commands.filter(isCheck), 1)
+      }))
+  }
+
+  it.effect("checks soon again after a reconnect", () =>
+    Effect.gen(function*() {
+      const { broker, consume } = yield* pulsar
+      yield* Effect.andThen(consume(), pass(40))
+      const before = broker.commands.filter(isCheck).length
+      broker.dropConnections()
+      yield* pass(15)
+      assert.isAbove(broker.commands.filter(isCheck).length, before)
     }))
 
   const noEvidence = {

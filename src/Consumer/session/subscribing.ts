@@ -179,6 +179,7 @@ export class Subscribing extends SessionComponent<Deps> {
     const { serverVersion } = connection
     const mark = answer?.mark
     subscription.wasCutOff = false
+    if (wasCutOff) subscription.cutOffs++
     // If the broker reports no mark-delete position, the first delivered message sets the session's position instead.
     if (position.needsPin && mark !== undefined) position.cursor.pin(mark)
     // Old brokers such as 2.10.5 name the last compacted message as the topic's last, even without `readCompacted`.

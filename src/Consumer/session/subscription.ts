@@ -108,6 +108,8 @@ export class Subscription extends Component<Deps> {
   subscribedOn: Connection | undefined
   /** Its monotonic time. */
   subscribedAt = 0
+  /** How many subscribes the broker or the network has ended. */
+  cutOffs = 0
   /**
    * The protocol's consumer epoch. The broker repeats it on every message, which identifies messages sent before a
    * resubscribe.
@@ -392,7 +394,7 @@ export class Subscription extends Component<Deps> {
 
   // ---- requests to the broker ----------------------------------------------------------------------------------
 
-  /** Requests the broker's statistics of the consumer. Call `last` just before, to check that the broker still knows it. */
+  /** Requests the broker's statistics of the consumer. `viewOf` says why `last` usually comes first. */
   view(connection: Connection): Answer<BrokerView> {
     return viewOf(connection, this.settings)
   }

@@ -22,7 +22,8 @@ import type { Check, Sight, Watching } from "./check.ts"
 const purpose = "idle"
 /** A topic that is closing still stores the writes in flight, so its growth counts only after this time. */
 const closingMillis = 4000
-const longestWaitMillis = 300_000
+/** Each check comes when the subscribe is so many times as old. There is no cap, because Pulsar 4.1 and 4.2 keep the cursor of each. */
+const fading = 4
 /** A new message or an ordinary unload can fall between two answers, so they must differ again after this time. */
 const confirmMillis = 1000
 
@@ -48,19 +49,31 @@ const seemsClosed = (own: End, fresh: End): boolean => {
   return ServerError.isTopicNotFound(fresh.failure.error) || ServerError.isOfOtherBroker(fresh.failure.error)
 }
 
+/** Whether a permission or a policy forbids the check. The broker logs each such refusal. */
+const isForbidden = (fresh: End): boolean =>
+  Result.isFailure(fresh) && ["AuthorizationError", "NotAllowedError"].includes(fresh.failure.error.reason._tag)
+
 export class ClosedTopic extends SessionComponent<Deps> implements Check {
   /** The previous look since the subscribe. */
   private before: Found | undefined
+  /** The time from which the checks fade, and that of the next one. */
+  private plan: { readonly cutOffs: number; readonly since: number; next: number } | undefined
 
   onSubscribed(): void {
+    const { subscription: { cutOffs, subscribedAt }, watch } = this.deps
+    // On Exclusive and Failover each nack brings a resubscribe. That creates no subscription, so the checks go on fading.
+    if (this.plan?.cutOffs !== cutOffs || this.settings.positionKind !== "durable") {
+      this.plan = { cutOffs, since: subscribedAt, next: subscribedAt }
+    }
     this.before = undefined
-    this.deps.watch.lookIn(this, closingMillis)
+    watch.lookIn(this, Math.max(closingMillis, this.plan.next - subscribedAt))
   }
 
   look({ connection, last }: Sight): Effect.Effect<number | undefined> {
     return Effect.gen({ self: this }, function*() {
       const { before, deps: { buffer, subscription, timers, watch } } = this
-      const age = timers.now - subscription.subscribedAt
+      const began = timers.now
+      const age = began - subscription.subscribedAt
       if (age < closingMillis) return closingMillis - age
       const own = yield* Effect.result(last)
       const end = Result.getOrUndefined(own)?.last
@@ -68,8 +81,14 @@ export class ClosedTopic extends SessionComponent<Deps> implements Check {
       if (before === undefined) return closingMillis
       if (before.last !== undefined && end !== undefined && isBefore(before.last, end)) return undefined
       const isWaiting = found.arrivals === before.arrivals && !buffer.permits.isExhausted
-      found.isSuspect = isWaiting && seemsClosed(own, yield* this.freshEnd(connection)) && !subscription.isSeeking
-      if (!found.isSuspect) return Math.min(3 * age, longestWaitMillis)
+      const fresh = isWaiting ? yield* this.freshEnd(connection) : undefined
+      found.isSuspect = fresh !== undefined && seemsClosed(own, fresh) && !subscription.isSeeking
+      if (!found.isSuspect) {
+        const plan = this.plan!
+        const wait = fresh !== undefined && isForbidden(fresh) ? Infinity : (fading - 1) * (began - plan.since)
+        plan.next = timers.now + wait
+        return wait
+      }
       if (!before.isSuspect) return confirmMillis
       this.deps.onTopicClosed()
       return undefined
