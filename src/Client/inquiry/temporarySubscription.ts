@@ -31,6 +31,8 @@ export interface Place {
   /** The first entry to read. By default the subscription starts at the topic's end. */
   readonly from?: EntryId | undefined
   readonly readCompacted?: boolean | undefined
+  /** By default the subscription is Exclusive. */
+  readonly isShared?: boolean
 }
 
 /** The subscription by which a consumer of a scalable topic reserves its name. */
@@ -77,7 +79,7 @@ export const subscribeTemporarily = (asker: Asker, place: Place, listener?: List
 const subscribeAs = Effect.fnUntraced(function*(
   subscription: string,
   { connection, nextConsumerId, topic }: Asker,
-  { from, readCompacted }: Pick<Place, "from" | "readCompacted">,
+  { from, isShared = false, readCompacted }: Pick<Place, "from" | "isShared" | "readCompacted">,
   { onEndOfTopic = constVoid, onLost = constVoid, onMessage = constVoid, onReadEnd = constVoid }: Listener = {}
 ) {
   const consumerId = nextConsumerId()
@@ -113,7 +115,7 @@ const subscribeAs = Effect.fnUntraced(function*(
       readCompacted,
       startMessageId: from && entryToProto(from),
       subscription,
-      subType: CommandSubscribe.SubType.Exclusive,
+      subType: isShared ? CommandSubscribe.SubType.Shared : CommandSubscribe.SubType.Exclusive,
       durable: false,
       forceTopicCreation: false,
       requestId

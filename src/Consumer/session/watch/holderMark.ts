@@ -5,7 +5,7 @@
 import * as Effect from "effect/Effect"
 import * as Random from "effect/Random"
 import type { Connection } from "../../../Client/connection/connection.ts"
-import { lockOf } from "../../../Client/inquiry/temporarySubscription.ts"
+import { lockOf, type Place } from "../../../Client/inquiry/temporarySubscription.ts"
 import { hasRoomFor } from "../../../Client/inquiry/topicLimits.ts"
 import { type EntryId, keyOf } from "../../../MessageId.ts"
 import * as Limits from "../chunks/limits.ts"
@@ -73,7 +73,9 @@ export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks
     this.held = undefined
     if (own === undefined) return Effect.sync(() => lock.unlock())
     if (lock.isHeld) return Effect.sync(() => lock.keepUp(last))
-    return timers.now - since < Limits.holder.showAfterMillis ? Effect.void : this.takeUnlessLast(lock, connection, own)
+    return timers.now - since < Limits.holder.showAfterMillis
+      ? Effect.void
+      : this.takeUnlessLast(lock, connection, placeOf(own))
   }
 
   /** `hasPlace` says that this consumer has another lock, which would make way for a rescue. */
@@ -82,14 +84,14 @@ export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks
       const { asked, deps: { timers } } = this
       if (asked !== undefined && timers.now < goodUntil(asked)) return
       const trial = new Lock(this.deps, {})
+      // The broker refuses another type at once. For the lock's own type it would ping the holder, and cut a busy one off.
+      const place = { ...placeOf(head), isShared: true }
       const tryName = Effect.ensuring(
-        Effect.suspend(() =>
-          hasPlace ? trial.take(connection, placeOf(head)) : this.takeUnlessLast(trial, connection, head)
-        ),
+        Effect.suspend(() => hasPlace ? trial.take(connection, place) : this.takeUnlessLast(trial, connection, place)),
         Effect.sync(() => trial.unlock())
       )
       let attempt = yield* tryName
-      // Another consumer may just be asking too.
+      // A consumer of version 0.4.0 takes the lock itself to ask, and any trial can fill the topic for a moment.
       if (attempt !== "locked" && asked?.answer !== "held") {
         attempt = yield* Effect.delay(tryName, yield* Random.nextIntBetween(100, Limits.maxSpreadMillis))
       }
@@ -100,9 +102,9 @@ export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks
   }
 
   /** A rescue needs two places in the topic's limits. So the last one is of no use for a mark, and stays free for the application. */
-  private takeUnlessLast(lock: Lock, connection: Connection, head: EntryId): Effect.Effect<Attempt> {
+  private takeUnlessLast(lock: Lock, connection: Connection, place: Place): Effect.Effect<Attempt> {
     return Effect.gen({ self: this }, function*() {
-      const attempt = yield* lock.take(connection, placeOf(head))
+      const attempt = yield* lock.take(connection, place)
       const hasRoom = Effect.orElseSucceed(hasRoomFor(1, this.deps.subscription.askerOn(connection)), () => false)
       if (attempt !== "locked" || (yield* hasRoom)) return attempt
       lock.unlock()

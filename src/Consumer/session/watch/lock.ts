@@ -1,4 +1,7 @@
-/** A name that only one consumer of the subscription has at a time. It is a temporary Exclusive subscription, so it ends with its process. */
+/**
+ * A name that only one consumer of the subscription has at a time. It is a temporary Exclusive subscription, so it ends with its process.
+ * When a peer tries to take it, the broker pings the holder, and closes that one's connection unless it answers within five seconds.
+ */
 import * as Effect from "effect/Effect"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import { isTopicFull } from "../../../Client/connection/serverError.ts"
