@@ -459,17 +459,11 @@ describe("long after the oldest message", () => {
     })
   }
 
-  test("a topic without chunks is searched only once, and without a warning", function*(world) {
+  test("a topic without chunks delivers all without a warning", function*(world) {
     for (const seconds of [100, 200, 300]) world.small("a", yield* delayed(seconds))
     for (const name of numbered(150)) world.small(name)
-    yield* Effect.andThen(world.worker(), Effect.sleep("99 seconds"))
-    const before = world.broker.commands.length
-    yield* Effect.sleep("100 seconds")
-    const names = world.broker.commands.slice(before).flatMap(({ command }) => command.subscribe?.subscription ?? [])
-    const checks = names.filter((name) => name.startsWith("s-room-")).length
-    assert.strictEqual(checks, 6, "the lock's checks of the topic's limits, which read nothing")
-    // Both readings are of the oldest entry: what it is, and whether the broker can read it.
-    assert.deepStrictEqual([names.length - checks, world.warnings("subscription_stalled")], [2, []])
+    yield* Effect.andThen(world.worker(), Effect.sleep("301 seconds"))
+    assert.deepStrictEqual([world.handled.length, world.warnings("subscription_stalled")], [153, []])
   })
 })
 

@@ -1,5 +1,5 @@
-/** What the watch costs a Shared subscription that stands still, on a topic without chunks. */
-import { assert } from "@effect/vitest"
+/** A Shared subscription that stands still, on a topic without chunks so far. `Budgets.test.ts` counts what that costs. */
+import { assert, describe } from "@effect/vitest"
 import { Clock, Effect } from "effect"
 import { test, type World } from "./chunkWorld.ts"
 
@@ -8,21 +8,40 @@ const delay = ({ small }: World, count: number, seconds = 3600) =>
     for (let i = 0; i < count; i++) small("delayed", { deliverAtTime: now + 1000 * seconds })
   })
 
-/** The temporary subscriptions that have asked for more than the oldest entry. */
-const searches = ({ broker: { commands } }: World) => {
-  const own = commands.flatMap(({ command: { subscribe } }) => subscribe?.durable ? subscribe.consumerId.low : [])
-  const reading = commands.flatMap(({ command: { flow } }) =>
-    flow && flow.messagePermits > 1 ? flow.consumerId.low : []
-  )
-  return new Set(reading.filter((id) => !own.includes(id))).size
-}
-
-test("one of six consumers searches delayed messages, once, and leaves nothing behind", function*(world) {
+test("six consumers get delayed messages without a lock or a warning", function*(world) {
   yield* Effect.forEach([150, 300, 450], (seconds) => delay(world, 150, seconds))
   yield* Effect.andThen(Effect.replicateEffect(world.worker(), 6), Effect.sleep("8 minutes"))
-  assert.deepStrictEqual([searches(world), world.warnings("subscription_stalled"), world.subscriptions()], [1, [], [
-    "s"
-  ]])
+  assert.deepStrictEqual([world.handled.length, world.warnings("subscription_stalled")], [450, []])
+  assert.isFalse(world.broker.commands.some(({ command }) => command.subscribe?.subscription.includes("-search-")))
+})
+
+describe("after 25 minutes of searches without a chunk, a tail is found", () => {
+  const repeat = (times: number, seconds: number, step: Effect.Effect<unknown>) =>
+    Effect.replicateEffect(Effect.delay(step, 1000 * seconds), times)
+  const cases: Record<string, [before: (world: World) => Effect.Effect<unknown>, seconds: number]> = {
+    "at once if it stops other messages": [({ small }) => Effect.sync(() => small("plain")), 90],
+    "at once if it stops a steady flow of delayed ones": [(world) => repeat(40, 10, delay(world, 1, 5)), 90],
+    "after the pause if nothing was arriving": [() => Effect.void, 1500]
+  }
+  for (const [title, [before, seconds]] of Object.entries(cases)) {
+    test(
+      title,
+      function*(world) {
+        yield* Effect.all([
+          world.worker(),
+          repeat(25, 60, delay(world, 1, 86_400)),
+          before(world),
+          Effect.sleep("6 seconds")
+        ])
+        world.put("a", 3)
+        world.put("b")
+        yield* Effect.sleep(1000 * seconds)
+        assert.deepStrictEqual([world.handled.at(-1), world.backlog()], ["b:0", 25])
+      },
+      "4.0.8",
+      60
+    )
+  }
 })
 
 for (const fate of ["stays", "closes", "is paused"]) {
@@ -54,19 +73,15 @@ test("a consumer that can't look warns once, and advises no unload", function*(w
   assert.notInclude(all[0], "unload")
 })
 
-test("a search keeps no place of a topic that is near its limit", function*(world) {
-  world.limitSubscriptions(5)
-  yield* Effect.all([delay(world, 150), world.worker(), Effect.sleep("3 minutes")])
-  assert.deepStrictEqual([searches(world), world.subscriptions()], [1, ["s"]])
-})
-
-test("a search gives its place to the last consumer that the limit allows", function*(world) {
-  world.limitSubscriptions(12)
-  yield* Effect.all([delay(world, 150), world.worker(), Effect.sleep("3 minutes")])
-  assert.lengthOf(world.subscriptions(), 2)
-  for (const subscription of "abcdefghijk") yield* world.open({ subscription })
-  assert.lengthOf(world.warnings("topic_near_limit"), 1)
-})
+for (const limit of [5, 12]) {
+  test(`a search leaves all ${limit} subscriptions of a topic to the applications`, function*(world) {
+    world.limitSubscriptions(limit)
+    yield* Effect.all([delay(world, 150), world.worker(), Effect.sleep("3 minutes")])
+    assert.deepStrictEqual(world.subscriptions(), ["s"])
+    for (let i = 1; i < limit; i++) yield* world.open({ subscription: `other-${i}` })
+    assert.isEmpty(world.warnings("topic_near_limit"))
+  })
+}
 
 for (
   const [limit, most] of [[{ receiverQueueSize: 1 }, 2], [{ maxReceiveBytes: 1 }, 2], [

@@ -468,13 +468,10 @@ describe("the default rescue", () => {
     assert.deepStrictEqual(world.handled, ["a:0"])
   })
 
-  test("lets one consumer search behind slow handlers", function*(world) {
+  test("keeps no lock after a search behind slow handlers", function*(world) {
     for (const name of numbered(30)) world.put(name)
     yield* Effect.all([world.open(), survivors(world, undefined, plain), Effect.sleep("3 minutes")])
-    const searches = world.broker.commands.filter(({ command: { subscribe } }) =>
-      subscribe?.subscription.includes("-probe-") === true && subscribe.startMessageId!.entryId.low > 0
-    )
-    assert.lengthOf(searches, 1)
+    assert.notInclude(world.subscriptions().join(), "-search-")
     assert.notInclude(world.warnings("subscription_stalled").join(), "effect-pulsar unload")
   })
 

@@ -190,7 +190,7 @@ describe("a silent broker", () => {
       for (const { permits } of broker.stats("t").subscriptions["s"].consumers) assert.isAtMost(permits.most, 10)
     }))
 
-  it.effect("a busy consumer sends no GET_LAST_MESSAGE_ID, and an idle one sends one per minute", () =>
+  it.effect("a busy consumer sends no GET_LAST_MESSAGE_ID, and nor does one that has been idle for a minute", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       yield* Effect.forkScoped((yield* consume()).run(() => Effect.void))
@@ -203,10 +203,7 @@ describe("a silent broker", () => {
       yield* pass(70)
       broker.clearLog()
       yield* pass(120)
-      assert.deepStrictEqual(
-        broker.commands.map(({ type }) => type).filter((type) => type !== "PING"),
-        ["GET_LAST_MESSAGE_ID", "GET_LAST_MESSAGE_ID"]
-      )
+      assert.isEmpty(commandsOf(broker, "GET_LAST_MESSAGE_ID"))
     }))
 })
 

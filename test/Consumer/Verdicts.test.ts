@@ -76,15 +76,24 @@ const searched: Searched = {
   hasChunks: true,
   isAtSlowHandler: false,
   leftOut: "none",
-  ofLater: Infinity
+  ofLater: [],
+  hasLaterUpload: false,
+  stood: 60_000
 }
 
 it.each<[Partial<Searched>, string | undefined]>([
   [{}, undefined],
-  [{ ofLater: 4 }, "laterMessage"],
-  [{ ofLater: 4, isAtSlowHandler: true }, "behindHandler"],
-  [{ ofLater: 4, waiting: 5 }, undefined],
-  [{ ofLater: 4, end: "midway" }, undefined],
+  [{ ofLater: [4] }, "laterMessage"],
+  [{ ofLater: [4], isAtSlowHandler: true }, "behindHandler"],
+  [{ ofLater: [8], isAtSlowHandler: true }, undefined],
+  [{ ofLater: [8], isAtSlowHandler: true, stood: 600_000 }, "behindHandler"],
+  [{ ofLater: [2, 2, 4], isAtSlowHandler: true }, "behindHandler"],
+  [{ ofLater: [4, 4], isAtSlowHandler: true }, undefined],
+  [{ ofLater: [4], waiting: 5 }, undefined],
+  [{ ofLater: [4], end: "midway" }, undefined],
+  [{ hasLaterUpload: true }, "laterMessage"],
+  [{ hasLaterUpload: true, waiting: 8 }, undefined],
+  [{ end: "limit", ofLater: [4] }, "laterMessage"],
   [{ end: "limit" }, "beyondSearch"],
   [{ end: "limit", hasChunks: false }, undefined],
   [{ end: "limit", withHandlers: 50 }, undefined],

@@ -102,7 +102,12 @@ const worldOf = (broker: TestBroker.TestBroker, log: Log) => {
 export type World = ReturnType<typeof worldOf>
 export type Step = Effect.Effect<unknown, unknown, PulsarAdmin.PulsarAdmin | PulsarClient.PulsarClient | Scope.Scope>
 
-export const test = (title: string, body: (world: World) => Generator<Step>, version = "4.0.8") =>
+export const test = (
+  title: string,
+  body: (world: World) => Generator<Step>,
+  version = "4.0.8",
+  limitMinutes?: number
+) =>
   it(title, async () => {
     const layer = TestBroker.layer({ serverVersion: `Pulsar Server${version}`, quirks: { strandsChunks: true } })
     const exit = await runToEnd(
@@ -112,7 +117,8 @@ export const test = (title: string, body: (world: World) => Generator<Step>, ver
           Effect.provide(layer),
           Random.withSeed(title)
         )
-      )
+      ),
+      limitMinutes
     )
     assert.isDefined(exit, "the test never ends")
     await Effect.runPromise(exit)

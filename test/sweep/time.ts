@@ -5,12 +5,11 @@ import { Clock, Duration, Effect, type Exit, Scheduler } from "effect"
 import { setImmediate as turn } from "node:timers/promises"
 
 const start = Date.UTC(2026, 0, 1)
-const limitMillis = 20 * 60_000
-/** A program that takes this many turns of the event loop spins without waiting. */
-const maxTurns = 100_000
+/** A program that takes this many turns of the event loop for each minute of its limit spins without waiting. */
+const maxTurns = 5000
 
 /** A program wakes thousands of timers, and each costs less here than on Effect's `TestClock`. */
-const makeClock = () => {
+const makeClock = (limitMillis: number) => {
   let now = start
   const timers = new Set<{ readonly due: number; readonly wake: () => void }>()
   const millis = () => now
@@ -48,8 +47,11 @@ const makeClock = () => {
 }
 
 /** The program's exit, or undefined if it is endless. */
-export const runToEnd = async <A, E>(program: Effect.Effect<A, E>): Promise<Exit.Exit<A, E> | undefined> => {
-  const { advance, clock } = makeClock()
+export const runToEnd = async <A, E>(
+  program: Effect.Effect<A, E>,
+  limitMinutes = 20
+): Promise<Exit.Exit<A, E> | undefined> => {
+  const { advance, clock } = makeClock(limitMinutes * 60_000)
   const plain = new Scheduler.MixedScheduler()
   let steps = 0
   const scheduler: Scheduler.Scheduler = {
@@ -61,7 +63,7 @@ export const runToEnd = async <A, E>(program: Effect.Effect<A, E>): Promise<Exit
     }
   }
   const fiber = Effect.runFork(Effect.provideService(program, Clock.Clock, clock), { scheduler })
-  for (let turns = 0; turns < maxTurns && fiber.pollUnsafe() === undefined; turns++) {
+  for (let turns = 0; turns < limitMinutes * maxTurns && fiber.pollUnsafe() === undefined; turns++) {
     const before = steps
     await turn()
     await turn()

@@ -41,8 +41,8 @@ export const lastOf = (connection: Connection, { consumerId, partition = -1, top
   )
 
 /**
- * Call it only just after another answer for this consumer. For an unknown consumer the request makes the broker close the shared
- * connection (seen on 4.0.8).
+ * For a consumer that the broker doesn't know, this request makes it close the shared connection (4.0.8 and 4.2.4). So ask just after
+ * another answer for this consumer, unless a rare reconnect costs less than that answer.
  */
 export const viewOf = (connection: Connection, { consumerId, topic }: Subscribed): Answer<BrokerView> =>
   connection.request("consumerStats", topic, (requestId) => ({

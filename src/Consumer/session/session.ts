@@ -169,7 +169,7 @@ class WiredSession implements ConsumerSession {
       noteRunningStreams: () => this.chunks.streamed?.noteRunning(),
       resubscribeBetweenMessages: () => this.epochs.resubscribeBetweenMessages(),
       onRedelivery,
-      onRequested: (entries) => watch.onRedeliveryRequested(entries)
+      onRequested: (entries, isRestart) => watch.onRedeliveryRequested(entries, isRestart)
     })
     const stored = new StoredChunks(core, {
       memory,
@@ -188,6 +188,7 @@ class WiredSession implements ConsumerSession {
       session: this,
       stored,
       resubscribe: () => this.epochs.resubscribe(),
+      onExpired: (entries) => watch.onExpired(entries),
       withheld: () => watch.withheld,
       findWithheld: (connection) => watch.findWithheld(connection)
     })

@@ -47,6 +47,8 @@ interface Deps extends Omit<AssembledDeps, "parkedBytes"> {
   readonly withheld: () => ReadonlyArray<string>
   /** Brings `withheld` up to date. */
   readonly findWithheld: (connection: Connection) => Effect.Effect<void, unknown>
+  /** Called when an expired message is dropped, to be redelivered or acknowledged. */
+  readonly onExpired: (entries: ReadonlyArray<MessageId.EntryId>) => void
   readonly pause: (millis: number) => Effect.Effect<void>
 }
 
@@ -255,7 +257,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
           cursor.want(output.entries)
           if (output.when !== "now") redelivery.scheduleIncomplete(output.entries, output.redeliveryCount)
           else if (this.settings.subscribe.subType === Key_Shared) restarted.push(output.entries)
-          else redelivery.redeliver(output.entries)
+          else redelivery.restart(output.entries)
           break
         case "Permits":
           buffer.permits.giveBack(output.permits)
@@ -266,7 +268,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
       }
     }
     // One command gives the broker fewer chances for the race that `movedKeys.ts` describes.
-    if (restarted.length > 0) redelivery.redeliver(restarted.flat())
+    if (restarted.length > 0) redelivery.restart(restarted.flat())
     if (outputs.some(({ _tag }) => !routineOutputs.has(_tag))) memory.parking.prune(this.settings.topic, this.assembly)
   }
 
@@ -274,6 +276,9 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     const { assembled, config, deps, reader, streamed } = this
     this.incomplete ??= new IncompleteMessages(deps, { ...deps, assembled, config, reader, streamed })
     this.incomplete.onIncomplete(parts)
+    if (parts.reason === "expired" && parts.settledBy === "policy" && parts.fate !== "kept") {
+      deps.onExpired(parts.entries)
+    }
   }
 
   /**

@@ -101,7 +101,7 @@ export const rereading = {
   fullMillis: 30_000
 }
 
-/** A stream becomes slow, and a search keeps its lock, only if the topic's limits allow so many further consumers, as those of a deploy. */
+/** A stream becomes slow only if the topic's limits allow so many further consumers, as those of a deploy. */
 export const sparePlaces = 8
 
 // ---- watching a held message -----------------------------------------------------------------------------------
@@ -139,8 +139,10 @@ export const maxBytesOnSuspicion = 16 * MiB
 export const maxSearch = { bytes: 256 * MiB, entries: 100_000 }
 /** How long a look searches while it finds no chunk. A search shares a topic's rate limit with the subscriptions. */
 export const plainSearchMillis = 2000
-/** How long a consumer that has seen no chunk leaves the search to a peer, before it asks whether that one still lives. */
-export const peerSearchMillis = 30_000
+/** Delayed messages count as having stopped only after they have kept coming for this long. Sparse ones leave a gap after each. */
+export const steadyMillis = 300_000
+/** Behind a slow handler, so many whole messages count as the jobs of peers for this long. Only then is there a warning. */
+export const longJobs = { most: 2, millis: 600_000 }
 /**
  * The runs of entries that a reading leaves out. A command names at most `maxRuns`. An aborted message with a resent chunk has at least
  * `leastEntries`, and a shorter run is probably of markers.

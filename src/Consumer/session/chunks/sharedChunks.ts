@@ -25,7 +25,7 @@ interface Deps {
   /** Called when a grant has run out while a message is open. */
   readonly onSuspect: () => void
   readonly buffer: SessionBuffer
-  readonly redelivery: Pick<Redelivery, "redeliver">
+  readonly redelivery: Pick<Redelivery, "restart">
   readonly assembler: Pick<ChunkAssembler.ChunkAssembler<MessageMetadata>, "options">
   readonly chunks: ChunkReceiver
   readonly traps: ReceiveTraps
@@ -61,7 +61,7 @@ export class SharedChunks extends SessionComponent<Deps> {
     if (ChunkAssembly.isChunk(metadata)) {
       if (!this.hasSeenChunk) this.onFirstChunk()
       if (ties.hasCrossedRestart(metadata) && this.faulty !== undefined) {
-        this.deps.redelivery.redeliver([entry])
+        this.deps.redelivery.restart([entry])
         return false
       }
       ties.onChunk(entry, metadata, bytes, redeliveryCount, buffer.time.now())
@@ -155,7 +155,7 @@ export class SharedChunks extends SessionComponent<Deps> {
     const pending = () => new Set(ChunkAssembly.pendingOf(chunks.assembly, topic).map(({ uuid }) => uuid))
     const earlier = this.isLeaving ? uuids : pending()
     // A leaving consumer assembles nothing. It must still restart, or its other messages would wait behind the stranded one.
-    if (this.isLeaving) redelivery.redeliver(ties.all.flatMap(({ entries, uuid }) => uuids.has(uuid) ? entries : []))
+    if (this.isLeaving) redelivery.restart(ties.all.flatMap(({ entries, uuid }) => uuids.has(uuid) ? entries : []))
     else chunks.restart(uuids)
     const left = pending()
     for (const uuid of earlier) if (!left.has(uuid)) ties.onRestarted(uuid, buffer.time.now())

@@ -33,7 +33,7 @@ interface Deps {
   readonly noteRunningStreams: () => (() => boolean) | undefined
   readonly onRedelivery: () => void
   /** Called after a request for single entries. */
-  readonly onRequested: (entries: ReadonlyArray<EntryId>) => void
+  readonly onRequested: (entries: ReadonlyArray<EntryId>, isRestart: boolean) => void
   /** How long the chunks of an incomplete message wait for the remaining chunks, in milliseconds. */
   readonly holdMillis: number
   readonly delivered: DeliveryList
@@ -177,6 +177,15 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
 
   /** Requests redelivery of these entries, which must be all entries of each message. Exclusive and Failover redeliver everything. */
   redeliver(entries: ReadonlyArray<EntryId>): void {
+    this.request(entries, false)
+  }
+
+  /** Like `redeliver`, for the chunks of a message that this consumer has only in part. */
+  restart(entries: ReadonlyArray<EntryId>): void {
+    this.request(entries, true)
+  }
+
+  private request(entries: ReadonlyArray<EntryId>, isRestart: boolean): void {
     const { ackSender, position: { cursor }, subscription, subscription: { connection } } = this.deps
     // The broker takes an empty list as a request for all messages.
     if (entries.length === 0 || !this.settings.isPersistent) return
@@ -189,7 +198,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     ackSender.flush()
     ackSender.duplicates.onAsked(entries)
     subscription.redeliver(connection, entries)
-    this.deps.onRequested(entries)
+    this.deps.onRequested(entries, isRestart)
   }
 
   /** A resubscribe fails the streams that lack chunks. A healthy one that takes longer than the nack delay would never end. */
@@ -228,7 +237,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     if (this.settings.singleActive) return this.deps.redeliverAll()
     for (const entries of messages) this.stopAckTimeout(entries)
     this.deps.ackSender.duplicates.onAsked(messages.flat())
-    this.deps.onRequested(messages.flat())
+    this.deps.onRequested(messages.flat(), false)
   }
 
   /** Cancels the pending redelivery and the ack timeout of an acknowledged message. */

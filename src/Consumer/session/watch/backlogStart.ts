@@ -69,6 +69,11 @@ export class BacklogStart {
     return [...this.begun.values()].reduce((sum, one) => sum + one.entries, 0)
   }
 
+  /** The first entries of the unfinished messages other than the oldest. */
+  get laterUnfinished(): ReadonlyArray<EntryId> {
+    return [...this.begun.values()].flatMap(({ head }) => head === this.first!.entry ? [] : head)
+  }
+
   /** How many of the entries can't be handled yet, because they are unfinished or delayed. */
   waitingEntries(wallTime: number): number {
     return this.unfinishedEntries + this.dueTimes.filter((time) => time > wallTime).length

@@ -4,11 +4,14 @@ import type { Connection } from "../../../Client/connection/connection.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import type { EntryId } from "../../../MessageId.ts"
+import type { Pauses } from "./pauses.ts"
 
 export interface Sight {
   readonly connection: Connection
   /** The broker is asked at the first use, once for all checks that are due together. */
   readonly last: Answer<Last>
+  /** Whether a consumer that has long been idle still has no backlog. The broker reads an entry for `last`, and none for this. */
+  readonly isStillEmpty: Effect.Effect<boolean>
 }
 
 export interface Check {
@@ -21,6 +24,9 @@ export interface Watching {
   readonly furthest: EntryId | undefined
   /** Counts the arrived entries. */
   readonly arrivals: number
+  /** Counts those that were neither redelivered nor delayed. */
+  readonly freshArrivals: number
+  readonly pauses: Pauses
   /** Whether a chunk has ever arrived. */
   readonly hasSeenChunk: boolean
   /** Whether `chunks.rescueAfter` is not given, on a subscription and a broker that can withhold a message. */

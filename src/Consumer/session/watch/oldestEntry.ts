@@ -59,10 +59,16 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
     if (isNoted) this.received.add(entry)
   }
 
-  onRedeliveryRequested(entries: ReadonlyArray<EntryId>): void {
-    if (this.standstill !== undefined) this.message.noteHeld(this.standstill)
+  onRedeliveryRequested(entries: ReadonlyArray<EntryId>, isRestart: boolean): void {
+    // A restarted message isn't on its way to a handler here, so the peers must stay free to rescue it.
+    if (this.standstill !== undefined && !isRestart) this.message.noteHeld(this.standstill)
     this.received.remove(entries)
     this.rescue?.onRedeliveryRequested(entries)
+  }
+
+  /** While these chunks await their redelivery, the consumer must not show their message as held. */
+  onExpired(entries: ReadonlyArray<EntryId>): void {
+    this.received.remove(entries)
   }
 
   /** Keeps the standstill's time, or each period of silence would postpone the rescue. */
@@ -114,13 +120,14 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       ((stallCure ?? rescueMillis) !== undefined || (watch.rescuesByDefault && watch.hasSeenChunk))
     return Effect.map(
       Effect.orElseSucceed(this.examine(sight), (): Next => "lookAgain"),
-      (next) => next === "lookAgain" || staysOn || this.search.lock.isHeld || this.isEager ? this.pace.look : undefined
+      (next) => next === "lookAgain" || staysOn || this.isEager ? this.pace.look : undefined
     )
   }
 
-  private examine({ connection, last: positions }: Sight): Answer<Next> {
+  private examine({ connection, isStillEmpty, last: positions }: Sight): Answer<Next> {
     return Effect.gen({ self: this }, function*() {
       const { buffer, position, position: { epoch }, shared, subscription, timers, watch } = this.deps
+      if (this.standstill === undefined && this.received.isEmpty && (yield* isStillEmpty)) return "rest"
       const { last, mark } = yield* positions
       if (mark === undefined) return "rest"
       if (position.epoch !== epoch) return "lookAgain"
@@ -130,7 +137,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       this.takenAtLook = buffer.taken
       this.arrivalsAtLook = watch.arrivals
       this.onMark(mark)
-      this.search.onLook(mark, last)
+      this.search.onLook()
       if (!isEntry(last) || !isBefore(mark, last)) return this.received.isEmpty ? "rest" : "lookAgain"
 
       const standstill = this.standstill ??= this.beginStandstill({ since: timers.now, mark, last })
@@ -157,7 +164,8 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
         sparesHolder: scene.sparesHolder,
         mayRead: standstill.mayRead
       })
-      if (isStarved && (action === "leave" || scene.isFull)) this.search.lock.unlock()
+      if (action !== "leave") this.search.onScene(scene)
+      if (action === "oldest" && standstill.isPausing) return isStarved && !isBusy ? "rest" : "lookAgain"
       if (action === "oldest") {
         return yield* Effect.ensuring(
           this.treatOldest(scene),
@@ -214,7 +222,6 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       const { standstill } = scene
       if (scene.isFull) return "lookAgain"
       const action = Verdicts.judgeBacklog(this.search.backlogOf(scene))
-      if (scene.view.isBlocked) this.search.lock.unlock()
       if (action !== "search") return action === "rest" ? "rest" : "lookAgain"
       if (standstill.maySearch) {
         yield* this.search.run(scene)
@@ -225,7 +232,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
         this.reports.hidden(cause, scene)
         if (!standstill.reading.isOldestLeftOut) yield* this.unloading.unload(scene)
       }
-      return standstill.knowsOfChunks ? "lookAgain" : "rest"
+      return standstill.knowsOfChunks || this.search.isUnderWay ? "lookAgain" : "rest"
     })
   }
 

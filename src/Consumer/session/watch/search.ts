@@ -3,7 +3,6 @@ import * as Effect from "effect/Effect"
 import * as BrokerVersion from "../../../Client/brokerVersion.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
 import { lockOf } from "../../../Client/inquiry/temporarySubscription.ts"
-import { hasRoomFor } from "../../../Client/inquiry/topicLimits.ts"
 import type { EntryId } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 import * as Limits from "../chunks/limits.ts"
@@ -13,7 +12,7 @@ import type { Watching } from "./check.ts"
 import { Lock } from "./lock.ts"
 import type { Received } from "./received.ts"
 import type { Scene, Standstill } from "./standstill.ts"
-import type { Backlog, Searched } from "./verdicts.ts"
+import { type Backlog, hasStopped, type Searched } from "./verdicts.ts"
 
 interface Deps {
   readonly watch: Watching
@@ -30,21 +29,39 @@ export class Search extends SessionComponent<Deps> {
   private newest: { readonly entry: EntryId | undefined; readonly at: number } | undefined
   /** No chunk lies between the mark-delete position and here. So a topic without chunks is searched once, however often it stands still. */
   private plain: { readonly until: EntryId; readonly movedAt: number } | undefined
-  /** One consumer searches at a time. It keeps the lock while the backlog has a part of `plain`, so that no peer reads that again. */
-  readonly lock = new Lock(this.deps, { yieldsTo: this.deps.stored })
-  /** It also keeps the lock through a standstill at a slow handler, which is the normal state of a pool with long jobs. */
-  private atSlowHandler: Standstill | undefined
-  /** It keeps none on a topic near its limits, where the lock could keep a consumer out. Undefined before the first search. */
-  private mayKeepLock: boolean | undefined
-  private leftToPeerUntil = -Infinity
+  /** One consumer at a time searches a backlog that has chunks. */
+  private readonly lock = new Lock(this.deps, { yieldsTo: this.deps.stored })
+  /** The topic's end at the beginning of a search that takes several looks. */
+  private goal: EntryId | undefined
+  /** The entries of the backlog that this consumer didn't hold at its latest search. */
+  private explained: number | undefined
+  /** Whether messages have flowed since the pauses were reset, and what shows that. */
+  private hasFlowed = false
+  private freshArrivals = 0
+  private silentAt = -Infinity
 
-  onLook(mark: EntryId, last: EntryId): void {
+  get isUnderWay(): boolean {
+    return this.goal !== undefined
+  }
+
+  onLook(): void {
     const { deps: { timers, watch: { furthest } }, newest } = this
     if (newest === undefined || (furthest !== undefined && furthest !== newest.entry)) {
       this.newest = { entry: furthest, at: timers.now }
     }
-    if (isBefore(mark, this.plainUntil ?? mark) || this.atSlowHandler?.isOver === false) this.lock.keepUp(last)
-    else this.lock.unlock()
+  }
+
+  /** Ends the pauses between readings if this consumer's messages have stopped. */
+  onScene(scene: Scene): void {
+    const { timers: { now }, watch: { freshArrivals, pauses } } = this.deps
+    const backlog = this.backlogOf(scene)
+    const isSilent = scene.isSilent && backlog.isStarved
+    this.hasFlowed ||= freshArrivals !== this.freshArrivals || (isSilent && now - this.silentAt >= Limits.steadyMillis)
+    this.freshArrivals = freshArrivals
+    if (isSilent) this.silentAt = now
+    if (!this.hasFlowed || scene.isFull || !hasStopped(backlog, this.explained)) return
+    this.hasFlowed = false
+    pauses.reset()
   }
 
   private get plainUntil(): EntryId | undefined {
@@ -64,37 +81,38 @@ export class Search extends SessionComponent<Deps> {
     }
   }
 
-  /** Reads on past the oldest message, unless a peer does. */
+  /** Reads on past the oldest message, unless a peer does, or the search before has found no chunk too short a time ago. */
   run(scene: Scene): Answer<void> {
-    const { deps: { position: { movedAt }, subscription, timers }, lock } = this
-    const { connection, last, standstill, standstill: { reading } } = scene
+    const { deps: { position: { movedAt }, timers, watch: { pauses } }, lock } = this
+    const { connection, last, standstill, standstill: { reading }, view } = scene
+    const goal = this.goal ?? last
+    const isNew = !this.isUnderWay
+    const isDue = !isNew || reading.hasChunks || pauses.search.isOver(timers.now)
+    const hasMore = (end: EntryId) => isBefore(reading.reached, end) && !standstill.isSearchSpent
     return Effect.gen({ self: this }, function*() {
+      this.goal = undefined
       if (reading.isPlain) reading.skipTo(this.plainUntil)
-      if (!isBefore(reading.reached, last) || standstill.isSearchSpent) return
-      if (!standstill.knowsOfChunks && timers.now < this.leftToPeerUntil) return
-      if ((yield* lock.take(connection, lockOf("search", ""))) === "busy") {
-        return void (this.leftToPeerUntil = timers.now + Limits.peerSearchMillis)
-      }
-      const hasRoom = hasRoomFor(Limits.sparePlaces, subscription.askerOn(connection))
-      if (lock.isHeld) this.mayKeepLock ??= yield* Effect.orElseSucceed(hasRoom, () => undefined)
-      const until = timers.now + Limits.plainSearchMillis
-      yield* standstill.read(
-        scene,
-        () => !standstill.isSearchSpent && (standstill.knowsOfChunks || timers.now < until),
-        true
-      )
+      if (!isDue || !hasMore(last)) return
+      if (isNew) pauses.search.begin(timers.now)
+      // Until the first chunk the search takes no lock, because a lock can cost its holder the connection.
+      const until = standstill.knowsOfChunks ? Infinity : timers.now + Limits.plainSearchMillis
+      yield* standstill.read(scene, () => hasMore(last) && !reading.hasChunks && timers.now < until, true)
+      this.explained = view.backlog - view.unacknowledged
+      if (!reading.hasChunks) return void (this.goal = hasMore(goal) ? goal : undefined)
+      if (!hasMore(last) || (yield* lock.take(connection, lockOf("search", ""))) === "busy") return
+      yield* standstill.read(scene, () => hasMore(last), true)
     }).pipe(Effect.ensuring(Effect.sync(() => {
-      this.atSlowHandler = standstill.isAtSlowHandler ? standstill : undefined
       if (reading.isPlain) this.plain = { until: reading.reached, movedAt }
-      if (this.mayKeepLock !== true || !(reading.isPlain || this.atSlowHandler)) lock.unlock()
+      lock.unlock()
     })))
   }
 
   resultOf(scene: Scene, wallTime: number): Searched {
     const { connection, last, standstill, view } = scene
-    const { received, stored } = this.deps
+    const { received, stored, timers } = this.deps
     const { isSearchSpent, reading, rescue } = standstill
-    const later = BrokerVersion.strandsChunks(connection.serverVersion) ? reading.laterWhole : []
+    const mayWithhold = BrokerVersion.strandsChunks(connection.serverVersion)
+    const later = mayWithhold ? reading.laterWhole : []
     const { laterWhole, oldest } = reading
     const isSlow = oldest?.isWhole === true && oldest.sinceDue(wallTime) >= 0
     const reach = !isBefore(reading.reached, last) ? "topicEnd" : isSearchSpent ? "limit" : "midway"
@@ -107,10 +125,9 @@ export class Search extends SessionComponent<Deps> {
       leftOut: this.leftOutOf(scene, wallTime),
       isAtSlowHandler: standstill.isAtSlowHandler,
       hasChunks: reading.hasChunks,
-      ofLater: later.reduce(
-        (least, { entries, head }) => received.has(head) ? least : Math.min(least, entries),
-        Infinity
-      )
+      hasLaterUpload: mayWithhold && scene.isSilent && reading.laterUnfinished.some((head) => !received.has(head)),
+      stood: timers.now - standstill.since,
+      ofLater: later.flatMap(({ entries, head }) => received.has(head) ? [] : entries).sort((a, b) => a - b)
     }
   }
 

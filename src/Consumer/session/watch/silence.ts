@@ -79,7 +79,10 @@ interface IdlePeriod {
   lacking?: number
   /** The last entry of a topic that names none, or `earliest` if it hides no backlog. */
   hidden?: EntryId
+  /** Whether the positions showed no backlog at the previous check of this subscribe. */
+  wasEmpty?: boolean
   nudges: number
+  isProbed?: boolean
   nudge?: { readonly at: number; readonly last: EntryId }
   reported?: SilenceCause
   /**
@@ -91,6 +94,8 @@ interface IdlePeriod {
 
 export class Silence extends SessionComponent<Deps> implements Check {
   private idle: IdlePeriod | undefined
+  /** The mark-delete position after which a probe has last got an entry. */
+  private readableAfter: EntryId | undefined
 
   private get furthest(): EntryId | undefined {
     return this.deps.watch.furthest
@@ -101,6 +106,7 @@ export class Silence extends SessionComponent<Deps> implements Check {
   }
 
   onSubscribed(): void {
+    if (this.idle !== undefined) this.idle.wasEmpty = false
     this.deps.watch.lookIn(this, firstWaitMillis)
   }
 
@@ -128,7 +134,21 @@ export class Silence extends SessionComponent<Deps> implements Check {
     }
   }
 
-  look({ connection, last }: Sight): Effect.Effect<number> {
+  /** Asks the statistics. A non-durable session needs the positions themselves, which show a lost or moved cursor. */
+  isStillEmpty(connection: Connection): Effect.Effect<boolean> {
+    return Effect.gen({ self: this }, function*() {
+      const { deps: { subscription }, idle, settings: { positionKind } } = this
+      if (idle?.wait !== longestWaitMillis || idle.wasEmpty !== true || positionKind !== "durable") return false
+      // The socket may hold the broker's close of this consumer, after which the request would cost the connection.
+      yield* Effect.yieldNow
+      if (subscription.connection !== connection || subscription.isSeeking) return false
+      const view = yield* Effect.orElseSucceed(subscription.view(connection), () => undefined)
+      return view?.backlog === 0 && this.idle === idle
+    })
+  }
+
+  look(sight: Sight): Effect.Effect<number> {
+    const { connection } = sight
     const { buffer, subscription } = this.deps
     const { idle } = this
     if (idle === undefined) {
@@ -140,7 +160,7 @@ export class Silence extends SessionComponent<Deps> implements Check {
       idle.last = undefined
       return Effect.succeed(idle.wait)
     }
-    return this.examine(idle, connection, last).pipe(
+    return this.examine(idle, sight).pipe(
       // Act only if the broker no longer knows the consumer. Other failures of the check are temporary, or end in a
       // reconnect.
       Effect.catch(({ error }) =>
@@ -154,12 +174,14 @@ export class Silence extends SessionComponent<Deps> implements Check {
     )
   }
 
-  private examine(idle: IdlePeriod, connection: Connection, positions: Sight["last"]) {
+  private examine(idle: IdlePeriod, { connection, isStillEmpty, last: positions }: Sight) {
     return Effect.gen({ self: this }, function*() {
-      const { buffer, subscription } = this.deps
+      const { buffer, subscription, timers, watch } = this.deps
       const isOver = () => this.idle !== idle || subscription.connection !== connection
       const { lacking, last } = idle
-      idle.failingSince ??= this.deps.timers.now
+      if (yield* isStillEmpty) return this.onNoBacklog()
+      idle.wasEmpty = false
+      idle.failingSince ??= timers.now
       const named = yield* Effect.tapError(
         positions,
         ({ error }) => isOver() ? Effect.void : this.onFailure(idle, error, connection)
@@ -169,7 +191,8 @@ export class Silence extends SessionComponent<Deps> implements Check {
       idle.last = this.hasBacklog(end) ? end.last : undefined
       idle.lacking = 0
       if (isOver()) return
-      if (idle.last === undefined) return this.furthest === undefined ? this.deps.onNothingToReceive() : undefined
+      idle.wasEmpty = idle.last === undefined
+      if (idle.wasEmpty) return this.onNoBacklog()
       if (last === undefined) return void (idle.wait = firstWaitMillis)
       const granted = Math.max(0, buffer.permits.accountUnsafe.available)
       const view = yield* subscription.view(connection)
@@ -181,14 +204,19 @@ export class Silence extends SessionComponent<Deps> implements Check {
         this.deps.onIdleBacklog()
         const holdsNothing = this.holdsNothing(end, view)
         this.nudge(idle, last, holdsNothing, connection)
-        const isPastRemedies = idle.nudges === nudgesToResubscribe + 1 && holdsNothing
-        if (isPastRemedies && end.mark !== undefined) yield* this.warnIfStuck(end.mark, view, connection, isOver)
-        return
+        const isPastRemedies = idle.nudges > nudgesToResubscribe && holdsNothing && idle.isProbed !== true
+        if (!isPastRemedies || end.mark === undefined || !watch.pauses.probe.isOver(timers.now)) return
+        idle.isProbed = true
+        return yield* this.warnIfStuck(end.mark, view, connection, isOver)
       }
       if (lacking !== granted - view.permits) return void (idle.lacking = granted - view.permits)
       this.report(idle, "permits_forgotten")
       if (lacking > 0) subscription.grant(lacking)
     })
+  }
+
+  private onNoBacklog(): void {
+    if (this.furthest === undefined) this.deps.onNothingToReceive()
   }
 
   /** A terminated topic may name no last message, and still have a backlog. Most such topics are just empty, so this asks late and once. */
@@ -285,19 +313,20 @@ export class Silence extends SessionComponent<Deps> implements Check {
    * subscription is Exclusive, so delays, keys and other consumers don't affect it.
    */
   private warnIfStuck(mark: EntryId, { backlog }: BrokerView, connection: Connection, isOver: () => boolean) {
-    const { subscribe, topic } = this.settings
-    return Effect.flatMap(
-      probe(this.deps.subscription.askerOn(connection), { from: next(mark), purpose: "probe" }, probeMillis),
-      (probed) =>
-        probed !== "silent" || isOver() ?
-          Effect.void :
-          logWarning(
-            "backlog_not_delivered",
-            topic,
-            `${topic}: subscription ${subscribe.subscription} has a backlog of ${backlog} entries ` +
-              `that the broker does not deliver; ${unreadableCure}, and for a dispatch rate limit or an open transaction`
-          )
-    )
+    return Effect.gen({ self: this }, function*() {
+      const { deps: { subscription, timers, watch }, readableAfter, settings: { subscribe, topic } } = this
+      if (readableAfter !== undefined && comparePositions(readableAfter, mark) === 0) return
+      watch.pauses.probe.begin(timers.now)
+      const probed = yield* probe(subscription.askerOn(connection), { from: next(mark), purpose: "probe" }, probeMillis)
+      if (probed !== "silent") return void (this.readableAfter = mark)
+      if (isOver()) return
+      yield* logWarning(
+        "backlog_not_delivered",
+        topic,
+        `${topic}: subscription ${subscribe.subscription} has a backlog of ${backlog} entries ` +
+          `that the broker does not deliver; ${unreadableCure}, and for a dispatch rate limit or an open transaction`
+      )
+    })
   }
 
   /** Each chunk counts as a message, and no application can acknowledge those of an unfinished one. */

@@ -13,6 +13,7 @@ export class StallReports extends SessionComponent<{ readonly watch: Watching }>
   private readonly reported = new WeakSet<Standstill>()
   private hasReportedRefusal = false
   private warnedAt = -Infinity
+  private warnedOf: Standstill | undefined
 
   rescued(finding: Finding, scene: Scene): void {
     this.warn(
@@ -32,8 +33,13 @@ export class StallReports extends SessionComponent<{ readonly watch: Watching }>
   stalled(finding: Finding, scene: Scene): void {
     const { settings } = this
     if (finding.mayBeBlocked) return this.hidden("abortedChunks", scene)
+    // Each broken upload needs a command of its own.
+    const isBroken = lacksChunks(finding) && finding.waited >= finding.expiry
+    if (isBroken && this.warnedOf !== scene.standstill) this.warnedAt = -Infinity
     const rescue = scene.standstill.holder.isUnknown ?
-      "leave room for two temporary subscriptions and one more for each consumer, so that it can be rescued" :
+      `allow ${
+        2 * Limits.sparePlaces
+      } more consumers and subscriptions on the topic, since its rescue needs two temporary subscriptions` :
       settings.rescuesByDefault || settings.rescueMillis !== undefined
       ? "wait for its rescue (chunks.rescueAfter)"
       : "let the consumers take it with chunks.rescueAfter"
@@ -103,6 +109,7 @@ export class StallReports extends SessionComponent<{ readonly watch: Watching }>
     const { now } = this.deps.timers
     if (standstill.isReadByPeer || now - this.warnedAt < Limits.warnAgainMillis) return
     this.warnedAt = now
+    this.warnedOf = standstill
     this.warn("subscription_stalled", text)
   }
 

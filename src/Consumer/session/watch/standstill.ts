@@ -87,6 +87,13 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
       this.deps.timers.now >= this.unreadableUntil
   }
 
+  /** Whether the oldest entry stays unread for now. Where a rescue is likely to be needed, it must not come late. */
+  get isPausing(): boolean {
+    const { deps: { timers, watch }, reading, settings } = this
+    return reading.first === undefined && !this.knowsOfChunks && settings.rescueMillis === undefined &&
+      !watch.pauses.oldest.isOver(timers.now)
+  }
+
   /** A rescued message that keeps failing may never make way. */
   get maySearch(): boolean {
     return this.mayRead || (this.rescue.redeliveries > 0 && this.deps.stored.isAvailable)
@@ -99,15 +106,16 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
 
   /** Reads as far as a cause may lie, and on while `hasLead`. A long reading takes a lock, unless it is a search, which has its own. */
   read({ connection, isSilent, last }: Scene, hasLead: () => boolean, isSearch = false): Answer<void> {
-    const { deps: { chunks, stored, timers }, reading, readingLock } = this
+    const { deps: { chunks, stored, timers, watch: { pauses } }, reading, readingLock } = this
     const heldTails = chunks.held.filter((one) => one.chunks[0]?.chunkId > 0).map(({ entries }) => entries.at(-1)!)
+    const isDue = reading.first === undefined || reading.hasChunks || pauses.oldest.isOver(timers.now)
     const judge = () =>
       reading.first === undefined ? "read" : judgeReading({
         ...reading.sinceTail,
         followsTail: reading.hasOpenTail || heldTails.some((end) => isBefore(reading.reached, end)),
         hasLead: hasLead(),
         hasLock: isSearch || readingLock.isHeld,
-        isSilent: isSilent && this.knowsOfChunks
+        isSilent: isSilent && this.knowsOfChunks && (isDue || reading.hasChunks)
       })
     return Effect.gen({ self: this }, function*() {
       this.isReadByPeer = this.isRefused = false
@@ -117,15 +125,21 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
           this.isReadByPeer = attempt === "busy"
           if (attempt !== "locked") return
         }
+        const isFirst = reading.first === undefined
         reading.reached = yield* stored.scan(reading.reached, last, (entry) => {
           reading.visit(entry)
           return judge() !== "read"
         }, !this.knowsOfChunks)
         if (reading.oldest !== undefined) reading.oldest.reached = reading.reached
+        if (reading.hasChunks) pauses.reset()
+        else if (!isSearch) pauses.oldest.begin(timers.now)
+        // The probe would only read the same entry.
+        if (isFirst) pauses.probe.begin(timers.now)
       }
     }).pipe(Effect.tapError(({ isRefused }) =>
       Effect.sync(() => {
         this.isRefused = isRefused
+        if (isRefused) pauses.oldest.begin(timers.now)
         // `stored` keeps the pause after a refusal, unless the reading was only a guess.
         if (isRefused && stored.isAvailable) this.unreadableUntil = timers.now + Limits.rereading.refusedMillis / 2
         else if (reading.first === undefined) this.unreadableUntil = timers.now + Limits.unreadableMillis

@@ -192,6 +192,15 @@ export const judgeBacklog = (facts: Backlog): "rest" | "wait" | "search" => {
   return isStarved ? "search" : "wait"
 }
 
+/**
+ * Whether a chunk may have stopped a consumer's messages. That takes two entries. It also changes the number of entries that are elsewhere
+ * from the one that the latest search has `explained`.
+ */
+export const hasStopped = (facts: Backlog, explained: number | undefined): boolean => {
+  const elsewhere = facts.backlog - facts.unacknowledged
+  return facts.isStarved && facts.isBehind && facts.backlog > 1 && elsewhere !== explained
+}
+
 /** What a search that has found no tail shows. */
 export interface Searched {
   /** The entries of the backlog that this consumer doesn't hold, and how many entries are delayed or unfinished. */
@@ -207,8 +216,12 @@ export interface Searched {
   readonly isAtSlowHandler: boolean
   /** Where the broker has left entries out that may be aborted chunks. */
   readonly leftOut: "none" | "oldest" | "later"
-  /** The entries of the smallest later whole message that the broker may withhold, or Infinity. */
-  readonly ofLater: number
+  /** The entries of each later whole message that the broker may withhold, in rising order. */
+  readonly ofLater: ReadonlyArray<number>
+  /** Whether nothing arrives, and the broker may keep a later unfinished message for a consumer that has gone. */
+  readonly hasLaterUpload: boolean
+  /** How long the standstill has lasted. */
+  readonly stood: number
 }
 
 export type HiddenCause =
@@ -228,8 +241,14 @@ export const judgeSearched = (searched: Searched): HiddenCause | undefined => {
   if (rescue !== "none") return rescue === "failing" ? "failingRescue" : undefined
   if (end === "midway" || elsewhere <= waiting) return undefined
   if (end === "topicEnd" && leftOut === "later") return "abortedChunks"
-  // At its limit, a search may also have missed a tail, which no unload cures.
-  if (end === "limit") return hasChunks && elsewhere > waiting + searched.withHandlers ? "beyondSearch" : undefined
-  if (ofLater > elsewhere - waiting) return undefined
-  return searched.isAtSlowHandler ? "behindHandler" : "laterMessage"
+  const mayBeWithheld = searched.hasLaterUpload || (ofLater[0] ?? Infinity) <= elsewhere - waiting
+  if (end === "limit") {
+    if (!hasChunks || elsewhere <= waiting + searched.withHandlers) return undefined
+    return mayBeWithheld && !searched.isAtSlowHandler ? "laterMessage" : "beyondSearch"
+  }
+  if (!mayBeWithheld) return undefined
+  if (!searched.isAtSlowHandler) return "laterMessage"
+  // A stall piles messages up, so a few are likelier the jobs of peers. Their rescue would follow without an operator anyway.
+  const withPeers = ofLater.slice(-Limits.longJobs.most).reduce((sum, entries) => sum + entries, 0)
+  return elsewhere - waiting <= withPeers && searched.stood < Limits.longJobs.millis ? undefined : "behindHandler"
 }

@@ -20,6 +20,7 @@ import { SessionComponent } from "../sessionComponent.ts"
 import type { Check, Sight, Watching } from "./check.ts"
 import { ClosedTopic, type Deps as ClosedDeps } from "./closedTopic.ts"
 import { type Deps as OldestDeps, OldestEntry } from "./oldestEntry.ts"
+import { Pauses } from "./pauses.ts"
 import { type Deps as SilenceDeps, Silence } from "./silence.ts"
 import { type Deps as UnfinishedDeps, Unfinished } from "./unfinished.ts"
 
@@ -31,7 +32,9 @@ type Deps = Omit<
 export class Watch extends SessionComponent<Deps> implements Watching {
   furthest: EntryId | undefined
   arrivals = 0
+  freshArrivals = 0
   hasSeenChunk = false
+  readonly pauses = new Pauses()
   private readonly silence: Silence = new Silence(this.deps, {
     ...this.deps,
     watch: this,
@@ -100,9 +103,13 @@ export class Watch extends SessionComponent<Deps> implements Watching {
   onEntry(entry: EntryId, metadata: MessageMetadata | undefined, isFresh: boolean): void {
     this.furthest = further(this.furthest, entry)
     this.arrivals++
+    if (isFresh) this.freshArrivals++
     this.silence.onEntry(entry, isFresh)
     if (metadata === undefined) return
-    this.hasSeenChunk ||= isChunk(metadata)
+    if (isChunk(metadata)) {
+      this.hasSeenChunk = true
+      this.pauses.reset()
+    }
     if (this.mayWithhold) this.oldestEntry.want()
     if (
       this.unfinished === undefined && isChunk(metadata) && this.settings.isPersistent &&
@@ -120,8 +127,12 @@ export class Watch extends SessionComponent<Deps> implements Watching {
     this.unfinished?.onSuspect()
   }
 
-  onRedeliveryRequested(entries: ReadonlyArray<EntryId>): void {
-    this.oldest?.onRedeliveryRequested(entries)
+  onRedeliveryRequested(entries: ReadonlyArray<EntryId>, isRestart: boolean): void {
+    this.oldest?.onRedeliveryRequested(entries, isRestart)
+  }
+
+  onExpired(entries: ReadonlyArray<EntryId>): void {
+    this.oldest?.onExpired(entries)
   }
 
   forgetEpoch(): void {
@@ -161,7 +172,7 @@ export class Watch extends SessionComponent<Deps> implements Watching {
       Effect.suspend(() => subscription.last(connection)),
       ({ last }) => Effect.sync(() => chunks.streamed?.onTopicEnd(last))
     )
-    return { connection, last: Effect.runSync(Effect.cached(ask)) }
+    return { connection, last: Effect.runSync(Effect.cached(ask)), isStillEmpty: this.silence.isStillEmpty(connection) }
   }
 
   private readonly lookAgain = (): void => this.deps.timers.startIn(this.look, afterLossMillis)

@@ -1,0 +1,42 @@
+/**
+ * Makes the readings that find nothing ever rarer. Delayed, slow and failing messages look like a stall for as long as a service runs, and
+ * each reading is a subscription. Mutable, without an Effect runtime. Times are in milliseconds.
+ */
+const firstMillis = 5000
+const longestMillis = 3_600_000
+
+class Pause {
+  private millis = firstMillis
+  private until = -Infinity
+
+  isOver(now: number): boolean {
+    return now >= this.until
+  }
+
+  /** Each pause is twice as long as the one before. */
+  begin(now: number): void {
+    this.until = now + this.millis
+    this.millis = Math.min(2 * this.millis, longestMillis)
+  }
+
+  reset(): void {
+    this.millis = firstMillis
+    this.until = -Infinity
+  }
+}
+
+/** Each kind of reading has its own pause, so that a frequent one doesn't keep the others from their turn. */
+export class Pauses {
+  /** Before a test of whether the broker can deliver the oldest entry at all. */
+  readonly probe = new Pause()
+  /** Before a reading of the oldest entry. */
+  readonly oldest = new Pause()
+  /** Before a reading of the later entries. */
+  readonly search = new Pause()
+
+  reset(): void {
+    this.probe.reset()
+    this.oldest.reset()
+    this.search.reset()
+  }
+}
