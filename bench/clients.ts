@@ -11,14 +11,15 @@ import type { Client, Command } from "./table.ts"
 const root = join(import.meta.dirname, "..")
 export const buildFolder = join(root, ".cache/bench")
 
-type Driver = "bytes" | "service" | "scale" | "worker" | "overlap"
+type Driver = "bytes" | "service" | "scale" | "worker" | "overlap" | "replicas"
 
 const javaClasses: Record<Driver, string> = {
   bytes: "Bytes",
   service: "Service",
   scale: "Scale",
   worker: "Worker",
-  overlap: "Overlap"
+  overlap: "Overlap",
+  replicas: "Replicas"
 }
 
 export interface Clients {

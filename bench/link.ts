@@ -35,9 +35,11 @@ const narrow = (megabits: number) => {
 export const startLink = async (brokerPort: number, roundTripMillis: number, megabits?: number) => {
   const [up, down] = megabits === undefined ? [] : [narrow(megabits), narrow(megabits)]
   let requests = 0
+  const commands = new Map<number, number>()
 
   const note = (frame: Buffer, isFromClient: boolean) => {
     if (isFromClient && !unanswered.has(frame[typeAt])) requests++
+    if (isFromClient) commands.set(frame[typeAt], (commands.get(frame[typeAt]) ?? 0) + 1)
     const at = frame[typeAt] === CommandType.LOOKUP_RESPONSE ? frame.indexOf(`127.0.0.1:${brokerPort}`) : -1
     if (at >= 0) frame.write(`127.0.0.1:${port}`, at)
   }
@@ -80,6 +82,8 @@ export const startLink = async (brokerPort: number, roundTripMillis: number, meg
       requests = 0
       return taken
     },
+    /** How many commands of a type the clients have sent so far. */
+    countOf: (type: number): number => commands.get(type) ?? 0,
     close: stop
   }
 }
