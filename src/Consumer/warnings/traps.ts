@@ -164,9 +164,12 @@ export class ReceiveTraps {
       "chunks_on_shared",
       topic,
       `subscription ${subscription} is Shared and gets chunked messages. The broker (${serverVersion}) can stall it when a ` +
-        "consumer is killed in the middle of one, " + (isOff
+        "consumer is killed or cut off in the middle of one, " +
+        (isOff
           ? "and the rescue is off; leave out chunks.rescueAfter, or set chunks.unloadOnStall"
-          : `for two minutes or more until the rescue; use the type "keyShared", or for long jobs keep Shared and silence this warning`)
+          : "for two minutes or more until the rescue") +
+        ". At a broken upload or behind a delayed message, it stays stopped until an operator acts. From Pulsar 4.0 on, use the type " +
+        `"keyShared" (Key_Shared). If you keep Shared for long jobs, set deadLetter and chunks.onIncomplete: "deadLetter", and silence this warning`
     )
   }
 
