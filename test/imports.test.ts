@@ -78,6 +78,14 @@ describe("imports", () => {
     assert.deepStrictEqual(upwards, [])
   })
 
+  it("only the session's constructor knows more of the watch than its interface", () => {
+    const isInWatch = (file: string) => file.startsWith("Consumer/session/watch/")
+    const users = [...imports].filter(([file, targets]) =>
+      !isInWatch(file) && targets.some((target) => isInWatch(target) && !target.includes("/interface"))
+    )
+    assert.deepStrictEqual(users.map(([file]) => file), ["Consumer/session/session.ts"])
+  })
+
   it("code outside a consumer's session imports only its interfaces, its constructor and what a reader extends", () => {
     const isInside = (file: string) => file.startsWith("Consumer/session/")
     const used = new Set([...imports].flatMap(([file, targets]) => isInside(file) ? [] : targets.filter(isInside)))

@@ -7,7 +7,7 @@ import {
   judgeSearched,
   type Oldest,
   type Searched
-} from "../../src/Consumer/session/watch/verdicts.ts"
+} from "../../src/Consumer/session/watch/chunked/verdicts.ts"
 
 const seconds = Array.from({ length: 4000 }, (_, i) => i)
 
@@ -37,7 +37,7 @@ const oldest = {
   mayBlockOthers: false,
   rescueAfter: undefined,
   sparesHolder: false,
-  unmarked: 0,
+  unlocked: 0,
   expiry: 60_000,
   onExpiry: "keep"
 } as const
@@ -47,12 +47,12 @@ it.each<[Partial<Oldest> & Pick<Oldest, "kind">, string]>([
   [{ kind: "small", rescueAfter: 20_000 }, "rescue at 20"],
   [{ kind: "whole" }, "stalled at 35"],
   [{ kind: "whole", rescueAfter: 90_000 }, "stalled at 35, rescue at 90"],
-  [{ kind: "whole", unmarked: 20_000 }, "stalled at 35"],
-  [{ kind: "whole", unmarked: 30_000 }, "stalled at 35, rescue at 120"],
+  [{ kind: "whole", unlocked: 20_000 }, "stalled at 35"],
+  [{ kind: "whole", unlocked: 30_000 }, "stalled at 35, rescue at 120"],
   [{ kind: "whole", rescueAfter: 20_000, sparesHolder: true }, "stalled at 35"],
-  [{ kind: "whole", rescueAfter: 300_000, sparesHolder: true, unmarked: 30_000 }, "stalled at 35, rescue at 300"],
+  [{ kind: "whole", rescueAfter: 300_000, sparesHolder: true, unlocked: 30_000 }, "stalled at 35, rescue at 300"],
   [{ kind: "small", rescueAfter: 20_000, sparesHolder: true }, ""],
-  [{ kind: "small", unmarked: 30_000 }, ""],
+  [{ kind: "small", unlocked: 30_000 }, ""],
   [{ kind: "unread", rescueAfter: 20_000 }, "stalled at 35"],
   [{ kind: "unfinished", rescueAfter: 20_000 }, "unfinished at 120"],
   [{ kind: "unfinished", mayBlockOthers: true }, "stalled at 35"],

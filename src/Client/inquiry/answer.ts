@@ -1,5 +1,5 @@
 /**
- * The result of a question about a topic or a subscription. This folder owns those questions: GET_LAST_MESSAGE_ID, CONSUMER_STATS and
+ * The result of a request about a topic or a subscription. This folder owns those requests: GET_LAST_MESSAGE_ID, CONSUMER_STATS and
  * temporary subscriptions.
  *
  * A time-out or a failed request says nothing about the topic. `Unknown` is no `PulsarError`, so a caller doesn't compile until it has
@@ -21,7 +21,7 @@ export class Unknown {
     return !isHostFailure(this.error) && this.error.reason._tag !== "AlreadyClosedError"
   }
 
-  /** Whether the broker will refuse the same question again. */
+  /** Whether the broker will refuse the same request again. */
   get isFinal(): boolean {
     return this.isRefused && !this.error.isRetryable
   }
@@ -36,6 +36,6 @@ export const orUnknown = <A, R>(request: Effect.Effect<A, PulsarError, R>): Answ
 export const orFail = <A, R>(answer: Answer<A, R>): Effect.Effect<A, PulsarError, R> =>
   Effect.mapError(answer, ({ error }) => error)
 
-/** Repeats a question that the broker has refused, at once. It is for a caller that holds up messages meanwhile. */
+/** Repeats a request that the broker has refused, at once. It is for a caller that holds up messages meanwhile. */
 export const askTwice = <A>(question: Answer<A>): Answer<A> =>
   Effect.retry(question, { times: 1, while: ({ isFinal, isRefused }) => isRefused && !isFinal })

@@ -1,5 +1,5 @@
 /**
- * A temporary subscription with one permit. It answers questions for which the protocol has no request: whether a topic is terminated,
+ * A temporary subscription with one permit. It shows facts for which the protocol has no request: whether a topic is terminated,
  * whether the broker can deliver the next entry at all, and which entry that is.
  */
 import * as Effect from "effect/Effect"

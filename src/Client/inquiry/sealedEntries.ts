@@ -13,7 +13,7 @@ import { type Asker, type Place, subscribeTemporarily } from "./temporarySubscri
 const permits = 1000
 
 /**
- * Shows `visit` each entry from a place on, until it returns true or the segment ends. The broker tells the end only when all is
+ * Shows `visit` each entry from a position on, until it returns true or the segment ends. The broker tells the end only when all is
  * acknowledged, and no transaction is open there. Its answer to GET_LAST_MESSAGE_ID can be outdated.
  */
 export const readSealed = Effect.fnUntraced(

@@ -25,7 +25,7 @@ const read = Effect.fnUntraced(function*(asker: Asker, from: EntryId) {
         : probe.listen(listenMillis)
   )
   const entry = yield* Effect.repeat(listen, { while: (probed) => probed === "silent" })
-  // The application's next consumer may need the probe's place in a limit on consumers.
+  // The application's next consumer may be refused while the probe counts towards a limit on consumers.
   yield* probe.close
   return typeof entry === "object" && comparePositions(entry, from) === 0 ? entry : undefined
 }, Effect.scoped)

@@ -1,5 +1,5 @@
 /**
- * A non-durable subscription without a session, for one question. It never reconnects.
+ * A non-durable subscription without a session, for one reading or lock. It never reconnects.
  */
 import * as Effect from "effect/Effect"
 import { constVoid } from "effect/Function"

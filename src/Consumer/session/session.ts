@@ -53,6 +53,7 @@ import { TransactionAcks } from "./settling/transactionAcks.ts"
 import { Subscribing } from "./subscribing.ts"
 import { Subscription } from "./subscription.ts"
 import { Timers } from "./timers.ts"
+import type { SessionWatch } from "./watch/interface.ts"
 import { Watch } from "./watch/watch.ts"
 
 interface Deps {
@@ -197,7 +198,7 @@ class WiredSession implements ConsumerSession {
       ? new SharedChunks(core, { assembler, buffer, chunks, redelivery, traps, onSuspect: () => watch.onSuspect() })
       : undefined
     const slow: SlowMessages = new SlowMessages(core, { buffer, chunks, shared, stored })
-    const watch: Watch = new Watch(core, {
+    const watch: SessionWatch = new Watch(core, {
       ackSender,
       buffer,
       chunks,

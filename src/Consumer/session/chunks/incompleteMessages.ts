@@ -28,7 +28,7 @@ interface Deps {
 }
 
 export class IncompleteMessages extends SessionComponent<Deps> {
-  /** Whether a healthy message was given up in this epoch, only because others took its room. */
+  /** Whether a healthy message was given up in this epoch, only because others filled the pending limits. */
   hasGivenUpForRoom = false
 
   onIncomplete(parts: ChunkAssembly.Incomplete<MessageMetadata>): void {

@@ -9,7 +9,7 @@ const MiB = 1024 * 1024
  * and the next message's buffer would be in memory beside it. Yielding more often would slow the connection in a busy process.
  */
 export const yieldAfterBytes = 4 * MiB
-/** How often a parked message checks whether its room is with a session that can't deliver. No event says so. */
+/** How often a parked message checks whether the memory that it needs is with a session that can't deliver. No event says so. */
 export const roomCheckMillis = 1000
 /** On Key_Shared, the wait for each of the first chunks of a moved key. They never come to a subscription that begins inside the message. */
 export const movedKeyMillis = 5000
@@ -30,7 +30,7 @@ export const slow = {
   checkMillis: 250,
   /** How long the result of a trial reading holds. Later a topic's limit of consumers may be reached. */
   trialMillis: 60_000,
-  /** How often a trial counts the free places again. Peers that count at the same time take each other's. */
+  /** How often a trial counts the free subscriptions again. Peers that count at the same time take each other's. */
   recounts: 3,
   /** The most unread bytes that slow streams keep if `maxPendingChunkBytes` is off, because no permits limit them. */
   unlimitedBytes: 64 * MiB
@@ -42,7 +42,7 @@ export const lookAhead = {
   overdueMillis: 250,
   /** The pause between two searches, while the producer has not sent the chunk. */
   pauseMillis: 1000,
-  /** The most chunks whose places are kept in memory. */
+  /** The most chunks whose ids are kept in memory. */
   maxKnownChunks: 20_000,
   /** How often the topic's end is noted to learn the age of entries, and how many such notes are kept. */
   endMillis: 2000,
@@ -158,18 +158,18 @@ export const warnAgainMillis = 600_000
  */
 export const unloadAfterMillis = 60_000
 
-/** Without `chunks.rescueAfter`. A consumer of another client shows no mark, and this leaves it the time for most messages. */
+/** Without `chunks.rescueAfter`. A consumer of another client takes no lock, and this leaves it the time for most messages. */
 export const defaultRescueMillis = 120_000
 /** In place of `stalledMillis`, for a consumer without permits that knows of no chunk. It leaves just the time for the default rescue. */
 export const busyStalledMillis = 75_000
-/** The mark by which a consumer shows that it holds the oldest message. */
+/** The lock by which a consumer shows that it holds the oldest message. */
 export const holder = {
   /** It comes at the second look of a standstill, so that quick handlers need no temporary subscription. */
   showAfterMillis: lookMillis / 2,
-  /** How long a message must be without a mark before its rescue. That takes three looks, of which a holder needs two. */
+  /** How long a message must be without that lock before its rescue. That takes three looks, of which a holder needs two. */
   graceMillis: 29_000,
   /** How long each answer is good. The broker logs a warning for each that is not `free`. */
   askAgainMillis: { free: lookMillis / 2, held: 29_000, unknown: 29_000 },
-  /** A question can take a topic's last place for a moment. So the time for `unknown` doubles, up to this. */
+  /** A trial can fill a topic for a moment. So the time for `unknown` doubles, up to this. */
   maxBackoffMillis: 120_000
 }

@@ -1,6 +1,7 @@
 /**
  * Keeps the order of a key that has moved to this Key_Shared consumer in the middle of a chunked message. When the previous consumer
  * restarts the message, the broker frees the key before it queues the first chunks. So the later chunks, and later messages, can arrive first.
+ * Keys move like that from Pulsar 4.0 on. This can go when brokers queue the chunks first.
  */
 import * as Effect from "effect/Effect"
 import type * as Fiber from "effect/Fiber"

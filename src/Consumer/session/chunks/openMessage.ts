@@ -69,7 +69,7 @@ export class OpenMessage implements StreamEvents {
   waited = 0
   /** Whether its chunks may arrive ahead of its reader. See `slowMessages.ts`. */
   isSlow = false
-  /** Whether it is slow and has no room as a whole, so that it keeps only the chunk that is being read. */
+  /** Whether it is slow and doesn't fit into memory as a whole, so that it keeps only the chunk that is being read. */
   parksAll = false
   /** Whether it is slow and with a handler. Like an assembled message, it then counts no longer against the receiver queue. */
   hasLeftQueue = false

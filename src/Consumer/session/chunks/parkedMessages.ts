@@ -1,6 +1,6 @@
 /**
  * Gives parked messages their bytes back. A complete one keeps its place among the session's messages, and holds up the later ones,
- * until the consumer has room for it and has read its chunks again.
+ * until the consumer has the memory for it and has read its chunks again.
  */
 import * as Effect from "effect/Effect"
 import type * as Fiber from "effect/Fiber"
@@ -36,11 +36,11 @@ interface Parked {
 
 export class ParkedMessages extends SessionComponent<Deps> {
   private readonly waiting = new Set<Parked>()
-  /** The messages that have room. They are read together, because the chunks of overlapping messages are adjacent. */
+  /** The messages that fit into memory. They are read together, because the chunks of overlapping messages are adjacent. */
   private admitted: Array<Parked> = []
   private reading: Fiber.Fiber<void> | undefined
 
-  /** Sets the message's payload when there is room, or else has the message redelivered. `sizes` are those of its chunks. */
+  /** Sets the message's payload when it fits into memory, or else has the message redelivered. `sizes` are those of its chunks. */
   restore(message: Undecoded, sizes: ReadonlyArray<number>, onEnd: () => void): void {
     const { memory, timers } = this.deps
     const parked = { message, sizes, bytes: sizes.reduce((sum, size) => sum + size, 0), onEnd }
@@ -53,7 +53,7 @@ export class ParkedMessages extends SessionComponent<Deps> {
     })
   }
 
-  /** The room may be with a session that can't deliver, as while it is disconnected. That must not stop this one. */
+  /** The memory may be with a session that can't deliver, as while it is disconnected. That must not stop this one. */
   private readonly lookForRoom = (): void => {
     const { buffer, memory, queue, subscription, timers } = this.deps
     const [first] = this.waiting

@@ -1,8 +1,8 @@
 /**
- * Ends the backpressure for a message that has made the broker wait for long. On Shared that wait stops all other consumers, and on
- * Shared and Key_Shared a stream's unread chunks keep the permits from this consumer's idle handlers.
+ * From Pulsar 3.0 on, a chunk that its Shared consumer can't take stops all other consumers. On Key_Shared too, a stream's unread chunks keep
+ * the permits from idle handlers. This class ends the backpressure for such a message, and stays while permits count chunks.
  *
- * Such a message is *slow*. The consumer takes its remaining chunks ahead of the application, and parks those that have no room.
+ * Such a message is *slow*. The consumer takes its remaining chunks ahead of the application, and parks those beyond its memory limits.
  */
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
@@ -27,7 +27,7 @@ interface Deps {
 const { checkMillis, recounts, trialMillis, waitMillis } = Limits.slow
 
 export class SlowMessages extends SessionComponent<Deps> {
-  /** Without a queue nothing may be fetched ahead. Where a lack of room gives a message up, further chunks could lose a healthy one. */
+  /** Without a queue nothing may be fetched ahead. Where a memory limit gives a message up, further chunks could lose a healthy one. */
   private readonly isEnabled = !this.settings.singleActive && this.settings.receiverQueueSize > 0 &&
     this.deps.chunks.config.waitsForRoom === true
   /** For how long the broker had been without permits in all, at the last check. */

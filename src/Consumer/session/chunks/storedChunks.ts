@@ -53,7 +53,7 @@ export class StoredChunks extends SessionComponent<Deps> {
   /** Wakes its waiters at each refusal, so that they close the temporary subscriptions that they can do without. */
   readonly refusal = Latch.makeUnsafe()
   private refusedAt: number | undefined
-  /** A topic's limit of consumers may leave room for only one temporary subscription. */
+  /** A topic's limit of consumers may allow only one temporary subscription. */
   private isCrowded = false
   private hasWarnedOfLimit = false
   /** The first entry that the last failed reading has not found. */
@@ -191,7 +191,7 @@ export class StoredChunks extends SessionComponent<Deps> {
     )
   }
 
-  /** Ends a refusal as soon as the topic has room for a rescue, because a deploy can fill it just after a kill. */
+  /** Ends a refusal as soon as the topic's limits allow a rescue, because a deploy can fill it just after a kill. */
   private awaitRoom(): Effect.Effect<void> {
     return Effect.gen({ self: this }, function*() {
       const { subscription } = this.deps

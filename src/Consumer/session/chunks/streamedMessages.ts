@@ -193,7 +193,7 @@ export class StreamedMessages extends SessionComponent<Deps> {
     open.hasParked = true
   }
 
-  /** Whether all unfinished streams would park the chunks that have no room. */
+  /** Whether all unfinished streams would park the chunks beyond the memory limits. */
   get mayOutrunReaders(): boolean {
     return this.deps.stored.isAvailable &&
       [...this.open.values()].every(({ isSlow, streamed }) => isSlow || streamed.isComplete)

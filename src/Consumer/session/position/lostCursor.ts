@@ -4,6 +4,7 @@
  * A broker deletes such a cursor by name, some time after it has confirmed the close. So a subscribe that follows at once can
  * get the old cursor, or lose its new one. A new name prevents both. But the application knows the name of a consumer or reader,
  * and a chosen name may be the only one that its role is granted. So these keep it, and subscribe again after a pause.
+ * This runs on every version, and can go when brokers delete the cursor before they confirm the close.
  */
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import { comparePositions, earliest, type EntryId, isEntry, latest } from "../../../MessageId.ts"

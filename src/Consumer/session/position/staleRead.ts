@@ -3,6 +3,7 @@
  *
  * At such a seek the broker keeps the cursor, but replaces the dispatcher, which alone knows of a read in flight. When that read ends, it
  * moves the cursor behind its entries, and no answer shows that (seen on 4.0.8). Only a new cursor is safe from it.
+ * This can go when all supported brokers discard such a read.
  */
 import { earliest, type EntryId, isEntry } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"

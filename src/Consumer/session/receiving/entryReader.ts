@@ -26,7 +26,7 @@ import type { Found } from "../chunks/storedChunks.ts"
 import type { Lifetime } from "../interfaces.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
-import type { Watch } from "../watch/watch.ts"
+import type { SessionWatch } from "../watch/interface.ts"
 import { Decryption, type DecryptionDeps, failureMillis } from "./decryption.ts"
 
 /**
@@ -82,7 +82,7 @@ interface Deps extends Omit<DecryptionDeps, "reader"> {
   /** `fail` ends the session, because it can't consume the entries that arrive. */
   readonly session: Session & Pick<Lifetime, "fail">
   readonly redelivery: Redelivery
-  readonly watch: Watch
+  readonly watch: SessionWatch
   readonly chunks: ChunkReceiver
   readonly shared: SharedChunks | undefined
   readonly traps: ReceiveTraps

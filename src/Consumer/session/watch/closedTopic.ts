@@ -1,6 +1,6 @@
 /**
- * Detects a consumer that the broker has left on a closed topic. That happens to a subscription that is created while its
- * topic is unloaded or deleted.
+ * Pulsar 2.10.5 to 5.0.1 can leave a consumer on a closed topic, if its subscription is created during an unload or a deletion. This check
+ * detects that. It can go when all supported brokers close such a consumer (`leavesOnClosedTopics`).
  *
  * The closed topic answers every request as an idle one does. Only a new subscription reaches the open topic, and it shows a difference only
  * after the next message. So this check repeats until the consumer's own topic grows, which a closed one can't.

@@ -1,5 +1,6 @@
 /**
- * Detects a broker that has a backlog and permits but sends nothing, and makes it deliver again.
+ * A broker can lose a consumer or its permits, or stop dispatching a backlog, as Key_Shared does on Pulsar 4 (apache/pulsar#26236). This
+ * check makes it deliver again. No version is known to be free of that, so it runs on all, and can go only when one is.
  *
  * An idle session with permits checks for a backlog, at growing intervals. A busy session sends no request. An answer
  * can overtake a message in flight, so the session acts only on the same answer twice in a row.

@@ -1,13 +1,13 @@
 /**
  * The one watch of a session for messages that don't arrive. It has the timer, and asks the broker for its positions. Four checks
- * gather facts and apply remedies. For chunked messages, the pure functions of `verdicts.ts` choose the remedy.
+ * gather facts and apply remedies. For chunked messages, the pure functions of `chunked/verdicts.ts` choose the remedy.
  *
- * | check | question |
+ * | check | what it finds out |
  * | --- | --- |
  * | `silence.ts` | Does the broker know this consumer and its permits? |
  * | `closedTopic.ts` | Is this consumer attached to a topic that the broker has closed? |
- * | `unfinished.ts` | Why does a message that this consumer holds get no further chunk? |
- * | `oldestEntry.ts` | Why does the subscription not get past its oldest entry? |
+ * | `chunked/unfinished.ts` | Why does a message that this consumer holds get no further chunk? |
+ * | `chunked/oldestEntry.ts` | Why does the subscription not get past its oldest entry? |
  */
 import * as Effect from "effect/Effect"
 import { isChunk } from "../../../Chunking/reducer.ts"
@@ -18,18 +18,19 @@ import { type EntryId, further } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { Check, Sight, Watching } from "./check.ts"
+import { type Deps as OldestDeps, OldestEntry } from "./chunked/oldestEntry.ts"
+import { type Deps as UnfinishedDeps, Unfinished } from "./chunked/unfinished.ts"
 import { ClosedTopic, type Deps as ClosedDeps } from "./closedTopic.ts"
-import { type Deps as OldestDeps, OldestEntry } from "./oldestEntry.ts"
+import type { SessionWatch } from "./interface.ts"
 import { Pauses } from "./pauses.ts"
 import { type Deps as SilenceDeps, Silence } from "./silence.ts"
-import { type Deps as UnfinishedDeps, Unfinished } from "./unfinished.ts"
 
 type Deps = Omit<
   OldestDeps & ClosedDeps & SilenceDeps & UnfinishedDeps,
   "watch" | "onIdleBacklog" | "onIdleResubscribe" | "onTail"
 >
 
-export class Watch extends SessionComponent<Deps> implements Watching {
+export class Watch extends SessionComponent<Deps> implements SessionWatch, Watching {
   furthest: EntryId | undefined
   arrivals = 0
   freshArrivals = 0
@@ -99,7 +100,6 @@ export class Watch extends SessionComponent<Deps> implements Watching {
     if (this.mayWithhold && (stallCure ?? rescueMillis) !== undefined) this.oldestEntry.want()
   }
 
-  /** `metadata` is undefined for a skipped or corrupt entry. `isFresh` means that it is neither a redelivery nor a delayed message. */
   onEntry(entry: EntryId, metadata: MessageMetadata | undefined, isFresh: boolean): void {
     this.furthest = further(this.furthest, entry)
     this.arrivals++

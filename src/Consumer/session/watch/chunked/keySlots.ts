@@ -1,8 +1,8 @@
 /** On Key_Shared: the furthest entry that has arrived for the hash slot of each chunk. Mutable, without an Effect runtime. */
-import { isChunk } from "../../../Chunking/reducer.ts"
-import { type EntryId, further } from "../../../MessageId.ts"
-import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
-import type { SlotOf } from "../../keyShared.ts"
+import { isChunk } from "../../../../Chunking/reducer.ts"
+import { type EntryId, further } from "../../../../MessageId.ts"
+import type { MessageMetadata } from "../../../../Protocol/PulsarApiGenerated.js"
+import type { SlotOf } from "../../../keyShared.ts"
 
 export class KeySlots {
   readonly slotOf: SlotOf

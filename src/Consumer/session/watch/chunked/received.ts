@@ -1,8 +1,8 @@
 /** The messages after the mark-delete position that this consumer holds or has acknowledged, by their first entries. Mutable. */
-import { comparePositions, type EntryId } from "../../../MessageId.ts"
-import { isBefore, next } from "../../../MessageId/entryOrder.ts"
-import * as EntrySet from "../../../MessageId/entrySet.ts"
-import * as Limits from "../chunks/limits.ts"
+import { comparePositions, type EntryId } from "../../../../MessageId.ts"
+import { isBefore, next } from "../../../../MessageId/entryOrder.ts"
+import * as EntrySet from "../../../../MessageId/entrySet.ts"
+import * as Limits from "../../chunks/limits.ts"
 
 /** Whether no entry need lie between the two. Ids don't show where a ledger ends. */
 const mayFollow = (position: EntryId, entry: EntryId): boolean =>

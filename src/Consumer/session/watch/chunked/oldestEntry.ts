@@ -1,18 +1,21 @@
 /**
- * Notices that a subscription's mark-delete position stands still, and carries out all remedies for that. `standstill.ts` reads the topic
- * from there, `oldestMessage.ts` and `search.ts` gather the facts, and `verdicts.ts` names the action.
+ * Pulsar 3.0 to 4.2.4 keep a chunked message for a Shared consumer that has gone (apache/pulsar#26395). The default rescue and the holder's
+ * lock can go with those versions. The rest stays while brokers stop Shared at a chunk without its first one, as 5.0.1 still does.
+ *
+ * This check notices that a subscription's mark-delete position stands still, and carries out all remedies for that.
+ * `standstill.ts` reads the topic from there, `oldestMessage.ts` and `search.ts` gather the facts, and `verdicts.ts` names the action.
  */
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
-import { isChunk } from "../../../Chunking/reducer.ts"
-import * as BrokerVersion from "../../../Client/brokerVersion.ts"
-import type { Answer } from "../../../Client/inquiry/answer.ts"
-import { comparePositions, type EntryId, isEntry } from "../../../MessageId.ts"
-import { isBefore } from "../../../MessageId/entryOrder.ts"
-import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
-import * as Limits from "../chunks/limits.ts"
-import { SessionComponent } from "../sessionComponent.ts"
-import type { Check, Sight } from "./check.ts"
+import { isChunk } from "../../../../Chunking/reducer.ts"
+import * as BrokerVersion from "../../../../Client/brokerVersion.ts"
+import type { Answer } from "../../../../Client/inquiry/answer.ts"
+import { comparePositions, type EntryId, isEntry } from "../../../../MessageId.ts"
+import { isBefore } from "../../../../MessageId/entryOrder.ts"
+import type { MessageMetadata } from "../../../../Protocol/PulsarApiGenerated.js"
+import * as Limits from "../../chunks/limits.ts"
+import { SessionComponent } from "../../sessionComponent.ts"
+import type { Check, Sight } from "../check.ts"
 import { type Finding, OldestMessage } from "./oldestMessage.ts"
 import { Received } from "./received.ts"
 import type { Rescue, Taken } from "./rescue.ts"
@@ -255,7 +258,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
     return Effect.gen({ self: this }, function*() {
       const { connection, standstill } = scene
       const attempt = yield* standstill.takeLock(connection, "rescue")
-      // The reading's lock may have the topic's last place.
+      // The reading's lock may be the last subscription that the topic allows.
       if (attempt === "unknown") standstill.unlock()
       if (attempt === "unknown" && finding.kind !== "small") yield* this.carryOut("stalled", finding, scene)
       if (attempt !== "locked") return

@@ -1,13 +1,13 @@
 /** Gathers the facts about the oldest message of a Shared subscription, which the broker may keep for a consumer that has gone. */
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
-import type { Answer } from "../../../Client/inquiry/answer.ts"
-import { comparePositions, type EntryId, further } from "../../../MessageId.ts"
-import { isBefore } from "../../../MessageId/entryOrder.ts"
-import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
-import type { SessionBuffer } from "../flow/sessionBuffer.ts"
-import { SessionComponent } from "../sessionComponent.ts"
-import type { Watching } from "./check.ts"
+import type { Answer } from "../../../../Client/inquiry/answer.ts"
+import { comparePositions, type EntryId, further } from "../../../../MessageId.ts"
+import { isBefore } from "../../../../MessageId/entryOrder.ts"
+import type { ChunkReceiver } from "../../chunks/chunkReceiver.ts"
+import type { SessionBuffer } from "../../flow/sessionBuffer.ts"
+import { SessionComponent } from "../../sessionComponent.ts"
+import type { Watching } from "../check.ts"
 import type { Received } from "./received.ts"
 import type { Scene, Standstill } from "./standstill.ts"
 import type { Trace } from "./trace.ts"
@@ -91,7 +91,7 @@ export class OldestMessage extends SessionComponent<Deps> {
       mayBlockOthers: isSilent && view.backlog > view.unacknowledged + standstill.reading.unfinishedEntries,
       rescueAfter: this.settings.rescueMillis,
       sparesHolder,
-      unmarked: standstill.holder.freeMillis,
+      unlocked: standstill.holder.freeMillis,
       expiry: expiryMillis,
       onExpiry: onExpiry === "settle" && isCold ? "redeliver" : onExpiry
     }

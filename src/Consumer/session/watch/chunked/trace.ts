@@ -1,13 +1,13 @@
 /** What a gapless reading of the topic shows of one chunked message. Mutable, without an Effect runtime. */
-import { originOf, signerOf } from "../../../Chunking/origin.ts"
-import { isChunk } from "../../../Chunking/reducer.ts"
-import type { StoredEntry } from "../../../Client/inquiry/readEntries.ts"
-import type { EntryId } from "../../../MessageId.ts"
-import { isBefore } from "../../../MessageId/entryOrder.ts"
-import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../../Protocol/uint64.ts"
-import type { StoredChunk } from "../../messages/storedChunk.ts"
-import * as Limits from "../chunks/limits.ts"
+import { originOf, signerOf } from "../../../../Chunking/origin.ts"
+import { isChunk } from "../../../../Chunking/reducer.ts"
+import type { StoredEntry } from "../../../../Client/inquiry/readEntries.ts"
+import type { EntryId } from "../../../../MessageId.ts"
+import { isBefore } from "../../../../MessageId/entryOrder.ts"
+import type { MessageMetadata } from "../../../../Protocol/PulsarApiGenerated.js"
+import * as Uint64 from "../../../../Protocol/uint64.ts"
+import type { StoredChunk } from "../../../messages/storedChunk.ts"
+import * as Limits from "../../chunks/limits.ts"
 import type { Oldest } from "./verdicts.ts"
 
 export class Trace {

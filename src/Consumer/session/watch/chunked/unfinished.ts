@@ -1,5 +1,8 @@
 /**
- * Finds out why a message that this consumer holds gets no further chunk, by reading the topic after its latest one.
+ * Pulsar 3.0 to 4.2.4 can strand a message's later chunks on Shared, and that restart can go with them. The rest stays while brokers move
+ * keys in the middle of a message and keep broken uploads, as 5.0.1 still does.
+ *
+ * This check finds out why a message that this consumer holds gets no further chunk, by reading the topic after its latest one.
  *
  * - The next chunk is stored. On Shared the broker has stranded it, and on Key_Shared its key has moved. The message is restarted.
  * - An earlier chunk is in the backlog. On Key_Shared without order, a busy consumer may hold that. The message waits for it.
@@ -8,24 +11,24 @@
  */
 import * as Effect from "effect/Effect"
 import * as Random from "effect/Random"
-import type { Held } from "../../../Chunking/progress.ts"
-import { isChunk } from "../../../Chunking/reducer.ts"
-import type { Answer } from "../../../Client/inquiry/answer.ts"
-import type { StoredEntry } from "../../../Client/inquiry/readEntries.ts"
-import { BoundedMap } from "../../../internal/boundedMap.ts"
-import { compareEntries, type EntryId, firstOf, further, keyOf } from "../../../MessageId.ts"
-import { isBefore } from "../../../MessageId/entryOrder.ts"
-import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
-import { slotsFor } from "../../keyShared.ts"
-import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
-import * as Expiry from "../chunks/expiry.ts"
-import * as Limits from "../chunks/limits.ts"
-import type { SharedChunks } from "../chunks/sharedChunks.ts"
-import type { StoredChunks } from "../chunks/storedChunks.ts"
-import type { Tie } from "../chunks/ties.ts"
-import type { SessionBuffer } from "../flow/sessionBuffer.ts"
-import { SessionComponent } from "../sessionComponent.ts"
-import type { Check, Sight, Watching } from "./check.ts"
+import type { Held } from "../../../../Chunking/progress.ts"
+import { isChunk } from "../../../../Chunking/reducer.ts"
+import type { Answer } from "../../../../Client/inquiry/answer.ts"
+import type { StoredEntry } from "../../../../Client/inquiry/readEntries.ts"
+import { BoundedMap } from "../../../../internal/boundedMap.ts"
+import { compareEntries, type EntryId, firstOf, further, keyOf } from "../../../../MessageId.ts"
+import { isBefore } from "../../../../MessageId/entryOrder.ts"
+import type { MessageMetadata } from "../../../../Protocol/PulsarApiGenerated.js"
+import { slotsFor } from "../../../keyShared.ts"
+import type { ChunkReceiver } from "../../chunks/chunkReceiver.ts"
+import * as Expiry from "../../chunks/expiry.ts"
+import * as Limits from "../../chunks/limits.ts"
+import type { SharedChunks } from "../../chunks/sharedChunks.ts"
+import type { StoredChunks } from "../../chunks/storedChunks.ts"
+import type { Tie } from "../../chunks/ties.ts"
+import type { SessionBuffer } from "../../flow/sessionBuffer.ts"
+import { SessionComponent } from "../../sessionComponent.ts"
+import type { Check, Sight, Watching } from "../check.ts"
 import { endOf, HeldCase, isHead } from "./heldCase.ts"
 import { KeySlots } from "./keySlots.ts"
 import type { Trace } from "./trace.ts"

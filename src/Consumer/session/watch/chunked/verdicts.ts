@@ -1,7 +1,7 @@
 /** Judges why a chunked message doesn't arrive, and chooses the remedy. Pure. Times are in milliseconds. */
-import * as Expiry from "../chunks/expiry.ts"
-import * as Limits from "../chunks/limits.ts"
-import { maxEntriesOfRead } from "../flow/permits.ts"
+import * as Expiry from "../../chunks/expiry.ts"
+import * as Limits from "../../chunks/limits.ts"
+import { maxEntriesOfRead } from "../../flow/permits.ts"
 
 const { likely, unlikely } = Limits.restartMillis
 
@@ -140,7 +140,7 @@ export interface Oldest {
   readonly rescueAfter: number | undefined
   readonly sparesHolder: boolean
   /** For how long no consumer has shown that it holds the message, or 0 if this one has not asked. */
-  readonly unmarked: number
+  readonly unlocked: number
   readonly expiry: number
   /** What the options say of an expired message. */
   readonly onExpiry: "keep" | "settle" | "redeliver"
@@ -152,7 +152,7 @@ export type OldestAction = "wait" | "rescue" | "dead" | "expired" | "stalled" | 
 
 /** `"rescue"`, `"dead"` and `"expired"` make this consumer take the message from the topic, and treat it so. */
 export const judgeOldest = (oldest: Oldest): OldestAction => {
-  const { mayBlockOthers, expiry, kind, onExpiry, rescueAfter, sparesHolder, unmarked, waited } = oldest
+  const { mayBlockOthers, expiry, kind, onExpiry, rescueAfter, sparesHolder, unlocked, waited } = oldest
   if (lacksChunks(oldest)) {
     const isOverdue = Expiry.hasExpiredUnheld(oldest, expiry)
     if (isOverdue && onExpiry === "settle") return "expired"
@@ -160,7 +160,7 @@ export const judgeOldest = (oldest: Oldest): OldestAction => {
     return mayBlockOthers && waited >= Limits.stalledMillis ? "stalled" : isOverdue ? "unfinished" : "wait"
   }
   const mayRescue = sparesHolder || rescueAfter === undefined
-    ? kind === "whole" && unmarked >= Limits.holder.graceMillis
+    ? kind === "whole" && unlocked >= Limits.holder.graceMillis
     : kind !== "unread"
   if (mayRescue && waited >= (rescueAfter ?? Limits.defaultRescueMillis)) return "rescue"
   return kind !== "small" && waited >= Limits.stalledMillis ? "stalled" : "wait"

@@ -1,16 +1,16 @@
 /** A time in which the mark-delete position stands still, and the reading of the topic from there. */
 import * as Effect from "effect/Effect"
-import type { Connection } from "../../../Client/connection/connection.ts"
-import type { Answer } from "../../../Client/inquiry/answer.ts"
-import type { BrokerView } from "../../../Client/inquiry/consumerQuestions.ts"
-import { lockOf, subscribeTemporarily } from "../../../Client/inquiry/temporarySubscription.ts"
-import { type EntryId, keyOf } from "../../../MessageId.ts"
-import { isBefore, next } from "../../../MessageId/entryOrder.ts"
-import * as Limits from "../chunks/limits.ts"
-import { SessionComponent } from "../sessionComponent.ts"
+import type { Connection } from "../../../../Client/connection/connection.ts"
+import type { Answer } from "../../../../Client/inquiry/answer.ts"
+import type { BrokerView } from "../../../../Client/inquiry/consumerQuestions.ts"
+import { lockOf, subscribeTemporarily } from "../../../../Client/inquiry/temporarySubscription.ts"
+import { type EntryId, keyOf } from "../../../../MessageId.ts"
+import { isBefore, next } from "../../../../MessageId/entryOrder.ts"
+import * as Limits from "../../chunks/limits.ts"
+import { SessionComponent } from "../../sessionComponent.ts"
+import type { Watching } from "../check.ts"
 import { BacklogStart } from "./backlogStart.ts"
-import type { Watching } from "./check.ts"
-import { HolderMark } from "./holderMark.ts"
+import { HolderLock } from "./holderLock.ts"
 import { type Attempt, Lock } from "./lock.ts"
 import { type Deps as RescueDeps, Rescue } from "./rescue.ts"
 import { judgeReading } from "./verdicts.ts"
@@ -53,7 +53,7 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
   private readonly readingLock = this.settings.rescueMillis === undefined
     ? new Lock(this.deps, { yieldsTo: this.deps.stored })
     : this.rescueLock
-  readonly holder = new HolderMark(this.deps, { ...this.deps, since: this.since })
+  readonly holder = new HolderLock(this.deps, { ...this.deps, since: this.since })
   /** The topic's last entry at the beginning, or when the oldest message last grew. */
   topicEnd = { last: this.beginning.last, at: this.since }
   /** Whether another consumer reads the rest of the oldest message. */

@@ -4,13 +4,13 @@
  */
 import * as Effect from "effect/Effect"
 import * as Random from "effect/Random"
-import type { Connection } from "../../../Client/connection/connection.ts"
-import { lockOf, type Place } from "../../../Client/inquiry/temporarySubscription.ts"
-import { hasRoomFor } from "../../../Client/inquiry/topicLimits.ts"
-import { type EntryId, keyOf } from "../../../MessageId.ts"
-import * as Limits from "../chunks/limits.ts"
-import type { StoredChunks } from "../chunks/storedChunks.ts"
-import { SessionComponent } from "../sessionComponent.ts"
+import type { Connection } from "../../../../Client/connection/connection.ts"
+import { lockOf, type Place } from "../../../../Client/inquiry/temporarySubscription.ts"
+import { hasRoomFor } from "../../../../Client/inquiry/topicLimits.ts"
+import { type EntryId, keyOf } from "../../../../MessageId.ts"
+import * as Limits from "../../chunks/limits.ts"
+import type { StoredChunks } from "../../chunks/storedChunks.ts"
+import { SessionComponent } from "../../sessionComponent.ts"
 import { type Attempt, Lock } from "./lock.ts"
 
 /** Consumers of later versions must understand this name. */
@@ -28,7 +28,7 @@ const goodUntil = ({ answer, at, since }: Asked): number => {
   return at + Math.max(askAgainMillis[answer], answer === "unknown" ? Math.min(at - since, maxBackoffMillis) : 0)
 }
 
-export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks; readonly since: number }> {
+export class HolderLock extends SessionComponent<{ readonly stored: StoredChunks; readonly since: number }> {
   private readonly lock = new Lock(this.deps, { yieldsTo: this.deps.stored })
   /** The first chunk of the oldest message, if this consumer had it at the latest look, or just before. */
   own: EntryId | undefined
@@ -38,12 +38,12 @@ export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks
   private wasHeld = false
   private asked: Asked | undefined
 
-  /** A mark is missing for a moment when its message goes to another consumer. */
+  /** The lock is missing for a moment when its message goes to another consumer. */
   get isShownByPeer(): boolean {
     return this.wasHeld && this.asked !== undefined && !this.isUnknown && this.freeMillis < Limits.holder.graceMillis
   }
 
-  /** Whether the broker has not allowed the question, or has no room for a rescue. */
+  /** Whether the broker has not allowed the trial, or the topic's limits allow no rescue. */
   get isUnknown(): boolean {
     return this.asked?.answer === "unknown"
   }
@@ -66,7 +66,7 @@ export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks
     this.wasHeld = true
   }
 
-  /** Sets or removes this consumer's mark, at each look. With a backoff, a peer could find new room first, and rescue the message. */
+  /** Takes or releases this consumer's lock, at each look. With a backoff, a peer could find the topic no longer full, and rescue the message. */
   show(connection: Connection, last: EntryId): Effect.Effect<unknown> {
     const { deps: { since, timers }, held: own, lock } = this
     this.own = own
@@ -101,7 +101,7 @@ export class HolderMark extends SessionComponent<{ readonly stored: StoredChunks
     })
   }
 
-  /** A rescue needs two places in the topic's limits. So the last one is of no use for a mark, and stays free for the application. */
+  /** A rescue needs two subscriptions. So the last one that a topic allows is of no use for this lock, and stays free for the application. */
   private takeUnlessLast(lock: Lock, connection: Connection, place: Place): Effect.Effect<Attempt> {
     return Effect.gen({ self: this }, function*() {
       const attempt = yield* lock.take(connection, place)

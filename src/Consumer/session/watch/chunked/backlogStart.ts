@@ -3,13 +3,13 @@
  * of their own: it is deleted, or lies at or before that position, or its message was whole before they were resent. Mutable, without an
  * Effect runtime.
  */
-import { isChunk } from "../../../Chunking/reducer.ts"
-import type { StoredEntry } from "../../../Client/inquiry/readEntries.ts"
-import { type EntryId, isEntry } from "../../../MessageId.ts"
-import { isBefore, next } from "../../../MessageId/entryOrder.ts"
-import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../../Protocol/uint64.ts"
-import * as Limits from "../chunks/limits.ts"
+import { isChunk } from "../../../../Chunking/reducer.ts"
+import type { StoredEntry } from "../../../../Client/inquiry/readEntries.ts"
+import { type EntryId, isEntry } from "../../../../MessageId.ts"
+import { isBefore, next } from "../../../../MessageId/entryOrder.ts"
+import type { MessageMetadata } from "../../../../Protocol/PulsarApiGenerated.js"
+import * as Uint64 from "../../../../Protocol/uint64.ts"
+import * as Limits from "../../chunks/limits.ts"
 import { Trace } from "./trace.ts"
 
 /** A chunked message's first entry, and the number of its entries. */

@@ -1,10 +1,10 @@
 /** Unloads a partition whose Shared subscription is stalled, for `chunks.unloadOnStall`. The admin API shows whether it really is. */
 import * as Effect from "effect/Effect"
-import { type StallCure, unloaderProperty } from "../../../Client/adminServices.ts"
-import { orFail } from "../../../Client/inquiry/answer.ts"
-import { comparePositions, keyOf } from "../../../MessageId.ts"
-import * as Limits from "../chunks/limits.ts"
-import { SessionComponent } from "../sessionComponent.ts"
+import { type StallCure, unloaderProperty } from "../../../../Client/adminServices.ts"
+import { orFail } from "../../../../Client/inquiry/answer.ts"
+import { comparePositions, keyOf } from "../../../../MessageId.ts"
+import * as Limits from "../../chunks/limits.ts"
+import { SessionComponent } from "../../sessionComponent.ts"
 import type { Scene } from "./standstill.ts"
 
 export interface Deps {

@@ -3,19 +3,19 @@
  * When a peer tries to take it, the broker pings the holder, and closes that one's connection unless it answers within five seconds.
  */
 import * as Effect from "effect/Effect"
-import type { Connection } from "../../../Client/connection/connection.ts"
-import { isTopicFull } from "../../../Client/connection/serverError.ts"
-import { type Asker, type Place, subscribeTemporarily } from "../../../Client/inquiry/temporarySubscription.ts"
-import { untilFull } from "../../../Client/inquiry/topicLimits.ts"
-import { Completion } from "../../../internal/completion.ts"
-import type { EntryId } from "../../../MessageId.ts"
-import type { StoredChunks } from "../chunks/storedChunks.ts"
-import { SessionComponent } from "../sessionComponent.ts"
+import type { Connection } from "../../../../Client/connection/connection.ts"
+import { isTopicFull } from "../../../../Client/connection/serverError.ts"
+import { type Asker, type Place, subscribeTemporarily } from "../../../../Client/inquiry/temporarySubscription.ts"
+import { untilFull } from "../../../../Client/inquiry/topicLimits.ts"
+import { Completion } from "../../../../internal/completion.ts"
+import type { EntryId } from "../../../../MessageId.ts"
+import type { StoredChunks } from "../../chunks/storedChunks.ts"
+import { SessionComponent } from "../../sessionComponent.ts"
 
 export type Attempt = "locked" | "busy" | "unknown"
 
 interface Deps {
-  /** The lock ends when the broker refuses one of these readings, or the topic is full. Others may then need its place. */
+  /** The lock ends when the broker refuses one of these readings, or the topic is full. Others may then need to subscribe. */
   readonly yieldsTo?: StoredChunks
 }
 
@@ -48,7 +48,7 @@ export class Lock extends SessionComponent<Deps> {
         }
       }))
     )
-    // The yield lets the lock begin its wait, so that an `unlock` frees the place before the caller needs it.
+    // The yield lets the lock begin its wait, so that an `unlock` closes its subscription before the caller opens another.
     return Effect.tap(answer.await, Effect.yieldNow)
   }
 

@@ -3,14 +3,14 @@
  * acknowledged by their ids. The broker ignores a request to redeliver them, so this class reads them again.
  */
 import * as Effect from "effect/Effect"
-import { Completion } from "../../../internal/completion.ts"
-import { compareEntries, type EntryId } from "../../../MessageId.ts"
-import { isBefore } from "../../../MessageId/entryOrder.ts"
-import type { StoredChunk } from "../../messages/storedChunk.ts"
-import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
-import type { Found, StoredChunks } from "../chunks/storedChunks.ts"
-import type { SessionBuffer } from "../flow/sessionBuffer.ts"
-import { SessionComponent } from "../sessionComponent.ts"
+import { Completion } from "../../../../internal/completion.ts"
+import { compareEntries, type EntryId } from "../../../../MessageId.ts"
+import { isBefore } from "../../../../MessageId/entryOrder.ts"
+import type { StoredChunk } from "../../../messages/storedChunk.ts"
+import type { ChunkReceiver } from "../../chunks/chunkReceiver.ts"
+import type { Found, StoredChunks } from "../../chunks/storedChunks.ts"
+import type { SessionBuffer } from "../../flow/sessionBuffer.ts"
+import { SessionComponent } from "../../sessionComponent.ts"
 
 export interface Deps {
   readonly buffer: SessionBuffer
