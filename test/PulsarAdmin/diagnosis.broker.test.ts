@@ -11,8 +11,12 @@ import { send, tester, texts } from "./suite.ts"
 const broker = inject("broker")
 const stalledAfter = "1500 millis"
 
+/** A look may meet a consumer's temporary subscription, whose verdict is left out. */
 const look = (topic: string, previous?: PulsarAdmin.Diagnosis) =>
-  PulsarAdmin.diagnose(topic, { stalledAfter, previous })
+  Effect.map(PulsarAdmin.diagnose(topic, { stalledAfter, previous }), (diagnosis): PulsarAdmin.Diagnosis => ({
+    ...diagnosis,
+    verdicts: diagnosis.verdicts.filter(({ subscription }) => !subscription.includes("effect-pulsar-temporary"))
+  }))
 
 /** A look may fall into the moment in which a consumer subscribes again. */
 const firstFinding = (topic: string) =>

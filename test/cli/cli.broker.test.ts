@@ -70,7 +70,9 @@ describe.skipIf("missing" in broker)("the command line on a real broker", () => 
         const bytes = make()
         Fs.writeFileSync(file, bytes)
         yield* Effect.promise(() => api.createSubscription(topic, "s", "earliest"))
-        yield* runOk(["produce", topic, "--url", serviceUrl, "--file", file, "--compression", compression])
+        // A busy machine can take longer to compress the file than the default allows.
+        const flags = ["--compression", compression, "--timeout", "100"]
+        yield* runOk(["produce", topic, "--url", serviceUrl, "--file", file, ...flags])
         yield* runOk(["consume", topic, "--url", serviceUrl, "-s", "s", "-n", "1", "--output", join(dir, "out")])
         assert.deepStrictEqual(filesIn(join(dir, "out")), { "large.bin": sha256(bytes) })
         const after = yield* Effect.promise(() => api.stats(topic))

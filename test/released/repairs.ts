@@ -23,6 +23,16 @@ const since = (first: Release) => releases.slice(releases.indexOf(first))
 
 const repairs: ReadonlyArray<Repair> = [
   {
+    releases: ["1900dd74"],
+    file: "test/PulsarAdmin/diagnosis.broker.test.ts",
+    // The tests could take the verdict of a consumer's temporary subscription for that of their own.
+    edits: [[
+      /PulsarAdmin\.diagnose\(topic, .*/,
+      "Effect.map($&, (it) => " +
+      `({ ...it, verdicts: it.verdicts.filter(({ subscription }) => !subscription.includes("effect-pulsar-temporary")) }))`
+    ]]
+  },
+  {
     releases: since("fa8f3fff"),
     file: "test/Producer/Spooling.test.ts",
     // The test calls an internal class in a child process, where the selection can't see that.
