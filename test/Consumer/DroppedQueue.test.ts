@@ -16,6 +16,7 @@ import {
   stageOf,
   valuesOf
 } from "../support/consuming.ts"
+import { until } from "../support/eventually.ts"
 import * as Memory from "../support/memoryClient.ts"
 
 const { topic, topicName } = Memory
@@ -90,6 +91,22 @@ describe("a lost connection", () => {
       yield* Effect.andThen(broker.start, pass(2))
       chunk("u", 1, ["a", "b"], key)
       assert.strictEqual(yield* read, "ab")
+    }))
+
+  it.live("a Stream that computes lets the event loop turn, so that it can learn of the loss", () =>
+    Effect.gen(function*() {
+      const { consume, plain } = yield* stage()
+      for (let i = 0; i < 3; i++) plain(`${i}`, key)
+      const consumer = yield* consume({ type })
+      yield* until(consumer.permits, ([{ queued }]) => queued === 3)
+      let turns = 0
+      const compute = () => {
+        setImmediate(() => turns++)
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 12)
+        return turns
+      }
+      const seen = yield* consumer.messages.pipe(Stream.take(3), Stream.map(compute), Stream.runCollect)
+      assert.isAbove(seen[2], 0)
     }))
 
   it.effect("Key_Shared keeps the queue of its other partitions", () =>

@@ -176,6 +176,8 @@ export const takeover = (
     for (const event of ["a cut connection", "an unload", "a seek"] as const) {
       for (const name of Object.keys(ways).filter(hasWay)) {
         for (const api of ["Effect", "promises"] as const) {
+          // The wrapper knows no subscription type, and only its `for await` holds messages.
+          if (api === "promises" && type !== "keyShared" && name !== "messages") continue
           testOn(getBroker)(`${name} with ${api}, through ${event}`, (it) => scenario(it, type, event, name, api))
         }
       }

@@ -104,6 +104,15 @@ export class MessageDelivery<A> implements MessageHolder {
 
   /** Takes the next message if it is already queued and decodes synchronously. Leaves it queued if `accepts` returns false. */
   poll(accepts?: (message: Envelope) => boolean): Message<A> | undefined {
+    while (true) {
+      const delivery = this.pollAny(accepts)
+      if (delivery === undefined || delivery._tag === "Message") return delivery
+      this.skip(delivery)
+    }
+  }
+
+  /** Like `poll`, but also returns an undecodable or incomplete message. */
+  pollAny(accepts?: (message: Envelope) => boolean): Delivery<A> | undefined {
     const { queue } = this.deps
     while (!queue.isEmpty && this.overflows.length === 0 && accepts?.(queue.peek()!) !== false) {
       const message = queue.shift()!
@@ -115,8 +124,7 @@ export class MessageDelivery<A> implements MessageHolder {
         raise(message, Event.putBack)
         return void this.requeue([message])
       }
-      if (delivery._tag === "Message") return delivery
-      this.skip(delivery)
+      return delivery
     }
     return undefined
   }

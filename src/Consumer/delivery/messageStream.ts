@@ -7,8 +7,11 @@
  * itself.
  */
 import * as Arr from "effect/Array"
+import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
+import * as Scheduler from "effect/Scheduler"
 import * as Stream from "effect/Stream"
+import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import type { Delivery, Envelope } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
@@ -16,6 +19,7 @@ import type { MessageQueue } from "../messages/messageQueue.ts"
 import type { Sessions } from "../sessions.ts"
 import type { MessageDelivery, Taking } from "./delivery.ts"
 import type { PoisonMessages } from "./poisonMessages.ts"
+import { Turn } from "./turn.ts"
 import { UnsettledMessages } from "./unsettledMessages.ts"
 
 interface Deps {
@@ -58,27 +62,38 @@ export const messageStreams =
       messageDelivery.streams.add(unsettled)
       if (sessions.canEnd) yield* Effect.forkScoped(Effect.andThen(untilBacklogIsEmitted(unsettled, deps), end))
       const options = { isApart, isOver: () => isOver }
+      const clock = yield* Clock.Clock
+      const turn = new Turn((yield* Scheduler.Scheduler).makeDispatcher())
       let emitted = 0
       let suspect: Envelope | undefined
+      const emit = (delivered: Arr.NonEmptyArray<B>): Taking<Arr.NonEmptyArray<B>> => {
+        if (!messageDelivery.streams.has(unsettled)) {
+          // The Stream has already ended, and a background fiber of one of its operators is still pulling.
+          messageDelivery.putBack(delivered)
+          return Effect.interrupt
+        }
+        unsettled.add(delivered)
+        emitted += delivered.length
+        if (poison.takeSuspect()) suspect = delivered[0]
+        return Effect.succeed(delivered)
+      }
       const pull: Taking<Arr.NonEmptyArray<B>> = Effect.suspend(() => {
         if (suspect !== undefined && poison.examine(suspect)) return Effect.delay(pull, lookAtSuspectMillis)
         suspect = undefined
         unsettled.shrink()
+        if (maxMessagesPerPull === 1) {
+          // Without a turn of the event loop, the consumer would learn of a lost connection only when its queue is empty.
+          turn.note(monotonicMillis(clock))
+          if (turn.isOver) return Effect.andThen(Effect.yieldNow, pull)
+          // A message that is ready needs none of the effects with which `take` waits.
+          const ready = messageDelivery.pollAny()
+          const delivered = ready && keep([ready])
+          if (delivered !== undefined) return emit(delivered)
+        }
         // Each pull takes up to twice as many messages as the last, so a Stream that ends early has decoded at most twice what
         // it used.
         const most = poison.hasSuspects ? 1 : Math.min(maxMessagesPerPull, emitted + 1)
-        return Effect.flatMap(messageDelivery.take(most, keep, options), (delivered) => {
-          if (messageDelivery.streams.has(unsettled)) {
-            unsettled.add(delivered)
-            emitted += delivered.length
-            if (poison.takeSuspect()) suspect = delivered[0]
-            return Effect.succeed(delivered)
-          }
-          // The Stream has already ended, and a background fiber of one of its operators is still pulling. Put the messages
-          // back.
-          messageDelivery.putBack(delivered)
-          return Effect.interrupt
-        })
+        return Effect.flatMap(messageDelivery.take(most, keep, options), emit)
       })
       return Stream.fromPull(Effect.succeed(pull))
     }))

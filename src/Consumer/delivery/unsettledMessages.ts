@@ -73,6 +73,10 @@ export class UnsettledMessages implements MessageHolder {
    */
   shrink(): void {
     const { messages } = this
+    // A sequential Stream has usually settled its only message.
+    if (messages.length === 1 && this.lastFrom + this.indexedUntil === 0 && !isUnsettled(stateOf(messages[0]))) {
+      return void messages.pop()
+    }
     for (; this.lastFrom < messages.length; this.lastFrom++) {
       const message = messages[this.lastFrom]
       this.bytes += addedBytes(messages, this.lastFrom, this.lastFrom - 1)

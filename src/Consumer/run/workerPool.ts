@@ -19,10 +19,10 @@ import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import type { Envelope } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { Taking } from "../delivery/delivery.ts"
+import type { Turn } from "../delivery/turn.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import { HandlerOrder, type Scale } from "./handlerOrder.ts"
 import { CurrentWorker } from "./retryPause.ts"
-import type { Turn } from "./turn.ts"
 
 /**
  * The effect that a worker runs to handle messages. If it fails, the whole call of `run`, `runBatches` or
