@@ -6,12 +6,11 @@ updates:
       interval: weekly
     versioning-strategy: increase-if-necessary
     groups:
+      # The lock file keeps the newest Effect of the peer range. `npm run verify -- oldest-effect` tests the oldest.
+      effect:
+        patterns: [effect, "@effect/*"]
       development:
         dependency-type: development
-    # The lock file keeps the lowest Effect of the peer range. `npm run verify -- versions` tests the newest.
-    ignore:
-      - dependency-name: effect
-      - dependency-name: "@effect/*"
   - package-ecosystem: github-actions
     directory: /
     schedule:

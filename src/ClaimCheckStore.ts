@@ -18,6 +18,7 @@ import { ClaimNotFoundError, ClaimStoreError } from "./ClaimCheck/errors.ts"
 import * as FileSystemStore from "./ClaimCheck/fileSystemStore.ts"
 import { shown } from "./ClaimCheck/framing.ts"
 import type { Store } from "./ClaimCheck/store.ts"
+import { serviceKeys } from "./internal/effectInternals.ts"
 
 export type { StoreError } from "./ClaimCheck/errors.ts"
 
@@ -137,7 +138,7 @@ export const layerFileSystem = (options: {
  * Refers to Effect's `KeyValueStore` by its key, because importing its module would load Effect's SQL client at
  * startup.
  */
-const keyValueStore = Context.Service<KeyValueStore.KeyValueStore>("effect/persistence/KeyValueStore")
+const keyValueStore = Context.Service<KeyValueStore.KeyValueStore>(serviceKeys.keyValueStore)
 const keyPrefix = "claim-check/"
 
 /**

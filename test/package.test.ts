@@ -121,14 +121,14 @@ describe("the package", () => {
     assert.match(lines[3], /^InvalidConfigError: compression "lz4" needs .* lz4-napi .* not installed/)
   })
 
-  it("the CommonJS build names its own copy of Effect when it refuses a valid value", { timeout: 30_000 }, () => {
+  it("the CommonJS build names its own copy of Effect when it refuses a value", { timeout: 30_000 }, () => {
     const run = node(
       "--eval",
       `const { Effect, Schema } = require("effect")
       const { Codec } = require("./node_modules/effect-pulsar/dist/commonjs/promises.cjs")
       const schema = Schema.Struct({ n: Schema.Int })
       const codecs = [Codec.json(schema), Codec.avro(schema), Codec.standard(Schema.toStandardSchemaV1(schema))]
-      for (const codec of codecs) console.log(String(Effect.runSyncExit(codec.encode({ n: 1 }))).split("\\n")[0])`
+      for (const codec of codecs) console.log(String(Effect.runSyncExit(codec.encode({ n: codec === codecs[2] ? 1 : "1" }))).split("\\n")[0])`
     )
     assert.match(run.stdout + run.stderr, /^(.*another copy of Effect.*\n){2}Success/)
   })

@@ -1,32 +1,18 @@
 /**
- * Tests the last commit on the versions that `npm test` leaves out: the oldest Node of `engines`, and the newest Effect of the peer range.
+ * Tests the last commit on the versions that `npm test` leaves out: the oldest Node of `engines`, and the newest Effect of the peer range,
+ * which may be newer than the lock file's.
  *
  *     npm run verify -- versions
  *
  * Each pair runs the tests in memory and the conformance tests on TestBroker, in a clone with its own dependencies. The last pair also runs the
  * tests of the outbox and the inbox, on PostgreSQL and a real Pulsar, because Effect's SQL modules are unstable.
  */
-import { execFileSync, spawnSync } from "node:child_process"
-import { mkdtempSync, readFileSync, rmSync } from "node:fs"
-import { tmpdir } from "node:os"
-import { join } from "node:path"
 import { filesInMemory } from "../../test/support/testFiles.ts"
+import { makeClone, manifest } from "../verify/clone.ts"
 
-const root = join(import.meta.dirname, "../..")
-const manifestOf = (folder: string) => JSON.parse(readFileSync(join(folder, "package.json"), "utf8"))
-const { devDependencies, engines, peerDependencies } = manifestOf(root)
-const cwd = mkdtempSync(join(tmpdir(), "effect-pulsar-versions-"))
-process.on("exit", () => rmSync(cwd, { recursive: true, force: true }))
-const npm = (...args: ReadonlyArray<string>) => execFileSync("npm", args, { cwd, encoding: "utf8" })
-
-execFileSync("git", ["clone", "--quiet", root, cwd])
-npm("ci")
-const newest = (name: string) =>
-  [JSON.parse(npm("view", `${name}@${peerDependencies.effect}`, "version", "--json"))].flat()
-    .toSorted(new Intl.Collator("en", { numeric: true }).compare).at(-1)
-const newestEffect = Object.keys(devDependencies).filter((name) => /^@?effect(\/|$)/.test(name)).map((name) =>
-  `${name}@${newest(name)}`
-)
+const { devDependencies, engines, peerDependencies } = manifest
+const { effectIn, install, run } = makeClone()
+const newestEffect = effectIn(peerDependencies.effect)
 
 const { promises = [], others = [] } = Object.groupBy(
   filesInMemory(),
@@ -48,17 +34,11 @@ const fewCases = {
 }
 const env = { ...fewCases, ...process.env }
 
-const test = (args: ReadonlyArray<string>) => {
-  if (spawnSync("npm", ["run", "-s", "test:only", "--", ...args], { cwd, env, stdio: "inherit" }).status !== 0) {
-    process.exitCode = 1
-  }
-}
+const test = (args: ReadonlyArray<string>) => run("test:only", args, env)
 
 // Each step changes one version.
 for (const packages of [[`node@${engines.node.replace(">=", "")}`], newestEffect, [`node@${devDependencies.node}`]]) {
-  npm("install", "--save-dev", "--force", ...packages)
-  const node = npm("exec", "--", "node", "--version").trim()
-  console.log(`Node ${node}, Effect ${manifestOf(join(cwd, "node_modules/effect")).version}`)
+  install(packages)
   runs.forEach(test)
 }
 test(["test/Sql/", "test/promises/postgres"])

@@ -30,6 +30,7 @@ export const releaseSuites: Suites = {
   "package": npm("check:package"),
   "install": { ...vitest("--project", "install"), env: { FULL_SIZE: "1" } },
   ...Object.fromEntries(pulsarVersions.map((version) => [`pulsar-${version}`, soak("brokers", "--version", version)])),
+  ...soaks("oldest-effect"),
   "newest-release": testsOf(releases.slice(-1))
 }
 

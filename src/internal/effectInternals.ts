@@ -1,6 +1,6 @@
 /**
- * All that depends on how Effect is built, and not on what it documents. `test/internal/effectInternals.test.ts` names the
- * function that a new Effect breaks.
+ * What depends on how Effect is built, and not on what it documents. `test/internal/effectInternals.test.ts` names the function that a
+ * new Effect breaks. It also covers the codecs' functions that recognize a schema by the nodes that Effect makes for it.
  */
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
@@ -53,3 +53,16 @@ export const copy = <A extends SchemaAST.AST>(node: A, changes: Partial<A>): A =
 /** Whether a schema node is that of a `Schema.Class`. */
 export const isClass = (ast: SchemaAST.AST): ast is SchemaAST.Declaration =>
   ast._tag === "Declaration" && ast.annotations?.["~constructor"] !== undefined
+
+/** The name of a class or a check that Effect's Schema declares, such as `Date` or `isInt`. */
+export const builtInNameOf = ({ annotations }: SchemaAST.AST | SchemaAST.Check<any>): string | undefined =>
+  (annotations?.representation as { readonly id?: string } | undefined)?.id?.replace("effect/schema/", "")
+
+/** The keys of services that the client looks for without an import, which would load all of HTTP or of persistence. */
+export const serviceKeys = {
+  serverRequest: "effect/http/HttpServerRequest",
+  keyValueStore: "effect/persistence/KeyValueStore"
+} as const
+
+/** The property by which an `HttpServerRequest` is known without an import. */
+export const serverRequestTypeId = "~effect/http/HttpServerRequest"

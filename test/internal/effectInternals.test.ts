@@ -1,7 +1,21 @@
 /** Each test names the function of `src/internal/effectInternals.ts` that must change with a new version of Effect. */
 import { assert, describe, it } from "@effect/vitest"
 import { Context, Effect, Exit, Metric, Ref, Schema, SchemaAST } from "effect"
-import { copy, immediateExit, isClass, isEffect, setUnsafe, updaterOf } from "../../src/internal/effectInternals.ts"
+import { HttpServerRequest } from "effect/http"
+import { KeyValueStore } from "effect/persistence"
+import { fillsAbsent, membersOf, propertiesOf } from "../../src/Codec/effectSchema/members.ts"
+import {
+  builtInNameOf,
+  copy,
+  immediateExit,
+  isClass,
+  isEffect,
+  serverRequestTypeId,
+  serviceKeys,
+  setUnsafe,
+  updaterOf
+} from "../../src/internal/effectInternals.ts"
+import { unwrapUnknown } from "../../src/internal/unwrapUnknown.ts"
 
 describe("src/internal/effectInternals.ts still fits this version of Effect", () => {
   it("immediateExit: a finished effect is its own Exit, and only a success has the tag Success", () => {
@@ -36,9 +50,37 @@ describe("src/internal/effectInternals.ts still fits this version of Effect", ()
     assert.deepStrictEqual(Schema.decodeUnknownSync(Schema.make<Schema.Codec<unknown>>(changed))({ a: 1 }), { a: 1 })
   })
 
+  it("builtInNameOf: Effect's classes and checks have their name in the annotation representation", () => {
+    const nodes = [Schema.Date.ast, Schema.Option(Schema.Int).ast, Schema.isInt(), Schema.instanceOf(URL).ast]
+    assert.deepStrictEqual(nodes.map(builtInNameOf), ["Date", "Option", "isInt", undefined])
+  })
+
+  it("serviceKeys and serverRequestTypeId are Effect's", () => {
+    assert.strictEqual<string>(serviceKeys.serverRequest, HttpServerRequest.HttpServerRequest.key)
+    assert.strictEqual<string>(serviceKeys.keyValueStore, KeyValueStore.KeyValueStore.key)
+    assert.property(HttpServerRequest.fromWeb(new Request("http://localhost")), serverRequestTypeId)
+  })
+
   it("isClass: only the node of a class has the annotation ~constructor", () => {
     class Order extends Schema.Class<Order>("Order")({ id: Schema.String }) {}
     const nodes = [Order, Schema.Date, Schema.Uint8Array, Schema.Struct({})].map(({ ast }) => ast)
     assert.deepStrictEqual(nodes.map(isClass), [true, false, false, false])
   })
+})
+
+describe("the code that recognizes what Effect makes", () => {
+  it("members.ts finds a time's unit, also behind a decoding default and renamed keys", () => {
+    const at = Schema.DateFromMillis.pipe(Schema.withDecodingDefault(Effect.succeed(0)))
+    const [struct] = membersOf(Schema.Struct({ at }).pipe(Schema.encodeKeys({ at: "time" })).ast)
+    const property = propertiesOf(struct).get("time")!
+    assert.isTrue(fillsAbsent(property))
+    assert.deepStrictEqual(membersOf(property.ast).map(({ nanos }) => nanos), [1_000_000n])
+  })
+
+  it.effect("unwrapUnknown knows the placeholder text of Effect.try and Effect.tryPromise", () =>
+    Effect.gen(function*() {
+      for (const failing of [Effect.try(() => JSON.parse("")), Effect.tryPromise(async () => JSON.parse(""))]) {
+        assert.instanceOf(unwrapUnknown(yield* Effect.flip(failing)), SyntaxError)
+      }
+    }))
 })

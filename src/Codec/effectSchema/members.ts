@@ -4,7 +4,7 @@
  */
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
-import { copy, isClass } from "../../internal/effectInternals.ts"
+import { builtInNameOf, copy, isClass } from "../../internal/effectInternals.ts"
 
 /** One alternative of a schema: a member of a union, or the schema itself. */
 export interface Member {
@@ -36,8 +36,7 @@ export const memoize = <K extends object, V>(make: (key: K) => V): (key: K) => V
 }
 
 /** The name of a class that Effect declares: `Date`, `Uint8Array`, `ReadonlyMap`. */
-export const declaredAs = (ast: SchemaAST.Declaration): string | undefined =>
-  (ast.annotations?.representation as { readonly id?: string } | undefined)?.id?.replace("effect/schema/", "")
+export const declaredAs: (ast: SchemaAST.Declaration) => string | undefined = builtInNameOf
 
 export const linksOf = (ast: SchemaAST.AST): ReadonlyArray<SchemaAST.Link> =>
   ast.encoding === undefined ? [] : [...ast.encoding, ...linksOf(ast.encoding.at(-1)!.to)]
@@ -50,8 +49,7 @@ const beforeTheWire = (ast: SchemaAST.AST): SchemaAST.AST => linksOf(ast).at(-2)
 export const isWhole = (ast: SchemaAST.AST): boolean =>
   (ast.checks ?? []).some(function whole(check): boolean {
     if (check._tag === "FilterGroup") return check.checks.some(whole)
-    const id = (check.annotations?.representation as { readonly id?: unknown } | undefined)?.id
-    return id === "effect/schema/isInt"
+    return builtInNameOf(check) === "isInt"
   })
 
 const formOf = (ast: SchemaAST.AST): string => {
@@ -113,6 +111,10 @@ const behindDefault = (node: SchemaAST.AST): SchemaAST.AST | undefined => {
   const isOrUndefined = wire._tag === "Union" && wire.types.length === 2 && wire.types[1]._tag === "Undefined"
   return isCopy(wire) || (isOrUndefined && isCopy(wire.types[0])) ? inner : undefined
 }
+
+/** Whether the schema itself makes a value for an absent key, as with a decoding default. */
+export const fillsAbsent = ({ ast, isOptional }: Property): boolean =>
+  isOptional && (!SchemaAST.isOptional(ast) || behindDefault(ast) !== undefined)
 
 const memberOf = memoize((node: SchemaAST.AST): Member => {
   const wire = onTheWire(node)

@@ -46,9 +46,12 @@ export const schemaErrorOf = (root: SchemaIssue.Issue): Schema.SchemaError => {
   return new Schema.SchemaError(new SchemaIssue.Composite(SchemaAST.unknown, [problems[0], ...problems.slice(1)]))
 }
 
-/** A note for the errors of a schema that another copy of Effect has made. This copy's parser refuses valid values of such a schema. */
+/** Effect exports the class of each kind of node under the name of its tag. */
+const isOfThisCopy = (ast: SchemaAST.AST): boolean => ast instanceof SchemaAST[ast._tag]
+
+/** A note for the errors of a schema that another copy of Effect has made. If either copy is Effect 4.1, the parser refuses valid values. */
 export const otherCopyNote = ({ ast }: Schema.Top): string =>
-  ast instanceof Object.getPrototypeOf(SchemaAST.Unknown) ?
+  isOfThisCopy(ast) ?
     "" :
-    " (probably because the schema is from another copy of Effect, as under jest; " +
-    "load one copy as ES modules, or use Codec.standard(Schema.toStandardSchemaV1(schema)))"
+    " (if the value is valid, the cause is a schema from another copy of Effect, as under jest; " +
+    "upgrade Effect, load one copy as ES modules, or use Codec.standard(Schema.toStandardSchemaV1(schema)))"
