@@ -20,15 +20,19 @@ export class Pauses {
   }
 
   onDelivered(message: Envelope): void {
-    this.deliveries.set(message, this.isPaused ? "paused" : this.count)
+    this.deliveries.set(message, this.present)
+  }
+
+  private get present(): number | "paused" {
+    return this.isPaused ? "paused" : this.count
   }
 
   /**
-   * How many further attempts a message may have if it fails now. A pause that began and ended inside the attempt gives only
-   * one, or a handler that pauses around its work would never make a dead letter.
+   * How many further attempts a message may have if it fails now. A pause that began inside the attempt gives only
+   * one, or a handler that pauses at each attempt would never make a dead letter.
    */
   extraAttemptsOf(message: Envelope): number {
-    const before = this.deliveries.get(message) ?? this.count
-    return this.isPaused || before === "paused" ? Infinity : before < this.count ? 1 : 0
+    const before = this.deliveries.get(message) ?? this.present
+    return before === "paused" ? Infinity : before < this.count ? 1 : 0
   }
 }

@@ -162,6 +162,11 @@ export class LetterWriter {
 
   onDelivered(message: Envelope): void {
     if (this.isLast(message)) this.last.add(message)
+    this.onAttempt(message)
+  }
+
+  /** Notes that a handler gets the message. One in a transaction stays held, and is never marked as delivered. */
+  onAttempt(message: Envelope): void {
     if (this.isLast(message) || message.received.session.settings.baseTopic === this.retryTopic) {
       this.pauses.onDelivered(message)
     }

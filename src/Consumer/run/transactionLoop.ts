@@ -86,6 +86,8 @@ class TransactionLoop<A, R> {
       : undefined
     if (unfit !== undefined) return yield* notAllowed("runTransactions", unfit, this.deps.topic)
     if (this.order !== undefined) yield* this.order.keep(new Set(group.map(({ received }) => received.session)))
+    // The search for the bad messages belongs to this attempt, although it may run in a pause that the failure began.
+    for (const message of group) letters?.onAttempt(message)
     const cause = yield* this.commit(group, [])
     if (cause === undefined) return
     const messages = hold(this.deps, group)
