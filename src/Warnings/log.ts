@@ -5,8 +5,10 @@ import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
+import type { Fiber } from "effect/Fiber"
+import * as LogLevel from "effect/LogLevel"
 import { BoundedMap } from "../internal/boundedMap.ts"
-import { cleanCause } from "../internal/errors/loggedError.ts"
+import { cleanCause, type LoggedError, originalOf } from "../internal/errors/loggedError.ts"
 import { counter, updateMetric } from "../internal/metricNames.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Code } from "./codes.ts"
@@ -48,6 +50,14 @@ export const Recent = Context.Reference<Map<string, Warning>>(
 
 const lines = counter("pulsar_warnings", "Warnings and errors, by code")
 
+/** Logs a line without a code. Only if the level is enabled, a part that is a function is called, and a Cause is cleaned. */
+export const logLazily = (level: LogLevel.Severity, ...message: ReadonlyArray<unknown>): Effect.Effect<void> =>
+  Effect.flatMap(LogLevel.isEnabled(level), (isEnabled) => {
+    if (!isEnabled) return Effect.void
+    const parts = message.map((it) => typeof it === "function" ? it() : it)
+    return Effect.logWithLevel(level)(...parts.map((it) => Cause.isCause(it) ? cleanCause(it, []) : it))
+  })
+
 const logAt =
   (level: "Warn" | "Error") =>
   (code: Code, part: string | undefined, ...message: ReadonlyArray<unknown>): Effect.Effect<void> =>
@@ -59,12 +69,30 @@ const logAt =
       recent.set(key, { code, topic, count, time: fiber.getRef(Clock.Clock).currentTimeMillisUnsafe() })
       const counted = updateMetric(lines, 1, { code })
       if (fiber.getRef(Silenced).has(code)) return counted
-      const parts = message.map((it) => Cause.isCause(it) ? cleanCause(it, []) : it)
-      return Effect.andThen(counted, Effect.annotateLogs(Effect.logWithLevel(level)(...parts), annotation, code))
+      return Effect.andThen(counted, Effect.annotateLogs(logLazily(level, ...message), annotation, code))
     })
 
-/** Logs a warning about a topic or partition. The text is logged as it is, so it must name the topic itself. A Cause is cleaned. */
+/** Logs a warning about a topic or partition. The text is logged as it is, so it must name the topic itself. See also `logLazily`. */
 export const logWarning = logAt("Warn")
 
 /** Like `logWarning`, at the level error. */
 export const logError = logAt("Error")
+
+/** The error behind the current line, for the loggers of the promises API. As a Cause, Effect's loggers would print its stack. */
+const HandlerError = Context.Reference<LoggedError | undefined>(
+  "effect-pulsar/Warnings/HandlerError",
+  { defaultValue: () => undefined }
+)
+
+export const logHandlerFailure = (topic: string, text: () => string, error: LoggedError): Effect.Effect<void> =>
+  Effect.provideService(logWarning("handler_failed", topic, text), HandlerError, error)
+
+/** The error behind the line that a fiber is logging, as it was thrown or as its cleaned copy. */
+export const errorOfLine = (
+  fiber: Fiber<unknown, unknown>,
+  cause: Cause.Cause<unknown>,
+  form: "original" | "copy"
+): unknown => {
+  if (cause.reasons.length === 0) return fiber.getRef(HandlerError)?.[form]()
+  return form === "copy" ? Cause.squash(cause) : originalOf(Cause.squash(cause))
+}

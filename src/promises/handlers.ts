@@ -6,12 +6,11 @@ import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import { payloadsOf } from "../Consumer/messages/payloadHead.ts"
 import { retryPause } from "../Consumer/run/retryPause.ts"
-import { cleanError } from "../internal/errors/loggedError.ts"
+import { LoggedError } from "../internal/errors/loggedError.ts"
 import type { Envelope } from "../Message.ts"
 import * as O from "../options/rules.ts"
 import * as PulsarError from "../PulsarError.ts"
-import { logWarning } from "../Warnings/log.ts"
-import { handlerErrors } from "./logging.ts"
+import { logHandlerFailure } from "../Warnings/log.ts"
 import { spanOf } from "./tracing.ts"
 import { fromAsync } from "./userCode.ts"
 
@@ -99,16 +98,16 @@ export const toEffectHandler = Effect.fnUntraced(function*<Input extends Envelop
       within(once, timeout, call, "the handler has not ended"),
       (error) =>
         Effect.flatMap(isWorthRetry(error, attempt), (isWorth) => {
-          const messages = [input].flat() as ReadonlyArray<Envelope>
-          handlerErrors.set(Fiber.getCurrent()!, cleanError(error, messages.flatMap(payloadsOf)))
           if (retry === undefined || !isWorth) return Effect.fail(error)
           spanOf(Fiber.getCurrent()!)?.noteFailure(error)
           const growing = Duration.toMillis(retry.min) * retry.multiplier ** (attempt - 1)
           const pause = Math.round(Math.min(growing || 0, Duration.toMillis(retry.max)))
+          const messages = [input].flat() as ReadonlyArray<Envelope>
+          const logged = new LoggedError(error, messages.flatMap(payloadsOf))
           const [{ messageId, topic }] = messages
           const line = `${topic}: the handler failed on message ${messageId}; retry ${attempt} follows in ${pause} ms`
           return Effect.flatMap(
-            Effect.andThen(logWarning("handler_failed", topic, line), retryPause(pause)),
+            Effect.andThen(logHandlerFailure(topic, () => line, logged), retryPause(pause)),
             () => handle(input, attempt + 1)
           )
         })

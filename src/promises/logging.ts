@@ -1,15 +1,14 @@
 /**
  * Passes the client's log lines to the application's logger.
  */
-import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
 import * as EffectLogger from "effect/Logger"
 import * as References from "effect/References"
 import { format } from "node:util"
-import { originalOf } from "../internal/errors/loggedError.ts"
 import { muteIfPromise } from "../internal/userResult.ts"
 import * as O from "../options/rules.ts"
 import { annotation, type Code } from "../Warnings.ts"
+import { errorOfLine } from "../Warnings/log.ts"
 import { inContextOf } from "./userCode.ts"
 
 /** The level of a log line. */
@@ -64,17 +63,12 @@ export const logRules = {
   silence: O.withDefault(O.listOf(O.text), [])
 }
 
-/** The cleaned last error of each fiber that calls a handler. The line about a failed handler has only the error's text. */
-export const handlerErrors = new WeakMap<object, unknown>()
-
 export const loggingContext = (logger: Logger, lowest: LogLevel | "silent"): Context.Context<never> => {
   const adapter = EffectLogger.make(({ cause, fiber, logLevel, message: parts }) => {
     const level = lineLevels.find((level) => levels[level] === logLevel) ?? (logLevel === "Fatal" ? "error" : "debug")
     const code = fiber.getRef(References.CurrentLogAnnotations)[annotation] as Code | undefined
-    const handlerError = code === "handler_failed" ? handlerErrors.get(fiber) : undefined
-    const clean = cause.reasons.length > 0 ? Cause.squash(cause) : handlerError
     // The application's function decides what it shows of an error. The console and pino would print all of it.
-    const error = typeof logger === "function" && logger !== toConsole ? originalOf(clean) : clean
+    const error = errorOfLine(fiber, cause, typeof logger === "function" && logger !== toConsole ? "original" : "copy")
     const message = [parts].flat().map((part) => format("%s", part)).join(" ")
     try {
       muteIfPromise(

@@ -8,6 +8,7 @@ import { messageOf } from "../../src/internal/errors/errorText.ts"
 import { findPassages } from "../../src/internal/errors/passages.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { setUp, work } from "../promises/support.ts"
+import { noise } from "../support/producing.ts"
 
 class Login extends Data.TaggedError("Login")<{ password: string; authorization: string; name?: string }> {}
 
@@ -134,6 +135,9 @@ it.each([
   "DB_PASS=SECRET",
   "API key: SECRET",
   "postgres://bob:a/SECRET@db",
+  "redis://:k3/SECRET+w@cache",
+  "bob:SECRET@tcp(db:3306)/shop",
+  "jdbc:oracle:thin:bob/SECRET@//db",
   `no key AKIA${"SECRET".padEnd(16, "0")}`,
   `near ann","pin":"SECRET","b`
 ])("the error text hides the secret in %s", (text) => {
@@ -148,6 +152,7 @@ it("the error text hides a passage that the payload has escaped", () => {
 it.each([
   "Cannot find package '@a/b' imported from /app",
   "Cannot destructure property 'id' of 'order.user' as it is undefined",
+  "no file:///app/node_modules/@a/b for ann@example.com",
   "Basic validation failed"
 ])("the error text keeps %s", (text) => assert.strictEqual(messageOf(text, []), text))
 
@@ -181,5 +186,20 @@ it("passages are found at every position, also after characters of several bytes
       const expected = text.split("").map((_, at) => at >= 3 && end - start >= 16)
       assert.deepStrictEqual(findPassages(text, [Buffer.from(payload)]), expected)
     }
+  }
+})
+
+it("passages are those that a plain search finds, also in repetitive texts", () => {
+  const textOf = (size: number, seed: number) => Array.from(noise(size, seed), (it) => it < 200 ? "a" : "b").join("")
+  for (let seed = 1; seed < 400; seed += 2) {
+    const [text, ...payloads] = [textOf(seed, seed), textOf(200, seed + 1000), textOf(6 + seed % 12, seed + 2000)]
+    const expected = Array.from(text, () => false)
+    for (const payload of payloads) {
+      const length = Math.min(16, payload.length)
+      for (let at = 0; at + length <= text.length; at++) {
+        if (payload.includes(text.slice(at, at + length))) expected.fill(true, at, at + length)
+      }
+    }
+    assert.deepStrictEqual(findPassages(text, payloads.map((it) => Buffer.from(it))), expected)
   }
 })

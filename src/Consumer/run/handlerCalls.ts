@@ -5,13 +5,12 @@
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
-import * as LogLevel from "effect/LogLevel"
 import * as Result from "effect/Result"
 import { tagOf } from "../../internal/errors/errorText.ts"
-import { cleanCause, errorLine } from "../../internal/errors/loggedError.ts"
+import { cleanCause, errorLine, LoggedError } from "../../internal/errors/loggedError.ts"
 import { handlerEffect, muteIfPromise } from "../../internal/userResult.ts"
 import type { Envelope, Message } from "../../Message.ts"
-import { logError, logWarning } from "../../Warnings/log.ts"
+import { logError, logHandlerFailure, logLazily } from "../../Warnings/log.ts"
 import { type LetterWriter, missingTopicFor } from "../deadLetter/writer.ts"
 import type { MessageDelivery } from "../delivery/delivery.ts"
 import { fateOn } from "../errors.ts"
@@ -132,18 +131,13 @@ export class HandlerCalls<A, E> {
     const wrong = wrongs.find((it) => it !== undefined)
     const fate = describeOutcome(choices[0][0], actionOf(choices[0][1]), this.deps.letters)
     const line = Effect.suspend(() => {
-      const error = errorLine(Cause.squash(cause), messages.flatMap(payloadsOf))
-      const text = [failedOn(messages), fate, wrong, error].filter((part) => part !== undefined).join("; ")
+      const error = new LoggedError(Cause.squash(cause), messages.flatMap(payloadsOf))
+      const text = () => [failedOn(messages), fate, wrong, error.line()].filter((part) => part !== undefined).join("; ")
       if (wrong !== undefined) return logError("handler_defect", messages[0].topic, text)
       // A failure that `onFailure` handles is expected, so it is logged as info.
-      return this.onFailure === undefined ? logWarning("handler_failed", messages[0].topic, text) : Effect.logInfo(text)
+      return this.onFailure === undefined ? logHandlerFailure(messages[0].topic, text, error) : logLazily("Info", text)
     })
-    const stack = Effect.suspend(() => Effect.logDebug(loggable(cause, messages)))
-    return this.report(
-      messages,
-      cause,
-      Effect.andThen(line, Effect.asVoid(Effect.when(stack, LogLevel.isEnabled("Debug"))))
-    )
+    return this.report(messages, cause, Effect.andThen(line, logLazily("Debug", loggable(cause, messages))))
   }
 
   /** Remembers a handler's error in case these messages become dead letters, and reports it to the inspector. */
@@ -204,8 +198,8 @@ export class HandlerCalls<A, E> {
 export const failedOn = ([{ messageId, topic }, ...others]: ReadonlyArray<Envelope>): string =>
   `${topic}: the handler failed on message ${messageId}${others.length === 0 ? "" : ` and ${others.length} more`}`
 
-/** A handler's failure as the log may show it. */
-export const loggable = (cause: Cause.Cause<unknown>, messages: ReadonlyArray<Envelope>): Cause.Cause<unknown> =>
+/** A handler's failure as the log may show it, for `logLazily`. */
+export const loggable = (cause: Cause.Cause<unknown>, messages: ReadonlyArray<Envelope>) => (): Cause.Cause<unknown> =>
   cleanCause(cause, messages.flatMap(payloadsOf))
 
 const bypassText = "; onFailure gets no defects, so wrap code that can throw in Effect.try or Effect.tryPromise"

@@ -15,18 +15,23 @@ const maxTagLength = 100
 export const maxMessageLength = 500
 /** A shorter value of a secret field would match parts of ordinary words. */
 const minSecretLength = 4
-const gap = "…"
+export const gap = "…"
 /** Stands for each hidden character until the end, so that all rules see the text at the same positions. */
 const blank = "\0"
 
-/** Reads a text field of a user's error. Undefined if it is missing, or if its getter throws. */
-export const textOf = (error: unknown, field: string): string | undefined => {
+/** Reads a field of a user's error. Undefined if its getter throws. */
+export const fieldOf = (error: unknown, field: string): unknown => {
   try {
-    const value = (error as Record<string, unknown>)[field]
-    return typeof value === "string" && value !== "" ? value : undefined
+    return (error as Record<string, unknown> | undefined)?.[field]
   } catch {
     return undefined
   }
+}
+
+/** Like `fieldOf`, for a text that is not empty. */
+export const textOf = (error: unknown, field: string): string | undefined => {
+  const value = fieldOf(error, field)
+  return typeof value === "string" && value !== "" ? value : undefined
 }
 
 /** The names of an error's fields. A key that is no identifier may be data. */
@@ -89,7 +94,9 @@ const secretHeader = /authorization|cookie/i
 
 const credentials: ReadonlyArray<RegExp> = [
   /-----BEGIN .*/gs,
-  /(:\/\/)(?:[^\s/:]+:\S+|[^\s/]+)(?=@)/g,
+  /(:\/\/)(?:[^\s/:]*:\S+|[^\s/]+)(?=@)/g,
+  // The connection strings of MySQL and Oracle have a login without `://`.
+  /((?<![\w/:])\w+:)(?!\/\/|\\)\S+(?=@[\w/[(])/g,
   // The error of a child process has its command line.
   /(Command failed: \S+ ).+/g,
   new RegExp(`(--(?:[a-z]+-)?(?:${secretName.source}) +)\\S+`, "gi"),
@@ -104,11 +111,15 @@ const credentials: ReadonlyArray<RegExp> = [
 const hide = (text: string, patterns: ReadonlyArray<RegExp>): string =>
   patterns.reduce(
     (rest, pattern) =>
-      rest.replace(pattern, (match, kept) => (typeof kept === "string" ? kept : "").padEnd(match.length, blank)),
+      // A replacement with a function is slow even without a match.
+      rest.search(pattern) < 0
+        ? rest
+        : rest.replace(pattern, (match, kept) => (typeof kept === "string" ? kept : "").padEnd(match.length, blank)),
     text
   )
 
-const withGaps = (text: string): string => text.replace(new RegExp(`${blank}+`, "g"), gap)
+const blanks = new RegExp(`${blank}+`, "g")
+const withGaps = (text: string): string => text.replace(blanks, gap)
 
 /** For the error of a store, which has seen no value, and whose quotations name objects and rights. */
 export const withoutCredentials = (text: string): string =>
@@ -125,18 +136,34 @@ const isOwn = (error: unknown): boolean =>
   !["DecodeError", "EncodeError"].includes(error.reason._tag)
 
 export const bounded = (text: string): string => {
-  const line = text.replace(/[\s\p{Cc}]+/gu, " ").trim()
+  const line = text.replace(/[\s\p{Cc}]{2,}|[^\S ]|\p{Cc}/gu, " ").trim()
   return (line.length > maxMessageLength ? line.slice(0, maxMessageLength - 1) + gap : line).toWellFormed()
 }
 
 const rawTextOf = (error: unknown): string =>
   withoutQuery(typeof error === "string" ? error : textOf(error, "message") ?? "").slice(0, 4 * maxMessageLength)
 
+/** Replaces each run of hidden characters with one blank. */
+const blanked = (text: string, isHidden: (at: number) => boolean): string => {
+  let clean = ""
+  let from = 0
+  for (let at = 0; at < text.length; at++) {
+    if (!isHidden(at)) continue
+    if (at === 0 || at > from) clean += text.slice(from, at) + blank
+    from = at + 1
+  }
+  return clean + text.slice(from)
+}
+
 /** Each kind of rule reads the unchanged text, because one kind's gap could take away the sign that another looks for. */
-const cleanTextsOf = (errors: ReadonlyArray<unknown>, payloads: Payloads): ReadonlyArray<string> => {
-  const texts = errors.map(rawTextOf)
+const cleanTextsOf = (
+  errors: ReadonlyArray<unknown>,
+  payloads: Payloads,
+  texts = errors.map(rawTextOf)
+): ReadonlyArray<string> => {
   const secrets = errors.flatMap(secretsOf)
   const isPassage = findPassages(texts.join(blank), payloads)
+  const hasPassage = isPassage.includes(true)
   let start = 0
   return texts.map((text, i) => {
     const versions = [
@@ -144,12 +171,20 @@ const cleanTextsOf = (errors: ReadonlyArray<unknown>, payloads: Payloads): Reado
       hide(text, credentials),
       ...secrets.map((secret) => text.replaceAll(secret, blank.repeat(secret.length)))
     ]
-    const isHidden = (at: number) => isPassage[start + at] || versions.some((version) => version[at] === blank)
-    const clean = text.replace(/./gs, (character, at) => isHidden(at) ? blank : character)
+    const changed = versions.filter((version) => version !== text)
+    const isHidden = (at: number) => isPassage[start + at] || changed.some((version) => version[at] === blank)
+    const clean = hasPassage || changed.length > 0 ? blanked(text, isHidden) : text
     start += text.length + blank.length
     return withGaps(clean)
   })
 }
+
+/** Those words from the fields of these errors of which the rule hides no part. */
+export const harmlessOf = (
+  words: ReadonlyArray<string>,
+  errors: ReadonlyArray<unknown>,
+  payloads: Payloads
+): ReadonlySet<string> => new Set(cleanTextsOf(errors, payloads, [...words]).filter((clean, i) => clean === words[i]))
 
 /** The message of an error alone. It may quote the secret fields of its causes. */
 export const outerMessageOf = (error: object, payloads: Payloads): string =>

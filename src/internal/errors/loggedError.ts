@@ -2,7 +2,9 @@
  * The two forms in which the log shows an application's error: one line, or a copy with its stack. `errorText.ts` decides their text.
  */
 import * as Cause from "effect/Cause"
+import { BoundedMap } from "../boundedMap.ts"
 import { causesOf, unwrapUnknown } from "../unwrapUnknown.ts"
+import { type Facts, factsOf, factsText } from "./errorFacts.ts"
 import { bounded, fieldsOf, messageOf, outerMessageOf, type Payloads, textOf } from "./errorText.ts"
 
 /** The `name` of an object without a stack is a field like any other. */
@@ -30,15 +32,6 @@ const describe = (error: unknown, payloads: Payloads): string => {
   return [own, causes && `(cause: ${causes})`].filter(Boolean).join(" ")
 }
 
-export const errorLine = (failure: unknown, payloads: Payloads): string => {
-  const error = unwrapUnknown(failure)
-  const text = describe(error, payloads)
-  if (Object(error) !== error) return typeof error === "string" ? `"${text}"` : text
-  if (hasMessage(error)) return `${nameOf(error)}: ${text}`
-  const place = framesOf(error).find((frame) => !/at new |node_modules.effect\b/.test(frame))
-  return [nameOf(error), text, place?.trim()].filter(Boolean).join(" ")
-}
-
 /**
  * The text of a codec's failure. The package's own texts about a schema or a claim check stay whole, because the fields and the key
  * that they name are in the payload too.
@@ -46,7 +39,7 @@ export const errorLine = (failure: unknown, payloads: Payloads): string => {
 export const decodeErrorText = (error: { readonly message: string }, payloads: Payloads): string =>
   /^the message (doesn't fit its schema|can't be read as)/.test(error.message) || isOfClaimCheck(error)
     ? error.message
-    : outerMessageOf(error, payloads)
+    : `${outerMessageOf(error, payloads)} ${bounded(factsText(factsOf(causesOf(error), payloads)))}`.trimEnd()
 
 /** It goes by the full names of `ClaimCheck/errors.ts`, because an application's errors may have the same tags. */
 export const isOfClaimCheck = (error: unknown): boolean =>
@@ -54,26 +47,79 @@ export const isOfClaimCheck = (error: unknown): boolean =>
 
 const originals = new WeakMap<object, unknown>()
 
-/** The error of which `cleanError` has made this copy. Any other value is returned as it is. */
+/** The error of which this is the cleaned copy. Any other value is returned as it is. */
 export const originalOf = (copy: unknown): unknown =>
   originals.has(copy as object) ? originals.get(copy as object) : copy
 
-const copyOf = (error: unknown, text: string, cause: Error | undefined): Error => {
-  const copy = Object.defineProperty(new Error(text, cause && { cause }), "name", { value: nameOf(error) })
-  copy.stack = [`${copy.name}: ${text}`, ...framesOf(error)].join("\n")
-  return copy
+const classes = new BoundedMap<string, new(text: string, options?: ErrorOptions) => Error>(100)
+
+/** pino and the console name an error by its constructor. The real class would bring its getters and its `toJSON` along. */
+const classNamed = (name: string) => {
+  if (!classes.has(name)) classes.set(name, Object.defineProperty(class extends Error {}, "name", { value: name }))
+  return classes.get(name)!
 }
 
-/** A copy that has only the error's name, its cleaned text and its frames, so that no way of printing it shows more. */
-export const cleanError = (failure: unknown, payloads: Payloads): unknown => {
-  if (originals.has(failure as object)) return failure
-  const error = unwrapUnknown(failure)
-  // The outer text has the causes' messages already.
-  const cause = innerErrorsOf(error).reduceRight<Error | undefined>((inner, it) => copyOf(it, "", inner), undefined)
-  const copy = copyOf(error, describe(error, payloads), cause)
-  originals.set(copy, failure)
-  return copy
+const copyOf = (error: unknown, { className, ...fields }: Facts, text: string, cause: Error | undefined): Error => {
+  // The copy gets the original's frames, so collecting its own would be wasted.
+  const { stackTraceLimit } = Error
+  Reflect.set(Error, "stackTraceLimit", 0)
+  const copy = new (className === undefined ? Error : classNamed(className))(text, cause && { cause })
+  Reflect.set(Error, "stackTraceLimit", stackTraceLimit)
+  Object.defineProperty(copy, "name", { value: nameOf(error) })
+  copy.stack = [`${copy.name}: ${text}`, ...framesOf(error)].join("\n")
+  return Object.assign(copy, fields)
 }
+
+/** An error on its way to the log. Cleaning reads the payloads, so it happens only when a form is asked for, and only once. */
+export class LoggedError {
+  readonly #failure: unknown
+  readonly #payloads: Payloads
+  #cleaned: { readonly text: string; readonly facts: ReadonlyMap<unknown, Facts> } | undefined
+
+  constructor(failure: unknown, payloads: Payloads) {
+    this.#failure = failure
+    this.#payloads = payloads
+  }
+
+  #clean(error: unknown) {
+    if (this.#cleaned !== undefined) return this.#cleaned
+    const chain = causesOf(error)
+    const facts = new Map(factsOf(chain, this.#payloads).map((it, i) => [chain[i], it]))
+    return this.#cleaned = { text: describe(error, this.#payloads), facts }
+  }
+
+  original(): unknown {
+    return this.#failure
+  }
+
+  line(): string {
+    const error = unwrapUnknown(this.#failure)
+    const { facts, text } = this.#clean(error)
+    if (Object(error) !== error) return typeof error === "string" ? `"${text}"` : text
+    const name = nameOf(error) === "Error" ? facts.get(error)?.className ?? "Error" : nameOf(error)
+    const known = bounded(factsText([...facts.values()]))
+    if (hasMessage(error)) return `${name}: ${text} ${known}`.trimEnd()
+    const place = framesOf(error).find((frame) => !/at new |node_modules.effect\b/.test(frame))
+    return [name, text, known, place?.trim()].filter(Boolean).join(" ")
+  }
+
+  /** A copy that has only the error's name, its cleaned text, its facts and its frames, so that no way of printing it shows more. */
+  copy(): Error {
+    const error = unwrapUnknown(this.#failure)
+    const { facts, text } = this.#clean(error)
+    // The outer text has the causes' messages already.
+    const cause = innerErrorsOf(error)
+      .reduceRight<Error | undefined>((inner, it) => copyOf(it, facts.get(it) ?? {}, "", inner), undefined)
+    const copy = copyOf(error, facts.get(error) ?? {}, text, cause)
+    originals.set(copy, this.#failure)
+    return copy
+  }
+}
+
+export const errorLine = (failure: unknown, payloads: Payloads): string => new LoggedError(failure, payloads).line()
+
+const cleanError = (failure: unknown, payloads: Payloads): unknown =>
+  originals.has(failure as object) ? failure : new LoggedError(failure, payloads).copy()
 
 export const cleanCause = (cause: Cause.Cause<unknown>, payloads: Payloads): Cause.Cause<unknown> =>
   Cause.fromReasons(cause.reasons.map((reason) => {
