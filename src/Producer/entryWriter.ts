@@ -365,7 +365,7 @@ export class EntryWriter {
    */
   nextEntry(unbatched: UnbatchedMessage): Entry {
     const { group: { transaction }, next: chunkId, sequenceId } = unbatched
-    if (unbatched.source !== undefined) unbatched.stamp(this.now())
+    unbatched.stamp(this.now())
     const payload = unbatched.takeNext()
     const { body, iv, sealed } = this.seal(unbatched.dataKey, payload)
     // The plaintext buffer can be reused at once, because a resend uses the ciphertext.

@@ -94,11 +94,12 @@ export class UnbatchedMessage {
   }
 
   /**
-   * Renews a stream's publish time when its first entry is written. Those bytes can take long, and an outdated time misleads the broker's
-   * search for a time. Later chunks keep the time, because a seek into the middle of a message can stall a Shared subscription.
+   * Sets the publish time when the first entry is written. An earlier batch may have been dated meanwhile, and a stream's bytes can take
+   * long. Times that fall mislead the broker's search for a time. Later chunks keep the time, because a seek into the middle of a message
+   * can stall a Shared subscription.
    */
   stamp(publishTime: number): void {
-    if (!this.isStamped) this.metadata = { ...this.metadata, publishTime }
+    if (!this.isStamped && publishTime !== this.metadata.publishTime) this.metadata = { ...this.metadata, publishTime }
     this.isStamped = true
   }
 

@@ -2,8 +2,9 @@
  * Resends the pending entries on a new connection. Entries are split again for a broker with a smaller size limit, and
  * a partly confirmed chunked message restarts on another cluster.
  */
+import * as Uint64 from "../../Protocol/uint64.ts"
 import type * as PulsarError from "../../PulsarError.ts"
-import { type Entry, entrySize, plainOf, refitPending } from "../entryWriter.ts"
+import { decodeMetadataOf, type Entry, entrySize, plainOf, refitPending } from "../entryWriter.ts"
 import type { UnbatchedMessage } from "../unbatchedMessage.ts"
 import type { OpenBatch } from "./openBatch.ts"
 import type { Deps, SendState } from "./state.ts"
@@ -134,7 +135,11 @@ export class Resending {
   private piecesOf(entries: ReadonlyArray<Entry>): Array<UnbatchedMessage> {
     const { unbatched } = entries[0]
     if (unbatched === undefined) {
-      return entries.flatMap((entry) => this.deps.entries.unbatch(entry)).sort((a, b) => a.sequenceId - b.sequenceId)
+      const pieces = entries.flatMap((entry) => this.deps.entries.unbatch(entry))
+      // The entries behind these keep their publish times, so a new time would make the times fall.
+      const publishTime = Uint64.toNumber(decodeMetadataOf(entries.at(-1)!).publishTime)
+      for (const piece of pieces) piece.stamp(publishTime)
+      return pieces.sort((a, b) => a.sequenceId - b.sequenceId)
     }
     unbatched.source?.putBack(entries.map(plainOf))
     return [unbatched]
