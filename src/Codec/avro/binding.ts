@@ -8,6 +8,7 @@ import type * as SchemaAST from "effect/SchemaAST"
 import type { Doubts } from "../doubts.ts"
 import { anyAnnotationOf } from "../effectSchema/avroDefinition.ts"
 import {
+  fillsAbsent,
   hasForm,
   itemsOf,
   literalsOf,
@@ -281,6 +282,7 @@ class Binder {
             ...field,
             type: this.bind(field.type, ast, { ...place, path: pathTo(place.path, field.name) }, nullAs !== undefined),
             nullAs,
+            isLeftToSchema: field.default === null && fillsAbsent(property),
             hasThreeStates: hasForm(ast, "null", "Option") && (isOptional || hasForm(ast, "undefined"))
           })
         } else if (origin === "write" && field.default === undefined && !takesNull(field.type)) {

@@ -300,11 +300,12 @@ class Resolver {
           const read = target === undefined ? this.skip(type) : this.resolve(type, target.type, pathTo(path, name))
           return { name, read, target }
         }),
-        ...unwritten.filter(({ isSkipped }) => !isSkipped).map((target) => ({
-          name: target.name,
-          read: this.readTag(writer, reader!, target) ?? this.readDefault(target, pathTo(path, target.name)),
-          target
-        }))
+        ...unwritten.filter(({ isSkipped }) => !isSkipped).flatMap((target) => {
+          const { isLeftToSchema, name } = target
+          const read = this.readTag(writer, reader!, target) ??
+            (isLeftToSchema ? undefined : this.readDefault(target, pathTo(path, name)))
+          return read === undefined ? [] : { name, read, target }
+        })
       ]
     }
     return this.once(writer, reader, () => (this.plans.push(plan), Values.readRecord(plan, writer, reader)))

@@ -108,6 +108,8 @@ export interface Field {
   readonly nullAs?: "absent" | "undefined" | undefined
   /** The Effect Schema distinguishes an absent field from null, which Avro can't. */
   readonly hasThreeStates?: boolean
+  /** If the writer lacks this field, the Effect Schema's decoding default applies, and not the definition's default of null. */
+  readonly isLeftToSchema?: boolean
   /** The Effect Schema lacks this field, so it is skipped. */
   readonly isSkipped?: boolean
 }

@@ -180,6 +180,28 @@ describe("Codec.avro", () => {
     assert.deepStrictEqual(decode(next, encode(codec, user), codec.schemaInfo), { score: 7 })
   })
 
+  const hundred = Effect.succeed(100)
+  it.each<[string, Schema.Codec<any, any>, unknown, unknown]>([
+    ["a key's", Schema.NullOr(Schema.Int).pipe(Schema.withDecodingDefaultKey(hundred)), 100, null],
+    ["a value's", Schema.NullOr(Schema.Int).pipe(Schema.withDecodingDefault(hundred)), 100, null],
+    ["a type's", Schema.NullOr(Schema.Int).pipe(Schema.withDecodingDefaultType(hundred)), 100, null],
+    [
+      "an Option's",
+      Schema.OptionFromNullOr(Schema.Int).pipe(Schema.withDecodingDefault(hundred)),
+      Option.some(100),
+      Option.none()
+    ]
+  ])("%s decoding default fills a field that the writer lacks, and a written null stays", (_, limit, filled, none) => {
+    const old = Codec.avro(Schema.Struct({ id: Schema.Int }))
+    const codec = Codec.avro(Schema.Struct({ id: Schema.Int, limit }))
+    assert.include(definitionText(codec.schemaInfo), `"limit","type":["null","long"],"default":null`)
+    // The later rounds use generated code.
+    for (let id = 0; id < 250; id++) {
+      assert.deepStrictEqual(decode(codec, encode(old, { id }), old.schemaInfo), { id, limit: filled })
+      roundTrip(codec, { id, limit: none })
+    }
+  })
+
   it("union records decode to their tagged classes, and an unknown record is refused", () => {
     class Card extends Schema.TaggedClass<Card>()("Card", { n: Int32 }) {}
     class Cash extends Schema.TaggedClass<Cash>()("Cash", { n: Int32 }) {}
