@@ -76,7 +76,7 @@ const rules = O.struct<Options>()({
   ),
   credentials: O.required(O.or(
     credentialsRule,
-    "an Effect of one",
+    "an Effect of one (with promises, a function that returns one)",
     (value) => Effect.isEffect(value) ? value as Effect.Effect<Credentials, unknown> : undefined
   )),
   headers: O.withDefault(headersRule, {}),

@@ -4,12 +4,20 @@
  * A strict codec fails. Any other continues, and logs each doubt once. Codecs are created outside any Effect, so a
  * warning is logged with the next result of `encode` or `decode`.
  */
+import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import { logWarning } from "../Warnings/log.ts"
 import { Mismatch } from "./mismatch.ts"
 
 /** The most warnings per codec. A warning may name a key of a value, and there can be any number of keys. */
 const maxWarnings = 100
+
+/** The topic for which a codec runs. A codec can serve several, so its warning names the first on which the doubt arose. */
+const CodecTopic = Context.Reference<string | undefined>("effect-pulsar/Codec/Topic", { defaultValue: () => undefined })
+
+/** Adds the topic to the services with which a codec runs. */
+export const onTopic = (services: Context.Context<never>, topic: string): Context.Context<never> =>
+  Context.add(services, CodecTopic, topic)
 
 export class Doubts {
   readonly isStrict: boolean
@@ -55,9 +63,13 @@ export class Doubts {
     if (this.pending.length === 0) return result
     const warnings = this.pending
     this.pending = []
-    return Effect.andThen(
-      Effect.forEach(warnings, (text) => logWarning("codec_doubt", undefined, `${this.codec}: ${text}`)),
-      result
-    )
+    return Effect.withFiber((fiber) => {
+      const topic = fiber.getRef(CodecTopic)
+      const who = topic === undefined ? this.codec : `${topic}: ${this.codec}`
+      return Effect.andThen(
+        Effect.forEach(warnings, (text) => logWarning("codec_doubt", topic, `${who}: ${text}`)),
+        result
+      )
+    })
   }
 }

@@ -5,6 +5,7 @@ import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import type { Encoded, Unsent } from "../Codec.ts"
 import * as CodecRun from "../Codec/codecRun.ts"
+import { onTopic } from "../Codec/doubts.ts"
 import { recordOf } from "../internal/properties.ts"
 import { evaluate, type MessageProperties, messagePropertiesRule } from "../options/messageProperties.ts"
 import * as O from "../options/rules.ts"
@@ -87,7 +88,7 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
   yield* Effect.mapError(loaded, fail)
   const context = yield* Effect.context<never>()
   const clock = yield* Clock.Clock
-  const encode = CodecRun.encoder(codec, context, fail)
+  const encode = CodecRun.encoder(codec, onTopic(context, topic), fail)
   const encodeKey = CodecRun.keyEncoder(codec, context)
   const warnOfOptions = optionWarner(topic)
 

@@ -14,6 +14,7 @@ import type * as Stream from "effect/Stream"
 import * as ChunkSplitter from "../Chunking/chunkSplitter.ts"
 import { bytes as bytesCodec, type Codec } from "../Codec.ts"
 import * as CodecRun from "../Codec/codecRun.ts"
+import { onTopic } from "../Codec/doubts.ts"
 import { ownBytes } from "../Codec/memory/ownBytes.ts"
 import { pooledFormOf } from "../Codec/memory/pooledEncoding.ts"
 import { asBuffer, isTransferred } from "../internal/bytes.ts"
@@ -118,7 +119,7 @@ export const makeSender = Effect.fnUntraced(
     }
 
     const context = yield* Effect.context<never>()
-    const encode = CodecRun.encoder(codec, context, fail)
+    const encode = CodecRun.encoder(codec, onTopic(context, settings.topic), fail)
     /**
      * The value encoder for `sendAll`. All values are encoded before any is batched, so it copies each result if the
      * codec may reuse its buffer for the next value.

@@ -143,7 +143,8 @@ export class OpenTransaction implements Closable {
   }
 
   endedError(operation: string, topic?: string): PulsarError.PulsarError {
-    const message = `transaction ${this.name} has ended; wait for this fiber inside the transaction, or ${useOutside}`
+    const message =
+      `transaction ${this.name} has ended; wait for this fiber or promise inside the transaction, or ${useOutside}`
     return PulsarError.alreadyClosed(operation, message, topic)
   }
 

@@ -5,6 +5,7 @@ import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type { Checkpoint } from "../Checkpoint.ts"
 import type * as Core from "../Consumer.ts"
+import { byteStreamOf } from "../Consumer/delivery/decoding.ts"
 import type { Delivery, Envelope, Message } from "../Message.ts"
 import type { MessageId } from "../MessageId.ts"
 import type { Lenient } from "../options/lenient.ts"
@@ -91,7 +92,8 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
   readonly deliveries = (): AsyncIterable<Delivery<A>> => this.life.follow(this.core.deliveries)
 
   /** The payload of a message, for a consumer with `assembly: "stream"`. It is complete only if the loop doesn't throw. */
-  readonly bytesOf = (message: Message<Core.ByteStream>): AsyncIterable<Uint8Array> => this.life.iterate(message.value)
+  readonly bytesOf = (message: Message<Core.ByteStream>): AsyncIterable<Uint8Array> =>
+    this.life.iterate(byteStreamOf(message))
 
   /** Waits for the next message, which you must acknowledge. A close rejects it with an `AlreadyClosedError`. */
   readonly receive = (options?: WaitOptions): Promise<Message<A>> =>

@@ -391,6 +391,8 @@ describe.concurrent("the command line without a broker", () => {
       ]],
       ["no topic", 2, /TOPIC is missing/, ["produce", ...local]],
       ["an unknown flag", 2, /there is no flag --mesage.*--message/, ["produce", "t", "--mesage", "x", ...local]],
+      ["another tool's command", 2, /there is no command "peek"; did you mean read/, ["peek"]],
+      ["a URL with a password as a command", 2, /"pulsar:..<user>@localhost"/, ["pulsar://:k3/Zq81@localhost"]],
       ["an unknown command", 2, /there is no command "prodce".*produce/, ["prodce"]],
       ["a certificate for a plain connection", 2, /--ca needs TLS/, [
         "produce",

@@ -151,6 +151,11 @@ class Walk {
             ? "long"
             : this.declared(wire, path)
         }
+        if (wire._tag === "Declaration" && declaredAs(wire) === "Option") {
+          return mismatch(
+            "a Pulsar schema can't describe the { _tag, value } of Schema.Option; on a new topic, use Schema.OptionFromNullOr"
+          )
+        }
         // Any other class, such as Date, gets the type of its JSON form.
         const json = onTheWire(Schema.toCodecJson(Schema.make(wire)).ast)
         return json._tag === "Declaration" ? none("a type of one's own") : this.type(json, path)

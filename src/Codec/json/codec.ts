@@ -83,10 +83,11 @@ const derivedDefinition = (schema: Schema.Top, options: JsonOptions, doubts: Dou
     if (!(thrown instanceof Mismatch) && !isStackOverflow(thrown)) throw thrown
     // Only a struct can have a definition, so a top-level list or string without one gets no warning.
     if (thrown instanceof Mismatch && thrown.path === "" && options.javaForms !== true) return undefined
-    raise(doubts, {
-      path: "",
-      message: `no schema is registered: ${problemOf(thrown)}; confirm it with definition: false`
-    })
+    const problem = problemOf(thrown)
+    const note = problem.includes("Avro") ? " (Pulsar describes JSON in Avro's terms)" : ""
+    const message = `no schema is registered: ${problem}${note}. The messages are still JSON, but the broker can't ` +
+      "check a change of their fields, and refuses the producer if it enforces schemas. To accept that, set definition: false"
+    raise(doubts, { path: "", message })
   }
   for (const path of ignored) {
     raise(doubts, { path, message: "the annotation avro is ignored; put it behind the last check" })

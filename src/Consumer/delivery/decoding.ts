@@ -10,6 +10,7 @@ import * as Stream from "effect/Stream"
 import * as Framing from "../../ClaimCheck/framing.ts"
 import type { DecodeContext, SchemaInfo } from "../../Codec.ts"
 import * as CodecRun from "../../Codec/codecRun.ts"
+import { onTopic } from "../../Codec/doubts.ts"
 import { isOfClaimCheck } from "../../internal/errors/loggedError.ts"
 import { type KeepsUnframed, unframed } from "../../internal/unframedBytes.ts"
 import type { Message } from "../../Message.ts"
@@ -23,6 +24,16 @@ import type { Decode } from "./prepareDelivery.ts"
 /** Wraps a complete payload in a Stream. */
 export const asByteStream = ({ payload }: Message<never>): Exit.Exit<any> =>
   Exit.succeed(payload === null ? Stream.empty : Stream.succeed(payload))
+
+const notStreamed = `the message has no stream; subscribe with assembly: "stream", or read message.payload`
+
+/** A streamed message's value. Plain JavaScript can pass any message. */
+export const byteStreamOf = <E>(
+  message: Message<Stream.Stream<Uint8Array, E>>
+): Stream.Stream<Uint8Array, E | PulsarError.PulsarError> =>
+  Stream.isStream(message?.value)
+    ? message.value
+    : Stream.fail(PulsarError.invalidConfig("bytesOf", notStreamed, message?.topic))
 
 /** The bytes that the codec has fetched for a message in addition to its payload, as for a claim check. */
 export const fetchedBytesOf = (message: Message<unknown>): number =>
@@ -105,7 +116,7 @@ const decoderWith = <A>(codec: Topic.Readable<A>["codec"], services: Context.Con
 
 /** Decodes each message with the codec of its topic. A retry message uses the codec of its original topic. */
 export const decoderOf = <A>(codecs: Topics.Selection<A>["codecs"], context: Context.Context<never>) => {
-  const decoders = new Map(Array.from(codecs, ([topic, codec]) => [topic, decoderWith(codec, context)]))
+  const decoders = new Map(Array.from(codecs, ([topic, codec]) => [topic, decoderWith(codec, onTopic(context, topic))]))
   const [first] = decoders.values()
   if (decoders.size === 1) return first
   return (message: Message<never>) => {

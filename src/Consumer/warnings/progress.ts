@@ -45,7 +45,7 @@ const textOf = (stall: Stalls.Stall, now: number, queued: number, { subscription
         "or raise stalledAfter if the work takes this long"
     case "codec_stalled":
       return `the codec has been decoding message ${stall.message.messageId} of subscription ${subscription} for ${time}, ` +
-        "and later messages wait for it; limit its decode with Effect.timeout"
+        "and later messages wait for it; limit its decode with Effect.timeout (with promises, Promise.race)"
     case "message_not_settled":
       return `message ${stall.message.messageId} of subscription ${subscription} has had no ack or nack for ${time}, so it ` +
         "stays in the backlog and is redelivered at the next start; give each message its own ack or use run, " +

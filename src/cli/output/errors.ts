@@ -291,7 +291,10 @@ const causesOf = (cause: unknown): ReadonlyArray<string> => {
 
 /** Masks secrets in an error text: a JWT that the user typed in the wrong place, and the user and password of a URL. */
 export const hideSecrets = (text: string): string =>
-  text.replace(/\beyJ[\w-]{8,}\.[\w.-]*/g, "<token>").replace(/((?:https?|pulsar|ssl):\/\/)[^\s/]+@/g, "$1<user>@")
+  text.replace(/\beyJ[\w-]{8,}\.[\w.-]*/g, "<token>").replace(
+    /((?:https?|pulsar|ssl):\/\/)(?:[^\s/:]*:(?!\d+\/)\S+|[^\s/]+)@/g,
+    "$1<user>@"
+  )
 
 /**
  * The messages for usage errors. An unknown flag hides the other errors, which might quote a secret that follows it. A stray
@@ -331,10 +334,26 @@ export const usageMessage = (error: CliError.NonShowHelpErrors): string => {
         : `${name} is ${JSON.stringify(error.value)}: ${expected}`
     }
     case "UnknownSubcommand":
-      return `there is no command ${JSON.stringify(error.subcommand)}${suggestion(error.suggestions)}`
+      return `there is no command ${JSON.stringify(error.subcommand)}${suggestion(commandsFor(error))}`
     default:
       return error.message
   }
+}
+
+/** The commands that pulsar-admin and other tools have under another name. */
+const foreignNames = {
+  read: ["peek", "peek-messages", "tail", "cat"],
+  produce: ["send", "publish"],
+  consume: ["receive"],
+  topics: ["list", "ls"],
+  reset: ["seek", "reset-cursor"],
+  skip: ["clear-backlog"],
+  letters: ["dlq"]
+}
+
+const commandsFor = ({ parent = [], subcommand, suggestions }: CliError.UnknownSubcommand): ReadonlyArray<string> => {
+  const ours = Object.entries(foreignNames).find(([, theirs]) => theirs.includes(subcommand))
+  return ours === undefined || parent.length > 1 ? suggestions : [ours[0]]
 }
 
 const suggestion = (names: ReadonlyArray<string>): string =>
