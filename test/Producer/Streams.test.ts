@@ -3,7 +3,10 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Cause, Deferred, Effect, Exit, Fiber, Queue, Stream } from "effect"
+import { HttpServerRequest } from "effect/http"
 import { TestClock } from "effect/testing"
+import { errorMonitor } from "node:events"
+import { PassThrough } from "node:stream"
 import type { MessageId } from "../../src/MessageId.ts"
 import type * as Producer from "../../src/Producer.ts"
 import type { PulsarError } from "../../src/PulsarError.ts"
@@ -351,3 +354,25 @@ describe("Producer: sendStream", () => {
       assert.strictEqual(events.length, 6)
     }))
 })
+
+it.effect("concurrent sends in a request share one listener, and each hears of a broken form", () =>
+  Effect.gen(function*() {
+    const producer = yield* (yield* start()).producer({ topic: bytesTopic, sending: "chunk" })
+    const source = Object.assign(new PassThrough(), { headers: { "content-type": "multipart/form-data" } })
+    source.write("--")
+    source.read()
+    const parser = source.pipe(new PassThrough()).on("error", () => {})
+    const counts = () => [source.listenerCount("newListener"), parser.listenerCount(errorMonitor)]
+    const piece = yield* Deferred.make<Uint8Array>()
+    const send = producer.sendStream(Stream.fromEffect(Deferred.await(piece)), { length: 2 })
+    const sending = yield* Effect.replicateEffect(Effect.flip(send), 11, all).pipe(
+      Effect.provideService(HttpServerRequest.HttpServerRequest, { source } as never),
+      Effect.forkChild
+    )
+    yield* TestClock.adjust(1)
+    const during = counts()
+    parser.emit("error", new Error("too large"))
+    yield* Deferred.succeed(piece, filled(1))
+    for (const { message } of yield* Fiber.join(sending)) assert.include(message, "the form is broken")
+    assert.deepStrictEqual([during, counts()], [[1, 1], [0, 0]])
+  }))

@@ -257,3 +257,20 @@ it("a test's clock doesn't outrun the decompression of a poison file", async () 
   const letters = await broker.messages(Topic.make("dead", { codec: Codec.bytes }))
   assert.deepStrictEqual([calls, letters.map(({ value }) => value.length)], [3, [12e6]])
 })
+
+it("a body that is longer than its stale Content-Length is sent whole", async () => {
+  const { send, stored } = await open()
+  await send(webRequest("abc", { "content-length": "2" }), spool)
+  assert.deepStrictEqual(await stored(), ["abc"])
+})
+
+it("bytesOf names the option that it needs", async () => {
+  const { client, producer } = await open()
+  const consumer = await client.subscribe({ topic, subscription: "s" })
+  await producer.send(abc)
+  await rejects(
+    collect(consumer.bytesOf(await consumer.receive() as never)),
+    "InvalidConfigError",
+    /assembly: "stream"/
+  )
+})

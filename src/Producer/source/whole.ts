@@ -5,6 +5,7 @@
 import * as Effect from "effect/Effect"
 import { hasProperty } from "effect/Predicate"
 import * as Stream from "effect/Stream"
+import { serverRequestTypeId } from "../../internal/effectInternals.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { currentRequest, RequestListener } from "./currentRequest.ts"
 import { Reading } from "./earlierReadings.ts"
@@ -44,6 +45,8 @@ const whyShort = (facts: Facts): string | undefined => {
   if (facts.hadLostBytes || (wasBegun && received === 0)) return readBefore
   // `byteStream.ts` holds a stream to its `length`.
   if (facts.length !== undefined || contentLength === undefined) return undefined
+  // Only an adapter makes a longer body, when it decodes or rewrites one and keeps the old header.
+  if (received > contentLength) return undefined
   return `the request gave ${received} bytes, and its Content-Length is ${contentLength}; ` +
     "pass it before anything reads it, or give the length of the part that you want to send"
 }
@@ -77,7 +80,7 @@ interface ServerRequest {
   readonly stream: Stream.Stream<Uint8Array, unknown>
 }
 
-const isServerRequest = (given: unknown): given is ServerRequest => hasProperty(given, "~effect/http/HttpServerRequest")
+const isServerRequest = (given: unknown): given is ServerRequest => hasProperty(given, serverRequestTypeId)
 
 const bodyOf = (request: ServerRequest, fail: (message: string, cause: unknown) => PulsarError.PulsarError) =>
   Stream.suspend(() => {
