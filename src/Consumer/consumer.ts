@@ -250,7 +250,7 @@ export interface Consumer<out A> {
   ): Effect.Effect<void, PulsarError.PulsarError>
   /**
    * Gets the id of the last message of each topic or partition from the broker. For a chunked message this is the id of
-   * its last chunk, which equals the message's id. For an empty topic the entry id is -1 (2^64-1).
+   * its last chunk, which equals the message's id. For an empty topic `entryId` is `2n ** 64n - 1n`.
    */
   readonly lastMessageIds: Effect.Effect<ReadonlyArray<TopicMessageId>, PulsarError.PulsarError>
   /** The bytes in the receiver queue, metadata included. */
@@ -263,7 +263,8 @@ export interface Consumer<out A> {
    * Deletes the subscription on the broker, and closes the consumer.
    *
    * Fails with a `ConnectionError`, and changes nothing, unless all partitions are connected. If the broker refuses on
-   * one partition, the earlier partitions stay unsubscribed: call `unsubscribe` again for the rest.
+   * one partition, the earlier partitions stay unsubscribed. The error names them, and the consumer's state is `Failed`
+   * until you call `unsubscribe` again for the rest.
    */
   readonly unsubscribe: Effect.Effect<void, PulsarError.PulsarError>
   /**

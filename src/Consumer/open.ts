@@ -38,13 +38,14 @@ import { consumerRules, receiveBatchRules, unsubscribeRules } from "./optionRule
 import type { Options, StreamOptions } from "./options.ts"
 import { Runs } from "./run/activeRuns.ts"
 import { seekCallsOf } from "./seek.ts"
-import { consumeScalable, type ScalableTopic } from "./segments/open.ts"
+import { consumeScalable } from "./segments/open.ts"
 import type { Segments } from "./segments/segments.ts"
 import type { ConsumerSession } from "./session/interfaces.ts"
 import { find, Sessions } from "./sessions.ts"
 import { type Checked, settingsOf } from "./settings.ts"
 import { Settlement } from "./settlement.ts"
 import * as Topics from "./topics.ts"
+import { makeUnsubscribe, type Unsubscribe } from "./unsubscribe.ts"
 import { watchProgress } from "./warnings/progress.ts"
 import { ReceiveTraps } from "./warnings/traps.ts"
 
@@ -244,7 +245,7 @@ export const open = Effect.fnUntraced(function*<A>(
     deadLetter: settlement.deadLetter,
     reconsumeLater: settlement.reconsumeLater,
     ...(yield* seekCallsOf(sessions, selection, traps, messageDelivery.streams)),
-    ...sessionCallsOf(sessions, scalable, letters, shut, topic)
+    ...sessionCallsOf(sessions, letters, yield* makeUnsubscribe({ board, scalable, sessions, shut, topic }), topic)
   }, () => ({ _id: "Consumer", topic, subscription: options.subscription, connection: board }))
   const segments = Array.from(scalable, (one) => one.segments)
   return {
@@ -275,9 +276,8 @@ const unfitForParts = (
 /** Builds the consumer methods that apply to all its partitions, such as `pause`, `flushAcks` and `unsubscribe`. */
 const sessionCallsOf = (
   sessions: Sessions,
-  scalable: ReadonlySet<ScalableTopic>,
   letters: LetterWriter | undefined,
-  shut: Effect.Effect<void>,
+  unsubscribe: Unsubscribe,
   topic: string
 ) => ({
   redeliverUnacknowledged: Effect.suspend(() => {
@@ -300,31 +300,10 @@ const sessionCallsOf = (
   flushAcks: Effect.sync(() => {
     for (const session of sessions.all) session.settling.flushAcks()
   }),
-  unsubscribe: unsubscribe(sessions, scalable, shut, topic, false),
+  unsubscribe: unsubscribe(false),
   unsubscribeWith: (options: unknown) =>
     Effect.flatMap(
       O.check(unsubscribeRules, options, { operation: "unsubscribe", topic }),
-      ({ force }) => unsubscribe(sessions, scalable, shut, topic, force)
+      ({ force }) => unsubscribe(force)
     )
 })
-
-const unsubscribe = (
-  sessions: Sessions,
-  scalable: ReadonlySet<ScalableTopic>,
-  shut: Effect.Effect<void>,
-  topic: string,
-  force: boolean
-) =>
-  Effect.suspend(() => {
-    if (sessions.isClosed) return Effect.fail(closedError("unsubscribe", topic))
-    // Closed sessions were unsubscribed by an earlier call that failed on another partition.
-    const remaining = sessions.all.filter(({ state }) => !state.isClosed)
-    // If any partition is disconnected, fail before unsubscribing the others.
-    const disconnected = remaining.find(({ state }) => state.connection === undefined)
-    return disconnected?.unsubscribe(force) ?? Effect.all([
-      ...Array.from(scalable, (one) => one.unsubscribeRest(force)),
-      ...remaining.map((session) => session.unsubscribe(force)),
-      shut,
-      ...Array.from(scalable, (one) => one.leave)
-    ], { discard: true })
-  })

@@ -4,7 +4,7 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Exit, Option, Scope } from "effect"
 import * as KeyShared from "../../src/Consumer/keyShared.ts"
-import { Consumer, Producer } from "../../src/index.ts"
+import { Consumer, Producer, Readiness } from "../../src/index.ts"
 import * as Router from "../../src/Producer/router.ts"
 import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
@@ -155,6 +155,26 @@ export const subscriptions = (name: string, getBroker: () => Broker) =>
         yield* Scope.close(scope, Exit.void)
         yield* Effect.scoped(make({ ranges: [[0, 65535]] }))
         yield* make({ allowOutOfOrder: true })
+      }))
+
+    test("an unsubscribe that is refused halfway names what is gone, and the client is not ready until a second one", (broker) =>
+      Effect.gen(function*() {
+        const [first, second] = [textTopic(), textTopic()]
+        const options = { subscription: "s", type: "shared" } as const
+        const consumer = yield* Consumer.make({ ...options, topic: [first, second] })
+        yield* Effect.scoped(Effect.gen(function*() {
+          yield* Consumer.make({ ...options, topic: second })
+          for (let i = 0; i < 2; i++) {
+            const { message, reason } = yield* Effect.flip(consumer.unsubscribe)
+            assert.strictEqual(reason._tag, "ServerError")
+            assert.include(message, `already deleted on ${first.name}, so`)
+            assert.deepInclude(yield* consumer.connection.state, { _tag: "Failed", topics: [first.name] })
+            assert.isFalse(yield* Readiness.isReady())
+          }
+        }))
+        yield* consumer.unsubscribe
+        assert.isTrue(yield* Readiness.isReady())
+        assert.isEmpty(yield* Effect.promise(() => broker.subscriptions(second.name)))
       }))
 
     test("unsubscribing is refused while another consumer is connected, and both keep working", (broker) =>

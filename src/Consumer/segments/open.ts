@@ -20,12 +20,15 @@ import { logError, logWarning } from "../../Warnings/log.ts"
 import type { Once } from "../../Warnings/once.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import type { CheckedOptions } from "../optionRules.ts"
+import type { ConsumerSession } from "../session/interfaces.ts"
 import type { Sessions } from "../sessions.ts"
 import type { Selection } from "../topics.ts"
 import { claimName } from "./nameClaim.ts"
 import type { From } from "./plan.ts"
 import { joinPassively, keep, placeCursors } from "./protection.ts"
 import { Segments } from "./segments.ts"
+
+type DeleteOn = (session: ConsumerSession) => Effect.Effect<void, PulsarError>
 
 interface Deps {
   readonly options: CheckedOptions
@@ -43,7 +46,7 @@ interface Deps {
 export interface ScalableTopic {
   readonly segments: Segments
   /** Deletes the subscription on the segments that have no session. */
-  readonly unsubscribeRest: (force: boolean) => Effect.Effect<void, PulsarError>
+  readonly unsubscribeRest: (deleteOn: DeleteOn) => Effect.Effect<void, PulsarError>
   /** Makes the controller forget the subscription, after all segments have. */
   readonly leave: Effect.Effect<void, PulsarError>
 }
@@ -121,14 +124,14 @@ const consume = Effect.fnUntraced(function*(
   }
   if (selection.pattern === undefined) yield* Effect.forkScoped(Effect.map(layout.ended.await, fail))
   yield* Effect.forkScoped(segments.follow)
-  const unsubscribeRest = Effect.fnUntraced(function*(force: boolean) {
+  const unsubscribeRest = Effect.fnUntraced(function*(deleteOn: DeleteOn) {
     if (!durable) return
     const visit = segments.visitor(yield* fromNow)
     // The newest first, because those are the ones on which another consumer would make the broker refuse.
     for (const segment of [...layout.current.segments.values()].reverse()) {
       if (segments.sessionOf(segment.id) !== undefined) continue
       yield* Effect.scoped(
-        Effect.flatMap(visit(segment, false), (session) => session?.unsubscribe(force) ?? Effect.void)
+        Effect.flatMap(visit(segment, false), (session) => session === undefined ? Effect.void : deleteOn(session))
       )
     }
   })
