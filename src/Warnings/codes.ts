@@ -64,6 +64,7 @@ export const codes = [
   "position_unconfirmed",
   "acks_unconfirmed",
   "redelivery_failed",
+  "subscription_replayed",
   "topic_replaced",
   "cluster_switched",
   "cluster_probe_failed",

@@ -91,6 +91,25 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
     const reset = (topic: string, to: "earliest" | MessageId.MessageId = "earliest") =>
       Effect.promise(() => getAdmin().run((api) => api.subscriptions.reset(topic, "s", to)))
 
+    test("a latest subscription that is deleted during an outage replays its topic with a warning", (broker) =>
+      logged(Effect.fnUntraced(function*(log) {
+        const topic = textTopic()
+        const warnings = () => log.codes().filter((code) => code === "subscription_replayed").length
+        yield* Effect.promise(() => getAdmin().createSubscription(topic.name, "keeper", "earliest"))
+        yield* (yield* Producer.make({ topic })).send("old")
+        const { pointTo, use } = yield* behindAddress(broker.serviceUrl)
+        const consumer = yield* use(Consumer.make({ topic, subscription: "s", initialPosition: "latest" }))
+        const outage = (meanwhile: Effect.Effect<unknown, unknown>) =>
+          across(consumer, Effect.all([pointTo(undefined), meanwhile, pointTo(broker.serviceUrl)]))
+        yield* outage(Effect.void)
+        assert.strictEqual(warnings(), 0)
+        yield* outage(
+          Effect.promise(() => getAdmin().run((api) => api.subscriptions.delete(topic.name, "s", { force: true })))
+        )
+        assert.deepStrictEqual(yield* receiveRest(consumer, topic), ["old"])
+        assert.strictEqual(warnings(), 1)
+      })))
+
     // ---- a terminated topic --------------------------------------------------------------------------------------
 
     test("a topic that was terminated while idle after an unload is read whole, though it names no last message", (broker) =>

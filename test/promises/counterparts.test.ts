@@ -165,6 +165,20 @@ describe("the counterparts of the Effect API", () => {
       .toEqualTypeOf<"added" | ".auth.data" | ".tls" | ".tls.key">()
   })
 
+  it("advice that names a function of the Effect API also says what to do with promises", () => {
+    // Only a program with Effect can make the mistakes that these texts describe.
+    const forEffectOnly = /Effect\.tryPromise|must be a Redacted|Clusters\.poll\(effect\)/
+    const names = /\b(?:Effect|Stream|Layer|Redacted|Transaction|Clusters)\.[a-z]|\.layer|unsubscribeWith|an Effect of/
+    const texts = globSync("**/*.ts", { cwd: src }).filter((file) => !/^(cli|testing)/.test(file)).flatMap((file) =>
+      readFileSync(`${src}/${file}`, "utf8")
+        .replace(/\/\*\*[^]*?\*\/|^\s*\/\/.*|\$\{[^}]*\}|["`] \+\s+["`]/gm, "")
+        .match(/["`](?:\\.|[^"`\n\\])*["`]/g) ?? []
+    )
+    const advice = texts.filter((text) => /( [a-z]+){2}/.test(text) && names.test(text))
+    assert.isAbove(advice.length, 5)
+    assert.deepStrictEqual(advice.filter((text) => !text.includes("with promises") && !forEffectOnly.test(text)), [])
+  })
+
   it("the wrapper stays thin: at most 1,400 lines of code, without imports, types and comments", () => {
     const lines = globSync(["promises.ts", "promises/**/*.ts"], { cwd: src })
       // That clock is a part of the test broker.

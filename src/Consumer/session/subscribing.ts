@@ -196,6 +196,15 @@ export class Subscribing extends SessionComponent<Deps> {
       acks.onReset(verdict === "reset", position.onReset(verdict === "reset"))
       onReset?.()
     }
+    // A new subscription stands before a ledger's first entry. One that has only lost acknowledgements seldom does.
+    if (verdict === "reset" && mark !== undefined && !isEntry(mark) && subscription.overridesLatest(connection)) {
+      this.warn(
+        "subscription_replayed",
+        `subscription ${this.settings.subscribe.subscription} has moved back while the consumer was disconnected, so ` +
+          "old messages arrive; if it was deleted, the consumer has created it again at the earliest message, to lose " +
+          "none; to skip them, seek to a time, and close its consumers before you delete a subscription"
+      )
+    }
     const start = isBeyondEnd ? this.beginAtEnd(answer!) : from
     if (answer !== undefined) position.unchecked = undefined
     const cursor = position.lostCursor.judge(start, mark)

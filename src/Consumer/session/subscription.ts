@@ -200,6 +200,16 @@ export class Subscription extends Component<Deps> {
 
   // ---- subscribing and closing ---------------------------------------------------------------------------------
 
+  /**
+   * Whether a subscribe asks for the earliest message against the options. A new connection may lead to another cluster, where the
+   * subscription doesn't exist yet, and a closed topic may not have stored it. At the latest message it would skip what was sent meanwhile.
+   */
+  overridesLatest(connection: Connection): boolean {
+    const { durable, initialPosition } = this.settings.subscribe
+    const mayBeMissing = this.wasOnClosedTopic || (this.subscribedOn !== undefined && this.subscribedOn !== connection)
+    return mayBeMissing && durable === true && initialPosition !== earliestPosition
+  }
+
   /** Sends SUBSCRIBE. Without `from`, the broker and the options choose the start. */
   subscribe(
     connection: Connection,
@@ -208,7 +218,6 @@ export class Subscription extends Component<Deps> {
     mustExist: boolean
   ) {
     const { deps: { position }, settings: { consumerId, subscribe, topic } } = this
-    const mayBeMissing = this.wasOnClosedTopic || (this.subscribedOn !== undefined && this.subscribedOn !== connection)
     const startMessageId = from && TopicPosition.toStart(from)
     return connection.request("subscribe", topic, (requestId) => ({
       type: Frame.CommandType.SUBSCRIBE,
@@ -222,9 +231,7 @@ export class Subscription extends Component<Deps> {
         consumerEpoch: this.epoch,
         ...(mustExist ? { forceTopicCreation: false } : undefined),
         ...(subscribe.readCompacted === true ? { readCompacted: position.readsCompacted } : undefined),
-        // A new connection may lead to another cluster, where the subscription doesn't exist yet. A closed topic may
-        // not have stored it. Create it at the earliest message, or it would skip what producers have already sent.
-        ...(mayBeMissing && subscribe.durable === true ? { initialPosition: earliestPosition } : undefined),
+        ...(this.overridesLatest(connection) ? { initialPosition: earliestPosition } : undefined),
         // With a start id, always send Latest as the initial position. The broker falls back to it if the id is past the
         // topic's end, and Earliest would replay the topic.
         ...(startMessageId === undefined ? undefined : { startMessageId, initialPosition: latestPosition })
@@ -439,7 +446,8 @@ const withForceHint = (error: PulsarError.PulsarError): PulsarError.PulsarError 
   if (reason._tag !== "ServerError" || !reason.message.includes("shared consumer attempting to unsubscribe")) {
     return error
   }
-  const message = `${reason.message}; close the other consumers first, or call unsubscribeWith({ force: true })`
+  const message = `${reason.message}; close the other consumers first, or call unsubscribeWith({ force: true }) ` +
+    "(with promises, unsubscribe({ force: true }))"
   return PulsarError.make(operation, new PulsarError.ServerError({ code: reason.code, message }), topic)
 }
 
