@@ -100,7 +100,7 @@ export class LoggedError {
     const known = bounded(factsText([...facts.values()]))
     if (hasMessage(error)) return `${name}: ${text} ${known}`.trimEnd()
     const place = framesOf(error).find((frame) => !/at new |node_modules.effect\b/.test(frame))
-    return [name, text, known, place?.trim()].filter(Boolean).join(" ")
+    return [name, text, place?.trim(), known].filter(Boolean).join(" ")
   }
 
   /** A copy that has only the error's name, its cleaned text, its facts and its frames, so that no way of printing it shows more. */
