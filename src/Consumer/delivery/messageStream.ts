@@ -1,10 +1,6 @@
 /**
  * Implements the Streams `consumer.messages` and `consumer.deliveries`. Each run of such a Stream tracks its unsettled
  * messages, which go back to the receiver queue however the Stream ends.
- *
- * A broker announces the end of a terminated topic only when everything is acknowledged. An application that acknowledges
- * after the Stream's end would wait for ever. So a Stream that has emitted the whole backlog checks for termination
- * itself.
  */
 import * as Arr from "effect/Array"
 import * as Clock from "effect/Clock"
@@ -19,6 +15,7 @@ import type { MessageQueue } from "../messages/messageQueue.ts"
 import type { Sessions } from "../sessions.ts"
 import type { MessageDelivery, Taking } from "./delivery.ts"
 import type { PoisonMessages } from "./poisonMessages.ts"
+import { untilBacklogIsEmitted } from "./streamEnd.ts"
 import { Turn } from "./turn.ts"
 import { UnsettledMessages } from "./unsettledMessages.ts"
 
@@ -30,9 +27,6 @@ interface Deps {
   readonly maxMessagesPerPull: number | undefined
 }
 
-/** The pause between two checks for the end of the topic doubles, from the first value to the longest. */
-const firstPauseMillis = 1000
-const longestPauseMillis = 60_000
 /**
  * How often a Stream that waits for a suspected poison message checks whether it is settled. The message's ack timeout
  * ends the wait.
@@ -98,23 +92,3 @@ export const messageStreams =
       return Stream.fromPull(Effect.succeed(pull))
     }))
   }
-
-/** Waits until all topics are terminated, and the Stream's unsettled messages are all that is left of them. */
-const untilBacklogIsEmitted = Effect.fnUntraced(function*(unsettled: UnsettledMessages, { queue, sessions }: Deps) {
-  const isAllEmitted = Effect.gen(function*() {
-    const counts = unsettled.countEntries()
-    if (counts.size === 0) return false
-    for (const session of sessions.all) {
-      const { end } = session
-      if (!end.isReached && !(yield* end.isReadToEnd?.(counts.get(session) ?? 0) ?? Effect.succeed(false))) return false
-    }
-    return true
-  })
-  for (let pause = firstPauseMillis;;) {
-    const { pulls } = unsettled
-    yield* Effect.sleep(pause)
-    if (unsettled.pulls !== pulls) continue
-    if (queue.isEmpty && (yield* isAllEmitted)) return
-    pause = Math.min(longestPauseMillis, 2 * pause)
-  }
-})
