@@ -94,3 +94,11 @@ describe("GET_LAST_MESSAGE_ID after a subscribe", () => {
       assert.strictEqual((yield* (yield* Fiber.join(making)).receive).value, "1")
     }).pipe(Effect.provide(TestBroker.layer())))
 })
+
+it("a subscription is back at the start also if it stood at an empty ledger", () => {
+  const last = id("1:5")
+  const continuity = new Continuity({ durable: true, isReader: false })
+  continuity.onAnswer({ last, mark: id("2:-1") })
+  const verdicts = [id("1:-1"), last, id("2:-1")].map((mark) => continuity.isBackAtStart({ last, mark }))
+  assert.deepStrictEqual(verdicts, [true, false, false])
+})

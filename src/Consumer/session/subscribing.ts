@@ -184,6 +184,7 @@ export class Subscribing extends SessionComponent<Deps> {
     if (position.needsPin && mark !== undefined) position.cursor.pin(mark)
     // Old brokers such as 2.10.5 name the last compacted message as the topic's last, even without `readCompacted`.
     const isLastCompacted = position.readsCompacted || BrokerVersion.isBefore(serverVersion, "3.2")
+    const isBackAtStart = answer !== undefined && position.continuity.isBackAtStart(answer)
     const verdict = position.continuity.onSubscribed({ answer, from, isLastCompacted, broker: brokerOf(connection) })
     // A part that a reader opens later may have got messages since the reader's start, so it must not begin at its end.
     const isLateStart = this.settings.isLate && subscription.subscribedOn === undefined
@@ -196,8 +197,7 @@ export class Subscribing extends SessionComponent<Deps> {
       acks.onReset(verdict === "reset", position.onReset(verdict === "reset"))
       onReset?.()
     }
-    // A new subscription stands before a ledger's first entry. One that has only lost acknowledgements seldom does.
-    if (verdict === "reset" && mark !== undefined && !isEntry(mark) && subscription.overridesLatest(connection)) {
+    if (isBackAtStart && subscription.overridesLatest(connection)) {
       this.warn(
         "subscription_replayed",
         `subscription ${this.settings.subscribe.subscription} has moved back while the consumer was disconnected, so ` +

@@ -112,6 +112,14 @@ export class Continuity {
     return this.reach !== undefined && !isBefore(this.reach, entry)
   }
 
+  /**
+   * Whether the subscription has moved back to where a new one begins: before a ledger's first entry. One that has only lost
+   * acknowledgements seldom stands there. Ask before `onSubscribed`.
+   */
+  isBackAtStart({ last, mark }: Last): boolean {
+    return mark !== undefined && this.mark !== undefined && isEntry(last) && !isEntry(mark) && isBefore(mark, this.mark)
+  }
+
   onReached(entry: EntryId | undefined): void {
     if (entry !== undefined && isEntry(entry)) this.reach = later(this.reach, entry)
   }
