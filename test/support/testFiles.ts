@@ -15,32 +15,24 @@ const waits = /"node:child_process"|\bit\.live\b/
 export const slowWithoutBroker = [
   "test/Client/Leaks.test.ts",
   "test/Client/connection/Dispatch.test.ts",
-  "test/Codec/generated/",
-  "test/Codec/memory/",
-  "test/Codec/unions/KeptKeys.test.ts",
   "test/Codec/unions/NestedUnions.test.ts",
+  "test/Consumer/Budgets.test.ts",
   "test/Consumer/Histories.test.ts",
-  "test/Consumer/Memory.test.ts",
   "test/Consumer/MovedKeys.test.ts",
   "test/Consumer/Rescue.test.ts",
   "test/Consumer/SharedChunks.test.ts",
   "test/Protocol/MutatedFrames.test.ts",
   "test/Transaction/ExactlyOnce.test.ts",
   "test/Warnings/Stalls.test.ts",
-  "test/applications/applications.test.ts",
   "test/cli/cli.test.ts",
   "test/cli/input/input.test.ts",
   "test/cli/schemas/schema.test.ts",
   "test/conformance/",
   "test/docs.test.ts",
   "test/examples.test.ts",
-  "test/install/",
-  "test/model/",
   "test/package.test.ts",
   "test/progress/",
-  "test/scalable/TestBroker.test.ts",
-  "test/secrets/secrets.test.ts",
-  "test/sweep/sweep.test.ts"
+  "test/secrets/secrets.test.ts"
 ]
 
 /** Of the files with a real broker, `npm test` has only these. */
@@ -53,7 +45,31 @@ export const costly = [
   "test/chaos/chaos.broker.test.ts",
   "test/cli/roles.broker.test.ts",
   "test/conformance/http.broker.test.ts",
-  "test/conformance/unreadable.broker.test.ts"
+  "test/conformance/unreadable.broker.test.ts",
+  // They start many processes of other clients.
+  "test/differential/differential.broker.test.ts",
+  "test/interop/encryption.broker.test.ts",
+  "test/interop/foreignTopics.broker.test.ts",
+  "test/interop/formats.broker.test.ts",
+  "test/interop/letters.broker.test.ts",
+  "test/interop/peers.broker.test.ts",
+  // Storms and generated cases.
+  "test/Codec/generated/",
+  "test/Codec/memory/",
+  "test/Codec/unions/KeptKeys.test.ts",
+  "test/Consumer/Storm.broker.test.ts",
+  "test/applications/applications.test.ts",
+  "test/model/",
+  "test/progress/poolsAndSpools.test.ts",
+  "test/sweep/sweep.test.ts",
+  // Other files cover their subjects at a lower cost.
+  "test/ClaimCheck/s3.broker.test.ts",
+  "test/Consumer/Memory.test.ts",
+  "test/Sql/databases.broker.test.ts",
+  "test/cli/cli.broker.test.ts",
+  "test/install/",
+  "test/large/memory.broker.test.ts",
+  "test/scalable/TestBroker.test.ts"
 ]
 
 /** Whether a file has a sign, or imports a helper that has it. */
