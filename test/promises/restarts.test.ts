@@ -21,8 +21,8 @@ describe("a restarted loop with promises", () => {
     await vi.waitUntil(() => consumer.permits[0].queued === 2)
     controller.abort()
     void consumer.run(({ value }) => done.push(value))
-    // Round trips, in which a loop that doesn't wait would empty the queue.
-    for (let i = 0; i < 3; i++) await consumer.lastMessageIds()
+    // Turns of the event loop, in which a loop that doesn't wait would empty the queue.
+    for (let i = 0; i < 20; i++) await new Promise(setImmediate)
     finish.resolve()
     await vi.waitUntil(() => done.length === 3)
     assert.deepStrictEqual(done, ["1", "2", "3"])

@@ -13,6 +13,7 @@ import type { Envelope, Message } from "../../Message.ts"
 import { logError, logHandlerFailure, logLazily } from "../../Warnings/log.ts"
 import { type LetterWriter, missingTopicFor } from "../deadLetter/writer.ts"
 import type { MessageDelivery } from "../delivery/delivery.ts"
+import type { Turn } from "../delivery/turn.ts"
 import { fateOn } from "../errors.ts"
 import { stateOf } from "../messages/deliveredEntry.ts"
 import { Event, State } from "../messages/messageState.ts"
@@ -20,7 +21,6 @@ import { payloadsOf } from "../messages/payloadHead.ts"
 import type { FailureAction, RunOptions } from "../options.ts"
 import { type TraceContext, traceGroup } from "../tracing.ts"
 import type { RunningMessages } from "./runningMessages.ts"
-import type { Turn } from "./turn.ts"
 
 /** The parts of a consumer that `run`, `runBatches` and `runTransactions` use. */
 export interface LoopDeps<A> {
