@@ -13,7 +13,7 @@ import { buildClients, optional, type Settings } from "./clients.ts"
 import { compareImports } from "./imports.ts"
 import { compareScale } from "./scaleWorkloads.ts"
 import { compareSegments } from "./segmentWorkloads.ts"
-import { compareServices } from "./serviceWorkloads.ts"
+import { compareServices, compareStreams } from "./serviceWorkloads.ts"
 import { type Command, printHeader } from "./table.ts"
 
 const { values: args } = parseArgs({
@@ -71,6 +71,7 @@ if (tables.includes("service") || tables.includes("real")) {
     if (tables.includes("service")) {
       printHeader("A typed service")
       await compareServices(settings, broker)
+      await compareStreams(settings, broker)
     }
     if (tables.includes("real")) {
       printHeader("Bytes on a real broker")

@@ -5,7 +5,7 @@ import { randomUUID } from "node:crypto"
 import { admin } from "../test/pulsar/admin.ts"
 import type { RunningBroker } from "../test/pulsar/broker.ts"
 import type { Settings } from "./clients.ts"
-import { Results } from "./table.ts"
+import { Results, runDriver } from "./table.ts"
 
 const workloads = [
   { name: "JSON", format: "json", count: 400_000, kind: "" },
@@ -49,5 +49,36 @@ export const compareServices = async ({ clients, only, rounds, scale }: Settings
       }
     }
     for (const [mode, result] of results) result.print(`${mode} ${name}`, count)
+  }
+}
+
+const streamWorkloads = [
+  { name: "Stream of 10,000 keys", count: 50_000, fill: "produce-by-key" },
+  { name: "Stream of 16 keys", count: 200_000, fill: "produce-few-by-key" }
+]
+
+/** One message after the other on Key_Shared. All clients read the same topic. */
+export const compareStreams = async (
+  { clients, only, rounds, scale }: Settings,
+  { adminUrl, serviceUrl }: Pick<RunningBroker, "adminUrl" | "serviceUrl">
+) => {
+  const api = admin(adminUrl)
+  const own = clients.own("service")
+  for (const { fill, name, ...workload } of streamWorkloads.filter(({ name }) => only.test(name))) {
+    const count = Math.ceil(workload.count * scale)
+    const topic = `bench-${randomUUID()}`
+    const argsOf = (mode: string) => [serviceUrl, topic, mode, "json", String(count)]
+    await api.createPartitionedTopic(topic, 8)
+    await api.createSubscription(topic, "keep", "earliest")
+    await runDriver([...own[0].command, ...argsOf(fill)])
+    const results = new Results()
+    for (let round = 0; round < rounds; round++) {
+      for (const { command, label } of [...clients.peers("service"), ...own, clients.byPromises]) {
+        await results.measure(label, [...command, ...argsOf("consume-stream-by-key")])
+      }
+      await results.measure("500 at once", [...own[0].command, ...argsOf("consume-stream-arrays-by-key")])
+    }
+    await api.deleteTopic(topic, true)
+    results.print(name, count)
   }
 }

@@ -26,7 +26,7 @@ export const orders = Array.from({ length: 10_000 }, (_, i) =>
     lines: [0, 1, 2].map((k) => ({ price: 18.75, quantity: k + 1, sku: `sku-${i + k}` }))
   }))
 
-interface OrderMessage {
+export interface OrderMessage {
   readonly value: Order
   readonly key: string | undefined
   readonly properties: Readonly<Record<string, string>>

@@ -1,7 +1,7 @@
 /**
  * The typed service with this client: `service.js URL TOPIC MODE FORMAT COUNT [CA_FILE]`. bench/README.md describes the work.
  */
-import { Effect, Latch, Layer } from "effect"
+import { Effect, Latch, Layer, Stream } from "effect"
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic, Warnings } from "effect-pulsar"
 import { readFileSync } from "node:fs"
 import { makeHandler, Order, orders } from "./orders.js"
@@ -10,6 +10,7 @@ import { startRound } from "./round.js"
 const [serviceUrl, name, mode, format, countText, caFile] = process.argv.slice(2)
 const count = Number(countText)
 const byKey = mode.endsWith("by-key")
+const keys = mode.includes("few") ? 16 : orders.length
 const topic = Topic.make(name, { codec: format === "avro" ? Codec.avro(Order) : Codec.json(Order) })
 
 const produce = Effect.gen(function*() {
@@ -19,7 +20,7 @@ const produce = Effect.gen(function*() {
     Effect.replicateEffect(
       Effect.gen(function*() {
         while (next < end) {
-          const order = orders[next++ % orders.length]
+          const order = orders[next++ % keys]
           yield* producer.send(order, { key: order.customer, properties: { tenant: "north", source: "shop" } })
         }
       }),
@@ -38,11 +39,14 @@ const consume = Effect.gen(function*() {
     subscription: `s${process.pid}`,
     type: byKey ? "keyShared" : "shared",
     initialPosition: "earliest",
-    deadLetter: { maxRedeliverCount: 5 }
+    deadLetter: { maxRedeliverCount: 5 },
+    ...mode.includes("arrays") && { maxMessagesPerPull: 500 }
   })
   const done = yield* Latch.make()
   const handler = makeHandler(count, done.open, mode.endsWith("gen") ? "gen" : "fn")
-  yield* Effect.forkScoped(consumer.run(handler, { concurrency: 64, ordering: "none" }))
+  const oneByOne = Stream.runForEach(consumer.messages, (one) => Effect.andThen(handler(one), consumer.ack(one)))
+  const run = consumer.run(handler, { concurrency: 64, ordering: "none" })
+  yield* Effect.forkScoped(mode.includes("stream") ? oneByOne : run)
   yield* done.await
 })
 

@@ -3,7 +3,7 @@
  */
 import { Client, Codec, Topic } from "effect-pulsar/promises"
 import { readFileSync } from "node:fs"
-import { Order, orders } from "./orders.js"
+import { Order, type OrderMessage, orders } from "./orders.js"
 import { startRound } from "./round.js"
 
 const [serviceUrl, name, mode, format, countText, caFile] = process.argv.slice(2)
@@ -50,13 +50,18 @@ const consume = async () => {
   let seen = 0
   let endRound = () => {}
   const check = async (isRight: boolean) => isRight
-  await consumer.run(async (message) => {
+  const handle = async (message: OrderMessage) => {
     if (!await check(message.value.customer === message.key && message.properties.tenant === "north")) process.exit(1)
     if (++seen === count) endRound = startRound(count)
     if (seen !== 2 * count) return
     endRound()
     void consumer.close()
-  }, { concurrency: 64, ordering: "none" })
+  }
+  if (!mode.includes("stream")) return consumer.run(handle, { concurrency: 64, ordering: "none" })
+  for await (const message of consumer) {
+    await handle(message)
+    await consumer.ack(message)
+  }
 }
 
 await (mode.startsWith("produce") ? produce() : consume())
