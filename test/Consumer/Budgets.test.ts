@@ -157,6 +157,10 @@ describe("after an hour", () => {
       replicas: workers("shared"),
       traffic: every(minute, Effect.flatMap(Random.next, (r) => r < 0.5 ? send("a") : sendDelayed(r * hour)))
     }, { ...standing, subscriptions: eachOf(60) }],
+    "all messages delayed, but for a chunked one": [{
+      replicas: workers("shared", 1),
+      traffic: Effect.all([sendDelayed(48 * hour), sendChunked, every(minute, sendDelayed(48 * hour))])
+    }, standing],
     "one slow message": [{ replicas: workers("shared"), traffic: send("slow") }, standing],
     "one failing message": [{ replicas: workers("shared"), traffic: send("failing") }, standing],
     "one failing message, on Exclusive": [{ replicas: workers("exclusive", 1), traffic: send("failing") }, standing],

@@ -209,6 +209,10 @@ describe("a consumer on an open topic", () => {
 
   const noEvidence = {
     "is full": TestBroker.replyError("ConsumerBusy", "Topic reached max consumers limit"),
+    "has too many subscriptions": TestBroker.replyError(
+      "NotAllowedError",
+      "Exceed the maximum number of subscriptions"
+    ),
     "is not ready": TestBroker.replyError("ServiceNotReady", "Topic is temporarily unavailable"),
     "doesn't answer": TestBroker.drop
   }

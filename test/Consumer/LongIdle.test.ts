@@ -50,3 +50,14 @@ for (const [later, seconds] of [[[], 600], [["b"], 125]] as const) {
     }
   )
 }
+
+test(
+  "a Stream that has long acknowledged in groups gets its last group soon after a termination",
+  function*({ backlog, open, small }) {
+    const { ackAll, flushAcks, messages } = (yield* open()).consumer
+    const running = yield* Effect.forkScoped(Stream.runForEach(Stream.grouped(messages, 2), (group) => ackAll(group)))
+    yield* Effect.replicateEffect(Effect.delay(Effect.sync(() => small("a")), "90 seconds"), 9)
+    yield* Effect.all([terminate, Effect.timeout(Fiber.join(running), "125 seconds"), flushAcks, Effect.sleep(10)])
+    assert.strictEqual(backlog(), 0)
+  }
+)

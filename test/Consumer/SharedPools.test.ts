@@ -103,3 +103,23 @@ test("peers ask for the holder's lock as Shared, for which a broker doesn't ping
   const { Exclusive, Shared } = pulsar.proto.CommandSubscribe.SubType
   assert.deepStrictEqual([holder, [...new Set(peers)], world.handled], [Exclusive, [Shared], []])
 })
+
+test(
+  "a pool's first chunked message is rescued in time, after half an hour of small jobs of a minute",
+  function*(world) {
+    const { run } = (yield* world.open({ priorityLevel: 1 })).consumer
+    yield* Effect.forkScoped(
+      run(({ value }) => value === "slow" ? Effect.sleep("1 minute") : Effect.succeed(world.handled.push(value.trim())))
+    )
+    const repeat = (value: string, times: number, seconds: number) =>
+      Effect.replicateEffect(Effect.andThen(Effect.sync(() => world.small(value)), Effect.sleep(1000 * seconds)), times)
+    const die = yield* Effect.andThen(repeat("slow", 20, 90), world.victim())
+    world.put("a", 0, 3)
+    yield* Effect.delay(die, 10)
+    world.put("a", 3)
+    yield* repeat("quick", 20, 10)
+    assert.include(world.handled, "a")
+  },
+  "4.0.8",
+  40
+)

@@ -9,7 +9,7 @@ import type { UnsettledMessages } from "./unsettledMessages.ts"
 
 /** The pause between two looks at the Stream doubles, from the first value to the longest. */
 const lookMillis = { first: 1000, longest: 60_000 }
-/** A check costs the broker a subscription, so the pause between checks goes on doubling up to this. */
+/** A check costs the broker a subscription, so while no message arrives, the pause between checks goes on doubling up to this. */
 const longestCheckMillis = 3_600_000
 
 /** Waits until all topics are terminated, and the Stream's unsettled messages are all that is left of them. */
@@ -20,7 +20,6 @@ export const untilBacklogIsEmitted = Effect.fnUntraced(function*(
   let look = lookMillis.first
   let pause = 0
   let waited = 0
-  let mostHeld = 0
   let pullsAtCheck = 0
   while (true) {
     const { pulls } = unsettled
@@ -28,19 +27,13 @@ export const untilBacklogIsEmitted = Effect.fnUntraced(function*(
     waited += look
     if (unsettled.pulls !== pulls) continue
     look = Math.min(lookMillis.longest, 2 * look)
-    const counts = queue.isEmpty ? unsettled.countEntries() : undefined
-    if (counts === undefined || counts.size === 0) continue
-    // An application that acknowledges only at the end holds ever more. One with slow handlers doesn't, and needs no check.
-    const held = [...counts.values()].reduce(
-      (sum: number, count) => sum + (count === "uncounted" ? Infinity : count),
-      0
-    )
-    if (held > mostHeld || (held === Infinity && pulls !== pullsAtCheck)) pause = 0
-    if (waited < pause) continue
-    if (yield* haveEnded(sessions, counts)) return
+    if (pulls !== pullsAtCheck) pause = 0
+    // Only a Stream that waits for a message needs its end, and one with a slow handler doesn't wait.
+    if (waited < pause || !queue.isEmpty || !queue.isAwaited) continue
+    const counts = unsettled.countEntries()
+    if (counts.size > 0 && (yield* haveEnded(sessions, counts))) return
     pause = Math.min(longestCheckMillis, Math.max(look, 2 * pause))
     waited = 0
-    mostHeld = Math.max(mostHeld, held)
     pullsAtCheck = pulls
   }
 })

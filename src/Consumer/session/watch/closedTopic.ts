@@ -49,9 +49,10 @@ const seemsClosed = (own: End, fresh: End): boolean => {
   return ServerError.isTopicNotFound(fresh.failure.error) || ServerError.isOfOtherBroker(fresh.failure.error)
 }
 
-/** Whether a permission or a policy forbids the check. The broker logs each such refusal. */
+/** Whether a permission or a policy forbids the check. The broker logs each such refusal. A topic may be full only during a deploy. */
 const isForbidden = (fresh: End): boolean =>
-  Result.isFailure(fresh) && ["AuthorizationError", "NotAllowedError"].includes(fresh.failure.error.reason._tag)
+  Result.isFailure(fresh) && ["AuthorizationError", "NotAllowedError"].includes(fresh.failure.error.reason._tag) &&
+  !ServerError.isTopicFull(fresh.failure.error)
 
 export class ClosedTopic extends SessionComponent<Deps> implements Check {
   /** The previous look since the subscribe. */

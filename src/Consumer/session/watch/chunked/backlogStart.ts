@@ -35,7 +35,7 @@ export class BacklogStart {
   readonly sinceTail = { entries: 0, bytes: 0 }
   /** The whole chunked messages other than the oldest. */
   readonly laterWhole: Array<Counted> = []
-  hasChunks = false
+  chunkCount = 0
   /**
    * The first entry of each run that the broker has left out of the reading. It leaves out markers, aborted entries, and what a
    * filter rejects, so a run is never evidence for an acknowledgement.
@@ -58,6 +58,10 @@ export class BacklogStart {
 
   constructor(mark: EntryId) {
     this.reached = mark
+  }
+
+  get hasChunks(): boolean {
+    return this.chunkCount > 0
   }
 
   /** Whether a tail's last chunk is yet to come. */
@@ -105,7 +109,7 @@ export class BacklogStart {
     if (metadata === undefined) return
     if (Object.hasOwn(metadata, "deliverAtTime")) this.dueTimes.push(Uint64.toNumber(metadata.deliverAtTime))
     if (!isChunk(metadata)) return
-    this.hasChunks = true
+    this.chunkCount++
     const { chunkId, numChunksFromMsg, uuid } = metadata
     const isLast = chunkId >= numChunksFromMsg - 1
     this.openTails.delete(uuid)

@@ -47,6 +47,8 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
   private arrivalsAtLook = 0
   private takenAtLook = 0
   private eagerUntil = -Infinity
+  /** How long the longest standstill has lasted that the mark-delete position has ended. */
+  private longestMillis = 0
 
   private get rescue(): Rescue | undefined {
     return this.standstill?.rescue
@@ -144,6 +146,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
       if (!isEntry(last) || !isBefore(mark, last)) return this.received.isEmpty ? "rest" : "lookAgain"
 
       const standstill = this.standstill ??= this.beginStandstill({ since: timers.now, mark, last })
+      standstill.seenMillis = timers.now - standstill.since
       this.message.noteHeld(standstill)
       const holdersShow = shared !== undefined && BrokerVersion.strandsChunks(connection.serverVersion)
       if (holdersShow) yield* standstill.holder.show(connection, last)
@@ -168,7 +171,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
         mayRead: standstill.mayRead
       })
       if (action !== "leave") this.search.onScene(scene)
-      if (action === "oldest" && standstill.isPausing) return isStarved && !isBusy ? "rest" : "lookAgain"
+      if (action === "oldest" && this.leavesUnread(standstill)) return isStarved && !isBusy ? "rest" : "lookAgain"
       if (action === "oldest") {
         return yield* Effect.ensuring(
           this.treatOldest(scene),
@@ -187,7 +190,16 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
     standstill?.rescue.onMark(mark)
     // A reading goes on even if a peer has settled the message, because a handler may be streaming it.
     if (standstill === undefined || standstill.rescue.arriving !== undefined) return
-    if (comparePositions(standstill.mark, mark) !== 0) this.endStandstill()
+    if (comparePositions(standstill.mark, mark) === 0) return
+    this.longestMillis = Math.max(this.longestMillis, standstill.seenMillis)
+    this.endStandstill()
+  }
+
+  /** Whether the oldest entry waits for the end of the pause. It doesn't where chunks are expected, or the standstill is unusually long. */
+  private leavesUnread({ isRefused, knowsOfChunks, reading, seenMillis }: Standstill): boolean {
+    const { deps: { stallCure, timers: { now }, watch }, settings: { rescueMillis } } = this
+    if (reading.first !== undefined || knowsOfChunks || (stallCure ?? rescueMillis) !== undefined) return false
+    return !watch.pauses.oldest.isOver(now) && (isRefused || seenMillis < 2 * this.longestMillis)
   }
 
   // ---- remedies ------------------------------------------------------------------------------------------------

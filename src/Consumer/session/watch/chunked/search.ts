@@ -87,7 +87,7 @@ export class Search extends SessionComponent<Deps> {
     const { connection, last, standstill, standstill: { reading }, view } = scene
     const goal = this.goal ?? last
     const isNew = !this.isUnderWay
-    const isDue = !isNew || reading.hasChunks || pauses.search.isOver(timers.now)
+    const isDue = !isNew || pauses.search.isOver(timers.now)
     const hasMore = (end: EntryId) => isBefore(reading.reached, end) && !standstill.isSearchSpent
     return Effect.gen({ self: this }, function*() {
       this.goal = undefined
@@ -99,7 +99,8 @@ export class Search extends SessionComponent<Deps> {
       yield* standstill.read(scene, () => hasMore(last) && !reading.hasChunks && timers.now < until, true)
       this.explained = view.backlog - view.unacknowledged
       if (!reading.hasChunks) return void (this.goal = hasMore(goal) ? goal : undefined)
-      if (!hasMore(last) || (yield* lock.take(connection, lockOf("search", ""))) === "busy") return
+      if (!hasMore(last)) return
+      if ((yield* lock.take(connection, lockOf("search", ""))) === "busy") return void (this.goal = goal)
       yield* standstill.read(scene, () => hasMore(last), true)
     }).pipe(Effect.ensuring(Effect.sync(() => {
       if (reading.isPlain) this.plain = { until: reading.reached, movedAt }

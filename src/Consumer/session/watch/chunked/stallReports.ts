@@ -13,7 +13,8 @@ export class StallReports extends SessionComponent<{ readonly watch: Watching }>
   private readonly reported = new WeakSet<Standstill>()
   private hasReportedRefusal = false
   private warnedAt = -Infinity
-  private warnedOf: Standstill | undefined
+  /** The oldest entry at the latest warning. */
+  private warnedOf: string | undefined
 
   rescued(finding: Finding, scene: Scene): void {
     this.warn(
@@ -35,7 +36,7 @@ export class StallReports extends SessionComponent<{ readonly watch: Watching }>
     if (finding.mayBeBlocked) return this.hidden("abortedChunks", scene)
     // Each broken upload needs a command of its own.
     const isBroken = lacksChunks(finding) && finding.waited >= finding.expiry
-    if (isBroken && this.warnedOf !== scene.standstill) this.warnedAt = -Infinity
+    if (isBroken && this.warnedOf !== keyOf(scene.standstill.first)) this.warnedAt = -Infinity
     const rescue = scene.standstill.holder.isUnknown ?
       `allow ${
         2 * Limits.sparePlaces
@@ -109,7 +110,7 @@ export class StallReports extends SessionComponent<{ readonly watch: Watching }>
     const { now } = this.deps.timers
     if (standstill.isReadByPeer || now - this.warnedAt < Limits.warnAgainMillis) return
     this.warnedAt = now
-    this.warnedOf = standstill
+    this.warnedOf = keyOf(standstill.first)
     this.warn("subscription_stalled", text)
   }
 

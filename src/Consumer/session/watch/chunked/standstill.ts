@@ -61,6 +61,8 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
   /** Whether the broker has refused the latest reading. */
   isRefused = false
   isOver = false
+  /** How long it had lasted at the latest look. Its end may be noticed much later. */
+  seenMillis = 0
   private knowsLedgerEnd = false
   private unreadableUntil = -Infinity
 
@@ -87,13 +89,6 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
       this.deps.timers.now >= this.unreadableUntil
   }
 
-  /** Whether the oldest entry stays unread for now. Where a rescue is likely to be needed, it must not come late. */
-  get isPausing(): boolean {
-    const { deps: { timers, watch }, reading, settings } = this
-    return reading.first === undefined && !this.knowsOfChunks && settings.rescueMillis === undefined &&
-      !watch.pauses.oldest.isOver(timers.now)
-  }
-
   /** A rescued message that keeps failing may never make way. */
   get maySearch(): boolean {
     return this.mayRead || (this.rescue.redeliveries > 0 && this.deps.stored.isAvailable)
@@ -108,14 +103,14 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
   read({ connection, isSilent, last }: Scene, hasLead: () => boolean, isSearch = false): Answer<void> {
     const { deps: { chunks, stored, timers, watch: { pauses } }, reading, readingLock } = this
     const heldTails = chunks.held.filter((one) => one.chunks[0]?.chunkId > 0).map(({ entries }) => entries.at(-1)!)
-    const isDue = reading.first === undefined || reading.hasChunks || pauses.oldest.isOver(timers.now)
+    const isDue = reading.first === undefined || pauses.oldest.isOver(timers.now)
     const judge = () =>
       reading.first === undefined ? "read" : judgeReading({
         ...reading.sinceTail,
         followsTail: reading.hasOpenTail || heldTails.some((end) => isBefore(reading.reached, end)),
         hasLead: hasLead(),
         hasLock: isSearch || readingLock.isHeld,
-        isSilent: isSilent && this.knowsOfChunks && (isDue || reading.hasChunks)
+        isSilent: isSilent && this.knowsOfChunks && isDue
       })
     return Effect.gen({ self: this }, function*() {
       this.isReadByPeer = this.isRefused = false
@@ -125,16 +120,16 @@ export class Standstill extends SessionComponent<Deps & { readonly beginning: Be
           this.isReadByPeer = attempt === "busy"
           if (attempt !== "locked") return
         }
-        const isFirst = reading.first === undefined
+        const { chunkCount, first } = reading
         reading.reached = yield* stored.scan(reading.reached, last, (entry) => {
           reading.visit(entry)
           return judge() !== "read"
         }, !this.knowsOfChunks)
         if (reading.oldest !== undefined) reading.oldest.reached = reading.reached
-        if (reading.hasChunks) pauses.reset()
+        if (reading.chunkCount > chunkCount) pauses.reset()
         else if (!isSearch) pauses.oldest.begin(timers.now)
         // The probe would only read the same entry.
-        if (isFirst) pauses.probe.begin(timers.now)
+        if (first === undefined) pauses.probe.begin(timers.now)
       }
     }).pipe(Effect.tapError(({ isRefused }) =>
       Effect.sync(() => {
