@@ -87,6 +87,12 @@ describe("layerConfig", () => {
       assert.nestedPropertyVal(yield* errorOf(name), "reason._tag", "InvalidConfigError")
     }))
 
+  it.effect.each(["codec", "pipe"])("a property may have the name %s", (key) =>
+    Effect.gen(function*() {
+      const read = yield* readConfigs<Record<string, unknown>>({ properties: { [key]: name } })
+      assert.deepStrictEqual(read, { properties: { [key]: "north" } })
+    }).pipe(Effect.provide(environment())))
+
   it.effect("Configs are read in lists and in classes of settings, and every other value keeps its identity", () =>
     Effect.gen(function*() {
       class Settings {

@@ -16,7 +16,7 @@ const maxDepth = 5
 /** A class's instance, such as a source of keys, may keep a Config for its own use. So it counts only if it holds nothing else. */
 const isGroup = (value: unknown, depth: number): value is object => {
   if (typeof value !== "object" || value === null || depth > maxDepth) return false
-  if ("pipe" in value || ArrayBuffer.isView(value)) return false
+  if (("pipe" in value && typeof value.pipe === "function") || ArrayBuffer.isView(value)) return false
   return depth === 0 || [Object.prototype, Array.prototype, null].includes(Object.getPrototypeOf(value)) ||
     Object.values(value).every((field) => Config.isConfig(field) || isGroup(field, depth + 1))
 }
@@ -26,7 +26,7 @@ const configOf = (value: unknown, depth: number): Config.Config<unknown> | undef
   if (Config.isConfig(value)) return value
   if (!isGroup(value, depth)) return undefined
   const fields = Object.entries(value).flatMap(([key, field]) => {
-    const config = key === "codec" ? undefined : configOf(field, depth + 1)
+    const config = key === "codec" && !Config.isConfig(field) ? undefined : configOf(field, depth + 1)
     return config === undefined ? [] : [[key, config] as const]
   })
   return fields.length === 0 ? undefined : Config.map(
