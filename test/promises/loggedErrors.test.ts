@@ -17,7 +17,7 @@ const logOf = async (error: unknown, payload = "a") => {
   return logged.promise
 }
 
-it.each(["ECONNRESET", "ERR_HTTP2_STREAM_ERROR", "42P01", "auth/user-not-found", "NoSuchKey", 11000, 0])(
+it.each(["ECONNRESET", "ERR_HTTP2_STREAM_ERROR", "42P01", "auth/user-not-found", "NoSuchKey", 11000, 0, -2147024891])(
   "the class, the status and the code %s stay",
   async (code) => {
     const { err, line } = await logOf(Object.assign(new PaymentError("declined"), { code, status: 402, card: "4242" }))
@@ -48,6 +48,9 @@ it.each([
   ["a JWT", "eyJhbGciOi.e30.abc"],
   ["random digits and letters", "9f86d081a84c7d659a2feaa0c55ad015"],
   ["an address", "ann@example.com"],
+  ["a phone number", "202-555-0143"],
+  ["an IP address", "192.0.2.7"],
+  ["a date", "1980/02/29"],
   ["a passage of the payload", "correcthorsebattery"],
   ["the value of a secret field", "swordfish"]
 ])("a code or a record's key is hidden: %s", async (_, secret) => {
@@ -55,6 +58,12 @@ it.each([
   const logged = await logOf(Object.assign(error!, { code: secret, password: "swordfish" }), "a correcthorsebattery b")
   assert.notInclude(inspect(logged, { depth: 9, showHidden: true }), secret)
   assert.include(logged.line, "(issues: invalid_type at by.…)")
+})
+
+it("a long number is hidden, as a code and as a map's key", async () => {
+  const { issues } = v.safeParse(v.map(v.number(), v.number()), new Map([[123456789, "a"]]))
+  const { err } = await logOf(Object.assign(new v.ValiError(issues!), { code: 4222222222222 }))
+  assert.deepStrictEqual<object>({ ...err }, { issues: [{ path: ["…"] }] })
 })
 
 it.each([{ logLevel: "silent" }, { silence: ["handler_failed"] }] as const)(

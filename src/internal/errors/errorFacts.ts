@@ -23,13 +23,19 @@ export interface Facts {
 const maxIssues = 12
 const maxKeys = 12
 
+/** Many digits, or groups of them, are data such as a phone number, a date or an IP address. */
+const numericData = /\d{7}|\d[./-]\d/
+
 /** Unlike a name, a random token changes between digits, small letters and capitals every few characters. */
 const isName = (text: string): boolean =>
-  /^[a-z\d_$][\w$./-]{0,63}$/i.test(text) && !/\d{7}/.test(text) &&
+  /^[a-z\d_$][\w$./-]{0,63}$/i.test(text) && !numericData.test(text) &&
   (text.match(/[A-Z]+(?![a-z])|[A-Z]?[a-z]+|\d+/g)?.length ?? 0) <= 4 + text.length / 8
 
+/** The numeric codes of systems and drivers fit into 32 bits. */
 const isWord = (value: unknown): value is Word =>
-  Number.isInteger(value) || (typeof value === "string" && isName(value))
+  typeof value === "number"
+    ? Number.isInteger(value) && Math.abs(value) < 2 ** 32
+    : typeof value === "string" && isName(value)
 
 /** The first items of a field that is an array. ArkType's subclasses of Array can't be sliced. */
 const itemsOf = (owner: unknown, field: string, max: number): ReadonlyArray<unknown> => {
@@ -65,7 +71,7 @@ export const factsOf = (errors: ReadonlyArray<unknown>, payloads: Payloads): Rea
     ...(issues.length > 0 && {
       issues: issues.map(({ code, path }) => ({
         ...(isShown(code) && { code }),
-        path: path.map((key) => isShown(key) ? key : gap)
+        path: path.map((key) => isShown(key) && !numericData.test(`${key}`) ? key : gap)
       }))
     })
   }))
