@@ -4,6 +4,9 @@
  *
  * Each caller is resumed exactly once, whatever happens to its messages. A group only prepares that callback: the
  * pipeline runs it when its state is consistent.
+ *
+ * Payloads, callers and receipts are cleared although their holder is about to be garbage. After one backlog, V8 allocates such holders
+ * in its old generation. There a dead one keeps all that it refers to alive, and each minor collection stops the process to copy that.
  */
 import * as Effect from "effect/Effect"
 import { callUserCodeWith } from "../../internal/callUserCode.ts"
@@ -164,8 +167,8 @@ export abstract class SendGroup {
   releaseBytes(index: number): void {
     const item = this.item(index)
     if (item.payload === null) return
+    item.payload = nothing
     if (item.fields === undefined) this.items![index] = batched
-    else item.payload = nothing
   }
 
   /** Restores a message's payload when its batch is split into single messages. */
@@ -208,7 +211,7 @@ export class CallGroup extends SendGroup {
  * because a batch times out with its oldest message. Each send then costs only three array slots until its receipt.
  */
 export class SingleSends extends SendGroup {
-  private readonly callers: Array<Resume<SendReceipt>>
+  private readonly callers: Array<Resume<SendReceipt> | undefined>
 
   /** Begins with the first send, because an array that grows from empty gets 17 slots, and batching by key has one send a group. */
   constructor(since: number, item: Item, resume: Resume<SendReceipt>) {
@@ -227,8 +230,13 @@ export class SingleSends extends SendGroup {
   answerFor({ count, start }: Messages, error?: PulsarError): () => void {
     const failure = error && Effect.fail(error)
     return () => {
+      const receipts: Array<SendReceipt | undefined> = this.receipts
       for (let i = start; i < start + count; i++) {
-        callUserCodeWith(this.callers[i], failure ?? Effect.succeed(this.receipts[i]))
+        const caller = this.callers[i]
+        if (caller === undefined) continue
+        const answer = failure ?? Effect.succeed(this.receipts[i])
+        this.callers[i] = receipts[i] = undefined
+        callUserCodeWith(caller, answer)
       }
     }
   }
