@@ -131,7 +131,7 @@ export class Lifetime<R = PulsarClient> {
     const interrupt = () => fiber.interruptUnsafe()
     signal?.addEventListener("abort", interrupt)
     // A callback such as `onFailure` runs in the loop's fiber, and its `enterWith` must not reach later handlers.
-    const fiber = this.#fork(Effect.provideService(effect, UserContext, captureForHandlers()))
+    const fiber = this.#fork(Effect.provideService(effect, UserContext, captureForHandlers(signal)))
     const ended = new Promise<Exit.Exit<void, unknown>>((resolve) => fiber.addObserver(resolve))
     const stop = () => {
       // Start the timer first, so that it fires before the loop's own.
