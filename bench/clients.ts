@@ -11,12 +11,13 @@ import type { Client, Command } from "./table.ts"
 const root = join(import.meta.dirname, "..")
 export const buildFolder = join(root, ".cache/bench")
 
-type Driver = "bytes" | "service" | "scale" | "worker" | "overlap" | "replicas"
+type Driver = "bytes" | "service" | "scale" | "worker" | "overlap" | "replicas" | "latency"
 
 const javaClasses: Record<Driver, string> = {
   bytes: "Bytes",
   service: "Service",
   scale: "Scale",
+  latency: "Latency",
   worker: "Worker",
   overlap: "Overlap",
   replicas: "Replicas"

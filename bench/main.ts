@@ -11,6 +11,7 @@ import { exec } from "../test/pulsar/cache.ts"
 import { compareBytes } from "./bytesWorkloads.ts"
 import { buildClients, optional, type Settings } from "./clients.ts"
 import { compareImports } from "./imports.ts"
+import { compareLatency } from "./latency.ts"
 import { compareScale } from "./scaleWorkloads.ts"
 import { compareSegments } from "./segmentWorkloads.ts"
 import { compareServices, compareStreams } from "./serviceWorkloads.ts"
@@ -18,7 +19,7 @@ import { type Command, printHeader } from "./table.ts"
 
 const { values: args } = parseArgs({
   options: {
-    tables: { type: "string", default: "imports,service,stub,real,scale,segments" },
+    tables: { type: "string", default: "imports,service,stub,real,scale,latency,segments" },
     only: { type: "string", default: "" },
     rounds: { type: "string", default: "5" },
     scale: { type: "string", default: "1" },
@@ -94,6 +95,13 @@ if (tables.includes("scale")) {
     }
   })
   await compareScale(settings, broker).finally(() => broker.stop())
+}
+if (tables.includes("latency")) {
+  const broker = await startBroker({
+    memory: "-Xms1g -Xmx3g -XX:MaxDirectMemorySize=2g",
+    settings: { schemaCompatibilityStrategy: "ALWAYS_COMPATIBLE", loadBalancerEnabled: "false" }
+  })
+  await compareLatency(settings, broker).finally(() => broker.stop())
 }
 if (tables.includes("segments")) {
   const broker = serviceUrl && adminUrl

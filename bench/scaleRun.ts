@@ -1,6 +1,6 @@
 /**
  * Runs one scenario of the scale table, and collects the figures of its phases. The driver waits after each phase, while this
- * file does what it asks for: cut its connections, probe its HTTP server, or start a second process that sends to it.
+ * file does what it asks for: cut its connections, or probe its HTTP server.
  */
 import { spawn } from "node:child_process"
 import { once } from "node:events"
@@ -48,19 +48,14 @@ export const runScenario = async (
   const closed = once(child, "close")
   const phases: Phases = {}
   let endProbe: ReturnType<typeof probe> | undefined
-  let sender: Promise<Phases> | undefined
   for await (const line of createInterface(child.stdout)) {
     if (!line.startsWith(`{"phase"`)) continue
     const { action = "", phase, ...figures } = JSON.parse(line)
     phases[phase] = { ...figures, requests: link?.takeRequests(), slowestMs: await endProbe?.() }
     endProbe = action.startsWith("probe") ? probe(Number(action.split(" ")[1])) : undefined
     if (action === "cut") link!.cut()
-    if (action.startsWith("sender")) {
-      sender = runScenario([program, ...flags], serviceUrl, [...args.with(1, "sender"), action.split(" ")[1]])
-    }
     child.stdin.write("\n")
   }
-  await sender
   link?.close()
   if ((await closed)[0] === 0) return phases
   console.error(`${flags.at(-1)} ${args.join(" ")} failed`)

@@ -1,5 +1,5 @@
 /**
- * The scale table: many topics and partitions, pauses beside an HTTP server, latency, and a slow link. A row is a figure, and a
+ * The scale table: many topics and partitions, pauses beside an HTTP server, and a slow link. A row is a figure, and a
  * column a client.
  */
 import { admin } from "../test/pulsar/admin.ts"
@@ -89,14 +89,6 @@ const workloads: ReadonlyArray<Workload> = [
   { scenario: "highest", sizes: [100_000], noun: "messages out and in", also: ["Java"], figures: [rate] }
 ]
 
-const latencyAt = (perSecond: number): Workload => ({
-  scenario: "latency",
-  sizes: [perSecond],
-  noun: "a second",
-  also: ["Java"],
-  figures: [["median to the handler", "ms", ({ work }) => work.p50], ["99th percentile", "ms", ({ work }) => work.p99]]
-})
-
 const format = (value: number) => value.toLocaleString("en", { maximumSignificantDigits: 3 })
 
 /** NaN if a client lacks the figure. */
@@ -134,7 +126,7 @@ export const compareScale = async (
     if (scenario === "ordered") await byOwn("seedPartitions", size)
   }
 
-  /** Prints the rows of one size, and gives the medians of its last figure. */
+  /** Prints the rows of one size. */
   const compare = async ({ also, figures, noun, roundTripMillis, scenario }: Workload, size: number) => {
     await prepare(scenario, size)
     const runs = columns.map((): Array<Phases> => [])
@@ -150,18 +142,11 @@ export const compareScale = async (
       const cells = rows[i].map((value) => Number.isNaN(value) ? "" : `${format(value)} ${unit}`.trim())
       console.log(`| ${[i === 0 ? `${format(size)} ${noun}` : "", name, ...cells].join(" | ")} |`)
     }
-    return rows.at(-1)!.filter(Number.isFinite)
   }
 
   console.log(`\n## Scale\n\n| workload | figure | ${columns.map(({ label }) => label).join(" | ")} |`)
   console.log(`| --- | --- |${" ---: |".repeat(columns.length)}`)
   for (const workload of workloads.filter(({ scenario }) => only.test(scenario))) {
-    for (const size of workload.sizes) {
-      const medians = await compare(workload, size)
-      if (workload.scenario !== "highest" || medians.length === 0) continue
-      // Both clients get the same rate: half of what the slower one can do.
-      const half = 100 * Math.round(Math.min(...medians) / 200)
-      await compare(latencyAt(half), half)
-    }
+    for (const size of workload.sizes) await compare(workload, size)
   }
 }

@@ -42,10 +42,10 @@ export const serveHttp = async (): Promise<void> => {
 export const range = (count: number): Array<number> => Array.from({ length: count }, (_, i) => i)
 
 /** An order of about 230 bytes as JSON, plus its note. */
-export const orderOf = (i: number, note: string, sentAt = 0) => ({
+export const orderOf = (i: number, note: string) => ({
   customer: `customer-${i}`,
   id: `order-${i}`,
   lines: [0, 1, 2].map((k) => ({ price: 18.75, quantity: k + 1, sku: `sku-${k}` })),
   note,
-  sentAt
+  sentAt: 0
 })

@@ -1,5 +1,5 @@
 /**
- * The scenarios of the scale table: `scale.js URL METRICS SCENARIO SIZE [TOPIC]`. `java/Scale.java` has the same ones.
+ * The scenarios of the scale table: `scale.js URL METRICS SCENARIO SIZE`. `java/Scale.java` has the same ones.
  */
 import { Effect, Exit, Latch, Layer, Schema, Scope } from "effect"
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, TableView, Topic, Warnings } from "effect-pulsar"
@@ -8,7 +8,7 @@ import { randomBytes } from "node:crypto"
 import { monitorEventLoopDelay } from "node:perf_hooks"
 import { endPhase, liveKb, orderOf, range, serveHttp } from "./phases.js"
 
-const [serviceUrl, metrics, scenario, size, givenTopic] = process.argv.slice(2)
+const [serviceUrl, metrics, scenario, size] = process.argv.slice(2)
 const n = Number(size)
 const unique = `u${process.pid}-${Date.now()}`
 const codec = Codec.json(Schema.Struct({
@@ -22,10 +22,6 @@ const topicOf = (name: string) => Topic.make(name, { codec })
 const note = "n".repeat(800)
 const orders = range(10_000).map((i) => orderOf(i, note))
 const sends = 40_000
-/** In milliseconds. All processes of a machine have this clock, and Java's `nanoTime` too. */
-const now = () => Number(process.hrtime.bigint()) / 1e6
-/** The rounds of the latency, of which the last is measured. */
-const latency = { rounds: 3, count: 4 * n }
 const all = { concurrency: "unbounded" } as const
 const phase = (...it: Parameters<typeof endPhase>) => Effect.promise(() => endPhase(...it))
 const live = Effect.promise(liveKb)
@@ -162,36 +158,6 @@ const scenarios: Record<string, () => Effect.Effect<unknown, unknown, PulsarClie
     for (const name of ["", "send"]) {
       yield* Effect.all([repeat(n, 1000, (i) => producer.send(orderOf(i, note))), handle(consumer, n)], all)
       yield* phase(name, { count: n })
-    }
-  }),
-  /** The time from a send to its handler, at `n` messages a second. */
-  latency: Effect.fnUntraced(function*() {
-    const consumer = yield* subscribe(topicOf(unique))
-    const times: Array<number> = []
-    yield* Effect.forkScoped(consumer.run(({ value }) => Effect.sync(() => times.push(now() - value.sentAt))))
-    yield* phase("", {}, `sender ${unique}`)
-    const { count, rounds } = latency
-    yield* Effect.repeat(Effect.sleep(50), { until: () => times.length === rounds * count })
-    const sorted = Float64Array.from(times.slice(-count)).sort()
-    yield* phase("work", { p50: sorted[count >> 1], p99: sorted[Math.floor(count * 0.99)] })
-  }),
-
-  sender: Effect.fnUntraced(function*() {
-    const producer = yield* Producer.make({ topic: topicOf(givenTopic) })
-    const fork = Effect.runForkWith(yield* Effect.context<never>())
-    const { count, rounds } = latency
-    for (let round = 0; round < rounds; round++) {
-      const start = now()
-      let sent = 0
-      const timer = setInterval(() => {
-        for (let due; sent < count && (due = start + sent * 1000 / n) <= now(); sent++) {
-          // A sender that is more than 2 ms late counts the rest of its lateness.
-          fork(producer.send(orderOf(sent, note, Math.min(now(), due + 2))))
-        }
-      }, 1)
-      yield* Effect.repeat(Effect.sleep(50), { until: () => sent === count })
-      clearInterval(timer)
-      yield* Effect.andThen(producer.flush, Effect.sleep(500))
     }
   })
 }

@@ -3,8 +3,6 @@ import java.lang.management.ManagementFactory;
 import java.net.InetSocketAddress;
 import java.util.*;
 import java.util.concurrent.*;
-import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.IntFunction;
 import java.util.stream.*;
 import org.apache.pulsar.client.api.*;
@@ -17,11 +15,10 @@ public class Scale {
   static final Schema<Order> JSON = Schema.JSON(Order.class);
   static final String NOTE = "n".repeat(800), UNIQUE = "j" + System.nanoTime();
   static final int SENDS = 40_000;
-  static final Order[] ORDERS = IntStream.range(0, 10_000).mapToObj(i -> order(i, 0)).toArray(Order[]::new);
+  static final Order[] ORDERS = IntStream.range(0, 10_000).mapToObj(Scale::order).toArray(Order[]::new);
   static PulsarClient client;
   static double sinceCpu, sinceWall = now();
 
-  static final int LATENCY_ROUNDS = 3;
   static double now() { return System.nanoTime() / 1e6; }
 
   /** `figures` are names and values in turn. */
@@ -63,9 +60,9 @@ public class Scale {
     ask("probe " + server.getAddress().getPort());
   }
 
-  static Order order(int i, double sentAt) {
+  static Order order(int i) {
     Order o = new Order();
-    o.customer = "customer-" + i; o.id = "order-" + i; o.note = NOTE; o.sentAt = sentAt; o.lines = new ArrayList<>();
+    o.customer = "customer-" + i; o.id = "order-" + i; o.note = NOTE; o.lines = new ArrayList<>();
     for (int k = 0; k < 3; k++) { Line l = new Line(); l.price = 18.75; l.quantity = k + 1; l.sku = "sku-" + k; o.lines.add(l); }
     return o;
   }
@@ -98,11 +95,11 @@ public class Scale {
       repeat(200, 200, i -> producer.sendAsync(ORDERS[i]));
       handle(consumer, 200);
     }
-    run(args[2], Integer.parseInt(args[3]), args.length > 4 ? args[4] : null);
+    run(args[2], Integer.parseInt(args[3]));
     System.exit(0);
   }
 
-  static void run(String scenario, int n, String givenTopic) throws Exception {
+  static void run(String scenario, int n) throws Exception {
     switch (scenario) {
       case "producers" -> {
         var producers = opened("open", () -> join(IntStream.range(0, n).mapToObj(i -> produce("public/t" + n + "/t-" + i).createAsync())));
@@ -158,36 +155,9 @@ public class Scale {
         var consumer = subscribe(JSON, UNIQUE).subscribe();
         var producer = produce(UNIQUE).create();
         for (String name : List.of("", "send")) {
-          new Thread(() -> repeat(n, 1000, i -> producer.sendAsync(order(i, 0)))).start();
+          new Thread(() -> repeat(n, 1000, i -> producer.sendAsync(order(i)))).start();
           handle(consumer, n);
           phase(name, "count", n);
-        }
-      }
-      case "latency" -> {
-        double[] times = new double[LATENCY_ROUNDS * 4 * n];
-        var arrived = new AtomicInteger();
-        subscribe(JSON, UNIQUE).messageListener((consumer, m) -> {
-          double sentAt = m.getValue().sentAt;
-          times[arrived.getAndIncrement()] = now() - sentAt;
-          consumer.acknowledgeAsync(m);
-        }).subscribe();
-        ask("sender " + UNIQUE);
-        do Thread.sleep(50); while (arrived.get() < times.length);
-        double[] last = Arrays.copyOfRange(times, times.length - 4 * n, times.length);
-        Arrays.sort(last);
-        phase("work", "p50", last[last.length / 2], "p99", last[(int) (last.length * 0.99)]);
-      }
-      case "sender" -> {
-        var producer = produce(givenTopic).blockIfQueueFull(true).create();
-        for (int round = 0; round < LATENCY_ROUNDS; round++) {
-          double start = now();
-          for (int sent = 0; sent < 4 * n; sent++) {
-            double due = start + sent * 1000.0 / n;
-            while (due > now()) LockSupport.parkNanos(1_000_000);
-            producer.sendAsync(order(sent, Math.min(now(), due + 2)));
-          }
-          producer.flush();
-          Thread.sleep(500);
         }
       }
       default -> throw new IllegalArgumentException("only scale.ts has " + scenario);
