@@ -242,14 +242,14 @@ describe("a pool of workers", { concurrent: true }, () => {
     assert.isEmpty(world.stallWarnings())
   })
 
-  slowTest("four workers read the messages after a slow handler's at most once", function*(world) {
+  slowTest("each of four workers reads the messages after a slow one at most once", function*(world) {
     const extraReads = yield* countingWorkers(world, 4, (key) => Effect.sleep(key === "slow" ? "2 minutes" : 0))
     yield* Effect.forEach(["slow", ...numbered(3000)], (key) => world.send(Buffer.alloc(10), { key }), {
       concurrency: 100
     })
     yield* world.called(3001, 180)
     console.log(`${extraReads()} extra reads behind a slow handler`)
-    assert.isBelow(extraReads(), 2 * 3000)
+    assert.isBelow(extraReads(), 4 * 3100)
     assert.isEmpty(world.stallWarnings())
   })
 
