@@ -228,7 +228,7 @@ describe("a pool of workers", { concurrent: true }, () => {
     }
   )
 
-  slowTest("six workers read 10,000 delayed messages at most once, and leave room in a rate limit", function*(world) {
+  slowTest("six workers that search 10,000 delayed messages leave room in a rate limit", function*(world) {
     const rate = { dispatchThrottlingRateInMsg: 200, dispatchThrottlingRateInByte: -1, ratePeriodInSecond: 1 }
     yield* world.delay(10_000)
     yield* Effect.promise(() =>
