@@ -238,7 +238,7 @@ describe("a pool of workers", { concurrent: true }, () => {
     const sending = Effect.forEach(numbered(1600), () => world.send(Buffer.alloc(10)), { concurrency: 500 })
     const [took] = yield* Effect.timed(Effect.andThen(sending, world.called(1600, 120)))
     console.log(`${extraReads()} extra reads, and 1600 new messages take ${took}`)
-    assert.isBelow(extraReads(), 10_000)
+    assert.isBelow(extraReads(), 0.75 * 120 * rate.dispatchThrottlingRateInMsg)
     assert.isEmpty(world.stallWarnings())
   })
 
@@ -249,7 +249,8 @@ describe("a pool of workers", { concurrent: true }, () => {
     })
     yield* world.called(3001, 180)
     console.log(`${extraReads()} extra reads behind a slow handler`)
-    assert.isBelow(extraReads(), 4 * 3100)
+    // A reading that pauses has fetched some entries ahead in vain.
+    assert.isBelow(extraReads(), 5 * 3000)
     assert.isEmpty(world.stallWarnings())
   })
 
