@@ -5,7 +5,7 @@
  * its error, so the same test still fails the run when it fails in another way. A test ends at its first failure, so today's
  * version of it has to check the rest.
  */
-import type { Release } from "./history.ts"
+import { type Release, releases } from "./history.ts"
 
 /** The test file below `test/` without `.test.ts`, a part of the title, and a pattern for each of the test's errors. */
 export type AcceptedFailure = readonly [file: string, title: string, error: RegExp]
@@ -510,9 +510,25 @@ export const differences: ReadonlyArray<Difference> = [
   },
   {
     kind: "exception",
-    reason:
-      "A search's lock checks the topic's limits with a subscription, which the test counts although it reads nothing.",
-    failures: { fa8f3fff: [["Consumer/BrokenUploads", "is searched only once", /expected \[ 8, \[\] \]/]] }
+    reason: "The tests count requests. A search keeps no lock, so each consumer makes its own.",
+    failures: {
+      fa8f3fff: [["Consumer/BrokenUploads", "is searched only once", /expected \[ 1, \[\] \]/]],
+      "1900dd74": [
+        ["Consumer/BrokenUploads", "is searched only once", /the lock's checks .* expected \+0 to equal 6/],
+        ["Consumer/Rescue", "lets one consumer search", /length of 1 but got 3/],
+        ["Consumer/PlainBacklog", "one of six consumers searches", /expected \[ 6, \[\], \[ 's' \] \]/],
+        ["Consumer/PlainBacklog", "a search gives its place", /expected \[ 's' \] to have a length of 2/]
+      ]
+    }
+  },
+  {
+    kind: "exception",
+    reason: "The test names requests. An idle consumer asks for statistics, for which the broker reads no entry.",
+    failures: Object.fromEntries(
+      releases.slice(1).map((
+        release
+      ) => [release, [["Consumer/Silence", "a busy consumer", /expected \[ 'CONSUMER_STATS', 'CONSUMER_STATS' \]/]]])
+    )
   },
   {
     kind: "exception",
