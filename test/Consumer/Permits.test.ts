@@ -50,9 +50,10 @@ describe("FlowControl", () => {
         {
           settings: { receiverQueueSize: window, maxReceiveBytes: maxBytes, spareBytes: 0, startPaused: false },
           subscription: { connection: {}, grant: (permits: number) => void (granted += permits) },
+          consumer: {},
           runFork: Effect.runFork
         } as never,
-        { emit: undefined, onGrant: () => {} }
+        { onGrant: () => {} }
       )
       const plain = new Permits(window, maxBytes)
       let expected = 0

@@ -1,7 +1,6 @@
 /** Handles the commands that a broker sends to a session unasked, and the loss of the connection. */
 import type { Connection } from "../../Client/connection/connection.ts"
 import type { ConsumerHandler } from "../../Client/connection/handlers.ts"
-import type { Lookup } from "../../Client/lookup/lookup.ts"
 import type { Lost } from "../../Client/sessions/sessionState.ts"
 import {
   type CommandActiveConsumerChange,
@@ -20,14 +19,11 @@ import { SessionComponent } from "./sessionComponent.ts"
 import { brokerOf, targetOf } from "./subscription.ts"
 
 interface Deps {
-  readonly lookup: Lookup
   readonly ackSender: AckSender
   readonly buffer: SessionBuffer
   readonly entryReader: EntryReader
   readonly epochs: Epochs
   readonly end: EndWatch
-  /** Called when the consumer becomes active or inactive on this partition. */
-  readonly onActive: ((isActive: boolean) => void) | undefined
 }
 
 export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHandler {
@@ -44,7 +40,9 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
   }
 
   reportActive(): void {
-    this.deps.onActive?.(this.deps.subscription.connection !== undefined && (this.isChosen || !this.isFailover))
+    this.deps.consumer.onActive?.(
+      this.deps.subscription.connection !== undefined && (this.isChosen || !this.isFailover)
+    )
   }
 
   onEndOfTopic(): void {
@@ -58,7 +56,7 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
   }
 
   onClosed({ assignedBrokerServiceUrl, assignedBrokerServiceUrlTls }: CommandCloseConsumer): void {
-    const { ackSender, lookup, position, subscription: { connection, isSeeking } } = this.deps
+    const { ackSender, consumer: { lookup }, position, subscription: { connection, isSeeking } } = this.deps
     const assigned = lookup.assigned(assignedBrokerServiceUrl, assignedBrokerServiceUrlTls)
     if (assigned === undefined && connection !== undefined) {
       position.continuity.onClosed(brokerOf(connection))
@@ -80,7 +78,7 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
   }
 
   onMigrated(command: CommandTopicMigrated): void {
-    this.lose(this.deps.lookup.migrated(command, this.settings.topic))
+    this.lose(this.deps.consumer.lookup.migrated(command, this.settings.topic))
   }
 
   onConnectionLost(error: PulsarError): void {

@@ -12,7 +12,6 @@ import { stateOf } from "../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../messages/deliveryLog.ts"
 import type { Undecoded } from "../messages/messageQueue.ts"
 import { isFinal } from "../messages/messageState.ts"
-import type { ReceiveStats } from "../stats.ts"
 import type { AckSender } from "./acknowledging/ackSender.ts"
 import type { SharedChunks } from "./chunks/sharedChunks.ts"
 import type { SessionBuffer } from "./flow/sessionBuffer.ts"
@@ -27,7 +26,6 @@ interface Deps {
   readonly entryReader: EntryReader
   readonly shared: SharedChunks | undefined
   readonly delivered: DeliveryList
-  readonly stats: ReceiveStats
   readonly onRedelivery: () => void
 }
 

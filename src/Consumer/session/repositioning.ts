@@ -1,5 +1,4 @@
 /** Takes a session to another position: by a seek, for a reader, and on another cluster or topic. */
-import type * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
@@ -9,7 +8,6 @@ import { orFail } from "../../Client/inquiry/answer.ts"
 import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
 import { findSkippingUpload } from "../../Client/inquiry/skippingUpload.ts"
 import { StartDeadline } from "../../Client/sessions/supervisor.ts"
-import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import * as MessageId from "../../MessageId.ts"
 import { isEnd } from "../../MessageId/entryOrder.ts"
 import * as PulsarError from "../../PulsarError.ts"
@@ -24,7 +22,6 @@ import type { Seeking } from "./interfaces.ts"
 import { SessionComponent } from "./sessionComponent.ts"
 
 interface Deps {
-  readonly clock: Clock.Clock
   readonly buffer: SessionBuffer
   readonly ackSender: AckSender
   readonly delivered: DeliveryList
@@ -97,7 +94,7 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
     const sought = this.asOperation("seek", limit, moved)
     if (to._tag !== "Time" || !this.settings.isPersistent) return sought
     return Effect.flatMap(Effect.andThen(sought, StartDeadline), (deadline) => {
-      const left = deadline - monotonicMillis(this.deps.clock)
+      const left = deadline - this.deps.timers.now
       return this.checkTime(to.millis, Math.min(Duration.toMillis(limit), left) / 6)
     })
   }
@@ -128,7 +125,7 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
 
   /** Sends SEEK. After a success, acknowledging or nacking a message that was received earlier does nothing. */
   private send(connection: Connection, to: Destination): Effect.Effect<void, PulsarError.PulsarError> {
-    const { ackSender, buffer, clock, epochs, position, subscription } = this.deps
+    const { ackSender, buffer, consumer: { clock }, epochs, position, subscription } = this.deps
     return Effect.suspend(() => {
       ackSender.flush()
       if (position.cursor.isLocal) position.staleRead.onSeeking(position.cursor.furthest ?? subscription.markAtStart)

@@ -2,32 +2,22 @@
  * One consumer on one topic or partition, over all its connections. This file builds the session's components, and
  * closes them. docs/architecture.md draws how they depend on each other.
  */
-import type * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
-import type * as ChunkAssembler from "../../Chunking/chunkAssembler.ts"
 import { progressOf } from "../../Chunking/progress.ts"
-import type { StallCure } from "../../Client/adminServices.ts"
-import type { Lookup } from "../../Client/lookup/lookup.ts"
 import type { ConsumerView } from "../../Client/observing/inspectorViews.ts"
 import { SessionState } from "../../Client/sessions/sessionState.ts"
-import type { SilenceCause } from "../../ConnectionState.ts"
 import type { RunFork } from "../../internal/runFork.ts"
 import type { CompressionError } from "../../Protocol/compression.ts"
 import { CommandType } from "../../Protocol/frame.ts"
-import { type MessageMetadata, pulsar } from "../../Protocol/PulsarApiGenerated.js"
+import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
-import type { Emit } from "../../Telemetry.ts"
 import type { PermitAccount } from "../consumer.ts"
-import type { LetterWriter } from "../deadLetter/writer.ts"
 import { closedError } from "../errors.ts"
-import type { ChunkMemory } from "../messages/chunkMemory.ts"
 import { allOf, type DeliveredEntry, type EntryMessage } from "../messages/deliveredEntry.ts"
 import { DeliveryList, type DeliveryLog } from "../messages/deliveryLog.ts"
-import type { MessageQueue } from "../messages/messageQueue.ts"
 import type { Settings } from "../settings.ts"
 import { ReceiveStats } from "../stats.ts"
-import type { ReceiveTraps } from "../warnings/traps.ts"
 import { AckSender } from "./acknowledging/ackSender.ts"
 import { BrokerEvents } from "./brokerEvents.ts"
 import { ChunkReceiver } from "./chunks/chunkReceiver.ts"
@@ -47,7 +37,7 @@ import { EntryReader } from "./receiving/entryReader.ts"
 import { Redelivery } from "./redelivering/redelivery.ts"
 import { Repositioning } from "./repositioning.ts"
 import { Seal } from "./segments/seal.ts"
-import type { Core } from "./sessionComponent.ts"
+import type { ConsumerDeps, Core } from "./sessionComponent.ts"
 import { Acknowledgements } from "./settling/acknowledgements.ts"
 import { TransactionAcks } from "./settling/transactionAcks.ts"
 import { Subscribing } from "./subscribing.ts"
@@ -56,26 +46,11 @@ import { Timers } from "./timers.ts"
 import type { SessionWatch } from "./watch/interface.ts"
 import { Watch } from "./watch/watch.ts"
 
-interface Deps {
-  readonly clock: Clock.Clock
-  readonly lookup: Lookup
-  readonly assembler: ChunkAssembler.ChunkAssembler<MessageMetadata>
+interface Deps extends ConsumerDeps {
   readonly runFork: RunFork
-  readonly queue: MessageQueue
-  readonly memory: ChunkMemory
   readonly log: DeliveryLog
-  readonly traps: ReceiveTraps
   readonly schemas: SchemaSettings
-  readonly stallCure: StallCure | undefined
-  readonly letters: LetterWriter | undefined
-  readonly emit: Emit | undefined
   readonly nextConsumerId: () => number
-  readonly pause: (millis: number) => Effect.Effect<void>
-  readonly onSilence: (cause: SilenceCause) => void
-  readonly onActive: ((isActive: boolean) => void) | undefined
-  readonly onEnded: () => void
-  readonly onReset: (() => void) | undefined
-  readonly onRead: (() => void) | undefined
   /** Makes a reader's part of the position. A consumer has none. */
   readonly readerOf: (session: ConsumerSession) => ReaderHooks | undefined
 }
@@ -104,23 +79,18 @@ class WiredSession implements ConsumerSession {
   readonly inquiry: Inquiry
   readonly settling: Settling
   readonly attach: Lifetime["attach"]
+  private readonly consumer: ConsumerDeps
   private readonly timers: Timers
   private readonly subscription: Subscription
   private readonly ackSender: AckSender
   private readonly shared: SharedChunks | undefined
   private readonly entryReader: EntryReader
   private readonly epochs: Epochs
-  private readonly queue: MessageQueue
-  private readonly memory: ChunkMemory
 
   // Each component gets the earlier ones that it uses, and a function for each call to a later one.
   constructor(settings: Settings, deps: Deps) {
-    const { assembler, clock, emit, letters, log, lookup, nextConsumerId, pause, runFork, stallCure, traps } = deps
-    const { onActive, onEnded, onRead, onReset, onSilence } = deps
+    const { clock, log, nextConsumerId, queue, runFork } = this.consumer = deps
     const { consumerId } = this.settings = settings
-    const { stats } = this
-    const queue = this.queue = deps.queue
-    const memory = this.memory = deps.memory
     const timers = this.timers = new Timers(clock, runFork)
     const reader = this.reader = deps.readerOf(this)
     const position = this.position = new SessionPosition(settings, clock.currentTimeMillisUnsafe(), reader)
@@ -136,16 +106,11 @@ class WiredSession implements ConsumerSession {
       state,
       timers
     })
-    const core: Core = { position, runFork, settings, subscription, timers }
+    const core: Core = { consumer: deps, position, runFork, settings, stats: this.stats, subscription, timers }
     const schemas = this.schemas = new WriterSchemas(core, deps.schemas)
     const buffer = this.flow = new SessionBuffer(core, {
-      clock,
-      emit,
-      onRead,
-      queue,
       schemas,
       session: this,
-      traps,
       onExhausted: () => {
         this.chunks.streamed?.onExhausted()
         slow.onExhausted()
@@ -162,10 +127,6 @@ class WiredSession implements ConsumerSession {
     const redelivery = this.redelivery = new Redelivery(core, {
       ackSender,
       delivered,
-      letters,
-      stats,
-      traps,
-      holdMillis: assembler.options.config.expireIncompleteAfter,
       redeliverAll: () => this.epochs.redeliverAll(),
       noteRunningStreams: () => this.chunks.streamed?.noteRunning(),
       resubscribeBetweenMessages: () => this.epochs.resubscribeBetweenMessages(),
@@ -173,18 +134,11 @@ class WiredSession implements ConsumerSession {
       onRequested: (entries, isRestart) => watch.onRedeliveryRequested(entries, isRestart)
     })
     const stored = new StoredChunks(core, {
-      memory,
       decrypt: (entry) => this.entryReader.decryption.decryptApart(entry)
     })
     this.chunks = new ChunkReceiver(core, {
       ackSender,
-      assembler,
       buffer,
-      emit,
-      letters,
-      memory,
-      pause,
-      queue,
       redelivery,
       session: this,
       stored,
@@ -195,20 +149,16 @@ class WiredSession implements ConsumerSession {
     })
     const { chunks } = this
     const shared = this.shared = settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Shared
-      ? new SharedChunks(core, { assembler, buffer, chunks, redelivery, traps, onSuspect: () => watch.onSuspect() })
+      ? new SharedChunks(core, { buffer, chunks, redelivery, onSuspect: () => watch.onSuspect() })
       : undefined
     const slow: SlowMessages = new SlowMessages(core, { buffer, chunks, shared, stored })
     const watch: SessionWatch = new Watch(core, {
       ackSender,
       buffer,
       chunks,
-      onSilence,
       redelivery,
       shared,
-      stallCure,
-      stats,
       stored,
-      stallTimeout: assembler.options.stallTimeout,
       onTopicClosed: () => events.onTopicClosed(),
       onRescued: (found, redeliveryCount) => this.entryReader.onRescued(found, redeliveryCount),
       // Ask only while the application waits, because it can't seek after the end.
@@ -218,16 +168,14 @@ class WiredSession implements ConsumerSession {
       ackSender,
       buffer,
       chunks,
-      emit,
       redelivery,
       session: this,
       shared,
-      traps,
       watch,
       onFreshEntry: () => this.end.onEntry?.(),
       resubscribeFrom: (earlier) => this.epochs.resubscribe({ earlier })
     })
-    const acks = this.acks = new Acknowledgements(core, { ackSender, chunks, delivered, redelivery, stats, traps })
+    const acks = this.acks = new Acknowledgements(core, { ackSender, chunks, delivered, redelivery })
     const epochs = this.epochs = new Epochs(core, {
       ackSender,
       buffer,
@@ -235,14 +183,13 @@ class WiredSession implements ConsumerSession {
       entryReader,
       redelivery,
       shared,
-      stats,
       onRedelivery
     })
     const end = this.end = settings.endsWithSeal === true
-      ? new Seal(core, { ackSender, buffer, chunks, epochs, onEnded, redelivery, stats })
-      : new Termination(core, { buffer, entryReader, epochs, onEnded, pause, queue, redelivery })
-    const seeking = this.seeking = new Repositioning(core, { ackSender, buffer, clock, delivered, epochs, shared })
-    const events = new BrokerEvents(core, { ackSender, buffer, end, entryReader, epochs, lookup, onActive })
+      ? new Seal(core, { ackSender, buffer, chunks, epochs, redelivery })
+      : new Termination(core, { buffer, entryReader, epochs, redelivery })
+    const seeking = this.seeking = new Repositioning(core, { ackSender, buffer, delivered, epochs, shared })
+    const events = new BrokerEvents(core, { ackSender, buffer, end, entryReader, epochs })
     const watchers = [schemas, watch, end, shared, reader]
     const subscribing = new Subscribing(core, {
       ackSender,
@@ -250,7 +197,6 @@ class WiredSession implements ConsumerSession {
       buffer,
       epochs,
       events,
-      onReset,
       redelivery,
       seeking,
       watchers
@@ -308,7 +254,7 @@ class WiredSession implements ConsumerSession {
     // have frozen it.
     if (permits > 0) message.permits = 0
     if (heldBytes > 0) message.heldBytes = 0
-    if (received.chunk !== undefined) this.memory.free(received)
+    if (received.chunk !== undefined) this.consumer.memory.free(received)
     this.position.onTaken(message)
     this.delivered.onTaken()
     // A message from before a resubscribe or redeliver-all request frees no permits, because they were all freed then.
@@ -320,8 +266,8 @@ class WiredSession implements ConsumerSession {
   onWaiting(received: DeliveredEntry, bytes: number): void {
     this.flow.permits.countWaiting(bytes)
     if (received.chunk === undefined) return
-    if (bytes > 0) this.memory.hold(received, bytes)
-    else this.memory.free(received)
+    if (bytes > 0) this.consumer.memory.hold(received, bytes)
+    else this.consumer.memory.free(received)
   }
 
   onWhole(received: DeliveredEntry, size: number): void {
@@ -351,7 +297,7 @@ class WiredSession implements ConsumerSession {
   fail(error: PulsarError.PulsarError): void {
     this.ackSender.flush()
     this.state.fail(error)
-    this.queue.fail(error)
+    this.consumer.queue.fail(error)
   }
 
   /** Stops all timers and requests at once. The returned effect closes the consumer on the broker. */

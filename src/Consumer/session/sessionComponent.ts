@@ -1,17 +1,53 @@
 /** The base of the components above the subscription. Each declares what it needs beyond the core. */
 import * as Cause from "effect/Cause"
+import type * as Clock from "effect/Clock"
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import type { ChunkAssembler } from "../../Chunking/chunkAssembler.ts"
+import type { StallCure } from "../../Client/adminServices.ts"
+import type { Lookup } from "../../Client/lookup/lookup.ts"
+import type { SilenceCause } from "../../ConnectionState.ts"
 import type { RunFork } from "../../internal/runFork.ts"
 import { withTimeLimit } from "../../internal/withTimeLimit.ts"
+import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
+import type { Emit } from "../../Telemetry.ts"
+import type { LetterWriter } from "../deadLetter/writer.ts"
+import type { ChunkMemory } from "../messages/chunkMemory.ts"
+import type { MessageQueue } from "../messages/messageQueue.ts"
 import type { Settings } from "../settings.ts"
+import type { ReceiveStats } from "../stats.ts"
+import type { ReceiveTraps } from "../warnings/traps.ts"
 import { Component } from "./component.ts"
 import type { SessionPosition } from "./position/sessionPosition.ts"
 import type { Subscription } from "./subscription.ts"
 import type { Timers } from "./timers.ts"
 
+/** What a consumer gives each of its sessions. */
+export interface ConsumerDeps {
+  readonly clock: Clock.Clock
+  readonly lookup: Lookup
+  readonly assembler: ChunkAssembler<MessageMetadata>
+  readonly queue: MessageQueue
+  readonly memory: ChunkMemory
+  readonly traps: ReceiveTraps
+  readonly stallCure: StallCure | undefined
+  readonly letters: LetterWriter | undefined
+  readonly emit: Emit | undefined
+  readonly pause: (millis: number) => Effect.Effect<void>
+  readonly onSilence: (cause: SilenceCause) => void
+  /** Called when the consumer becomes active or inactive on this partition. */
+  readonly onActive: ((isActive: boolean) => void) | undefined
+  readonly onEnded: () => void
+  /** Called when someone else may have reset the subscription. */
+  readonly onReset: (() => void) | undefined
+  /** Called when arrived entries have been processed, even if none became a message. */
+  readonly onRead: (() => void) | undefined
+}
+
 export interface Core {
+  readonly consumer: ConsumerDeps
+  readonly stats: ReceiveStats
   readonly settings: Settings
   readonly runFork: RunFork
   readonly timers: Timers
@@ -20,8 +56,8 @@ export interface Core {
 }
 
 export abstract class SessionComponent<Deps = unknown> extends Component<Core & Deps> {
-  constructor({ position, runFork, settings, subscription, timers }: Core, deps: Deps) {
-    super(settings, { position, runFork, settings, subscription, timers, ...deps })
+  constructor({ consumer, position, runFork, settings, stats, subscription, timers }: Core, deps: Deps) {
+    super(settings, { consumer, position, runFork, settings, stats, subscription, timers, ...deps })
   }
 
   protected warnNoMemory(what: string, cause: Error): void {

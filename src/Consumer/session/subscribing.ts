@@ -35,8 +35,6 @@ interface Deps {
   readonly events: BrokerEvents
   /** The components that begin anew with each subscribe. */
   readonly watchers: ReadonlyArray<{ onSubscribing?(): void; onSubscribed?(connection: Connection): void } | undefined>
-  /** Called when someone else may have reset the subscription. */
-  readonly onReset: (() => void) | undefined
 }
 
 export class Subscribing extends SessionComponent<Deps> {
@@ -175,7 +173,8 @@ export class Subscribing extends SessionComponent<Deps> {
     answer: Last | undefined,
     isBeyondEnd: boolean
   ): boolean {
-    const { acks, onReset, position, redelivery, seeking, subscription, subscription: { wasCutOff } } = this.deps
+    const { acks, consumer: { onReset }, position, redelivery, seeking, subscription, subscription: { wasCutOff } } =
+      this.deps
     const { serverVersion } = connection
     const mark = answer?.mark
     subscription.wasCutOff = false

@@ -41,7 +41,7 @@ export class AssembledMessages extends SessionComponent<Deps> {
 
   enqueue(message: Undecoded, parts: ChunkAssembly.Parts<MessageMetadata>): void {
     const { heldBytes, parkedSizes } = parts
-    const { buffer, memory, parkedBytes } = this.deps
+    const { buffer, consumer: { memory }, parkedBytes } = this.deps
     if (parkedSizes === undefined) {
       memory.hold(message.received, heldBytes)
       return buffer.addMessage(message, heldBytes)

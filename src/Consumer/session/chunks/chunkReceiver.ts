@@ -22,8 +22,6 @@ import type { Connection } from "../../../Client/connection/connection.ts"
 import { pinsMore } from "../../../internal/bytes.ts"
 import * as MessageId from "../../../MessageId.ts"
 import { type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
-import type { Emit } from "../../../Telemetry.ts"
-import type { LetterWriter } from "../../deadLetter/writer.ts"
 import type { Arrived, DeliveredEntry, Receipt } from "../../messages/deliveredEntry.ts"
 import { State } from "../../messages/messageState.ts"
 import { SessionComponent } from "../sessionComponent.ts"
@@ -40,16 +38,12 @@ const { Key_Shared } = pulsar.proto.CommandSubscribe.SubType
 const routineOutputs: ReadonlySet<ChunkAssembly.Output<unknown>["_tag"]> = new Set(["Permits", "Emit", "Flow"])
 
 interface Deps extends Omit<AssembledDeps, "parkedBytes"> {
-  readonly assembler: ChunkAssembler.ChunkAssembler<MessageMetadata>
-  readonly emit: Emit | undefined
-  readonly letters: LetterWriter | undefined
   /** The uuids of the messages whose next chunk is stored, and held up by the broker. They don't expire. */
   readonly withheld: () => ReadonlyArray<string>
   /** Brings `withheld` up to date. */
   readonly findWithheld: (connection: Connection) => Effect.Effect<void, unknown>
   /** Called when an expired message is dropped, to be redelivered or acknowledged. */
   readonly onExpired: (entries: ReadonlyArray<MessageId.EntryId>) => void
-  readonly pause: (millis: number) => Effect.Effect<void>
 }
 
 export class ChunkReceiver extends SessionComponent<Deps> {
@@ -84,7 +78,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   /** Registers the session with the chunk assembler and its expiry sweep, until the scope closes. */
   readonly assemble: Effect.Effect<void, never, Scope.Scope> = Effect.suspend(() =>
     Effect.map(
-      this.deps.assembler.join(
+      this.deps.consumer.assembler.join(
         this.settings.topic,
         (outputs) => {
           this.onOutputs(outputs)
@@ -105,21 +99,23 @@ export class ChunkReceiver extends SessionComponent<Deps> {
       const roundTrips = Effect.flatMap(first ? Effect.tap(connection, first) : connection, (it) => it.ping())
       // The pause ends only on TestBroker's memory transport with a TestClock. Applications' tests expect an expiry as soon as they
       // have adjusted that clock, which leaves no time for a round trip.
-      return Effect.raceFirst(this.deps.pause(Infinity), roundTrips)
+      return Effect.raceFirst(this.deps.consumer.pause(Infinity), roundTrips)
     })
   }
 
   get assembly(): ChunkAssembly.State<MessageMetadata> {
-    return Ref.getUnsafe(this.deps.assembler.state)
+    return Ref.getUnsafe(this.deps.consumer.assembler.state)
   }
 
   get config(): ChunkAssembly.Config {
-    return this.deps.assembler.options.config
+    return this.deps.consumer.assembler.options.config
   }
 
   /** How long after its latest chunk a message expires. */
   get expiryMillis(): number {
-    return this.deps.assembler.options.cleanupInterval === undefined ? Infinity : this.config.expireIncompleteAfter
+    return this.deps.consumer.assembler.options.cleanupInterval === undefined
+      ? Infinity
+      : this.config.expireIncompleteAfter
   }
 
   /** What the options say of an expired message that lacks only its last chunks. */
@@ -146,7 +142,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   }
 
   onChunk({ checksum, command, entry, metadata, payload, weight }: Arrived): void {
-    const { buffer, memory, position: { reader }, session, stored: { isAvailable: isStored } } = this.deps
+    const { buffer, consumer: { memory }, position: { reader }, session, stored: { isAvailable: isStored } } = this.deps
     const chunk = {
       ...ChunkAssembly.chunk(metadata, {
         source: this.source,
@@ -224,11 +220,11 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   }
 
   private onOutputs(outputs: ReadonlyArray<ChunkAssembly.Output<MessageMetadata>>): void {
-    const { ackSender, buffer, memory, position: { cursor }, redelivery } = this.deps
+    const { ackSender, buffer, consumer: { memory }, position: { cursor }, redelivery } = this.deps
     const restarted: Array<ReadonlyArray<MessageId.EntryId>> = []
     for (const output of outputs) {
       if (output._tag === "Deliver" || output._tag === "FlowEnd") {
-        this.deps.session.stats.onAssembled?.("completed", output.age)
+        this.deps.stats.onAssembled?.("completed", output.age)
       }
       switch (output._tag) {
         case "Deliver":
@@ -263,7 +259,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
           buffer.permits.giveBack(output.permits)
           break
         case "Emit":
-          this.deps.emit?.(output.event)
+          this.deps.consumer.emit?.(output.event)
           break
       }
     }
@@ -314,7 +310,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
 
   /** Emits the telemetry event for a chunked message that is assembled and decompressed. */
   onWhole({ chunk, firstArrival }: DeliveredEntry, size: number): void {
-    const { emit, buffer } = this.deps
+    const { buffer, consumer: { emit } } = this.deps
     if (emit === undefined || chunk === undefined) return
     emit(ChunkTelemetry.consumerEvent("ConsumerChunkComplete", this.source, chunk.uuid, {
       num_chunks: chunk.numChunks,
@@ -327,7 +323,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   onDiscarded({ chunk }: DeliveredEntry, reason: ChunkTelemetry.DiscardReason): void {
     if (chunk === undefined) return
     const measurements = { received_chunks: chunk.receivedChunks, num_chunks: chunk.numChunks }
-    this.deps.emit?.(
+    this.deps.consumer.emit?.(
       ChunkTelemetry.consumerEvent("ConsumerChunkDiscarded", this.source, chunk.uuid, measurements, reason)
     )
   }
@@ -387,7 +383,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     this.streamed?.forgetEpoch()
     this.assembled.forgetEpoch()
     this.parkedBytes.freeAll()
-    this.deps.memory.parking.prune(this.settings.topic, ChunkAssembly.initial)
-    this.deps.memory.freeAllOf(this.deps.session)
+    this.deps.consumer.memory.parking.prune(this.settings.topic, ChunkAssembly.initial)
+    this.deps.consumer.memory.freeAllOf(this.deps.session)
   }
 }

@@ -4,8 +4,6 @@ import type * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import { IncompleteMessage } from "../../../Message.ts"
 import * as MessageId from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
-import type { LetterWriter } from "../../deadLetter/writer.ts"
-import type { ChunkMemory } from "../../messages/chunkMemory.ts"
 import { allOf, type Session } from "../../messages/deliveredEntry.ts"
 import { Event } from "../../messages/messageState.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
@@ -20,8 +18,6 @@ interface Deps {
   readonly config: ChunkAssembly.Config
   readonly session: Session
   readonly ackSender: AckSender
-  readonly memory: ChunkMemory
-  readonly letters: LetterWriter | undefined
   readonly assembled: AssembledMessages
   readonly streamed: StreamedMessages | undefined
   readonly reader: ReaderChunks | undefined
@@ -33,7 +29,7 @@ export class IncompleteMessages extends SessionComponent<Deps> {
 
   onIncomplete(parts: ChunkAssembly.Incomplete<MessageMetadata>): void {
     const { entries, fate, parkedSizes, reason, settledBy } = parts
-    const { ackSender, assembled, letters, memory, position, reader, session, streamed } = this.deps
+    const { ackSender, assembled, consumer: { letters, memory }, position, reader, session, streamed } = this.deps
     const isForRoom = ChunkAssembler.isForRoom(reason, parts.totalSize, this.deps.config.maxTotalSize)
     this.hasGivenUpForRoom ||= isForRoom
     // A reader that goes back for first chunks also meets broken uploads, which are not its business.
@@ -78,7 +74,7 @@ export class IncompleteMessages extends SessionComponent<Deps> {
 
   private report(parts: ChunkAssembly.Incomplete<MessageMetadata>): void {
     const { age, entries, fate, numChunks, reason, totalSize, uuid } = parts
-    const { position, session: { stats } } = this.deps
+    const { position, stats } = this.deps
     stats.onAssembled?.(fate === "dead" ? "abandoned" : reason, age)
     if (!position.cursor.isLocal || !lacksOnlyBeginning(parts)) {
       stats.onIncident?.(`a chunked message was given up (${reason})`)

@@ -7,7 +7,6 @@ import { type CompressionError, fromWire } from "../../../Protocol/compression.t
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { canStream, decompressStream, type StreamableType } from "../../../Protocol/streamCompression.ts"
 import * as PulsarError from "../../../PulsarError.ts"
-import type { LetterWriter } from "../../deadLetter/writer.ts"
 import { DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
 import { Event, State } from "../../messages/messageState.ts"
 import { keepingHead } from "../../messages/payloadHead.ts"
@@ -25,7 +24,6 @@ import type { Core } from "../sessionComponent.ts"
 interface Deps extends Core {
   readonly session: Session
   readonly buffer: SessionBuffer
-  readonly letters: LetterWriter | undefined
   readonly chunks: { stepOutsideRead(event: ChunkAssembly.Taken): void }
 }
 
@@ -198,6 +196,6 @@ export class OpenMessage implements StreamEvents {
 
   /** With dead letters the application decides, because a nacked message can no longer become one. */
   onAbandoned(): void {
-    if (this.deps.letters === undefined) this.received.raise(-1, Event.nack)
+    if (this.deps.consumer.letters === undefined) this.received.raise(-1, Event.nack)
   }
 }

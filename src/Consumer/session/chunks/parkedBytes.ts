@@ -2,7 +2,6 @@
 import * as Effect from "effect/Effect"
 import type * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
-import type { ChunkMemory } from "../../messages/chunkMemory.ts"
 import type { StoredChunk } from "../../messages/storedChunk.ts"
 import { type ArrivedChunk, SpooledMessage } from "../../spool/chunkSpool.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
@@ -11,7 +10,6 @@ import type { StoredChunks } from "./storedChunks.ts"
 
 interface Deps {
   readonly buffer: SessionBuffer
-  readonly memory: ChunkMemory
   readonly stored: StoredChunks
 }
 
@@ -23,7 +21,7 @@ interface Deps {
 const backpressure = { freeBytes: 4 * 1024 * 1024, weight: 2, lookMillis: 500, looks: 6, pauseMillis: 60_000 }
 
 export class ParkedBytes extends SessionComponent<Deps> {
-  private readonly parking = this.deps.memory.parking
+  private readonly parking = this.deps.consumer.memory.parking
   /** The spooled messages that are streamed or complete, each by the object that stands for it in the session. */
   private readonly spooled = new Map<object, SpooledMessage>()
   /** The unwritten payloads, oldest first, with the bytes that they count, and the look at which they are overdue. */

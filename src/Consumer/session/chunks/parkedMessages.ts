@@ -5,9 +5,8 @@
 import * as Effect from "effect/Effect"
 import type * as Fiber from "effect/Fiber"
 import { Buffer } from "node:buffer"
-import type { ChunkMemory } from "../../messages/chunkMemory.ts"
 import { allOf, raise, stateOf } from "../../messages/deliveredEntry.ts"
-import type { MessageQueue, Undecoded } from "../../messages/messageQueue.ts"
+import type { Undecoded } from "../../messages/messageQueue.ts"
 import { Event, isFinal } from "../../messages/messageState.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
@@ -18,9 +17,7 @@ import type { StoredChunks } from "./storedChunks.ts"
 
 export interface Deps {
   readonly buffer: SessionBuffer
-  readonly memory: ChunkMemory
   readonly parkedBytes: ParkedBytes
-  readonly queue: MessageQueue
   readonly redelivery: Redelivery
   readonly stored: StoredChunks
   readonly resubscribe: () => void
@@ -42,7 +39,7 @@ export class ParkedMessages extends SessionComponent<Deps> {
 
   /** Sets the message's payload when it fits into memory, or else has the message redelivered. `sizes` are those of its chunks. */
   restore(message: Undecoded, sizes: ReadonlyArray<number>, onEnd: () => void): void {
-    const { memory, timers } = this.deps
+    const { consumer: { memory }, timers } = this.deps
     const parked = { message, sizes, bytes: sizes.reduce((sum, size) => sum + size, 0), onEnd }
     this.waiting.add(parked)
     timers.startIn(this.lookForRoom, Limits.roomCheckMillis)
@@ -55,7 +52,7 @@ export class ParkedMessages extends SessionComponent<Deps> {
 
   /** The memory may be with a session that can't deliver, as while it is disconnected. That must not stop this one. */
   private readonly lookForRoom = (): void => {
-    const { buffer, memory, queue, subscription, timers } = this.deps
+    const { buffer, consumer: { memory, queue }, subscription, timers } = this.deps
     const [first] = this.waiting
     if (first === undefined) return
     const isStuck = queue.isEmpty && queue.isAwaited && memory.readings === 0
@@ -66,7 +63,7 @@ export class ParkedMessages extends SessionComponent<Deps> {
   }
 
   private readonly readAdmitted = (): void => {
-    const { memory, subscription, timers } = this.deps
+    const { consumer: { memory }, subscription, timers } = this.deps
     // The next subscribe brings the messages of a disconnected session again.
     if (this.reading !== undefined || this.admitted.length === 0 || subscription.connection === undefined) return
     const read = Effect.raceFirst(this.read(this.admitted.splice(0)), subscription.sessionState.untilLost())

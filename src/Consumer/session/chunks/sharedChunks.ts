@@ -7,14 +7,12 @@
  */
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
-import type * as ChunkAssembler from "../../../Chunking/chunkAssembler.ts"
 import * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import * as BrokerVersion from "../../../Client/brokerVersion.ts"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import { sleepOnEitherClock } from "../../../internal/sleepOnEitherClock.ts"
 import { type EntryId } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
-import type { ReceiveTraps } from "../../warnings/traps.ts"
 import type { Begins } from "../flow/permits.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
@@ -29,9 +27,7 @@ interface Deps {
   readonly onSuspect: () => void
   readonly buffer: SessionBuffer
   readonly redelivery: Pick<Redelivery, "restart">
-  readonly assembler: Pick<ChunkAssembler.ChunkAssembler<MessageMetadata>, "options">
   readonly chunks: ChunkReceiver
-  readonly traps: ReceiveTraps
 }
 
 const silenceFor = ({ chunkBytes }: Tie): number => Limits.strandedMillis + chunkBytes / Limits.slowBytesPerMilli
@@ -85,7 +81,9 @@ export class SharedChunks extends SessionComponent<Deps> {
   private onFirstChunk(): void {
     this.hasSeenChunk = true
     const version = this.deps.subscription.connection?.serverVersion ?? ""
-    if (BrokerVersion.keepsChunksTogether(version)) return this.deps.traps.onFirstChunk(this.settings.topic, version)
+    if (BrokerVersion.keepsChunksTogether(version)) {
+      return this.deps.consumer.traps.onFirstChunk(this.settings.topic, version)
+    }
     this.warn(
       "chunks_spread",
       `the broker (${version}) spreads the chunks of a message over the consumers of a Shared ` +
@@ -140,7 +138,7 @@ export class SharedChunks extends SessionComponent<Deps> {
    * `millis` says when to ask again. `spread`, from 0 to 1, lengthens the wait.
    */
   suspects(spread: number): { readonly due: ReadonlyArray<Tie>; readonly millis?: number } {
-    const { deps: { assembler, buffer }, ties } = this
+    const { deps: { buffer, consumer: { assembler } }, ties } = this
     const suspects = ties.all.filter(({ isSuspect }) => isSuspect)
     const wait = Math.min(...suspects.map((tie) => silenceFor(tie) * 2 ** tie.redeliveryCount))
     const silence = buffer.time.now() - ties.lastEntryAt

@@ -7,7 +7,6 @@ import type { MessageName } from "../../../Chunking/progress.ts"
 import type { Verdict } from "../../../Chunking/reducer.ts"
 import type { EntryId } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
-import type { ChunkMemory } from "../../messages/chunkMemory.ts"
 import { State } from "../../messages/messageState.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
@@ -20,7 +19,6 @@ import type { StoredChunks } from "./storedChunks.ts"
 interface Deps {
   readonly open: ReadonlyMap<number, OpenMessage>
   readonly buffer: SessionBuffer
-  readonly memory: ChunkMemory
   readonly stored: StoredChunks
   readonly expiryMillis: number
   readonly chunks: { judge(message: MessageName, verdict: Verdict["verdict"]): void }
@@ -49,7 +47,7 @@ export class StarvingStreams extends SessionComponent<Deps> {
 
   /** Called when the broker has no permits left. */
   onExhausted(): void {
-    this.deps.memory.onLongWait.add(this.onLongWait)
+    this.deps.consumer.memory.onLongWait.add(this.onLongWait)
     for (const open of this.deps.open.values()) this.lookAheadFor(open)
   }
 
@@ -66,7 +64,7 @@ export class StarvingStreams extends SessionComponent<Deps> {
   private readonly lookAtWaiting = (now: number): void => {
     const waiting = [...this.deps.open.values()].filter(({ streamed }) => streamed.isWaiting)
     if (waiting.some(({ waitingSince }) => now - waitingSince >= pauseMillis)) {
-      for (const listener of this.deps.memory.onLongWait) listener()
+      for (const listener of this.deps.consumer.memory.onLongWait) listener()
     }
     for (const open of waiting) this.lookAheadFor(open)
   }
@@ -130,6 +128,6 @@ export class StarvingStreams extends SessionComponent<Deps> {
 
   forgetEpoch(): void {
     this.ahead = undefined
-    this.deps.memory.onLongWait.delete(this.onLongWait)
+    this.deps.consumer.memory.onLongWait.delete(this.onLongWait)
   }
 }

@@ -16,13 +16,11 @@ import { isBefore, next } from "../../../MessageId/entryOrder.ts"
 import type { Entry } from "../../../Protocol/frame.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../../Protocol/uint64.ts"
-import type { ChunkMemory } from "../../messages/chunkMemory.ts"
 import type { StoredChunk } from "../../messages/storedChunk.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import * as Limits from "./limits.ts"
 
 interface Deps {
-  readonly memory: ChunkMemory
   /** Succeeds with undefined if the entry can't be decrypted. */
   readonly decrypt: (entry: Entry) => Effect.Effect<Uint8Array | undefined>
 }
@@ -153,7 +151,7 @@ export class StoredChunks extends SessionComponent<Deps> {
   /** Repeats a reading after a reconnect, and a few times after a refusal. */
   private insist<A>(reading: (asker: Asker) => Answer<A>, isGuess = false): Answer<A> {
     return Effect.gen({ self: this }, function*() {
-      const { memory, subscription } = this.deps
+      const { consumer: { memory }, subscription } = this.deps
       for (let refusals = 0;;) {
         const connection = yield* orUnknown(subscription.positioned)
         const lost = Effect.as(subscription.sessionState.untilLost(), true)
@@ -206,7 +204,7 @@ export class StoredChunks extends SessionComponent<Deps> {
   }
 
   private refuse(why: string, isFull = false): void {
-    if (isFull) this.deps.memory.waitsOnFullTopic = false
+    if (isFull) this.deps.consumer.memory.waitsOnFullTopic = false
     if (!this.isAvailable) return
     this.refusedAt = this.deps.timers.now
     if (isFull) this.deps.timers.runUntilStopped(this.awaitRoom())

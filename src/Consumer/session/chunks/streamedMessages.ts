@@ -14,8 +14,6 @@ import { fromWire } from "../../../Protocol/compression.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { canStream } from "../../../Protocol/streamCompression.ts"
 import * as PulsarError from "../../../PulsarError.ts"
-import type { LetterWriter } from "../../deadLetter/writer.ts"
-import type { ChunkMemory } from "../../messages/chunkMemory.ts"
 import type { DeliveredEntry, Session } from "../../messages/deliveredEntry.ts"
 import { State } from "../../messages/messageState.ts"
 import type { StoredChunk, StoredPayload } from "../../messages/storedChunk.ts"
@@ -30,10 +28,8 @@ import type { StoredChunks } from "./storedChunks.ts"
 
 interface Deps {
   readonly session: Session
-  readonly memory: ChunkMemory
   readonly parkedBytes: ParkedBytes
   readonly stored: StoredChunks
-  readonly letters: LetterWriter | undefined
   readonly expiryMillis: number
   readonly buffer: SessionBuffer
   readonly chunks: {
@@ -68,7 +64,7 @@ export class StreamedMessages extends SessionComponent<Deps> {
     if (encryptionKeys.length > 0) return false
     if (compression === 0) return true
     if (!canStream(fromWire(compression)) || uncompressedSize > this.settings.maxUncompressedSize) return false
-    if (this.deps.letters !== undefined) return true
+    if (this.deps.consumer.letters !== undefined) return true
     if (totalChunkMsgSize > this.settings.spareBytes) this.warnOfAssembly(totalChunkMsgSize)
     return false
   }
@@ -152,7 +148,7 @@ export class StreamedMessages extends SessionComponent<Deps> {
   }
 
   private keepOrPark(open: OpenMessage, { chunk, parkedSize, permits }: ChunkAssembly.Flow<MessageMetadata>): void {
-    const { memory, parkedBytes, stored, subscription } = this.deps
+    const { consumer: { memory }, parkedBytes, stored, subscription } = this.deps
     const { entry, heldBytes, metadata, payload } = chunk
     const size = parkedSize ?? payload.length
     const hasRoom = !open.parksAll && this.hasRoomFor(open, heldBytes)
@@ -170,12 +166,12 @@ export class StreamedMessages extends SessionComponent<Deps> {
   private hasRoomFor({ isSlow }: OpenMessage, bytes: number): boolean {
     const { maxReceiveBytes, spareBytes } = this.settings
     const limit = isSlow && spareBytes === Infinity ? Limits.slow.unlimitedBytes : spareBytes
-    return this.deps.memory.streamedBytes + bytes <= Math.max(limit, maxReceiveBytes)
+    return this.deps.consumer.memory.streamedBytes + bytes <= Math.max(limit, maxReceiveBytes)
   }
 
   /** Counts an unread chunk against the limits, and returns what it will free. */
   private count(open: OpenMessage, permits: number, heldBytes: number, parkedBytes: number): Freed {
-    const { buffer, memory, stored } = this.deps
+    const { buffer, consumer: { memory }, stored } = this.deps
     const bytes = parkedBytes > 0 ? Math.min(Limits.parkedChunkBytes, heldBytes) : heldBytes
     memory.streamedBytes += bytes
     // While nothing can be parked, only the permits limit the memory.
@@ -281,7 +277,7 @@ export class StreamedMessages extends SessionComponent<Deps> {
   }
 
   giveBack({ bytes, parkedBytes, permits, queuedBytes }: Freed): void {
-    const { buffer, memory } = this.deps
+    const { buffer, consumer: { memory } } = this.deps
     memory.streamedBytes -= bytes
     buffer.permits.countParked(-parkedBytes)
     if (permits > 0 || queuedBytes > 0 || parkedBytes > 0) buffer.permits.giveBack(permits, queuedBytes)

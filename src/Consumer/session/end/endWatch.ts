@@ -16,7 +16,6 @@ export interface EndDeps {
   readonly redelivery: Redelivery
   readonly epochs: Epochs
   readonly buffer: SessionBuffer
-  readonly onEnded: () => void
 }
 
 export abstract class EndWatch<Deps = unknown> extends SessionComponent<EndDeps & Deps> implements TopicEnd {
@@ -52,7 +51,8 @@ export abstract class EndWatch<Deps = unknown> extends SessionComponent<EndDeps 
 
   /** Reaches the end if the broker confirms it. Otherwise it announces the end again, after an acknowledgement or a reconnect. */
   protected confirm(): Effect.Effect<void> {
-    const { buffer, epochs, onEnded, position, position: { movedAt }, redelivery, subscription } = this.deps
+    const { buffer, consumer: { onEnded }, epochs, position, position: { movedAt }, redelivery, subscription } =
+      this.deps
     const { lastConnection } = subscription
     return Effect.ignore(Effect.gen({ self: this }, function*() {
       let epoch: number

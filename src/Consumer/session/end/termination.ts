@@ -17,7 +17,6 @@ import { withTimeLimit } from "../../../internal/withTimeLimit.ts"
 import type { EntryId } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 import { notAllowed, type PulsarError } from "../../../PulsarError.ts"
-import type { MessageQueue } from "../../messages/messageQueue.ts"
 import type { Wanted } from "../interfaces.ts"
 import type { EntryReader } from "../receiving/entryReader.ts"
 import { EndWatch } from "./endWatch.ts"
@@ -62,8 +61,6 @@ const maxRefusals = 10
 
 interface Deps {
   readonly entryReader: EntryReader
-  readonly queue: MessageQueue
-  readonly pause: (millis: number) => Effect.Effect<void>
 }
 
 export class Termination extends EndWatch<Deps> {
@@ -86,7 +83,7 @@ export class Termination extends EndWatch<Deps> {
   /** An entry that comes after the end shows that the broker had announced that too early. */
   override onEntry(): void {
     if (!this.isReached) return
-    if (this.deps.queue.ending === undefined) return this.reachedAt = undefined
+    if (this.deps.consumer.queue.ending === undefined) return this.reachedAt = undefined
     this.warnOfDoubt(
       "the end that it had announced",
       "it has sent another message, which the next consumer gets; stop the producers before you terminate a topic"
@@ -95,7 +92,7 @@ export class Termination extends EndWatch<Deps> {
 
   /** A non-durable subscription resumes after the messages that the application holds, so its end can come before their redelivery. */
   override onRedelivery(): void {
-    const { position, queue } = this.deps
+    const { consumer: { queue }, position } = this.deps
     if (!position.cursor.isLocal || !this.isReached) return
     if (queue.ending === undefined) return this.reachedAt = undefined
     this.warn(
@@ -108,7 +105,7 @@ export class Termination extends EndWatch<Deps> {
   protected examine(connection: Connection) {
     return Effect.gen({ self: this }, function*() {
       if (yield* this.hasBacklog(connection)) return "goesOn" as const
-      yield* this.deps.pause(this.wasWritten ? pauseMillis.written : pauseMillis.idle)
+      yield* this.deps.consumer.pause(this.wasWritten ? pauseMillis.written : pauseMillis.idle)
       if (this.isReached || (yield* this.hasBacklog(connection))) return "goesOn" as const
       return (yield* errorAtEnd(connection, this.settings.topic)) ?? "ended" as const
     })
@@ -121,7 +118,7 @@ export class Termination extends EndWatch<Deps> {
 
   /** Asks until the broker answers, or the connection is lost. */
   private hasBacklog(connection: Connection): Answer<boolean> {
-    const { pause, subscription } = this.deps
+    const { consumer: { pause }, subscription } = this.deps
     const ask = Effect.matchEffect(subscription.last(connection), {
       onSuccess: (answer) => {
         this.lastNamed = answer.last

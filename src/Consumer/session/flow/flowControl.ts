@@ -7,14 +7,12 @@
 import * as Effect from "effect/Effect"
 import * as Ref from "effect/Ref"
 import { setUnsafe } from "../../../internal/effectInternals.ts"
-import type { Emit } from "../../../Telemetry.ts"
 import type { PermitAccount } from "../../consumer.ts"
 import type { Share } from "../interfaces.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import * as Permits from "./permits.ts"
 
 interface Deps {
-  readonly emit: Emit | undefined
   readonly onGrant: () => void
 }
 
@@ -49,7 +47,7 @@ export class FlowControl extends SessionComponent<Deps> {
   }
 
   private grant(permits: number, { available, queued, queuedBytes }: Permits.Account): Effect.Effect<void> {
-    const { deps: { emit, onGrant, subscription }, settings: { subscribe, topic } } = this
+    const { deps: { consumer: { emit }, onGrant, subscription }, settings: { subscribe, topic } } = this
     return Effect.sync(() => {
       onGrant()
       subscription.grant(permits)

@@ -5,18 +5,14 @@
  * Messages are collected during a socket read, and added to the consumer's receiver queue when the read ends. During a
  * seek they are set aside.
  */
-import type * as Clock from "effect/Clock"
 import type { Connection } from "../../../Client/connection/connection.ts"
-import { monotonicMillis } from "../../../internal/monotonicMillis.ts"
 import { compareEntries } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../../Protocol/uint64.ts"
-import type { Emit } from "../../../Telemetry.ts"
 import { slotsFor } from "../../keyShared.ts"
 import type { Session } from "../../messages/deliveredEntry.ts"
-import { type MessageQueue, type Queued, type Undecoded, unpack } from "../../messages/messageQueue.ts"
+import { type Queued, type Undecoded, unpack } from "../../messages/messageQueue.ts"
 import type { QueuedBatch } from "../../messages/queuedBatch.ts"
-import type { ReceiveTraps } from "../../warnings/traps.ts"
 import type { Flow } from "../interfaces.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import { DeliveryClock } from "./deliveryClock.ts"
@@ -25,16 +21,10 @@ import { HeldKeys } from "./heldKeys.ts"
 import type { WriterSchemas } from "./writerSchemas.ts"
 
 interface Deps {
-  readonly clock: Clock.Clock
   readonly session: Session
   readonly schemas: WriterSchemas
-  readonly queue: MessageQueue
-  readonly traps: ReceiveTraps
-  readonly emit: Emit | undefined
   /** Called when the broker has used the last permit, and gets no new one. */
   readonly onExhausted: () => void
-  /** Called when arrived entries have been processed, even if none became a message. */
-  readonly onRead?: (() => void) | undefined
 }
 
 /**
@@ -46,14 +36,14 @@ const maxEarlyMillis = 5000
 
 export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   /** The clock for the expiry of incomplete chunked messages. */
-  readonly time = new DeliveryClock(() => monotonicMillis(this.deps.clock))
+  readonly time = new DeliveryClock(() => this.deps.timers.now)
   /** Whether a seek has succeeded, and the session has not yet resubscribed. */
   hasMoved = false
   /** The time before which a new subscribe gets no permits. */
   pausedUntil = -Infinity
   /** The uuid of a rescued message. It has waited longest, and the next rescue waits for it, so it goes to the queue's front. */
   urgent: string | undefined
-  readonly permits = new FlowControl(this.deps, { emit: this.deps.emit, onGrant: () => this.time.start() })
+  readonly permits = new FlowControl(this.deps, { onGrant: () => this.time.start() })
   /** The connection of a subscribe whose first permits wait for `pausedUntil`. */
   private awaitsPermitsOn: Connection | undefined
   private readonly onSchema = () => this.onReadEnd()
@@ -114,12 +104,12 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   }
 
   private add(queued: Queued, count: number): void {
-    const { stats } = this.deps.session
+    const { stats } = this.deps
     stats.received += count
     queued.received.countUnsettled(count)
     if (queued.received.redeliveryCount > 0) {
       stats.redelivered += count
-      this.deps.traps.onRedelivered(queued.received)
+      this.deps.consumer.traps.onRedelivered(queued.received)
     }
     this.permits.hold(queued.heldBytes)
     if (!this.holdIfEarly(queued) && !this.heldKeys.add(queued)) this.gather(queued)
@@ -131,13 +121,13 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   }
 
   private holdIfEarly(message: Queued): boolean {
-    const { clock, timers } = this.deps
+    const { consumer: { clock }, timers } = this.deps
     const at = Uint64.toNumber(message.received.metadata[0].deliverAtTime)
     const left = at === 0 ? 0 : at - clock.currentTimeMillisUnsafe()
     if (left <= 0) return false
     const { singleActive } = this.settings
     if (singleActive || left > maxEarlyMillis) {
-      this.deps.traps.onEarly(message.received, singleActive)
+      this.deps.consumer.traps.onEarly(message.received, singleActive)
       return false
     }
     const due = timers.now + left
@@ -161,7 +151,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
       this.time.stop()
       this.deps.onExhausted()
     }
-    this.deps.onRead?.()
+    this.deps.consumer.onRead?.()
     if (this.gathered.length === 0) return
     const ready = Math.min(
       this.deps.schemas.countReady(this.gathered, this.onSchema),
@@ -176,7 +166,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   }
 
   private offer(messages: Array<Queued>): void {
-    const { deps: { queue }, urgent } = this
+    const { deps: { consumer: { queue } }, urgent } = this
     const at = urgent ? messages.findIndex(({ received }) => received.metadata[0].uuid === urgent) : -1
     if (at >= 0 && queue.ending === undefined) queue.putBack(unpack(messages.splice(at, 1)))
     queue.offer(messages)
@@ -184,7 +174,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
 
   /** Counts the messages that the application has taken, from any partition. */
   get taken(): number {
-    return this.deps.queue.taken
+    return this.deps.consumer.queue.taken
   }
 
   private countBeforeParked(): number {
@@ -208,7 +198,12 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   /** Removes and returns all of the session's undelivered messages, also from the receiver queue. */
   clear(): ReadonlyArray<Undecoded> {
     const held = this.early.splice(0).map(({ message }) => message).concat(this.heldKeys.takeAll())
-    const all = unpack([...this.deps.queue.clear(this.deps.session), ...(this.aside ?? []), ...this.gathered, ...held])
+    const all = unpack([
+      ...this.deps.consumer.queue.clear(this.deps.session),
+      ...(this.aside ?? []),
+      ...this.gathered,
+      ...held
+    ])
     this.gathered = []
     for (const { heldBytes } of this.parked.values()) this.permits.countParked(-heldBytes)
     this.parked.clear()
@@ -263,14 +258,14 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
 
   /** Holds back all messages during a seek, until the session resubscribes or {@link restoreSetAside} is called. */
   setAside(): void {
-    this.aside ??= [...this.deps.queue.clear(this.deps.session)]
+    this.aside ??= [...this.deps.consumer.queue.clear(this.deps.session)]
   }
 
   /** Like {@link setAside}, but the application gets the rest of each batch that it has begun, so that it can settle the whole. */
   withhold(): void {
-    const queued = this.deps.queue.clear(this.deps.session)
+    const queued = this.deps.consumer.queue.clear(this.deps.session)
     this.aside = queued.filter(({ received }) => received.takenAs === 0)
-    this.deps.queue.offer(queued.filter(({ received }) => received.takenAs > 0))
+    this.deps.consumer.queue.offer(queued.filter(({ received }) => received.takenAs > 0))
   }
 
   /** How many messages have arrived, and are not passed to the receiver queue. */
@@ -289,7 +284,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     const { aside } = this
     this.aside = undefined
     this.hasMoved = false
-    if (aside !== undefined && aside.length > 0) this.deps.queue.offer(aside)
+    if (aside !== undefined && aside.length > 0) this.deps.consumer.queue.offer(aside)
   }
 
   /** Drops the messages of the old position after a successful seek, including those that still arrive. */

@@ -16,7 +16,6 @@ import * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import * as Cipher from "../../../Encryption/cipher.ts"
 import * as DataKey from "../../../Encryption/dataKey.ts"
 import * as EncryptionContext from "../../../Encryption/encryptionContext.ts"
-import type { ConsumerDecryptionFailed } from "../../../Encryption/encryptionTelemetry.ts"
 import { BoundedMap } from "../../../internal/boundedMap.ts"
 import { Fifo } from "../../../internal/fifo.ts"
 import type { EntryId } from "../../../MessageId.ts"
@@ -31,7 +30,6 @@ import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 
 export interface DecryptionDeps {
-  readonly emit: ((event: ConsumerDecryptionFailed) => void) | undefined
   /** `onEntry` gets each entry, decrypted or unchanged. `redeliverLater` gets one that could not be decrypted. */
   readonly reader: { onEntry(arrived: Arrived): void; redeliverLater(arrived: Arrived): void }
   readonly ackSender: AckSender
@@ -161,7 +159,7 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
   private fail(arrived: Arrived, error: EncryptionError, action: OnDecryptionFailure): void {
     const { deps } = this
     const { command, entry, metadata, payload } = arrived
-    deps.emit?.({
+    deps.consumer.emit?.({
       _tag: "ConsumerDecryptionFailed",
       measurements: { size: payload.length, redelivery_count: command.redeliveryCount },
       attributes: {

@@ -19,7 +19,6 @@ import { fateOn } from "../../errors.ts"
 import { allOf, type Arrived, DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
 import { Event } from "../../messages/messageState.ts"
 import { QueuedBatch, weightOf } from "../../messages/queuedBatch.ts"
-import type { ReceiveTraps } from "../../warnings/traps.ts"
 import { ChunkReceiver } from "../chunks/chunkReceiver.ts"
 import type { SharedChunks } from "../chunks/sharedChunks.ts"
 import type { Found } from "../chunks/storedChunks.ts"
@@ -85,7 +84,6 @@ interface Deps extends Omit<DecryptionDeps, "reader"> {
   readonly watch: SessionWatch
   readonly chunks: ChunkReceiver
   readonly shared: SharedChunks | undefined
-  readonly traps: ReceiveTraps
   readonly onFreshEntry: () => void
   readonly resubscribeFrom: (entry: MessageId.EntryId) => void
 }
@@ -100,7 +98,6 @@ export class EntryReader extends SessionComponent<Deps> {
   readonly decryption: Decryption = new Decryption(this.deps, {
     ackSender: this.deps.ackSender,
     buffer: this.deps.buffer,
-    emit: this.deps.emit,
     reader: this
   })
 
@@ -223,7 +220,7 @@ export class EntryReader extends SessionComponent<Deps> {
   }
 
   private onChunk(arrived: Arrived): void {
-    const { position: { localAcks, reader }, subscription, traps } = this.deps
+    const { consumer: { traps }, position: { localAcks, reader }, subscription } = this.deps
     traps.onChunk(this.settings.topic, subscription.connection?.serverVersion ?? "")
     // A new cursor can start inside an acknowledged message, whose later chunks would never be assembled.
     const step = localAcks?.covers([arrived.entry])
@@ -262,7 +259,7 @@ export class EntryReader extends SessionComponent<Deps> {
       return this.discard([entry], validation.BatchDeSerializeError, messages.failure, cost)
     }
     received.isPartial = cost < batchSize
-    this.deps.traps.onBatch(received, messages.success)
+    this.deps.consumer.traps.onBatch(received, messages.success)
     const wanted = wantedIndexesOf(
       command,
       received,

@@ -3,7 +3,6 @@
  * `epochs.ts` redelivers everything at once.
  */
 import { type EntryId, lastOf, type MessageId } from "../../../MessageId.ts"
-import type { LetterWriter } from "../../deadLetter/writer.ts"
 import { fateOn } from "../../errors.ts"
 import {
   allOf,
@@ -14,8 +13,6 @@ import {
   type Redelivering
 } from "../../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../../messages/deliveryLog.ts"
-import type { ReceiveStats } from "../../stats.ts"
-import type { ReceiveTraps } from "../../warnings/traps.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import { DelayQueue } from "./delayQueue.ts"
@@ -34,12 +31,7 @@ interface Deps {
   readonly onRedelivery: () => void
   /** Called after a request for single entries. */
   readonly onRequested: (entries: ReadonlyArray<EntryId>, isRestart: boolean) => void
-  /** How long the chunks of an incomplete message wait for the remaining chunks, in milliseconds. */
-  readonly holdMillis: number
   readonly delivered: DeliveryList
-  readonly traps: ReceiveTraps
-  readonly stats: ReceiveStats
-  readonly letters: LetterWriter | undefined
 }
 
 export class Redelivery extends SessionComponent<Deps> implements Redelivering {
@@ -47,7 +39,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   private readonly incompleteBackoff = new IncompleteBackoff({
     isCounted: !this.settings.singleActive,
     nackDelay: this.settings.nackDelayOf(0),
-    holdMillis: this.deps.holdMillis
+    holdMillis: this.deps.consumer.assembler.options.config.expireIncompleteAfter
   })
   /**
    * The entries whose ack timeout is running. A batch has one timeout, which restarts whenever one of its messages is
@@ -62,7 +54,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   // ---- nacks ---------------------------------------------------------------------------------------------------
 
   nack(received: DeliveredEntry): void {
-    const { position, subscription, traps } = this.deps
+    const { consumer: { traps }, position, subscription } = this.deps
     traps.onNack(received, subscription.markAtStart, this.settings.singleActive)
     if (position.willBeRedelivered(received)) return
     received.streamed?.skip()
@@ -155,7 +147,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   }
 
   timeOut(entries: ReadonlyArray<DeliveredEntry>): void {
-    const { letters, stats } = this.deps
+    const { consumer: { letters }, stats } = this.deps
     const late = entries.filter((received) => {
       letters?.deadLetterDelivered(received, {
         _tag: "AckTimeout",

@@ -21,8 +21,6 @@ import {
   type Receipt
 } from "../../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../../messages/deliveryLog.ts"
-import type { ReceiveStats } from "../../stats.ts"
-import type { ReceiveTraps } from "../../warnings/traps.ts"
 import { covers, type Marks } from "../acknowledging/ackedDuplicates.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
@@ -35,8 +33,6 @@ interface Deps {
   readonly redelivery: Redelivery
   readonly chunks: ChunkReceiver
   readonly delivered: DeliveryList
-  readonly stats: ReceiveStats
-  readonly traps: ReceiveTraps
 }
 
 export class Acknowledgements extends SessionComponent<Deps> implements Acknowledging {
@@ -115,7 +111,7 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
     return Effect.map(singleActive ? Effect.succeed(true) : lacksTransactions(connection), (isSafe) => {
       // Another consumer may have finished a batch whose redelivery was requested.
       if (this.duplicates.halfDone.some(({ entry }) => !this.duplicates.mayRepeat(entry))) {
-        this.deps.traps.onCloseInsideBatch(this.settings.topic, connection.serverVersion, isSafe)
+        this.deps.consumer.traps.onCloseInsideBatch(this.settings.topic, connection.serverVersion, isSafe)
       }
       if (!isSafe || subscription.connection !== connection) return
       for (const { acked: { done, skipped }, entry } of this.duplicates.halfDone) {

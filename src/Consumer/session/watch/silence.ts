@@ -66,7 +66,6 @@ export interface Deps {
   readonly onIdleBacklog: () => void
   /** Called before a durable consumer that holds nothing resubscribes as the last resort. */
   readonly onIdleResubscribe: () => void
-  readonly onSilence: (cause: SilenceCause) => void
 }
 
 type End = Pick<Last, "mark"> & { readonly last: EntryId }
@@ -348,7 +347,7 @@ export class Silence extends SessionComponent<Deps> implements Check {
   }
 
   private announce(cause: SilenceCause, explanation = explanations[cause]): void {
-    this.deps.onSilence(cause)
+    this.deps.consumer.onSilence(cause)
     this.warn(
       "broker_silent",
       `subscription ${this.settings.subscribe.subscription} was silent: ${explanation}`

@@ -81,7 +81,7 @@ export class Watch extends SessionComponent<Deps> implements SessionWatch, Watch
   }
 
   onSubscribed({ serverVersion }: Connection): void {
-    const { deps: { shared, stallCure }, settings: { isPersistent, lastIdLags, rescueMillis } } = this
+    const { deps: { consumer: { stallCure }, shared }, settings: { isPersistent, lastIdLags, rescueMillis } } = this
     this.furthest = undefined
     // A non-persistent topic has no backlog.
     if (!isPersistent) return

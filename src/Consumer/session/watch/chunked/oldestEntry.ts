@@ -23,10 +23,10 @@ import { Search } from "./search.ts"
 import { StallReports } from "./stallReports.ts"
 import { type Beginning, type Deps as StandstillDeps, type Scene, Standstill } from "./standstill.ts"
 import { type Deps as TailsDeps, Tails } from "./tails.ts"
-import { type Deps as UnloadingDeps, Unloading } from "./unloading.ts"
+import { Unloading } from "./unloading.ts"
 import * as Verdicts from "./verdicts.ts"
 
-export type Deps = StandstillDeps & TailsDeps & UnloadingDeps
+export type Deps = StandstillDeps & TailsDeps
 
 /** After `"rest"`, only an arriving entry or an idle backlog brings another look. */
 type Next = "lookAgain" | "rest"
@@ -114,7 +114,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
   }
 
   look(sight: Sight): Effect.Effect<number | undefined> {
-    const { deps: { chunks, position, shared, stallCure, watch }, settings: { rescueMillis } } = this
+    const { deps: { chunks, consumer: { stallCure }, position, shared, watch }, settings: { rescueMillis } } = this
     this.isWanted = false
     // Other types than Shared deliver a tail, so an explicit `onIncomplete` decides, and a non-durable cursor leaves no backlog.
     const isNeedless = shared?.isLeaving ??
@@ -197,7 +197,7 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
 
   /** Whether the oldest entry waits for the end of the pause. It doesn't where chunks are expected, or the standstill is unusually long. */
   private leavesUnread({ isRefused, knowsOfChunks, reading, seenMillis }: Standstill): boolean {
-    const { deps: { stallCure, timers: { now }, watch }, settings: { rescueMillis } } = this
+    const { deps: { consumer: { stallCure }, timers: { now }, watch }, settings: { rescueMillis } } = this
     if (reading.first !== undefined || knowsOfChunks || (stallCure ?? rescueMillis) !== undefined) return false
     return !watch.pauses.oldest.isOver(now) && (isRefused || seenMillis < 2 * this.longestMillis)
   }

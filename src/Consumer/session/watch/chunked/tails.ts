@@ -5,7 +5,6 @@ import type { Answer } from "../../../../Client/inquiry/answer.ts"
 import { BoundedMap } from "../../../../internal/boundedMap.ts"
 import { type EntryId, isEntry, keyOf } from "../../../../MessageId.ts"
 import { isBefore } from "../../../../MessageId/entryOrder.ts"
-import type { ReceiveStats } from "../../../stats.ts"
 import type { AckSender } from "../../acknowledging/ackSender.ts"
 import type { ChunkReceiver } from "../../chunks/chunkReceiver.ts"
 import * as Limits from "../../chunks/limits.ts"
@@ -19,7 +18,6 @@ export interface Deps {
   readonly chunks: ChunkReceiver
   readonly redelivery: Redelivery
   readonly shared: SharedChunks | undefined
-  readonly stats: ReceiveStats
 }
 
 export class Tails extends SessionComponent<Deps> {

@@ -40,7 +40,6 @@ export interface Deps {
   readonly chunks: ChunkReceiver
   readonly shared: SharedChunks | undefined
   readonly stored: StoredChunks
-  readonly stallTimeout: number
   /** Called while the consumer holds chunks without their first one. */
   readonly onTail: () => void
 }
@@ -50,6 +49,7 @@ const versionOf = (held: Held<unknown>): string => `${keyOf(endOf(held))} ${held
 
 export class Unfinished extends SessionComponent<Deps> implements Check {
   private readonly type = this.settings.singleActive ? "singleActive" : this.deps.shared ? "shared" : "keyShared"
+  private readonly stallTimeout = this.deps.consumer.assembler.options.stallTimeout
   private readonly known = new BoundedMap<string, HeldCase>(Limits.maxWatched)
   /** When each unfinished message was first seen with the chunks that it has now. */
   private readonly firstSeen = new BoundedMap<string, { readonly at: number; readonly epoch: number }>(
@@ -104,7 +104,7 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
   }
 
   private get lookMillis(): number {
-    return Math.min(this.deps.stallTimeout, this.restMillis)
+    return Math.min(this.stallTimeout, this.restMillis)
   }
 
   /** The time between looks once all messages have expired. */
@@ -236,7 +236,7 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
   }
 
   private factsOf(one: HeldCase, last: EntryId, isSuspect: boolean): Verdicts.Held {
-    const { buffer, stallTimeout, stored, watch: { furthest } } = this.deps
+    const { deps: { buffer, stored, watch: { furthest } }, stallTimeout } = this
     return {
       type: this.type,
       isTraced: one.trace !== undefined,

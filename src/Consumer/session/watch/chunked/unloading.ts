@@ -1,23 +1,19 @@
 /** Unloads a partition whose Shared subscription is stalled, for `chunks.unloadOnStall`. The admin API shows whether it really is. */
 import * as Effect from "effect/Effect"
-import { type StallCure, unloaderProperty } from "../../../../Client/adminServices.ts"
+import { unloaderProperty } from "../../../../Client/adminServices.ts"
 import { orFail } from "../../../../Client/inquiry/answer.ts"
 import { comparePositions, keyOf } from "../../../../MessageId.ts"
 import * as Limits from "../../chunks/limits.ts"
 import { SessionComponent } from "../../sessionComponent.ts"
 import type { Scene } from "./standstill.ts"
 
-export interface Deps {
-  readonly stallCure: StallCure | undefined
-}
-
-export class Unloading extends SessionComponent<Deps> {
+export class Unloading extends SessionComponent {
   /** The entry of the last unload. If that has not helped, another won't. */
   private unloadedFor: string | undefined
   private failedFor: string | undefined
 
   unload({ connection, standstill: { first: head, mark } }: Scene): Effect.Effect<void> {
-    const { deps: { stallCure, subscription }, settings: { subscribe, topic } } = this
+    const { deps: { consumer: { stallCure }, subscription }, settings: { subscribe, topic } } = this
     if (stallCure === undefined || this.unloadedFor === keyOf(head)) return Effect.void
     if (this.deps.timers.now - subscription.subscribedAt < Limits.unloadAfterMillis) return Effect.void
     const unloader = subscribe.metadata!.find(({ key }) => key === unloaderProperty)!.value
