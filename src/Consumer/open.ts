@@ -185,7 +185,7 @@ export const open = Effect.fnUntraced(function*<A>(
     sessions
   })
   traps.onOpened(
-    sessions.ofTopics.flatMap(({ inquiry, settings }) => inquiry.beganAtEnd ? settings.topic : [])
+    sessions.ofTopics.flatMap(({ settings, subscription }) => subscription.beganAtEnd ? settings.topic : [])
   )
   // Close the dead letter writer before the sessions, so that the originals of its last writes can still be acknowledged.
   if (letters !== undefined) yield* Effect.addFinalizer(() => letters.close)

@@ -49,7 +49,7 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
   }
 
   admitChunk(entry: EntryId, metadata: MessageMetadata): "read" | "drop" | EntryId {
-    const step = this.lookBack?.onChunk(entry, metadata, this.deps.session.inquiry.markAtStart) ?? "read"
+    const step = this.lookBack?.onChunk(entry, metadata, this.deps.session.subscription.markAtStart) ?? "read"
     if (step !== "lost") return step
     this.warn(
       "first_chunk_missing",

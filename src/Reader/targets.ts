@@ -27,8 +27,8 @@ export interface Target extends Last {
   readonly epoch: number | undefined
 }
 
-const departuresOf = ({ inquiry, position }: ConsumerSession): number =>
-  position.history.switches + inquiry.closedTopics
+const departuresOf = ({ position, subscription }: ConsumerSession): number =>
+  position.history.switches + subscription.closedTopics
 
 /** Whether this last message id came from a cluster or a closed topic that the session has since left. */
 export const isStale = ({ departures, session }: Target): boolean => departures !== departuresOf(session)

@@ -77,7 +77,7 @@ export class InputOrder {
     const unknown = answer._tag === "Failure" ? answer.failure : undefined
     const known = this.waits.get(session)
     // Without an answer any earlier message may be withheld, so the session waits and asks again.
-    const mark = answer._tag === "Success" ? answer.success : session.inquiry.markAtStart ?? before(first)
+    const mark = answer._tag === "Success" ? answer.success : session.subscription.markAtStart ?? before(first)
     if (mark === undefined) return undefined
     const wait: Wait = known !== undefined && comparePositions(known.mark, mark) === 0
       ? known

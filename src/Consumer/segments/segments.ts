@@ -300,7 +300,7 @@ export class Segments {
 
 /** The last entry of a segment before this time. The search may move the session. */
 const findTime = Effect.fnUntraced(function*(
-  { inquiry, seeking, settings }: ConsumerSession,
+  { inquiry, seeking, settings, subscription }: ConsumerSession,
   isSealed: boolean,
   time: TopicPosition.PublishTime,
   limit: Duration.Duration
@@ -309,7 +309,7 @@ const findTime = Effect.fnUntraced(function*(
   const found = isSealed ? yield* withTimeLimit(search, limit, "seek", settings.topic) : undefined
   if (found !== undefined) return found
   yield* seeking.seek(time, limit)
-  return inquiry.markAtStart ?? MessageId.earliest
+  return subscription.markAtStart ?? MessageId.earliest
 })
 
 const warnOfUnsettled = (

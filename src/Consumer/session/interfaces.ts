@@ -46,6 +46,12 @@ export interface Lifetime {
 
 /** For metrics, warnings and other code that changes nothing. */
 export interface Observing {
+  /** `Subscription` describes each member. */
+  readonly subscription: {
+    readonly markAtStart: EntryId | undefined
+    readonly beganAtEnd: boolean
+    readonly closedTopics: number
+  }
   readonly permits: PermitAccount
   readonly assemblies: ConsumerView["assemblies"]
   readonly chunks: {
@@ -122,14 +128,8 @@ export type Wanted = "any" | "unread"
 
 /** Asks for positions on the topic. */
 export interface Inquiry {
-  /** The mark-delete position right after the last subscribe. */
-  readonly markAtStart: EntryId | undefined
-  /** Whether the topic had messages at the last subscribe, and the subscription stood after them. */
-  readonly beganAtEnd: boolean
   /** The first entry that has arrived in this epoch. */
   readonly firstArrived: EntryId | undefined
-  /** How often the session has found itself on a closed topic, whose answers were out of date. */
-  readonly closedTopics: number
   last(limit: Duration.Duration, wanted?: Wanted): Effect.Effect<Last, PulsarError>
   /** Puts a question of `Client/inquiry` to the session's broker, and again after a reconnect. */
   ask<A>(question: (asker: Asker) => Answer<A>): Effect.Effect<A, PulsarError>

@@ -29,20 +29,8 @@ interface Deps {
 const listenMillis = 60_000
 
 export class PositionQuestions extends SessionComponent<Deps> implements Inquiry {
-  get markAtStart(): EntryId | undefined {
-    return this.deps.subscription.markAtStart
-  }
-
-  get beganAtEnd(): boolean {
-    return this.deps.subscription.beganAtEnd
-  }
-
   get firstArrived(): EntryId | undefined {
     return this.deps.entryReader.firstArrived
-  }
-
-  get closedTopics(): number {
-    return this.deps.subscription.closedTopics
   }
 
   ask<A>(question: (asker: Asker) => Answer<A>): Effect.Effect<A, PulsarError> {
@@ -65,7 +53,7 @@ export class PositionQuestions extends SessionComponent<Deps> implements Inquiry
     ackSender.flush()
     const { cursor, cursor: { furthest }, readsCompacted } = position
     if (furthest === undefined || !readsCompacted || subscription.isSeeking) return
-    if (entryReader.isIdle && !cursor.wantsUpTo(latest)) subscription.moveMark(furthest)
+    if (entryReader.isIdle && !cursor.wantsUpTo(latest)) ackSender.moveMark(furthest)
   }
 
   checkMark(onAsked: () => void, decide: (mark: EntryId | undefined) => void): void {

@@ -35,11 +35,7 @@ type Destination = TopicPosition.TopicPosition | TopicPosition.PublishTime
  * Whether a confirmed seek may have had no effect: the subscription is still at its old position, which isn't known to be
  * the target. Broker 4.0.8 sometimes loses a reader's seek in this way.
  */
-const mayHaveLostSeek = (
-  to: TopicPosition.TopicPosition | TopicPosition.PublishTime,
-  { last, mark }: Last,
-  now: MessageId.EntryId | undefined
-): boolean => {
+const mayHaveLostSeek = (to: Destination, { last, mark }: Last, now: MessageId.EntryId | undefined): boolean => {
   if (mark === undefined || now === undefined) return false
   const isAt = (entry: MessageId.EntryId) => MessageId.comparePositions(now, entry) === 0
   // Two positions at or past the last message count as the same. A topic unload starts a new ledger, and moves a subscription

@@ -68,6 +68,7 @@ class WiredSession implements ConsumerSession {
   readonly state: SessionState
   readonly reader: ReaderHooks | undefined
   readonly position: SessionPosition
+  readonly subscription: Subscription
   readonly schemas: WriterSchemas
   readonly flow: SessionBuffer
   readonly delivered: DeliveryList
@@ -81,7 +82,6 @@ class WiredSession implements ConsumerSession {
   readonly attach: Lifetime["attach"]
   private readonly consumer: ConsumerDeps
   private readonly timers: Timers
-  private readonly subscription: Subscription
   private readonly ackSender: AckSender
   private readonly shared: SharedChunks | undefined
   private readonly entryReader: EntryReader
@@ -112,7 +112,7 @@ class WiredSession implements ConsumerSession {
       schemas,
       session: this,
       onExhausted: () => {
-        this.chunks.streamed?.onExhausted()
+        this.chunks.streamed?.starving.onExhausted()
         slow.onExhausted()
       }
     })
@@ -187,7 +187,7 @@ class WiredSession implements ConsumerSession {
     })
     const end = this.end = settings.endsWithSeal === true
       ? new Seal(core, { ackSender, buffer, chunks, epochs, redelivery })
-      : new Termination(core, { buffer, entryReader, epochs, redelivery })
+      : new Termination(core, { ackSender, buffer, entryReader, epochs, redelivery })
     const seeking = this.seeking = new Repositioning(core, { ackSender, buffer, delivered, epochs, shared })
     const events = new BrokerEvents(core, { ackSender, buffer, end, entryReader, epochs })
     const watchers = [schemas, watch, end, shared, reader]

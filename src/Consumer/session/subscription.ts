@@ -100,7 +100,7 @@ export class Subscription extends Component<Deps> {
   wasCutOff = false
   /** Whether the last subscribe has ended up on a closed topic. */
   wasOnClosedTopic = false
-  /** How many subscribes have. */
+  /** How many subscribes have ended up on a closed topic, whose answers are out of date. */
   closedTopics = 0
   /** Whether the topic is in use without a schema, so that the broker refuses a subscribe with one. */
   isSchemaless = false
@@ -324,24 +324,6 @@ export class Subscription extends Component<Deps> {
       type: Frame.CommandType.FLOW,
       flow: { consumerId: this.settings.consumerId, messagePermits }
     })
-  }
-
-  /**
-   * Moves the mark-delete position to this entry by a cumulative ACK. It awaits no receipt, and changes no local state.
-   */
-  moveMark(entry: MessageId.EntryId): void {
-    const { consumerId, partition } = this.settings
-    const messageId = [MessageId.entryToProto(entry, partition)]
-    this.connection?.send({
-      type: Frame.CommandType.ACK,
-      ack: { consumerId, ackType: pulsar.proto.CommandAck.AckType.Cumulative, messageId }
-    })
-  }
-
-  /** Acknowledges nothing. After any acknowledgement a broker checks for the end of a terminated topic, and announces it. */
-  askForEnd(): void {
-    const ack = { consumerId: this.settings.consumerId, ackType: pulsar.proto.CommandAck.AckType.Individual }
-    this.connection?.send({ type: Frame.CommandType.ACK, ack })
   }
 
   /** Requests redelivery of these entries. An empty list sends nothing, because the broker would take it as all. */

@@ -117,6 +117,17 @@ export class AckSender extends SessionComponent {
     }
   }
 
+  /** Moves the mark-delete position to this entry by a cumulative ACK. It awaits no receipt, and changes no local state. */
+  moveMark(entry: MessageId.EntryId): void {
+    const id = MessageId.entryToProto(entry, this.settings.partition)
+    this.deps.subscription.connection?.send(this.ackCommand(ackType.Cumulative, [id]))
+  }
+
+  /** Acknowledges nothing. After any acknowledgement a broker checks for the end of a terminated topic, and announces it. */
+  askForEnd(): void {
+    this.deps.subscription.connection?.send(this.ackCommand(ackType.Individual, []))
+  }
+
   /** Acknowledges some messages of a batch. */
   addPart(part: Part): Receipt | undefined {
     if (this.isCommitted) return undefined
@@ -242,7 +253,7 @@ export class AckSender extends SessionComponent {
   private ackCommand(
     ackType: number,
     messageId: ReadonlyArray<MessageIdDataInput>,
-    more: { readonly requestId?: number; readonly validationError?: number } | undefined
+    more?: { readonly requestId?: number; readonly validationError?: number }
   ): Request {
     const { consumerId } = this.settings
     return { type: Frame.CommandType.ACK, ack: { consumerId, ackType, messageId, ...more } }

@@ -58,9 +58,7 @@ export class AckedDuplicates {
 
   /** Whether an entry may have been delivered before, or may be redelivered. */
   mayRepeat(entry: EntryId): boolean {
-    return this.isPersistent &&
-      ((this.before !== undefined && compareEntries(entry, this.before) <= 0) ||
-        (this.asked.size > 0 && EntrySet.has(this.asked, entry)))
+    return this.isPersistent && (covers(this.before, entry) || (this.asked.size > 0 && EntrySet.has(this.asked, entry)))
   }
 
   /** Whether the entry is remembered as acknowledged. */

@@ -21,7 +21,7 @@ import {
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { Core } from "../sessionComponent.ts"
 
-interface Deps extends Core {
+export interface Deps extends Core {
   readonly session: Session
   readonly buffer: SessionBuffer
   readonly chunks: { stepOutsideRead(event: ChunkAssembly.Taken): void }

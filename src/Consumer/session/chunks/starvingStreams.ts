@@ -16,7 +16,7 @@ import { LookAhead } from "./lookAhead.ts"
 import type { OpenMessage } from "./openMessage.ts"
 import type { StoredChunks } from "./storedChunks.ts"
 
-interface Deps {
+export interface Deps {
   readonly open: ReadonlyMap<number, OpenMessage>
   readonly buffer: SessionBuffer
   readonly stored: StoredChunks

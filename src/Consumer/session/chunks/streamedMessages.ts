@@ -6,7 +6,6 @@
  */
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
-import type { MessageName } from "../../../Chunking/progress.ts"
 import type * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import { Message } from "../../../Message.ts"
 import type { EntryId } from "../../../MessageId.ts"
@@ -14,27 +13,19 @@ import { fromWire } from "../../../Protocol/compression.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { canStream } from "../../../Protocol/streamCompression.ts"
 import * as PulsarError from "../../../PulsarError.ts"
-import type { DeliveredEntry, Session } from "../../messages/deliveredEntry.ts"
+import type { DeliveredEntry } from "../../messages/deliveredEntry.ts"
 import { State } from "../../messages/messageState.ts"
 import type { StoredChunk, StoredPayload } from "../../messages/storedChunk.ts"
 import { atOnce, type Freed, type Item, type StreamedMessage } from "../../messages/streamedMessage.ts"
-import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import * as Limits from "./limits.ts"
-import { OpenMessage } from "./openMessage.ts"
+import { type Deps as OpenDeps, OpenMessage } from "./openMessage.ts"
 import type { ParkedBytes } from "./parkedBytes.ts"
-import { StarvingStreams } from "./starvingStreams.ts"
-import type { StoredChunks } from "./storedChunks.ts"
+import { type Deps as StarvingDeps, StarvingStreams } from "./starvingStreams.ts"
 
-interface Deps {
-  readonly session: Session
+type Deps = OpenDeps & Omit<StarvingDeps, "open"> & {
   readonly parkedBytes: ParkedBytes
-  readonly stored: StoredChunks
-  readonly expiryMillis: number
-  readonly buffer: SessionBuffer
   readonly chunks: {
-    stepOutsideRead(event: ChunkAssembly.Event<MessageMetadata>): void
-    judge(message: MessageName, verdict: ChunkAssembly.Verdict["verdict"]): void
     onDiscarded(received: DeliveredEntry, reason: "memory_limit"): void
     onStreamedWhole(received: DeliveredEntry, size: number): void
   }
@@ -294,19 +285,6 @@ export class StreamedMessages extends SessionComponent<Deps> {
   /** The entries that a message still lacks, if all of them were found ahead of the subscription. */
   restOf({ id, known, numChunks }: StreamedMessage): ReadonlyArray<EntryId> | undefined {
     return known === numChunks ? this.open.get(id)?.foundAhead : undefined
-  }
-
-  bypassBroker(uuid: string): boolean {
-    return this.starving.bypassBroker(uuid)
-  }
-
-  /** Called when the broker has no permits left. */
-  onExhausted(): void {
-    this.starving.onExhausted()
-  }
-
-  onTopicEnd(last: EntryId): void {
-    this.starving.onTopicEnd(last)
   }
 
   forgetIfDrained(id: number): void {

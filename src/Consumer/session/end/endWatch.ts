@@ -6,6 +6,7 @@ import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import { isEntry } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 import type { PulsarError } from "../../../PulsarError.ts"
+import type { AckSender } from "../acknowledging/ackSender.ts"
 import type { Epochs } from "../epochs.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { TopicEnd, Wanted } from "../interfaces.ts"
@@ -13,6 +14,7 @@ import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 
 export interface EndDeps {
+  readonly ackSender: AckSender
   readonly redelivery: Redelivery
   readonly epochs: Epochs
   readonly buffer: SessionBuffer
@@ -45,7 +47,7 @@ export abstract class EndWatch<Deps = unknown> extends SessionComponent<EndDeps 
 
   /** A broker announces the end only to the consumers that it has at that time. A later one must ask, once for each subscribe. */
   askForAnnouncement(): void {
-    if (!this.hasAsked) this.deps.subscription.askForEnd()
+    if (!this.hasAsked) this.deps.ackSender.askForEnd()
     this.hasAsked = true
   }
 

@@ -172,11 +172,6 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     queue.offer(messages)
   }
 
-  /** Counts the messages that the application has taken, from any partition. */
-  get taken(): number {
-    return this.deps.consumer.queue.taken
-  }
-
   private countBeforeParked(): number {
     const count = this.parked.size === 0 ? -1 : this.gathered.findIndex((queued) => this.parked.has(queued))
     return count < 0 ? this.gathered.length : count

@@ -205,21 +205,17 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
     const id = idOf(keys)
     if (this.asking.has(id) || this.asking.size >= maxAsking) return
     const wrapped = EncryptionContext.keysOf(keys)
-    const asked = Effect.flatMap(
-      Effect.result(DataKey.recover(wrapped, decryption.keys, decryption.timeout)),
-      (result) =>
-        Effect.sync(() => {
-          this.asking.delete(id)
-          if (result._tag === "Success") {
-            this.failures.delete(id)
-            this.known.set(id, { dataKey: result.success, keys: wrapped })
-          } else {
-            this.report(result.failure.message, decryption.onFailure)
-            this.failures.set(id, { error: result.failure, until: this.deps.timers.now + failureMillis })
-          }
-          this.drain()
-        })
-    )
+    const asked = Effect.map(Effect.result(DataKey.recover(wrapped, decryption.keys, decryption.timeout)), (result) => {
+      this.asking.delete(id)
+      if (result._tag === "Success") {
+        this.failures.delete(id)
+        this.known.set(id, { dataKey: result.success, keys: wrapped })
+      } else {
+        this.report(result.failure.message, decryption.onFailure)
+        this.failures.set(id, { error: result.failure, until: this.deps.timers.now + failureMillis })
+      }
+      this.drain()
+    })
     // Yield first, so that the key request can't finish before it is registered in `asking`.
     this.asking.set(id, this.deps.runFork(Effect.andThen(Effect.yieldNow, asked)))
   }

@@ -28,17 +28,8 @@ import { SessionComponent } from "../sessionComponent.ts"
 import type { SessionWatch } from "../watch/interface.ts"
 import { Decryption, type DecryptionDeps, failureMillis } from "./decryption.ts"
 
-/**
- * The permits that the broker has used for an entry that is skipped or corrupt. The batch size is read without verifying
- * the checksum, so it may be wrong.
- */
-export const costOfUnread = (command: CommandMessage, body: Uint8Array | undefined): number => {
-  const unverified = Frame.decodeEntry(body, false)
-  return costOf(command, unverified._tag === "Success" ? unverified.success.metadata : undefined)
-}
-
 /** The permits that an entry uses: one per unacknowledged message of a batch, or else 1. */
-export const costOf = (command: CommandMessage, metadata: MessageMetadata | undefined): number => {
+const costOf = (command: CommandMessage, metadata: MessageMetadata | undefined): number => {
   const size = metadata === undefined ? 1 : Math.max(1, metadata.numMessagesInBatch)
   if (command.ackSet.length === 0) return size
   let bits = 0
@@ -95,11 +86,7 @@ const validation = pulsar.proto.CommandAck.ValidationError
 export class EntryReader extends SessionComponent<Deps> {
   /** The first entry that has arrived in this epoch. */
   firstArrived: MessageId.EntryId | undefined
-  readonly decryption: Decryption = new Decryption(this.deps, {
-    ackSender: this.deps.ackSender,
-    buffer: this.deps.buffer,
-    reader: this
-  })
+  readonly decryption: Decryption = new Decryption(this.deps, { ...this.deps, reader: this })
 
   onMessage(command: CommandMessage, body: Uint8Array | undefined): void {
     const { ackSender, buffer, position, subscription } = this.deps
@@ -183,7 +170,9 @@ export class EntryReader extends SessionComponent<Deps> {
 
   /** Counts the permits that the broker has used for a skipped or corrupt entry, and returns their number. */
   private spendUnread(command: CommandMessage, body: Uint8Array | undefined): number {
-    const cost = costOfUnread(command, body)
+    // The batch size is read without verifying the checksum, so it may be wrong.
+    const unverified = Frame.decodeEntry(body, false)
+    const cost = costOf(command, unverified._tag === "Success" ? unverified.success.metadata : undefined)
     this.deps.watch.onEntry(MessageId.entryFromProto(command.messageId), undefined, false)
     this.deps.buffer.permits.spend(cost, body?.length ?? 0)
     return cost
@@ -297,8 +286,7 @@ export class EntryReader extends SessionComponent<Deps> {
     message: string,
     permits: number
   ): void {
-    const last = entries[entries.length - 1]
-    this.warn("entry_damaged", `entry ${last.ledgerId}:${last.entryId} is damaged and was discarded: ${message}`)
+    this.warn("entry_damaged", `entry ${MessageId.keyOf(entries.at(-1)!)} is damaged and was discarded: ${message}`)
     this.deps.ackSender.refuseEntries(entries, validationError)
     this.deps.buffer.permits.giveBack(permits)
   }

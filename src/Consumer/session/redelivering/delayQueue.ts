@@ -50,12 +50,8 @@ export class DelayQueue<A> {
   add(entries: ReadonlyArray<EntryId>, now: number, delay: number, value: A): number {
     const step = Math.max(1, Math.min(this.maxRounding, Math.floor(delay / 10)))
     const due = Math.ceil((now + delay) / step) * step
-    this.put({ entries, key: lastOf(entries), delay, due, value })
-    return due
-  }
-
-  private put(item: Scheduled<A>): void {
-    const { delay, key } = item
+    const key = lastOf(entries)
+    const item = { entries, key, delay, due, value }
     this.remove(key)
     let ledger = this.ledgers.get(key.ledgerId)
     if (ledger === undefined) this.ledgers.set(key.ledgerId, ledger = { items: new Map(), lowest: key.entryId })
@@ -65,6 +61,7 @@ export class DelayQueue<A> {
     if (list === undefined) this.listsByDelay.set(delay, list = new Set())
     list.add(item)
     this.count++
+    return due
   }
 
   /** Removes a message by its last entry. Returns false if it was absent. */

@@ -168,16 +168,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   // ---- requests ------------------------------------------------------------------------------------------------
 
   /** Requests redelivery of these entries, which must be all entries of each message. Exclusive and Failover redeliver everything. */
-  redeliver(entries: ReadonlyArray<EntryId>): void {
-    this.request(entries, false)
-  }
-
-  /** Like `redeliver`, for the chunks of a message that this consumer has only in part. */
-  restart(entries: ReadonlyArray<EntryId>): void {
-    this.request(entries, true)
-  }
-
-  private request(entries: ReadonlyArray<EntryId>, isRestart: boolean): void {
+  redeliver(entries: ReadonlyArray<EntryId>, isRestart = false): void {
     const { ackSender, position: { cursor }, subscription, subscription: { connection } } = this.deps
     // The broker takes an empty list as a request for all messages.
     if (entries.length === 0 || !this.settings.isPersistent) return
@@ -191,6 +182,11 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     ackSender.duplicates.onAsked(entries)
     subscription.redeliver(connection, entries)
     this.deps.onRequested(entries, isRestart)
+  }
+
+  /** Like `redeliver`, for the chunks of a message that this consumer has only in part. */
+  restart(entries: ReadonlyArray<EntryId>): void {
+    this.redeliver(entries, true)
   }
 
   /** A resubscribe fails the streams that lack chunks. A healthy one that takes longer than the nack delay would never end. */

@@ -12,7 +12,6 @@ import * as MessageId from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { logWarning } from "../../../Warnings/log.ts"
 import { endOfEntry } from "../../position.ts"
-import type { AckSender } from "../acknowledging/ackSender.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
 import { EndWatch } from "../end/endWatch.ts"
 import type { Wanted } from "../interfaces.ts"
@@ -20,7 +19,6 @@ import type { Wanted } from "../interfaces.ts"
 const secondsToWarn = 60
 
 interface Deps {
-  readonly ackSender: AckSender
   readonly chunks: ChunkReceiver
 }
 

@@ -22,7 +22,6 @@ import { comparePositions, earliest, type EntryId, firstOf, isEntry } from "../.
 import { isBefore, next } from "../../../MessageId/entryOrder.ts"
 import { pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../../PulsarError.ts"
-import { logWarning } from "../../../Warnings/log.ts"
 import { cureForUnfinished } from "../chunks/advice.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
@@ -96,10 +95,6 @@ export class Silence extends SessionComponent<Deps> implements Check {
   private idle: IdlePeriod | undefined
   /** The mark-delete position after which a probe has last got an entry. */
   private readableAfter: EntryId | undefined
-
-  private get furthest(): EntryId | undefined {
-    return this.deps.watch.furthest
-  }
 
   get isBlocked(): boolean {
     return this.idle?.reported === "too_many_unacknowledged"
@@ -216,7 +211,7 @@ export class Silence extends SessionComponent<Deps> implements Check {
   }
 
   private onNoBacklog(): void {
-    if (this.furthest === undefined) this.deps.onNothingToReceive()
+    if (this.deps.watch.furthest === undefined) this.deps.onNothingToReceive()
   }
 
   /** A terminated topic may name no last message, and still have a backlog. Most such topics are just empty, so this asks late and once. */
@@ -241,7 +236,8 @@ export class Silence extends SessionComponent<Deps> implements Check {
   }
 
   private hasReceived(entry: EntryId): boolean {
-    return this.furthest !== undefined && !isBefore(this.furthest, entry)
+    const { furthest } = this.deps.watch
+    return furthest !== undefined && !isBefore(furthest, entry)
   }
 
   /**
@@ -250,7 +246,8 @@ export class Silence extends SessionComponent<Deps> implements Check {
    */
   private holdsNothing({ mark }: End, { unacknowledged }: BrokerView): boolean {
     if (!this.settings.singleActive) return unacknowledged === 0
-    return this.furthest === undefined || (mark !== undefined && !isBefore(mark, this.furthest))
+    const { furthest } = this.deps.watch
+    return furthest === undefined || (mark !== undefined && !isBefore(mark, furthest))
   }
 
   /**
@@ -286,7 +283,7 @@ export class Silence extends SessionComponent<Deps> implements Check {
     return Effect.gen({ self: this }, function*() {
       const isOfBroker = error.reason._tag !== "TimeoutError" ||
         (yield* Effect.isSuccess(Effect.timeout(connection.ping(), pingMillis)))
-      if (isOfBroker && this.idle === idle) yield* this.warnIfFailing(idle, error)
+      if (isOfBroker && this.idle === idle) this.warnIfFailing(idle, error)
       else idle.failingSince = undefined
     })
   }
@@ -295,15 +292,13 @@ export class Silence extends SessionComponent<Deps> implements Check {
    * Warns when GET_LAST_MESSAGE_ID keeps failing. The broker reads the last entry to answer, so an unreadable entry
    * hides the backlog.
    */
-  private warnIfFailing(idle: IdlePeriod, error: PulsarError): Effect.Effect<void> {
+  private warnIfFailing(idle: IdlePeriod, error: PulsarError): void {
     const isFailing = this.deps.timers.now - idle.failingSince! >= failingMillis
-    if (!isFailing || !error.isRetryable || ServerError.isOfUnknownConsumer(error)) return Effect.void
+    if (!isFailing || !error.isRetryable || ServerError.isOfUnknownConsumer(error)) return
     idle.failingSince = Infinity
-    const { subscribe, topic } = this.settings
-    return logWarning(
+    this.warn(
       "backlog_not_delivered",
-      topic,
-      `${topic}: subscription ${subscribe.subscription} may have a backlog that the broker does not deliver, because the ` +
+      `subscription ${this.settings.subscribe.subscription} may have a backlog that the broker does not deliver, because the ` +
         `broker can't name the last entry (${error.reason.message}); ${unreadableCure}`
     )
   }
@@ -314,16 +309,15 @@ export class Silence extends SessionComponent<Deps> implements Check {
    */
   private warnIfStuck(mark: EntryId, { backlog }: BrokerView, connection: Connection, isOver: () => boolean) {
     return Effect.gen({ self: this }, function*() {
-      const { deps: { subscription, timers, watch }, readableAfter, settings: { subscribe, topic } } = this
+      const { deps: { subscription, timers, watch }, readableAfter, settings: { subscribe } } = this
       if (readableAfter !== undefined && comparePositions(readableAfter, mark) === 0) return
       watch.pauses.probe.begin(timers.now)
       const probed = yield* probe(subscription.askerOn(connection), { from: next(mark), purpose: "probe" }, probeMillis)
       if (probed !== "silent") return void (this.readableAfter = mark)
       if (isOver()) return
-      yield* logWarning(
+      this.warn(
         "backlog_not_delivered",
-        topic,
-        `${topic}: subscription ${subscribe.subscription} has a backlog of ${backlog} entries ` +
+        `subscription ${subscribe.subscription} has a backlog of ${backlog} entries ` +
           `that the broker does not deliver; ${unreadableCure}, and for a dispatch rate limit or an open transaction`
       )
     })

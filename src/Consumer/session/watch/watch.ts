@@ -170,7 +170,7 @@ export class Watch extends SessionComponent<Deps> implements SessionWatch, Watch
     const { chunks, subscription } = this.deps
     const ask = Effect.tap(
       Effect.suspend(() => subscription.last(connection)),
-      ({ last }) => Effect.sync(() => chunks.streamed?.onTopicEnd(last))
+      ({ last }) => Effect.sync(() => chunks.streamed?.starving.onTopicEnd(last))
     )
     return { connection, last: Effect.runSync(Effect.cached(ask)), isStillEmpty: this.silence.isStillEmpty(connection) }
   }

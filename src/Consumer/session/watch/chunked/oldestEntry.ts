@@ -131,15 +131,15 @@ export class OldestEntry extends SessionComponent<Deps> implements Check {
 
   private examine({ connection, isStillEmpty, last: positions }: Sight): Answer<Next> {
     return Effect.gen({ self: this }, function*() {
-      const { buffer, position, position: { epoch }, shared, subscription, timers, watch } = this.deps
+      const { buffer, consumer, position, position: { epoch }, shared, subscription, timers, watch } = this.deps
       if (this.standstill === undefined && this.received.isEmpty && (yield* isStillEmpty)) return "rest"
       const { last, mark } = yield* positions
       if (mark === undefined) return "rest"
       if (position.epoch !== epoch) return "lookAgain"
       const isReceiving = watch.arrivals !== this.arrivalsAtLook
       const isBehind = isBefore(watch.furthest ?? mark, last)
-      const isWorking = isReceiving || buffer.taken !== this.takenAtLook
-      this.takenAtLook = buffer.taken
+      const isWorking = isReceiving || consumer.queue.taken !== this.takenAtLook
+      this.takenAtLook = consumer.queue.taken
       this.arrivalsAtLook = watch.arrivals
       this.onMark(mark)
       this.search.onLook()

@@ -303,7 +303,7 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
   private restartStuck(stuck: ReadonlyArray<HeldCase>, isSuspect: (one: HeldCase) => boolean): void {
     const { buffer, chunks, shared } = this.deps
     // A restart would break a stream that is being read. On Key_Shared it must, because the key has another consumer now.
-    const cases = stuck.filter(({ held }) => shared === undefined || chunks.streamed?.bypassBroker(held.uuid) !== true)
+    const cases = stuck.filter(({ held }) => shared === undefined || chunks.streamed?.starving.bypassBroker(held.uuid) !== true)
     if (cases.length === 0 || buffer.permits.isExhausted) return
     const slow = cases.find((one) => !isSuspect(one))
     // On Key_Shared the first restarts are the normal way of a moved key.
