@@ -4,7 +4,30 @@ import type { Connection } from "../../../Client/connection/connection.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import type { EntryId } from "../../../MessageId.ts"
+import type { AckSender } from "../acknowledging/ackSender.ts"
+import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
+import type { SharedChunks } from "../chunks/sharedChunks.ts"
+import type { Found, StoredChunks } from "../chunks/storedChunks.ts"
+import type { SessionBuffer } from "../flow/sessionBuffer.ts"
+import type { Redelivery } from "../redelivering/redelivery.ts"
 import type { Pauses } from "./pauses.ts"
+
+/** All that the watch uses of its session, beyond the core. */
+export interface WatchDeps {
+  readonly ackSender: AckSender
+  readonly buffer: SessionBuffer
+  readonly chunks: ChunkReceiver
+  readonly redelivery: Redelivery
+  readonly shared: SharedChunks | undefined
+  readonly stored: StoredChunks
+  readonly onTopicClosed: () => void
+  /** Called at each check that finds no backlog, until an entry arrives. */
+  readonly onNothingToReceive: () => void
+  /** Treats an entry as if the broker had delivered it, and waits until it is decrypted. */
+  readonly onRescued: (found: Found, redeliveryCount: number) => Effect.Effect<void>
+}
+
+export type CheckDeps = WatchDeps & { readonly watch: Watching }
 
 export interface Sight {
   readonly connection: Connection

@@ -15,9 +15,8 @@ import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import { lockOf, subscribeTemporarily } from "../../../Client/inquiry/temporarySubscription.ts"
 import type { EntryId } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
-import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
-import type { Check, Sight, Watching } from "./check.ts"
+import type { Check, CheckDeps, Sight } from "./check.ts"
 
 const purpose = "idle"
 /** A topic that is closing still stores the writes in flight, so its growth counts only after this time. */
@@ -26,12 +25,6 @@ const closingMillis = 4000
 const fading = 4
 /** A new message or an ordinary unload can fall between two answers, so they must differ again after this time. */
 const confirmMillis = 1000
-
-export interface Deps {
-  readonly watch: Watching
-  readonly buffer: SessionBuffer
-  readonly onTopicClosed: () => void
-}
 
 interface Found {
   readonly last: EntryId | undefined
@@ -54,7 +47,7 @@ const isForbidden = (fresh: End): boolean =>
   Result.isFailure(fresh) && ["AuthorizationError", "NotAllowedError"].includes(fresh.failure.error.reason._tag) &&
   !ServerError.isTopicFull(fresh.failure.error)
 
-export class ClosedTopic extends SessionComponent<Deps> implements Check {
+export class ClosedTopic extends SessionComponent<CheckDeps> implements Check {
   /** The previous look since the subscribe. */
   private before: Found | undefined
   /** The time from which the checks fade, and that of the next one. */

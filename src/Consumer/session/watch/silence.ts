@@ -23,10 +23,8 @@ import { isBefore, next } from "../../../MessageId/entryOrder.ts"
 import { pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../../PulsarError.ts"
 import { cureForUnfinished } from "../chunks/advice.ts"
-import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
-import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
-import type { Check, Sight, Watching } from "./check.ts"
+import type { Check, CheckDeps, Sight } from "./check.ts"
 
 const keyShared = pulsar.proto.CommandSubscribe.SubType.Key_Shared
 
@@ -55,12 +53,7 @@ const explanations: Record<SilenceCause, string> = {
     "the broker delivers no more until messages are acknowledged; acknowledge sooner, or raise maxUnackedMessagesPerConsumer"
 }
 
-export interface Deps {
-  readonly watch: Watching
-  readonly chunks: ChunkReceiver
-  readonly buffer: SessionBuffer
-  /** Called at each check that finds no backlog, until an entry arrives. */
-  readonly onNothingToReceive: () => void
+interface Deps extends CheckDeps {
   /** Called at each check that finds a backlog which this consumer could take. */
   readonly onIdleBacklog: () => void
   /** Called before a durable consumer that holds nothing resubscribes as the last resort. */

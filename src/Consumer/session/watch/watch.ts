@@ -17,20 +17,15 @@ import type { Answer } from "../../../Client/inquiry/answer.ts"
 import { type EntryId, further } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { SessionComponent } from "../sessionComponent.ts"
-import type { Check, Sight, Watching } from "./check.ts"
-import { type Deps as OldestDeps, OldestEntry } from "./chunked/oldestEntry.ts"
-import { type Deps as UnfinishedDeps, Unfinished } from "./chunked/unfinished.ts"
-import { ClosedTopic, type Deps as ClosedDeps } from "./closedTopic.ts"
+import type { Check, Sight, WatchDeps, Watching } from "./check.ts"
+import { OldestEntry } from "./chunked/oldestEntry.ts"
+import { Unfinished } from "./chunked/unfinished.ts"
+import { ClosedTopic } from "./closedTopic.ts"
 import type { SessionWatch } from "./interface.ts"
 import { Pauses } from "./pauses.ts"
-import { type Deps as SilenceDeps, Silence } from "./silence.ts"
+import { Silence } from "./silence.ts"
 
-type Deps = Omit<
-  OldestDeps & ClosedDeps & SilenceDeps & UnfinishedDeps,
-  "watch" | "onIdleBacklog" | "onIdleResubscribe" | "onTail"
->
-
-export class Watch extends SessionComponent<Deps> implements SessionWatch, Watching {
+export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, Watching {
   furthest: EntryId | undefined
   arrivals = 0
   freshArrivals = 0
@@ -92,7 +87,7 @@ export class Watch extends SessionComponent<Deps> implements SessionWatch, Watch
         this.silence.onTopicClosed()
         this.deps.onTopicClosed()
       }
-      this.closedTopic ??= new ClosedTopic(this.deps, { buffer: this.deps.buffer, onTopicClosed, watch: this })
+      this.closedTopic ??= new ClosedTopic(this.deps, { ...this.deps, onTopicClosed, watch: this })
     }
     this.closedTopic?.onSubscribed()
     this.mayWithhold = shared !== undefined &&

@@ -15,23 +15,21 @@ import { isBefore } from "../../../../MessageId/entryOrder.ts"
 import type { MessageMetadata } from "../../../../Protocol/PulsarApiGenerated.js"
 import * as Limits from "../../chunks/limits.ts"
 import { SessionComponent } from "../../sessionComponent.ts"
-import type { Check, Sight } from "../check.ts"
+import type { Check, CheckDeps, Sight } from "../check.ts"
 import { type Finding, OldestMessage } from "./oldestMessage.ts"
 import { Received } from "./received.ts"
 import type { Rescue, Taken } from "./rescue.ts"
 import { Search } from "./search.ts"
 import { StallReports } from "./stallReports.ts"
-import { type Beginning, type Deps as StandstillDeps, type Scene, Standstill } from "./standstill.ts"
-import { type Deps as TailsDeps, Tails } from "./tails.ts"
+import { type Beginning, type Scene, Standstill } from "./standstill.ts"
+import { Tails } from "./tails.ts"
 import { Unloading } from "./unloading.ts"
 import * as Verdicts from "./verdicts.ts"
-
-export type Deps = StandstillDeps & TailsDeps
 
 /** After `"rest"`, only an arriving entry or an idle backlog brings another look. */
 type Next = "lookAgain" | "rest"
 
-export class OldestEntry extends SessionComponent<Deps> implements Check {
+export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
   standstill: Standstill | undefined
   /** It has the chunked messages, and with `rescueAfter` the others too. */
   private readonly received = new Received()

@@ -4,10 +4,8 @@ import * as Effect from "effect/Effect"
 import type { Answer } from "../../../../Client/inquiry/answer.ts"
 import { comparePositions, type EntryId, further } from "../../../../MessageId.ts"
 import { isBefore } from "../../../../MessageId/entryOrder.ts"
-import type { ChunkReceiver } from "../../chunks/chunkReceiver.ts"
-import type { SessionBuffer } from "../../flow/sessionBuffer.ts"
 import { SessionComponent } from "../../sessionComponent.ts"
-import type { Watching } from "../check.ts"
+import type { CheckDeps } from "../check.ts"
 import type { Received } from "./received.ts"
 import type { Scene, Standstill } from "./standstill.ts"
 import type { Trace } from "./trace.ts"
@@ -24,14 +22,7 @@ export interface Finding extends Verdicts.Oldest {
   readonly mayBeBlocked: boolean
 }
 
-interface Deps {
-  readonly buffer: SessionBuffer
-  readonly chunks: ChunkReceiver
-  readonly received: Received
-  readonly watch: Watching
-}
-
-export class OldestMessage extends SessionComponent<Deps> {
+export class OldestMessage extends SessionComponent<CheckDeps & { readonly received: Received }> {
   /**
    * A consumer that dies leaves all the messages that it had open, and they need not wait one by one. Those that begin up to `first`,
    * and end up to `end`, have waited as long as a message that this consumer has rescued.

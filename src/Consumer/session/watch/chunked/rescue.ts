@@ -7,25 +7,15 @@ import { Completion } from "../../../../internal/completion.ts"
 import { compareEntries, type EntryId } from "../../../../MessageId.ts"
 import { isBefore } from "../../../../MessageId/entryOrder.ts"
 import type { StoredChunk } from "../../../messages/storedChunk.ts"
-import type { ChunkReceiver } from "../../chunks/chunkReceiver.ts"
-import type { Found, StoredChunks } from "../../chunks/storedChunks.ts"
-import type { SessionBuffer } from "../../flow/sessionBuffer.ts"
 import { SessionComponent } from "../../sessionComponent.ts"
-
-export interface Deps {
-  readonly buffer: SessionBuffer
-  readonly chunks: ChunkReceiver
-  readonly stored: StoredChunks
-  /** Treats an entry as if the broker had delivered it, and waits until it is decrypted. */
-  readonly onRescued: (found: Found, redeliveryCount: number) => Effect.Effect<void>
-}
+import type { CheckDeps } from "../check.ts"
 
 export interface Taken {
   readonly entries: ReadonlyArray<StoredChunk>
   readonly verdict: "rescue" | "dead" | "expired"
 }
 
-export class Rescue extends SessionComponent<Deps> {
+export class Rescue extends SessionComponent<CheckDeps> {
   taken: Taken | undefined
   redeliveries = 0
   /** The entries of the latest reading. */

@@ -6,25 +6,18 @@ import { lockOf } from "../../../../Client/inquiry/temporarySubscription.ts"
 import type { EntryId } from "../../../../MessageId.ts"
 import { isBefore } from "../../../../MessageId/entryOrder.ts"
 import * as Limits from "../../chunks/limits.ts"
-import type { StoredChunks } from "../../chunks/storedChunks.ts"
 import { SessionComponent } from "../../sessionComponent.ts"
-import type { Watching } from "../check.ts"
+import type { CheckDeps } from "../check.ts"
 import { Lock } from "./lock.ts"
 import type { Received } from "./received.ts"
 import type { Scene, Standstill } from "./standstill.ts"
 import { type Backlog, hasStopped, type Searched } from "./verdicts.ts"
 
-interface Deps {
-  readonly watch: Watching
-  readonly stored: StoredChunks
-  readonly received: Received
-}
-
 /** The entries of the oldest message, if another consumer shows that it holds them. */
 const shownByPeer = ({ holder, reading }: Standstill): number =>
   holder.isShownByPeer ? reading.oldest!.head.numChunksFromMsg : 0
 
-export class Search extends SessionComponent<Deps> {
+export class Search extends SessionComponent<CheckDeps & { readonly received: Received }> {
   /** The furthest entry that has arrived, and the look that first saw it. Redeliveries go on during a stall, so they don't count. */
   private newest: { readonly entry: EntryId | undefined; readonly at: number } | undefined
   /** No chunk lies between the mark-delete position and here. So a topic without chunks is searched once, however often it stands still. */

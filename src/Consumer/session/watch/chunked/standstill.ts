@@ -8,16 +8,12 @@ import { type EntryId, keyOf } from "../../../../MessageId.ts"
 import { isBefore, next } from "../../../../MessageId/entryOrder.ts"
 import * as Limits from "../../chunks/limits.ts"
 import { SessionComponent } from "../../sessionComponent.ts"
-import type { Watching } from "../check.ts"
+import type { CheckDeps } from "../check.ts"
 import { BacklogStart } from "./backlogStart.ts"
 import { HolderLock } from "./holderLock.ts"
 import { type Attempt, Lock } from "./lock.ts"
-import { type Deps as RescueDeps, Rescue } from "./rescue.ts"
+import { Rescue } from "./rescue.ts"
 import { judgeReading } from "./verdicts.ts"
-
-export interface Deps extends RescueDeps {
-  readonly watch: Watching
-}
 
 /** What one look has learnt from the broker. */
 export interface Scene {
@@ -40,7 +36,7 @@ export interface Beginning {
   readonly last: EntryId
 }
 
-export class Standstill extends SessionComponent<Deps & { readonly beginning: Beginning }> {
+export class Standstill extends SessionComponent<CheckDeps & { readonly beginning: Beginning }> {
   readonly beginning = this.deps.beginning
   readonly mark = this.beginning.mark
   readonly since = this.beginning.since

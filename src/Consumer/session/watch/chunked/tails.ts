@@ -5,22 +5,12 @@ import type { Answer } from "../../../../Client/inquiry/answer.ts"
 import { BoundedMap } from "../../../../internal/boundedMap.ts"
 import { type EntryId, isEntry, keyOf } from "../../../../MessageId.ts"
 import { isBefore } from "../../../../MessageId/entryOrder.ts"
-import type { AckSender } from "../../acknowledging/ackSender.ts"
-import type { ChunkReceiver } from "../../chunks/chunkReceiver.ts"
 import * as Limits from "../../chunks/limits.ts"
-import type { SharedChunks } from "../../chunks/sharedChunks.ts"
-import type { Redelivery } from "../../redelivering/redelivery.ts"
 import { SessionComponent } from "../../sessionComponent.ts"
+import type { CheckDeps } from "../check.ts"
 import type { Scene } from "./standstill.ts"
 
-export interface Deps {
-  readonly ackSender: AckSender
-  readonly chunks: ChunkReceiver
-  readonly redelivery: Redelivery
-  readonly shared: SharedChunks | undefined
-}
-
-export class Tails extends SessionComponent<Deps> {
+export class Tails extends SessionComponent<CheckDeps> {
   private readonly reported = new BoundedMap<string, true>(Limits.maxRemembered)
 
   /**

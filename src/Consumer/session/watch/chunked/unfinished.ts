@@ -20,26 +20,17 @@ import { compareEntries, type EntryId, firstOf, further, keyOf } from "../../../
 import { isBefore } from "../../../../MessageId/entryOrder.ts"
 import type { MessageMetadata } from "../../../../Protocol/PulsarApiGenerated.js"
 import { slotsFor } from "../../../keyShared.ts"
-import type { ChunkReceiver } from "../../chunks/chunkReceiver.ts"
 import * as Expiry from "../../chunks/expiry.ts"
 import * as Limits from "../../chunks/limits.ts"
-import type { SharedChunks } from "../../chunks/sharedChunks.ts"
-import type { StoredChunks } from "../../chunks/storedChunks.ts"
 import type { Tie } from "../../chunks/ties.ts"
-import type { SessionBuffer } from "../../flow/sessionBuffer.ts"
 import { SessionComponent } from "../../sessionComponent.ts"
-import type { Check, Sight, Watching } from "../check.ts"
+import type { Check, CheckDeps, Sight } from "../check.ts"
 import { endOf, HeldCase, isHead } from "./heldCase.ts"
 import { KeySlots } from "./keySlots.ts"
 import type { Trace } from "./trace.ts"
 import * as Verdicts from "./verdicts.ts"
 
-export interface Deps {
-  readonly watch: Watching
-  readonly buffer: SessionBuffer
-  readonly chunks: ChunkReceiver
-  readonly shared: SharedChunks | undefined
-  readonly stored: StoredChunks
+interface Deps extends CheckDeps {
   /** Called while the consumer holds chunks without their first one. */
   readonly onTail: () => void
 }
@@ -303,7 +294,9 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
   private restartStuck(stuck: ReadonlyArray<HeldCase>, isSuspect: (one: HeldCase) => boolean): void {
     const { buffer, chunks, shared } = this.deps
     // A restart would break a stream that is being read. On Key_Shared it must, because the key has another consumer now.
-    const cases = stuck.filter(({ held }) => shared === undefined || chunks.streamed?.starving.bypassBroker(held.uuid) !== true)
+    const cases = stuck.filter(({ held }) =>
+      shared === undefined || chunks.streamed?.starving.bypassBroker(held.uuid) !== true
+    )
     if (cases.length === 0 || buffer.permits.isExhausted) return
     const slow = cases.find((one) => !isSuspect(one))
     // On Key_Shared the first restarts are the normal way of a moved key.
