@@ -104,7 +104,7 @@ export interface ChunkOptions {
    * producer finishes it or has evidently given it up, and the others are redelivered.
    *
    * - `"redeliver"` requests its chunks again, after `nackDelay` and then with growing delays.
-   * - `"ack"` acknowledges its chunks, so the message is lost. It also hits the longest-waiting message when room is short.
+   * - `"ack"` acknowledges its chunks, so the message is lost. It also hits the longest-waiting message at the pending limits.
    * - `"deadLetter"` writes the received chunks to the dead letter topic, and then acknowledges them.
    */
   readonly onIncomplete?: "redeliver" | "ack" | "deadLetter" | undefined
@@ -292,7 +292,7 @@ export interface ChunkAssembler<in out M> {
     catchUp?: Effect.Effect<void, unknown> | undefined,
     except?: () => ReadonlySet<string>
   ) => Effect.Effect<Step<M>, never, Scope.Scope>
-  /** Until the scope closes, a message that expires or lacks room is given up, so that the application gets its chunks. */
+  /** Until the scope closes, a message that expires or exceeds the pending limits is given up, so that the application gets its chunks. */
   readonly showIncomplete: Effect.Effect<void, never, Scope.Scope>
 }
 

@@ -61,7 +61,7 @@ export interface Config {
   /** Whether the reducer produces telemetry events, as {@link Emit} outputs. */
   readonly telemetry: boolean
   /**
-   * Whether a lack of room only delays a message. The reducer then parks it (see `Chunk.isStored`), or else requests its
+   * Whether the pending limits only delay a message. The reducer then parks it (see `Chunk.isStored`), or else requests its
    * redelivery, also with `onIncomplete: "deadLetter"`. Default false: the message is given up.
    */
   readonly waitsForRoom?: boolean | undefined
@@ -113,7 +113,7 @@ export interface Chunk<out M> {
    * Whether the caller can read the entry again. The reducer may then *park* the message: it drops the bytes, and keeps the ids.
    */
   readonly isStored?: boolean | undefined
-  /** Whether the caller has no room for another message, so that one which begins with this stored chunk is parked. */
+  /** Whether the caller has no memory for another message, so that one which begins with this stored chunk is parked. */
   readonly lacksRoom?: boolean | undefined
   /** Whether the payload can be read chunk by chunk, as when it is neither compressed nor encrypted. */
   readonly isPlain: boolean

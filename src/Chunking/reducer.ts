@@ -20,8 +20,8 @@
  * **Streaming.** With `streaming`, an uncompressed and unencrypted message is emitted chunk by chunk as {@link Flow}.
  * It ends with {@link FlowEnd} or {@link FlowLost}, and its entries are settled together.
  *
- * **Parking.** If the caller can read entries again (`Chunk.isStored`), a message without room drops its bytes and keeps its ids. It
- * completes in its place, and its output has `parkedSizes` instead of payloads.
+ * **Parking.** If the caller can read entries again (`Chunk.isStored`), a message beyond the pending limits drops its bytes and keeps its ids. It
+ * completes in its order, and its output has `parkedSizes` instead of payloads.
  *
  * **Late chunks.** Copies of a completed message are acknowledged together, at their last chunk or when they expire.
  * Late chunks of a given-up message get the same policy as the message, until a chunk 0 restarts it. `"redeliver"` and

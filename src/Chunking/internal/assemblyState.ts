@@ -1,7 +1,7 @@
 /**
- * The states of a message under assembly, and what a lack of room or an expiry does in each. Pure.
+ * The states of a message under assembly, and what a pending limit or an expiry does in each. Pure.
  *
- * | state | the reducer keeps | no room | expiry |
+ * | state | the reducer keeps | pending limit | expiry |
  * | --- | --- | --- | --- |
  * | `assembling` | ids and bytes | `parked` | `expired` |
  * | `parked` | ids, because the bytes can be read again, or have gone to a stream | | `expired` |

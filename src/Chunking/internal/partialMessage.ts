@@ -255,7 +255,7 @@ export const isRead = (assembly: Assembly<unknown>): boolean => (assembly.flow?.
 export const awaitsReading = (assembly: Assembly<unknown>): boolean =>
   assembly.flow !== undefined && assembly.flow.taken < assembly.flow.out && !isParked(assembly)
 
-/** Whether telemetry has reported the message as discarded, because it has lost its bytes for room. */
+/** Whether telemetry has reported the message as discarded, because it has lost its bytes at the pending limits. */
 export const isDiscarded = ({ flow, state }: Assembly<unknown>): boolean => state === "parked" && flow === undefined
 
 /** Whether a message lacks only its last chunks, as while its producer is still writing. */

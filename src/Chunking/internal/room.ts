@@ -1,6 +1,6 @@
 /**
  * The reducer's limits: `maxPendingChunkedMessages` for each topic, and `maxPendingChunkBytes` for all topics together. The message that
- * has waited longest for a chunk makes room. It is parked, or else given up.
+ * has waited longest for a chunk makes way. It is parked, or else given up.
  */
 import * as HashMap from "effect/HashMap"
 import { isPersistent } from "../../TopicName.ts"
@@ -13,12 +13,12 @@ import { giveUp, park } from "./setbacks.ts"
 /** The most memory for the ids of parked messages, which is enough for about 90,000 chunks. */
 const maxIdBytes = 64 * 1024 * 1024
 
-/** The messages that count towards the limits. Where a lack of room gives messages up, those are the parked ones too. */
+/** The messages that count towards the limits. Where those limits give messages up, those are the parked ones too. */
 const countedOf = <M>({ waitsForRoom }: Config, topic: OfTopic<M>): Array<Assembly<M>> =>
   byProgress(waitsForRoom === true ? HashMap.values(topic.pending) : assembliesOf(topic))
     .filter(({ state }) => state !== "copies")
 
-/** A reason of room marks a healthy message. So one that has already failed keeps the reason for that. */
+/** A pending limit as the reason marks a healthy message. So one that has already failed keeps the reason for that. */
 const giveUpForRoom = <M>(
   step: AssemblyStep<M>,
   assembly: Assembly<M>,
@@ -70,7 +70,7 @@ const expendableOf = <M>(config: Config, topic: OfTopic<M>): ReadonlyArray<Assem
 }
 
 /**
- * The messages that won't fit when they are complete. One that is larger than the whole limit has a place of its own, so it takes no room
+ * The messages that won't fit when they are complete. One that is larger than the whole limit is counted apart, so it takes no memory
  * from the others, nor they from it.
  */
 const unfitting = <M>(limit: number, assemblies: ReadonlyArray<Assembly<M>>): ReadonlyArray<Assembly<M>> => {

@@ -92,7 +92,7 @@ const incompleteOf = <M>(assembly: Assembly<M>, reason: IncompleteReason, now: n
   settledBy: "shell"
 })
 
-/** Whether a message was given up only because other messages took its room. */
+/** Whether a message was given up only because other messages filled the pending limits. */
 export const isForRoom = (reason: IncompleteReason, totalSize: number, maxTotalSize: number): boolean =>
   reason === "queue_full" || (reason === "memory_limit" && totalSize <= maxTotalSize)
 

@@ -21,14 +21,14 @@ export class ChunkMemory {
   waitsOnFullTopic = true
   /** A function of each streaming session, which is called while a handler waits long for a chunk, and so frees nothing. */
   readonly onLongWait = new Set<() => void>()
-  /** Where the bytes stay that have no room here. */
+  /** Where the bytes stay that don't fit into this memory. */
   readonly parking: Parking
   private readonly limit: number
   private bytes = 0
   /** The size of the newest message, which may exceed the limit. */
   private newestBytes = 0
   private readonly sizes = new Map<DeliveredEntry, number>()
-  /** The parked messages that have got room. One always does, because the messages behind it can't free theirs. */
+  /** The parked messages that have got memory. One always does, because the messages behind it can't free theirs. */
   private readonly admitted = new Set<DeliveredEntry>()
   private readonly claims = new Map<DeliveredEntry, Claim>()
 
@@ -48,13 +48,13 @@ export class ChunkMemory {
     this.sizes.set(received, bytes)
   }
 
-  /** Asks for room for a parked message, which it then has until `free`. */
+  /** Asks for memory for a parked message, which it then has until `free`. */
   claim(received: DeliveredEntry, bytes: number, onRoom: () => void): void {
     this.claims.set(received, { bytes, onRoom })
     this.admitInTurn()
   }
 
-  /** Gives a message the room that it has claimed, whatever the limit says. */
+  /** Gives a message the memory that it has claimed, whatever the limit says. */
   admit(received: DeliveredEntry): void {
     const claim = this.claims.get(received)
     if (claim === undefined) return

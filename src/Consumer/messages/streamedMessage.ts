@@ -4,7 +4,7 @@
  *
  * A chunk's permit and bytes are freed when the chunk is read, so the broker stops sending if the application reads
  * slowly. A Stream that waits for a chunk gets extra permits, because that chunk may follow messages that are not being
- * read. A chunk without room is *parked*: its bytes stay on the topic until the Stream gets to it.
+ * read. A chunk beyond the memory limits is *parked*: its bytes stay on the topic until the Stream gets to it.
  *
  * The Stream emits copies, or with `reuseBuffers` views that are valid until its next pull. Either way, a chunk's frame
  * buffer is reused once the chunk is fully read.

@@ -21,10 +21,10 @@ export abstract class Component<Deps> {
     this.deps.runFork(logWarning(code, topic, `${topic}: ${text}`, ...cause))
   }
 
-  /** Warns, once for each question, that this component goes on without evidence. It is for a broker that answers other requests. */
-  protected warnOfDoubt(question: string, consequence: string): void {
-    if (this.doubts?.has(question) === true) return
-    this.doubts = (this.doubts ?? new Set()).add(question)
-    this.warn("position_unconfirmed", `the broker doesn't confirm ${question}: ${consequence}`)
+  /** Warns, once for each subject, that this component goes on without evidence. It is for a broker that answers other requests. */
+  protected warnOfDoubt(subject: string, consequence: string): void {
+    if (this.doubts?.has(subject) === true) return
+    this.doubts = (this.doubts ?? new Set()).add(subject)
+    this.warn("position_unconfirmed", `the broker doesn't confirm ${subject}: ${consequence}`)
   }
 }

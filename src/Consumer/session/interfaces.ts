@@ -58,7 +58,7 @@ export interface Observing {
     readonly held: ReadonlyArray<Held<MessageMetadata>>
     /** The entries that a streamed message still lacks, if all of them were read ahead of the subscription. */
     restOf(received: DeliveredEntry): ReadonlyArray<EntryId> | undefined
-    /** Reads the messages again that a reader's `deliveries` has given up for room, and has left in the queue. */
+    /** Reads the messages again that a reader's `deliveries` has given up at the pending limits, and has left in the queue. */
     recoverGivenUp(): void
   }
   /** Whether all whole messages that have arrived are in the receiver queue, or have left it. */
@@ -131,7 +131,7 @@ export interface Inquiry {
   /** The first entry that has arrived in this epoch. */
   readonly firstArrived: EntryId | undefined
   last(limit: Duration.Duration, wanted?: Wanted): Effect.Effect<Last, PulsarError>
-  /** Puts a question of `Client/inquiry` to the session's broker, and again after a reconnect. */
+  /** Sends a request of `Client/inquiry` to the session's broker, and again after a reconnect. */
   ask<A>(question: (asker: Asker) => Answer<A>): Effect.Effect<A, PulsarError>
   /** Asks for the mark-delete position after the current socket read. Afterwards it queues the messages that `decide` has released. */
   checkMark(onAsked: () => void, decide: (mark: EntryId | undefined) => void): void

@@ -1,4 +1,4 @@
-/** Answers the questions of other code about positions on a session's topic. */
+/** Requests positions on a session's topic for other code. */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as BrokerVersion from "../../Client/brokerVersion.ts"

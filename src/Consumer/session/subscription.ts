@@ -317,7 +317,6 @@ export class Subscription extends Component<Deps> {
 
   // ---- commands to the broker ----------------------------------------------------------------------------------
 
-  /** Sends FLOW, which grants the broker this many permits. */
   grant(messagePermits: number): void {
     this.deps.position.staleRead.onGrant()
     this.connection?.send({
@@ -337,7 +336,6 @@ export class Subscription extends Component<Deps> {
     }
   }
 
-  /** Requests redelivery of all unacknowledged messages. */
   redeliverAll(connection: Connection): void {
     const { consumerId } = this.settings
     connection.send({
@@ -407,7 +405,7 @@ export class Subscription extends Component<Deps> {
     })
   }
 
-  /** For questions that need a temporary subscription. */
+  /** For requests that need a temporary subscription. */
   askerOn(connection: Connection): Asker {
     const { subscribe: { subscription }, topic } = this.settings
     return { connection, topic, subscription, nextConsumerId: this.deps.nextConsumerId }

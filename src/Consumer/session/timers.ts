@@ -55,7 +55,6 @@ export class Timers {
     return fiber
   }
 
-  /** Stops all timers for good. */
   stop(): void {
     this.isStopped = true
     for (const { fiber } of this.running.values()) fiber.interruptUnsafe()

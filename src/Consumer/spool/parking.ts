@@ -33,7 +33,7 @@ export class Parking {
     this.warn = warn
   }
 
-  /** The place in the spool of a message under assembly. */
+  /** The spooled chunks of a message under assembly. */
   placeOf({ producerName, source, uuid }: MessageOnTopic): SpooledMessage {
     const key = keyOf({ producerName, source, uuid })
     const spooled = this.unfinished.get(key)?.spooled ?? new SpooledMessage()

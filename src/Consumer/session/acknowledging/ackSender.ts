@@ -28,7 +28,6 @@ export class AckSender extends SessionComponent {
     () => new Completion(),
     this.settings.isPersistent
   )
-  /** The acknowledged entries that the broker may still redeliver. */
   readonly duplicates = this.unconfirmed.duplicates
   readonly idChecks = new IdChecks(this.deps, {})
   private isStopped = false
@@ -49,7 +48,6 @@ export class AckSender extends SessionComponent {
     })
   }
 
-  /** Queues the unconfirmed acknowledgements again, for a new subscribe. */
   requeue(): void {
     this.unconfirmed.requeue()
     this.forgetAnswers()
@@ -128,7 +126,6 @@ export class AckSender extends SessionComponent {
     this.deps.subscription.connection?.send(this.ackCommand(ackType.Individual, []))
   }
 
-  /** Acknowledges some messages of a batch. */
   addPart(part: Part): Receipt | undefined {
     if (this.isCommitted) return undefined
     this.unconfirmed.addPart(part)
@@ -232,10 +229,7 @@ export class AckSender extends SessionComponent {
     if (since !== undefined) this.deps.timers.setAt(this.giveUpReceipts, since + limit)
   }
 
-  /**
-   * Builds the ACK commands for a group of acknowledgements. Each is a function that takes the request id, if the broker
-   * is to confirm it.
-   */
+  /** Each command takes a request id if the broker is to confirm it. */
   private ackCommands(
     connection: Connection,
     { entries, parts, upTo }: Acks<Receipt>

@@ -61,7 +61,6 @@ export class AckedDuplicates {
     return this.isPersistent && (covers(this.before, entry) || (this.asked.size > 0 && EntrySet.has(this.asked, entry)))
   }
 
-  /** Whether the entry is remembered as acknowledged. */
   isDone(entry: EntryId): boolean {
     return covers(this.upTo, entry) || (this.done.size > 0 && EntrySet.has(this.done, entry))
   }
@@ -81,7 +80,6 @@ export class AckedDuplicates {
       covers(before, entry) || covers(upTo, entry) || EntrySet.has(asked, entry) || EntrySet.has(done, entry)
   }
 
-  /** Records that redelivery of these entries was requested. */
   onAsked(entries: ReadonlyArray<EntryId>): void {
     this.revision++
     this.asked = EntrySet.atMost(EntrySet.addAll(this.asked, entries), maxRuns)
@@ -139,7 +137,6 @@ export class AckedDuplicates {
     )
   }
 
-  /** Forgets a batch that is fully acknowledged. */
   onBatchDone(entry: EntryId): void {
     this.batches.delete(keyOf(entry))
   }

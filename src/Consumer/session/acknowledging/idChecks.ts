@@ -1,6 +1,6 @@
 /**
  * Holds back the acknowledgement of an id until the broker shows that the topic has reached it. An id beyond the end would hide
- * messages that are not published yet. One question runs at a time, for all ids that wait.
+ * messages that are not published yet. One request runs at a time, for all ids that wait.
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -24,12 +24,12 @@ interface Check {
   readonly outcome: Receipt
 }
 
-/** How long a question may hold up the calls. A busy broker can take more than a second. */
+/** How long a request may hold up the calls. A busy broker can take more than a second. */
 const patienceMillis = 2000
 
 export class IdChecks extends SessionComponent {
   private readonly waiting = new Set<Check>()
-  private question: "none" | "running" | "overdue" = "none"
+  private request: "none" | "running" | "overdue" = "none"
   /** The end may be later than the last id, as behind an open transaction. `Continuity` would take that for another topic. */
   private confirmed: { readonly end: EntryId; readonly epoch: number } | undefined
 
@@ -41,8 +41,8 @@ export class IdChecks extends SessionComponent {
     const check: Check = { acknowledge, id, kind, outcome: new Completion(), released: new Completion() }
     this.waiting.add(check)
     // A resubscribe on a healthy connection is no outage, so the call waits for it.
-    if (subscription.subscribedOn?.lost !== undefined || this.question === "overdue") this.release(check)
-    if (this.question === "none") timers.runUntilStopped(Effect.gen(() => this.askWhileWaiting()))
+    if (subscription.subscribedOn?.lost !== undefined || this.request === "overdue") this.release(check)
+    if (this.request === "none") timers.runUntilStopped(Effect.gen(() => this.askWhileWaiting()))
     if (!awaitReceipts) return check.released
     const limit = Duration.millis(2 * patienceMillis + ackGroupMillis + receiptMillis)
     return { await: this.asOperation("ack", limit, check.outcome.await) }
@@ -75,11 +75,11 @@ export class IdChecks extends SessionComponent {
 
   private *askWhileWaiting() {
     const onOverdue = Effect.sync(() => {
-      this.question = "overdue"
+      this.request = "overdue"
       for (const check of Array.from(this.waiting)) this.release(check)
     })
     while (this.waiting.size > 0) {
-      this.question = "running"
+      this.request = "running"
       // The other ids of an `ackAll` join meanwhile.
       yield* Effect.yieldNow
       const asked = [...this.waiting]
@@ -93,10 +93,10 @@ export class IdChecks extends SessionComponent {
         )
       )
     }
-    this.question = "none"
+    this.request = "none"
   }
 
-  /** An answer confirms any id, but refutes only those that were given before its question. */
+  /** An answer confirms any id, but refutes only those that were given before its request. */
   private *judge(connection: Connection) {
     const { position: { epoch }, subscription } = this.deps
     const asked = [...this.waiting]

@@ -41,7 +41,6 @@ export class UnconfirmedAcks<Receipt> {
    * redelivered yet.
    */
   private earlier: CumulativeAckGuard | undefined
-  /** The acknowledged entries that the broker may still redeliver. */
   readonly duplicates: AckedDuplicates
   private readonly groupSize: number
   private readonly makeReceipt: () => Receipt
@@ -53,10 +52,6 @@ export class UnconfirmedAcks<Receipt> {
   private again: Array<Waiting<Receipt>> = []
   private readonly unanswered = new Set<Acks<Receipt>>()
 
-  /**
-   * Acknowledgements are sent as soon as `groupSize` are collected. `makeReceipt` creates the ack receipt that such a
-   * group shares.
-   */
   constructor(groupSize: number, makeReceipt: () => Receipt, isPersistent = true) {
     this.groupSize = groupSize
     this.duplicates = new AckedDuplicates(isPersistent)
@@ -73,7 +68,6 @@ export class UnconfirmedAcks<Receipt> {
     this.duplicates.onDone(entries)
   }
 
-  /** Adds a partly acknowledged batch. */
   addPart(part: Part): void {
     this.parts.add(part)
   }
@@ -134,7 +128,6 @@ export class UnconfirmedAcks<Receipt> {
     return acks
   }
 
-  /** Whether this group of sent acknowledgements still awaits the broker's answer. */
   isUnanswered(acks: Acks<Receipt>): boolean {
     return this.unanswered.has(acks)
   }
@@ -225,10 +218,7 @@ export class UnconfirmedAcks<Receipt> {
     this.duplicates.onDone(this.entries)
   }
 
-  /**
-   * Records that the broker will redeliver the unacknowledged entries up to `furthest`, as after a resubscribe. Pending
-   * acknowledgements are kept.
-   */
+  /** Pending acknowledgements outlast an epoch. */
   forgetEpoch(furthest: EntryId | undefined): void {
     this.duplicates.forgetEpoch(furthest)
     const { reach } = this.ackGuard

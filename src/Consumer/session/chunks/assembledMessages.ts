@@ -1,4 +1,4 @@
-/** Joins a message's chunks into one payload, and queues the message. A parked one takes its place in the queue without its bytes. */
+/** Joins a message's chunks into one payload, and queues the message. A parked one is queued without its bytes. */
 import * as ChunkPlacement from "../../../Chunking/chunkPlacement.ts"
 import type * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import { SpareBuffers } from "../../../Chunking/spareBuffers.ts"

@@ -48,7 +48,6 @@ interface Deps extends Omit<AssembledDeps, "parkedBytes"> {
 
 export class ChunkReceiver extends SessionComponent<Deps> {
   private readonly parkedBytes = new ParkedBytes(this.deps, this.deps)
-  /** The chunked messages that the application reads as streams. */
   readonly streamed: StreamedMessages | undefined = this.settings.streaming
     ? new StreamedMessages(this.deps, {
       ...this.deps,
@@ -319,7 +318,6 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     }))
   }
 
-  /** Emits the telemetry event for a chunked message whose bytes are dropped. */
   onDiscarded({ chunk }: DeliveredEntry, reason: ChunkTelemetry.DiscardReason): void {
     if (chunk === undefined) return
     const measurements = { received_chunks: chunk.receivedChunks, num_chunks: chunk.numChunks }

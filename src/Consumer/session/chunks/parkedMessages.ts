@@ -1,5 +1,5 @@
 /**
- * Gives parked messages their bytes back. A complete one keeps its place among the session's messages, and holds up the later ones,
+ * Gives parked messages their bytes back. A complete one keeps its position among the session's messages, and holds up the later ones,
  * until the consumer has the memory for it and has read its chunks again.
  */
 import * as Effect from "effect/Effect"

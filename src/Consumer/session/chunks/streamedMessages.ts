@@ -186,7 +186,7 @@ export class StreamedMessages extends SessionComponent<Deps> {
       [...this.open.values()].every(({ isSlow, streamed }) => isSlow || streamed.isComplete)
   }
 
-  /** Makes a message slow, and frees its place in the receiver queue once a handler has it. */
+  /** Makes a message slow, and frees its permits once a handler has it. */
   takeAhead(open: OpenMessage): void {
     const { metadata: [{ totalChunkMsgSize }], received, size, streamed } = open
     const hasLeftQueue = !beforeHandler.has(received.stateOf(-1))

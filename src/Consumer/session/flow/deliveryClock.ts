@@ -12,17 +12,14 @@ export class DeliveryClock {
     this.clock = clock
   }
 
-  /** The time in milliseconds, without the periods in which the broker had no permits. */
   now(): number {
     return (this.stoppedAt ?? this.clock()) - this.stoodStill
   }
 
-  /** Stops the clock, because the broker has no permits left. */
   stop(): void {
     this.stoppedAt ??= this.clock()
   }
 
-  /** Restarts the clock, because the broker has permits again. */
   start(): void {
     if (this.stoppedAt === undefined) return
     this.stoodStill += this.clock() - this.stoppedAt

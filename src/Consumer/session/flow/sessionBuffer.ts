@@ -35,7 +35,6 @@ interface Deps {
 const maxEarlyMillis = 5000
 
 export class SessionBuffer extends SessionComponent<Deps> implements Flow {
-  /** The clock for the expiry of incomplete chunked messages. */
   readonly time = new DeliveryClock(() => this.deps.timers.now)
   /** Whether a seek has succeeded, and the session has not yet resubscribed. */
   hasMoved = false
@@ -71,7 +70,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
 
   /**
    * Buffers a message without its payload. It holds up the later ones until {@link unpark}. `restore` is called when the message has its
-   * final place, because one that got room before a message ahead of it would wait for that one for ever.
+   * final position, because one that got memory before a message ahead of it would wait for that one for ever.
    */
   addParked(message: Undecoded, heldBytes: number, restore: () => void): void {
     this.parked.set(message, { heldBytes, restore })
@@ -136,7 +135,6 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     return true
   }
 
-  /** Passes the delayed messages whose `deliverAt` has come to the receiver queue. */
   private readonly releaseDue = (now: number): void => {
     const early = this.early.sort((a, b) => a.due - b.due)
     for (const { due, message } of early) if (due <= now) this.gather(message)

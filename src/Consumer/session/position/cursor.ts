@@ -53,7 +53,6 @@ export class Cursor {
    * requested.
    */
   private dropped: MessageId | undefined
-  /** The furthest entry that has arrived since the last subscribe. */
   protected arrived: EntryId | undefined
   /** The entries that await redelivery. Later entries may already have been delivered. */
   protected readonly wanted = new Map<string, EntryId>()
@@ -164,7 +163,6 @@ export class Cursor {
     return this.wanted.size > 0 && entries.some((entry) => this.wanted.has(keyOf(entry)))
   }
 
-  /** Whether an entry up to this message still awaits redelivery. */
   wantsUpTo(last: MessageId): boolean {
     if (this.wanted.size === 0) return false
     for (const entry of this.wanted.values()) if (compareEntries(entry, last) <= 0 && !this.isGone(entry)) return true
@@ -201,7 +199,6 @@ export class Cursor {
     if (this.wanted.size > 0) { for (const entry of entries) this.wanted.delete(keyOf(entry)) }
   }
 
-  /** Records that no entry up to `end` awaits redelivery. */
   doneUpTo(end: EntryId): void {
     this.done([...this.wanted.values()].filter((entry) => compareEntries(entry, end) <= 0))
   }

@@ -96,7 +96,7 @@ export class SessionPosition {
     return isLocal && !isPinned && !(this.readsCompacted && isFromEarliest)
   }
 
-  /** Whether the session finds its place on another cluster or topic by the publish time. */
+  /** Whether the session finds its position on another cluster or topic by the publish time. */
   private get resumesByTime(): boolean {
     return this.cursor.isLocal && this.reader?.seeksItself !== true
   }

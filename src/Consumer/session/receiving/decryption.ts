@@ -46,7 +46,6 @@ interface Failed {
 const maxKnown = 1000
 /** How long a failed key request is cached, in milliseconds. */
 export const failureMillis = 1000
-/** The most concurrent requests for data keys. */
 const maxAsking = 16
 /** The most chunked messages to remember whose first chunk could not be decrypted. */
 const maxBroken = 1000
@@ -64,7 +63,6 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
     return this.waiting.length > 0
   }
 
-  /** The first entry that waits for a data key. */
   get first(): EntryId | undefined {
     return this.waiting.peek()?.entry
   }
@@ -86,7 +84,7 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
     return this.waiting.clear()
   }
 
-  /** Decrypts an entry that was read beside the subscription, and so has no place in the order. */
+  /** Decrypts an entry that was read beside the subscription, and so need not wait for earlier ones. */
   decryptApart({ metadata, payload }: Entry): Effect.Effect<Uint8Array | undefined> {
     const { decryption } = this.settings
     if (decryption === undefined) return Effect.undefined
@@ -198,7 +196,6 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
     return failed !== undefined && this.deps.timers.now < failed.until ? Result.fail(failed.error) : undefined
   }
 
-  /** Requests an unknown data key, unless that request is running or `maxAsking` is reached. */
   private requestKey(keys: ReadonlyArray<EncryptionKeys>): void {
     const { decryption } = this.settings
     if (decryption === undefined || keys.length === 0 || this.find(keys) !== undefined) return

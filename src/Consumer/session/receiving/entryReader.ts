@@ -84,7 +84,6 @@ const notDecompressed = (settings: { readonly isPersistent: boolean }) =>
 const validation = pulsar.proto.CommandAck.ValidationError
 
 export class EntryReader extends SessionComponent<Deps> {
-  /** The first entry that has arrived in this epoch. */
   firstArrived: MessageId.EntryId | undefined
   readonly decryption: Decryption = new Decryption(this.deps, { ...this.deps, reader: this })
 
@@ -136,7 +135,7 @@ export class EntryReader extends SessionComponent<Deps> {
     const { metadata } = content
     if (ChunkAssembly.isChunk(metadata)) ChunkSplitter.restore(metadata)
     const cost = costOf(command, metadata)
-    // The entry takes a place in the queue, although the broker has used no permit for it.
+    // The entry counts against the receiver queue, although the broker has used no permit for it.
     buffer.permits.giveBack(-cost)
     const weight = weightOf(bytes, metadata.properties.length)
     this.open({
@@ -163,7 +162,6 @@ export class EntryReader extends SessionComponent<Deps> {
     else this.onEntry(arrived)
   }
 
-  /** Skips an entry without reading it, and frees its permits. */
   private skipEntry(command: CommandMessage, body: Uint8Array | undefined): void {
     this.deps.buffer.permits.giveBack(this.spendUnread(command, body))
   }
@@ -276,10 +274,6 @@ export class EntryReader extends SessionComponent<Deps> {
     this.deps.buffer.permits.giveBack(permits)
   }
 
-  /**
-   * Discards corrupt entries: acknowledges them with a validation error, and frees their permits. The connection stays
-   * open.
-   */
   private discard(
     entries: ReadonlyArray<MessageId.EntryId>,
     validationError: number,
@@ -328,10 +322,6 @@ export class EntryReader extends SessionComponent<Deps> {
     return entries.length === 0 ? undefined : MessageId.firstOf(entries)
   }
 
-  /**
-   * Drops the entries that wait for decryption or chunk assembly, because a resubscribe or redeliver-all request brings
-   * them again.
-   */
   forgetEpoch(): void {
     this.firstArrived = undefined
     this.deps.chunks.forgetEpoch()

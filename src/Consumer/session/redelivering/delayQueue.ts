@@ -94,7 +94,6 @@ export class DelayQueue<A> {
     }
   }
 
-  /** The earliest due time. Undefined when the queue is empty. */
   get nextDue(): number | undefined {
     let next: number | undefined
     for (const list of this.listsByDelay.values()) {
@@ -106,7 +105,6 @@ export class DelayQueue<A> {
     return next
   }
 
-  /** Removes and returns the messages that are due. */
   takeDue(now: number): ReadonlyArray<Slot<A>> {
     const taken: Array<Slot<A>> = []
     for (const list of this.listsByDelay.values()) {

@@ -103,12 +103,10 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     return this.nacks.size > 0 || this.areStreamsRunning !== undefined
   }
 
-  /** Schedules the redelivery of an incomplete message's chunks, with backoff. */
   scheduleIncomplete(entries: ReadonlyArray<EntryId>, redeliveryCount: number): void {
     this.scheduleRedelivery(entries, 0, this.incompleteBackoff.next(entries, redeliveryCount))
   }
 
-  /** Redelivers the messages whose nack delay is over. */
   private readonly redeliverNacked = (now: number): void => {
     const due = this.nacks.takeEntries(now)
     this.deps.timers.setAt(this.redeliverNacked, this.nacks.nextDue)
@@ -135,7 +133,6 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     if (this.unacked.size > 0) this.unacked.remove(lastOf(entries))
   }
 
-  /** Redelivers the entries whose ack timeout is over. */
   private readonly redeliverLate = (now: number): void => {
     const late: Array<DeliveredEntry> = []
     for (const { value: received } of this.unacked.takeDue(now)) {

@@ -148,7 +148,6 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
     return this.deps.ackSender.idChecks.unlessBeyondEnd("cumulative", id, () => this.acknowledgeUpToCheckedId(id))
   }
 
-  /** Acknowledges the message with this id, which may be one message of a batch. */
   acknowledgeCheckedId(id: MessageId.MessageId): Receipt | undefined {
     const { batchIndex, batchSize, chunks } = id
     if (batchIndex >= 0 && batchSize > 1) return this.afterId(id, this.acknowledgeInBatch(id, batchIndex))
