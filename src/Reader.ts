@@ -442,7 +442,8 @@ const open = Effect.fnUntraced(function*<A>(
           const position = emitted.get(session)
           return (position !== undefined && MessageId.Order(last, position) <= 0 &&
             !session.reader!.cursor.wantsUpTo(last)) ||
-            (at === taken.length && Targets.isReached(end, queue.isEmpty && !(showsIncomplete && session.isAssembling)))
+            (at === taken.length &&
+              Targets.isReached(end, queue.isEmpty && (!showsIncomplete || session.chunks.isIdle)))
         })
 
       const updateTargets = Effect.suspend(() =>

@@ -33,7 +33,7 @@ export class ReaderCursor extends Cursor {
    * trimmed it, or compaction has removed it.
    */
   protected override isGone(entry: EntryId): boolean {
-    const { arrived, gap } = this
+    const { furthest: arrived, gap } = this
     return gap === undefined && arrived !== undefined && compareEntries(entry, arrived) < 0 &&
       this.outstanding.has(keyOf(entry))
   }
@@ -68,7 +68,7 @@ export class ReaderCursor extends Cursor {
     for (const { messageId, received } of forgotten) {
       if (isUpTo(messageId, messageId.batchIndex, this.taken)) this.want(received.entries)
     }
-    if (this.gap !== undefined) this.arrived = this.gap.before
+    if (this.gap !== undefined) this.furthest = this.gap.before
     const from = super.resumeFrom(forgotten, held, this.gap?.first)
     this.gap = undefined
     this.outstanding = new Set(this.wanted.keys())

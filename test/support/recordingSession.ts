@@ -52,7 +52,7 @@ export const recordingSession = (topic = "persistent://public/default/t") => {
       isBeforeReset: () => false,
       onPutBack: () => {}
     },
-    onWhole: () => {},
+    chunks: { onWhole: () => {} },
     onUnread: () => {},
     onTaken: () => {},
     onWaiting: () => {}

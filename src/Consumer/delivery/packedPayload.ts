@@ -31,7 +31,7 @@ export const leavePacked = (message: Envelope, packed: Uint8Array): Bytes | unde
   }
   const bytes = Stream.mapError(decompressStream(type, Stream.succeed(packed), length), onUnreadable)
   // A message that was put back comes here again.
-  if (received.storedPayload === undefined) session.onWhole(received, length)
+  if (received.storedPayload === undefined) session.chunks.onWhole(received, length)
   received.storedPayload = { length, bytes }
   message.deferPayload(() => Result.getOrThrowWith(decompress(compression, packed, length, length), onUnreadable))
   return keepingHead(bytes, received)

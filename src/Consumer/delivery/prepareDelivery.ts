@@ -39,7 +39,7 @@ const onWhole = <A>(message: Message<never>, payload: Uint8Array, decode: Decode
   const { received } = message
   message.payload = payload
   message.isReady = true
-  if (received.chunk !== undefined) received.session.onWhole(received, payload.length)
+  if (received.chunk !== undefined) received.session.chunks.onWhole(received, payload.length)
   return valueOf(message, decode)
 }
 

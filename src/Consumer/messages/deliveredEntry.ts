@@ -128,8 +128,8 @@ export interface Session {
   readonly acks: Acknowledging
   readonly redelivery: Redelivering
   readonly delivered: DeliveryList
-  /** Called when a chunked message is assembled and decompressed. */
-  onWhole(received: DeliveredEntry, size: number): void
+  /** `onWhole` is called when a chunked message is assembled and decompressed. */
+  readonly chunks: { onWhole(received: DeliveredEntry, size: number): void }
   /** Called when the entry's payload can't be decompressed. */
   onUnread(received: DeliveredEntry, error: CompressionError): void
   /** Called when a message has left the receiver queue. */

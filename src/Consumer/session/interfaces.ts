@@ -20,7 +20,7 @@ import type { PublishTime, TopicPosition } from "../position.ts"
 import type { Settings } from "../settings.ts"
 import type { ReaderHooks } from "./position/readerHooks.ts"
 
-export interface ConsumerSession extends Session, Lifetime, Observing {
+export interface ConsumerSession extends Omit<Session, "chunks">, Lifetime, Observing {
   readonly settings: Settings
   readonly settling: Settling
   readonly flow: Flow
@@ -54,7 +54,9 @@ export interface Observing {
   }
   readonly permits: PermitAccount
   readonly assemblies: ConsumerView["assemblies"]
-  readonly chunks: {
+  readonly chunks: Session["chunks"] & {
+    /** Whether no message waits for chunks, apart from expired ones. */
+    readonly isIdle: boolean
     readonly held: ReadonlyArray<Held<MessageMetadata>>
     /** The entries that a streamed message still lacks, if all of them were read ahead of the subscription. */
     restOf(received: DeliveredEntry): ReadonlyArray<EntryId> | undefined
@@ -63,8 +65,6 @@ export interface Observing {
   }
   /** Whether all whole messages that have arrived are in the receiver queue, or have left it. */
   readonly isDrained: boolean
-  /** Whether a message waits for chunks, and has not expired. */
-  readonly isAssembling: boolean
 }
 
 /** Settles by id, in a transaction, or everything at once. An `unfit` method gives the error text for an id that is refused. */

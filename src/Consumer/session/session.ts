@@ -244,10 +244,6 @@ class WiredSession implements ConsumerSession {
     return this.flow.isEmpty && !this.entryReader.decryption.isHolding
   }
 
-  get isAssembling(): boolean {
-    return !this.chunks.isIdle
-  }
-
   onTaken(message: EntryMessage): void {
     const { heldBytes, permits, received } = message
     // Zero the message's permits and bytes only if they are set. A message that was put back has none, and the application may
@@ -268,10 +264,6 @@ class WiredSession implements ConsumerSession {
     if (received.chunk === undefined) return
     if (bytes > 0) this.consumer.memory.hold(received, bytes)
     else this.consumer.memory.free(received)
-  }
-
-  onWhole(received: DeliveredEntry, size: number): void {
-    this.chunks.onWhole(received, size)
   }
 
   onUnread(received: DeliveredEntry, error: CompressionError): void {

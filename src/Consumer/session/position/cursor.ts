@@ -53,7 +53,8 @@ export class Cursor {
    * requested.
    */
   private dropped: MessageId | undefined
-  protected arrived: EntryId | undefined
+  /** The furthest entry that has arrived since the last subscribe. */
+  furthest: EntryId | undefined
   /** The entries that await redelivery. Later entries may already have been delivered. */
   protected readonly wanted = new Map<string, EntryId>()
   private readonly isShared: boolean
@@ -82,7 +83,7 @@ export class Cursor {
     this.dropped = place?.after
     this.from = place?.from
     this.isFromEarliest = place !== undefined && compareEntries(place.from, earliest) === 0
-    this.arrived = this.furthestFrom = undefined
+    this.furthest = this.furthestFrom = undefined
     this.delivered = this.deliveredBefore = EntrySet.empty
     this.acks = new LocalAcks(this.isShared)
     this.wanted.clear()
@@ -204,12 +205,7 @@ export class Cursor {
   }
 
   onArrived(entry: EntryId): void {
-    this.arrived = further(this.arrived, entry)
-  }
-
-  /** The furthest entry that has arrived since the last subscribe. */
-  get furthest(): EntryId | undefined {
-    return this.arrived
+    this.furthest = further(this.furthest, entry)
   }
 
   onTaken(id: MessageId): void {
@@ -240,7 +236,7 @@ export class Cursor {
       this.taken !== undefined && this.taken.batchSize > 0 &&
       compareEntries(last, TopicPosition.entryAfter(this.taken)) < 0
     ) return true
-    return isIdle && this.arrived !== undefined && compareEntries(last, this.arrived) <= 0
+    return isIdle && this.furthest !== undefined && compareEntries(last, this.furthest) <= 0
   }
 
   /**
@@ -262,11 +258,11 @@ export class Cursor {
     if (held !== undefined) candidates.push(held)
     // Resume after the last entry that arrived, and not after the last delivered message. That message may be ahead of an
     // entry that was dropped and has not been redelivered.
-    if (this.arrived !== undefined) candidates.push(next(this.arrived))
+    if (this.furthest !== undefined) candidates.push(next(this.furthest))
     else if (this.from !== undefined) candidates.push(this.from)
     this.from = candidates.sort(comparePositions)[0]
     if (this.from !== undefined && !isEnd(this.from)) this.furthestFrom = further(this.furthestFrom, this.from)
-    this.arrived = undefined
+    this.furthest = undefined
     return this.from
   }
 }

@@ -18,7 +18,7 @@ import { SessionComponent } from "../../sessionComponent.ts"
 import type { Check, CheckDeps, Sight } from "../check.ts"
 import { type Finding, OldestMessage } from "./oldestMessage.ts"
 import { Received } from "./received.ts"
-import type { Rescue, Taken } from "./rescue.ts"
+import type { Taken } from "./rescue.ts"
 import { Search } from "./search.ts"
 import { StallReports } from "./stallReports.ts"
 import { type Beginning, type Scene, Standstill } from "./standstill.ts"
@@ -48,10 +48,6 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
   /** How long the longest standstill has lasted that the mark-delete position has ended. */
   private longestMillis = 0
 
-  private get rescue(): Rescue | undefined {
-    return this.standstill?.rescue
-  }
-
   want(): void {
     if (!this.isWanted) this.deps.watch.lookIn(this, this.pace.look)
     this.isWanted = true
@@ -66,7 +62,7 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
     // A restarted message isn't on its way to a handler here, so the peers must stay free to rescue it.
     if (this.standstill !== undefined && !isRestart) this.message.noteHeld(this.standstill)
     this.received.remove(entries)
-    this.rescue?.onRedeliveryRequested(entries)
+    this.standstill?.rescue.onRedeliveryRequested(entries)
   }
 
   /** While these chunks await their redelivery, the consumer must not show their message as held. */
@@ -93,13 +89,13 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
   }
 
   private endStandstill(): void {
-    if (this.rescue?.isRunning === true) this.eagerUntil = this.deps.timers.now + Limits.eager.forMillis
+    if (this.standstill?.rescue.isRunning === true) this.eagerUntil = this.deps.timers.now + Limits.eager.forMillis
     this.standstill?.end()
     this.standstill = undefined
   }
 
   private get isEager(): boolean {
-    return this.deps.timers.now < this.eagerUntil || this.rescue?.isRunning === true
+    return this.deps.timers.now < this.eagerUntil || this.standstill?.rescue.isRunning === true
   }
 
   private get pace(): Verdicts.Pace {
