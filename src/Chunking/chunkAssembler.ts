@@ -162,14 +162,14 @@ export interface Resolved {
  *
  * @category constants
  */
-export const defaultCleanupInterval = 30_000
+const defaultCleanupInterval = 30_000
 
 /**
  * The default of `stallTimeout`, in milliseconds.
  *
  * @category constants
  */
-export const defaultStallTimeout = 5_000
+const defaultStallTimeout = 5_000
 
 /** With streaming, a handler waits for the expiry. */
 const streamingCleanupInterval = 1000

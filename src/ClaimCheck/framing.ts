@@ -12,7 +12,7 @@ const claimFlag = 0x01
 const headerLength = 3
 
 /** The maximum key length in bytes. A frame with a longer key is invalid. */
-export const maxKeyLength = 1024
+const maxKeyLength = 1024
 
 /** A parsed payload: an inline value, a claim on a stored object, or an invalid frame. */
 export type Framed =
@@ -34,7 +34,7 @@ export const inline = (bytes: Uint8Array): Uint8Array => {
 }
 
 /** Describes why a text is not a valid key. Undefined for a valid key. */
-export const keyProblem = (key: string): string | undefined =>
+const keyProblem = (key: string): string | undefined =>
   key === ""
     ? "the key is empty"
     : encoder.encode(key).length > maxKeyLength

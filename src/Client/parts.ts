@@ -82,7 +82,7 @@ export const partOfSegment = ({ topic: baseTopic }: Layout, { id, topic }: Segme
 /** The topic name that a part's messages show. Segments come and go, so theirs show the whole topic. */
 export const shownNameOf = ({ baseTopic, segment, topic }: Part): string => segment < 0 ? topic : baseTopic
 
-export const partitionOf = ({ baseTopic }: Part, index: number): Part => partOf(TopicName.partitionOf(baseTopic, index))
+const partitionOf = ({ baseTopic }: Part, index: number): Part => partOf(TopicName.partitionOf(baseTopic, index))
 
 /** The parts of a topic for which the broker reports this many partitions. */
 export const partsOf = (whole: Part, partitions: number): ReadonlyArray<Part> =>

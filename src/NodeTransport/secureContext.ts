@@ -25,7 +25,7 @@ const blocksOf = (option: string, value: unknown, kind: string): Result.Result<R
 }
 
 /** The certificates of an option, in regular PEM. The failure is a sentence that begins with `option`. */
-export const readCertificates = (option: string, value: unknown): Result.Result<string, string> =>
+const readCertificates = (option: string, value: unknown): Result.Result<string, string> =>
   Result.gen(function*() {
     const blocks = yield* blocksOf(option, value, "CERTIFICATE")
     for (const { text } of blocks) {

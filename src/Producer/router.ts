@@ -15,7 +15,7 @@ export type HashingScheme = typeof hashingSchemes[number]
 const positive = 0x7fffffff
 
 /** Java's `String.hashCode` over UTF-16 code units, with the sign bit cleared. */
-export const javaStringHash = (key: string): number => {
+const javaStringHash = (key: string): number => {
   let hash = 0
   for (let i = 0; i < key.length; i++) hash = (Math.imul(hash, 31) + key.charCodeAt(i)) | 0
   return hash & positive

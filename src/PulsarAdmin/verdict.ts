@@ -85,7 +85,7 @@ const isShared = ({ type }: SubscriptionStats): boolean => type === "Shared" || 
 export const connectedAt = ({ connectedSince }: ConsumerStats): number => Date.parse(connectedSince) || 0
 
 /** The time of the last acknowledgement. For consumers that have left, only the mark-delete timestamp shows it. */
-export const lastProgressOf = (subscription: SubscriptionStats): number =>
+const lastProgressOf = (subscription: SubscriptionStats): number =>
   Math.max(
     subscription.lastAckedTimestamp,
     subscription.lastMarkDeleteAdvancedTimestamp,

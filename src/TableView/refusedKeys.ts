@@ -15,7 +15,7 @@ import * as PulsarError from "../PulsarError.ts"
 import { logWarning } from "../Warnings/log.ts"
 
 /** Takes the place of a value that the store has refused. */
-export class Refused<A> {
+class Refused<A> {
   error: PulsarError.DecodeError
   readonly decode: Effect.Effect<A | null, PulsarError.DecodeError>
   readonly context: DecodeContext | undefined

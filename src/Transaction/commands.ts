@@ -46,7 +46,7 @@ export const isEnded = (error: PulsarError.PulsarError): boolean =>
  * times. A coordinator forgets a transaction once it has ended. So "not found" on a retry means that an earlier attempt
  * committed it, unless it may have timed out instead.
  */
-export const outcomeOfCommit = (error: PulsarError.PulsarError, writes: number, isExpired: boolean): Outcome => {
+const outcomeOfCommit = (error: PulsarError.PulsarError, writes: number, isExpired: boolean): Outcome => {
   if (writes === 0) return "aborted"
   if (hasCode(error, "InvalidTxnStatus")) {
     const { message } = error.reason

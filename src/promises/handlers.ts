@@ -49,7 +49,7 @@ export interface HandlerOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-export const functionRule = O.required(O.callback<unknown>())
+const functionRule = O.required(O.callback<unknown>())
 
 const rules = O.struct<Omit<HandlerOptions, "signal">>()({
   retry: O.struct<RetryOptions>()({

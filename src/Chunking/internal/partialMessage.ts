@@ -269,7 +269,7 @@ export const collect = <M, A>(assembly: Assembly<M>, f: (chunk: Slot<M>) => A): 
   return all
 }
 
-export const entriesOf = <M>(assembly: Assembly<M>): Array<EntryId> => collect(assembly, (chunk) => chunk.entry)
+const entriesOf = <M>(assembly: Assembly<M>): Array<EntryId> => collect(assembly, (chunk) => chunk.entry)
 
 /** The entry ids of all received chunks of a message, including duplicates that were replaced. */
 export const allEntriesOf = <M>(assembly: Assembly<M>): EntrySet.EntrySet =>

@@ -37,7 +37,7 @@ import { type Answer, answerTypeOf, readAnswer, type Request } from "./requests.
 import * as ServerError from "./serverError.ts"
 
 /** The protocol version that this client announces in CONNECT. */
-export const protocolVersion = 21
+const protocolVersion = 21
 /**
  * The first protocol version with the schema type AutoConsume. An older broker closes the connection when it sees that
  * type.

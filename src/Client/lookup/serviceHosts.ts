@@ -29,7 +29,7 @@ export type Outcome = "answered" | "refused" | "failed"
 /** How long a failed host is tried only after all others. */
 export const quarantineMillis = 60_000
 /** How long a host may reject every request before it counts as failed. */
-export const patienceMillis = 2000
+const patienceMillis = 2000
 
 export const make = (addresses: ReadonlyArray<HostPort>): ServiceHosts => ({
   addresses,

@@ -43,7 +43,7 @@ export interface Layout {
   readonly controller: { readonly url: string; readonly tlsUrl: string }
 }
 
-export const maxHash = 0xffff
+const maxHash = 0xffff
 
 /** Checks what a broker has sent. The failure says what is wrong with it. */
 export const fromWire = (topic: string, dag: ScalableTopicDAG | null | undefined): Result.Result<Layout, string> => {

@@ -63,7 +63,7 @@ export interface Delegated extends Node {
   readonly kind: "delegated"
 }
 
-export const delegated = (ast: SchemaAST.AST): Delegated => ({ kind: "delegated", ast })
+const delegated = (ast: SchemaAST.AST): Delegated => ({ kind: "delegated", ast })
 
 const filtersOf = (checks: ReadonlyArray<SchemaAST.Check<unknown>> = []): Primitive["filters"] =>
   checks.flatMap((check) => check._tag === "FilterGroup" ? filtersOf(check.checks) : [check])

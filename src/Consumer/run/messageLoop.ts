@@ -20,7 +20,7 @@ export type Ordering = NonNullable<RunOptions<never, never>["ordering"]>
  * For each value of `ordering`, a function that gives a message's lane. Messages of the same lane are handled one at a
  * time, and a message without a lane never waits.
  */
-export const laneOf: Record<Ordering, (message: Envelope) => string | undefined> = {
+const laneOf: Record<Ordering, (message: Envelope) => string | undefined> = {
   none: () => undefined,
   partition: (message) => message.received.topic,
   key: ({ key, orderingKey }) =>

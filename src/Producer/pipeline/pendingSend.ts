@@ -73,7 +73,7 @@ export interface Item {
   readonly source?: ByteStreamSource | undefined
 }
 
-export const nothing = new Uint8Array(0)
+const nothing = new Uint8Array(0)
 
 /** A message's payload, with empty bytes for a tombstone. */
 export const payloadOf = (item: Item): Uint8Array => item.payload ?? nothing

@@ -11,8 +11,7 @@ import type { Survey } from "./survey.ts"
 import type { Chunks } from "./tally.ts"
 
 /** After nacks inside partly acknowledged batches a broker's counts are too high or too low, and can be negative. */
-export const heldIn = ({ consumers }: SubscriptionStats): number =>
-  consumers.reduce((sum, it) => sum + it.unackedMessages, 0)
+const heldIn = ({ consumers }: SubscriptionStats): number => consumers.reduce((sum, it) => sum + it.unackedMessages, 0)
 
 export const isHeldByNobody = ({ consumers }: SubscriptionStats): boolean =>
   consumers.every((it) => it.unackedMessages === 0)

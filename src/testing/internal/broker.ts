@@ -88,7 +88,7 @@ interface HeldReceipt {
 }
 
 /** The send receipts that a test withholds. A message without its receipt counts as not yet persisted. */
-export class Receipts {
+class Receipts {
   private readonly held: Array<HeldReceipt> = []
   private withheld: ((topic: string) => boolean) | undefined
 

@@ -26,7 +26,7 @@ const wholeMurmur3 = (bytes: Uint8Array): number => {
 }
 
 /** Murmur3 without its sign bit: what brokers and clients mean by the hash of a key. */
-export const murmur3 = (bytes: Uint8Array): number => wholeMurmur3(bytes) & 0x7fffffff
+const murmur3 = (bytes: Uint8Array): number => wholeMurmur3(bytes) & 0x7fffffff
 
 /** The hash that chooses a key's segment. It includes the sign bit. */
 export const segmentHash = (key: Uint8Array): number => wholeMurmur3(key) >>> 16
@@ -34,7 +34,7 @@ export const segmentHash = (key: Uint8Array): number => wholeMurmur3(key) >>> 16
 export const murmur3Text = (text: string): number => murmur3(encoder.encode(text))
 
 /** The number of hash slots into which Key_Shared divides keys. */
-export const keySlots = 65536
+const keySlots = 65536
 
 /** The Key_Shared hash slot of a key. */
 export const keySlot = (key: Uint8Array): number => murmur3(key) % keySlots

@@ -12,7 +12,7 @@ import { internalStatsOf, partitionedStatsOf, statsOf } from "./stats.ts"
 import { answerSubscription, peekAt } from "./subscriptions.ts"
 
 /** The partitions of a partitioned topic, or else the topic itself. */
-export const partsOf = (cluster: Cluster, name: string, mayCreate = false): ReadonlyArray<Topic> =>
+const partsOf = (cluster: Cluster, name: string, mayCreate = false): ReadonlyArray<Topic> =>
   cluster.partitionNames(name).map((part) => cluster.topic(part, mayCreate) ?? refuse(404, `Topic ${part} not found`))
 
 export const answerTopic = (

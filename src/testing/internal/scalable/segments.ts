@@ -36,7 +36,7 @@ export interface Segment extends Range {
 
 const hashes = 0x10000
 
-export const allHashes: Range = { start: 0, end: hashes - 1 }
+const allHashes: Range = { start: 0, end: hashes - 1 }
 
 /** The number of buckets that the segments of a new topic share. */
 export const initialBuckets = 4
