@@ -33,8 +33,8 @@ export class ReaderCursor extends Cursor {
    * trimmed it, or compaction has removed it.
    */
   protected override isGone(entry: EntryId): boolean {
-    const { furthest: arrived, gap } = this
-    return gap === undefined && arrived !== undefined && compareEntries(entry, arrived) < 0 &&
+    const { furthest, gap } = this
+    return gap === undefined && furthest !== undefined && compareEntries(entry, furthest) < 0 &&
       this.outstanding.has(keyOf(entry))
   }
 
