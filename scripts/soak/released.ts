@@ -90,7 +90,12 @@ if (obstacle !== undefined) {
   fail(`This suite needs a clone with its history, but ${obstacle}.`)
 } else {
   build()
-  for (const release of chosen) await judge(release)
+  for (const release of chosen) {
+    const from = report.length
+    await judge(release)
+    // All releases take more than an hour, so a failure shouldn't wait for the end.
+    if (release !== chosen.at(-1)) console.log(report.slice(from).join("\n"))
+  }
   if (ran + failed === 0) fail("no test ran. Check the arguments.")
 }
 console.log(["", ...report, `${passed} passed, ${failed} failed`].join("\n"))
