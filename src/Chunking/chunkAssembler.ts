@@ -157,18 +157,10 @@ export interface Resolved {
   readonly spooling?: { readonly folder: string | undefined; readonly maxTotalBytes: number }
 }
 
-/**
- * The longest default of `cleanupInterval`, in milliseconds.
- *
- * @category constants
- */
+/** The longest default of `cleanupInterval`, in milliseconds. */
 const defaultCleanupInterval = 30_000
 
-/**
- * The default of `stallTimeout`, in milliseconds.
- *
- * @category constants
- */
+/** The default of `stallTimeout`, in milliseconds. */
 const defaultStallTimeout = 5_000
 
 /** With streaming, a handler waits for the expiry. */

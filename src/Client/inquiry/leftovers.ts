@@ -1,6 +1,6 @@
 /**
  * On Pulsar 2, a full topic keeps each temporary subscription that it refuses, until a consumer has joined and left it. Repeated attempts
- * under new names would use up the topic's limit of subscriptions.
+ * under new names would use up the topic's limit of subscriptions. This file can go with the support for Pulsar 2.
  */
 import * as Effect from "effect/Effect"
 import type { Connection } from "../connection/connection.ts"

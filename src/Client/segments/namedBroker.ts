@@ -2,7 +2,8 @@
  * Finds the way to a broker that no lookup names: a scalable topic's controller, or a transaction coordinator.
  *
  * Pulsar 5.0.1 names both by their inner addresses, whatever the client's listener, and the controller never by its TLS address. Every
- * other broker refuses their requests, so the client asks the brokers that it can reach until one accepts.
+ * other broker refuses their requests, so the client asks the brokers that it can reach until one accepts. That search can go when all
+ * supported brokers name the address of the client's listener.
  */
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"

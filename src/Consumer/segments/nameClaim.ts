@@ -4,7 +4,8 @@
  *
  * Pulsar 5.0.1 takes two live consumers of one name for one member, and tells only one of them its segments. So a consumer uses its name
  * only while it holds a claim: an Exclusive, non-durable subscription on the first active segment, which the broker frees with a dead
- * connection. Even if two hold a name for a moment, the broker gives each key to one of them.
+ * connection. Even if two hold a name for a moment, the broker gives each key to one of them. The claim can go when all supported
+ * controllers tell such consumers apart.
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"

@@ -142,7 +142,7 @@ export class Epochs extends SessionComponent<Deps> {
   /**
    * Redelivers everything by closing the consumer and subscribing again, as Exclusive and Failover need. With
    * REDELIVER_UNACKNOWLEDGED_MESSAGES the broker continues a read in flight, and so reorders or skips messages (seen on
-   * 4.0.8; docs/broker-issues.md). It discards a read for a closed consumer.
+   * 4.0.8). It discards a read for a closed consumer. This can go when all supported brokers discard it at that command too.
    */
   resubscribe({ earlier, mark }: { earlier?: MessageId.EntryId; mark?: MessageId.EntryId | undefined } = {}): void {
     const { ackSender, position: { cursor }, redelivery, subscription, subscription: { connection } } = this.deps

@@ -33,7 +33,7 @@ type Destination = TopicPosition.TopicPosition | TopicPosition.PublishTime
 
 /**
  * Whether a confirmed seek may have had no effect: the subscription is still at its old position, which isn't known to be
- * the target. Broker 4.0.8 sometimes loses a reader's seek in this way.
+ * the target. Broker 4.0.8 sometimes loses a reader's seek in this way. This check can go when no supported broker does.
  */
 const mayHaveLostSeek = (to: Destination, { last, mark }: Last, now: MessageId.EntryId | undefined): boolean => {
   if (mark === undefined || now === undefined) return false

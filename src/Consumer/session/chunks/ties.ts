@@ -2,8 +2,9 @@
  * The chunked messages that the broker has tied to this consumer of a Shared subscription. Mutable, one per session. It only decides,
  * and sends nothing.
  *
- * A first chunk ties its message to a consumer, and the last chunk ends the tie. A chunk that its consumer can't take blocks the whole
- * subscription. Ties follow the entries that arrive, and not the assembly, because the broker doesn't know what the consumer gives up.
+ * From Pulsar 3.0 on, a first chunk ties its message to a consumer, and the last chunk ends the tie. This class stays while a chunk that
+ * its consumer can't take blocks the whole subscription. Ties follow the entries that arrive, and not the assembly, because the broker
+ * doesn't know what the consumer gives up.
  */
 import { BoundedMap } from "../../../internal/boundedMap.ts"
 import { compareEntries, type EntryId } from "../../../MessageId.ts"

@@ -322,6 +322,7 @@ export class EntryReader extends SessionComponent<Deps> {
     return entries.length === 0 ? undefined : MessageId.firstOf(entries)
   }
 
+  /** The broker redelivers the entries that wait for decryption or assembly, so they are dropped. */
   forgetEpoch(): void {
     this.firstArrived = undefined
     this.deps.chunks.forgetEpoch()
