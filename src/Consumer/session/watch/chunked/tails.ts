@@ -1,4 +1,4 @@
-/** Acknowledges the chunks of messages inside which the subscription has begun, and resent ones. On Shared they block all other messages. */
+/** Acknowledges the chunks of messages inside which the subscription has begun, and resent ones. Before Pulsar 5 they stop Shared. */
 import * as Effect from "effect/Effect"
 import { originOf } from "../../../../Chunking/origin.ts"
 import type { Answer } from "../../../../Client/inquiry/answer.ts"
