@@ -41,7 +41,7 @@ const workloads: Readonly<Record<string, Workload>> = {
 
 const built = await buildClients(values.beside)
 const [own, ...others] = built.own("worker")
-const rescuing = { label: "with the rescue", command: [...own.command, "--rescue-after", "30"] }
+const rescuing = { label: "rescue after 30 s", command: [...own.command, "--rescue-after", "30"] }
 
 const longest = (all: ReadonlyArray<number>) => all.length === 0 ? "" : `${(Math.max(...all) / 1000).toFixed(1)} s`
 const stallsOf = (all: ReadonlyArray<Outcome>) => all.map((it) => it.silenceMillis).filter((it) => it >= stallMillis)

@@ -7,13 +7,15 @@
  * the backlog. bench/README.md describes the workloads.
  */
 import { parseArgs } from "node:util"
-import { freesDisk, patienceMillis, restart, runAll, stallMillis } from "../../bench/deployRun.ts"
+import { freesDisk, restart, runAll, stallMillis } from "../../bench/deployRun.ts"
 import { admin } from "../../test/pulsar/admin.ts"
 import { startBroker } from "../../test/pulsar/broker.ts"
 
 const { values } = parseArgs({
   options: { restarts: { type: "string", default: "30" }, kills: { type: "string", default: "20" } }
 })
+
+const maxWaitMillis = 90_000
 
 const broker = await startBroker({ tokenAuth: true, settings: freesDisk })
 const workerFor = (serviceUrl: string) => [
@@ -30,7 +32,7 @@ try {
   ) {
     const all = await runAll(broker, workerFor, workload, Number(count))
     const failed = all.filter(({ backlog, waitMillis, warnings }) =>
-      waitMillis > patienceMillis || backlog > 0 || (workload.event === "kill" && !warnings.includes("message_rescued"))
+      waitMillis > maxWaitMillis || backlog > 0 || (workload.event === "kill" && !warnings.includes("message_rescued"))
     )
     console.log(workload.event, {
       runs: all.length,
