@@ -25,7 +25,7 @@ export interface Difference {
 }
 
 /** The error of `Effect.flip` on an effect that succeeds without a value. */
-const succeeds = /^undefined$/
+const succeeds = /^Error: Unknown error: undefined$/
 
 const ackForEachEntry: ReadonlyArray<AcceptedFailure> = [
   ["conformance/TestBroker", "one transaction spans partitions", /a length of 6 but got 14/],
@@ -47,7 +47,7 @@ const emptyAckIsProgress: ReadonlyArray<AcceptedFailure> = [
 ]
 
 /** The tests flip the result of `make`, so their error is the consumer. */
-const madeConsumer = /^\{"_id":"Consumer",/
+const madeConsumer = /^Error: \{"_id":"Consumer",/
 const streamsHaveLetters: ReadonlyArray<AcceptedFailure> = [
   ["Consumer/Streaming", "assembly stream refuses", madeConsumer]
 ]
@@ -364,7 +364,7 @@ export const differences: ReadonlyArray<Difference> = [
     reason: "A claim check gives a message without a frame to its inner codec, so it can be added to a topic in use.",
     failures: {
       "0fbd6d1": [
-        ["ClaimCheck/ClaimCheck", "wrong framing is no parser error", /^\{"id":"1"\}$/],
+        ["ClaimCheck/ClaimCheck", "wrong framing is no parser error", /^Error: \{"id":"1"\}$/],
         ["ClaimCheck/ClaimCheck", "a stream's claim is that of its bytes", succeeds],
         ["ClaimCheck/ClaimCheck", "the payload may be a stream as well", succeeds],
         ["cli/cli", "claim show: stored, missing", /\[ "inline", "10", "-", \], \[ "foreign", "8", "-", \], \]/],
@@ -490,7 +490,7 @@ export const differences: ReadonlyArray<Difference> = [
     failures: {
       fa8f3fff: [
         ["Consumer/Parking", "fails every read of a reader, and a view", /"_tag":"Message"/],
-        ["large/overlap.broker", "a reader fails before it skips a message", /^{"key":"key-/],
+        ["large/overlap.broker", "a reader fails before it skips a message", /^Error: \{"key":"key-/],
         ["large/overlap.broker", "a view fails", /"_id":"TableView".*"size":12/]
       ]
     }
