@@ -490,7 +490,7 @@ export const differences: ReadonlyArray<Difference> = [
     failures: {
       fa8f3fff: [
         ["Consumer/Parking", "fails every read of a reader, and a view", /"_tag":"Message"/],
-        ["large/overlap.broker", "a reader fails before it skips a message", /^Error: \[\{"key":"key-/],
+        ["large/overlap.broker", "a reader fails before it skips a message", /^Error: \[(\{"key":"key-[^}]*\},?)+\]$/],
         ["large/overlap.broker", "a view fails", /"_id":"TableView".*"size":12/]
       ]
     }
