@@ -1,6 +1,7 @@
 /** The command lines that warnings and diagnoses advise, ready for a shell. */
 
-export const quoted = (word: string): string => /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
+export const quoted = (word: string): string =>
+  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
 
 /** The command may be run much later. With `--unfinished` it spares a message that has become whole by then. */
 export const skipCommand = (partition: string, subscription: string, ids: ReadonlyArray<string>): string =>

@@ -5,12 +5,12 @@
 import * as Result from "effect/Result"
 import { Buffer } from "node:buffer"
 
-/** The text of a file in UTF-8 or UTF-16, with or without a byte order mark. Credentials begin with an ASCII character. */
-export const decodeText = (bytes: Uint8Array): string => {
+/** The text of a file in UTF-8 or UTF-16, with or without a byte order mark. Without one, it must begin with ASCII. */
+export const decodeText = (bytes: Uint8Array, options?: { readonly fatal: boolean }): string => {
   const [first, second] = bytes
   const isBigEndian = first === 0 || (first === 0xfe && second === 0xff)
   const isLittleEndian = second === 0 || (first === 0xff && second === 0xfe)
-  return new TextDecoder(isBigEndian ? "utf-16be" : isLittleEndian ? "utf-16le" : "utf-8").decode(bytes)
+  return new TextDecoder(isBigEndian ? "utf-16be" : isLittleEndian ? "utf-16le" : "utf-8", options).decode(bytes)
 }
 
 /** Strips white space and quotes around a value, and the artefacts of a UTF-16 file that was read as UTF-8. */
