@@ -21,7 +21,7 @@ const soak = (name: string, ...args: Words): Suite => ({
 const soaks = (...names: Words): Suites => Object.fromEntries(names.map((name) => [name, soak(name)]))
 const testsOf = (commits: Words) => soak("released", ...commits.flatMap((commit) => ["--release", commit]))
 
-/** The release check. It should take no more than about an hour on two cores, so a new suite belongs to the nightly ones. */
+/** The release check. It already takes 65 to 85 minutes on two cores, so a new suite belongs to the nightly ones. */
 export const releaseSuites: Suites = {
   "test": npm("test"),
   "slow": npm("test:slow"),

@@ -28,6 +28,7 @@ export interface ProducerHandler {
 
 /** Receives the broker's commands for one consumer. Its methods are called synchronously, and must not throw. */
 export interface ConsumerHandler {
+  /** The session's `EntryReader`, which turns an entry into messages. Every consumer has one: it is not Pulsar's Reader. */
   readonly reader: { onMessage(command: CommandMessage, body: Uint8Array | undefined): void }
   /**
    * Its `onReadEnd` is called after the last message of a socket read, so that the consumer can deliver, ack and grant
