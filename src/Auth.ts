@@ -21,6 +21,9 @@ import { tlsRule } from "./Transport/tlsRule.ts"
 /**
  * An authentication method: its protocol name and its credentials.
  *
+ * A source of credentials that fails is an `AuthenticationError`, and one that hangs is a `TimeoutError` after the
+ * client's `connectTimeout`.
+ *
  * @category models
  */
 export interface Auth {
@@ -54,6 +57,8 @@ const encodeToken = (token: unknown) => Effect.map(secretText("the token", token
  *
  * White space and quotes around the token are dropped, and so is `Bearer ` or `token:` in front of it.
  *
+ * Line breaks inside a JWT are dropped too.
+ *
  * @example A token from the environment
  * ```ts
  * import { Config } from "effect"
@@ -77,6 +82,8 @@ export const token = <E = never>(secret: Redacted.Redacted | Effect.Effect<Redac
 /**
  * Authenticates with a bearer token from a file. The file is read for every connection and every challenge, so you
  * rotate the token by replacing the file. The file may be UTF-8 or UTF-16, and its text is cleaned as in {@link token}.
+ *
+ * `path` may also be a `file://` URL.
  *
  * @example A token that is mounted into a container
  * ```ts
@@ -127,6 +134,12 @@ export const tls: Auth = { method: "tls", data: Effect.succeed(Redacted.make(new
 
 /**
  * The settings of the OAuth 2 client credentials flow.
+ *
+ * - A token without `expires_in` is not kept.
+ * - If the issuer fails or takes more than a second, the old token is used until it expires. An unreachable issuer,
+ *   408, 429 and 5xx are retryable.
+ * - The secret is sent in the request's body, or as Basic authentication if the issuer's methods lack
+ *   `client_secret_post`.
  *
  * @category models
  */
@@ -193,6 +206,8 @@ const keyFileRules = O.struct<OAuth2KeyFileOptions>()(issuerFields)
  * The options of {@link oauth2KeyFile}: the OAuth 2 settings other than the client id and secret, which come from the key
  * file.
  *
+ * `scope` and `issuerUrl` replace the values of the key file.
+ *
  * @category models
  */
 export interface OAuth2KeyFileOptions extends Omit<OAuth2Options, "issuerUrl" | "clientId" | "clientSecret"> {
@@ -205,6 +220,8 @@ export interface OAuth2KeyFileOptions extends Omit<OAuth2Options, "issuerUrl" | 
  *
  * `file` is a path, `file:///path`, `data:application/json;base64,...` or the JSON itself. The file is read for every new
  * token, so a rotated secret needs no restart.
+ *
+ * The file may be UTF-8 or UTF-16. Pass the JSON or its `data:` URL as a `Redacted`.
  *
  * @example A service account
  * ```ts

@@ -59,7 +59,11 @@ export interface FailoverOptions {
   readonly switchBackDelay?: Duration.Input | undefined
   /** The longest pause between two rounds of probes, which check whether the clusters are up. Default 10 seconds. */
   readonly checkInterval?: Duration.Input | undefined
-  /** The time limit of a health probe: one host must accept a connection and answer a lookup within it. Default 3 seconds. */
+  /**
+   * The time limit of a health probe: one host must accept a connection and answer a lookup within it. Default 3 seconds.
+   *
+   * Keep it well below the client's `operationTimeout`.
+   */
   readonly probeTimeout?: Duration.Input | undefined
   /** The topic that health probes look up. It need not exist, and is not created. Default `effect-pulsar-probe`. */
   readonly probeTopic?: string | undefined
@@ -79,6 +83,13 @@ export interface Failover extends FailoverOptions {
 /**
  * Configures automatic failover between clusters, given in order of preference. A cluster is up when it accepts the
  * credentials and answers a lookup.
+ *
+ * - The answers "topic not found" and "not authorized" count as up too.
+ * - After `failoverDelay` the client switches to the first listed cluster that is up. While all clusters are down, it
+ *   stays where it is.
+ * - A client that starts while the first cluster is down switches after a third of `operationTimeout` and one more
+ *   probe. The `make` of a producer or consumer waits for that switch, even if the first cluster has refused the
+ *   credentials.
  *
  * @example A primary and a standby
  * ```ts

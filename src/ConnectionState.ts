@@ -29,6 +29,16 @@ import type * as PulsarError from "./PulsarError.ts"
  * stopped dispatching: the consumer recovers from these by itself. With `too_many_unacknowledged`, delivery resumes when
  * the application acknowledges messages.
  *
+ * - `consumer_forgotten`: the broker no longer knows the consumer, or has left it on a closed topic, which the consumer
+ *   notices later. The consumer resubscribes.
+ * - `permits_forgotten`: the broker has lost permits. The consumer grants them again.
+ * - `dispatch_stopped`: the broker has permits and a backlog, but sends nothing. The consumer grants one more permit,
+ *   or resubscribes if that repeats no message that the application holds.
+ * - `too_many_unacknowledged`: the broker's limit of unacknowledged messages is reached.
+ *
+ * The state `Connected` has the latest cause in `lastSilence`. If the broker can't read the next entry, the consumer
+ * warns with `backlog_not_delivered`. Consumers don't watch non-persistent topics for silence.
+ *
  * @category models
  */
 export type SilenceCause = "consumer_forgotten" | "permits_forgotten" | "dispatch_stopped" | "too_many_unacknowledged"
@@ -83,6 +93,9 @@ export type ConnectionState =
 
 /**
  * Gives access to the connection state of a producer, a consumer or a client.
+ *
+ * A client has the worst state of its producers and consumers. An outage of over a second logs one warning for all
+ * topics, repeated at growing intervals, and an info line at its end.
  *
  * @category models
  */

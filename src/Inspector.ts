@@ -18,6 +18,10 @@ export { type ConnectionView, type Snapshot, snapshot } from "./Inspector/snapsh
  * Adds the inspector page to the application's router, at `/pulsar` by default. The same path with `?json` gives the
  * page's data.
  *
+ * The section "Warnings" has the code, topic, count and time of the whole process's last 200 kinds of warnings. A
+ * consumer's "Unacked" count is an estimate that includes queued messages. It is unknown after an acknowledgement that
+ * is cumulative or by id. `Inspector.snapshot` gives the data to a program.
+ *
  * @example The page on a port of its own
  * ```ts
  * import { NodeHttpServer } from "@effect/platform-node"
@@ -26,7 +30,7 @@ export { type ConnectionView, type Snapshot, snapshot } from "./Inspector/snapsh
  * import { HttpRouter } from "effect/http"
  * import { createServer } from "node:http"
  *
- * const page = HttpRouter.serve(Inspector.layer()).pipe(
+ * const page = HttpRouter.serve(Inspector.layer(), { disableLogger: true }).pipe(
  *   Layer.provide(NodeHttpServer.layer(createServer, { host: "127.0.0.1", port: 9464 }))
  * )
  * ```

@@ -60,6 +60,16 @@ export interface Options {
   /**
    * The cluster's address: `pulsar://host:port` or `pulsar+ssl://host:port`, or `http://` or `https://` for lookups by
    * REST. Separate several hosts with commas.
+   *
+   * With several hosts, a request fails only when every host has failed. Host names are resolved for every connection.
+   *
+   * With an HTTP URL:
+   *
+   * - Requests use the client's `auth` and `Transport`. With `https://` they use the option `tls`, and the client
+   *   connects only to the brokers' TLS addresses.
+   * - A consumer with a topic pattern finds new topics only every `partitionUpdateInterval`.
+   * - A gateway's 408, 429 and 5xx are retried. After its 403 the client asks the other hosts, and then fails with an
+   *   `AuthorizationError`.
    */
   readonly serviceUrl: string
   /** The authentication method. Default `Auth.none`. */
@@ -70,7 +80,11 @@ export interface Options {
    * an `AuthenticationError`.
    */
   readonly tls?: TlsOptions | Effect.Effect<TlsOptions, unknown> | undefined
-  /** The time limit for opening a connection, including the handshake. Default 10 seconds. */
+  /**
+   * The time limit for opening a connection, including the handshake. Default 10 seconds.
+   *
+   * TLS and the loading of credentials count towards it.
+   */
   readonly connectTimeout?: Duration.Input | undefined
   /**
    * The time limit for one request to the broker. It also limits the whole creation of a producer or consumer,
@@ -80,6 +94,9 @@ export interface Options {
   /**
    * How often each broker is pinged. A connection that receives nothing between two pings is closed. Default 30
    * seconds.
+   *
+   * So a silent connection is replaced after one or two intervals. Below 5 seconds, a long garbage collection looks
+   * like a dead broker.
    */
   readonly keepAliveInterval?: Duration.Input | undefined
   /** How long an unused connection stays open. `Duration.infinity` keeps it open. Default 60 seconds. */
@@ -96,6 +113,8 @@ export interface Options {
   /**
    * How many lookups a broker may reject or leave unanswered within a minute before its connection is replaced. Default
    * 50.
+   *
+   * Background lookups don't count.
    */
   readonly maxRejectedLookups?: number | undefined
   /**
@@ -106,11 +125,29 @@ export interface Options {
   /**
    * Whether producers create a span for each send and propagate its context, and `run` handles each message in a child
    * span. See `Tracing`. Producers and consumers can override it with their own option. Default false.
+   *
+   * - Each `send`, `sendAll` and `sendStream` makes a span `send <topic>`.
+   * - `run` handles each message in a span `process <topic>`, a child of the sender's span and never of the span around
+   *   `run`.
+   * - `runBatches` and `runTransactions` start a new trace for each call, with a link to each sender. Each transaction
+   *   has a span.
+   * - A message keeps an existing `traceparent`, so dead letters and retries stay in the original trace.
+   * - The attributes follow OpenTelemetry's
+   *   [conventions](https://opentelemetry.io/docs/specs/semconv/messaging/messaging-spans/) for messaging.
    */
   readonly tracing?: boolean | undefined
   /**
    * The attribute that separates the metric series of producers and consumers. With thousands of topics choose `"namespace"`,
    * or `"none"` for no such series. Default `"topic"`.
+   *
+   * - The attribute `topic` is the topic's name without a partition suffix. `producer` is the producer's option `name`,
+   *   if it is set. For a reader, `subscription` is its option `subscription`, or else its `subscriptionPrefix`.
+   * - With `"namespace"`, the attribute `namespace`, such as `shop/prod`, replaces `topic` and `producer`. The option
+   *   changes neither the other metrics nor the inspector.
+   * - Producers and consumers with equal attributes share a series, which ends when the last of them closes.
+   * - Their counters are exported from the start, with the value zero, so an alert sees the first failure. Only a rare
+   *   `reason`, such as `StreamError`, has no series until its first failure. Likewise, `pulsar_warnings` has no series
+   *   for a code until that code occurs.
    */
   readonly metrics?: "topic" | "namespace" | "none" | undefined
   /**
@@ -133,6 +170,8 @@ export interface ClustersOptions extends Omit<Options, "serviceUrl" | "auth" | "
   /**
    * Selects the cluster: `Clusters.failover`, `Clusters.poll`, or a Stream whose latest value is the cluster to use.
    * Creating the client waits for the Stream's first value, up to `operationTimeout`.
+   *
+   * If the source later fails or gives an invalid value, the client logs a warning and stays on its cluster.
    */
   readonly clusters: Clusters.Failover | Stream.Stream<Clusters.Cluster, unknown>
 }
@@ -162,6 +201,8 @@ export interface PulsarClient {
    *
    * If the cluster is listed in `Clusters.failover`, settings that the call omits come from that list. Settings that
    * the call gives replace those of the list, also for the probes.
+   *
+   * Switching to the URL in use only renews the credentials.
    */
   readonly switchTo: (cluster: Clusters.Cluster) => Effect.Effect<void, PulsarError.PulsarError>
   /** The combined connection state of all producers and consumers of this client. It is `Idle` while there are none. */

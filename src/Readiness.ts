@@ -44,7 +44,7 @@ const accepts = (state: ConnectionState, tolerance: Duration.Duration): Effect.E
       : state._tag === "Connected" || state._tag === "Idle")
 
 /**
- * Tells whether the client is ready. It isn't when a producer or consumer has failed for good or has had no connection for
+ * Tells whether the client is ready. It isn't when a producer or consumer has failed permanently or has had no connection for
  * `tolerance`, or when the client is closed. A client without producers and consumers is ready. It sends no request.
  *
  * @category getters

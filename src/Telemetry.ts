@@ -136,6 +136,8 @@ export type Event = TelemetryEvent | ConsumerPermitsGranted
  * A plain callback for events. The client calls it synchronously, so keep it quick. If it throws, only that event is
  * lost. If it returns an Effect, that Effect runs as in {@link layer}.
  *
+ * Provide it with `Layer.succeed(Telemetry.Telemetry, listener)`. It doesn't get `ConsumerPermitsGranted`.
+ *
  * @category services
  */
 export const Telemetry: Context.Reference<((event: TelemetryEvent) => void) | undefined> = Context.Reference<
@@ -156,7 +158,11 @@ const Buffers = Context.Reference<ReadonlyArray<Emit>>("effect-pulsar/Telemetry/
 export interface Options {
   /** How many events may wait for the handler. Further events are dropped and counted. Default 10,000. */
   readonly bufferSize?: number | undefined
-  /** How long the handler may take for the buffered events when the layer closes. Default 3 seconds. */
+  /**
+   * How long the handler may take for the buffered events when the layer closes. Default 3 seconds.
+   *
+   * The wait also ends under a `TestClock`.
+   */
   readonly drainTimeout?: Duration.Input | undefined
 }
 
@@ -187,6 +193,8 @@ export const layerStream = <X, E, R>(
  *
  * Provide this layer to the layers of the client, the producers and the consumers. They look it up when they are
  * created.
+ *
+ * Combine two telemetry layers with `Layer.provideMerge`, because `Layer.merge` keeps only one.
  *
  * @category layers
  */

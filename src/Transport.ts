@@ -15,6 +15,13 @@ import { invalidConfig, type PulsarError } from "./PulsarError.ts"
  * The TLS settings of a connection. The broker's certificate is verified against the host name that the client connects
  * to.
  *
+ * A certificate or key is PEM. It may also be quoted, in one line, in Base64 or a `data:` URL. A key must have no
+ * password.
+ *
+ * The `make` of a producer or consumer fails at once with a `CertificateError` for a refused certificate, and with an
+ * `InvalidConfigError` for an unreadable one. A reconnect keeps trying, so you can replace the files one after the
+ * other.
+ *
  * @category models
  */
 export interface TlsOptions {
@@ -32,6 +39,8 @@ export interface TlsOptions {
 
 /**
  * TLS settings with the names of files in place of their contents.
+ *
+ * Each name is a path or a `file://` URL. A file is UTF-8 or UTF-16, and a certificate's file may also be DER.
  *
  * @category models
  */
@@ -83,6 +92,38 @@ export interface Address {
 /**
  * The service that creates sockets. `connect` doesn't open the connection: acquiring the socket's `reader` does. So
  * `connect` fails only for unusable settings, with an `InvalidConfigError`, and the reader reports an unreachable host.
+ *
+ * @example A SOCKS proxy
+ * Provide this layer in place of `NodeTransport.layer`. It trusts the system's authorities, and ignores the settings in
+ * the client's option `tls`. Give your own certificates to `Tls.connect`.
+ *
+ * ```ts
+ * import { NodeSocket } from "@effect/platform-node"
+ * import { Effect, Layer } from "effect"
+ * import { Transport } from "effect-pulsar"
+ * import { Socket } from "effect/socket"
+ * import type * as Net from "node:net"
+ * import * as Tls from "node:tls"
+ *
+ * // Your library's call: resolves when the proxy has connected to the host.
+ * declare function tunnel(host: string, port: number, signal: AbortSignal): Promise<Net.Socket>
+ *
+ * const socksProxy = Layer.succeed(Transport.Transport, {
+ *   connect: ({ host, port, tls }) =>
+ *     NodeSocket.fromDuplex(Effect.acquireRelease(
+ *       Effect.tryPromise({
+ *         try: async (signal) => {
+ *           const socket = await tunnel(host, port, signal)
+ *           return tls ? Tls.connect({ socket, servername: host }) : socket
+ *         },
+ *         catch: (cause) =>
+ *           new Socket.SocketError({ reason: new Socket.SocketOpenError({ kind: "Unknown", cause }) })
+ *       }),
+ *       (socket) => Effect.sync(() => socket.destroy()),
+ *       { interruptible: true }
+ *     ))
+ * })
+ * ```
  *
  * @category services
  */

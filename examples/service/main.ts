@@ -3,6 +3,10 @@
  * See docs/getting-started.md#a-whole-service.
  *
  *     PULSAR_URL=pulsar://127.0.0.1:6650 node main.ts
+ *
+ * `HTTP_HOST` and `HTTP_PORT` set the address of the routes, by default 127.0.0.1 and 3000. A container needs the host 0.0.0.0.
+ * To export traces, set `OTEL_TRACES_EXPORTER` to `otlp`, and `OTEL_EXPORTER_OTLP_ENDPOINT` to the HTTP address of an
+ * OpenTelemetry collector.
  */
 import * as NodeHttpServer from "@effect/platform-node/NodeHttpServer"
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"

@@ -38,6 +38,13 @@ const closedError = (operation: string) => PulsarError.alreadyClosed(operation, 
 /**
  * A Pulsar client. Make one for the whole process. It connects when its first producer or consumer is created, and a call
  * that fails then can be repeated.
+ *
+ * A send's `messageProperties`, a handler and the work of a transaction see the `AsyncLocalStorage` stores of the call
+ * that they belong to. So does the logger, when it logs that call, such as a failed handler. All other functions serve
+ * many callers, and see the stores of `new Client`: `onEvent`, the sources of tokens, TLS settings, clusters and keys,
+ * and the logger for all other lines.
+ *
+ * The stack of a failed call's `PulsarError` names the functions that awaited the call.
  */
 export class Client implements AsyncDisposable {
   /** The combined connection state of all its producers and consumers. It is `Idle` while there are none. */
@@ -160,13 +167,26 @@ export class Client implements AsyncDisposable {
     return this.#open("createTableView", "table view", () => CoreView.make<A>(toEffectOptions(options)), TableView<A>)
   }
 
-  /** Creates an outbox in PostgreSQL, and its table if that is missing. Only its relay needs a broker. */
+  /**
+   * Creates an outbox in PostgreSQL, and its table if that is missing. Only its relay needs a broker.
+   *
+   * - After a `send`, the relay of the same outbox watches for the commit. Rows from another outbox object or process
+   *   wait for the next poll, unless you call `outbox.wake()`, for example at a `NOTIFY` of your own.
+   * - Your Kysely plugins and your type parsers for `pg` don't affect the outbox.
+   * - A failed statement rejects with the error of `pg`, which has PostgreSQL's error `code`.
+   * - `backlog()` and `waiting()` give ages in milliseconds. `remove(id)` has a transaction of its own.
+   */
   async createOutbox<A, Read = A>(options: OutboxOptions<A, Read>): Promise<Outbox<A>> {
     const { openOutbox, Outbox } = await import("./postgres/outbox.ts")
     return this.#open("createOutbox", "outbox", () => openOutbox(options), Outbox<A>)
   }
 
-  /** Creates an inbox in PostgreSQL, and its table if that is missing. It deletes old ids until it is closed. */
+  /**
+   * Creates an inbox in PostgreSQL, and its table if that is missing. It deletes old ids until it is closed.
+   *
+   * Your Kysely plugins and your type parsers for `pg` don't affect the inbox. `createTableSql("inbox")` gives the
+   * table's statement for your migrations.
+   */
   async createInbox<A = unknown, Db extends PooledConnection = PooledConnection>(
     options: InboxOptions<A, Db>
   ): Promise<Inbox<A, Db>> {
@@ -230,7 +250,7 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * For a readiness probe. False from the call of `close` on, and if a producer or consumer has failed for good or has had no
+   * For a readiness probe. False from the call of `close` on, and if a producer or consumer has failed permanently or has had no
    * connection for `tolerance` (default 30 seconds).
    */
   async isReady(options?: Readiness.Options): Promise<boolean> {
@@ -248,6 +268,9 @@ export class Client implements AsyncDisposable {
    * the bodies of loops and transactions. Then it waits for the pending sends, and then sends the acknowledgements.
    *
    * A second call waits for the first. Inside a handler, call it without `await`, because it waits for that handler.
+   *
+   * A handler's retry whose pause would outlast `drainTimeout` is given up at once, and makes no dead letter. An
+   * unfinished `subscribe` or `createProducer` rejects. After the close, the process can exit.
    */
   close(): Promise<void> {
     return this.#closing ??= this.#close()

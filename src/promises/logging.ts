@@ -26,7 +26,11 @@ export interface LogEntry {
   readonly error: unknown
 }
 
-/** A function for each line, or an object like pino's, which gets `({ pulsar_code, err }, message)` with a cleaned copy of the error. */
+/**
+ * A function for each line, or an object like pino's, which gets `({ pulsar_code, err }, message)` with a cleaned copy of the error.
+ *
+ * The copy has the name of your error's class, but is no instance of it.
+ */
 export type Logger =
   | ((entry: LogEntry) => unknown)
   | Readonly<Record<LogLevel, (fields: object, message: string) => unknown>>

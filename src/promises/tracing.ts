@@ -11,7 +11,18 @@ import { FirstAttributes, ReceivedProperties, SentProperties } from "../internal
 import * as O from "../options/rules.ts"
 import { countAttribute, propertiesOf } from "../Tracing.ts"
 
-/** What the client uses of `import * as api from "@opentelemetry/api"`. */
+/**
+ * What the client uses of `import * as api from "@opentelemetry/api"`.
+ *
+ * The spans are those of the Effect API, with these additions:
+ *
+ * - The span of a send is a child of the active span. That includes an outbox's `send`, so the relay makes no spans.
+ * - Each failed attempt of a handler is an event on its span.
+ * - A group of `runBatches` or `runTransactions` has the baggage of its messages if they all have the same.
+ * - Your sampler sees each span's destination, operation and subscription.
+ * - The polls of a relay, a monitor and an inbox make no spans, even with an instrumented `pg`. HTTP requests carry
+ *   trace headers only if your own instrumentation adds them.
+ */
 export interface OpenTelemetry {
   /** The context without a span. */
   readonly ROOT_CONTEXT: object
