@@ -53,6 +53,8 @@ const deferredAccess = {
 /**
  * The metadata and payload of a received message, without its value. All three kinds of {@link Delivery} extend it.
  *
+ * Logging a message never shows its value. Two deliveries of a message are not `Equal`, so compare their ids.
+ *
  * @category models
  */
 export class Envelope {
@@ -65,7 +67,10 @@ export class Envelope {
    * The payload, decrypted and decompressed. It is `null` for a tombstone and for a message whose chunks are streamed.
    *
    * The array is a view: its `buffer` may hold other bytes from the broker. Copy it with `slice()` before you keep it
-   * for long or pass it to a worker thread.
+   * for long or pass it to a worker thread. Transferring a buffer that is shared, or comes from Snappy, is refused.
+   * After a transfer the payload is empty, so writing its dead letter fails and the message is redelivered.
+   *
+   * Don't change the bytes, because a dead letter or retry message is written from them.
    */
   payload: Uint8Array | null
   /**
@@ -179,7 +184,11 @@ export class Envelope {
     return isGrowing ? id : remember(this, "id", id)
   }
 
-  /** The topic's full name, with the suffix `-partition-N` on a partitioned topic. A scalable topic's segment is in the id. */
+  /**
+   * The topic's full name, with the suffix `-partition-N` on a partitioned topic. A scalable topic's segment is in the id.
+   *
+   * For a retry message this is the retry topic, and `Consumer.letterInfo` gives the original topic.
+   */
   get topic(): string {
     return shownNameOf(this.received.session.settings)
   }

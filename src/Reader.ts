@@ -52,7 +52,8 @@ import { logWarning } from "./Warnings/log.ts"
 export type { Destination, Position } from "./Consumer/position.ts"
 
 /**
- * The options of a reader.
+ * The options of a reader. Those that a consumer has too, such as `maxReceiveBytes`, have more details in
+ * `Consumer.Options`.
  *
  * @category models
  */
@@ -61,9 +62,10 @@ export interface Options<A> {
   readonly topic: Readable<A> | ReadonlyArray<Readable<A>>
   /**
    * Where to start: `"earliest"`, `"latest"`, a message id or a time. A time is a `Date`, milliseconds since 1970 or
-   * `{ ago: "2 hours" }`, and selects the messages published then or later. A message id belongs to one partition of
-   * one topic. With several partitions or topics, pass a function that returns the position for each. On a scalable topic a
-   * `Checkpoint` takes the place of a message id.
+   * `{ ago: "2 hours" }`, and selects the messages published then or later. Pass an Effect `DateTime` as
+   * `DateTime.toEpochMillis(time)`. A message id belongs to one partition of one topic. With several partitions or
+   * topics, pass a function that returns the position for each. On a scalable topic a `Checkpoint` takes the place of a
+   * message id.
    */
   readonly start: Destination | Checkpoint
   /**
@@ -136,8 +138,8 @@ export interface Reader<out A> {
   readonly readNext: Effect.Effect<Message<A>, PulsarError.PulsarError>
   /**
    * Tells whether the topic has an unread message. It asks the broker, and never waits for a message to be published.
-   * It is also true for a message that will be skipped, so prefer `messagesToEnd` to a loop of `hasNext` and
-   * `readNext`.
+   * It is also true for a message that will be skipped, and `readNext` then waits for a later message. So prefer
+   * `messagesToEnd` to a loop of `hasNext` and `readNext`.
    */
   readonly hasNext: Effect.Effect<boolean, PulsarError.PulsarError>
   /** Streams the messages from the current position. The stream ends only if the topic is terminated. */
@@ -145,16 +147,22 @@ export interface Reader<out A> {
   /**
    * Streams the messages up to the end that each partition has when the stream starts, and then ends. With several
    * partitions it may also emit some messages that were published later. It doesn't wait for a chunked message that is
-   * unfinished at the start.
+   * unfinished at the start. If that message is finished later, a later read gets it.
+   *
+   * The stream also ends when the last message is damaged or deleted, which can take a minute.
    */
   readonly messagesToEnd: Stream.Stream<Message<A>, PulsarError.PulsarError>
-  /** Like `messages`, but also emits undecodable and incomplete messages. A chunked message without room counts as incomplete. */
+  /**
+   * Like `messages`, but also emits undecodable and incomplete messages. It parks no chunked message, so a message that
+   * exceeds the pending limits of `chunks` counts as incomplete.
+   */
   readonly deliveries: Stream.Stream<Delivery<A>, PulsarError.PulsarError>
   /** Like `deliveries`, but ends as `messagesToEnd` does. If the topic ends inside a chunked message, it waits for that or its expiry. */
   readonly deliveriesToEnd: Stream.Stream<Delivery<A>, PulsarError.PulsarError>
   /**
    * Moves the reader to another position; see `Consumer.seek`. It completes when reading continues from there. With
-   * `"latest"` and `inclusive`, the topic's last message is read next.
+   * `"latest"` and `inclusive`, the topic's last message is read next. Pass an Effect `DateTime` as
+   * `DateTime.toEpochMillis(time)`.
    */
   readonly seek: (
     to: Destination | Checkpoint,

@@ -58,6 +58,9 @@ export type Change<A> = TableChange<A>
  * An open table view. After it has failed or its scope has closed, every operation fails, because its values may be
  * stale. While it reconnects it serves its last values; `connection` tells since when.
  *
+ * It also serves its last values while it rereads the topic. It rereads after a switch of clusters, when partitions are
+ * added, after a first read that lost its connection, and when the broker has deleted the messages at its position.
+ *
  * @category models
  */
 export interface TableView<out A> {
@@ -65,7 +68,10 @@ export interface TableView<out A> {
   readonly topic: string
   /** The connection state of the underlying reader. */
   readonly connection: ConnectionState.Connection
-  /** Returns the latest value of a key, or `undefined` if it has none or was deleted. Keys are as in `message.key`. */
+  /**
+   * Returns the latest value of a key, or `undefined` if it has none or was deleted. Keys are as in `message.key`. So
+   * the separated key of `Codec.keyValue` must be given in base64.
+   */
   readonly get: (key: string) => Effect.Effect<A | undefined, PulsarError.PulsarError>
   /** Returns a snapshot of all keys and values. */
   readonly entries: Effect.Effect<ReadonlyMap<string, A>, PulsarError.PulsarError>
@@ -77,8 +83,10 @@ export interface TableView<out A> {
    */
   readonly changes: Stream.Stream<Change<A>, PulsarError.PulsarError>
   /**
-   * Waits until the view has applied every message that was stored before the call. Fails if the broker doesn't answer
+   * Waits until the view has applied every message that was readable at the call. Fails if the broker doesn't answer
    * within the operation timeout; the view keeps working in that case.
+   *
+   * It doesn't wait for messages after an open transaction, nor for partitions that the view has yet to find.
    */
   readonly refresh: Effect.Effect<void, PulsarError.PulsarError>
 }
@@ -86,6 +94,8 @@ export interface TableView<out A> {
 /**
  * Creates a table view. It reads the topic to its end, using the compacted topic where there is one, and then follows
  * the topic until the scope closes. It succeeds when all existing messages are applied. Fails as `Reader.make` does.
+ *
+ * The view doesn't wait for an unfinished chunked message. It applies that message when its producer finishes it.
  *
  * @example Looking up a price
  * ```ts
@@ -149,7 +159,8 @@ export const make = Effect.fnUntraced(function*<A>(
 })
 
 /**
- * Creates a layer that provides a table view as the given service.
+ * Creates a layer that provides a table view as the given service. A nullable codec of `number` gives a
+ * `TableView<number>`, because `null` deletes a key.
  *
  * @example Prices that every instance knows
  * ```ts

@@ -43,6 +43,34 @@ const rules = O.struct<Options>()({ timeout: timeoutRule, scalable: O.flag })
  * Fails with the effect's own error, or with the reason `TransactionAbortedError` (nothing has happened),
  * `TransactionUnknownError` (the commit got no answer) or `NotAllowedError` (the cluster has no transactions).
  *
+ * It can also fail in these ways:
+ *
+ * - Inside a transaction, these fail with a `NotAllowedError`: `ackCumulative`, `run`, a send with `sequenceId`, and
+ *   the use of a non-persistent topic, a non-durable subscription or another client. Wrap them in {@link outside}.
+ * - A `NotAllowedError` also comes if the option `scalable` doesn't fit the topic, or if you acknowledge a message from
+ *   before its topic's migration.
+ * - A `TimeoutError` means that no coordinator answered. Check the brokers and `maxActiveTransactionsPerCoordinator`.
+ * - A fiber that outlives its transaction gets an `AlreadyClosedError`. Join fibers inside the transaction, and make
+ *   consumers outside it.
+ *
+ * **Commit and abort.** The commit waits for every send that has begun. A send that is interrupted before it is queued
+ * aborts the transaction. A commit or an abort can't be interrupted. While no coordinator is reachable, an abort waits
+ * up to the client's `operationTimeout`. A commit waits up to the transaction's time to live: `timeout` plus
+ * `operationTimeout` plus 5 seconds.
+ *
+ * A `nack` inside the transaction takes effect after the abort. The client sends a transaction's acknowledgements just
+ * before the commit, and only an abort after that point makes the broker redeliver their messages at once.
+ *
+ * **After a seek.** Acknowledging a message that you received before a seek is usually a `conflict`. The transaction
+ * can commit only if all of these hold:
+ *
+ * - The client knows that each seek since then went to a position after the message.
+ * - No reconnect, nack, ack timeout or cumulative acknowledgement came before the seek.
+ * - You have not acknowledged this message or a later one by its id.
+ *
+ * Another consumer may have handled such a message too. The client notices that only if all earlier messages were
+ * acknowledged as well.
+ *
  * @example Move one message
  * ```ts
  * import { Effect } from "effect"

@@ -30,7 +30,15 @@ import {
 export { isForRoom } from "./internal/setbacks.ts"
 
 /**
- * Where a consumer or reader keeps its parked chunks, and how many.
+ * Where a consumer or reader keeps its parked chunks, and how many. The chunks of streamed messages are spooled too.
+ *
+ * - No file outlives the process. If the consumer has `encryption`, the files are encrypted with keys that exist only
+ *   in memory.
+ * - If the spool is full or the disk fails, the consumer reads the chunks from the topic, and warns with
+ *   `chunks_not_spooled`. So it still needs temporary subscriptions.
+ * - Chunks that wait for the disk take up to 64 MiB of further memory, and a slow disk can slow the consumer down.
+ * - Don't give overlapping streams a small `receiverQueueSize`, because chunks that can't arrive are read from the
+ *   topic.
  *
  * @category options
  */
@@ -44,32 +52,49 @@ export interface SpoolingOptions {
 /**
  * The limits and policies with which a consumer or reader assembles chunked messages.
  *
+ * A consumer accepts chunks in any order and of many messages at once, and recognizes resent chunks. That works even
+ * with a `receiverQueueSize` of 1.
+ *
  * @category options
  */
 export interface ChunkOptions {
   /**
    * The most unfinished messages whose bytes are in memory, per partition. Beyond that, the message that has waited longest for a
    * chunk is parked: it keeps only its ids, and is read again when it is complete. 0 means no limit. Default 10.
+   *
+   * While the broker refuses temporary subscriptions, a reader or table view holds more messages than this option
+   * allows.
    */
   readonly maxPendingChunkedMessages?: number | undefined
   /**
    * The memory limit for unfinished messages, in bytes, for all partitions together. Beyond that, the messages that have waited
    * longest are parked. One message that is larger than the limit is held beside the others. 0 means no limit. Default 64 MiB.
+   *
+   * To avoid parking, allow for all messages that are unfinished at once. In a backlog, that is at least one message
+   * for each partition. If a gigabyte of parked messages overlaps, reading them can be several times slower. `spooling`
+   * helps, and so does a lower `dbStorage_readAheadCacheBatchSize` on the bookies.
+   *
+   * The consumer needs more memory in these cases:
+   *
+   * - It may hold one more message while it reads that message again.
+   * - During decompression a message is in memory twice.
+   * - While the broker refuses temporary subscriptions, each partition may hold one message beyond the limit.
    */
   readonly maxPendingChunkBytes?: number | undefined
   /**
-   * Keeps parked chunks in temporary files, which is much faster than their second reading when many large messages overlap. What
-   * the disk can't take is still read again. Default false, because a temporary folder may be memory or have a quota.
+   * Keeps parked chunks in temporary files, which is much faster than reading them from the topic again when many large
+   * messages overlap. What the disk can't take is still read again. Default false, because a temporary folder may be
+   * memory or have a quota.
    */
   readonly spooling?: boolean | SpoolingOptions | undefined
   /**
-   * How long a message may wait for its next chunk before it expires; see `onIncomplete`. 0 means no limit.
-   * Default 60 seconds.
+   * How long a message may wait for its next chunk before it expires; see `onIncomplete`. Time in which the broker has
+   * no permits doesn't count. 0 means no limit. Default 60 seconds.
    */
   readonly expireIncompleteAfter?: Duration.Input | undefined
   /**
-   * How long the assembly of a message may take in total, counted from its first chunk. After that it expires.
-   * Default: no limit.
+   * How long the assembly of a message may take in total, counted from its first chunk. After that it expires, even if
+   * the broker only withholds its other chunks. Default: no limit.
    */
   readonly maxIncompleteAge?: Duration.Input | undefined
   /**
@@ -77,26 +102,50 @@ export interface ChunkOptions {
    * message whose next chunk is stored. It then requests redelivery of the received chunks. Detection takes two to three times this
    * time. With 0 it waits for the expiry. The default is adaptive: 5 seconds, and much less for a message that has stopped just where
    * the consumer's permits ran out.
+   *
+   * Such a restart of a message counts towards `maxRedeliverCount` only if its last chunk was already in flight.
    */
   readonly stallTimeout?: Duration.Input | undefined
   /**
    * Whether the consumer unloads a partition whose Shared subscription the broker has stalled on a chunked message, as it does after a
    * consumer was killed. It needs a provided `PulsarAdmin`. An unload reconnects all clients of the partition, and redelivers the
    * unacknowledged messages of all its subscriptions. Default false.
+   *
+   * - The admin client's role must be allowed to read the topic's statistics and policies, and to unload it.
+   * - A consumer unloads after about 40 seconds, and a partition is unloaded at most once a minute.
+   * - Nothing is unloaded while any consumer is paused or has a full queue, or under a dispatch rate limit.
+   * - Different subscriptions take turns, so the clocks of their machines must agree within a second.
    */
   readonly unloadOnStall?: boolean | undefined
   /**
-   * How long a Shared subscription may stand at a message that this consumer doesn't hold. One consumer then reads that message from the
-   * topic and handles it, because the broker may be keeping it for a consumer that was killed. It needs no admin right. A message that
-   * another consumer holds for longer is handled twice. A consumer with a full queue rescues only what the default would. 0 turns it off.
+   * How long one message may stay the oldest unacknowledged message of a Shared subscription, if this consumer doesn't
+   * hold it. One consumer then rescues that message: it reads the message from the topic and handles it, because the
+   * broker may be keeping it for a consumer that was killed. A rescue needs no admin right. 0 turns it off.
    *
    * Default: 2 minutes on Pulsar 3.0 to 4.2.4, and only for a chunked message that no consumer of effect-pulsar 0.4.0 or newer holds.
+   *
+   * A time of your own works on every broker, and also for messages without chunks. But a message that another consumer
+   * holds for longer is handled twice. So the time must exceed a message's wait in the receiver queue plus the time of
+   * its handler, and `nackDelay` too. A consumer with a full queue rescues only the messages that the default would,
+   * and can take two minutes despite a shorter time.
+   *
+   * A rescue is late in these cases. Wait for it, or run `effect-pulsar unload`.
+   *
+   * - An older message is with a slow handler, is delayed, keeps failing or is a broken upload. The rescue waits until
+   *   that message is acknowledged.
+   * - The other consumers have received no chunk yet, and the subscription has delayed, slow or failing messages. They
+   *   then search for chunks less often.
+   * - Several messages are withheld. Each can take another two minutes.
+   * - The other consumers are paused or have full queues. Such a consumer rescues only while its handlers keep taking
+   *   messages from its queue. That can delay the rescue by the time of three handler calls.
    */
   readonly rescueAfter?: Duration.Input | undefined
   /**
    * How often the consumer checks for incomplete chunked messages that have expired. With `false` or
    * `Duration.infinity` no message expires. Default: half the time after which one expires, and at most 30 seconds, or with
    * streaming 1 second.
+   *
+   * No message expires while the broker is unreachable.
    */
   readonly cleanupInterval?: Duration.Input | false | undefined
   /**
@@ -104,8 +153,14 @@ export interface ChunkOptions {
    * producer finishes it or has evidently given it up, and the others are redelivered.
    *
    * - `"redeliver"` requests its chunks again, after `nackDelay` and then with growing delays.
-   * - `"ack"` acknowledges its chunks, so the message is lost. It also hits the longest-waiting message at the pending limits.
-   * - `"deadLetter"` writes the received chunks to the dead letter topic, and then acknowledges them.
+   * - `"ack"` acknowledges its chunks, so the message is lost. It also hits the longest-waiting message at the pending
+   *   limits.
+   * - `"deadLetter"` writes the received chunks to the dead letter topic, and then acknowledges them. It needs the
+   *   consumer's option `deadLetter`. An oversized message can become several dead letters, the last one after the
+   *   expiry.
+   *
+   * On Shared and Key_Shared, the action waits if the message's next chunk is stored, or while another consumer may
+   * hold its earlier chunks. If the broker refuses temporary subscriptions, the time alone decides.
    */
   readonly onIncomplete?: "redeliver" | "ack" | "deadLetter" | undefined
   /** The most chunks per message. A message that declares more is given up with reason `invalid`. Default 65,536. */

@@ -92,6 +92,9 @@ export interface ProducerChunkAttributes extends ChunkAttributes {
  * - `"stalled"`: the broker stalled in the middle of the message, so the consumer requested redelivery.
  * - `"undecodable"`: the message is complete, but could not be decompressed.
  *
+ * A parked message emits `"queue_full"` or `"memory_limit"`, and then `"late"` for each further chunk. It emits no
+ * `ConsumerChunkExpired`.
+ *
  * @category models
  */
 export type DiscardReason =
@@ -171,7 +174,7 @@ export interface ProducerChunkStart {
 }
 
 /**
- * A producer has written a chunk. `chunk_size` is its payload size in bytes.
+ * A producer has written a chunk. `chunk_size` is its payload size in bytes, after compression.
  *
  * @category models
  */
@@ -184,7 +187,7 @@ export interface ProducerChunkSent {
 }
 
 /**
- * The broker has confirmed every chunk of a message.
+ * The broker has confirmed every chunk of a message. `total_size` is in bytes after compression.
  *
  * @category models
  */

@@ -29,13 +29,35 @@ export interface Consumer<out A> {
    * Emits whether the consumer is active: the current state, then each change, until the consumer closes. A Failover
    * consumer is active on the partitions that the broker has assigned to it. Any other consumer is active wherever it
    * is subscribed. Don't use this as a lock: two consumers may both be active for a moment.
+   *
+   * A consumer is passive while it resubscribes: after a lost connection, a `seek`, or a redelivery.
    */
   readonly active: Stream.Stream<ActiveState>
-  /** The partitions on which the consumer is active right now. `active` emits the same value whenever it changes. */
+  /**
+   * The partitions on which the consumer is active right now. `active` emits the same value whenever it changes.
+   *
+   * `isActive` is true if the consumer is active on any partition, so ask `partitions.has(0)` to elect one consumer of
+   * a partitioned topic. `PulsarClient.partitions(topic)` lists the partitions.
+   */
   readonly activeState: Effect.Effect<ActiveState>
   /**
    * A Stream of complete, decoded messages, which you must acknowledge. It ends after the last message of a terminated
    * topic. The option `maxMessagesPerPull` sets how many it emits at once.
+   *
+   * When a Stream ends, by a failure, an interruption or `Stream.take`, its unsettled messages return to the front of
+   * the receiver queue. You can still acknowledge one until it is taken again. A Stream tracks at least 10,000
+   * unsettled messages or 32 MiB, and about twice that at most. If it ends with more, the next receiving call requests
+   * the redelivery of all unacknowledged messages.
+   *
+   * If a Stream fails on a message and you retry the Stream, it gets the same message first each time. The consumer
+   * warns the tenth time. To get past that message, nack it in the Stream, or set `ackTimeout`. Once Streams have kept
+   * failing for longer than `ackTimeout`, the next Stream emits the returned messages one at a time, so that only the
+   * failing message times out.
+   *
+   * On a terminated topic, a Stream ends when every remaining message is acknowledged or has been emitted by that
+   * Stream. If some are unacknowledged, the end can take two minutes, or as long again as the Stream has been idle, up
+   * to an hour. With a list of topics or a retry topic, all topics must be terminated. With a pattern, a Stream never
+   * ends by itself.
    */
   readonly messages: Stream.Stream<Message<A>, PulsarError.PulsarError>
   /**
@@ -71,7 +93,16 @@ export interface Consumer<out A> {
    * Failures are counted in `pulsar_consumer_handler_failures`, and logged: as info if `onFailure` is set, otherwise as
    * a warning. A defect is logged as an error.
    *
-   * Runs until it is interrupted, the consumer closes, or the topic ends. Then it waits for the running handlers.
+   * Runs until it is interrupted, the consumer closes, or it has read a terminated topic to its end. Then it waits for
+   * the running handlers.
+   *
+   * - A handler must return an Effect. `run`, `runBatches` and `runTransactions` refuse an `async` function with an
+   *   `InvalidConfigError`, before they call it.
+   * - A handler has the program's Scope. If it acquires resources, wrap it in `Effect.scoped`, or they are held until
+   *   that Scope closes.
+   * - `run` reuses each of its fibers for many handler calls, so a handler must never interrupt its own fiber. A child
+   *   from `Effect.forkChild` lives until `run` ends. To end a child with the handler, use `Effect.forkScoped` inside
+   *   `Effect.scoped`.
    *
    * @example Handle messages concurrently, in order per key
    * ```ts
@@ -93,6 +124,9 @@ export interface Consumer<out A> {
    *
    * A timeout, or an error whose `isRetryable` is true, fails the whole group without halving. A message becomes a dead
    * letter only after it has failed alone.
+   *
+   * The halves leave out the messages that the handler has settled itself. The ack timeout restarts with each call of
+   * the handler.
    *
    * @example Insert messages in bulk
    * ```ts
@@ -116,6 +150,18 @@ export interface Consumer<out A> {
    * Runs until it is interrupted, the consumer closes, or the topic ends. Fails with a `NotAllowedError` on a cluster
    * without transactions.
    *
+   * When a failed group is redelivered, each of its entries gets a transaction of its own. With `batchIndexAck`, a
+   * batch that fails again is halved. If the failed messages have reached `maxRedeliverCount`, the loop finds the bad
+   * ones by calling the handler with parts of the group, in transactions that it aborts.
+   *
+   * - If another consumer has acknowledged a message, the loop aborts, drops that message and retries the others.
+   * - If the producer's connection is lost, the handler fails with a send's `TimeoutError`, or the broker ends the
+   *   transaction, the loop retries the group before any later message. It nacks the group after five more tries.
+   * - If the consumer's connection is lost, or the commit fails or has an unknown outcome, the loop leaves the
+   *   uncommitted messages to the broker's redelivery.
+   * - If no coordinator is reachable, or it refuses the credentials, the loop warns and keeps trying.
+   * - If the loop is interrupted, it aborts at once, but awaits a commit in flight.
+   *
    * @example Consume and produce exactly once
    * ```ts
    * import type { Consumer, Producer } from "effect-pulsar"
@@ -130,16 +176,22 @@ export interface Consumer<out A> {
   ) => Effect.Effect<void, PulsarError.PulsarError, R>
   /**
    * Acknowledges a message, given as itself or by its id. The broker does not redeliver it to this subscription, unless
-   * the broker crashes before it has stored the acknowledgement. An id refers to the consumer's main topic, so
-   * acknowledge a message of the retry topic with the message itself.
+   * the broker crashes before it has stored the acknowledgement. An id refers to the consumer's main topic, unless a
+   * handler or a Stream currently holds a message of the retry topic with that id. So acknowledge a message of the
+   * retry topic with the message itself.
    *
    * Fails with a `NotAllowedError` for:
    *
    * - a message that another consumer received
-   * - the deserialized id of a chunked message, which names only the first and the last chunk
+   * - the deserialized id of a chunked message, which names only the first and the last chunk (`nack` refuses it too,
+   *   but `ackCumulative` and `seek` accept it)
    * - the id of a message in a batch, without `batchIndexAck`
    * - the id of a partition that this consumer doesn't read
-   * - an id without its topic, if the consumer reads several topics
+   * - an id without its topic, if the consumer reads several topics (pass `{ topic, messageId }`)
+   *
+   * To acknowledge an id later than all that it knows, the consumer first asks the broker whether that id lies beyond
+   * the topic's end. A commit and a close wait for that check too. Await such a call before `flushAcks` or
+   * `redeliverUnacknowledged`.
    */
   readonly ack: (
     message: Envelope | MessageId.MessageId | TopicMessageId
@@ -152,6 +204,11 @@ export interface Consumer<out A> {
    * Acknowledges this message and all earlier messages of its partition, including nacked ones. Needs an Exclusive or
    * Failover subscription. The other types fail with a `NotAllowedError`, because earlier messages may be with other
    * consumers. So does a scalable topic.
+   *
+   * For a message in the middle of a batch, it acknowledges only up to the previous entry, unless `batchIndexAck` is
+   * on. It doesn't acknowledge chunked messages that are unfinished or end after the given message, nor undecodable or
+   * incomplete messages that the consumer has skipped. With an id from `MessageId.fromBytes`, it can't make these
+   * exceptions for messages that an earlier process received.
    */
   readonly ackCumulative: (
     message: Envelope | MessageId.MessageId | TopicMessageId
@@ -160,6 +217,9 @@ export interface Consumer<out A> {
    * Requests redelivery of a message after `nackDelay` or `nackBackoff`. An `ack` before then cancels the request. The
    * broker redelivers all chunks of a message, and the whole of a batch. On Exclusive and Failover it redelivers all
    * unacknowledged messages. Accepts an id, like `ack`.
+   *
+   * The first `nack` in a batch sets the time for the whole batch. With `durable: false` only the nacked messages are
+   * redelivered.
    */
   readonly nack: (
     message: Envelope | MessageId.MessageId | TopicMessageId
@@ -198,6 +258,9 @@ export interface Consumer<out A> {
   /**
    * Writes a message to the dead letter topic, with `properties` added, and then acknowledges it. Needs the option
    * `deadLetter`. Succeeds and fails like `reconsumeLater`, but also accepts an incomplete chunked message.
+   *
+   * A dead letter after a plain `nack` records no error. To record one, pass the properties `DEAD_LETTER_ERROR_TAG` and
+   * `DEAD_LETTER_ERROR_MESSAGE` to this method.
    */
   readonly deadLetter: (
     message: Envelope,
@@ -210,7 +273,11 @@ export interface Consumer<out A> {
   readonly redeliverUnacknowledged: Effect.Effect<void, PulsarError.PulsarError>
   /**
    * Stops asking the broker for more messages, until `resume`. Messages that were already requested still arrive, and
-   * queued messages can still be received.
+   * queued messages can still be received. On Shared, the rest of a chunked message arrives too.
+   *
+   * A message that is delivered during a pause and fails doesn't become a dead letter by `maxRedeliverCount`, so one
+   * long pause makes no dead letter. If a pause begins during a message's last attempt, the message gets only one more
+   * attempt. So a handler that pauses at each failure still makes dead letters.
    */
   readonly pause: Effect.Effect<void>
   /** Starts asking the broker for messages again, after `pause` or `startPaused`. */
@@ -219,7 +286,8 @@ export interface Consumer<out A> {
    * Moves the subscription to another position: after a message id (with `inclusive`: to that message), to the first
    * message published at or after a time, or to an end of the topic. An end or a time moves all partitions, and a
    * message id moves only its own. A function gives the position of each partition, or `undefined` to leave it
-   * unchanged. With several topics an id needs its topic.
+   * unchanged. With several topics pass an id as `{ topic, messageId }`, as `lastMessageIds` gives it. Pass an Effect
+   * `DateTime` as `DateTime.toEpochMillis(time)`.
    *
    * Succeeds when the broker delivers from the new position. From the call on, no message of the old position is
    * delivered. After the seek, acknowledging such a message does nothing. Concurrent seeks run one at a time.
@@ -231,6 +299,8 @@ export interface Consumer<out A> {
    * then continues at its old position, except on partitions that have already moved. But after a time-out the broker
    * may still carry out the seek, so seek again. A `Checkpoint` is an invalid position here. The type allows it so that
    * the `start` of a reader fits.
+   *
+   * A seek also fails once the consumer has read a terminated topic to its end. Make a new consumer then.
    *
    * @example Replay the last hour
    * ```ts
@@ -264,7 +334,8 @@ export interface Consumer<out A> {
    *
    * Fails with a `ConnectionError`, and changes nothing, unless all partitions are connected. If the broker refuses on
    * one partition, the earlier partitions stay unsubscribed. The error names them, and the consumer's state is `Failed`
-   * until you call `unsubscribe` again for the rest.
+   * until you call `unsubscribe` again for the rest. The client is not ready until that call succeeds, or you close the
+   * consumer.
    */
   readonly unsubscribe: Effect.Effect<void, PulsarError.PulsarError>
   /**

@@ -41,11 +41,31 @@ export interface RedeliveryBackoff {
 }
 
 /**
- * The payload of a message as a Stream of byte arrays. It can be read only once.
+ * The payload of a message as a Stream of byte arrays. It can be read only once, unless the message has a `payload`.
  *
  * The payload is known to be complete only when the Stream ends. If it fails with an `IncompleteError`, discard the
  * bytes read so far. If you stop early on purpose, as with `Stream.take`, you must still acknowledge the message. If
- * the read ends in a failure or an interruption, the message is redelivered.
+ * the read ends in a failure or an interruption, the consumer nacks the message. With the option `deadLetter`, it
+ * leaves that decision to you or to `run`.
+ *
+ * **Slow reads.** On Shared and Key_Shared, a Stream that you read slowly would hold up other handlers and consumers.
+ * So the consumer takes its remaining chunks ahead of you, and parks them if they exceed `chunks.maxPendingChunkBytes`.
+ *
+ * - The ack timeout of such a message starts when its unread rest would fit into the receiver queue. Each chunk that
+ *   you read restarts it.
+ * - The others still wait with a `receiverQueueSize` of 0, with `onIncomplete: "ack"`, and on a topic near its limit of
+ *   consumers or subscriptions.
+ * - If the topic reaches that limit later, a parked Stream can fail. Its redelivery counts towards `maxRedeliverCount`.
+ *
+ * **Compression.** `maxUncompressedSize` applies in each of these cases:
+ *
+ * - A chunked message with zstd or zlib has only a few chunks in memory, if the consumer has `deadLetter`. Its
+ *   `payload` is null.
+ * - Any other message with zstd or zlib has its compressed bytes in memory, and up to 8 MiB of output. Asking for its
+ *   `payload` decompresses them all at once.
+ * - A message with LZ4 or Snappy, or of a batch, is wholly in memory and has a `payload`.
+ *
+ * A message that has a `payload` can be read again, also after you have settled it. A failed read doesn't nack it.
  *
  * @category models
  */
@@ -64,14 +84,21 @@ export interface StreamOptions extends
 {
   /**
    * Delivers a chunked message when its first chunk arrives, so you can read it while the other chunks are in flight.
-   * Memory use stays near `maxReceiveBytes` (here 8 MiB by default), whatever the message size. On Shared and Key_Shared,
-   * slowly read messages can add `chunks.maxPendingChunkBytes`, so that they hold up no others. An `ack` takes effect
-   * when the last chunk has arrived. A `nack` redelivers all chunks.
+   * Memory use stays near `maxReceiveBytes` (here 8 MiB by default), whatever the message size. On Shared and
+   * Key_Shared, slowly read messages can add `chunks.maxPendingChunkBytes`, so that they hold up no others. An `ack` or
+   * `nack` takes effect when the last chunk has arrived. A `nack` redelivers all chunks.
    *
    * Zstandard and zlib are decompressed as you read, but without `deadLetter` the compressed bytes are assembled first.
    * A message with LZ4 or Snappy, or one that stays encrypted, is always assembled, within the limits of `chunks`.
    *
-   * The topic's codec must be `Codec.bytes`.
+   * The topic's codec must be `Codec.bytes`, and the subscription durable. `ackCumulative` and `deliverIncomplete` are
+   * unavailable.
+   *
+   * A handler waits for a slow producer, and for a broken upload until it expires. With `ordering: "key"`, later
+   * messages of the same key wait too.
+   *
+   * On Exclusive and Failover, a redelivery first waits for the running streams. A stream that is idle for a minute, or
+   * begins during this wait, may fail and is delivered again.
    */
   readonly assembly: "stream"
   /**
@@ -91,7 +118,13 @@ export interface Options<A> {
   /**
    * The topic, a list of topics, or a pattern (`Topic.matching`). Each message is decoded by the codec of its topic,
    * which `message.topic` names. If subscribing to any topic fails, creating the consumer fails. If a topic fails
-   * later, the others continue, and `connection` reports the failure.
+   * later, the others continue, and `connection` names that topic. The consumer retries it after any error.
+   *
+   * - A pattern matches persistent topics unless it begins with `non-persistent://`, and never system topics.
+   * - A running consumer finds a new persistent topic at once, and a non-persistent one within
+   *   `partitionUpdateInterval`. It stops reading a deleted topic that matched, and doesn't create it again.
+   * - The broker filters by only about the first 40 characters of a pattern. If those begin with a lookahead or a
+   *   character outside ASCII, the client fetches all topic names of the namespace.
    */
   readonly topic: Topics<A>
   /**
@@ -113,6 +146,8 @@ export interface Options<A> {
   /**
    * Whether the broker may create a missing topic. With `false` a missing topic is a `TopicNotFoundError`. Default
    * true.
+   *
+   * An old broker whose automatic topic creation makes partitioned topics may create the topic despite `false`.
    */
   readonly createTopic?: boolean | undefined
   /** Starts the subscription after this message. Needs `durable: false`. Default: at `initialPosition`. */
@@ -120,6 +155,9 @@ export interface Options<A> {
   /**
    * How a Key_Shared subscription distributes keys. All its consumers must use the same mode. Default: the broker
    * splits the keys automatically.
+   *
+   * Either all consumers name `ranges`, or none does. A consumer that differs gets a `BusyError`. A range that another
+   * consumer holds is a `NotAllowedError`.
    */
   readonly keyShared?: KeySharedOptions | undefined
   /**
@@ -135,7 +173,12 @@ export interface Options<A> {
   readonly consumerName?: string | undefined
   /** Another name for the option `consumerName`, which is the consumer's name in the broker's statistics. */
   readonly name?: string | undefined
-  /** The consumer's priority. The broker prefers consumers with a lower number. Default 0. */
+  /**
+   * The consumer's priority. The broker prefers consumers with a lower number. Default 0.
+   *
+   * Among Failover consumers of equal priority, the broker assigns partitions in the order of their names. Without
+   * partitions, Pulsar 4.0 chooses by a hash.
+   */
   readonly priorityLevel?: number | undefined
   /**
    * Whether to read the compacted topic, which has only the last message of each key. Needs Exclusive or Failover.
@@ -146,20 +189,32 @@ export interface Options<A> {
    * The most messages that the broker may send ahead, per partition. All partitions together get at most 50,000. Default
    * 1000.
    *
-   * With 0 the broker sends a message only while your program waits for one, which suits slow handlers. That works only on
-   * a single topic or partition, and without batches of several messages.
+   * With 0 the broker sends a message only while your program waits for one, which suits slow handlers. A size of 0 has
+   * these limits:
+   *
+   * - A batch of several messages fails the receiving call with a `NotAllowedError`, and closes the consumer. Send with
+   *   `batching: false`, or use a queue of 1.
+   * - A topic with several partitions is an `InvalidConfigError`. If partitions are added later, the consumer
+   *   prefetches one message from each.
+   * - After an interrupted `receive`, one message may wait in this consumer until you receive again.
    */
   readonly receiverQueueSize?: number | undefined
   /**
    * The most bytes in the receiver queue, for all partitions together, metadata included. The consumer grants only the
    * permits that are likely to fit, but each partition may exceed its share by one entry. 0 means no limit. Default 64
    * MiB.
+   *
+   * The consumer estimates the bytes from recent messages. If messages suddenly grow, only `receiverQueueSize` bounds
+   * the excess.
+   *
+   * Outside its queue, the consumer keeps a message in memory in only two cases: the message is unsettled in a Stream,
+   * or this is its last delivery before a dead letter.
    */
   readonly maxReceiveBytes?: number | undefined
   /**
    * The largest size that a message or a batch is decompressed to, in bytes. A few kilobytes on the wire can stand for
-   * gigabytes. A larger message is undecodable, and no memory is allocated for it. Default 2 GiB, the most that the
-   * protocol allows.
+   * gigabytes. A larger message is undecodable, and no memory is allocated for it. It gets no dead letter. Default 2
+   * GiB, the most that the protocol allows.
    */
   readonly maxUncompressedSize?: number | undefined
   /**
@@ -168,13 +223,17 @@ export interface Options<A> {
    *
    * Default 1 on Failover, with `ackTimeout`, and on a durable Key_Shared subscription of a persistent topic without
    * `allowOutOfOrder`. Otherwise half of `receiverQueueSize`.
+   *
+   * The pulls of a Stream begin with one message, and double up to this number or 8 MiB. With 1, a Stream yields to the
+   * event loop every 10 milliseconds, as `run` does. `Stream.groupedWithin` takes a turn of the event loop for each
+   * pull, so raise this option to the size of your groups.
    */
   readonly maxMessagesPerPull?: number | undefined
   /** Whether the consumer asks the broker for no messages until `resume` is called. Default false. */
   readonly startPaused?: boolean | undefined
   /**
    * How acknowledgements are grouped into one command. By default a group is sent at 1000 acknowledgements, or after
-   * 100 milliseconds.
+   * 100 milliseconds. It is also sent at `flushAcks`, and when the consumer closes.
    */
   readonly ackGrouping?: {
     /** The number of collected acknowledgements at which they are sent to the broker. Default 1000. */
@@ -184,16 +243,24 @@ export interface Options<A> {
   } | undefined
   /**
    * Whether the messages of a batch are acknowledged individually. The broker then leaves the acknowledged messages out
-   * when it redelivers the batch. Needs `acknowledgmentAtBatchIndexLevelEnabled` on the broker, and has no effect
-   * without it. Default false: a batch is acknowledged when all its messages are, and is otherwise redelivered whole.
+   * when it redelivers the batch. Default false: a batch is acknowledged when all its messages are, and is otherwise
+   * redelivered whole.
+   *
+   * Set it only if the broker has `acknowledgmentAtBatchIndexLevelEnabled`. Without that setting, a batch that is
+   * acknowledged in parts can stay in the backlog, and its messages may be processed twice, even in transactions.
    */
   readonly batchIndexAck?: boolean | undefined
   /**
    * Whether `ack`, `ackAll` and `ackCumulative` wait for the broker's confirmation. Without one they fail with a
    * `TimeoutError` after the client's operation timeout; then acknowledge again. `ackGrouping` still applies, so each
-   * of several sequential calls takes `maxDelay`. Default false: the calls succeed at once.
+   * of several sequential calls takes `maxDelay`. Acknowledge many messages at once, or set that delay to 0. Default
+   * false: the calls succeed at once.
    *
    * With either value, the consumer resends unconfirmed acknowledgements after a reconnect.
+   *
+   * The calls wait across reconnects. They also fail if the broker refuses, or if the consumer closes first. After a
+   * timeout the consumer still tries to send the acknowledgement. `run` doesn't wait for receipts, but a failed
+   * acknowledgement always logs a warning.
    */
   readonly ackReceipt?: boolean | undefined
   /** The delay between a `nack` and the redelivery request. Default 1 minute. */
@@ -206,6 +273,12 @@ export interface Options<A> {
   /**
    * How long a delivered message may stay without an `ack` or `nack` before it is redelivered. At least 1 second. The
    * redelivery may be late by a tenth of this time, but by no more than a second. Default 0: no timeout.
+   *
+   * The timeout starts when your code gets the message. It doesn't run while the message waits in the receiver queue,
+   * or for an earlier message of its key. It doesn't stop a handler, and a late `ack` still counts.
+   *
+   * A batch has one timeout, which starts when you get the latest of its messages. That timeout is suspended while
+   * another message of the batch waits for its key, for a dead letter to be written, or for a transaction.
    */
   readonly ackTimeout?: Duration.Input | undefined
   /** A delay that is added to `ackTimeout` and grows with the message's `redeliveryCount`. Default: none. */
@@ -236,11 +309,21 @@ export interface Options<A> {
    * Whether the buffer of an acknowledged chunked message is reused for a later message. That saves CPU time and
    * memory. But the acknowledged message's `payload` is then overwritten, and so is a value that shares its memory, as
    * with `Codec.bytes`. Default false.
+   *
+   * Copy any bytes that you want to keep. Strings and parsed JSON are safe. A buffer is reused only after `run`
+   * acknowledges the message, or you pass the message object to `ack` or `ackAll`.
    */
   readonly poolMessages?: boolean | undefined
   /**
    * Whether `deliveries` emits incomplete chunked messages, which you must then acknowledge or nack. Default false:
    * `chunks.onIncomplete` decides what happens to them.
+   *
+   * The `payload` of an `"Incomplete"` delivery has the received chunks in order, still compressed. Its metadata is
+   * that of the lowest chunk. Chunks that arrive later form another incomplete message with the same uuid, unless your
+   * `nack` brings the earlier ones back in time.
+   *
+   * With this option the consumer parks no message. A message that exceeds the pending limits of `chunks` is delivered
+   * as incomplete.
    */
   readonly deliverIncomplete?: boolean | undefined
   /**
@@ -273,9 +356,15 @@ export interface Options<A> {
 export interface ReceiveBatchOptions {
   /** The most messages to return. Default 100. */
   readonly maxMessages?: number | undefined
-  /** The most payload bytes to return. A single message may be larger. Default 10 MiB. */
+  /**
+   * The most payload bytes to return, including the values of claim checks. A single message may be larger. Default 10
+   * MiB.
+   */
   readonly maxBytes?: number | undefined
-  /** The longest wait, counted from the call. Default 100 milliseconds. */
+  /**
+   * The longest wait, counted from the call. The call waits longer while a codec is still decoding its first message.
+   * Default 100 milliseconds.
+   */
   readonly maxWait?: Duration.Input | undefined
 }
 
@@ -307,20 +396,30 @@ export interface RunOptions<in A, in E> {
    * the same `orderingKey`, or else `key`; messages without a key have no order. `"partition"` orders those of a
    * partition. Default `"none"`.
    *
-   * Up to half of `receiverQueueSize` messages may wait for their turn. A nacked message is redelivered after the
-   * messages that followed it.
+   * A nacked message is redelivered after the messages that followed it.
+   *
+   * With `"key"`, a slow key holds up other keys only when the waiting messages reach half of `receiverQueueSize`, or
+   * `maxReceiveBytes`. They count towards `maxReceiveBytes`, and so do the objects of their claim checks. With
+   * `"partition"`, a slow partition holds up no other, unless its chunked messages fill `maxReceiveBytes`.
    */
   readonly ordering?: "key" | "partition" | "none" | undefined
   /**
-   * Chooses the action for a message whose handler has failed with this error. Default `"nack"`. If the handler dies or
-   * this function throws, the message is nacked.
+   * Chooses the action for a message whose handler has failed with this error. Default `"nack"`. The consumer logs the
+   * failure and the chosen action at level Info. If the handler dies or this function throws, the message is nacked.
    */
   readonly onFailure?: ((error: E, message: Message<A>) => FailureAction) | undefined
   /**
    * How long running handlers may continue after `run` is interrupted or the consumer closes. After that they are
    * interrupted, and their messages are redelivered. Default 10 seconds.
    *
-   * A loop that keeps an order and starts meanwhile waits for these handlers, unless a handler has started it.
+   * A new loop that keeps an order first waits for the consumer's loops that are already stopping. A loop keeps an
+   * order if it has `ordering`, or a `concurrency` of 1 on a subscription that is not Shared. It waits at most for
+   * their `drainTimeout` and one more second. For a stopping `runTransactions`, it waits at most for that loop's
+   * `timeout`.
+   *
+   * A loop never waits if a handler has started it, even through a fork or a timer, because that handler may be waiting
+   * for the loop. With promises, the client recognizes only the handlers of a loop that has a `signal`. On Node 22,
+   * tracking those handlers makes each `await` of the process a little slower.
    */
   readonly drainTimeout?: Duration.Input | undefined
 }
@@ -335,7 +434,12 @@ export interface RunBatchesOptions<in A, in E> extends Pick<RunOptions<A, E>, "d
   readonly maxMessages?: number | undefined
   /** The most bytes of payload in one call. A single message may be larger. Default 10 MiB. */
   readonly maxBytes?: number | undefined
-  /** How long the first message of a group waits for more messages. Default 100 milliseconds. */
+  /**
+   * How long the first message of a group waits for more messages. Default 100 milliseconds.
+   *
+   * On Failover, keep it below `nackDelay`. Otherwise each redelivery of an undecodable message drops the group before
+   * the handler gets it.
+   */
   readonly maxWait?: Duration.Input | undefined
   /** The most handler calls at the same time. Above 1, groups are handled in no particular order. Default 1. */
   readonly concurrency?: number | undefined
@@ -368,6 +472,9 @@ export interface RunTransactionsOptions {
    * order. Default 1.
    */
   readonly concurrency?: number | undefined
-  /** How long each transaction, including its handler call, may take before it aborts. Default 1 minute. */
+  /**
+   * How long each transaction, including its handler call, may take before it aborts. Default 1 minute. It must suffice
+   * for a whole batch. `ackTimeout` doesn't apply.
+   */
   readonly timeout?: Duration.Input | undefined
 }

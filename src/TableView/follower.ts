@@ -179,7 +179,7 @@ export class Follower<A> {
     for (const key of isSameTopic ? refused.keys : []) {
       if (this.table.has(key) && !deleted.has(key)) found.set(key, this.table.get(key)!)
     }
-    // A message that was trimmed meanwhile is still its key's latest.
+    // Keep retrying a refused key that the reread missed: its message may be trimmed.
     this.refused.moveTo(refused, (key) => !dropsKeys && !found.has(key) && !deleted.has(key))
   }
 

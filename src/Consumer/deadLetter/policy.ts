@@ -22,6 +22,23 @@ import { writerSchemaProperty } from "../messages/schemaCache.ts"
 /**
  * When a consumer writes failing messages to a dead letter or retry topic, and which topics those are.
  *
+ * Other messages don't wait for a dead letter that can't be written. At most 10,000 dead letters or 64 MiB wait to be
+ * written at a time. Further failed messages are redelivered instead. A closing consumer waits 5 seconds for its
+ * pending dead letters.
+ *
+ * **Streams.** Dead letters and retry topics also work with `assembly: "stream"`, and so do the dead letters of
+ * incomplete messages.
+ *
+ * - The dead letter has the whole message, decompressed, so it waits for the last chunk. Only that chunk's redeliveries
+ *   count.
+ * - While the broker refuses temporary subscriptions, the message is redelivered instead.
+ * - A stream that a reconnect, a stall or an expiry has cut off gets no dead letter, whatever `onFailure` says.
+ *   `consumer.deadLetter` then fails with its `IncompleteError`.
+ * - After a failure in `runBatches` or `runTransactions`, the streams that were read are redelivered, and then handled
+ *   one by one. Their dead letters are written outside a transaction.
+ * - If a dead letter outlasts the wait of a close, or the process is killed, its chunks stay on the dead letter topic
+ *   as a broken upload. The original message is redelivered.
+ *
  * @category models
  */
 export interface DeadLetterOptions {
@@ -33,18 +50,23 @@ export interface DeadLetterOptions {
   readonly maxRedeliverCount?: number | undefined
   /**
    * The dead letter topic. Default `<topic>-<subscription>-DLQ`, one for each topic of the consumer. With a
-   * `retryTopic`, all topics share the default of the first. A consumer with a pattern must set this option.
+   * `retryTopic`, all topics share the default of the first. All partitions of a topic share it. A consumer with a
+   * pattern must set this option, to a name that doesn't match the pattern.
    */
   readonly topic?: string | undefined
   /**
    * The topic for `reconsumeLater`, to which the consumer also subscribes. `true` means `<topic>-<subscription>-RETRY`,
-   * named after the consumer's first topic. Needs `maxRedeliverCount`. Default: none.
+   * named after the consumer's first topic. Needs `maxRedeliverCount` and a durable subscription. Default: none.
+   *
+   * A consumer with a pattern must give a name, which must not match the pattern. An Exclusive or Failover consumer
+   * reads the retry topic as Shared, so you can't acknowledge retries cumulatively. `seek` and `lastMessageIds` refer
+   * to the main topic.
    */
   readonly retryTopic?: string | true | undefined
   /**
    * A subscription to create on the dead letter topic before the first write. Without a subscription or retention, the
    * broker deletes dead letters. Default: none, and the first dead letter logs a warning. `false` turns that warning
-   * off.
+   * off, if you keep dead letters in another way.
    */
   readonly initialSubscription?: string | false | undefined
   /**
@@ -204,8 +226,9 @@ export const failureProperties = (
 
 /**
  * Returns a message's key, ordering key, event time and properties as options for a producer's `send`. For a dead
- * letter or retry message it leaves out the properties that the consumer added about origin, retries and failure. It keeps the
- * `INCOMPLETE_*` properties, so that a part of a message never passes for the whole.
+ * letter or retry message it leaves out the properties that the consumer added about origin, retries and failure. It
+ * keeps the `INCOMPLETE_*` properties, so that a part of a message never passes for the whole. A producer warns when
+ * you send those properties.
  *
  * @category conversions
  */
