@@ -76,7 +76,7 @@ export interface ChunkOptions {
    *
    * The consumer needs more memory in these cases:
    *
-   * - It may hold one more message while it reads that message again.
+   * - While it reads a parked message from the topic, it may hold that message too.
    * - During decompression a message is in memory twice.
    * - While the broker refuses temporary subscriptions, each partition may hold one message beyond the limit.
    */
@@ -129,7 +129,7 @@ export interface ChunkOptions {
    * its handler, and `nackDelay` too. A consumer with a full queue rescues only the messages that the default would,
    * and can take two minutes despite a shorter time.
    *
-   * A rescue is late in these cases. Wait for it, or run `effect-pulsar unload`.
+   * A rescue can be late in these cases. Wait for it, or run `effect-pulsar unload`.
    *
    * - An older message is with a slow handler, is delayed, keeps failing or is a broken upload. The rescue waits until
    *   that message is acknowledged.

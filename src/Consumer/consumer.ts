@@ -330,12 +330,18 @@ export interface Consumer<out A> {
   /** Sends the grouped acknowledgements now, without waiting for `ackGrouping.maxDelay`. */
   readonly flushAcks: Effect.Effect<void>
   /**
-   * Deletes the subscription on the broker, and closes the consumer.
+   * Deletes the subscription on the broker, and closes the consumer. Running handlers finish, and no further handler
+   * starts. It deletes the subscription only on the partitions and topics that the consumer has found so far. The
+   * consumer never subscribes again, not even to a new partition, segment or matching topic.
    *
    * Fails with a `ConnectionError`, and changes nothing, unless all partitions are connected. If the broker refuses on
    * one partition, the earlier partitions stay unsubscribed. The error names them, and the consumer's state is `Failed`
    * until you call `unsubscribe` again for the rest. The client is not ready until that call succeeds, or you close the
    * consumer.
+   *
+   * If the broker refuses before it has deleted anything, the consumer goes on. After a time-out or a lost connection
+   * the outcome is unknown. The consumer then resubscribes, which creates the subscription again if it was deleted, so
+   * call `unsubscribe` again.
    */
   readonly unsubscribe: Effect.Effect<void, PulsarError.PulsarError>
   /**

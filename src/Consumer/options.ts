@@ -120,6 +120,8 @@ export interface Options<A> {
    * which `message.topic` names. If subscribing to any topic fails, creating the consumer fails. If a topic fails
    * later, the others continue, and `connection` names that topic. The consumer retries it after any error.
    *
+   * - If a list names a topic twice with different codecs, only the last codec decodes, and the consumer warns with
+   *   `topic_has_two_codecs`.
    * - A pattern matches persistent topics unless it begins with `non-persistent://`, and never system topics.
    * - A running consumer finds a new persistent topic at once, and a non-persistent one within
    *   `partitionUpdateInterval`. It stops reading a deleted topic that matched, and doesn't create it again.
@@ -258,9 +260,9 @@ export interface Options<A> {
    *
    * With either value, the consumer resends unconfirmed acknowledgements after a reconnect.
    *
-   * The calls wait across reconnects. They also fail if the broker refuses, or if the consumer closes first. After a
-   * timeout the consumer still tries to send the acknowledgement. `run` doesn't wait for receipts, but a failed
-   * acknowledgement always logs a warning.
+   * With `true`, the calls wait across reconnects. They also fail if the broker refuses, or if the consumer closes
+   * first. After a timeout the consumer still tries to send the acknowledgement. `run` doesn't wait for receipts, but a
+   * failed acknowledgement always logs a warning.
    */
   readonly ackReceipt?: boolean | undefined
   /** The delay between a `nack` and the redelivery request. Default 1 minute. */
@@ -287,6 +289,10 @@ export interface Options<A> {
    * How long the application may make no progress before the consumer warns: a handler doesn't end, a message gets no `ack` or
    * `nack`, or nothing receives. It only logs. 0 is never. Default 5 minutes, or an hour with `receiverQueueSize: 0`, and at
    * least `ackTimeout`.
+   *
+   * The warning repeats after pauses that double. Its code is `handler_stalled`, `codec_stalled`, `message_not_settled`
+   * or `nobody_receives`. Each piece of a streamed message counts as progress. A paused consumer doesn't warn. Nor is a
+   * missing `ack` reported on a non-durable subscription, or after the first cumulative acknowledgement.
    */
   readonly stalledAfter?: Duration.Input | undefined
   /** The dead letter and retry policy. Default: none, so a failing message is redelivered without limit. */
