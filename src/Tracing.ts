@@ -117,10 +117,12 @@ const typeOf = (error: unknown): string => {
   return "_OTHER"
 }
 
+/** @internal Fails with the cause, and sets `error.type` on the span unless that is an interruption. */
+export const failWithErrorType = <E>(cause: Cause.Cause<E>, span: Tracer.Span): Effect.Effect<never, E> => {
+  if (!Cause.hasInterruptsOnly(cause)) span.attribute("error.type", typeOf(unwrapUnknown(Cause.squash(cause))))
+  return Effect.failCause(cause)
+}
+
 /** @internal Sets `error.type` on the span if the effect fails or dies. */
 export const withErrorType = <A, E, R>(effect: Effect.Effect<A, E, R>, span: Tracer.Span): Effect.Effect<A, E, R> =>
-  Effect.tapCauseIf(
-    effect,
-    (cause) => !Cause.hasInterruptsOnly(cause),
-    (cause) => Effect.sync(() => span.attribute("error.type", typeOf(unwrapUnknown(Cause.squash(cause)))))
-  )
+  Effect.catchCause(effect, (cause) => failWithErrorType(cause, span))

@@ -10,7 +10,7 @@ import { BoundedMap } from "../internal/boundedMap.ts"
 import { beginningWith, ReceivedProperties } from "../internal/spanProperties.ts"
 import type { Envelope } from "../Message.ts"
 import * as TopicName from "../TopicName.ts"
-import { attributesOf, countAttribute, parentOf, withErrorType } from "../Tracing.ts"
+import { attributesOf, countAttribute, failWithErrorType, parentOf } from "../Tracing.ts"
 
 /** The consumer's attributes for its spans. */
 export interface TraceContext {
@@ -44,13 +44,22 @@ const commonOf = ({ topic: partition }: Envelope, context: TraceContext): Common
   return common
 }
 
+/** For each message, the span of its latest failed call. */
+const failedSpans = new WeakMap<Envelope, Tracer.Span>()
+
+/** Runs an effect in the span in which a message's handler has failed, if there is one. That span has ended, and stays as it is. */
+export const inFailedSpan = <A>(message: Envelope, effect: Effect.Effect<A>): Effect.Effect<A> => {
+  const span = failedSpans.get(message)
+  return span === undefined ? effect : Effect.provideService(effect, Tracer.ParentSpan, span)
+}
+
 const inSpan = <A, E, R>(
-  first: Envelope,
+  messages: ReadonlyArray<Envelope>,
   context: TraceContext,
   own: Pick<Tracer.SpanOptionsNoTrace, "annotations" | "attributes" | "links" | "parent">,
   work: Effect.Effect<A, E, R>
 ): Effect.Effect<A, E, R> => {
-  const common = commonOf(first, context)
+  const common = commonOf(messages[0], context)
   const { annotations, attributes } = beginningWith(
     Object.assign({}, common.attributes, own.attributes),
     own.annotations
@@ -58,7 +67,11 @@ const inSpan = <A, E, R>(
   return Effect.useSpan(
     common.name,
     { annotations, attributes, kind: "consumer", links: own.links, parent: own.parent, root: own.parent === undefined },
-    (span) => Effect.provideService(withErrorType(work, span), Tracer.ParentSpan, span)
+    (span) =>
+      Effect.catchCause(Effect.provideService(work, Tracer.ParentSpan, span), (cause) => {
+        for (const message of messages) failedSpans.set(message, span)
+        return failWithErrorType(cause, span)
+      })
   )
 }
 
@@ -74,7 +87,7 @@ export const traceHandler = <A, E, R>(
     ...(partition < 0 ? undefined : { "messaging.destination.partition.id": String(partition) })
   }
   const annotations = Context.make(ReceivedProperties, message.properties)
-  return inSpan(message, context, { parent: parentOf(message), attributes, annotations }, handler)
+  return inSpan([message], context, { parent: parentOf(message), attributes, annotations }, handler)
 }
 
 /** Handles a group in a span that has a link to the span of each message. */
@@ -94,5 +107,5 @@ export const traceGroup = <A, E, R>(
     (value, name) => messages.every((it) => it.properties[name] === value)
   )
   const annotations = Context.make(ReceivedProperties, common)
-  return inSpan(messages[0], context, { links, attributes, annotations }, work)
+  return inSpan(messages, context, { links, attributes, annotations }, work)
 }

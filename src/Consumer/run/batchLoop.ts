@@ -15,6 +15,7 @@ import type { Limits } from "../delivery/gather.ts"
 import { raise } from "../messages/deliveredEntry.ts"
 import { Event } from "../messages/messageState.ts"
 import type { RunOptions } from "../options.ts"
+import { inFailedSpan } from "../tracing.ts"
 import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold } from "./groupLoop.ts"
 import { failedOn, HandlerCalls, loggable } from "./handlerCalls.ts"
 import { Suspects } from "./suspects.ts"
@@ -55,7 +56,8 @@ export const batchJobs = <A, E, R>(
       return []
     }
     if (isTransient(cause)) return yield* Effect.as(failTogether([...open], cause), [])
-    yield* Effect.ignoreCause(Effect.logInfo(`${failedOn(messages)}; it is called again with each half`))
+    const line = Effect.logInfo(`${failedOn(messages)}; it is called again with each half`)
+    yield* inFailedSpan(messages[0], Effect.ignoreCause(line))
     return [...open]
   })
 

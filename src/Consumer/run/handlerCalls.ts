@@ -5,6 +5,7 @@
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
+import * as ErrorReporter from "effect/ErrorReporter"
 import * as Result from "effect/Result"
 import { tagOf } from "../../internal/errors/errorText.ts"
 import { cleanCause, errorLine, LoggedError } from "../../internal/errors/loggedError.ts"
@@ -19,7 +20,7 @@ import { stateOf } from "../messages/deliveredEntry.ts"
 import { Event, State } from "../messages/messageState.ts"
 import { payloadsOf } from "../messages/payloadHead.ts"
 import type { FailureAction, RunOptions } from "../options.ts"
-import { type TraceContext, traceGroup } from "../tracing.ts"
+import { inFailedSpan, type TraceContext, traceGroup } from "../tracing.ts"
 import type { RunningMessages } from "./runningMessages.ts"
 
 /** The parts of a consumer that `run`, `runBatches` and `runTransactions` use. */
@@ -130,14 +131,14 @@ export class HandlerCalls<A, E> {
     }
     const wrong = wrongs.find((it) => it !== undefined)
     const fate = describeOutcome(choices[0][0], actionOf(choices[0][1]), this.deps.letters)
+    const isExpected = this.onFailure !== undefined && wrong === undefined
     const line = Effect.suspend(() => {
       const error = new LoggedError(Cause.squash(cause), messages.flatMap(payloadsOf))
       const text = () => [failedOn(messages), fate, wrong, error.line()].filter((part) => part !== undefined).join("; ")
       if (wrong !== undefined) return logError("handler_defect", messages[0].topic, text)
-      // A failure that `onFailure` handles is expected, so it is logged as info.
-      return this.onFailure === undefined ? logHandlerFailure(messages[0].topic, text, error) : logLazily("Info", text)
+      return isExpected ? logLazily("Info", text) : logHandlerFailure(messages[0].topic, text, error)
     })
-    return this.report(messages, cause, Effect.andThen(line, logLazily("Debug", loggable(cause, messages))))
+    return this.report(messages, cause, Effect.andThen(line, logLazily("Debug", loggable(cause, messages))), isExpected)
   }
 
   /** Remembers a handler's error in case these messages become dead letters, and reports it to the inspector. */
@@ -175,14 +176,18 @@ export class HandlerCalls<A, E> {
     return this.report(messages, cause, line)
   }
 
-  /** Counts messages whose handler did not succeed, and writes the log line. */
+  /**
+   * Counts messages whose handler did not succeed, writes the log line, and calls the `ErrorReporter`s. They don't get an expected
+   * failure, which is one that `onFailure` has handled.
+   */
   report(
     messages: ReadonlyArray<Envelope>,
     cause: Cause.Cause<unknown>,
-    line: Effect.Effect<void>
+    line: Effect.Effect<void>,
+    isExpected = false
   ): Effect.Effect<void> {
     const kind = Cause.hasFails(cause) ? "error" : Cause.hasInterruptsOnly(cause) ? "interrupted" : "defect"
-    return Effect.suspend(() => {
+    const logged = Effect.suspend(() => {
       for (const { received } of messages) received.session.stats.handlerFailures[kind]++
       return line
     }).pipe(
@@ -192,8 +197,13 @@ export class HandlerCalls<A, E> {
       ),
       Effect.ignoreCause
     )
+    return inFailedSpan(messages[0], isExpected ? logged : Effect.andThen(logged, reportError(cause)))
   }
 }
+
+/** Passes a handler's failure to the application's `ErrorReporter`s. A reporter that throws must not stop the consumer. */
+export const reportError = (cause: Cause.Cause<unknown>): Effect.Effect<void> =>
+  Effect.ignoreCause(ErrorReporter.report(cause))
 
 export const failedOn = ([{ messageId, topic }, ...others]: ReadonlyArray<Envelope>): string =>
   `${topic}: the handler failed on message ${messageId}${others.length === 0 ? "" : ` and ${others.length} more`}`

@@ -16,8 +16,9 @@ import type { Limits } from "../delivery/gather.ts"
 import { type DeliveredEntry, raise, stateOf } from "../messages/deliveredEntry.ts"
 import { Event, State } from "../messages/messageState.ts"
 import type { Settlement } from "../settlement.ts"
+import { inFailedSpan } from "../tracing.ts"
 import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold } from "./groupLoop.ts"
-import { HandlerCalls, loggable } from "./handlerCalls.ts"
+import { HandlerCalls, loggable, reportError } from "./handlerCalls.ts"
 import { InputOrder } from "./inputOrder.ts"
 import { Suspects } from "./suspects.ts"
 import type { Jobs } from "./workerPool.ts"
@@ -170,10 +171,10 @@ class TransactionLoop<A, R> {
       if (isHandlersFault(setback)) return cause
       if (step === "letters" || isRefusal(error) || (step !== "begin" && ++brokenOff > maxBrokenOff)) {
         for (const message of messages) raise(message, Event.nack)
-        yield* this.log(tried, cause, "they will be redelivered")
+        yield* this.reportSetback(tried, setback, "they will be redelivered")
         return undefined
       }
-      yield* this.log(tried, cause, "they are tried again")
+      yield* this.reportSetback(tried, setback, "they are tried again")
       if (step !== "begin" && brokenOff === 1) continue
       yield* Effect.sleep(pauseMillis)
       messages = yield* this.committable(messages)
@@ -276,6 +277,12 @@ class TransactionLoop<A, R> {
 
   private reportFailure(messages: Group<A>, cause: Cause.Cause<unknown>, fate: string): Effect.Effect<void> {
     return this.calls.report(messages, cause, this.log(messages, cause, fate))
+  }
+
+  /** Logs a failure for which the handler is not to blame. It is also reported if it has made the handler fail. */
+  private reportSetback(messages: Group<A>, { cause, step }: Setback, fate: string): Effect.Effect<void> {
+    const logged = this.log(messages, cause, fate)
+    return inFailedSpan(messages[0], step === "handler" ? Effect.andThen(logged, reportError(cause)) : logged)
   }
 
   private log(messages: Group<A>, cause: Cause.Cause<unknown>, fate: string): Effect.Effect<void> {
