@@ -10,7 +10,7 @@ import * as Duration from "effect/Duration"
 import * as Result from "effect/Result"
 import * as MessageId from "../MessageId.ts"
 import { isEnd, next } from "../MessageId/entryOrder.ts"
-import { choiceOf, durationOf } from "../options/rules.ts"
+import { choiceOf, dateTimeAdvice, durationOf } from "../options/rules.ts"
 import type { MessageIdDataInput } from "../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../Protocol/uint64.ts"
 import * as TopicName from "../TopicName.ts"
@@ -142,7 +142,7 @@ export const resolve = (
     ? Result.succeed({ _tag: "Time", millis: Math.floor(millis) })
     : Result.fail(
       `${describe(position)} is not a position: it must be "earliest", "latest", a message id, a Date, ` +
-        "milliseconds since 1970, or { ago: duration }"
+        "milliseconds since 1970, or { ago: duration }" + dateTimeAdvice(position)
     )
 }
 

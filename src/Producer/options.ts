@@ -376,10 +376,10 @@ export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): 
     ? undefined
     : millisOf(deliverAt)
   const event = eventTime === undefined ? undefined : millisOf(eventTime)
-  if (!isTime(event)) return O.refusalOf("eventTime", eventTime, aTime)
+  if (!isTime(event)) return O.refusalOf("eventTime", eventTime, aTime) + O.dateTimeAdvice(eventTime)
   if (!isTime(deliverAtTime)) {
     return delay === undefined
-      ? O.refusalOf("deliverAt", deliverAt, aTime)
+      ? O.refusalOf("deliverAt", deliverAt, aTime) + O.dateTimeAdvice(deliverAt)
       : O.refusalOf("deliverAfter", deliverAfter, "a finite duration")
   }
   const isNullKey = nullKey === undefined ? undefined : O.read(O.flag, nullKey, "nullKey")

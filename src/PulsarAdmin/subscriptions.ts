@@ -8,7 +8,7 @@ import * as Option from "effect/Option"
 import type { Position } from "../Consumer/position.ts"
 import * as MessageId from "../MessageId.ts"
 import { isEnd } from "../MessageId/entryOrder.ts"
-import { choiceOf, durationOf, refusalOf } from "../options/rules.ts"
+import { choiceOf, dateTimeAdvice, durationOf, refusalOf } from "../options/rules.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { logWarning } from "../Warnings/log.ts"
 import { timeUnitText } from "../Warnings/timeUnit.ts"
@@ -39,7 +39,8 @@ const resolve = Effect.fnUntraced(function*(position: Position) {
   return Number.isSafeInteger(millis) && millis >= 0
     ? millis
     : yield* invalid(
-      refusalOf("the position", position, `"earliest", "latest", a message id, a Date, or { ago: "2 hours" }`)
+      refusalOf("the position", position, `"earliest", "latest", a message id, a Date, or { ago: "2 hours" }`) +
+        dateTimeAdvice(position)
     )
 })
 

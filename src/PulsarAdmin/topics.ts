@@ -4,6 +4,7 @@
 import * as Effect from "effect/Effect"
 import * as Record from "effect/Record"
 import { MessageId } from "../MessageId.ts"
+import { refusalOf } from "../options/rules.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import type { ByPartition, Call, PeekedMessage, Topics, TopicStats } from "./admin.ts"
@@ -239,7 +240,10 @@ export const makeTopics = (rest: Rest): Topics => {
     messageIdsAt: (topic, time) =>
       onEach(
         "topics.messageIdsAt",
-        (part) => Effect.map(rest.get(Answers.Entry, `${part.path}/messageid/${time.getTime()}`), idOf(part))
+        (part) =>
+          typeof time?.getTime !== "function"
+            ? invalid(refusalOf("the time", time, "a Date, such as new Date(DateTime.toEpochMillis(dateTime))"))
+            : Effect.map(rest.get(Answers.Entry, `${part.path}/messageid/${time.getTime()}`), idOf(part))
       )(topic),
     peek: (topic, { entryId, ledgerId }) =>
       onTopic("topics.peek", topic, (part) => peekAt(rest, part, `${part.path}/ledger/${ledgerId}/entry/${entryId}`)),

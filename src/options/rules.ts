@@ -6,6 +6,7 @@
  * keys. A check that involves two options stays with the module that knows both.
  */
 import * as ByteSize from "effect/ByteSize"
+import * as DateTime from "effect/DateTime"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
@@ -44,6 +45,10 @@ const showKind = (value: unknown): string =>
     : typeof value === "object"
     ? Array.isArray(value) ? "a list" : "another object"
     : show(value)
+
+/** The end of the error text for an invalid time. */
+export const dateTimeAdvice = (value: unknown): string =>
+  DateTime.isDateTime(value) ? "; convert a DateTime with DateTime.toEpochMillis" : ""
 
 /** The error text for an invalid option value. */
 export const refusalOf = (name: string, value: unknown, allowed: string, shown = show): string =>
