@@ -17,7 +17,7 @@ import * as Layer from "effect/Layer"
 import * as Redacted from "effect/Redacted"
 import type * as Scope from "effect/Scope"
 import type * as Socket from "effect/socket/Socket"
-import type { TestClock } from "effect/testing"
+import { isTestClock } from "../internal/isTestClock.ts"
 import { withInspection } from "../internal/withInspection.ts"
 import type { Lenient } from "../options/lenient.ts"
 import * as Frame from "../Protocol/frame.ts"
@@ -484,8 +484,6 @@ export const memoryTransport = (...brokers: ReadonlyArray<TestBroker>): Transpor
  */
 export const layerTransport = (...brokers: ReadonlyArray<TestBroker>): Layer.Layer<Transport> =>
   Layer.succeed(Transport, memoryTransport(...brokers))
-
-const isTestClock = (clock: Clock.Clock): clock is TestClock.TestClock => "adjust" in clock
 
 /**
  * At the end of a test nothing advances the TestClock, so a handler that sleeps would block shutdown forever. This

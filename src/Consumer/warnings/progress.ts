@@ -66,9 +66,9 @@ export const watchProgress = Effect.fnUntraced(function*(options: CheckedOptions
   if (limit === Infinity) return
   const interval = Math.ceil(limit / checksPerLimit)
   let memory = Stalls.initial(pulse.seconds)
-  yield* pulse.listen(() => {
+  yield* pulse.every(interval, () => {
     const now = pulse.seconds
-    if (now % interval !== 0 || sessions.isClosed) return
+    if (sessions.isClosed) return
     const [next, stall] = Stalls.step(memory, {
       now,
       isPaused: sessions.isPaused,
