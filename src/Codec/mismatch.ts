@@ -6,6 +6,7 @@
 import * as Cause from "effect/Cause"
 import * as Exit from "effect/Exit"
 import * as Predicate from "effect/Predicate"
+import { causesOf } from "../internal/unwrapUnknown.ts"
 import { DecodeError, EncodeError, invalidConfig } from "../PulsarError.ts"
 
 /** The deepest nesting of values and definitions. */
@@ -60,6 +61,14 @@ export const isStackOverflow = (thrown: unknown): boolean => {
   return error instanceof RangeError && /call stack/i.test(error.message)
 }
 
+/** Whether a synchronous parser has met an asynchronous step, or an error has that cause. It says nothing about the value. */
+export const isAsyncStep = (thrown: unknown): boolean => causesOf(unwrapped(thrown)).some(Cause.isAsyncFiberError)
+
+const asyncStepDetails = (subject: string, thrown: unknown) => ({
+  message: `${subject}: the schema has an asynchronous step; make the codec with Codec.effectful`,
+  cause: unwrapped(thrown)
+})
+
 /** Describes a failure as text, prefixed with its path. */
 export const problemOf = (thrown: unknown): string =>
   thrown instanceof Mismatch
@@ -74,10 +83,14 @@ const detailsOf = (subject: string, thrown: unknown) => ({
 })
 
 export const failDecoding = (subject: string, thrown: unknown): Exit.Exit<never, DecodeError> =>
-  Exit.fail(new DecodeError(detailsOf(subject, thrown)))
+  Exit.fail(new DecodeError(isAsyncStep(thrown) ? asyncStepDetails(subject, thrown) : detailsOf(subject, thrown)))
 
 export const failEncoding = (subject: string, thrown: unknown): Exit.Exit<never, EncodeError> =>
-  Exit.fail(new EncodeError(detailsOf(subject, thrown)))
+  Exit.fail(
+    new EncodeError(
+      isAsyncStep(thrown) ? asyncStepDetails("the value can't be encoded", thrown) : detailsOf(subject, thrown)
+    )
+  )
 
 /** Runs a codec's constructor. A failure is thrown as an `InvalidConfigError`. */
 export const construct = <A>(operation: string, make: () => A): A => {

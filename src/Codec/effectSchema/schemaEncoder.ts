@@ -7,6 +7,7 @@ import * as Effect from "effect/Effect"
 import type * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import { copy, isClass } from "../../internal/effectInternals.ts"
+import { isAsyncStep } from "../mismatch.ts"
 import { isObject } from "../plainData.ts"
 import { isAmbiguous, unionBy } from "../unions/overlap.ts"
 import { mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
@@ -96,7 +97,8 @@ export const makeSchemaEncoder = <A, I>(schema: Schema.Codec<A, I>): Parse<I> =>
     encodePlain ??= makeParser(SchemaAST.flip(openClasses(schema.ast)))
     try {
       return encodePlain(value)
-    } catch {
+    } catch (thrown) {
+      if (isAsyncStep(thrown)) throw thrown
       // A check or a transformation threw, because it called a class method that a plain object lacks. Report the original
       // failure.
       return result

@@ -35,9 +35,9 @@ const privateCopyOf = (root: SchemaAST.AST): SchemaAST.AST => {
 const parserOf = <A>(ast: SchemaAST.AST): Parse<A> =>
   SchemaParser.decodeUnknownResult(Schema.make<Schema.Codec<A>>(ast))
 
-/** The parser of a declaration's type parameter. */
-export const effectParserOf = (ast: SchemaAST.AST) =>
-  SchemaParser.decodeUnknownEffect(Schema.make<Schema.Codec<unknown>>(ast))
+/** A parser that may wait, as for a declaration's type parameter. */
+export const effectParserOf = <A = unknown>(ast: SchemaAST.AST) =>
+  SchemaParser.decodeUnknownEffect(Schema.make<Schema.Codec<A>>(ast))
 
 export const compileParser = async <A>(ast: SchemaAST.AST): Promise<Parse<A>> => {
   const { enable } = await import("effect/schema/SchemaJITCompiler")

@@ -12,6 +12,8 @@ import { warnOfIgnoredTypes } from "../avro/ignoredTypes.ts"
 import type { Type } from "../avro/type.ts"
 import type { Doubts } from "../doubts.ts"
 import { definitionOf } from "../effectSchema/avroDefinition.ts"
+import { makeEffectfulEncoder, makeEffectfulParser, type Services } from "../effectSchema/effectfulParser.ts"
+import { memoize } from "../effectSchema/members.ts"
 import { makeSchemaEncoder } from "../effectSchema/schemaEncoder.ts"
 import { otherCopyNote, schemaErrorOf } from "../effectSchema/schemaError.ts"
 import { makeParser } from "../effectSchema/schemaParser.ts"
@@ -24,6 +26,7 @@ import {
   failDecoding,
   failEncoding,
   inField,
+  isAsyncStep,
   isStackOverflow,
   Mismatch,
   mismatch,
@@ -131,8 +134,30 @@ const parse = (text: string): unknown => {
   }
 }
 
-export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions) => {
-  const doubts = doubtsOf("Codec.json", options)
+/** Whether a thrown value becomes a typed error. Anything else is a defect of the schema's own code. */
+const isExpected = (thrown: unknown): boolean =>
+  thrown instanceof Mismatch || isStackOverflow(thrown) || isAsyncStep(thrown)
+
+const failWriting = (thrown: unknown): Effect.Effect<never, EncodeError> => {
+  if (!isExpected(thrown)) throw thrown
+  return failEncoding("the value doesn't fit its schema", thrown)
+}
+
+const failReading = (thrown: unknown): Effect.Effect<never, DecodeError> => {
+  if (!isExpected(thrown)) throw thrown
+  return failDecoding(
+    isAsyncStep(thrown) ? "the message can't be read as JSON" : "the message doesn't fit its schema",
+    thrown
+  )
+}
+
+/** With `services`, the schema runs in the calling fiber, and no code is generated. */
+export const makeJson = <A, I>(
+  schema: Schema.Codec<A, I, unknown, unknown>,
+  options: JsonOptions,
+  services?: Services
+) => {
+  const doubts = doubtsOf(services === undefined ? "Codec.json" : "Codec.effectful", options)
   const note = otherCopyNote(schema)
   const maxSize = options.maxDecodedSize
   const { javaForms = options.register === false } = options
@@ -152,6 +177,7 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
     const text = Schema.fromJsonString(json)
     return {
       ast: json.ast,
+      textAst: text.ast,
       toJson: makeSchemaEncoder(json),
       toText: makeSchemaEncoder(text),
       fromJson: makeParser<A>(json.ast),
@@ -171,21 +197,51 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
     return text === undefined ? steps().toText(value) : Result.succeed(text)
   }
 
+  const effectfulSteps = memoize((services: Services) => ({
+    toJson: makeEffectfulEncoder<Schema.Json>(steps().ast, services),
+    toText: makeEffectfulEncoder<string>(steps().textAst, services),
+    fromJson: makeEffectfulParser<A>(steps().ast, services),
+    fromText: makeEffectfulParser<A>(steps().textAst, services)
+  }))
+
   const writeGenerated = onceUsedOften(
     doubts,
     () => javaForms ? undefined : generateJsonWriter(shapeOf(steps().ast, "write"))
   )
   const readGenerated = onceUsedOften(
     doubts,
-    () => isAlwaysExact ? undefined : generateJsonReader(shapeOf(steps().ast, "read"))
+    () => isAlwaysExact || services !== undefined ? undefined : generateJsonReader(shapeOf(steps().ast, "read"))
   )
 
   // A derived definition has a `long` where the schema itself demands a safe integer, so only an annotated `int` needs the check.
   const checksIntegers = options.definition !== undefined || options.register === false ||
     (schemaInfo !== undefined && utf8.decode(schemaInfo.data).includes(`"int"`))
 
+  const encoded = (result: Result.Result<string, Issue>): Effect.Effect<string, EncodeError> => {
+    if (Result.isSuccess(result)) return doubts.logBefore(Effect.succeed(result.success))
+    const cause = schemaErrorOf(result.failure)
+    return Effect.fail(new EncodeError({ message: `the value doesn't fit its schema${note}: ${cause}`, cause }))
+  }
+
   const encodeBy = (type: Type | undefined) => {
     const check = checksIntegers ? integerCheckOf(type, doubts) : undefined
+    const toJavaText = javaForms && type !== undefined
+      ? (json: Schema.Json) => JSON.stringify(toJavaForms(json, schema.ast, type))
+      : undefined
+    if (services !== undefined) {
+      return makeEncode(Effect.fnUntraced(
+        function*(value: A) {
+          const json = yield* effectfulSteps(services).toJson(value)
+          if (Result.isFailure(json)) return Result.fail(json.failure)
+          if (toJavaText !== undefined) return Result.succeed(toJavaText(json.success))
+          check?.(json.success)
+          const text = stringify(json.success)
+          return text === undefined ? yield* effectfulSteps(services).toText(value) : Result.succeed(text)
+        },
+        Effect.flatMap(encoded),
+        Effect.catchDefect(failWriting)
+      ))
+    }
     let isLikeJson: boolean | undefined
     return makeEncode((value: A): Effect.Effect<string | Uint8Array, EncodeError> => {
       const bytes = writeGenerated(value)
@@ -197,40 +253,30 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
         return doubts.logBefore(Effect.succeed(bytes))
       }
       try {
-        const result = javaForms && type !== undefined
-          ? Result.map(steps().toJson(value), (json) => JSON.stringify(toJavaForms(json, schema.ast, type)))
-          : toText(value, check)
-        if (Result.isSuccess(result)) return doubts.logBefore(Effect.succeed(result.success))
-        const cause = schemaErrorOf(result.failure)
-        return Effect.fail(new EncodeError({ message: `the value doesn't fit its schema${note}: ${cause}`, cause }))
+        return encoded(toJavaText === undefined ? toText(value, check) : Result.map(steps().toJson(value), toJavaText))
       } catch (thrown) {
-        if (!(thrown instanceof Mismatch) && !isStackOverflow(thrown)) throw thrown
-        return failEncoding("the value doesn't fit its schema", thrown)
+        return failWriting(thrown)
       }
     })
   }
 
   /** Each decoding attempt gets its own memory budget, because a failed attempt leaves only garbage. */
-  const attempt = (bytes: Uint8Array, toJson: (budget: Budget) => unknown) => {
+  const withBudget = (bytes: Uint8Array, toJson: (budget: Budget) => unknown) => {
     const budget = new Budget(bytes, maxSize)
     const isMeasured = Budget.measures(bytes, maxSize)
     if (isMeasured) spendOnJson(budget, bytes)
     const value = toJson(budget)
     if (isMeasured) spendOnDecoding(budget, value, schema.ast)
-    return value === undefined ? undefined : steps().fromJson(value)
+    return value
   }
 
-  const read = (
-    bytes: Uint8Array,
-    text: string,
-    writer: SchemaInfo | undefined
-  ): Result.Result<A, Issue> => {
-    if (!isAlwaysExact && !hasRiskyNumber(text)) {
-      const result = attempt(bytes, () => parse(text)) ?? steps().fromText(text)
-      if (Result.isSuccess(result)) return result
-    }
+  const mayBePlain = (text: string): boolean => !isAlwaysExact && !hasRiskyNumber(text)
+
+  const plainJson = (bytes: Uint8Array, text: string): unknown => withBudget(bytes, () => parse(text))
+
+  const exactJson = (bytes: Uint8Array, text: string, writer: SchemaInfo | undefined): unknown => {
     const written = needsSchema && writer !== undefined ? typeOf(writer) : own
-    return attempt(bytes, (budget) => {
+    return withBudget(bytes, (budget) => {
       let exact: unknown
       try {
         exact = parseExactly(text, budget)
@@ -241,8 +287,47 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
         return parse(text)
       }
       return new ForeignReader(doubts, budget, javaForms).read(exact, schema.ast, written, own)
-    }) ?? steps().fromText(text)
+    })
   }
+
+  /** Runs the schema. For invalid JSON it gets the text, so that Effect describes the error. */
+  const runSchema = <B>(
+    parsers: Record<"fromJson" | "fromText", (input: unknown) => B>,
+    json: unknown,
+    text: string
+  ): B => json === undefined ? parsers.fromText(text) : parsers.fromJson(json)
+
+  const decoded = (result: Result.Result<A, Issue>): Effect.Effect<A, DecodeError> => {
+    if (Result.isSuccess(result)) return doubts.logBefore(Effect.succeed(result.success))
+    const cause = schemaErrorOf(result.failure)
+    return Effect.fail(new DecodeError({ message: `the message doesn't fit its schema${note}: ${cause}`, cause }))
+  }
+
+  const read = (bytes: Uint8Array, text: string, writer: SchemaInfo | undefined): Effect.Effect<A, DecodeError> => {
+    try {
+      if (mayBePlain(text)) {
+        const result = runSchema(steps(), plainJson(bytes, text), text)
+        if (Result.isSuccess(result)) return decoded(result)
+      }
+      return decoded(runSchema(steps(), exactJson(bytes, text, writer), text))
+    } catch (thrown) {
+      return failReading(thrown)
+    }
+  }
+
+  const readEffectfully = services &&
+    Effect.fnUntraced(
+      function*(bytes: Uint8Array, text: string, writer: SchemaInfo | undefined) {
+        const parsers = effectfulSteps(services)
+        if (mayBePlain(text)) {
+          const result = yield* runSchema(parsers, plainJson(bytes, text), text)
+          if (Result.isSuccess(result)) return result
+        }
+        return yield* runSchema(parsers, exactJson(bytes, text, writer), text)
+      },
+      Effect.flatMap(decoded),
+      Effect.catchDefect(failReading)
+    )
 
   const decode = (bytes: Uint8Array | null, context?: DecodeContext): Effect.Effect<A, DecodeError> => {
     if (bytes === null) return Effect.fail(tombstone)
@@ -254,15 +339,7 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
     } catch (cause) {
       return Effect.fail(new DecodeError({ message: "the message is not UTF-8 text", cause }))
     }
-    try {
-      const result = read(bytes, text, context?.schema)
-      if (Result.isSuccess(result)) return doubts.logBefore(Effect.succeed(result.success))
-      const cause = schemaErrorOf(result.failure)
-      return Effect.fail(new DecodeError({ message: `the message doesn't fit its schema${note}: ${cause}`, cause }))
-    } catch (thrown) {
-      if (!(thrown instanceof Mismatch) && !isStackOverflow(thrown)) throw thrown
-      return failDecoding("the message doesn't fit its schema", thrown)
-    }
+    return (readEffectfully ?? read)(bytes, text, context?.schema)
   }
 
   const findingsFor = (use: "read" | "write", stored: SchemaInfo): ReadonlyArray<Finding> => {

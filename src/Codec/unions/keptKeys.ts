@@ -7,20 +7,20 @@
  * The memo is no help where a function makes a new union for each level. So a member that has dropped nothing is compared with
  * no other, and the remaining comparisons skip nested unions once the memo is crowded.
  */
+import * as Effect from "effect/Effect"
 import { identity } from "effect/Function"
 import * as Predicate from "effect/Predicate"
-import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
-import * as SchemaParser from "effect/SchemaParser"
 import { isClass } from "../../internal/effectInternals.ts"
 import type { Doubts } from "../doubts.ts"
 import { declaredAs, linksOf, memoize, onTheWire } from "../effectSchema/members.ts"
 import { isOpened, openClasses, withOpened } from "../effectSchema/schemaEncoder.ts"
-import { isStackOverflow } from "../mismatch.ts"
+import { effectParserOf } from "../effectSchema/schemaParser.ts"
 import { ownField, type PlainObject } from "../plainData.ts"
+import { type Attempt, attempt, type Steps } from "./memberAttempt.ts"
 import { mayAccept, standsForUnion } from "./overlap.ts"
-import { asTrial, isCrowded, remembered, wholeOutputsOf } from "./unionMemo.ts"
+import { answersTo, asTrial, isCrowded, wholeOutputsOf } from "./unionMemo.ts"
 
 type AST = SchemaAST.AST
 
@@ -86,7 +86,7 @@ const linkOf = memoize(({ annotations, typeParameters }: SchemaAST.Declaration):
 /** An object that stands for two nodes in the memo. */
 const pairOf = memoize((from: AST) => memoize((to: AST) => [from, to]))
 
-const parserOf = memoize((ast: AST) => SchemaParser.decodeUnknownResult(Schema.make<Schema.Codec<unknown>>(ast)))
+const parserOf = memoize((ast: AST) => effectParserOf(ast))
 
 type Options = SchemaAST.ParseOptions
 
@@ -114,28 +114,25 @@ export class KeptKeys {
   }
 
   /** Whether `other` would keep everything of the value that `member` keeps, and more. Only `member` is known to fit. */
-  keepsMore(other: AST, member: AST, value: unknown): boolean {
-    return this.compare(member, other, value) === gain
+  *keepsMore(other: AST, member: AST, value: unknown): Steps<boolean> {
+    return (yield* this.compare(member, other, value)) === gain
   }
 
   /** The member's result, if the value fits. */
-  parse(member: AST, value: unknown): { readonly success: unknown } | undefined {
-    try {
-      let result = parserOf(member)(value, this.options)
-      if (Result.isFailure(result) && this.isWriting && !isOpened(this.options)) {
-        const options = withOpened(this.options, true)
-        result = parserOf(SchemaAST.flip(openClasses(SchemaAST.flip(member))))(value, options)
-      }
-      return Result.isSuccess(result) ? result : undefined
-    } catch (thrown) {
-      // Another member has taken the value, so a check that throws for it is no reason to fail.
-      if (isStackOverflow(thrown)) throw thrown
-      return undefined
+  *parse(member: AST, value: unknown): Steps<Attempt> {
+    const parse = (input: unknown, options: Options) => {
+      const parsed = parserOf(member)(input, options)
+      if (!this.isWriting || isOpened(options)) return parsed
+      return Effect.catchEager(
+        parsed,
+        () => parserOf(SchemaAST.flip(openClasses(SchemaAST.flip(member))))(input, withOpened(options, true))
+      )
     }
+    return yield* attempt(parse, value, this.options)
   }
 
   /** The node that gets the value, inside any unions. Undefined if no member fits. */
-  private resolve(node: AST, value: object): AST | undefined {
+  private *resolve(node: AST, value: object): Steps<AST | undefined> {
     const members = node._tag === "Union"
       ? node.types
       : node._tag === "Declaration" && standsForUnion(node)
@@ -150,16 +147,22 @@ export class KeptKeys {
       )
       return SchemaAST.unknown
     }
-    const choose = () =>
-      candidates.reduce<AST | undefined>(
-        (best, it) => (best === undefined || this.keepsMore(it, best, value)) && this.parse(it, value) ? it : best,
-        undefined
-      )
-    const chosen = candidates.length > 1 ? remembered(this.options, members, value, choose) : candidates[0]
-    return chosen && this.resolve(inputOf(chosen), value)
+    const chosen = candidates.length > 1 ? yield* this.choose(members, candidates, value) : candidates[0]
+    return chosen && (yield* this.resolve(inputOf(chosen), value))
   }
 
-  private compare(member: AST, other: AST, value: unknown): number {
+  private *choose(members: ReadonlyArray<AST>, candidates: ReadonlyArray<AST>, value: object): Steps<AST | undefined> {
+    const answers = answersTo<AST | undefined>(this.options, members)
+    if (answers?.has(value)) return answers.get(value)
+    let best: AST | undefined
+    for (const it of candidates) {
+      if ((best === undefined || (yield* this.keepsMore(it, best, value))) && (yield* this.parse(it, value))) best = it
+    }
+    answers?.set(value, best)
+    return best
+  }
+
+  private *compare(member: AST, other: AST, value: unknown): Steps<number> {
     const [from, to] = [inputOf(member), inputOf(other)]
     if (from === to || value === undefined) return same
     // `Void` takes any value, and keeps nothing of it.
@@ -167,25 +170,33 @@ export class KeptKeys {
     if (from._tag === "Void") return gain
     // `JSON.stringify` refuses a bigint.
     if (!Predicate.isObjectOrArray(value)) return typeof value === "bigint" && to._tag === "Any" ? loss : same
-    return remembered(this.options, pairOf(from)(to), value, () => {
-      const [a, b] = [from, to].map((node) => this.resolve(node, value))
-      if (a === undefined || b === undefined) return loss
-      return a === from && b === to ? this.compareNodes(a, b, value) : this.compare(a, b, value)
-    })
+    const answers = answersTo<number>(this.options, pairOf(from)(to))
+    const known = answers?.get(value)
+    if (known !== undefined) return known
+    const a = yield* this.resolve(from, value)
+    const b = yield* this.resolve(to, value)
+    const change = a === undefined || b === undefined
+      ? loss
+      : yield* (a === from && b === to ? this.compareNodes(a, b, value) : this.compare(a, b, value))
+    answers?.set(value, change)
+    return change
   }
 
-  private compareNodes(a: AST, b: AST, value: object): number {
+  private *compareNodes(a: AST, b: AST, value: object): Steps<number> {
     if (!mayAccept(b, value)) return loss
     // A struct takes any object, but only its own declaration keeps a `Date` or an `Option`.
     if (!isPlain(value)) {
-      if (a._tag === "Declaration") return b._tag === "Declaration" ? this.compareContents(a, b, value) : loss
+      if (a._tag === "Declaration") return b._tag === "Declaration" ? yield* this.compareContents(a, b, value) : loss
       if (b._tag === "Declaration") return restOf(a) === a ? same : gain
     }
     let change = same
     if (Array.isArray(value)) {
       for (let i = 0; i < value.length && change !== loss; i++) {
         const [from, to] = [itemOf(a, i, value.length), itemOf(b, i, value.length)]
-        change = Math.max(change, from === undefined || to === undefined ? loss : this.compare(from, to, value[i]))
+        change = Math.max(
+          change,
+          from === undefined || to === undefined ? loss : yield* this.compare(from, to, value[i])
+        )
       }
       return change
     }
@@ -195,19 +206,19 @@ export class KeptKeys {
       if (part === undefined) continue
       const named = fieldsOf(b).get(key)
       const [from, to] = [fieldsOf(a).get(key) ?? restOf(a), named ?? restOf(b)]
-      if (from !== undefined) change = Math.max(change, to === undefined ? loss : this.compare(from, to, part))
+      if (from !== undefined) change = Math.max(change, to === undefined ? loss : yield* this.compare(from, to, part))
       else if (named !== undefined) change = gain
       if (change === loss) break
     }
     return change
   }
 
-  private compareContents(a: SchemaAST.Declaration, b: SchemaAST.Declaration, value: object): number {
+  private *compareContents(a: SchemaAST.Declaration, b: SchemaAST.Declaration, value: object): Steps<number> {
     if (declaredAs(a) === undefined || declaredAs(a) !== declaredAs(b)) return same
     const [from, to] = [linkOf(a), linkOf(b)]
     const getter = from?.transformation._tag === "Transformation" ? from.transformation.encode : undefined
     return getter?._tag === "Transform" && to !== undefined
-      ? this.compare(from!.to, to.to, getter.transform(value))
+      ? yield* this.compare(from!.to, to.to, getter.transform(value))
       : same
   }
 }

@@ -177,15 +177,17 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
         // An earlier member may have failed only because a plain object stands for its class, or for a strict codec's doubt.
         for (const j of isDecoding && !doubts.isStrict ? order.slice(place + 1) : compared) {
           if (keepsAll) break
-          const better = kept.keepsMore(types[j], types[i], input) ? kept.parse(types[j], input) : undefined
+          const better = (yield* kept.keepsMore(types[j], types[i], input))
+            ? yield* kept.parse(types[j], input)
+            : undefined
           if (better === undefined) continue
           i = j
-          output = better.success
+          output = better.value
           keepsAll = kept.isKnownWhole(input, output)
         }
         for (const rival of whole.includes(i) ? whole.filter((j) => j > i && differ(i, j)) : []) {
           if (Result.isFailure(yield* Effect.result(parsers[rival](input, options)))) continue
-          if (kept.keepsMore(types[i], types[rival], input)) continue
+          if (yield* kept.keepsMore(types[i], types[rival], input)) continue
           const [first, second] = [i, rival].map((k) => titleOf(cases[k].members[0]))
           const message = `a value fits both ${first} and ${second}; give each member of the union a _tag`
           if (!doubts.isStrict) doubts.raise("", message)

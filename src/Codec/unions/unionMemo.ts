@@ -34,7 +34,7 @@ class Memo {
   /** The result of every union, once a limit is reached. */
   refusal: Outcome | undefined
   private readonly outcomes = new Map<object, Map<object, Outcome>>()
-  /** The findings of `remembered`, where unknown keys are ignored and where they are errors. */
+  /** The findings of `answersTo`, where unknown keys are ignored and where they are errors. */
   readonly findings = [0, 1].map(() => new Map<object, Map<object, unknown>>())
   /** The outputs of unions, each with its input if it has all keys of that. */
   readonly wholeOutputs = new Map<object, unknown>()
@@ -77,13 +77,10 @@ export const wholeOutputsOf = (options: Options): Map<object, unknown> | undefin
 /** Whether the work seems to double with each level, so that optional parses would get a valid value refused. */
 export const isCrowded = (options: Options): boolean => options[memoKey]?.isCrowded === true
 
-/** Computes the answer to a question about an object once, as long as the outermost union lasts. */
-export const remembered = <A>(options: Options, question: object, input: object, compute: () => A): A => {
+/** The known answers to a question, for each object. They last as long as the outermost union. */
+export const answersTo = <A>(options: Options, question: object): Map<object, A> | undefined => {
   const findings = options[memoKey]?.findings[Number(options.onExcessProperty === "error")]
-  if (findings === undefined) return compute()
-  const answers = findings.get(question) ?? findings.set(question, new Map()).get(question)!
-  if (!answers.has(input)) answers.set(input, compute())
-  return answers.get(input) as A
+  return (findings?.get(question) ?? findings?.set(question, new Map()).get(question)) as Map<object, A> | undefined
 }
 
 /** Adds the memo to the parser of a declaration that stands for a union. */

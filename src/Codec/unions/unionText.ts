@@ -7,12 +7,12 @@
  */
 import * as DateTime from "effect/DateTime"
 import * as Effect from "effect/Effect"
-import * as Exit from "effect/Exit"
 import * as SchemaAST from "effect/SchemaAST"
 import { isDeepStrictEqual } from "node:util"
 import { isKeyed, isObjectLike, membersOf, needsMarks, symbolsOf } from "../effectSchema/members.ts"
 import { flatten, isPlainUnion } from "../effectSchema/schemaNodes.ts"
 import { effectParserOf } from "../effectSchema/schemaParser.ts"
+import { attempt } from "./memberAttempt.ts"
 import { mayOverlap } from "./overlap.ts"
 
 type AST = SchemaAST.AST
@@ -59,26 +59,18 @@ export const withTextChoice = (union: SchemaAST.Union, flat: ReadonlyArray<AST>,
     const readers = types.map(effectParserOf)
     const writers = types.map((type) => effectParserOf(SchemaAST.flip(type)))
 
-    // One member has read the text, so another that throws for it, or can't write, is no reason to fail.
-    const attempt = Effect.fnUntracedEager(
-      function*(parser: typeof readers[number], input: unknown, options: SchemaAST.ParseOptions) {
-        return yield* parser(input, options)
-      },
-      Effect.exit
-    )
-
     const choose = Effect.fnUntracedEager(function*(text: string, first: unknown, options: SchemaAST.ParseOptions) {
       const values = new Map<number, unknown>()
       for (const i of otherOrder) {
         const read = yield* attempt(readers[i], text, options)
-        if (Exit.isFailure(read)) continue
+        if (read === undefined) continue
         if (values.size === 0 && isDeepStrictEqual(read.value, first)) return first
         values.set(i, read.value)
       }
       const widthOf = (i: number) => hasLiteral(flat[i], text) ? 0 : isTime(values.get(i)) ? 1 : 2
       for (const i of order.filter((i) => values.has(i)).toSorted((i, j) => widthOf(i) - widthOf(j))) {
         const written = yield* attempt(writers[i], values.get(i), options)
-        if (Exit.isSuccess(written) && written.value === text) return values.get(i)
+        if (written?.value === text) return values.get(i)
       }
       return first
     })
