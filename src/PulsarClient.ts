@@ -23,7 +23,7 @@ import * as EventLoop from "./Client/observing/eventLoop.ts"
 import { Activity } from "./Client/observing/inspectorViews.ts"
 import { MetricScope } from "./Client/observing/metricScope.ts"
 import * as Outages from "./Client/observing/outages.ts"
-import { makePulse, type Pulse } from "./Client/observing/pulse.ts"
+import { OtherPulse, type Pulse, TickedPulse } from "./Client/observing/pulse.ts"
 import * as Parts from "./Client/parts.ts"
 import * as Backoff from "./Client/sessions/backoff.ts"
 import { CloseRequests } from "./Client/sessions/closeRequests.ts"
@@ -358,7 +358,7 @@ export const make = Effect.fnUntraced(function*(
   const settings: LinkSettings = { connections, lookups, outages, backoff, ending }
   const clusters = yield* openClusters(checked, settings)
   const transport = yield* Transport
-  const pulse = makePulse(yield* Clock.Clock)
+  const pulse = (yield* OtherPulse) ?? new TickedPulse()
   yield* EventLoop.watch(() => clusters.link.pool, keepAliveInterval, pulse, activity.recording(yield* emitter))
   yield* metered(
     { service_url: clusters.link.cluster.serviceUrl },

@@ -17,7 +17,8 @@ import * as Layer from "effect/Layer"
 import * as Redacted from "effect/Redacted"
 import type * as Scope from "effect/Scope"
 import type * as Socket from "effect/socket/Socket"
-import { isTestClock } from "../internal/isTestClock.ts"
+import type { TestClock } from "effect/testing"
+import { OtherPulse } from "../Client/observing/pulse.ts"
 import { withInspection } from "../internal/withInspection.ts"
 import type { Lenient } from "../options/lenient.ts"
 import * as Frame from "../Protocol/frame.ts"
@@ -45,6 +46,7 @@ import {
   type ScriptConnection,
   type ScriptContext
 } from "./internal/script.ts"
+import { TestPulse } from "./internal/testPulse.ts"
 import { makeVerbs, type VerbsFor } from "./internal/verbs.ts"
 
 export type { Violation } from "./internal/broker.ts"
@@ -84,11 +86,7 @@ export const TypeId = "~effect-pulsar/testing/TestBroker"
  * @category models
  */
 export interface Options {
-  /**
-   * `"tcp"` listens on the network. `"memory"` is reachable only through `memoryTransport`. Default `"tcp"`.
-   *
-   * Over TCP, the end of a terminated topic takes up to 2 seconds, on the test's clock or in real time.
-   */
+  /** `"tcp"` listens on the network. `"memory"` is reachable only through `memoryTransport`. Default `"tcp"`. */
   readonly transport?: "tcp" | "memory" | undefined
   /** The address to listen on and to advertise. Default `127.0.0.1`. */
   readonly host?: string | undefined
@@ -133,20 +131,7 @@ export interface Options {
   readonly brokerEntryMetadata?: boolean | undefined
   /** Whether clients may watch the list of topics. Default true. */
   readonly topicWatchers?: boolean | undefined
-  /**
-   * Whether the broker has the scalable topics of Pulsar 5. Without them it refuses a `topic://` name. Default true.
-   *
-   * The calls for such topics are `createScalableTopic`, `migrateToScalable`, `segments`, `splitSegment`,
-   * `mergeSegments`, `rebucketSegment` and `pruneSegments`. TestBroker differs from Pulsar 5.0.1 in these cases:
-   *
-   * - After `skipAll`, TestBroker ends a sealed segment at once. On a real broker, an ordered consumer takes some
-   *   seconds to move on.
-   * - When a subscription is reset to a time after a seal, a real broker skips the whole sealed segment. TestBroker
-   *   goes by each message's publish time.
-   * - TestBroker accepts a scalable topic whose name ends in `-partition-N`, and a producer on a partitioned topic that
-   *   has a scalable topic's name. A real broker refuses both.
-   * - TestBroker's statistics list a Java client once for each segment.
-   */
+  /** Whether the broker has the scalable topics of Pulsar 5. Without them it refuses a `topic://` name. Default true. */
   readonly scalableTopics?: boolean | undefined
   /**
    * How long the broker waits before it checks whether a subscription has drained a sealed segment, and assigns the children. The
@@ -287,13 +272,6 @@ const plain = (secret: Redacted.Redacted | string): string =>
 
 /**
  * Starts a test broker, which stops when the scope closes.
- *
- * TestBroker differs from a real broker in these ways:
- *
- * - It stores all policies, but enforces only `deduplication`, `maxMessageSize` and `autoCreateTopics`.
- * - It computes no rates, and compacts only at `topics.compact`. `POST …/trim` deletes finished ledgers, whatever the
- *   retention.
- * - It refuses calls that manage permissions, create clusters or upload key/value schemas.
  *
  * @example A broker that rejects the first attempt to create a producer
  * ```ts
@@ -485,6 +463,8 @@ export const memoryTransport = (...brokers: ReadonlyArray<TestBroker>): Transpor
 export const layerTransport = (...brokers: ReadonlyArray<TestBroker>): Layer.Layer<Transport> =>
   Layer.succeed(Transport, memoryTransport(...brokers))
 
+const isTestClock = (clock: Clock.Clock): clock is TestClock.TestClock => "adjust" in clock
+
 /**
  * At the end of a test nothing advances the TestClock, so a handler that sleeps would block shutdown forever. This
  * function advances the clock, unless the wait ends within a second of real time.
@@ -508,8 +488,6 @@ const letTimePass = <A>(wait: Effect.Effect<A>): Effect.Effect<A> =>
  * It works under TestClock, where time stands still until the test advances it. So this client sends batches and
  * acknowledgements without delay, whatever the options of producers and consumers say. Deliberate delays (`nackDelay`,
  * `deliverAfter`, timeouts) still wait for the clock.
- *
- * A handler that still runs at the end of a test costs one second.
  *
  * @example A test of a consumer
  * ```ts
@@ -540,9 +518,11 @@ export const layer = (
   Layer.effectContext(Effect.gen(function*() {
     const listeners = options.client?.listenerName === undefined ? [] : [options.client.listenerName]
     const broker = yield* make({ failoverDelay: 0, listeners, ...options, transport: "memory" })
+    const clock = yield* Clock.Clock
     const client = yield* PulsarClient.make({ ...options.client, serviceUrl: broker.serviceUrl }).pipe(
       Effect.provideService(Transport, memoryTransport(broker)),
       Effect.provideService(PulsarClient.LongestGathering, Duration.zero),
+      Effect.provideService(OtherPulse, isTestClock(clock) ? new TestPulse(clock) : undefined),
       Effect.provideService(PulsarClient.Ending, letTimePass)
     )
     const admin = yield* Effect.provideService(

@@ -10,7 +10,6 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import type { EventLoopBlocked } from "../../ConnectionState.ts"
-import { isTestClock } from "../../internal/isTestClock.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import type { ConnectionPool } from "../connection/connectionPool.ts"
@@ -22,11 +21,6 @@ const tickMillis = 200
 const blockedMillis = 1000
 /** The default keep-alive interval of brokers. They may close a connection that is silent for longer. */
 const brokerKeepAliveMillis = 30_000
-/**
- * How long the monitor runs on a TestClock, where no timer fires late, and a day of ticks takes seconds. It runs at all because each tick
- * lets other fibers and promises proceed during a `TestClock.adjust`, on which tests of redeliveries rely.
- */
-const testMillis = 900_000
 
 /** Monitors the event loop and advances the pulse, until the scope closes. It reports a block only while the client has connections. */
 export const watch = (
@@ -41,8 +35,7 @@ export const watch = (
       blockedMillis,
       Math.min(Duration.toMillis(keepAliveInterval), brokerKeepAliveMillis)
     )
-    const ticks = isTestClock(clock) ? testMillis / tickMillis : Infinity
-    for (let tick = 0; tick < ticks; tick++) {
+    while (pulse.wantsTicks) {
       const before = monotonicMillis(clock)
       const wallBefore = clock.currentTimeMillisUnsafe()
       yield* Effect.sleep(tickMillis)
