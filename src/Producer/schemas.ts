@@ -55,7 +55,7 @@ export class ProducerSchemas {
     this.sessionState = sessionState
   }
 
-  /** A schema belongs to the whole topic, so a session that is not open yet goes on with that of another. */
+  /** Copies the parent's schema, which all sessions of a topic share. */
   takeAfter(parent: ProducerSchemas): void {
     this.current = parent.current
   }

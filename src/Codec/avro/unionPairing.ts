@@ -104,7 +104,7 @@ const byLiteral = (writer: RecordType, readers: ReadonlyArray<RecordType>): Case
 
 /** Among records with generated names, finds the one whose fields best match the writer's. */
 const byShape = (writer: RecordType, readers: ReadonlyArray<RecordType>): RecordType | undefined => {
-  const stemOf = ({ name }: RecordType) => name.replace(/\d+$/, "")
+  const stemOf = ({ name }: RecordType) => name.replace(/(?<!\d)\d+$/, "")
   const scoreOf = ({ fields }: RecordType) => {
     const shared = fields.filter(({ name }) => hasField(writer, name)).length
     return shared === fields.length && shared === writer.fields.length ? Infinity : shared

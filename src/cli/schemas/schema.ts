@@ -14,6 +14,7 @@ import { jsonTypeOf } from "../../Codec/json/generic.ts"
 import { saysSeparated, splitSchema } from "../../Codec/keyValue.ts"
 import { mismatch, problemOf } from "../../Codec/mismatch.ts"
 import { rootShapeOf } from "../../Codec/protobuf/nativeSchema.ts"
+import { decodeText } from "../../internal/credentialText.ts"
 import * as TopicSchema from "../../TopicSchema.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
@@ -151,7 +152,7 @@ const showingOf = ({ json, only, strict }: Input) => ({
 })
 
 const ofFile = Effect.fnUntraced(function*(input: Input) {
-  const text = (yield* (yield* FileSystem.FileSystem).readFileString(input.source)).trim()
+  const text = decodeText(yield* (yield* FileSystem.FileSystem).readFile(input.source)).trim()
   const data = new TextEncoder().encode(text)
   yield* attempt(`${input.source} is not an Avro definition`, () => parseType(data))
   if (Option.isSome(input.check)) {

@@ -7,6 +7,7 @@ import { pathToFileURL } from "node:url"
 import type { Codec } from "../../Codec.ts"
 import { isObject } from "../../Codec/plainData.ts"
 import type { Report } from "../../TopicSchema.ts"
+import { quoted } from "../../Warnings/commandText.ts"
 import * as Errors from "../output/errors.ts"
 import * as Output from "../output/output.ts"
 import { table } from "../output/table.ts"
@@ -30,7 +31,9 @@ export const loadCodec = Effect.fnUntraced(function*(reference: string) {
   return yield* Errors.usage(
     found.length === 0
       ? `${file} exports no codec or topic${name === undefined ? "" : ` named ${name}`}`
-      : `${file} exports ${found.map(([key]) => key).join(", ")}; name one, as in --check ${file}#${found[0][0]}`
+      : `${file} exports ${found.map(([key]) => key).join(", ")}; name one, as in --check ${quoted(file)}#${
+        quoted(found[0][0])
+      }`
   )
 })
 

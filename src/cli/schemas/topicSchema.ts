@@ -4,11 +4,11 @@
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import { getSchema } from "../../Client/schemas/schemas.ts"
-import { jsonText } from "../../Codec/json/text.ts"
 import { problemOf } from "../../Codec/mismatch.ts"
-import { isObject, parseJson } from "../../Codec/plainData.ts"
+import { isObject } from "../../Codec/plainData.ts"
 import { fromWire } from "../../Codec/schemaInfo.ts"
 import { PulsarClient } from "../../PulsarClient.ts"
+import { readJson } from "../input/json.ts"
 import type { Copy } from "../messages/copies.ts"
 import * as Errors from "../output/errors.ts"
 import { fullName } from "../output/table.ts"
@@ -34,11 +34,7 @@ export const warnOfRawBytes = Effect.fnUntraced(function*(topic: string) {
   )
 })
 
-const parse = (bytes: Uint8Array) =>
-  Effect.try({
-    try: () => parseJson(jsonText.decode(bytes)),
-    catch: () => `it is not JSON; a text needs its quotes, like '"hello"'`
-  })
+const parse = (bytes: Uint8Array) => Effect.fromResult(readJson(bytes))
 
 /**
  * Makes the functions that encode JSON input with the topic's latest schema. They fail with a sentence that says what is
@@ -61,13 +57,15 @@ export const makeEncoder = Effect.fnUntraced(function*(topic: string) {
   return {
     /** Whether the codec sets the message's key, as a separated key/value schema does. */
     setsKey: codec.encodeKey !== undefined,
-    ofValue: (text: Uint8Array): Effect.Effect<Copy, string> =>
-      Effect.flatMap(parse(text), (value) =>
+    ofValue: (bytes: Uint8Array): Effect.Effect<Copy, string> =>
+      Effect.flatMap(parse(bytes), ({ text, value }) =>
         // Send JSON text unchanged. Parsing and writing it again would change the digits of a decimal.
-        schema.type === "JSON" ? Effect.succeed({ payload: text, schema, fields: {} }) : encode(value, {})),
+        schema.type === "JSON"
+          ? Effect.succeed({ payload: Buffer.from(text), schema, fields: {} })
+          : encode(value, {})),
     /** Encodes the `value` of a line of `read --json` in place of its bytes. A tombstone has none. */
     ofLine: (text: Uint8Array, copy: Copy): Effect.Effect<Copy, string> =>
-      Effect.flatMap(parse(text), (line) =>
+      Effect.flatMap(parse(text), ({ value: line }) =>
         isObject(line) && line.value !== undefined
           ? encode(line.value, copy.fields)
           : copy.payload === null
