@@ -10,6 +10,7 @@ import * as Schema from "effect/Schema"
 import { DecodeError } from "../../PulsarError.ts"
 import type { Doubts } from "../doubts.ts"
 import { definitionOf } from "../effectSchema/avroDefinition.ts"
+import { makeEffectfulEncoder, makeEffectfulParser, type Services } from "../effectSchema/effectfulParser.ts"
 import { makeSchemaEncoder } from "../effectSchema/schemaEncoder.ts"
 import { otherCopyNote, schemaErrorOf } from "../effectSchema/schemaError.ts"
 import { makeParser, type Parse } from "../effectSchema/schemaParser.ts"
@@ -100,6 +101,14 @@ const valueOf = (result: ReturnType<Parse<unknown>>): unknown => {
   return result.success
 }
 
+const attempt = <A, E>(run: () => A, fail: (thrown: unknown) => Exit.Exit<never, E>): Exit.Exit<A, E> => {
+  try {
+    return Exit.succeed(run())
+  } catch (thrown) {
+    return fail(thrown)
+  }
+}
+
 /** The conversions between the user's values and the encoded side of the Effect Schema. */
 const conversionsOf = (schema: AnySchema | undefined, doubts: Doubts) => {
   if (schema === undefined) return { ast: undefined, toEncoded: Result.succeed, fromEncoded: Result.succeed }
@@ -122,12 +131,13 @@ const ownDefinition = (given: AvroDefinition | undefined, schema: AnySchema | un
   return { info, parsed }
 }
 
-export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOptions) => {
+/** With `services`, the schema runs in the calling fiber, and no code is generated. */
+export const makeAvro = (source: Schema.Top | AvroDefinition, options: AvroOptions, services?: Services) => {
   const { envelope } = options
   const inner = Schema.isSchema(source) ? source as AnySchema : undefined
   const schema = inner && envelope !== undefined ? Schema.Struct({ [envelope]: inner }) as AnySchema : inner
   const given = schema === undefined ? source as AvroDefinition : options.definition
-  const doubts = doubtsOf("Codec.avro", options)
+  const doubts = doubtsOf(services === undefined ? "Codec.avro" : "Codec.effectful", options)
   const note = inner === undefined ? "" : otherCopyNote(inner)
   const maxSize = options.maxDecodedSize
   const hasUnit = options.jsr310 !== undefined
@@ -139,18 +149,32 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
   const origin = given === undefined ? "derived" : "given"
   const type = own && bind(own.parsed, origin, !doubts.isStrict && options.register !== false)
   const { ast, fromEncoded, toEncoded } = conversionsOf(schema, doubts)
+  const effectful = ast && services &&
+    { toEncoded: makeEffectfulEncoder(ast, services), fromEncoded: makeEffectfulParser(ast, services) }
+  const wrap = (value: unknown) => envelope === undefined ? value : { [envelope]: value }
+  const unwrap = (whole: unknown) => envelope === undefined ? whole : (whole as PlainObject)[envelope]
+  const failWriting = (thrown: unknown) => failEncoding(`the value doesn't fit its schema${note}`, thrown)
+  const failReading = (thrown: unknown) => failDecoding(`the message can't be read as AVRO${note}`, thrown)
 
   const encodeBy = (type: Type, checksDefaults: boolean) => {
     const writeOf = makeWriteOf(doubts, checksDefaults)
     const write = makeWriter(type, writeOf)
+    if (effectful !== undefined) {
+      return makeEncode((value: unknown) =>
+        Effect.flatMap(
+          effectful.toEncoded(wrap(value)),
+          (result) => doubts.logBefore(attempt(() => write(valueOf(result)), failWriting))
+        )
+      )
+    }
     const writeGenerated = onceUsedOften(doubts, () => ast && generateAvroWriter(shapeOf(ast, "write"), type, writeOf))
     return makeEncode((value: unknown) => {
       try {
-        const whole = envelope === undefined ? value : { [envelope]: value }
+        const whole = wrap(value)
         const bytes = writeGenerated(whole)
         return doubts.logBefore(Exit.succeed(bytes === gaveUp ? write(valueOf(toEncoded(whole))) : bytes))
       } catch (thrown) {
-        return doubts.logBefore(failEncoding(`the value doesn't fit its schema${note}`, thrown))
+        return doubts.logBefore(failWriting(thrown))
       }
     })
   }
@@ -165,23 +189,30 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
     const [read, offset] = [makeRead(written, wanted, doubts), headerSizeOf(writer)]
     const readEncoded = makeReader(read, offset)
     const readGenerated = onceUsedOften(doubts, () => ast && generateAvroReader(shapeOf(ast, "read"), read, offset))
-    return (bytes: Uint8Array): unknown => {
-      const isMeasured = Budget.measures(bytes, maxSize)
-      const value = isMeasured ? gaveUp : readGenerated(bytes)
-      if (value !== gaveUp) return value
+    const encoded = (bytes: Uint8Array): unknown => {
       const budget = new Budget(bytes, maxSize)
-      const encoded = readEncoded(bytes, budget)
-      if (schema !== undefined && isMeasured) spendOnDecoding(budget, encoded, schema.ast)
-      return valueOf(fromEncoded(encoded))
+      const value = readEncoded(bytes, budget)
+      if (schema !== undefined && Budget.measures(bytes, maxSize)) spendOnDecoding(budget, value, schema.ast)
+      return value
     }
+    const decoded = (bytes: Uint8Array): unknown => {
+      const value = Budget.measures(bytes, maxSize) ? gaveUp : readGenerated(bytes)
+      return value === gaveUp ? valueOf(fromEncoded(encoded(bytes))) : value
+    }
+    return { encoded, decoded }
   })
 
-  const read = (bytes: Uint8Array, writer: SchemaInfo): Exit.Exit<unknown, DecodeError> => {
+  const read = (bytes: Uint8Array, writer: SchemaInfo): Effect.Effect<unknown, DecodeError> => {
+    if (effectful !== undefined) {
+      return attempt(() => readerOf(writer).encoded(bytes), failReading).pipe(
+        Effect.flatMap(effectful.fromEncoded),
+        Effect.flatMap((result) => doubts.logBefore(attempt(() => unwrap(valueOf(result)), failReading)))
+      )
+    }
     try {
-      const value = readerOf(writer)(bytes)
-      return Exit.succeed(envelope === undefined ? value : (value as PlainObject)[envelope])
+      return Exit.succeed(unwrap(readerOf(writer).decoded(bytes)))
     } catch (thrown) {
-      return failDecoding(`the message can't be read as AVRO${note}`, thrown)
+      return failReading(thrown)
     }
   }
 
