@@ -86,7 +86,11 @@ export const TypeId = "~effect-pulsar/testing/TestBroker"
  * @category models
  */
 export interface Options {
-  /** `"tcp"` listens on the network. `"memory"` is reachable only through `memoryTransport`. Default `"tcp"`. */
+  /**
+   * `"tcp"` listens on the network. `"memory"` is reachable only through `memoryTransport`. Default `"tcp"`.
+   *
+   * Over TCP, the end of a terminated topic takes up to 2 seconds, on the test's clock or in real time.
+   */
   readonly transport?: "tcp" | "memory" | undefined
   /** The address to listen on and to advertise. Default `127.0.0.1`. */
   readonly host?: string | undefined
@@ -131,7 +135,20 @@ export interface Options {
   readonly brokerEntryMetadata?: boolean | undefined
   /** Whether clients may watch the list of topics. Default true. */
   readonly topicWatchers?: boolean | undefined
-  /** Whether the broker has the scalable topics of Pulsar 5. Without them it refuses a `topic://` name. Default true. */
+  /**
+   * Whether the broker has the scalable topics of Pulsar 5. Without them it refuses a `topic://` name. Default true.
+   *
+   * The calls for such topics are `createScalableTopic`, `migrateToScalable`, `segments`, `splitSegment`,
+   * `mergeSegments`, `rebucketSegment` and `pruneSegments`. TestBroker differs from Pulsar 5.0.1 in these cases:
+   *
+   * - After `skipAll`, TestBroker ends a sealed segment at once. On a real broker, an ordered consumer takes some
+   *   seconds to move on.
+   * - When a subscription is reset to a time after a seal, a real broker skips the whole sealed segment. TestBroker
+   *   goes by each message's publish time.
+   * - TestBroker accepts a scalable topic whose name ends in `-partition-N`, and a producer on a partitioned topic that
+   *   has a scalable topic's name. A real broker refuses both.
+   * - TestBroker's statistics list a Java client once for each segment.
+   */
   readonly scalableTopics?: boolean | undefined
   /**
    * How long the broker waits before it checks whether a subscription has drained a sealed segment, and assigns the children. The
@@ -272,6 +289,13 @@ const plain = (secret: Redacted.Redacted | string): string =>
 
 /**
  * Starts a test broker, which stops when the scope closes.
+ *
+ * TestBroker differs from a real broker in these ways:
+ *
+ * - It stores all policies, but enforces only `deduplication`, `maxMessageSize` and `autoCreateTopics`.
+ * - It computes no rates, and compacts only at `topics.compact`. `POST …/trim` deletes finished ledgers, whatever the
+ *   retention.
+ * - It refuses calls that manage permissions, create clusters or upload key/value schemas.
  *
  * @example A broker that rejects the first attempt to create a producer
  * ```ts
@@ -488,6 +512,8 @@ const letTimePass = <A>(wait: Effect.Effect<A>): Effect.Effect<A> =>
  * It works under TestClock, where time stands still until the test advances it. So this client sends batches and
  * acknowledgements without delay, whatever the options of producers and consumers say. Deliberate delays (`nackDelay`,
  * `deliverAfter`, timeouts) still wait for the clock.
+ *
+ * A handler that still runs at the end of a test costs one second.
  *
  * @example A test of a consumer
  * ```ts
