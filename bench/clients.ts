@@ -62,7 +62,7 @@ export const optional = async <A>(name: string, build: () => Promise<A>): Promis
 
 const buildJava = async (): Promise<Command> => {
   const [jars, classes] = [join(buildFolder, "java/lib"), join(buildFolder, "java/classes")]
-  const pom = join(root, "test/interop/java/pom.xml")
+  const pom = join(root, "bench/drivers/java/pom.xml")
   await maven("copy-dependencies", { outputDirectory: jars, includeScope: "runtime" }, pom)
   const sources = globSync(join(root, "bench/drivers/java/*.java"))
   await run(javaCommand("javac"), ["-proc:none", "-cp", join(jars, "*"), "-d", classes, ...sources])

@@ -12,7 +12,7 @@ const workloads = [
   { name: "Avro", format: "avro", count: 400_000, kind: "" },
   { name: "JSON by key", format: "json", count: 100_000, kind: "-by-key" },
   { name: "JSON with TLS", format: "json", count: 200_000, kind: "-tls" },
-  { name: "JSON with tracing", format: "json", count: 100_000, kind: "-traced" }
+  { name: "JSON with tracing", format: "json", count: 400_000, kind: "-traced" }
 ]
 
 export const compareServices = async ({ clients, only, rounds, scale }: Settings, broker: RunningBroker) => {
@@ -21,9 +21,9 @@ export const compareServices = async ({ clients, only, rounds, scale }: Settings
     const count = Math.ceil(workload.count * scale)
     const [url, ...caFile] = kind === "-tls" ? [broker.tlsServiceUrl!, broker.caFile!] : [broker.serviceUrl]
     const results = Object.entries({ produce: new Results(), consume: new Results() })
-    // Only the driver with Effect has tracing.
     const own = clients.own("service")
-    const drivers = kind === "-traced" ? own : [...clients.peers("service"), ...own, clients.byPromises]
+    // The driver with promises has no tracing.
+    const drivers = [...clients.peers("service"), ...own, ...kind === "-traced" ? [] : [clients.byPromises]]
     for (let round = 0; round < rounds; round++) {
       for (const { command, label } of drivers) {
         const topic = `bench-${randomUUID()}`
@@ -37,9 +37,9 @@ export const compareServices = async ({ clients, only, rounds, scale }: Settings
         }
         await api.deleteTopic(topic, true)
       }
-      for (const [mode, result] of kind === "" ? results : []) {
-        await result.measure("no client", [...clients.floor("service"), mode, format, String(count)])
-        if (mode !== "consume") continue
+      for (const [mode, result] of kind === "" || kind === "-traced" ? results : []) {
+        await result.measure("no client", [...clients.floor("service"), mode + kind, format, String(count)])
+        if (mode + kind !== "consume") continue
         await result.measure("no client, `Effect.gen`", [
           ...clients.floor("service"),
           "consume-gen",

@@ -3,6 +3,7 @@
  *
  * Producing is a check by hand, `JSON.stringify`, a copy into bytes, and a fiber that waits. Consuming is `JSON.parse`, the
  * check, and the handler. Avro has no such floor in the platform, so its rows count only the fibers and the handler.
+ * A mode that ends in `traced` adds one span without attributes for each message, and reads its IDs.
  */
 import { Effect } from "effect"
 import { makeHandler, type Order, orders } from "./orders.js"
@@ -22,9 +23,14 @@ const checked = (order: Order): Order => {
   return order
 }
 
+const inSpan = (work: Effect.Effect<unknown>) =>
+  mode.endsWith("traced")
+    ? Effect.useSpan("bare", ({ spanId, traceId }) => spanId === traceId ? Effect.die("equal IDs") : work)
+    : work
+
 const workers = (number: number, end: number, step: (i: number) => Effect.Effect<unknown>) =>
   Effect.replicateEffect(
-    Effect.whileLoop({ while: () => next < end, body: () => step(next++ % orders.length), step() {} }),
+    Effect.whileLoop({ while: () => next < end, body: () => inSpan(step(next++ % orders.length)), step() {} }),
     number,
     { concurrency: "unbounded", discard: true }
   )

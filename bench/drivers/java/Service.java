@@ -1,3 +1,6 @@
+import io.opentelemetry.api.trace.propagation.W3CTraceContextPropagator;
+import io.opentelemetry.context.propagation.ContextPropagators;
+import io.opentelemetry.sdk.OpenTelemetrySdk;
 import java.lang.management.ManagementFactory;
 import java.nio.file.*;
 import java.util.*;
@@ -32,7 +35,14 @@ public class Service {
     Schema<Order> schema = args[3].equals("avro") ? Schema.AVRO(Order.class) : Schema.JSON(Order.class);
     int count = Integer.parseInt(args[4]);
     boolean byKey = mode.endsWith("by-key");
-    try (PulsarClient client = PulsarClient.builder().serviceUrl(args[0]).tlsTrustCertsFilePath(args.length > 5 ? args[5] : null).build()) {
+    boolean isTraced = mode.endsWith("traced");
+    ClientBuilder builder = PulsarClient.builder().serviceUrl(args[0]).tlsTrustCertsFilePath(args.length > 5 ? args[5] : null);
+    if (isTraced) {
+      // This SDK samples every span, and has no exporter.
+      var propagators = ContextPropagators.create(W3CTraceContextPropagator.getInstance());
+      builder.openTelemetry(OpenTelemetrySdk.builder().setPropagators(propagators).buildAndRegisterGlobal()).enableTracing(true);
+    }
+    try (PulsarClient client = builder.build()) {
       if (mode.startsWith("produce")) {
         Order[] orders = new Order[10_000];
         Arrays.setAll(orders, Service::order);
