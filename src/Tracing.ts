@@ -21,7 +21,7 @@ import { isPulsarError, isTransactionError } from "./PulsarError.ts"
 export const parentProperty = "traceparent"
 const stateProperty = "tracestate"
 /** Version 00 of `traceparent`: a trace id and a span id that are not zero, and flags. */
-const parentFormat = /^00-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-f]{16})-([0-9a-f]{2})$/
+const parentFormat = /^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$/
 
 /** The `tracestate` that other systems added to a trace. It is forwarded unchanged. */
 class TraceState extends Context.Service<TraceState, string>()("effect-pulsar/Tracing/TraceState") {}
@@ -49,11 +49,10 @@ export const parentOf = (
   { properties }: { readonly properties: Readonly<Record<string, string>> }
 ): Tracer.ExternalSpan | undefined => {
   const { [parentProperty]: parent, [stateProperty]: state } = properties
-  const match = parent === undefined ? null : parentFormat.exec(parent)
-  return match === null ? undefined : Tracer.externalSpan({
-    traceId: match[1],
-    spanId: match[2],
-    sampled: (parseInt(match[3], 16) & 1) === 1,
+  return parent === undefined || !parentFormat.test(parent) ? undefined : Tracer.externalSpan({
+    traceId: parent.slice(3, 35),
+    spanId: parent.slice(36, 52),
+    sampled: "13579bdf".includes(parent[54]),
     annotations: state ? Context.make(TraceState, state) : undefined
   })
 }
@@ -74,7 +73,7 @@ export const propertiesOf = (span: Tracer.AnySpan): Readonly<Record<string, stri
   if (own !== undefined) return own
   const traceparent = `00-${span.traceId.padStart(32, "0")}-${span.spanId}-${span.sampled ? "01" : "00"}`
   const state = stateOf(span)
-  return { [parentProperty]: traceparent, ...(state === undefined ? undefined : { [stateProperty]: state }) }
+  return state === undefined ? { traceparent } : { traceparent, [stateProperty]: state }
 }
 
 /** Caches the first host of each service URL for the attributes of spans, so that the URL is parsed only once. */

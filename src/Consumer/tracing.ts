@@ -7,7 +7,7 @@ import * as Effect from "effect/Effect"
 import * as Record from "effect/Record"
 import * as Tracer from "effect/Tracer"
 import { BoundedMap } from "../internal/boundedMap.ts"
-import { beginningWith, ReceivedProperties } from "../internal/spanProperties.ts"
+import { FirstAttributes, ReceivedProperties } from "../internal/spanProperties.ts"
 import type { Envelope } from "../Message.ts"
 import * as TopicName from "../TopicName.ts"
 import { attributesOf, countAttribute, failWithErrorType, parentOf } from "../Tracing.ts"
@@ -23,23 +23,32 @@ export interface TraceContext {
 interface Common {
   readonly serviceUrl: string
   readonly name: string
-  readonly attributes: Readonly<Record<string, unknown>>
+  readonly ofGroup: Readonly<Record<string, unknown>>
+  /** These attributes have an empty ID, because V8 replaces a key of a copy much faster than it adds one. */
+  readonly ofMessage: Readonly<Record<string, unknown>>
 }
+
+const idAttribute = "messaging.message.id"
 
 /** A consumer of a pattern can see any number of topics in its life. */
 const maxRememberedTopics = 5000
 const remembered = new WeakMap<TraceContext, BoundedMap<string, Common>>()
 
-const commonOf = ({ topic: partition }: Envelope, context: TraceContext): Common => {
+const commonOf = ({ messageId, topic: partition }: Envelope, context: TraceContext): Common => {
   const serviceUrl = context.serviceUrl()
   const known = remembered.get(context)?.get(partition)
   if (known?.serviceUrl === serviceUrl) return known
   const topic = TopicName.baseOf(partition)
-  const attributes = {
+  const ofGroup = {
     ...attributesOf("process", topic, serviceUrl),
     "messaging.destination.subscription.name": context.subscription
   }
-  const common = { serviceUrl, name: `process ${topic}`, attributes }
+  const ofMessage = {
+    ...ofGroup,
+    [idAttribute]: "",
+    ...(messageId.partition >= 0 && { "messaging.destination.partition.id": String(messageId.partition) })
+  }
+  const common = { serviceUrl, name: `process ${topic}`, ofGroup, ofMessage }
   remembered.set(context, (remembered.get(context) ?? new BoundedMap(maxRememberedTopics)).set(partition, common))
   return common
 }
@@ -55,25 +64,22 @@ export const inFailedSpan = <A>(message: Envelope, effect: Effect.Effect<A>): Ef
 
 const inSpan = <A, E, R>(
   messages: ReadonlyArray<Envelope>,
-  context: TraceContext,
-  own: Pick<Tracer.SpanOptionsNoTrace, "annotations" | "attributes" | "links" | "parent">,
+  name: string,
+  options: Tracer.SpanOptionsNoTrace,
   work: Effect.Effect<A, E, R>
-): Effect.Effect<A, E, R> => {
-  const common = commonOf(messages[0], context)
-  const { annotations, attributes } = beginningWith(
-    Object.assign({}, common.attributes, own.attributes),
-    own.annotations
-  )
-  return Effect.useSpan(
-    common.name,
-    { annotations, attributes, kind: "consumer", links: own.links, parent: own.parent, root: own.parent === undefined },
+): Effect.Effect<A, E, R> =>
+  Effect.useSpan(
+    name,
+    options,
     (span) =>
       Effect.catchCause(Effect.provideService(work, Tracer.ParentSpan, span), (cause) => {
         for (const message of messages) failedSpans.set(message, span)
         return failWithErrorType(cause, span)
       })
   )
-}
+
+const annotationsOf = (attributes: Record<string, unknown>, properties: Envelope["properties"]) =>
+  Context.add(Context.add(Context.empty(), ReceivedProperties, properties), FirstAttributes, attributes)
 
 /** Runs a message's handler in a child of the producer's span. */
 export const traceHandler = <A, E, R>(
@@ -81,13 +87,18 @@ export const traceHandler = <A, E, R>(
   context: TraceContext,
   handler: Effect.Effect<A, E, R>
 ): Effect.Effect<A, E, R> => {
-  const { partition } = message.messageId
-  const attributes = {
-    "messaging.message.id": message.messageId.toString(),
-    ...(partition < 0 ? undefined : { "messaging.destination.partition.id": String(partition) })
-  }
-  const annotations = Context.make(ReceivedProperties, message.properties)
-  return inSpan([message], context, { parent: parentOf(message), attributes, annotations }, handler)
+  const { messageId, properties } = message
+  const { name, ofMessage } = commonOf(message, context)
+  const attributes = { ...ofMessage }
+  attributes[idAttribute] = messageId.toString()
+  const parent = parentOf({ properties })
+  const annotations = annotationsOf(attributes, properties)
+  return inSpan(
+    [message],
+    name,
+    { annotations, attributes, kind: "consumer", parent, root: parent === undefined },
+    handler
+  )
 }
 
 /** Handles a group in a span that has a link to the span of each message. */
@@ -98,14 +109,15 @@ export const traceGroup = <A, E, R>(
 ): Effect.Effect<A, E, R> => {
   const links = messages.flatMap((message) => {
     const span = parentOf(message)
-    return span === undefined ? [] : [{ span, attributes: { "messaging.message.id": message.messageId.toString() } }]
+    return span === undefined ? [] : [{ span, attributes: { [idAttribute]: message.messageId.toString() } }]
   })
-  const attributes = { [countAttribute]: messages.length }
+  const { name, ofGroup } = commonOf(messages[0], context)
+  const attributes = { ...ofGroup, [countAttribute]: messages.length }
   // One sender's baggage must not pass for that of the whole group.
   const common = Record.filter(
     messages[0].properties,
     (value, name) => messages.every((it) => it.properties[name] === value)
   )
-  const annotations = Context.make(ReceivedProperties, common)
-  return inSpan(messages, context, { links, attributes, annotations }, work)
+  const annotations = annotationsOf(attributes, common)
+  return inSpan(messages, name, { annotations, attributes, kind: "consumer", links, root: true }, work)
 }

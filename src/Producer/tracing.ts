@@ -5,7 +5,7 @@ import * as Effect from "effect/Effect"
 import type * as Tracer from "effect/Tracer"
 import { recordOf } from "../internal/properties.ts"
 import { isMessageId } from "../MessageId.ts"
-import { parentOf, parentProperty, propertiesOf, sendSpanOf, withErrorType } from "../Tracing.ts"
+import { failWithErrorType, parentOf, parentProperty, propertiesOf, sendSpanOf } from "../Tracing.ts"
 import type { SendOptions } from "./options.ts"
 import type { Producer } from "./producer.ts"
 
@@ -15,13 +15,15 @@ import type { Producer } from "./producer.ts"
  */
 const carrierOf = (span: Tracer.Span): Carry => {
   const context = propertiesOf(span)
-  const linked = new Set<string>()
+  let linked: Set<string> | undefined
   return <O extends SendOptions>(options: O | undefined): O => {
     if (context === undefined) return options as O
     const properties = recordOf(options?.properties)
-    if (properties[parentProperty] === undefined) return { ...options as O, properties: { ...properties, ...context } }
+    if (properties[parentProperty] === undefined) {
+      return Object.assign({}, options, { properties: { ...properties, ...context } })
+    }
     const parent = parentOf({ properties })
-    if (parent !== undefined && !linked.has(properties[parentProperty])) {
+    if (parent !== undefined && !(linked ??= new Set()).has(properties[parentProperty])) {
       linked.add(properties[parentProperty])
       span.addLinks([{ span: parent, attributes: {} }])
     }
@@ -40,13 +42,22 @@ export const traceSends = <A>(
   { send, sendAll, sendStream }: Calls<A>
 ): Calls<A> => {
   const name = `send ${topic}`
+  let single: { readonly url: string; readonly options: Tracer.SpanOptionsNoTrace } | undefined
+  const optionsOf = (count: number | undefined) => {
+    const url = serviceUrl()
+    if (count !== undefined) return sendSpanOf(topic, url, count)
+    if (single?.url !== url) single = { url, options: sendSpanOf(topic, url, undefined) }
+    return single.options
+  }
   const inSpan = <B, E, R>(call: (carry: Carry) => Effect.Effect<B, E, R>, count?: number) =>
-    Effect.useSpan(name, sendSpanOf(topic, serviceUrl(), count), (span) => {
-      return Effect.map(withErrorType(call(carrierOf(span)), span), (receipt) => {
-        if (isMessageId(receipt)) span.attribute("messaging.message.id", receipt.toString())
-        return receipt
-      })
-    })
+    Effect.useSpan(name, optionsOf(count), (span) =>
+      Effect.matchCauseEffect(call(carrierOf(span)), {
+        onFailure: (cause) => failWithErrorType(cause, span),
+        onSuccess: (receipt) => {
+          if (isMessageId(receipt)) span.attribute("messaging.message.id", receipt.toString())
+          return Effect.succeed(receipt)
+        }
+      }))
   return {
     send: (value, options) => inSpan((carry) => send(value, carry(options))),
     // One span covers all values: they are one call, and usually one SEND command.

@@ -1,7 +1,9 @@
 /**
  * Reads and writes short ASCII text in a loop. For a few characters that is faster than a call into the runtime.
  */
-export const maxShortLength = 40
+
+/** It fits a `traceparent`. Above 61, the length of a property would need a second byte. */
+export const maxShortLength = 55
 
 /** A reusable list of character codes for each length. */
 const codesByLength = Array.from({ length: maxShortLength + 1 }, (_, length) => Array.from({ length }, () => 0))

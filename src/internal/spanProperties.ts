@@ -15,7 +15,7 @@ export const SentProperties = Context.Service<Properties>("effect-pulsar/Tracing
 export const FirstAttributes = Context.Service<Record<string, unknown>>("effect-pulsar/Tracing/FirstAttributes")
 
 /** The options of a span that begins with these attributes. */
-export const beginningWith = (attributes: Record<string, unknown>, annotations = Context.empty()) => ({
+export const beginningWith = (attributes: Record<string, unknown>) => ({
   attributes,
-  annotations: Context.add(annotations, FirstAttributes, attributes)
+  annotations: Context.make(FirstAttributes, attributes)
 })

@@ -82,7 +82,8 @@ class BridgedSpan extends Tracer.NativeSpan {
       ? parent.value.#context
       : api.context.active()
     const tracer = api.trace.getTracer("effect-pulsar")
-    const attributes = Context.getOrUndefined(annotations, FirstAttributes) ?? {}
+    // A producer's spans share their first attributes, and a tracer may change the object that it gets.
+    const attributes = { ...Context.getOrUndefined(annotations, FirstAttributes) }
     // A group begins a new trace, and takes only the baggage from its messages.
     const root = kind === "consumer" && countAttribute in attributes
     const start = { attributes, kind: kinds.indexOf(kind), links: linksOf(api, links), root }
