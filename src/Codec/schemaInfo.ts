@@ -146,6 +146,10 @@ export const javaProperties = (
   __jsr310ConversionEnabled: String(options.jsr310 ?? false)
 })
 
+/** @internal Whether Java reads the messages of this schema with its JSR-310 conversion. */
+export const hasJsr310 = ({ properties }: SchemaInfo): boolean =>
+  properties.__jsr310ConversionEnabled?.toLowerCase() === "true"
+
 /** @internal Runs `make` once for each schema object. A failure is remembered too, and thrown again. */
 export const perSchema = <A>(make: (schema: SchemaInfo) => A): (schema: SchemaInfo) => A => {
   const outcomes = new WeakMap<SchemaInfo, { readonly made: A } | { readonly thrown: unknown }>()

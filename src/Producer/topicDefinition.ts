@@ -7,38 +7,56 @@ import { fetchSchemas } from "../Client/schemas/storedSchemas.ts"
 import type { Codec } from "../Codec.ts"
 import { listOf } from "../Codec/registry/compatibility.ts"
 import { rulesOf } from "../Codec/registry/topicRules.ts"
-import { decideWriting, dependsOnTopic } from "../Codec/registry/topicWriting.ts"
+import { comparedVersions, decideWriting, dependsOnTopic, misreadingsOf } from "../Codec/registry/topicWriting.ts"
 import { fromWire } from "../Codec/schemaInfo.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Topic } from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
 import { logWarning } from "../Warnings/log.ts"
+import { WritesLetters } from "./traps.ts"
+
+const versionsFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>, count: number) {
+  const { internals } = yield* PulsarClient
+  const stored = yield* Effect.catchIf(
+    fetchSchemas(internals, topic, count),
+    // Go on as if the topic had no schemas if it doesn't exist yet. A codec with its own definition goes on after any
+    // refusal, because a producer needs no permission to read schemas.
+    ({ isRetryable, reason }) =>
+      reason._tag === "TopicNotFoundError" || !(isRetryable || rulesOf(codec)?.takesDefinition),
+    () => Effect.succeed([])
+  )
+  return stored.flatMap(({ schema }) => fromWire(schema) ?? [])
+})
 
 const codecFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) {
-  const { internals } = yield* PulsarClient
-  const decide = (count: number) =>
-    fetchSchemas(internals, topic, count).pipe(
-      // Go on as if the topic had no schemas if it doesn't exist yet. Do the same without permission to read them, if
-      // the codec has its own definition.
-      Effect.catchIf(
-        ({ reason }) =>
-          reason._tag === "TopicNotFoundError" ||
-          (!rulesOf(codec)!.takesDefinition &&
-            (reason._tag === "AuthorizationError" || reason._tag === "NotAllowedError")),
-        () => Effect.succeed([])
-      ),
-      Effect.map((stored) => decideWriting(codec, stored.flatMap(({ schema }) => fromWire(schema) ?? [])))
-    )
-  const byLatest = yield* decide(1)
-  const isSettled = byLatest.findings.length === 0 && (byLatest.codec === codec || rulesOf(codec)!.takesDefinition)
-  const { codec: fitted, findings } = isSettled ? byLatest : yield* decide(Infinity)
-  if (findings.some(({ severity }) => severity === "error")) {
-    const message = `the codec can't write to the topic: ${listOf(findings)}`
+  // A dead letter keeps its writer's bytes and schema, whatever its topic has.
+  if (yield* WritesLetters) return codec
+  const { isStrict = false, takesDefinition = false } = rulesOf(codec) ?? {}
+  const count = takesDefinition ? 1 : comparedVersions
+  const latest = yield* versionsFor(topic, codec, count)
+  const first = decideWriting(codec, latest)
+  const isSettled = latest.length < count || (first.obstacles.length + first.misreadings.length === 0 &&
+    (takesDefinition || first.codec.schemaInfo?.data === codec.schemaInfo?.data))
+  const { codec: fitted, misreadings, obstacles } = isSettled
+    ? first
+    : decideWriting(codec, yield* versionsFor(topic, codec, Infinity))
+  const errors = [...obstacles, ...misreadings.filter(({ severity }) => isStrict && severity === "error")]
+  if (errors.length > 0) {
+    const message = `the codec can't write to the topic: ${listOf(errors)}`
     return yield* PulsarError.make("createProducer", new PulsarError.IncompatibleSchemaError({ message }), topic)
   }
-  if (findings.length > 0) yield* logWarning("codec_differs_from_topic", topic, `${topic}: ${listOf(findings)}`)
+  if (misreadings.length > 0) yield* logWarning("codec_differs_from_topic", topic, `${topic}: ${listOf(misreadings)}`)
   return fitted
+})
+
+/** Warns of what Java would misread of an outbox's rows. They are encoded already, so their codec adopts nothing. */
+export const warnOfOutboxCodec = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) {
+  if (!dependsOnTopic(codec)) return
+  const misreadings = misreadingsOf(codec, yield* versionsFor(topic, codec, Infinity))
+  if (misreadings.length === 0) return
+  const problem = "the outbox writes values in other forms or other units than the topic has"
+  yield* logWarning("outbox_time_units", topic, `${topic}: ${problem}: ${listOf(misreadings)}`)
 })
 
 /** The codec, adapted to the schema of the topic with this full name. */

@@ -51,6 +51,7 @@ export const costly = [
   "test/interop/encryption.broker.test.ts",
   "test/interop/foreignTopics.broker.test.ts",
   "test/interop/formats.broker.test.ts",
+  "test/interop/javaReaders.broker.test.ts",
   "test/interop/letters.broker.test.ts",
   "test/interop/peers.broker.test.ts",
   // Storms and generated cases.

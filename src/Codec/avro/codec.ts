@@ -23,12 +23,13 @@ import { failDecoding, failEncoding, mismatch, tombstone } from "../mismatch.ts"
 import { doubtsOf, type FormatOptions } from "../options.ts"
 import { formatJson, type PlainObject } from "../plainData.ts"
 import { encodeNeedsTopic, withRules } from "../registry/topicRules.ts"
-import { type DecodeContext, javaProperties, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
+import { type DecodeContext, hasJsr310, javaProperties, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { withExactCases } from "../unions/unionCases.ts"
 import { type BindOptions, bindType } from "./binding.ts"
 import { generateAvroReader } from "./generatedReader.ts"
 import { generateAvroWriter } from "./generatedWriter.ts"
 import { warnOfIgnoredTypes } from "./ignoredTypes.ts"
+import { valueChecksOf } from "./javaClasses.ts"
 import { findingsOf, makeRead, makeReader, type MessageReader } from "./reader.ts"
 import { canRead } from "./resolution.ts"
 import { parseDefinition, parseType, type Type } from "./type.ts"
@@ -57,7 +58,10 @@ export interface AvroOptions extends FormatOptions {
    * the topic's definition.
    */
   readonly definition?: AvroDefinition | undefined
-  /** Whether a `Date` is written in milliseconds, like Java's `withJSR310ConversionEnabled`. Default `false`: microseconds. */
+  /**
+   * Whether a `Date` is written in milliseconds, like Java's `withJSR310ConversionEnabled`. Default: a producer follows the
+   * topic's schema. On a new topic it is `false`, which means microseconds.
+   */
   readonly jsr310?: boolean | undefined
   /** Java's `withAlwaysAllowNull`: the definition lets text, bytes, times, lists, maps and records be null. Default `true`. */
   readonly alwaysAllowNull?: boolean | undefined
@@ -156,8 +160,9 @@ export const makeAvro = (source: Schema.Top | AvroDefinition, options: AvroOptio
   const failWriting = (thrown: unknown) => failEncoding(`the value doesn't fit its schema${note}`, thrown)
   const failReading = (thrown: unknown) => failDecoding(`the message can't be read as AVRO${note}`, thrown)
 
-  const encodeBy = (type: Type, checksDefaults: boolean) => {
-    const writeOf = makeWriteOf(doubts, checksDefaults)
+  const encodeBy = (type: Type, checksDefaults: boolean, topic?: Type) => {
+    const checks = topic && valueChecksOf(type, topic, doubts, options.strict === true)
+    const writeOf = makeWriteOf(doubts, checksDefaults, checks)
     const write = makeWriter(type, writeOf)
     if (effectful !== undefined) {
       return makeEncode((value: unknown) =>
@@ -167,7 +172,10 @@ export const makeAvro = (source: Schema.Top | AvroDefinition, options: AvroOptio
         )
       )
     }
-    const writeGenerated = onceUsedOften(doubts, () => ast && generateAvroWriter(shapeOf(ast, "write"), type, writeOf))
+    const writeGenerated = onceUsedOften(
+      doubts,
+      () => ast && generateAvroWriter(shapeOf(ast, "write"), type, writeOf, checks)
+    )
     return makeEncode((value: unknown) => {
       try {
         const whole = wrap(value)
@@ -237,19 +245,20 @@ export const makeAvro = (source: Schema.Top | AvroDefinition, options: AvroOptio
       const parsed = parseType(stored.data)
       const bound = bind(parsed, "write")
       if (own !== undefined && !canRead(own.parsed, parsed)) mismatch("the topic's definition can't hold all values")
-      return { encode: encodeBy(bound, false) }
+      return { encode: encodeBy(bound, false, parsed), schemaInfo: stored }
     },
     unitConflicts: type !== undefined && hasTimes(type)
       ? (stored) => stored.type === "AVRO" ? unitConflictsOf(type, parseType(stored.data)) : []
       : undefined,
     inUnitsOf: own && ((stored) => {
+      const topic = stored.type === "AVRO" ? parseType(stored.data) : undefined
       const json = parseDefinition(own.info.data)
-      const data = stored.type === "AVRO"
-        ? new TextEncoder().encode(formatJson(definitionInUnitsOf(json, own.parsed, type!, parseType(stored.data))))
-        : own.info.data
+      const changed = topic === undefined ? json : definitionInUnitsOf(json, own.parsed, type!, topic)
+      const data = changed === json ? own.info.data : new TextEncoder().encode(formatJson(changed))
+      const properties = javaProperties({ ...options, jsr310: options.jsr310 ?? hasJsr310(stored) })
       return {
-        schemaInfo: { ...own.info, data },
-        encode: encodeBy(bind(parseType(data), origin, keepsCounts(type!)), true)
+        schemaInfo: { ...own.info, data, properties },
+        encode: encodeBy(bind(parseType(data), origin, keepsCounts(type!)), options.register !== false, topic)
       }
     })
   })

@@ -8,13 +8,15 @@ import type { Field, Shape, Struct, Union } from "../generated/shape.ts"
 import { gaveUp, quoted, Source } from "../generated/source.ts"
 import { pathTo } from "../mismatch.ts"
 import { Output } from "./binary.ts"
+import type { ValueChecks } from "./javaClasses.ts"
 import { branchesOf, type Field as AvroField, type RecordType, takesNull, type Type } from "./type.ts"
 import type { WriteOf } from "./writer.ts"
 
 export const generateAvroWriter = (
   root: Shape,
   rootType: Type,
-  writeOf: WriteOf
+  writeOf: WriteOf,
+  checks?: ValueChecks
 ): Generated<unknown, Uint8Array> | undefined => {
   if (root.kind === "delegated") return undefined
   const source = new Source(root)
@@ -74,7 +76,7 @@ export const generateAvroWriter = (
       const index = branchesOf(type).findIndex((branch) => branch.kind !== "null")
       return `(out.writeLong(${index}), ${writeTested(shape, branchesOf(type)[index], path)})`
     }
-    if (shape.kind === "string" && kind === "string") return "(out.writeString(it), true)"
+    if (shape.kind === "string" && kind === "string" && !checks?.has(type)) return "(out.writeString(it), true)"
     if (shape.kind === "number" && kind === "double") return "(out.writeFloat(it, 8), true)"
     if (shape.kind !== "list" && shape.kind !== "struct") return writeAsIs(type, path, "it")
     if (shape.kind === "list" && type.kind === "array" && kind !== undefined) {

@@ -63,14 +63,17 @@ export const definitionInUnitsOf = (definition: unknown, parsed: Type, own: Type
     const fields = json.fields.map((it: PlainObject, i) => ({ ...it, type: change(it.type, type.fields[i].type) }))
     return { ...json, fields }
   }
-  return change(definition, parsed)
+  return [...units.values()].some((unit) => unit !== undefined) ? change(definition, parsed) : definition
 }
 
 export const unitConflictsOf = (own: Type, topic: Type): ReadonlyArray<UnitConflict> => {
   const taken = unitsToTake(own, topic)
   return timesOf(own, topic).flatMap(({ from, path, to }) => {
     const unit = unitOf(to)
-    if (unit === undefined ? from.isDefaultUnit !== true : unit.nanos === nanosOf(from)) return []
+    const fits = unit === undefined
+      ? from.isDefaultUnit !== true
+      : unit.nanos === nanosOf(from) && unit.since === (unitOf(from) ?? unit).since
+    if (fits) return []
     const written = unitOf(from) === undefined || from.keepsCount ? "a plain number" : unitOf(from)!.name
     const advice = unit === undefined
       ? "use Schema.DateFromMillis if the topic counts milliseconds"

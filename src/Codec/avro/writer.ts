@@ -9,6 +9,7 @@ import { hasFields, ownField } from "../plainData.ts"
 import { markOf, placesOf } from "../unions/unionCases.ts"
 import { Output } from "./binary.ts"
 import { checkDefault, encodeDefault } from "./defaults.ts"
+import type { ValueChecks } from "./javaClasses.ts"
 import { decimalPattern, nanosPerMilli, parseDecimal, rescale } from "./logicalTypes.ts"
 import {
   type BytesType,
@@ -27,6 +28,7 @@ type Write = (output: Output, value: unknown) => void
 
 interface Scope {
   readonly records: Map<Type, Write>
+  readonly checks: ValueChecks | undefined
   readonly doubts: Doubts
   readonly checksDefaults: boolean
 }
@@ -244,8 +246,16 @@ const writeRecord = (type: RecordType, scope: Scope, path: string): Write => {
   return write
 }
 
+const compileChecked = (type: Type, scope: Scope, path: string): Write => {
+  const [write, check] = [compilePlain(type, scope, path), scope.checks?.get(type)]
+  return check === undefined ? write : (output, value) => {
+    write(output, value)
+    check(value, path)
+  }
+}
+
 const compile = (type: Type, scope: Scope, path: string): Write => {
-  const write = compilePlain(type, scope, path)
+  const write = compileChecked(type, scope, path)
   const { adapter } = type
   return adapter === undefined ? write : (output, value) => write(output, value == null ? value : adapter.toAvro(value))
 }
@@ -318,8 +328,8 @@ const compilePlain = (type: Type, scope: Scope, path: string): Write => {
 export type WriteOf = (type: Type, path: string) => Write
 
 /** With `checksDefaults` the result throws for a type that has an invalid default. */
-export const makeWriteOf = (doubts: Doubts, checksDefaults: boolean): WriteOf => {
-  const scope: Scope = { records: new Map(), doubts, checksDefaults }
+export const makeWriteOf = (doubts: Doubts, checksDefaults: boolean, checks?: ValueChecks): WriteOf => {
+  const scope: Scope = { records: new Map(), checks, doubts, checksDefaults }
   const known = new Map<Type, { readonly path: string; readonly write: Write }>()
   return (type, path) => {
     if (known.get(type)?.path !== path) known.set(type, { path, write: compile(type, scope, path) })

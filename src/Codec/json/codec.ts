@@ -9,7 +9,9 @@ import * as Schema from "effect/Schema"
 import type { Issue } from "effect/SchemaIssue"
 import { DecodeError, EncodeError } from "../../PulsarError.ts"
 import { warnOfIgnoredTypes } from "../avro/ignoredTypes.ts"
+import { meetingsOf } from "../avro/resolution.ts"
 import type { Type } from "../avro/type.ts"
+import { hasTimes } from "../avro/units.ts"
 import type { Doubts } from "../doubts.ts"
 import { definitionOf } from "../effectSchema/avroDefinition.ts"
 import { makeEffectfulEncoder, makeEffectfulParser, type Services } from "../effectSchema/effectfulParser.ts"
@@ -39,13 +41,14 @@ import { encodeNeedsTopic, type Finding, withRules } from "../registry/topicRule
 import { type DecodeContext, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { withExactCases } from "../unions/unionCases.ts"
 import { jsonFormOf } from "./effectForm.ts"
-import { findingsOf, hasCounts, plainCount } from "./fit.ts"
+import { findingsOf, hasCounts } from "./fit.ts"
 import { ForeignReader, toJavaForms } from "./foreign.ts"
 import { generateJsonReader } from "./generatedReader.ts"
 import { generateJsonWriter } from "./generatedWriter.ts"
 import { jsonTypeOf } from "./generic.ts"
 import { integerCheckOf, keepsIntegers } from "./integers.ts"
 import { hasRiskyNumber, jsonText, parseExactly, spendOnJson } from "./text.ts"
+import { timeConflictsOf } from "./timeConflicts.ts"
 
 /**
  * How a JSON codec describes itself to the broker, and which JSON it writes.
@@ -347,8 +350,18 @@ export const makeJson = <A, I>(
     return type === undefined ? [] : findingsOf(schema.ast, type, { use, javaForms, own })
   }
 
-  const unitConflicts = (stored: SchemaInfo) =>
-    findingsFor("write", stored).flatMap((it) => it.message === plainCount ? [{ ...it, isDefault: false }] : [])
+  const unitConflicts = (stored: SchemaInfo) => {
+    const type = typeOf(stored)
+    const conflicts = own && type ? timeConflictsOf(schema.ast, own, type, javaForms) : []
+    // The codec itself reports where its own definition doesn't fit the Effect Schema.
+    const known = own && options.definition ? timeConflictsOf(schema.ast, own, own, javaForms) : []
+    return conflicts.flatMap((it) => known.some(({ path }) => path === it.path) ? [] : { ...it, isDefault: false })
+  }
+  // With a given definition the Effect Schema can't be inspected yet, so any `long` may be a time.
+  const mayHaveTimes = own !== undefined && options.register !== false && (hasTimes(own) ||
+    (options.definition === undefined
+      ? hasCounts(schema.ast)
+      : meetingsOf(own, own).some(({ from }) => from?.kind === "long")))
 
   const parts = {
     contentType: "application/json",
@@ -364,12 +377,8 @@ export const makeJson = <A, I>(
     writeBy: (stored) => {
       const [finding] = findingsFor("write", stored)
       if (finding !== undefined) throw inField(finding.path, new Mismatch(finding.message))
-      return { encode: encodeBy(typeOf(stored)) }
+      return { encode: encodeBy(typeOf(stored)), schemaInfo: stored }
     },
-    // Compare time units with the topic's only for a derived definition. A definition that the user gave has already been
-    // compared with the Effect Schema.
-    unitConflicts: !javaForms && own !== undefined && options.definition === undefined && hasCounts(schema.ast)
-      ? unitConflicts
-      : undefined
+    unitConflicts: mayHaveTimes ? unitConflicts : undefined
   })
 }

@@ -100,6 +100,12 @@ export const writeTime = (nanos: bigint, type: Type): unknown => {
   return seconds >= 0n && seconds < 86_400n ? parts.slice(3) : mismatch("expected a time of the day")
 }
 
+/** A key that is equal for types whose times `writeTime` writes alike. A plain number is taken to count milliseconds. */
+export const notationOf = (type: Type): string | bigint => {
+  const unit = unitOf(type)
+  return unit === undefined ? nanosPerMilli : isOfConnect(type) ? unit.nanos : unit.name.replace(/-[a-z]+$/, "")
+}
+
 export const bytesOfBase64 = (text: string): Uint8Array | undefined => {
   const bytes = Buffer.from(text, "base64")
   return bytes.toString("base64") === text ? new Uint8Array(bytes) : undefined

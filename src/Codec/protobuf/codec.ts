@@ -14,8 +14,10 @@ import type { Doubts } from "../doubts.ts"
 import { Budget } from "../memory/decodeLimit.ts"
 import { makeEncode } from "../memory/pooledEncoding.ts"
 import { failDecoding, failEncoding, mismatch, tombstone } from "../mismatch.ts"
-import { doubtsOf, type FormatOptions } from "../options.ts"
+import { doubtsOf, type FormatOptions, isStrict } from "../options.ts"
 import { formatJson, isObject } from "../plainData.ts"
+import { differencesOf } from "../registry/compatibility.ts"
+import { withRules, type Writing } from "../registry/topicRules.ts"
 import { javaProperties, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { avroDefinitionOf } from "./avroDefinition.ts"
 import { declarationsOf, decodeFiles, encodeFiles, fieldTypes, type FileDescriptor, labels } from "./descriptors.ts"
@@ -148,6 +150,21 @@ const partsOf = <A>(
   }
 }
 
+/** A Protobuf codec always writes by its own descriptors, so it needs topic rules only to tell a producer that it is strict. */
+const withStrictness = <C extends Writing<any> & { readonly schemaInfo: SchemaInfo }>(
+  codec: C,
+  options: FormatOptions
+): C => {
+  const { encode, schemaInfo } = codec
+  return !isStrict(options) ? codec : withRules(codec, {
+    takesDefinition: false,
+    isStrict: true,
+    readFindings: (writer) => differencesOf(writer, schemaInfo, ["backward"]),
+    writeBy: ({ type }) => type === schemaInfo.type ? { encode } : mismatch(`the topic's schema is ${type}`),
+    unitConflicts: undefined
+  })
+}
+
 export const makeProtobuf = <A>(
   schemaType: "PROTOBUF" | "PROTOBUF_NATIVE",
   given: ProtobufType,
@@ -161,7 +178,14 @@ export const makeProtobuf = <A>(
   if ("fieldsArray" in given) {
     const type = given as Type
     const typeName = type.fullName.slice(1)
-    return partsOf<A>(schemaType, filesOfType(type), typeName, options, (doubts) => protobufjsSerializer(type, doubts))
+    const codec = partsOf<A>(
+      schemaType,
+      filesOfType(type),
+      typeName,
+      options,
+      (doubts) => protobufjsSerializer(type, doubts)
+    )
+    return withStrictness(codec, options)
   }
   const type = given as Bufbuild.DescMessage
   const { typeName } = type
@@ -175,10 +199,11 @@ export const makeProtobuf = <A>(
     bufbuild !== undefined
       ? run(input)
       : Effect.matchEffect(loaded, { onSuccess: () => run(input), onFailure: (error) => fail(typeName, error) })
-  return {
+  const codec = {
     ...parts,
     loaded,
     encode: whenLoaded(parts.encode, failEncoding),
     decode: whenLoaded(parts.decode, failDecoding)
   }
+  return withStrictness(codec, options)
 }

@@ -77,6 +77,7 @@ export const shapeOf = (files: ReadonlyArray<FileDescriptor>, typeName: string):
         name,
         type,
         isRepeated: field.label === labels.repeated,
+        isRequired: field.label === labels.required,
         isImplicit: isImplicit(field, file),
         oneof: field.proto3Optional ? undefined : field.oneofIndex,
         message: type === "message" || type === "group" ? findType(shapes, typeName, fullName) : undefined,

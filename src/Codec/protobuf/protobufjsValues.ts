@@ -20,6 +20,8 @@ const checkedItem = (field: Field, value: unknown, doubts: Doubts, depth: number
   if (resolvedType !== null) {
     return "fieldsArray" in resolvedType ? checkedMessage(resolvedType, value, doubts, depth + 1) : value
   }
+  // protobufjs writes a lone surrogate in a short text as invalid UTF-8.
+  if (type === "string" && typeof value === "string") return value.toWellFormed()
   if (!Object.hasOwn(integerRanges, type) || (typeof value !== "number" && typeof value !== "bigint")) return value
   checkRange(type, value)
   if (typeof value === "number") return value
@@ -37,7 +39,7 @@ const checkedField = (field: Field, value: unknown, doubts: Doubts, depth: numbe
     Object.entries(value).map(([key, item]) => {
       // protobufjs decodes a 64-bit map key as eight characters, one per byte.
       if (Object.hasOwn(integerRanges, keyType) && /^-?\d+$/.test(key)) checkRange(keyType, BigInt(key))
-      return [key, checked(item)]
+      return [key.toWellFormed(), checked(item)]
     })
   )
 }

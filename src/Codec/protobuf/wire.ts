@@ -41,6 +41,7 @@ export interface FieldShape {
   readonly name: string
   readonly type: FieldType
   readonly isRepeated: boolean
+  readonly isRequired?: boolean
   /** Whether writers omit the field when it has its type's zero value. */
   readonly isImplicit: boolean
   readonly oneof?: number | undefined

@@ -1,6 +1,7 @@
 /**
  * Checks a codec against the versions of a topic, by the rules that its readers, its producer and a broker apply.
  */
+import { Buffer } from "node:buffer"
 import type { Codec } from "../model.ts"
 import type { SchemaInfo } from "../schemaInfo.ts"
 import { differencesOf, type Direction } from "./compatibility.ts"
@@ -118,13 +119,9 @@ const reading = <A>(codec: Codec<A>, versions: ReadonlyArray<Version>, policy: P
   return [...found, ...refusals.map(([version, findings]): Found => [version, findings.filter((it) => !isNamed(it))])]
 }
 
-const writing = <A>(given: Codec<A>, versions: ReadonlyArray<Version>, policy: Policy): ReadonlyArray<Found> => {
+const registering = <A>(codec: Codec<A>, versions: ReadonlyArray<Version>, policy: Policy): ReadonlyArray<Found> => {
   const { autoUpdate = true, compatibility = "FULL" } = policy
   const [latest] = versions
-  const { codec, findings } = decideWriting(given, versions.map(({ schema }) => schema))
-  // A producer only warns about a time unit that differs from the topic's. The check reports an error, because Java would
-  // misread the time.
-  if (findings.length > 0) return [[latest, findings.map(({ message, path }) => errorAt(path, message))]]
   const own = codec.schemaInfo
   if (codec.autoProduce !== undefined) return []
   if (own === undefined) {
@@ -133,6 +130,10 @@ const writing = <A>(given: Codec<A>, versions: ReadonlyArray<Version>, policy: P
   if (versions.some(({ schema }) => meanTheSame(own, schema))) return []
   const header = headerConflictOf(own, latest.schema)
   if (header !== undefined) return [[latest, [errorAt("", header)]]]
+  // A broker recognizes a pair by its definitions, and primitive types have none.
+  const isStoredPair = own.type === "KEY_VALUE" && latest.schema.type === own.type &&
+    Buffer.compare(own.data, latest.schema.data) === 0
+  if (isStoredPair && own.register !== false) return []
   if (own.register === false || !autoUpdate) {
     const why = own.register === false ? "the codec registers none" : "the topic takes no new ones"
     const missing = errorAt("", `the codec's definition is no version of the topic, and ${why}`)
@@ -144,6 +145,14 @@ const writing = <A>(given: Codec<A>, versions: ReadonlyArray<Version>, policy: P
   return refusals.some(([, findings]) => findings.length > 0)
     ? refusals
     : [[undefined, [warningAt("", "the producer would register a new version")]]]
+}
+
+const writing = <A>(given: Codec<A>, versions: ReadonlyArray<Version>, policy: Policy): ReadonlyArray<Found> => {
+  const { codec, misreadings, obstacles } = decideWriting(given, versions.map(({ schema }) => schema))
+  // A misreading is an error here, although a producer without `strict` only warns of it.
+  const findings = [...obstacles, ...misreadings]
+  const hasError = findings.some(({ severity }) => severity === "error")
+  return [[versions[0], findings], ...hasError ? [] : registering(codec, versions, policy)]
 }
 
 /** Joins equal findings of several versions. */

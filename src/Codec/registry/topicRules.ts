@@ -55,10 +55,14 @@ export interface TopicRules<A> {
   readonly takesDefinition: boolean
   readonly isStrict: boolean
   readonly readFindings: (writer: SchemaInfo) => ReadonlyArray<Finding>
-  readonly writeBy: (stored: SchemaInfo) => Writing<A>
+  /** Writes by a stored schema. The result's `schemaInfo` describes its bytes, also where a part of a pair keeps its own form. */
+  readonly writeBy: (stored: SchemaInfo) => Writing<A> & Partial<Defined<A>>
   /** Finds the times whose unit differs from a stored schema's. Undefined for a codec without times. */
   readonly unitConflicts: ((stored: SchemaInfo) => ReadonlyArray<UnitConflict>) | undefined
-  /** The codec's own definition, with its default time units replaced by those of a stored schema. */
+  /**
+   * The codec's own definition, with the time units and the JSR-310 setting of a stored schema in place of its defaults. The
+   * result checks each value against that schema's Java classes.
+   */
   readonly inUnitsOf?: ((stored: SchemaInfo) => Defined<A>) | undefined
 }
 

@@ -1,67 +1,147 @@
 /**
- * Decides by which definition a producer writes, given the topic's versions.
+ * Decides by which definition a producer writes, given the topic's versions, and finds what Java readers would misread.
  */
 import type { Codec } from "../model.ts"
 import type { SchemaInfo } from "../schemaInfo.ts"
+import {
+  formatConflictsOf,
+  hasJavaSettings,
+  isWorthComparing,
+  jsr310ConflictsOf,
+  namedUnitConflictsOf,
+  unlessBroken
+} from "./misreadings.ts"
 import { meanTheSame } from "./registration.ts"
-import { errorAt, type Finding, findingOf, rulesOf } from "./topicRules.ts"
+import { errorAt, type Finding, findingOf, rulesOf, type TopicRules, warningAt } from "./topicRules.ts"
 
 export interface Decision<A> {
   readonly codec: Codec<A>
-  /** The problems found. If one of them is an error, the codec must not write. */
-  readonly findings: ReadonlyArray<Finding>
+  /** Why the codec can't write at all. */
+  readonly obstacles: ReadonlyArray<Finding>
+  /** What Java readers would misread. A warning means that only some values or some readers are affected. */
+  readonly misreadings: ReadonlyArray<Finding>
 }
 
+/** The number of latest versions that show whether a codec has a conflict. Earlier ones only help to judge it. */
+export const comparedVersions = 2
+
 export const dependsOnTopic = <A>(codec: Codec<A>): boolean => {
-  const rules = rulesOf(codec)
-  return rules !== undefined &&
-    (rules.takesDefinition || (rules.unitConflicts !== undefined && codec.schemaInfo !== undefined))
+  const [rules, own] = [rulesOf(codec), codec.schemaInfo]
+  return rules?.takesDefinition === true ||
+    (own !== undefined && (rules?.unitConflicts !== undefined || isWorthComparing(own)))
 }
 
 export const noSchema: Finding = errorAt("", "the topic has no schema yet; its owner has to register one first")
 
+const byTopicDefinition = <A>(
+  codec: Codec<A>,
+  rules: TopicRules<A>,
+  versions: ReadonlyArray<SchemaInfo>
+): Decision<A> => {
+  const obstacles: Array<Finding> = []
+  for (const stored of versions) {
+    try {
+      const { encode, encodeKey, schemaInfo: written = stored } = rules.writeBy(stored)
+      const fitted: Codec<A> = { ...codec, encode, encodeKey, schemaInfo: { ...stored, register: false } }
+      return { codec: fitted, obstacles: [], misreadings: formatConflictsOf(written, stored) }
+    } catch (thrown) {
+      obstacles.push(findingOf(thrown))
+    }
+  }
+  return { codec, obstacles: [obstacles[0] ?? noSchema], misreadings: [] }
+}
+
+const timeConflictsOf = <A>(codec: Codec<A>, stored: SchemaInfo) =>
+  unlessBroken(() => rulesOf(codec)?.unitConflicts?.(stored) ?? [])
+
+const mayTakeUnits = <A>(codec: Codec<A>, stored: SchemaInfo): boolean =>
+  timeConflictsOf(codec, stored).some(({ isDefault }) => isDefault)
+
+/** The index of the version that the topic had before this codec came. An earlier run may have registered the latest. */
+const indexBefore = (own: SchemaInfo, versions: ReadonlyArray<SchemaInfo>): number =>
+  versions.length > 1 && own.register !== false && meanTheSame(own, versions[0]) ? 1 : 0
+
+/**
+ * Compares the schema that a producer registers with the topic's versions. `times` has the conflicts of the codec's times with
+ * the latest. Where the versions contradict each other, nothing shows which one the readers have, so a conflict is only a warning.
+ */
+const compare = <A>(
+  codec: Codec<A>,
+  own: SchemaInfo,
+  versions: ReadonlyArray<SchemaInfo>,
+  times: ReadonlyArray<Finding>
+): ReadonlyArray<Finding> => {
+  const knowsTimes = rulesOf(codec)?.unitConflicts !== undefined
+  const between = (schema: SchemaInfo, stored: SchemaInfo, hasUnits = true) => [
+    ...hasUnits ? namedUnitConflictsOf(schema, stored) : [],
+    ...formatConflictsOf(schema, stored),
+    ...jsr310ConflictsOf(schema, stored, versions)
+  ]
+  const isBackedByEarlier = (index: number, { path }: Finding) => {
+    const differ = (a: SchemaInfo, b: SchemaInfo) => between(a, b).some((it) => it.path === path)
+    return versions.slice(index + 1).some((earlier) => differ(earlier, versions[index]) && !differ(own, earlier))
+  }
+  const withLatest = between(own, versions[0], !knowsTimes).flatMap((it) =>
+    !isBackedByEarlier(0, it) ? it : it.severity === "warning" ? [] : warningAt(
+      it.path,
+      `${it.message} (only for readers of the latest schema version: an earlier one agrees with the codec)`
+    )
+  )
+  const withPrevious = indexBefore(own, versions) === 0 ? [] : [
+    ...timeConflictsOf(codec, versions[1]).filter(({ isDefault }) => !isDefault || own.data === codec.schemaInfo?.data),
+    ...between(own, versions[1], !knowsTimes)
+  ]
+    .filter((it) => it.severity === "error" && !isBackedByEarlier(1, it))
+    .map(({ message, path }) =>
+      warningAt(path, `${message} (for readers of the previous schema version: the latest is the codec's)`)
+    )
+  const current = [...times, ...withLatest]
+  return [...current, ...withPrevious.filter(({ path }) => !current.some((it) => it.path === path))]
+}
+
+/** What Java would misread of messages that the codec has encoded without a producer, as for an outbox. */
+export const misreadingsOf = <A>(codec: Codec<A>, versions: ReadonlyArray<SchemaInfo>): ReadonlyArray<Finding> =>
+  codec.schemaInfo === undefined || versions.length === 0
+    ? []
+    : compare(codec, codec.schemaInfo, versions, timeConflictsOf(codec, versions[0]))
+
+const withUnits = <A>(codec: Codec<A>, model: SchemaInfo): Codec<A> => {
+  const { encode, encodeKey, schemaInfo } = rulesOf(codec)!.inUnitsOf!(model)
+  return { ...codec, encode, encodeKey, schemaInfo }
+}
+
+/** Follows a version's JSR-310 setting and Java classes, and keeps the codec's definition. */
+const withJavaSettings = <A>(codec: Codec<A>, own: SchemaInfo, versions: ReadonlyArray<SchemaInfo>): Codec<A> => {
+  const model = [versions[indexBefore(own, versions)], versions[0]]
+    .find((stored) => hasJavaSettings(own, stored) && !mayTakeUnits(codec, stored))
+  const fitted = model && rulesOf(codec)?.inUnitsOf?.(model)
+  if (fitted === undefined) return codec
+  // Take only the properties that are switched on, because a copy of the codec may have a `schemaInfo` of its own.
+  const adopted = Object.entries(fitted.schemaInfo?.properties ?? {})
+    .filter((entry) => /__jsr310ConversionEnabled\W+true/.test(entry.join()))
+  const properties = { ...own.properties, ...Object.fromEntries(adopted) }
+  return {
+    ...codec,
+    encode: fitted.encode,
+    encodeKey: fitted.encodeKey ?? codec.encodeKey,
+    schemaInfo: { ...own, properties }
+  }
+}
+
 /** Chooses the definition that a producer writes with. `versions` has the newest first. */
 export const decideWriting = <A>(codec: Codec<A>, versions: ReadonlyArray<SchemaInfo>): Decision<A> => {
-  const [rules, [latest]] = [rulesOf(codec), versions]
-  if (rules === undefined || !dependsOnTopic(codec)) return { codec, findings: [] }
-  const writingBy = (schemaInfo: SchemaInfo): Decision<A> => {
-    try {
-      const { encode, encodeKey } = rules.writeBy(schemaInfo)
-      return { codec: { ...codec, encode, encodeKey, schemaInfo }, findings: [] }
-    } catch (thrown) {
-      return { codec, findings: [findingOf(thrown)] }
-    }
-  }
-  if (rules.takesDefinition) {
-    for (const stored of versions) {
-      const decision = writingBy({ ...stored, register: false })
-      if (decision.findings.length === 0) return decision
-    }
-    return latest === undefined ? { codec, findings: [noSchema] } : writingBy(latest)
-  }
-  const conflictsWith = (stored: SchemaInfo) => {
-    try {
-      return rules.unitConflicts!(stored)
-    } catch {
-      // If a stored definition can't be parsed here, leave the compatibility check to the broker.
-      return []
-    }
-  }
-  if (latest === undefined || conflictsWith(latest).length === 0) return { codec, findings: [] }
+  const [rules, own, [latest]] = [rulesOf(codec), codec.schemaInfo, versions]
+  if (rules?.takesDefinition) return byTopicDefinition(codec, rules, versions)
+  if (own === undefined || latest === undefined) return { codec, obstacles: [], misreadings: [] }
   // Search all schema versions for the topic's time units: the latest may have a plain number where an earlier one names the
   // unit.
-  const model = versions.find((stored) => conflictsWith(stored).some(({ isDefault }) => isDefault)) ?? latest
-  const conflicts = conflictsWith(model)
+  const model = timeConflictsOf(codec, latest).length === 0
+    ? undefined
+    : versions.find((stored) => mayTakeUnits(codec, stored))
   // Don't adopt the topic's time units if the codec's own schema is already one of the topic's versions. The topic then has
   // consumers of both units.
-  const adapts = conflicts.some(({ isDefault }) => isDefault) && codec.schemaInfo!.register !== false &&
-    !versions.some((stored) => meanTheSame(codec.schemaInfo!, stored))
-  const { encode, encodeKey, schemaInfo } = adapts ? rules.inUnitsOf!(model) : codec
-  const severity = rules.isStrict ? "error" : "warning"
-  return {
-    codec: adapts ? { ...codec, encode, encodeKey, schemaInfo } : codec,
-    findings: conflicts.flatMap(({ isDefault, message, path }) =>
-      adapts && isDefault ? [] : { severity, path, message }
-    )
-  }
+  const adapts = model !== undefined && own.register !== false && !versions.some((stored) => meanTheSame(own, stored))
+  const fitted = adapts ? withUnits(codec, model) : withJavaSettings(codec, own, versions)
+  const times = timeConflictsOf(codec, model ?? latest).filter(({ isDefault }) => !(adapts && isDefault))
+  return { codec: fitted, obstacles: [], misreadings: compare(codec, fitted.schemaInfo!, versions, times) }
 }

@@ -132,6 +132,12 @@ describe("a protobufjs type", () => {
     })
   })
 
+  it("a protobufjs codec writes a cut emoji as U+FFFD", () => {
+    const cut = "a😀".slice(0, 2)
+    const texts = Codec.protobufNative(typeOf("string s = 1; map<string, bool> m = 2;"))
+    assert.strictEqual(encode(texts, { s: cut, m: { [cut]: true } }), "0a0461efbfbd12080a0461efbfbd1001")
+  })
+
   it("a protobufjs descriptor keeps the largest 64-bit default", () => {
     const { schemaInfo } = Codec.protobufNative(
       typeOf("optional int64 n = 1 [default = 9223372036854775807];", `syntax = "proto2";`)

@@ -3,6 +3,8 @@ import java.io.ByteArrayOutputStream;
 import java.io.InputStreamReader;
 import java.lang.management.ManagementFactory;
 import java.math.BigDecimal;
+import java.math.BigInteger;
+import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.time.LocalDate;
 import java.time.LocalDateTime;
@@ -17,9 +19,12 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
+import org.apache.avro.reflect.AvroSchema;
 import org.apache.pulsar.client.api.*;
 import org.apache.pulsar.client.api.schema.GenericObject;
 import org.apache.pulsar.client.api.schema.SchemaDefinition;
+import org.apache.pulsar.client.impl.schema.StringSchema;
+import org.apache.pulsar.common.schema.KeyValue;
 import org.apache.pulsar.common.schema.KeyValueEncodingType;
 import org.apache.pulsar.common.schema.SchemaInfo;
 import org.apache.pulsar.common.schema.SchemaType;
@@ -45,6 +50,7 @@ import org.apache.pulsar.shade.org.apache.avro.io.EncoderFactory;
  * get DEFINITION TOPIC COUNT          reads values by their writers' definitions, and gives them in that encoding
  * </pre>
  *
+ * The kinds "avro:CLASS", "jsr310:CLASS" and "json:CLASS" stand for a class of this file. "pair:KIND" has text as its key.
  * A value is "null", or its bytes in hex under the kind's own schema; a pair's bytes are the inline ones.
  */
 @SuppressWarnings({"rawtypes", "unchecked"})
@@ -94,6 +100,26 @@ public final class Golden {
     public static class Local { public LocalDateTime x; }
     public static class Legacy { public Date x; }
 
+    public static class Moment { public Instant x; }
+    public static class Counter { public Long x; }
+    public static class Text { public String x; }
+    public static class Tiny { public byte x; public String y; }
+    public static class Small { public short x; public String y; }
+    public static class Letter { public char x; public String y; }
+    public static class Reference { public UUID x; }
+    public static class Amount { public BigDecimal x; }
+    public static class Huge { public BigInteger x; }
+
+    public static class Price {
+        @AvroSchema("[\"null\",{\"type\":\"bytes\",\"logicalType\":\"decimal\",\"precision\":10,\"scale\":2}]")
+        public BigDecimal x;
+    }
+
+    public static class Millis {
+        @AvroSchema("[\"null\",{\"type\":\"long\",\"logicalType\":\"timestamp-millis\"}]")
+        public Long x;
+    }
+
     public static class Payment {
         public long id;
         public BigDecimal amount;
@@ -111,10 +137,18 @@ public final class Golden {
     private static final Map<String, Class<?>> SALES = Map.of("v1", Sale1.class, "v2", Sale2.class, "v3", Sale3.class);
     private static volatile Object sink;
 
-    private static Schema schemaOf(String kind) {
+    private static Schema schemaOf(String kind) throws Exception {
+        String[] words = kind.split(":", 2);
+        if (words[0].equals("pair")) return Schema.KeyValue(Schema.STRING, schemaOf(words[1]), KeyValueEncodingType.INLINE);
+        if (words.length == 2) {
+            var definition = SchemaDefinition.builder().withPojo(Class.forName("Golden$" + words[1]))
+                    .withJSR310ConversionEnabled(words[0].equals("jsr310")).build();
+            return words[0].equals("json") ? Schema.JSON(definition) : Schema.AVRO(definition);
+        }
         var encoding = kind.endsWith("separated") ? KeyValueEncodingType.SEPARATED : KeyValueEncodingType.INLINE;
         return switch (kind) {
             case "auto" -> Schema.AUTO_CONSUME();
+            case "latin1" -> new StringSchema(StandardCharsets.ISO_8859_1);
             case "order" -> Schema.AVRO(Order.class);
             case "paint" -> Schema.AVRO(Paint.class);
             case "tagged-avro" -> Schema.AVRO(Tagged.class);
@@ -180,6 +214,8 @@ public final class Golden {
     }
 
     private static String textOf(Object object) throws Exception {
+        if (object instanceof KeyValue pair) return textOf(pair.getKey()) + " " + textOf(pair.getValue());
+        if (object == null || object.getClass().getEnclosingClass() != Golden.class) return oneLine(object);
         List<String> pairs = new ArrayList<>();
         for (var field : object.getClass().getFields()) {
             Object value = field.get(object);
@@ -261,7 +297,7 @@ public final class Golden {
                 }
             }
             default -> {
-                try (var consumer = client.newConsumer(schema).topic(args.get(0)).subscriptionName("java-" + kind)
+                try (var consumer = client.newConsumer(schema).topic(args.get(0)).subscriptionName("java-" + kind.replace(':', '-'))
                         .subscriptionInitialPosition(SubscriptionInitialPosition.Earliest).subscribe()) {
                     while (answer.size() < Integer.parseInt(args.get(1))) {
                         Object value = Objects.requireNonNull(consumer.receive(60, TimeUnit.SECONDS), "no message").getValue();

@@ -1,0 +1,145 @@
+/**
+ * Lists what a Java reader takes from a schema and a broker doesn't compare, and finds where two schemas differ in it.
+ *
+ * Only the schemas count here, so the result also holds for a codec without `TopicRules`.
+ */
+import { Buffer } from "node:buffer"
+import { decimalConflictsOf } from "../avro/decimals.ts"
+import { javaClassesOf } from "../avro/javaClasses.ts"
+import { meetingsOf } from "../avro/resolution.ts"
+import { parseType } from "../avro/type.ts"
+import { hasTimes, unitConflictsOf } from "../avro/units.ts"
+import { saysSeparated, splitSchema } from "../keyValue.ts"
+import { utf8 } from "../plainData.ts"
+import { fieldConflictsOf } from "../protobuf/fieldConflicts.ts"
+import { hasJsr310, perSchema, type SchemaInfo } from "../schemaInfo.ts"
+import { meanTheSame } from "./registration.ts"
+import { errorAt, type Finding, inPart, warningAt } from "./topicRules.ts"
+
+type Compare = (own: SchemaInfo, stored: SchemaInfo) => ReadonlyArray<Finding>
+
+const typeOf = perSchema(({ data }) => parseType(data))
+
+/** A definition that can't be parsed here is left to the broker. */
+export const unlessBroken = <A>(find: () => ReadonlyArray<A>): ReadonlyArray<A> => {
+  try {
+    return find()
+  } catch {
+    return []
+  }
+}
+
+/** Extends a comparison to the parts of pairs. A part of plain bytes fits any other. */
+const inAllParts = (compare: Compare): Compare => (own, stored) =>
+  unlessBroken(() => [
+    ...compare(own, stored),
+    ...own.type !== "KEY_VALUE" ? [] : (["key", "value"] as const).flatMap((part) => {
+      const [ours, theirs] = [splitSchema(own)[part], splitSchema(stored)[part]]
+      return ours && theirs ? inAllParts(compare)(ours, theirs).map((it) => inPart(part, it)) : []
+    })
+  ])
+
+const inAvroParts = (compare: Compare): Compare =>
+  inAllParts((own, stored) => own.type === "AVRO" && stored.type === "AVRO" ? compare(own, stored) : [])
+
+const differ = (path: string, topic: string, codec: string, advice: string): ReadonlyArray<Finding> =>
+  topic === codec
+    ? []
+    : [errorAt(path, `the topic has ${topic}, the codec has ${codec}, and Java doesn't convert; ${advice}`)]
+
+const charsetOf = ({ properties }: SchemaInfo): string =>
+  (properties.__charset ?? "UTF-8").toUpperCase().replace(/^UTF8$/, "UTF-8")
+
+const encodingOf = (schema: SchemaInfo): string => `encoding: "${saysSeparated(schema) ? "separated" : "inline"}"`
+
+const isMillis = ({ type }: SchemaInfo): boolean => ["INT64", "DATE", "TIME", "TIMESTAMP"].includes(type)
+
+/** For a broker, two pairs with the same definitions are the same schema, whatever the types of their parts are. */
+const pairConflictsOf: Compare = (own, stored) => [
+  ...differ("", encodingOf(stored), encodingOf(own), `give Codec.keyValue the option ${encodingOf(stored)}`),
+  ...(["key", "value"] as const).flatMap((part) => {
+    const [ours, theirs] = [splitSchema(own)[part], splitSchema(stored)[part]]
+    return ours && theirs && Buffer.compare(own.data, stored.data) === 0 && !(isMillis(ours) && isMillis(theirs))
+      ? differ(part, theirs.type, ours.type, "use a codec of the topic's type")
+      : []
+  })
+]
+
+/** The conflicts in everything but times. */
+export const formatConflictsOf: Compare = inAllParts((own, stored) => {
+  switch (own.type === stored.type ? own.type : undefined) {
+    case "AVRO":
+      return decimalConflictsOf(typeOf(own), typeOf(stored))
+    case "PROTOBUF":
+    case "PROTOBUF_NATIVE":
+      return fieldConflictsOf(own, stored)
+    case "KEY_VALUE":
+      return pairConflictsOf(own, stored)
+    case "STRING":
+      return differ("", `text in ${charsetOf(stored)}`, `text in ${charsetOf(own)}`, "encode it with Codec.make")
+    default:
+      return []
+  }
+})
+
+/** The conflicts in the time units that both definitions name. A codec's rules also know the units of its Effect Schema. */
+export const namedUnitConflictsOf: Compare = inAvroParts((own, stored) => unitConflictsOf(typeOf(own), typeOf(stored)))
+
+/** Java takes the JSR-310 setting from the writer's version. It decides whether `timestamp-millis` gives an `Instant` or a number. */
+const jsr310ConflictsWith = (isStored: boolean): Compare =>
+  inAvroParts((own, stored) => {
+    const wanted = hasJsr310(stored)
+    if (hasJsr310(own) === wanted || stored.properties.__jsr310ConversionEnabled === undefined) return []
+    const message = `the topic has jsr310: ${wanted}, the codec's schema version has ${!wanted}, and Java ` +
+      `${wanted ? "fails" : "can fail"} on this time; set jsr310: ${wanted}` +
+      (isStored ? ", and give the record another name, because a stored version keeps its setting" : "")
+    return meetingsOf(typeOf(own), typeOf(stored))
+      .filter(({ to }) => to?.kind === "long" && to.unit?.name === "timestamp-millis")
+      .map(({ path }) => (wanted ? errorAt : warningAt)(path, message))
+  })
+
+const hintsOf = ({ data }: SchemaInfo): string =>
+  String(utf8.decode(data).replace(/\s/g, "").match(/"(java-|avro\.|connect\.|logicalType)[^"]*":"[^"]*"/g)?.sort())
+
+/** Whether a producer's messages get this stored version, and so its properties. */
+const getsVersion = (own: SchemaInfo, stored: SchemaInfo): boolean =>
+  meanTheSame(own, stored) && (own.register === false ||
+    (own.type === "AVRO" ? hintsOf(own) === hintsOf(stored) : Buffer.compare(own.data, stored.data) === 0))
+
+export const jsr310ConflictsOf = (
+  own: SchemaInfo,
+  stored: SchemaInfo,
+  versions: ReadonlyArray<SchemaInfo>
+): ReadonlyArray<Finding> => {
+  const version = versions.find((it) => getsVersion(own, it))
+  return jsr310ConflictsWith(version !== undefined)(version ?? own, stored)
+}
+
+const avroPartsOf = (own: SchemaInfo | undefined, stored: SchemaInfo | undefined): Array<[SchemaInfo, SchemaInfo]> =>
+  own?.type === "KEY_VALUE" && stored?.type === "KEY_VALUE"
+    ? (["key", "value"] as const).flatMap((part) => avroPartsOf(splitSchema(own)[part], splitSchema(stored)[part]))
+    : own?.type === "AVRO" && stored?.type === "AVRO"
+    ? [[own, stored]]
+    : []
+
+/** Whether a stored schema has a JSR-310 setting to adopt, or Java classes against which to check values. */
+export const hasJavaSettings = (own: SchemaInfo, stored: SchemaInfo): boolean =>
+  unlessBroken(() =>
+    avroPartsOf(own, stored).filter(([ours, theirs]) =>
+      (hasJsr310(theirs) && !hasJsr310(ours)) || javaClassesOf(typeOf(ours), typeOf(theirs)).size > 0
+    )
+  ).length > 0
+
+/**
+ * Whether a producer reads the topic's schema for these comparisons. Plain text is not worth that request, because Java's
+ * `Schema.STRING` is always UTF-8. Neither is a record of only small numbers, unless its own definition names their classes.
+ */
+export const isWorthComparing = perSchema((own): boolean =>
+  ["KEY_VALUE", "PROTOBUF", "PROTOBUF_NATIVE"].includes(own.type) ||
+  (own.type === "AVRO" &&
+    unlessBroken(() => meetingsOf(typeOf(own), typeOf(own))).some(({ from }) =>
+      from?.kind === "int"
+        ? hasTimes(from) || javaClassesOf(from, from).size > 0
+        : ["long", "string", "bytes", "fixed"].includes(from!.kind)
+    ))
+)

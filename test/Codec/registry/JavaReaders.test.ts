@@ -1,0 +1,108 @@
+import { assert, describe, it } from "@effect/vitest"
+import { Effect, Layer, Schema, type Scope } from "effect"
+import { ClaimCheck, ClaimCheckStore, Codec, Producer, type PulsarClient, TopicSchema } from "../../../src/index.ts"
+import { warnOfOutboxCodec } from "../../../src/Producer/topicDefinition.ts"
+import * as TestBroker from "../../../src/testing/TestBroker.ts"
+import { logs } from "../../support/logs.ts"
+import { write } from "../topics.ts"
+import {
+  avro,
+  cents,
+  checkWriting,
+  defined,
+  jsr310,
+  millis,
+  type Owner,
+  price,
+  rows,
+  sendRow,
+  under,
+  uuid,
+  warningsOfWriting
+} from "./javaReaders.ts"
+
+const name = "persistent://public/default/t"
+
+type Services = PulsarClient.PulsarClient | ClaimCheckStore.ClaimCheckStore | TestBroker.TestBroker | Scope.Scope
+
+const test = (
+  title: string,
+  owner: Owner,
+  body: () => Generator<Effect.Effect<unknown, unknown, Services>, void, never>
+) =>
+  it.effect(title, () =>
+    Effect.andThen(write(name, under(owner.schema)), Effect.gen(body)).pipe(
+      Effect.scoped,
+      Effect.provide(Layer.merge(TestBroker.layer(), ClaimCheckStore.layerMemory))
+    ))
+
+const latestSetting = Effect.map(
+  TopicSchema.versions(name),
+  (all) => all.at(-1)!.schema.properties.__jsr310ConversionEnabled
+)
+const [asText, asCents] = [avro(Schema.String), avro(Schema.String, defined(cents))]
+
+describe("a producer on a Java service's topic", () => {
+  for (const row of rows) {
+    test(row[0], row[1], function*() {
+      yield* sendRow(name, row)
+    })
+  }
+
+  const wrappers: Record<string, (codec: Codec.Codec<any>) => Codec.Codec<any>> = {
+    "no wrapper": (codec) => codec,
+    "Codec.nullable": Codec.nullable,
+    "a claim check": ClaimCheck.wrap
+  }
+  for (const [title, wrap] of Object.entries(wrappers)) {
+    test(`with ${title}, a strict codec is refused`, price, function*() {
+      assert.include((yield* Effect.flip(write(name, wrap(asText({ strict: true }))))).message, "scale 2")
+    })
+
+    test(`with ${title}, a new version has the topic's JSR-310 setting`, jsr310, function*() {
+      yield* write(name, wrap(avro(Schema.Int)({})), { x: 1 })
+      assert.strictEqual(yield* latestSetting, "true")
+    })
+  }
+
+  test("makeMulti warns only of the topic that differs", price, function*() {
+    const log = logs()
+    const producer = yield* log.within(Producer.makeMulti({ codec: asText({}), batching: false }))
+    for (const topic of ["other", name]) yield* log.within(producer.send(topic, { x: "1" }))
+    assert.match(log.lines.join("\n"), /^Warn: \S+\/t: x: the topic has a decimal.*$/)
+  })
+
+  test("an outbox, which can't adopt the JSR-310 setting, is warned", jsr310, function*() {
+    const log = logs()
+    for (const options of [{}, { jsr310: true }]) {
+      yield* log.within(warnOfOutboxCodec(name, avro(Schema.Int, options)({})))
+    }
+    assert.match(log.lines.join("\n"), /^Warn: .*the outbox.*set jsr310: true$/)
+  })
+
+  test("a generated writer checks values too", uuid, function*() {
+    const values = Array.from({ length: 2000 }, () => ({ x: "1-1-1-1-1" }))
+    assert.include(yield* warningsOfWriting(name, asText({}), ...values, { x: "1" }), "the topic's UUID")
+  })
+
+  test("a corrected codec is not refused for the wrong version that it left", price, function*() {
+    yield* warningsOfWriting(name, asText({}))
+    assert.match(yield* checkWriting(name, asCents({})), /^warning x: .*an earlier one agrees/)
+    yield* warningsOfWriting(name, asCents({ strict: true }))
+    assert.strictEqual(yield* warningsOfWriting(name, asCents({ strict: true })), "")
+  })
+
+  test("a stored version with the wrong JSR-310 setting is reported, and the advice helps", jsr310, function*() {
+    const codec = avro(Schema.Date, defined(millis))({})
+    yield* warningsOfWriting(name, under(codec.schemaInfo!))
+    assert.include(yield* warningsOfWriting(name, codec), "set jsr310: true, and give the record another name")
+    const renamed = avro(Schema.Date, { ...defined(millis, "Renamed"), jsr310: true })({ strict: true })
+    assert.deepStrictEqual([yield* warningsOfWriting(name, renamed), yield* latestSetting], ["", "true"])
+  })
+
+  test("a producer that may not read schemas still sends", price, function*() {
+    const broker = yield* TestBroker.TestBroker
+    broker.on("GET_SCHEMA", "always", TestBroker.replyError("AuthorizationError"))
+    assert.lengthOf(yield* write(name, asCents({ strict: true }), { x: "1" }), 1)
+  })
+})

@@ -1,0 +1,222 @@
+/**
+ * Values that this client sends to the topic of a Java service, and what the producer must say about each. The quick tests run
+ * these rows on TestBroker. In `test/interop`, Java must read the sent value exactly where a row has no finding.
+ */
+import { assert } from "@effect/vitest"
+import { BigDecimal, Effect, Schema } from "effect"
+import protobufjs from "protobufjs"
+import { Codec, Topic, TopicSchema } from "../../../src/index.ts"
+import { EventSchema } from "../../fixtures/schemas/event_pb.js"
+import { logs } from "../../support/logs.ts"
+import { caseOf, Int32, writerOf } from "../golden.ts"
+import { write } from "../topics.ts"
+
+/** A Java service: its kind in `Golden.java`, and the schema that stands for it on TestBroker. */
+export interface Owner {
+  readonly kind: string
+  readonly schema: Codec.SchemaInfo
+}
+
+export type Make = (options: { readonly strict?: boolean }) => Codec.Codec<any>
+
+/**
+ * - `schema`: the producer warns, `strict` refuses it, and the check has an error.
+ * - `lenient`: the same for a codec that has no `strict`.
+ * - `doubtful`: the producer and the check warn.
+ * - `value`: the send warns, and `strict` refuses it.
+ * - `check`: only the check has an error.
+ */
+type Level = "schema" | "lenient" | "doubtful" | "value" | "check"
+
+export type Row = readonly [
+  title: string,
+  owner: Owner,
+  make: Make,
+  sent: readonly [value: unknown, inJava: string],
+  finding?: string,
+  level?: Level
+]
+
+const optional = (name: string, type: unknown) => ({ name, type: ["null", type], default: null })
+const recordOf = (name: string, ...fields: ReadonlyArray<unknown>) => ({
+  type: "record",
+  name,
+  namespace: "Golden",
+  fields
+})
+export const under = (schemaInfo: Codec.SchemaInfo): Codec.Codec<Uint8Array> => ({ ...Codec.bytes, schemaInfo })
+
+const ofClass = (kind: string, ...fields: ReadonlyArray<unknown>): Owner => {
+  const [format, name] = kind.split(":")
+  const properties = { __jsr310ConversionEnabled: String(format === "jsr310") }
+  return { kind, schema: { ...writerOf(recordOf(name, ...fields), format === "json" ? "JSON" : "AVRO"), properties } }
+}
+const withX = (kind: string, type: unknown) => ofClass(kind, optional("x", type))
+const narrow = (name: string, of: string) =>
+  ofClass(
+    `avro:${name}`,
+    { name: "x", type: { type: "int", "java-class": `java.lang.${of}` } },
+    optional("y", "string")
+  )
+const ofCodec = (kind: string, { schemaInfo }: Codec.Codec<any>): Owner => ({ kind, schema: schemaInfo! })
+export const inPair = ({ kind, schema }: Owner) => ofCodec(`pair:${kind}`, Codec.keyValue(Codec.string, under(schema)))
+
+const decimal = (precision: number, scale: number) => ({ type: "bytes", logicalType: "decimal", precision, scale })
+const time = (logicalType: string) => ({ type: "long", logicalType })
+export const defined = (type: unknown, name = "Own") => ({ definition: recordOf(name, optional("x", type)) })
+export const cents = decimal(10, 2)
+export const millis = time("timestamp-millis")
+
+export const price = withX("avro:Price", cents)
+export const jsr310 = withX("jsr310:Moment", millis)
+export const uuid = withX("avro:Reference", { type: "string", logicalType: "uuid" })
+const instant = withX("avro:Moment", time("timestamp-micros"))
+const amount = withX("avro:Amount", { type: "string", "java-class": "java.math.BigDecimal" })
+const huge = withX("avro:Huge", { type: "string", "java-class": "java.math.BigInteger" })
+const text = withX("avro:Text", "string")
+const short = narrow("Small", "Short")
+const jsonInstant = withX("json:Moment", time("timestamp-micros"))
+const jsonLong = withX("json:Counter", "long")
+const latin1 = { kind: "latin1", schema: { ...Codec.string.schemaInfo!, properties: { __charset: "ISO-8859-1" } } }
+const inline = ofCodec("pair-inline", Codec.keyValue(Codec.string, Codec.int32))
+const separated = ofCodec("pair-separated", Codec.keyValue(Codec.string, Codec.int32, { encoding: "separated" }))
+const order = { kind: "native-order", schema: caseOf("protobuf-native").schema }
+const all = { kind: "protobuf-all", schema: caseOf("protobuf-all").schema }
+const event = ofCodec("native-event", Codec.protobufNative(EventSchema))
+
+type Field = Schema.Codec<any, any>
+export const avro = (x: Field, options: Codec.AvroOptions = {}): Make => (more) =>
+  Codec.avro(Schema.Struct({ x: Schema.NullOr(x) }), { ...options, ...more })
+const json = (x: Field, options: Codec.JsonOptions): Make => (more) =>
+  Codec.json(Schema.Struct({ x: Schema.NullOr(x) }), { ...options, ...more })
+const int: Make = (options) => Codec.avro(Schema.Struct({ x: Int32, y: Schema.optionalKey(Schema.String) }), options)
+const pair = (make: Make, options?: Codec.KeyValueOptions): Make => (more) =>
+  Codec.keyValue(Codec.string, make(more), options)
+const messageOf = (space: string, name: string, body: string) =>
+  protobufjs.parse(`syntax = "proto3"; package ${space}; message ${name} { ${body} }`).root.lookupType(name)
+const native = (body: string): Make => (options) => Codec.protobufNative(messageOf("shop", "Order", body), options)
+const classic = (body: string): Make => (options) => Codec.protobuf(messageOf("shop", "All", body), options)
+
+const x = (value: unknown, inJava = String(value)) => [{ x: value }, `x=${inJava}`] as const
+const keyed = ([value, inJava]: Row[3]) => [{ key: "k", value }, `k ${inJava}`] as const
+const iso = "2023-11-14T22:13:20.123Z"
+const [money, date, five] = [x(BigDecimal.fromStringUnsafe("19.99"), "19.99"), x(new Date(iso), iso), keyed([5, "5"])]
+const counted = x(new Date(iso), String(Date.parse(iso)))
+const count = [{ count: 5 }, "count: 5"] as const
+const javaForms = { javaForms: true }
+
+// dprint-ignore
+export const rows: ReadonlyArray<Row> = [
+  ["a BigDecimal as text for a decimal", price, avro(Schema.BigDecimal), money, "x: the topic has a decimal of scale 2, the codec has text"],
+  ["a string for a decimal", price, avro(Schema.String), x("19.99"), "the codec has text"],
+  ["a decimal of another scale", price, avro(Schema.BigDecimal, defined(decimal(10, 4))), money, "the codec has a decimal of scale 4"],
+  ["a decimal for a BigDecimal as text", amount, avro(Schema.BigDecimal, defined(cents)), money, "x: the topic has text"],
+  ["a decimal with the advised annotation", price, avro(Schema.BigDecimal.annotate({ avro: cents })), money],
+  ["a decimal by the topic's definition", price, avro(Schema.BigDecimal, { register: false }), money],
+  ["a decimal of a higher precision", price, avro(Schema.String, defined(decimal(20, 2))), x("123456789012345.99")],
+  ["plain bytes for a decimal", price, avro(Schema.Uint8Array), x(Uint8Array.of(7, 207), "19.99")],
+  ["encoded bytes of another scale", price, () => Codec.encoded(Codec.avro(defined(decimal(10, 0)).definition)),
+    [Uint8Array.of(2, 2, 5), "x=5.00"], "scale 0", "lenient"],
+
+  ["a Date for JSR-310", jsr310, avro(Schema.Date), date],
+  ["a DateFromMillis for JSR-310", jsr310, avro(Schema.DateFromMillis), date],
+  ["an Int for JSR-310", jsr310, avro(Schema.Int), x(Date.parse(iso), iso)],
+  ["a plain definition for JSR-310", jsr310, (options) => Codec.avro(defined(millis).definition, options), date],
+  ["jsr310: false for JSR-310", jsr310, avro(Schema.DateFromMillis, { jsr310: false }), date, "x: the topic has jsr310: true"],
+  ["jsr310: false with Java's own definition", jsr310, avro(Schema.Date, { ...defined(millis, "Moment"), jsr310: false }), date],
+  ["jsr310: true for microseconds", instant, avro(Schema.Date, { ...defined(time("timestamp-micros")), jsr310: true }), date],
+  ["jsr310: true for a Long", withX("avro:Millis", millis), avro(Schema.Date, { jsr310: true }), counted, "has jsr310: false", "doubtful"],
+  ["milliseconds for microseconds", instant, avro(Schema.Date, { jsr310: true }), date, "x: the topic has timestamp-micros"],
+  ["a time of day for an Instant", instant, avro(Schema.Int, defined(time("time-micros"))), x(6e7, "00:01"), "the codec has time-micros"],
+  ["a timestamp for a local one", withX("avro:Local", time("local-timestamp-millis")), avro(Schema.Date, defined(millis)),
+    x(new Date(iso), iso.slice(0, -1))],
+
+  ["the largest short", short, int, x(32_767)],
+  ["a number beyond a short", short, int, x(32_768), "x: a value doesn't fit the topic's short", "value"],
+  ["a number beyond a byte", narrow("Tiny", "Byte"), int, x(128), "the topic's byte", "value"],
+  ["a number beyond a char", narrow("Letter", "Character"), int, x(0x1f600, "😀"), "the topic's char", "value"],
+  ["a UUID as a string", uuid, avro(Schema.String), x("123e4567-e89b-12d3-a456-426614174000")],
+  ["other text for a UUID", uuid, avro(Schema.String), x("order-1"), "the topic's UUID", "value"],
+  ["other text for a UUID by the topic's definition", uuid, avro(Schema.String, { register: false }), x(""), "the topic's UUID", "value"],
+  ["a BigDecimal as text", amount, avro(Schema.BigDecimal), money],
+  ["other text for a BigDecimal", amount, avro(Schema.String), x("19,99"), "the topic's BigDecimal", "value"],
+  ["a fraction for a BigInteger", huge, avro(Schema.BigDecimal), money, "the topic's BigInteger", "value"],
+  ["UTF-8 bytes for a String", text, avro(Schema.Uint8Array), x(Uint8Array.of(0xc3, 0xbc), "ü")],
+  ["other bytes for a String", text, avro(Schema.Uint8Array), x(Uint8Array.of(0xfc), "ü"), "the topic's String", "value"],
+  ["alwaysAllowNull: false", text, avro(Schema.String, { alwaysAllowNull: false }), x("a")],
+
+  ["JSON: milliseconds for an Instant", jsonInstant, json(Schema.DateFromMillis, {}), date, "x: the schema has a plain number"],
+  ["JSON: the same with Java's forms", jsonInstant, json(Schema.DateFromMillis, javaForms), date, "a plain number"],
+  ["JSON: the same with a definition", jsonInstant, json(Schema.DateFromMillis, defined("long")), date, "a plain number"],
+  ["JSON: an Instant of another unit", jsonInstant, json(Schema.DateFromMillis, { ...defined(millis), ...javaForms }), date],
+  ["JSON: ISO text for an Instant", jsonInstant, json(Schema.Date, defined(millis)), date],
+  ["JSON: ISO text for a Long", jsonLong, json(Schema.Date, defined(millis)), counted, "x: the topic has long"],
+  ["JSON: an Instant for a Long", jsonLong, json(Schema.Date, javaForms), counted, "x: the topic has long"],
+  ["JSON: an Instant for a LocalDateTime", withX("json:Local", time("local-timestamp-millis")), json(Schema.Date, javaForms),
+    x(new Date(iso), iso.slice(0, -1)), "x: the topic has local-timestamp-millis"],
+  ["JSON: text for a decimal", withX("json:Price", cents), json(Schema.BigDecimal, {}), money],
+  ["JSON: a decimal of another scale", withX("json:Price", cents), json(Schema.BigDecimal, { ...defined(decimal(10, 4)), ...javaForms }), money],
+
+  ["text in another charset", latin1, () => Codec.string, ["ü", "ü"], "the topic has text in ISO-8859-1", "check"],
+  ["a pair with text in another charset", inPair(latin1), pair(() => Codec.string), keyed(["ü", "ü"]), "value: the topic has text in", "lenient"],
+  ["an inline pair", inline, pair(() => Codec.int32), five],
+  ["an inline pair for a separated one", separated, pair(() => Codec.int32), five, `the topic has encoding: "separated"`, "lenient"],
+  ["a separated pair for an inline one", inPair(text), pair(avro(Schema.String), { encoding: "separated" }), keyed(x("a")), `has encoding: "inline"`],
+  ["a pair of other primitive types", inline, pair(() => Codec.float), five, "value: the topic has INT32, the codec has FLOAT", "lenient"],
+  ["a pair with plain bytes", inline, pair(() => Codec.bytes), keyed([Uint8Array.of(0, 0, 0, 5), "5"])],
+  ["a pair with text for a decimal", inPair(price), pair(avro(Schema.BigDecimal)), keyed(money), "value.x: the topic has a decimal"],
+  ["a pair with a Date for JSR-310", inPair(jsr310), pair(avro(Schema.Date)), keyed(date)],
+  ["a pair with a DateFromMillis for JSR-310", inPair(jsr310), pair(avro(Schema.DateFromMillis)), keyed(date)],
+  ["a pair with other text for a UUID", inPair(uuid), pair(avro(Schema.String)), keyed(x("1")), "the topic's UUID", "value"],
+
+  ["native Protobuf: a renamed, narrower field", order, native("int32 n = 2;"), [{ n: -5 }, "count: -5"]],
+  ["native Protobuf: one value for a list", order, native("string tags = 4;"), [{ tags: "a" }, `tags: "a"`]],
+  ["native Protobuf: another number", order, native("int64 count = 20;"), count, "count: the topic has the number 2, the codec has 20"],
+  ["native Protobuf: another encoding", order, native("sint64 count = 2;"), count, "the topic has int64, the codec has sint64"],
+  ["native Protobuf: a list for one value", order, native("repeated int64 count = 2;"), [{ count: [5] }, "count: 5"], "has repeated int64"],
+  ["native Protobuf: a wider number", order, native("int64 maybe = 10;"), [{ maybe: 2 ** 32 }, `maybe: ${2 ** 32}`], "range of int32", "doubtful"],
+  ["native Protobuf: a nested field", order, native("message M { double units = 1; } M price = 6;"),
+    [{ price: { units: 5 } }, "price { units: 5 }"], "price.units: the topic has int64"],
+  ["native Protobuf: an enum's numbers", order, native("enum C { RED = 0; BLUE = 1; GREEN = 2; } C color = 5;"),
+    [{ color: 2 }, "color: GREEN"], "color.GREEN: the topic has the number 1"],
+  ["native Protobuf: no required field", event, (options) => Codec.protobufNative(messageOf("audit.log", "Event", "double weight = 3;"), options),
+    [{ weight: 1.5 }, "weight: 1.5"], "event_id: the codec lacks this required field"],
+  ["Protobuf: some of the fields", all, classic("int32 i = 2;"), [{ i: 5 }, "i: 5"]],
+  ["Protobuf: another number", all, classic("int32 i = 3;"), [{ i: 5 }, "i: 5"], "i: the topic has the number 2"],
+  ["Protobuf: another encoding", all, classic("int32 s = 4;"), [{ s: 5 }, "s: 5"], "s: the topic has sint32"]
+]
+
+/** The check's findings about writing, without its note on a new version. */
+export const checkWriting = (name: string, codec: Codec.Codec<any>) =>
+  Effect.map(
+    TopicSchema.check(Topic.make(name, { codec })),
+    ({ findings }) =>
+      findings.filter(({ use, versions }) => use === "write" && versions.length > 0)
+        .map(({ message, path, severity }) => `${severity} ${path}: ${message}`).join("\n")
+  )
+
+export const warningsOfWriting = Effect.fnUntraced(function*(...args: Parameters<typeof write<any>>) {
+  const log = logs()
+  yield* log.within(write(...args))
+  return log.lines.join("\n")
+})
+
+/** Sends a row's value to a topic that has its owner's schema, and asserts what the check and the producers say. */
+export const sendRow = Effect.fnUntraced(function*(name: string, [, , make, [value], finding, level = "schema"]: Row) {
+  const isAt = (...levels: ReadonlyArray<Level>) => finding !== undefined && levels.includes(level)
+  const expect = (said: string, isFound: boolean) =>
+    isFound ? assert.include(said, finding!) : assert.strictEqual(said, "")
+  const checked = yield* checkWriting(name, make({}))
+  expect(checked, isAt("schema", "lenient", "doubtful", "check"))
+  assert.strictEqual(checked.startsWith("error"), isAt("schema", "lenient", "check"))
+  const isRefused = isAt("schema", "value")
+  if (isRefused) {
+    const { reason } = yield* Effect.flip(write(name, make({ strict: true }), value))
+    assert.strictEqual(reason._tag, level === "value" ? "EncodeError" : "IncompatibleSchemaError")
+    expect(reason.message, true)
+  }
+  const send = () => warningsOfWriting(name, make(isRefused ? {} : { strict: true }), value)
+  expect(yield* send(), isAt("schema", "lenient", "doubtful", "value"))
+  // After a restart, the latest version may be the codec's own.
+  expect(yield* send(), isAt("schema", "lenient", "value"))
+})

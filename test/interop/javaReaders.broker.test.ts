@@ -1,0 +1,34 @@
+/**
+ * Java reads the value that was sent, or this client says that it won't. Java registers each topic's schema, and then reads with
+ * its own class.
+ */
+import { afterAll, assert, beforeAll, describe } from "@effect/vitest"
+import { Effect } from "effect"
+import { rows, sendRow } from "../Codec/registry/javaReaders.ts"
+import { ofPulsar } from "../conformance/broker.ts"
+import { testOn, topicName } from "../conformance/support.ts"
+import { adminUrl, missing, serviceUrl } from "./interop.ts"
+import { startJavaGolden } from "./javaGolden.ts"
+
+describe.skipIf(missing)("a Java reader", () => {
+  let java: Awaited<ReturnType<typeof startJavaGolden>>
+  beforeAll(async () => void (java = await startJavaGolden(serviceUrl)), 600_000)
+  afterAll(() => java.stop())
+  const test = testOn(() => ofPulsar(serviceUrl, adminUrl))
+
+  for (const row of rows) {
+    const [title, { kind }, , [, expected], finding] = row
+    test(
+      `${finding === undefined ? "reads" : "misreads"} ${title}`,
+      Effect.fnUntraced(function*() {
+        const name = topicName()
+        // The subscription registers the schema, and keeps the messages.
+        yield* Effect.promise(() => java.call("show", kind, name, 0))
+        yield* sendRow(name, row)
+        const read = yield* Effect.promise(() => java.call("show", kind, name, 1).then(String, String))
+        assert.notMatch(read, /no message|Java ended|PulsarClientException/)
+        assert.strictEqual(read === expected, finding === undefined, read)
+      })
+    )
+  }
+})
