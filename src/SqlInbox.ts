@@ -37,7 +37,8 @@ export interface Options<A = unknown> {
   readonly table?: string | undefined
   /**
    * Returns the id that the sender gave a message. By default, and when it returns `undefined`, the id is the property
-   * `OUTBOX_ID`. Don't use the message id, because it changes when a message is sent again or retried.
+   * `OUTBOX_ID`. Don't use the message id, because it changes when a message is sent again or retried. A message without an
+   * id fails.
    */
   readonly id?: ((message: Message<A>) => string | undefined) | undefined
   /**
@@ -52,6 +53,10 @@ export interface Options<A = unknown> {
  *
  * A handler that succeeds has handled its messages. To get a message again, let the handler fail. Don't call `nack`,
  * `reconsumeLater` or `deadLetter` inside it, because its writes would commit, and it would be called again for the message.
+ *
+ * A duplicate waits for the transaction that handles its first copy, and a long wait causes the warning `database_slow`. An inbox
+ * warns when a skipped message has another payload than the first message with its id. That check covers at least its last
+ * 10,000 ids.
  *
  * @category models
  */
@@ -87,7 +92,7 @@ const rules = O.struct<Options>()({
 
 /**
  * Gives the statement that creates the table, for your migrations. With an existing table, {@link make} needs no right to create
- * one. Throws a `TypeError` for a wrong name.
+ * one, and the service needs only `SELECT`, `INSERT` and `DELETE`. Throws a `TypeError` for a wrong name.
  *
  * @category migrations
  */

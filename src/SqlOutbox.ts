@@ -73,7 +73,12 @@ export interface SqlOutbox<A> {
   /**
    * Encodes a message and stores it in the current SQL transaction. Returns a new unique id, which the message carries in
    * the property `OUTBOX_ID`, in place of any value that you gave that property. Fails with a `NotAllowedError` outside a
-   * transaction.
+   * transaction. Don't change the value until the call has ended.
+   *
+   * A claim check's `onSendFailed` applies to a failed `send` and to a rollback. While a transaction with an object is open, that
+   * costs five queries a second. An object stays without a warning after a rollback to a savepoint, if the process ends first, or
+   * if the database is unreachable for a minute. After a restart or a failover of PostgreSQL, the outbox removes no object of an
+   * earlier transaction.
    */
   readonly send: (value: A, options?: SendOptions) => Effect.Effect<string, PulsarError.PulsarError | SqlError>
   /** Like `send`, for many messages. Stores them in order, and returns their ids. */
@@ -85,14 +90,28 @@ export interface SqlOutbox<A> {
    * Publishes the committed messages until it is interrupted. Any number of relays may run, and one works at a time.
    *
    * The relay outlives outages of the database and the broker. It fails only for wrong options, a closed client, or a fenced
-   * producer. A row that can't be sent holds up its topic, and the log names the row.
+   * producer. A row that can't be sent holds up its topic, and the log names the row. A relay that can't delete a row doesn't
+   * publish it, and warns.
+   *
+   * A round sends up to 500 rows or 16 MiB. It occupies one database connection, for up to `sendTimeout` if the broker fails
+   * meanwhile. No round begins while the producer reconnects. An unresponsive database connection holds up the topic for up to
+   * `lockTimeout`.
+   *
+   * A `messageProperties` function of the relay's producer or client may use SQL. Its statements get a connection of their own.
+   * If the pool has none to spare, they run in the round's transaction, and a failed round undoes their writes.
    */
   readonly relay: (options?: RelayOptions) => Effect.Effect<never, PulsarError.PulsarError, PulsarClient>
-  /** Counts the waiting rows, and gives the age of the oldest. It needs no relay and no broker. */
+  /**
+   * Counts the waiting rows, and gives the age of the oldest. It needs no relay and no broker, and works on a standby. Under row
+   * security it fails without a policy to select, as `waiting` does.
+   */
   readonly backlog: Effect.Effect<Backlog, SqlError>
   /**
    * Exports the backlog as gauges until it is interrupted, as a relay does. Run it in another process than the relay, so that
-   * a dead relay raises an alert too.
+   * a dead relay raises an alert too. It needs no broker, and works on a standby.
+   *
+   * Under row security it warns without a policy to select. A monitor or a relay also warns once if its policy is not
+   * `USING (true)`.
    */
   readonly monitor: (options?: MonitorOptions) => Effect.Effect<never, PulsarError.PulsarError>
   /** Lists the waiting rows, in the order in which a relay sends them. */
@@ -101,9 +120,11 @@ export interface SqlOutbox<A> {
   ) => Effect.Effect<ReadonlyArray<WaitingRow>, PulsarError.PulsarError | SqlError>
   /**
    * Deletes the row with this `id` and returns it, or none if the topic has no such row. It waits for a relay's round, so no
-   * relay is sending the row meanwhile. An earlier round that failed may have published it.
+   * relay is sending the row meanwhile. An earlier round that failed may have published it. The call fails if the round
+   * doesn't end within 2 minutes.
    *
-   * Inside an SQL transaction it takes part, and the relays wait until that transaction ends.
+   * Inside an SQL transaction it takes part and has no time limit, so you can archive the row atomically. The relays wait until
+   * that transaction ends, and warn after two `lockTimeout`s.
    */
   readonly remove: (id: string) => Effect.Effect<Option.Option<RemovedRow>, PulsarError.PulsarError | SqlError>
 }
@@ -135,7 +156,7 @@ const tableRules = O.struct<Pick<Options<unknown>, "table">>()({ table })
 
 /**
  * Gives the statement that creates the table, for your migrations. With an existing table, {@link make} needs no right to create
- * one. Throws a `TypeError` for a wrong name.
+ * one, and the service needs only `SELECT`, `INSERT` and `DELETE`. Throws a `TypeError` for a wrong name.
  *
  * @category migrations
  */

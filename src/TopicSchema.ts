@@ -81,6 +81,13 @@ export const policy: (topic: string) => Effect.Effect<Policy, PulsarError.Pulsar
  * Without `policy` it assumes Pulsar's defaults. For a topic without a schema, `canRead` and `canWrite` are both false.
  * Fails with a `TopicNotFoundError` when the topic doesn't exist.
  *
+ * The check sees no values. It doesn't examine the checks and transformations of the Effect Schema, nor whether the values of a
+ * `long` fit a `Schema.Int`, or those of a field its Java class.
+ *
+ * An Avro producer checks values against the Java classes of numbers, `UUID` and `String`. It doesn't for other classes, such as
+ * `URI` or a map's keys, nor for a record with nothing but plain `int`s, floating-point numbers, booleans and enums. JSON codecs
+ * and an outbox check no Java classes. The schemas of `Codec.encodedAs("message")` and of dead letters are not compared at all.
+ *
  * @example A check for CI
  * ```ts
  * import { Effect, Schema } from "effect"

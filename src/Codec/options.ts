@@ -25,7 +25,12 @@ export interface DecodeLimit {
 export interface FormatOptions extends DecodeLimit {
   /**
    * Whether the codec may add its schema to a topic. Default `true`. Set `false` for another team's topic. A consumer
-   * then subscribes without a schema. A producer uses an existing schema version of the topic, or fails.
+   * then subscribes without a schema. A producer uses an existing schema version of the topic, or fails with an
+   * `IncompatibleSchemaError`.
+   *
+   * A codec with a `definition` uses the version that matches it. An Avro or JSON codec without one uses the newest version that
+   * it can write. Such a codec can encode only when a producer uses it, directly or inside `Codec.nullable`, `Codec.keyValue` or
+   * `ClaimCheck.wrap`.
    */
   readonly register?: boolean | undefined
   /**

@@ -211,7 +211,9 @@ export const schema = Command.make("schema", flags, (input) =>
     Command.withDescription(
       "List the schema versions of a topic. With --typescript, write a module that reads and writes the topic, and " +
         "registers nothing. With --check, tell whether a codec reads all versions and may write; the exit code is 1 if " +
-        "not, and for a missing topic. Nothing is changed on the broker."
+        "not, and for a topic that is missing or has no schema. A warning means that some messages can fail, such as a null " +
+        "that the schema doesn't take. The check asks the admin API for the compatibility strategy. Without an answer it " +
+        "assumes FULL and automatic schema updates, unless --admin-url is given. Nothing is changed on the broker."
     ),
     Command.withExamples([
       { command: "effect-pulsar schema payments", description: "List the versions" },
