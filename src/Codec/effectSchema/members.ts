@@ -2,6 +2,9 @@
  * Describes an Effect Schema for the Avro and JSON codecs: the alternatives of its encoded side, their fields, and what
  * their values mean.
  */
+import type * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import * as Option from "effect/Option"
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import { builtInNameOf, copy, isClass } from "../../internal/effectInternals.ts"
@@ -112,9 +115,28 @@ const behindDefault = (node: SchemaAST.AST): SchemaAST.AST | undefined => {
   return isCopy(wire) || (isOrUndefined && isCopy(wire.types[0])) ? inner : undefined
 }
 
+/** Whether a decoding step may make a value for an absent key. It asks the step, but runs no effect, such as a default's. */
+const mayFill = ({ transformation: step }: SchemaAST.Link): boolean => {
+  const isFilled = (result: Effect.Effect<Option.Option<unknown>, unknown, unknown>) =>
+    !Exit.isExit(result) || (Exit.isSuccess(result) && Option.isOption(result.value) && Option.isSome(result.value))
+  try {
+    if (step._tag === "Middleware") return isFilled(step.decode(Exit.succeed(Option.none()), {}))
+    if (step.decode._tag === "TransformOptional") return Option.isSome(step.decode.transform(Option.none()))
+    // Effect skips the remaining kinds of steps for an absent key.
+    return step.decode._tag === "TransformOptionalEffect" && isFilled(step.decode.transform(Option.none(), {}))
+  } catch {
+    // The step may use a constant that is defined after the codec.
+    return true
+  }
+}
+
+const hasFillingStep = (ast: SchemaAST.AST): boolean =>
+  (ast.encoding ?? []).some((link) => mayFill(link) || hasFillingStep(link.to)) ||
+  (ast._tag === "Suspend" && hasFillingStep(ast.thunk()))
+
 /** Whether the schema itself makes a value for an absent key, as with a decoding default. */
 export const fillsAbsent = ({ ast, isOptional }: Property): boolean =>
-  isOptional && (!SchemaAST.isOptional(ast) || behindDefault(ast) !== undefined)
+  isOptional && (!SchemaAST.isOptional(ast) || behindDefault(ast) !== undefined) && hasFillingStep(ast)
 
 const memberOf = memoize((node: SchemaAST.AST): Member => {
   const wire = onTheWire(node)
