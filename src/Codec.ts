@@ -34,7 +34,7 @@ import { makeStandard, type StandardOptions } from "./Codec/standard/codec.ts"
 import { marked, markOf } from "./Codec/unions/unionCases.ts"
 import { checkedIfAsync } from "./internal/userResult.ts"
 import type { Lenient } from "./options/lenient.ts"
-import { DecodeError, EncodeError, invalidConfig } from "./PulsarError.ts"
+import { DecodeError, EncodeError, invalidConfig, isPulsarError, type PulsarError } from "./PulsarError.ts"
 
 export type {
   Auto,
@@ -277,6 +277,14 @@ export const localTime: Codec<string> = primitive("LOCAL_TIME", Primitives.local
 export const localDateTime: Codec<string> = primitive("LOCAL_DATE_TIME", Primitives.localDateTime)
 
 /**
+ * An Effect Schema that needs no services. It is the same as `Schema.Codec<A, I>`, but the compiler's error for a schema with
+ * services shows the advice.
+ *
+ * @category models
+ */
+export interface SchemaWithoutServices<_Advice, A, I> extends Schema.Codec<A, I> {}
+
+/**
  * Creates a JSON codec from an Effect Schema. A value that doesn't match the schema fails with an `EncodeError` when it
  * is sent, and with a `DecodeError` when it is received.
  *
@@ -305,7 +313,10 @@ export const localDateTime: Codec<string> = primitive("LOCAL_DATE_TIME", Primiti
  *
  * @category constructors
  */
-export const json = <A, I>(schema: Schema.Codec<A, I>, options: Lenient<JsonOptions> = {}): Codec<A> => {
+export const json = <A, I>(
+  schema: SchemaWithoutServices<"for services use Codec.effectful", A, I>,
+  options: Lenient<JsonOptions> = {}
+): Codec<A> => {
   if (!isEffectSchema(schema)) {
     const hint = isStandardSchema(schema) ? ". Use Codec.standard(schema) for this one" : ""
     refuse("Codec.json", "the schema", schema, `an Effect Schema, such as Schema.Struct${hint}`)
@@ -375,9 +386,13 @@ export const standard = <I, A>(
  * @category constructors
  */
 export const avro: {
-  <A, I>(schema: Schema.Codec<A, I>, options?: Lenient<AvroOptions>): Codec<A>
+  <A, I>(
+    schema: SchemaWithoutServices<"for services use Codec.effectful", A, I>,
+    options?: Lenient<AvroOptions>
+  ): Codec<A>
   <A = unknown>(
-    definition: AvroDefinition,
+    // The compiler may explain only why the last overload doesn't fit, so the advice is here too.
+    definition: AvroDefinition | SchemaWithoutServices<"for services use Codec.effectful", A, unknown>,
     options?: Lenient<Pick<AvroOptions, "assumeOwnSchema" | "jsr310" | keyof FormatOptions>>
   ): Codec<A>
 } = (source: Schema.Codec<unknown, unknown> | AvroDefinition, options: Lenient<AvroOptions> = {}): Codec<any> => {
@@ -386,6 +401,54 @@ export const avro: {
   }
   return construct("Codec.avro", () => make(makeAvro(source, Rules.checkAvro(options))))
 }
+
+/**
+ * Creates a JSON or Avro codec from any Effect Schema. Its steps may be asynchronous, need services, or read a `Reference` or the
+ * `Clock`. The options, the bytes and the registered definition are those of {@link json} or {@link avro}. Prefer those two for a
+ * synchronous schema, because they are faster.
+ *
+ * The codec keeps the services of the place where this effect runs, so use it only while they are alive. A `Reference` that
+ * isn't set there comes from the fiber that sends or receives.
+ *
+ * A step can run several times for one value: in a union, for a plain object that stands for a class, and after a failure.
+ * `sendTimeout` limits the encoding, but nothing limits the decoding. If a step fails or dies, the send has an `EncodeError`, or
+ * the message is undecodable. So give a call to a service its own timeout and retries.
+ *
+ * Fails with an `InvalidConfigError` for a schema or an option that the format can't use.
+ *
+ * @example A schema with an asynchronous check
+ * ```ts
+ * import { Effect, Schema, SchemaGetter } from "effect"
+ * import { Codec } from "effect-pulsar"
+ *
+ * declare const isKnown: (sku: string) => Promise<boolean>
+ * const check = SchemaGetter.checkEffect((sku: string) => Effect.promise(() => isKnown(sku)))
+ * const Item = Schema.Struct({ sku: Schema.String.pipe(Schema.decode({ decode: check, encode: check })) })
+ *
+ * // Without services, `runSync` gives the codec, also for `effect-pulsar/promises`.
+ * const codec = Effect.runSync(Codec.effectful("avro", Item, { name: "Item" }))
+ * ```
+ *
+ * @category constructors
+ */
+export const effectful = <Format extends "json" | "avro", A, I, RD, RE>(
+  format: Format,
+  schema: Schema.Codec<A, I, RD, RE>,
+  options?: Lenient<Format extends "json" ? JsonOptions : AvroOptions>
+): Effect.Effect<Codec<A>, PulsarError, RD | RE> =>
+  Effect.context<RD | RE>().pipe(
+    Effect.map((services): Codec<A> => {
+      if (format !== "json" && format !== "avro") refuse("Codec.effectful", "the format", format, `"json" or "avro"`)
+      if (!isEffectSchema(schema)) {
+        refuse("Codec.effectful", "the schema", schema, "an Effect Schema, such as Schema.Struct")
+      }
+      return construct("Codec.effectful", () =>
+        format === "json"
+          ? make<A>({ ...makeJson(schema, Rules.checkEffectfulJson(options), services), canDecode: isJson })
+          : make(makeAvro(schema, Rules.checkEffectfulAvro(options), services)) as Codec<A>)
+    }),
+    Effect.catchDefect((thrown) => isPulsarError(thrown) ? Effect.fail(thrown) : Effect.die(thrown))
+  )
 
 /**
  * Creates a Protobuf codec that registers the type's descriptors as its schema, like the Java client's

@@ -24,33 +24,33 @@ export const checkAuto = checker("Codec.autoWith", O.struct<DecodeLimit>()(limit
 
 export const checkProtobuf = checker("Codec.protobuf", O.struct<FormatOptions>()(format))
 
-export const checkJson = checker(
-  "Codec.json",
-  O.struct<JsonOptions>()({
-    ...format,
-    ...naming,
-    definition: O.orFalse(definition<JsonOptions>()),
-    javaForms: O.flag
-  })
-)
+const json = O.struct<JsonOptions>()({
+  ...format,
+  ...naming,
+  definition: O.orFalse(definition<JsonOptions>()),
+  javaForms: O.flag
+})
+
+export const checkJson = checker("Codec.json", json)
+export const checkEffectfulJson = checker("Codec.effectful", json)
 
 export const checkStandard = checker(
   "Codec.standard",
   O.struct<StandardOptions>()({ ...limit, register: O.flag, definition: definition<StandardOptions>() })
 )
 
-export const checkAvro = checker(
-  "Codec.avro",
-  O.struct<AvroOptions>()({
-    ...format,
-    ...naming,
-    definition: definition<AvroOptions>(),
-    jsr310: O.flag,
-    alwaysAllowNull: O.flag,
-    assumeOwnSchema: O.flag,
-    envelope: O.text
-  })
-)
+const avro = O.struct<AvroOptions>()({
+  ...format,
+  ...naming,
+  definition: definition<AvroOptions>(),
+  jsr310: O.flag,
+  alwaysAllowNull: O.flag,
+  assumeOwnSchema: O.flag,
+  envelope: O.text
+})
+
+export const checkAvro = checker("Codec.avro", avro)
+export const checkEffectfulAvro = checker("Codec.effectful", avro)
 
 export const checkKeyValue = checker(
   "Codec.keyValue",

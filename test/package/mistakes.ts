@@ -79,6 +79,21 @@ export const clients = [
   PulsarClient.layerConfig({ serviceUrl: Config.Int("URL") })
 ]
 
+declare const Sealed: Schema.Codec<Order, string, Orders, Orders>
+
+export const codecs = [
+  // @ts-expect-error for services use Codec.effectful
+  Codec.json(Schema.Struct({ order: Sealed })),
+  // @ts-expect-error for services use Codec.effectful
+  Codec.avro(Schema.Struct({ order: Sealed })),
+  // @ts-expect-error Type 'Orders' is not assignable to type 'never'
+  Codec.avro(Sealed, { namespace: "shop" }),
+  // @ts-expect-error Type 'Orders' is not assignable to type 'never'
+  Effect.runSync(Codec.effectful("avro", Sealed)),
+  // @ts-expect-error 'envelope' does not exist
+  Codec.effectful("json", Sealed, { envelope: "event" })
+]
+
 export const sends = (producer: Producer.Producer<Order>) => [
   // @ts-expect-error Property 'id' is missing
   producer.send({}),
