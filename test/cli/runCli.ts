@@ -166,7 +166,7 @@ export const assertFailure = (ended: Ended, code: number, message: RegExp): void
   const lines = ended.stderr.trimEnd().split("\n").filter((line) => !/^effect-pulsar: warn: .*trying again/.test(line))
   assert.strictEqual(lines.length, 1, ended.stderr)
   assert.match(ended.stderr, /^(effect-pulsar: .*\n)+$/)
-  assert.notMatch(ended.stderr, /\n?\s+at |Error:|\[object|undefined/)
+  assert.notMatch(ended.stderr, /\n?\s+at (?!position )|Error:|\[object|undefined/)
   assert.strictEqual(ended.stdout.toString(), "")
   assert.strictEqual(ended.code, code)
 }

@@ -16,7 +16,7 @@ const tidyText = (text: string): string =>
   [...new Set(text.replace(/\s+/g, " ").trim().split(" caused by "))].join(" caused by ")
 
 /** Matches the broker's error for an unknown listener. Pulsar 5 adds the broker's name to that text. */
-const missingListener = /the broker (?:'[^']*' )?do(?:es)? not have .* listener/i
+const missingListener = /the broker (?:'[^']*' )?do(?:es)? not have .{0,500} listener/i
 
 /**
  * Permanent rejections that brokers report with retryable error codes, recognized by their text, with the remedy for

@@ -18,6 +18,7 @@ import * as Warnings from "../../Warnings.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import { isMeant, parseId } from "../input/values.ts"
+import { type ExcludeEntries, failIfDamaged } from "../messages/omissions.ts"
 import { compactedOnly, readerOptions, topicOf } from "../messages/reading.ts"
 import * as Errors from "../output/errors.ts"
 import * as Output from "../output/output.ts"
@@ -102,46 +103,53 @@ const line = ({ key, kind, messageId, problem, size, stored }: Shown): string =>
     ...(problem === null ? [] : [problem])
   ].join("\t")
 
-const runShow = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<typeof showFlags>) {
-  const store = yield* openStore(input)
-  const write = yield* Output.stdoutWriter
-  const wanted = Option.getOrUndefined(input.messageId)
-  const source = wanted === undefined ? input : { ...input, topic: topicOf(input.topic, wanted) }
-  // A reader of a scalable topic can't start at an id, and its ids don't rise.
-  const start = isScalable(input.topic) ? undefined : wanted
-  // The command has its own error for an id that the topic lacks.
-  const opened = Effect.provide(
-    Reader.make(readerOptions(source, start ?? "earliest", true)),
-    Warnings.silence("id_beyond_end")
-  )
-  const reader = yield* unlessMissing(source.topic, opened)
-  const isNotPast = ({ messageId }: Envelope) =>
-    start === undefined || compareEntries(messageId.firstChunk ?? messageId, start) <= 0
-  const messages = Stream.filter(
-    reader === undefined
-      ? Stream.empty
-      : Stream.concat(compactedOnly(source), Stream.takeWhile(reader.deliveriesToEnd, isNotPast)),
-    (message) => isDeliverable(message) && (wanted === undefined || isMeant(wanted, message.messageId))
-  )
-  let count = 0
-  yield* Stream.runForEach(
-    messages,
-    (message) =>
-      !message.isComplete ?
-        Effect.logWarning(`message ${message.messageId} is left out: it lacks chunks`) :
-        Effect.flatMap(Effect.andThen(requireReadable(message), look(message, store)), (shown) => {
-          count++
-          return write(Buffer.from(`${input.json ? JSON.stringify(shown) : line(shown)}\n`))
-        })
-  )
-  if (wanted !== undefined && count === 0) {
-    return yield* Errors.failure(
-      `${input.topic} has no message ${wanted}: it was deleted, an open transaction hides it, or the id is another topic's; check --message-id`
+const runShow = Effect.fnUntraced(
+  function*(input: Command.Command.Config.Infer<typeof showFlags>, exclude: ExcludeEntries) {
+    const store = yield* openStore(input)
+    const write = yield* Output.stdoutWriter
+    const wanted = Option.getOrUndefined(input.messageId)
+    exclude(() => wanted !== undefined)
+    const source = wanted === undefined ? input : { ...input, topic: topicOf(input.topic, wanted) }
+    // A reader of a scalable topic can't start at an id, and its ids don't rise.
+    const start = isScalable(input.topic) ? undefined : wanted
+    // The command has its own error for an id that the topic lacks.
+    const opened = Effect.provide(
+      Reader.make(readerOptions(source, start ?? "earliest", true)),
+      Warnings.silence("id_beyond_end")
     )
+    const reader = yield* unlessMissing(source.topic, opened)
+    const isNotPast = ({ messageId }: Envelope) =>
+      start === undefined || compareEntries(messageId.firstChunk ?? messageId, start) <= 0
+    const messages = Stream.filter(
+      reader === undefined
+        ? Stream.empty
+        : Stream.concat(compactedOnly(source), Stream.takeWhile(reader.deliveriesToEnd, isNotPast)),
+      (message) => isDeliverable(message) && (wanted === undefined || isMeant(wanted, message.messageId))
+    )
+    let count = 0
+    yield* Stream.runForEach(
+      messages,
+      (message) =>
+        !message.isComplete ?
+          Effect.logWarning(`message ${message.messageId} is left out: it lacks chunks`) :
+          Effect.flatMap(Effect.andThen(requireReadable(message), look(message, store)), (shown) => {
+            count++
+            return write(Buffer.from(`${input.json ? JSON.stringify(shown) : line(shown)}\n`))
+          })
+    )
+    if (wanted !== undefined && count === 0) {
+      return yield* Errors.failure(
+        `${input.topic} has no message ${wanted}: it was deleted, an open transaction hides it, or the id is another topic's; check --message-id`
+      )
+    }
   }
-})
+)
 
-const show = Command.make("show", showFlags, (input) => Client.run("claim", input, runShow(input))).pipe(
+const show = Command.make(
+  "show",
+  showFlags,
+  (input) => Client.run("claim", input, failIfDamaged((exclude) => runShow(input, exclude)))
+).pipe(
   Command.withShortDescription("Show which objects a topic's messages need, and whether they are there"),
   Command.withDescription(
     "Read the messages that a topic has, and write a line for each: its id, whether its object is stored or missing " +

@@ -16,8 +16,9 @@ import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import { parsePosition } from "../input/values.ts"
 import { timeOf } from "../messages/jsonLine.ts"
-import { compactedOnly } from "../messages/reading.ts"
-import { findUnreadPartitions, openWhole, withOmissions } from "../messages/wholeTopic.ts"
+import { withOmissions } from "../messages/omissions.ts"
+import { compactedOnly, type Look } from "../messages/reading.ts"
+import { findUnreadPartitions, openWhole } from "../messages/wholeTopic.ts"
 import * as Errors from "../output/errors.ts"
 import * as Output from "../output/output.ts"
 import { size as formatSize } from "../output/progress.ts"
@@ -25,6 +26,7 @@ import { counted } from "../output/table.ts"
 import { requireClassic } from "../subscriptions/backlog.ts"
 import { makeScan } from "./claimScan.ts"
 import { isBucket, isDeliverable, openStore, requireReadable, storeFlags, unlessMissing } from "./claimSources.ts"
+import { makeLetterTopics } from "./letterTopics.ts"
 
 /**
  * The minimum age of an object that may be deleted. A younger one may belong to a send in progress, which by default can
@@ -35,7 +37,7 @@ const minDeleteAge = 60_000
 const orphansFlags = {
   topics: Argument.String("topic").pipe(
     Argument.withDescription(
-      "Every topic whose messages may need an object of this store, also dead letter and retry topics"
+      "Every topic whose messages may need an object of this store"
     ),
     Argument.variadic({ min: 1 })
   ),
@@ -63,32 +65,69 @@ const orphansFlags = {
 
 type OrphansInput = Command.Command.Config.Infer<typeof orphansFlags>
 
+/** Reads a topic to its present end. Undefined if it doesn't exist. Unrelated messages need not be readable. */
+const scanTopic = Effect.fnUntraced(
+  function*(look: Look, orphans: Map<string, unknown>, isUnrelated?: (message: Delivery<unknown>) => boolean) {
+    const { topic } = look
+    const scan = makeScan(orphans)
+    const add = (message: Delivery<unknown>) => {
+      if (!isDeliverable(message)) return Effect.void
+      return isUnrelated?.(message)
+        ? Effect.sync(() => scan.keepObjectsOf(message))
+        : Effect.map(requireReadable(message), () => scan.add(message))
+    }
+    const whole = yield* unlessMissing(topic, openWhole(look))
+    if (whole === undefined) return undefined
+    // Read the compacted messages last, because the broker may compact and delete the original entries while they are
+    // being read.
+    yield* Stream.runForEach(Stream.concat(whole.deliveriesToEnd, compactedOnly(look)), add)
+    return { topic, scan, whole, finish: whole.finish(add) }
+  }
+)
+
+const noteScanned = Effect.fnUntraced(function*(topic: string, count: number) {
+  if (!(yield* Flags.Quiet)) yield* Output.note(`${Output.name}: ${topic}: ${count} messages scanned`)
+})
+
+const noMessages = (topic: string) =>
+  Errors.failure(
+    `${topic} has no messages, and nothing was deleted: check its name, and leave it out only if stats shows it empty, ` +
+      "because an open transaction hides messages"
+  )
+
 /** Removes the objects that messages refer to from `orphans`. Returns the reasons why the topics may refer to more. */
 const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Map<string, unknown>) {
+  const letterTopics = yield* makeLetterTopics(input.topics)
   const all = []
+  const missing = []
   for (const topic of input.topics) {
-    const scan = makeScan(orphans)
-    const add = (message: Delivery<unknown>) =>
-      isDeliverable(message) ? Effect.map(requireReadable(message), () => scan.add(message)) : Effect.void
-    const whole = yield* unlessMissing(topic, openWhole({ ...input, topic }))
-    if (whole !== undefined) {
-      // Read the compacted messages last, because the broker may compact and delete the original entries while they are
-      // being read.
-      yield* Stream.runForEach(Stream.concat(whole.deliveriesToEnd, compactedOnly({ ...input, topic })), add)
-      all.push({ topic, scan, whole, finish: whole.finish(add) })
-    }
-    if (scan.count() === 0 && input.delete) {
-      return yield* Errors.failure(
-        `${topic} has no messages, and nothing was deleted: check its name, and leave it out only if stats shows it empty, ` +
-          "because an open transaction hides messages"
-      )
-    }
-    if (!(yield* Flags.Quiet)) yield* Output.note(`${Output.name}: ${topic}: ${scan.count()} messages scanned`)
+    const scanned = yield* scanTopic({ ...input, topic }, orphans)
+    const count = scanned?.scan.count() ?? 0
+    if (count === 0 && input.delete && !letterTopics.has(topic)) return yield* noMessages(topic)
+    if (scanned === undefined) missing.push(topic)
+    else all.push(scanned)
+    yield* noteScanned(topic, count)
   }
+  const given = all.map(({ whole }) => whole)
+  const seen = new Set(given.flatMap(({ partitions }) => partitions()))
+  // List again after each round, because a message that fails meanwhile can create its dead letter topic.
+  while (true) {
+    const found = (yield* letterTopics.list).filter((topic) => !seen.has(topic))
+    if (found.length === 0) break
+    for (const topic of found) {
+      seen.add(topic)
+      const scanned = yield* scanTopic({ ...input, topic }, orphans, letterTopics.isOfOtherTopic)
+      if (scanned !== undefined) all.push(scanned)
+      yield* noteScanned(topic, scanned?.scan.count() ?? 0)
+    }
+  }
+  // Without a list, a mistyped name would leave the real dead letter topic unread.
+  const mistyped = missing.find((topic) => !letterTopics.isListable(topic))
+  if (mistyped !== undefined && input.delete) return yield* noMessages(mistyped)
   // Finish only now, to read the messages that arrived meanwhile. A retry, dead letter or resend may have moved a message from
   // an unread topic to one that was already read.
   const withheld = yield* Effect.forEach(all, ({ finish }) => finish)
-  const unread = yield* findUnreadPartitions(all.map(({ whole }) => whole))
+  const unread = yield* findUnreadPartitions(given)
   const unclear = all.flatMap(({ scan, topic }) => {
     const doubt = scan.doubt(Option.getOrElse(input.unframedUntil, () => -1))
     return doubt === undefined ? [] : [
@@ -96,7 +135,7 @@ const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Ma
       `pass --unframed-until ${timeOf(doubt.publishTime)}`
     ]
   })
-  return [...withheld.flat(), ...unread, ...unclear]
+  return [...letterTopics.failures(), ...withheld.flat(), ...unread, ...unclear]
 })
 
 const refuseUnsafe = Effect.fnUntraced(function*(input: OrphansInput) {
@@ -175,16 +214,16 @@ export const orphans = Command.make(
   Command.withDescription(
     "Read everything that the topics retain, acknowledged or not, and write a line for each object that none of it " +
       "claims: orphan or deleted, the size in bytes, when it was put, and the key. Name every topic that shares the " +
-      "store, dead letter and retry topics too: an object that only an unlisted topic needs counts as an orphan."
+      "store: an object that only another topic needs counts as an orphan. Their dead letter and retry topics are " +
+      "read too, if those have the default names and your role may list the namespace's topics. Otherwise name them."
   ),
   Command.withExamples([
     {
-      command: "effect-pulsar claim orphans documents documents-app-DLQ --store /var/lib/claims",
+      command: "effect-pulsar claim orphans documents --store /var/lib/claims",
       description: "List the orphans, and delete nothing"
     },
     {
-      command:
-        "effect-pulsar claim orphans documents documents-app-DLQ --store /var/lib/claims --older-than 7d --delete",
+      command: "effect-pulsar claim orphans documents --store /var/lib/claims --older-than 7d --delete",
       description: "Delete those that are a week old"
     }
   ])

@@ -41,13 +41,19 @@ export const makeScan = (orphans: Map<string, unknown>) => {
     }
   }
 
+  const keepObjectsOf = ({ keyBytes, payload }: Scanned): void => {
+    for (const bytes of [payload, keyBytes]) if (bytes != null) search(asBuffer(bytes))
+  }
+
   return {
+    /** Like `add`, for a message that raises no doubt, whatever it holds. */
+    keepObjectsOf,
     add: (message: Scanned): void => {
-      const { isComplete, keyBytes, messageId, payload, publishTime } = message
+      const { isComplete, messageId, payload, publishTime } = message
       const later = (last: typeof lastUnframed) =>
         last !== undefined && last.publishTime > publishTime ? last : { messageId, publishTime }
       count++
-      for (const bytes of [payload, keyBytes]) if (bytes != null) search(asBuffer(bytes))
+      keepObjectsOf(message)
       if (!isComplete) lastIncomplete = later(lastIncomplete)
       else if (framesOf(message).length > 0) firstFramedAt = Math.min(firstFramedAt, publishTime)
       else if (!hasNoValue(payload)) lastUnframed = later(lastUnframed)

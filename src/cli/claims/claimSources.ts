@@ -8,6 +8,7 @@ import * as FileSystem from "effect/FileSystem"
 import * as Option from "effect/Option"
 import * as FileSystemStore from "../../ClaimCheck/fileSystemStore.ts"
 import * as ClaimCheckStore from "../../ClaimCheckStore.ts"
+import { decodeText } from "../../internal/credentialText.ts"
 import type { Delivery } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import * as Flags from "../input/flags.ts"
@@ -38,9 +39,9 @@ const variable = (name: string) =>
 /** Headers come from a file, because other users can see a command's arguments. An error shows no line of it. */
 const readHeaders = Effect.fnUntraced(function*(file: string) {
   const fs = yield* FileSystem.FileSystem
-  const text = yield* Effect.mapError(fs.readFileString(file), Errors.unreadable(file, "--store-headers"))
+  const bytes = yield* Effect.mapError(fs.readFile(file), Errors.unreadable(file, "--store-headers"))
   const headers = new Map<string, string>()
-  for (const [index, line] of text.split("\n").entries()) {
+  for (const [index, line] of decodeText(bytes).split(/\r\n?|\n/).entries()) {
     if (line.trim() === "") continue
     const [, name, value] = /^([\w.-]+):(.*)$/.exec(line.trim()) ?? []
     if (name === undefined) return yield* Errors.usage(`--store-headers: line ${index + 1} must be NAME: VALUE`)

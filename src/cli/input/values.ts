@@ -53,16 +53,16 @@ export const isMeant = (typed: MessageId, id: MessageId): boolean =>
   (typed.segment < 0 || id.segment < 0 || typed.segment === id.segment) &&
   (typed.batchIndex < 0 || typed.batchIndex === id.batchIndex)
 
-/** A time in ISO 8601. A time without a zone is local. */
-export const parseTime = (text: string): Date | undefined => {
-  const match = /^((?:\d{4}|\+\d{6})-\d\d-(\d\d))(?:[T ](\d\d:\d\d[\d:.]*)\s*(Z|UTC|[+-]\d\d:?\d\d)?)?$/.exec(
+/** A time in ISO 8601. A time without a zone is local, unless `defaultZone` is `Z`. */
+export const parseTime = (text: string, defaultZone: "" | "Z" = ""): Date | undefined => {
+  const match = /^((?:\d{4}|[+-]\d{6})-\d\d-(\d\d))(?:[T ](\d\d:\d\d[\d:.]*)\s*(Z|UTC|[+-]\d\d:?\d\d)?)?$/.exec(
     text.toUpperCase()
   )
   if (match === null) return undefined
-  const [, date, day, clock = "00:00", zone = ""] = match
+  const [, date, day, clock = "00:00", zone = defaultZone] = match
   const time = new Date(`${date}T${clock}${zone.replace("UTC", "Z")}`)
   // Check the day, because JavaScript reads the 30th of February as a day in March.
-  return time.getTime() >= 0 && new Date(date).getUTCDate() === Number(day) ? time : undefined
+  return !Number.isNaN(time.getTime()) && new Date(date).getUTCDate() === Number(day) ? time : undefined
 }
 
 export const positionHelp = "earliest, latest, an age like 2h, a time like 2026-01-31T09:00Z, or an id like 12:3:-1"
@@ -75,5 +75,7 @@ export const parsePosition = (input: string, now: number): Exclude<Position, num
   // Refuse texts like 12:30 and 09:30:00, which are more likely times of day than message ids.
   if (/^\d\d?:\d\d$|^0\d|:0\d$/.test(text) && !text.includes("-")) return undefined
   const age = parseDuration(text.replace(/\s+ago$/i, ""))
-  return age === undefined ? parseId(text) ?? parseTime(text) : new Date(Math.max(0, now - age))
+  const millis = age === undefined ? parseTime(text)?.getTime() : now - age
+  // Pulsar has no times before 1970. East of UTC, the local 1970-01-01 is such a time.
+  return millis === undefined ? parseId(text) : new Date(Math.max(0, millis))
 }

@@ -19,6 +19,7 @@ import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import { formatId, isMeant } from "../input/values.ts"
 import { timeOf } from "../messages/jsonLine.ts"
+import type { Entry } from "../messages/omissions.ts"
 import { byTime, matcher } from "../messages/reading.ts"
 import * as Errors from "../output/errors.ts"
 import { fullName, letterBaseOf, shortName } from "../output/table.ts"
@@ -142,6 +143,11 @@ export const whyOf = ({ errorMessage, errorTag, reason }: Letter): string =>
   [reason, errorTag, errorMessage].filter(Boolean).join(": ")
 
 const firstOf = ({ count }: Choice) => Option.getOrElse(count, () => Number.MAX_SAFE_INTEGER)
+
+/** Whether a damaged entry is no failure: it is acknowledged, or `--id` or `--count` asks for only some dead letters. */
+export const isUnchosen =
+  ({ count, id }: Choice, keeper: Backlog | undefined) => ({ messageId, topic }: Entry): boolean =>
+    id.length > 0 || Option.isSome(count) || keeper?.cursors[topic]?.has(messageId) === true
 
 const chosenOfPartition = Effect.fnUntraced(function*(input: Choice, keeper: Backlog | undefined) {
   const reader = yield* openBehindMarks(input, keeper)

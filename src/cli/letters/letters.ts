@@ -9,6 +9,7 @@ import { carryOut, changeFlags } from "../change.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import { formatId } from "../input/values.ts"
+import { type ExcludeEntries, failIfDamaged } from "../messages/omissions.ts"
 import * as Errors from "../output/errors.ts"
 import * as Output from "../output/output.ts"
 import { size } from "../output/progress.ts"
@@ -23,6 +24,7 @@ import {
   deadLetterTopicsOf,
   findKeeper,
   isStranger,
+  isUnchosen,
   type Letter,
   warnOfDoubts,
   whyOf
@@ -52,51 +54,58 @@ const warnOfNotes = Effect.fnUntraced(function*(topic: string, keeper: Backlog |
   for (const { message } of yield* findNotes(topic, stats, { holdsLetters: true })) yield* Effect.logWarning(message)
 })
 
-const showLetters = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<typeof listFlags>) {
-  const keeper = input.all ? undefined : yield* Client.runAdmin(
-    "letters",
-    input,
-    Effect.tap(findKeeper(input), (keeper) => warnOfNotes(input.topic, keeper))
-  )
-  const letters = chosenLetters(input, keeper)
-  const isForeign = isStranger(input.topic)
-  if (input.json) {
-    let hasStranger = false
-    yield* Stream.runForEachArray(letters, (some) => {
-      hasStranger ||= some.some(isForeign)
-      return Output.printJson(some)
-    })
-    return yield* warnOfDoubts(input, keeper, hasStranger)
+const showLetters = Effect.fnUntraced(
+  function*(input: Command.Command.Config.Infer<typeof listFlags>, exclude: ExcludeEntries) {
+    const keeper = input.all ? undefined : yield* Client.runAdmin(
+      "letters",
+      input,
+      Effect.tap(findKeeper(input), (keeper) => warnOfNotes(input.topic, keeper))
+    )
+    exclude(isUnchosen(input, keeper))
+    const letters = chosenLetters(input, keeper)
+    const isForeign = isStranger(input.topic)
+    if (input.json) {
+      let hasStranger = false
+      yield* Stream.runForEachArray(letters, (some) => {
+        hasStranger ||= some.some(isForeign)
+        return Output.printJson(some)
+      })
+      return yield* warnOfDoubts(input, keeper, hasStranger)
+    }
+    const all = yield* Stream.runCollect(letters)
+    if (all.length === 0) {
+      const others = input.all ? [] : yield* Client.runAdmin("letters", input, deadLetterTopicsOf(input.topic))
+      if (others.length > 0) yield* Effect.logWarning(`the dead letters of ${input.topic} are in ${others.join(", ")}`)
+      yield* Output.print(["no letters"])
+      return yield* warnOfDoubts(input, keeper, false)
+    }
+    const [strangers, known] = [all.filter(isForeign), all.filter((letter) => !isForeign(letter))]
+    yield* Output.print([
+      ...table(
+        ["ID", "TIME", "FROM", "SUBSCRIPTION", "KEY", "SIZE", "WHY"],
+        all.map((letter) => [
+          formatId(letter.messageId),
+          letter.publishTime?.replace(/\.\d+/, "") ?? "",
+          shortName(letter.originTopic ?? ""),
+          letter.originSubscription ?? "",
+          letter.key?.slice(0, 40) ?? "",
+          size(letter.size),
+          whyOf(letter)
+        ])
+      ),
+      "",
+      (known.length === 0 ? "no letters" : summaryOf(known)) +
+      (strangers.length === 0 ? "" : `; ${counted(totalOf(strangers), "message names", "messages name")} no origin`)
+    ])
+    yield* warnOfDoubts(input, keeper, strangers.length > 0)
   }
-  const all = yield* Stream.runCollect(letters)
-  if (all.length === 0) {
-    const others = input.all ? [] : yield* Client.runAdmin("letters", input, deadLetterTopicsOf(input.topic))
-    if (others.length > 0) yield* Effect.logWarning(`the dead letters of ${input.topic} are in ${others.join(", ")}`)
-    yield* Output.print(["no letters"])
-    return yield* warnOfDoubts(input, keeper, false)
-  }
-  const [strangers, known] = [all.filter(isForeign), all.filter((letter) => !isForeign(letter))]
-  yield* Output.print([
-    ...table(
-      ["ID", "TIME", "FROM", "SUBSCRIPTION", "KEY", "SIZE", "WHY"],
-      all.map((letter) => [
-        formatId(letter.messageId),
-        letter.publishTime?.replace(/\.\d+/, "") ?? "",
-        shortName(letter.originTopic ?? ""),
-        letter.originSubscription ?? "",
-        letter.key?.slice(0, 40) ?? "",
-        size(letter.size),
-        whyOf(letter)
-      ])
-    ),
-    "",
-    (known.length === 0 ? "no letters" : summaryOf(known)) +
-    (strangers.length === 0 ? "" : `; ${counted(totalOf(strangers), "message names", "messages name")} no origin`)
-  ])
-  yield* warnOfDoubts(input, keeper, strangers.length > 0)
-})
+)
 
-const list = Command.make("list", listFlags, (input) => Client.run("letters", input, showLetters(input))).pipe(
+const list = Command.make(
+  "list",
+  listFlags,
+  (input) => Client.run("letters", input, failIfDamaged((exclude) => showLetters(input, exclude)))
+).pipe(
   Command.withShortDescription("Show the unacknowledged dead letters; the word list may be left out"),
   Command.withDescription("Show the unacknowledged letters of a dead letter topic, with their origin and their error.")
 )

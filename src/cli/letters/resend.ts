@@ -16,11 +16,12 @@ import { carryOut, changeFlags } from "../change.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import { copyOf, makeLetterCopier } from "../messages/copies.ts"
+import { type ExcludeEntries, failIfDamaged } from "../messages/omissions.ts"
 import { patientOptions, rawTopic } from "../messages/reading.ts"
 import * as Errors from "../output/errors.ts"
 import * as Output from "../output/output.ts"
 import { counted } from "../output/table.ts"
-import { choice, chooseLetters, defaultKeeper, findKeeper, isStranger, warnOfDoubts } from "./letterList.ts"
+import { choice, chooseLetters, defaultKeeper, findKeeper, isStranger, isUnchosen, warnOfDoubts } from "./letterList.ts"
 import { candidatesOf, lookAtTarget, planResend, type Route } from "./resendPlan.ts"
 
 const resendFlags = {
@@ -100,12 +101,13 @@ const sendBack = Effect.fnUntraced(function*(input: ResendInput, subscription: s
   }
 })
 
-const resendLetters = Effect.fnUntraced(function*(input: ResendInput) {
+const resendLetters = Effect.fnUntraced(function*(input: ResendInput, exclude: ExcludeEntries) {
   const route: Route = { ...input, to: Option.getOrUndefined(input.to) }
   const parsed = TopicName.parse(route.to ?? input.topic)
   if (parsed._tag === "Failure") return yield* Errors.usage(parsed.failure)
   const withAdmin = <A, E, R>(work: Effect.Effect<A, E, R>) => Client.runAdmin("letters", input, work)
   const keeper = yield* withAdmin(findKeeper(input))
+  exclude(input.dryRun ? () => true : isUnchosen(input, keeper))
   const letters = yield* chooseLetters(input, keeper)
   yield* warnOfDoubts(input, keeper, letters.some(isStranger(input.topic)))
   const topics = new Set(letters.flatMap((letter) => candidatesOf(letter, route)))
@@ -160,7 +162,11 @@ const resendLetters = Effect.fnUntraced(function*(input: ResendInput) {
   }
 })
 
-export const resend = Command.make("resend", resendFlags, (input) => Client.run("letters", input, resendLetters(input)))
+export const resend = Command.make(
+  "resend",
+  resendFlags,
+  (input) => Client.run("letters", input, failIfDamaged((exclude) => resendLetters(input, exclude)))
+)
   .pipe(
     Command.withShortDescription("Send letters back to their topics"),
     Command.withDescription(

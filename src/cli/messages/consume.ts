@@ -18,6 +18,7 @@ import { Telemetry, type TelemetryEvent } from "../../Telemetry.ts"
 import * as Topic from "../../Topic.ts"
 import * as TopicName from "../../TopicName.ts"
 import * as Warnings from "../../Warnings.ts"
+import { subscribeCommand } from "../../Warnings/commandText.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import * as Errors from "../output/errors.ts"
@@ -113,7 +114,7 @@ const receive = Effect.fnUntraced(function*(input: Input) {
   if (TopicName.isScalable(input.topic) && input.type !== "failover") {
     yield* Effect.logWarning(
       `the broker can lose messages of ${input.subscription} while no consumer runs, unless you have once run ` +
-        `effect-pulsar subscribe ${input.topic} -s ${input.subscription}`
+        subscribeCommand(input.topic, input.subscription)
     )
   }
   const stdio = yield* Stdio.Stdio

@@ -24,8 +24,8 @@ const forbidden = /[\x00-\x1f\x7f-\x9f<>:"|?*\u061c\u200e\u200f\u202a-\u202e\u20
 export const segments = (name: string | undefined): readonly [string, ...Array<string>] | undefined => {
   if (name === undefined) return undefined
   const names = name.split(/[/\\]/).flatMap((part) => {
-    // Windows drops dots and spaces at the end of a name; ".." and "." vanish with them.
-    const clean = part.toWellFormed().replace(forbidden, "_").replace(/[. ]+$/, "").replace(/^ +/, "")
+    // Windows drops dots and spaces at the end of a name; ".." and "." vanish with them. The lookbehind keeps the search linear.
+    const clean = part.toWellFormed().replace(forbidden, "_").replace(/(?<![. ])[. ]+$/, "").replace(/^ +/, "")
     return clean === "" ? [] : [shorten(device.test(clean) ? `_${clean}` : clean)]
   }).slice(-maxDepth)
   return names.length === 0 ? undefined : names as [string, ...Array<string>]

@@ -5,6 +5,7 @@ import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
 import { isUtf8 } from "node:buffer"
 import type * as Codec from "../../Codec.ts"
+import { problemOf } from "../../Codec/mismatch.ts"
 import { isObject } from "../../Codec/plainData.ts"
 import { asBuffer } from "../../internal/bytes.ts"
 import type { Envelope } from "../../Message.ts"
@@ -70,9 +71,12 @@ const knownFields: ReadonlySet<string> = new Set([
 ])
 
 const objectOf = (text: string): object => {
-  const json: unknown = Result.getOrUndefined(Result.try(() => JSON.parse(text)))
-  if (isObject(json)) return json
-  throw new Error("each line must be one JSON object, without a comma after it; jq -c '.[]' makes lines of an array")
+  const json = Result.try((): unknown => JSON.parse(text))
+  if (json._tag === "Success" && isObject(json.success)) return json.success
+  const why = json._tag === "Failure" ? ` (${problemOf(json.failure)})` : ""
+  throw new Error(
+    `each line must be one JSON object, without a comma after it${why}; jq -c '.[]' makes lines of an array`
+  )
 }
 
 export const noTime = "is not a time like 2026-01-31T09:00:00Z"
@@ -120,10 +124,14 @@ export const makeLineReader = (
     }
     for (const name of Object.keys(json)) if (!knownFields.has(name)) onIgnored?.(name)
     // An application's own lines may have a deliverAt of any kind, and an earlier version sent them.
-    const deliverAt = timeIn(line.deliverAt)
-    if (deliverAt === undefined && line.deliverAt != null) onIgnored?.("deliverAt")
+    const due = timeIn(line.deliverAt)
+    const deliverAt = Number(due) < 0 ? undefined : due
+    if (due === undefined && line.deliverAt != null) onIgnored?.("deliverAt")
     const eventTime = timeIn(line.eventTime)
     if (eventTime === undefined && line.eventTime != null) throw new Error(`eventTime ${noTime}`)
+    if (Number(eventTime) < 0) {
+      throw new Error("eventTime is before 1970 in UTC, which Pulsar can't store; leave it out")
+    }
     const schemaKey = JSON.stringify(schema ?? null)
     if (schema != null && !schemas.has(schemaKey)) {
       const data = bytesOf(schema) ?? new Uint8Array()
@@ -147,5 +155,5 @@ export const makeLineReader = (
       }
     }
   }
-  return (line) => Result.try({ try: () => read(line), catch: (error) => (error as Error).message.slice(0, 200) })
+  return (line) => Result.try({ try: () => read(line), catch: (error) => (error as Error).message.slice(0, 250) })
 }

@@ -14,6 +14,7 @@ import * as Compression from "../../Protocol/compression.ts"
 import { Telemetry, type TelemetryEvent } from "../../Telemetry.ts"
 import * as Topic from "../../Topic.ts"
 import * as TopicName from "../../TopicName.ts"
+import { flagText } from "../../Warnings/commandText.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import * as Errors from "../output/errors.ts"
@@ -78,8 +79,9 @@ type Input = Command.Command.Config.Infer<typeof flags>
 
 const misuseOf = (input: Input): string | undefined => {
   if (input.more.length > 0 && input.file.length === 0) {
-    const extra = JSON.stringify(input.more[0])
-    return `${extra} is not expected here; write --message ${extra} to send it, or --file ${extra} to send a file`
+    const [extra] = input.more
+    return `${JSON.stringify(extra)} is not expected here; write ${flagText("--message", extra)} to send it, ` +
+      `or ${flagText("--file", extra)} to send a file`
   }
   if (Option.isSome(input.message) && input.file.length > 0) {
     return "--message and --file exclude each other; send one, then the other"
@@ -157,7 +159,7 @@ const admitEmpty = Effect.fnUntraced(function*({ empty, key }: Input) {
   if (Option.isSome(key)) {
     return yield* Errors.failure(
       "standard input is empty, and an empty message would delete its key on a compacted topic, so nothing was sent; " +
-        `to delete the key on purpose pass --message "" --key ${JSON.stringify(key.value)}`
+        `to delete the key on purpose pass --message "" ${flagText("--key", key.value)}`
     )
   }
   if (Option.contains(empty, false)) return yield* emptyInput("standard input")

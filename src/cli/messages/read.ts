@@ -25,6 +25,7 @@ import {
   requireClassic,
   transactionWarning
 } from "../subscriptions/backlog.ts"
+import { type Entry, type ExcludeEntries, failIfDamaged, precedes } from "./omissions.ts"
 import { makePrinter } from "./printer.ts"
 import {
   compactedOnly,
@@ -124,7 +125,13 @@ const readOn = (input: Input, reader: OpenReader, backlog?: Backlog) => {
   return Stream.onEnd(reader.deliveriesToEnd, warn)
 }
 
-const deliveriesOf = Effect.fnUntraced(function*(input: Input) {
+const partOf = ({ messageId, topic }: Entry): string => `${topic} ${messageId.segment}`
+
+/** Whether an entry is older than the messages that `--last` has found in its partition. */
+const isBeforeLast = (found: ReadonlyArray<Entry>, count: number) => (entry: Entry): boolean =>
+  found.length >= count && found.some((one) => precedes(entry, one)) && !found.some((one) => precedes(one, entry))
+
+const deliveriesOf = Effect.fnUntraced(function*(input: Input, exclude: ExcludeEntries) {
   if (Option.exists(input.from, isMessageId)) yield* requireClassic(input.topic, "--from with an id", "give a time")
   if (input.follow && Option.isSome(input.until)) yield* requireClassic(input.topic, "--until with --follow")
   if (Option.isSome(input.subscription)) {
@@ -132,6 +139,7 @@ const deliveriesOf = Effect.fnUntraced(function*(input: Input) {
     const backlog = yield* Client.runAdmin("read", input, findBacklog(input.topic, input.subscription.value))
     if (!input.follow && hasOpenTransaction(backlog.stats)) yield* transactionWarning
     const reader = yield* openBehindMarks(input, backlog)
+    exclude((entry) => !isWaiting(backlog, entry))
     return Stream.filter(readOn(input, reader, backlog), (one) => isWaiting(backlog, one))
   }
   if (Option.isNone(input.last)) {
@@ -145,10 +153,12 @@ const deliveriesOf = Effect.fnUntraced(function*(input: Input) {
   if (isScalable(input.topic)) {
     const reader = yield* openReader(input, "earliest")
     const found = yield* lastOfSegments(Stream.filter(reader.deliveriesToEnd, matcher(input)), input.last.value)
+    exclude(isBeforeLast(found, input.last.value))
     return Stream.concat(Stream.fromArray(found), input.follow ? reader.deliveries : Stream.empty)
   }
   const ends = yield* Effect.scoped(Effect.flatMap(openReader(input, "latest"), (reader) => reader.lastMessageIds))
   const found = yield* lastMessages(input, ends, input.last.value, matcher(input))
+  exclude(isBeforeLast(found, input.last.value))
   if (found.length < input.last.value) yield* warnOfCompacted(input)
   const last = Stream.fromArray(found)
   if (!input.follow) return yield* Effect.as(warnOfTransaction(input), last)
@@ -160,32 +170,40 @@ const deliveriesOf = Effect.fnUntraced(function*(input: Input) {
 })
 
 /** Applies `--until`: each partition stops at its first message after that time, and the stream ends when all have stopped. */
-const endAt = Effect.fnUntraced(function*<A extends Envelope, E>(deliveries: Stream.Stream<A, E>, input: Input) {
-  if (Option.isNone(input.until)) return deliveries
-  const until = input.until.value.getTime()
-  // Segments come and go, so a scalable topic is read to its end.
-  const partitions = isScalable(input.topic)
-    ? Infinity
-    : Option.exists(input.from, isMessageId)
-    ? 1
-    : (yield* PulsarClient.partitions(input.topic)).length
-  const passed = new Set<string>()
-  return deliveries.pipe(
-    Stream.map((message) => {
-      const part = `${message.topic} ${message.messageId.segment}`
-      if (message.publishTime > until) passed.add(part)
-      return { message, isLater: passed.has(part), isEnd: passed.size >= partitions }
-    }),
-    Stream.takeWhile(({ isEnd }) => !isEnd),
-    Stream.filter(({ isLater }) => !isLater),
-    Stream.map(({ message }) => message)
-  )
-})
+const endAt = Effect.fnUntraced(
+  function*<A extends Envelope, E>(deliveries: Stream.Stream<A, E>, input: Input, exclude: ExcludeEntries) {
+    if (Option.isNone(input.until)) return deliveries
+    const until = input.until.value.getTime()
+    // Segments come and go, so a scalable topic is read to its end.
+    const partitions = isScalable(input.topic)
+      ? Infinity
+      : Option.exists(input.from, isMessageId)
+      ? 1
+      : (yield* PulsarClient.partitions(input.topic)).length
+    const passed = new Map<string, Entry>()
+    exclude((entry) => [...passed.values()].some((end) => precedes(end, entry)))
+    return deliveries.pipe(
+      Stream.map((message) => {
+        const part = partOf(message)
+        if (message.publishTime > until && !passed.has(part)) passed.set(part, message)
+        return { message, isLater: passed.has(part), isEnd: passed.size >= partitions }
+      }),
+      Stream.takeWhile(({ isEnd }) => !isEnd),
+      Stream.filter(({ isLater }) => !isLater),
+      Stream.map(({ message }) => message)
+    )
+  }
+)
 
-const printAll = Effect.fnUntraced(function*(input: Input) {
+const printAll = Effect.fnUntraced(function*(input: Input, exclude: ExcludeEntries) {
   const print = yield* makePrinter(input.json, input.details)
   let unreadable = 0
-  yield* (yield* endAt(yield* deliveriesOf(input), input)).pipe(
+  let printed = 0
+  const lastPrinted = new Map<string, Entry>()
+  exclude((entry) =>
+    Option.contains(input.count, printed) && ![...lastPrinted.values()].some((last) => precedes(entry, last))
+  )
+  yield* (yield* endAt(yield* deliveriesOf(input, exclude), input, exclude)).pipe(
     Stream.filter(matcher(input)),
     Stream.filterEffect((message) => {
       if (message._tag === "Message") return Effect.succeed(true)
@@ -198,12 +216,20 @@ const printAll = Effect.fnUntraced(function*(input: Input) {
     // A reader emits one message at a time. Buffer those that arrive during a write to standard output, to print them
     // together.
     Stream.buffer({ capacity: 16 }),
-    Stream.runForEachArray(print)
+    Stream.runForEachArray((messages) => {
+      printed += messages.length
+      if (Option.isSome(input.count)) { for (const message of messages) lastPrinted.set(partOf(message), message) }
+      return print(messages)
+    })
   )
   if (unreadable > 0) return yield* Errors.failure(`${counted(unreadable, "message")} could not be read`)
 })
 
-export const read = Command.make("read", flags, (input) => Client.run("read", input, printAll(input))).pipe(
+export const read = Command.make(
+  "read",
+  flags,
+  (input) => Client.run("read", input, failIfDamaged((exclude) => printAll(input, exclude)))
+).pipe(
   Command.validate(Flags.refuse(({ from, last, subscription, until }) => {
     const given = (flags: Record<string, Option.Option<unknown>>) =>
       Object.keys(flags).filter((name) => Option.isSome(flags[name]))

@@ -7,8 +7,6 @@
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import * as Logger from "effect/Logger"
-import * as References from "effect/References"
 import * as Schedule from "effect/Schedule"
 import * as Stream from "effect/Stream"
 import type { Delivery } from "../../Message.ts"
@@ -17,7 +15,7 @@ import { isNotFound } from "../../PulsarAdmin.ts"
 import * as PulsarClient from "../../PulsarClient.ts"
 import * as Reader from "../../Reader.ts"
 import * as TopicName from "../../TopicName.ts"
-import * as Warnings from "../../Warnings.ts"
+import { topicText } from "../../Warnings/commandText.ts"
 import { fullName } from "../output/table.ts"
 import { type Look, readerOptions } from "./reading.ts"
 
@@ -89,28 +87,8 @@ export const findUnreadPartitions = Effect.fnUntraced(function*(topics: Readonly
   const all = yield* Effect.forEach(topics, ({ topic }) => allPartitionsOf(topic))
   const unread = new Set(all.flat())
   for (const { partitions } of topics) for (const name of partitions()) unread.delete(name)
-  return Array.from(unread, (name) => `${name} was not read; run the command again with ${TopicName.baseOf(name)}`)
-})
-
-/** The warnings that a reader logs when it leaves out entries. */
-const leavesOut = new Set<unknown>(
-  ["entry_damaged", "topic_replaced", "reader_missed_messages"] satisfies Array<Warnings.Code>
-)
-
-/** Runs `read`, and adds those warnings to its reasons. It watches the log, because readers report omissions only there. */
-export const withOmissions = Effect.fnUntraced(function*<E, R>(read: Effect.Effect<ReadonlyArray<string>, E, R>) {
-  const omissions: Array<string> = []
-  const loggers = yield* Logger.CurrentLoggers
-  const level = yield* References.MinimumLogLevel
-  const listener = Logger.make((entry) => {
-    const code = entry.fiber.getRef(References.CurrentLogAnnotations)[Warnings.annotation]
-    if (leavesOut.has(code)) omissions.push(String(entry.message))
-    else if (entry.logLevel !== "Warn" || level !== "Error") { for (const logger of loggers) logger.log(entry) }
-  })
-  const reasons = yield* read.pipe(
-    Effect.provideService(Logger.CurrentLoggers, new Set([listener])),
-    // --quiet must not switch the warnings off.
-    Effect.provideService(References.MinimumLogLevel, level === "Error" ? "Warn" : level)
+  return Array.from(
+    unread,
+    (name) => `${name} was not read; run the command again with ${topicText(TopicName.baseOf(name))}`
   )
-  return [...omissions, ...reasons]
 })

@@ -69,7 +69,10 @@ export const escaped = (character: string): string => `\\u${character.charCodeAt
 
 /** Makes untrusted text safe for one terminal line: no line breaks, control characters or bidirectional overrides. */
 export const oneLine = (text: string): string =>
-  text.replace(/\s*[\r\n]+\s*/g, " ").replace(/[\x00-\x1f\x7f-\x9f]/g, "?").replace(/\p{Bidi_Control}/gu, escaped)
+  text.replace(/\s+/g, (blanks) => /[\r\n]/.test(blanks) ? " " : blanks).replace(/[\x00-\x1f\x7f-\x9f]/g, "?").replace(
+    /\p{Bidi_Control}/gu,
+    escaped
+  )
     .trim()
 
 /** The facts about the command line that error messages need. */
@@ -289,12 +292,17 @@ const causesOf = (cause: unknown): ReadonlyArray<string> => {
   return out
 }
 
+/** The search ends at the last `@`. Otherwise it would scan the rest of the word again for each URL in it. */
+const hideLogin = (word: string): string => {
+  const end = word.lastIndexOf("@") + 1
+  return word.slice(0, end).replace(/((?:https?|pulsar|ssl):\/\/)(?:[^/:]*:(?!\d+\/).+|[^/]+)@/g, "$1<user>@") +
+    word.slice(end)
+}
+
 /** Masks secrets in an error text: a JWT that the user typed in the wrong place, and the user and password of a URL. */
 export const hideSecrets = (text: string): string =>
-  text.replace(/\beyJ[\w-]{8,}\.[\w.-]*/g, "<token>").replace(
-    /((?:https?|pulsar|ssl):\/\/)(?:[^\s/:]*:(?!\d+\/)\S+|[^\s/]+)@/g,
-    "$1<user>@"
-  )
+  text.replace(/\beyJ[\w-]{8,}(\.[\w.-]*)?/g, (word, rest) => rest === undefined ? word : "<token>")
+    .replace(/\S+/g, hideLogin)
 
 /**
  * The messages for usage errors. An unknown flag hides the other errors, which might quote a secret that follows it. A stray

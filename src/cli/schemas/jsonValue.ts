@@ -22,12 +22,12 @@ import { parseTime } from "../input/values.ts"
 const bytesOf = (json: unknown): Uint8Array =>
   (typeof json === "string" ? bytesOfBase64(json) : undefined) ?? mismatch("expected bytes in Base64")
 
-const dateOf = (json: unknown): Date =>
-  (typeof json !== "string"
-    ? undefined
-    : new Date(json).toJSON() === json
-    ? new Date(json)
-    : parseTime(json)) ?? mismatch("expected a time like 2026-01-31T09:00:00Z")
+const dateOf = (json: unknown, defaultZone?: "Z"): Date =>
+  (typeof json === "string" ? parseTime(json, defaultZone) : undefined) ??
+    mismatch("expected a time like 2026-01-31T09:00:00Z")
+
+/** Avro counts a date and a local timestamp as if they were in UTC, so the machine's zone must not move them. */
+const defaultZoneOf = (type: Type) => /^(date$|local-)/.test(unitOf(type)?.name ?? "") ? "Z" : undefined
 
 const floatOf = (json: unknown): unknown =>
   typeof json === "bigint" || (typeof json === "string" && /^(NaN|-?Infinity)$/.test(json)) ? Number(json) : json
@@ -60,7 +60,10 @@ const branchValueOf = (json: unknown, branches: ReadonlyArray<Type>): unknown =>
     }
   })
   if (fitting.length === 0) return json
-  if (!isObject(json)) return fitting[0].value
+  // A time of day is meant for a timestamp, and so is read in that branch's zone.
+  const hasClock = typeof json === "string" && json.includes(":")
+  const timestamp = hasClock ? fitting.find(({ type }) => unitOf(type)?.name.includes("timestamp")) : undefined
+  if (!isObject(json)) return (timestamp ?? fitting[0]).value
   const names = fitting.map(({ type }) => nameOf(type))
   return names.length > 1
     ? mismatch(`the object fits ${names.join(" and ")}, and JSON can't say which is meant`)
@@ -77,7 +80,7 @@ const avroValueOf = (json: unknown, type: Type | undefined): unknown => {
       return type.decimal === undefined ? bytesOf(json) : json
     case "int":
     case "long":
-      return typeof json === "string" && unitOf(type)?.since === "1970" ? dateOf(json) : json
+      return typeof json === "string" && unitOf(type)?.since === "1970" ? dateOf(json, defaultZoneOf(type)) : json
     case "float":
     case "double":
       return floatOf(json)
@@ -95,7 +98,11 @@ const avroValueOf = (json: unknown, type: Type | undefined): unknown => {
 
 const writeScalar = (writer: protobuf.Writer, { symbols, type }: FieldShape, json: unknown): unknown => {
   if (type === "bytes") return writer.bytes(bytesOf(json))
-  if (type === "string") return typeof json === "string" ? writer.string(json) : mismatch("expected a string")
+  if (type === "string") {
+    return typeof json === "string"
+      ? writer.string(json.toWellFormed())
+      : mismatch("expected a string")
+  }
   if (type === "bool") return typeof json === "boolean" ? writer.bool(json) : mismatch("expected a boolean")
   if (type === "float" || type === "double") {
     const number = floatOf(json)

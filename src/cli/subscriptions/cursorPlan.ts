@@ -9,6 +9,7 @@ import { boundsOf, countBefore, countStored, entryAt, locate, unacknowledgedOf }
 import { countable } from "../../PulsarAdmin/subscriptions.ts"
 import { compactionSubscription } from "../../PulsarAdmin/verdict.ts"
 import * as TopicName from "../../TopicName.ts"
+import { topicText } from "../../Warnings/commandText.ts"
 import * as Errors from "../output/errors.ts"
 import { counted } from "../output/table.ts"
 import { hasOpenTransaction } from "./backlog.ts"
@@ -92,7 +93,7 @@ const cutOf = Effect.fnUntraced(function*(
 const partitionsOf = Effect.fnUntraced(function*(all: ReadonlyArray<string>, isPartitioned: boolean, { to }: Move) {
   if (typeof to === "string" || to instanceof Date) return all
   if ("entries" in to) {
-    return isPartitioned ? yield* Errors.usage(`--count needs one partition; name one, like ${all[0]}`) : all
+    return isPartitioned ? yield* Errors.usage(`--count needs one partition; name one, like ${topicText(all[0])}`) : all
   }
   const own = all.filter((name) => TopicName.partitionIn(name) === to.partition || (!isPartitioned && to.partition < 0))
   return own.length > 0 ? own : yield* Errors.usage(`message id ${to} names no partition of this topic`)

@@ -11,6 +11,7 @@ import { obstacleOf } from "../../PulsarAdmin/layouts.ts"
 import { isUnfitName } from "../../PulsarAdmin/scalableSubscriptions.ts"
 import { systemTopic } from "../../PulsarAdmin/topics.ts"
 import * as TopicName from "../../TopicName.ts"
+import { subscribeCommand } from "../../Warnings/commandText.ts"
 import { changeFlags, changeJson, runChange, unless } from "../change.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
@@ -71,7 +72,7 @@ const risksOf = (topic: string, { subscriptions }: PulsarAdmin.TopicStats): Read
     `${name} has no consumer, and may lose its backlog (${
       entries(msgBacklog)
     }) and later messages, unless the admin API ` +
-    `has created it; to be sure, first run effect-pulsar subscribe ${topic} -s ${name}`
+    `has created it; to be sure, first run ${subscribeCommand(topic, name)}`
   )
 
 const change = (
@@ -152,7 +153,7 @@ const migrate = Command.make("migrate", {
     const keep = (name: string) =>
       Effect.mapError(
         subscriptions.create(to, name),
-        ({ message }) => `${name} may lose messages: ${message}; run effect-pulsar subscribe ${to} -s ${name}`
+        ({ message }) => `${name} may lose messages: ${message}; run ${subscribeCommand(to, name)}`
       )
     const keepAll = Effect.mapError(
       Effect.validate(kept, keep),

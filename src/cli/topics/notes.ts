@@ -11,6 +11,7 @@ import { onTopic } from "../../PulsarAdmin/names.ts"
 import { concurrency, decode } from "../../PulsarAdmin/rest.ts"
 import { systemTopic } from "../../PulsarAdmin/topics.ts"
 import * as TopicName from "../../TopicName.ts"
+import { policyCommand, quoted, subscribeCommand } from "../../Warnings/commandText.ts"
 import { fullName, shortName } from "../output/table.ts"
 import { keepsMessages } from "./policyText.ts"
 
@@ -58,7 +59,7 @@ const notesOf = (facts: Facts): ReadonlyArray<Note> => {
       "letters_expire",
       `${shortName(one.topic)} has ${ttlText(one.ttl)}, so the broker silently removes older ` +
         `${one.topic.endsWith("-RETRY") ? "retries that still wait" : "dead letters"}; ` +
-        `run effect-pulsar policies ${shortName(one.topic)} --set ttl=0`,
+        `run ${policyCommand(shortName(one.topic), "ttl=0")}`,
       { topic: one.topic }
     )
   }
@@ -67,7 +68,7 @@ const notesOf = (facts: Facts): ReadonlyArray<Note> => {
     add(
       "messages_not_kept",
       `${name} has no durable subscription and no retention, so the broker deletes its messages, often within a minute; ` +
-        `run effect-pulsar subscribe ${name} -s NAME --at earliest, or effect-pulsar policies ${name} --set retention=7d`
+        `run ${subscribeCommand(name, "NAME")} --at earliest, or ${policyCommand(name, "retention=7d")}`
     )
   }
   for (const [subscription, { msgDelayed, replicated }] of durable) {
@@ -78,7 +79,7 @@ const notesOf = (facts: Facts): ReadonlyArray<Note> => {
         `${subscription} has delayed messages and ${name} has ${
           ttlText(ttl)
         }, which counts from the send, so the broker ` +
-          `can drop a message whose delay is longer; keep delays shorter, or run effect-pulsar policies ${name} --set ttl=0`,
+          `can drop a message whose delay is longer; keep delays shorter, or run ${policyCommand(name, "ttl=0")}`,
         { subscription }
       )
     }
@@ -88,9 +89,9 @@ const notesOf = (facts: Facts): ReadonlyArray<Note> => {
         `${subscription} is marked as replicated, but ${name} is only on the cluster ${
           clusters[0]
         }, so no other cluster ` +
-          `gets its position; run pulsar-admin namespaces set-clusters ${TopicName.namespaceIn(topic)} --clusters ${
-            clusters[0]
-          },OTHER`,
+          `gets its position; run pulsar-admin namespaces set-clusters ${
+            quoted(TopicName.namespaceIn(topic))
+          } --clusters ${quoted(clusters[0])},OTHER`,
         { subscription }
       )
     }
@@ -110,7 +111,7 @@ const gapsOf = (
     subscription,
     message:
       `${subscription} is missing on segment ${ids.join(", ")}, so its backlog lacks their messages, and it can lose ` +
-      `them; run effect-pulsar subscribe ${topic} -s ${subscription}`
+      `them; run ${subscribeCommand(topic, subscription)}`
   }))
 
 /** The value in effect: the topic's, or else the namespace's or the broker's. */

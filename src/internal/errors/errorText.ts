@@ -78,7 +78,7 @@ const data: ReadonlyArray<RegExp> = [
   // PostgreSQL's details quote a key or a whole row.
   /(\)=|Failing row contains )\(.*/gs,
   // Hide the input that a JSON.parse error quotes. That input may contain quotation marks itself.
-  /".*"(?:\.\.\.)?(?= is not valid JSON)/gs,
+  /^([^"]*)".*"(?:\.\.\.)?(?= is not valid JSON)/gs,
   /(\{)(?:.*(?=\})|.*)/gs,
   /(, got ).*/g,
   // Remove quoted text, which may be message data. Keep names like `["id"]`: a schema error names the field that way.

@@ -8,7 +8,7 @@ import * as Layer from "effect/Layer"
 import type * as Scope from "effect/Scope"
 import { randomBytes, randomUUID } from "node:crypto"
 import * as Fs from "node:fs"
-import { join } from "node:path"
+import { basename, join } from "node:path"
 import { gzipSync } from "node:zlib"
 import * as ClaimCheck from "../../../src/ClaimCheck.ts"
 import * as ClaimCheckStore from "../../../src/ClaimCheckStore.ts"
@@ -20,7 +20,7 @@ import * as PulsarClient from "../../../src/PulsarClient.ts"
 import * as Topic from "../../../src/Topic.ts"
 import * as Transaction from "../../../src/Transaction.ts"
 import { makePair, sourceOf } from "../../support/keys.ts"
-import { assertFailure, folder, run, runOk } from "../runCli.ts"
+import { assertFailure, folder, run, runOk, sendDirectly } from "../runCli.ts"
 import type { Broker } from "../suite.ts"
 
 const newTopic = () => `persistent://public/default/cli-claims-${randomUUID()}`
@@ -227,6 +227,25 @@ export const claims = (broker: Effect.Effect<Broker, never, Scope.Scope>): void 
         Effect.provide(Layer.provide(ClaimCheckStore.layerFileSystem({ folder: path }), NodeServices.layer))
       )
       assert.deepStrictEqual(objects.map((file) => Fs.readFileSync(file, "utf8")), ["paired"])
+    }))
+
+  it.live("claim orphans keeps the objects of dead letter and retry topics that it is not given", () =>
+    Effect.gen(function*() {
+      const { partition, url } = yield* broker
+      const [topic, store] = [newTopic(), yield* folder]
+      yield* Effect.promise(() => partition(`${topic}-audit-DLQ`, 2))
+      yield* Effect.promise(() => partition(`${topic}-idle-DLQ`, 1))
+      const needed = []
+      for (const suffix of ["", "-index-DLQ", "-index-RETRY", "-audit-DLQ-partition-1"]) {
+        needed.push(...yield* send(url, topic + suffix, store, [randomBytes(2000)]))
+      }
+      // This name fits too, but its dead letters are those of a topic without a claim check.
+      yield* sendDirectly(url, `${topic}-eu-app-DLQ`, [{ text: "plain", properties: { REAL_TOPIC: `${topic}-eu` } }])
+      for (const empty of [[], [`${topic}-idle-DLQ`, `${topic}-new-DLQ`]]) {
+        yield* send(url, `${topic}2-index-DLQ`, store, [randomBytes(2000)])
+        assert.include(yield* deleteOrphans(url, store, topic, ...empty), { code: 0, stderr: "" })
+        assert.sameMembers(objectsIn(store).map((file) => basename(file)), needed.map(({ key }) => key))
+      }
     }))
 
   it.live("claim orphans deletes nothing unless it has read all partitions of a topic", () =>

@@ -157,7 +157,7 @@ describe("the command", () => {
       const { code, stderr } = yield* run(args)
       assert.match(stderr, /^effect-pulsar: warn: standard input is empty, so an empty message is sent.*\n$/)
       assertFailure(yield* run([...args, "--no-empty"]), 1, /standard input is empty, so nothing was sent/)
-      assertFailure(yield* run([...args, "--key", "k"]), 1, /delete the key on purpose pass --message "" --key "k"/)
+      assertFailure(yield* run([...args, "--key", "k"]), 1, /delete the key on purpose pass --message "" --key k\n/)
       assert.deepStrictEqual([code, broker.entries("t").map(({ payload }) => payload.length)], [0, [0]])
     }))
 

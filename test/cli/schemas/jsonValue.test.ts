@@ -46,6 +46,11 @@ describe("a JSON value", () => {
   })
 
   const native = caseOf("protobuf-native").schema
+  it("with half of an emoji is written as valid UTF-8", () => {
+    const encode = (key: string) => Effect.runSync(jsonCodecOf(native).encode({ stock: { [key]: 1 } }))
+    assert.deepStrictEqual(encode("\ud83d"), encode("\ufffd"))
+  })
+
   it.each([
     [avro("int"), `{"a":1,"b":2}`, /R has no field b/],
     [avro("int"), "{}", /a: expected a whole number/],

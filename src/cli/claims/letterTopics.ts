@@ -1,0 +1,44 @@
+/** Finds the dead letter and retry topics of the topics that `claim orphans` is given, by their default names. */
+import * as Effect from "effect/Effect"
+import { letterInfo } from "../../Consumer.ts"
+import type { Envelope } from "../../Message.ts"
+import { PulsarClient } from "../../PulsarClient.ts"
+import { baseOf, namespaceIn } from "../../TopicName.ts"
+import { fullName } from "../output/table.ts"
+
+export const makeLetterTopics = Effect.fnUntraced(function*(topics: ReadonlyArray<string>) {
+  const { lookup } = (yield* PulsarClient).internals
+  const wholeName = (topic: string) => baseOf(fullName(topic))
+  const given = topics.map(wholeName)
+  const listable = new Set(given.map(namespaceIn))
+  const failures: Array<string> = []
+
+  const has = (topic: string): boolean => {
+    const name = wholeName(topic)
+    return /-(DLQ|RETRY)$/.test(name) && given.some((source) => name.startsWith(`${source}-`))
+  }
+
+  const listIn = Effect.fnUntraced(function*(namespace: string) {
+    const list = yield* Effect.result(lookup.topics({ namespace, isPersistent: true, expression: ".*" }))
+    if (list._tag === "Success") return list.success.topics.filter(has)
+    listable.delete(namespace)
+    const problem = `can't look for dead letter and retry topics in ${namespace}: ${list.failure.reason.message}`
+    // A role may read topics without the permission to list them. Any other failure leaves the list unknown.
+    if (list.failure.isRetryable) failures.push(`${problem}; try again later`)
+    else yield* Effect.logWarning(`${problem}; name each of them, or its objects count as orphans`)
+    return []
+  })
+
+  return {
+    has,
+    /** Lists those that exist now. A partitioned topic is listed as its partitions. */
+    list: Effect.suspend(() => Effect.map(Effect.forEach([...listable], listIn), (lists) => lists.flat())),
+    isListable: (topic: string): boolean => listable.has(namespaceIn(wholeName(topic))),
+    failures: (): ReadonlyArray<string> => failures,
+    /** Whether a message comes from a topic that was not given. `orders-eu-app-DLQ` may belong to `orders` or to `orders-eu`. */
+    isOfOtherTopic: (message: Envelope): boolean => {
+      const { topic = "" } = letterInfo(message)
+      return topic !== "" && !given.includes(wholeName(topic)) && !has(topic)
+    }
+  }
+})

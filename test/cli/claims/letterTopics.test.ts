@@ -1,0 +1,56 @@
+/** `claim orphans` when its search for dead letter topics is disturbed. */
+import * as NodeServices from "@effect/platform-node/NodeServices"
+import { assert, it } from "@effect/vitest"
+import * as Effect from "effect/Effect"
+import * as Fs from "node:fs"
+import { join } from "node:path"
+import * as ClaimCheck from "../../../src/ClaimCheck.ts"
+import * as FileSystemStore from "../../../src/ClaimCheck/fileSystemStore.ts"
+import * as ClaimCheckStore from "../../../src/ClaimCheckStore.ts"
+import * as Codec from "../../../src/Codec.ts"
+import * as TestBroker from "../../../src/testing/TestBroker.ts"
+import { assertFailure, filesIn, folder, run } from "../runCli.ts"
+
+const inline = Uint8Array.of(0xac, 1, 0)
+
+/** A store with one old object, which the topic `docs` doesn't need. */
+const prepare = Effect.gen(function*() {
+  const [broker, path] = [yield* TestBroker.make(), yield* folder]
+  const store = ClaimCheckStore.make(yield* FileSystemStore.make({ folder: path }))
+  const claim = (yield* ClaimCheck.wrap(Codec.string, { threshold: 0, store }).encode("value"))!
+  const objects = () => Object.keys(filesIn(path))
+  for (const file of objects()) Fs.utimesSync(join(path, file), 0, 0)
+  broker.publishRaw("docs", {}, inline)
+  const flags = ["--store", path, "--url", broker.serviceUrl, "--older-than", "1h", "--delete"]
+  const clean = (...args: Array<string>) => run(["claim", "orphans", "docs", ...args, ...flags])
+  return { broker, claim, clean, objects }
+}).pipe(Effect.provide(NodeServices.layer))
+
+it.live("a refused list of topics only warns, unless a given topic is missing, and a failed list deletes nothing", () =>
+  Effect.gen(function*() {
+    const { broker, clean, objects } = yield* prepare
+    broker.on("GET_TOPICS_OF_NAMESPACE", 1, TestBroker.replyError("MetadataError", "down"))
+    assertFailure(yield* clean("-q"), 1, /nothing was deleted: can't look for dead letter .*down/)
+    broker.on("GET_TOPICS_OF_NAMESPACE", "always", TestBroker.replyError("AuthorizationError", "no"))
+    assertFailure(yield* clean("docs-typo-DLQ", "-q"), 1, /docs-typo-DLQ has no messages/)
+    assert.lengthOf(objects(), 1)
+    const { code, stderr } = yield* clean()
+    assert.match(stderr, /warn: can't look for dead letter and retry topics in public\/default/)
+    assert.deepStrictEqual([code, objects()], [0, []])
+  }))
+
+it.live("a dead letter topic that appears during the scan keeps its object", () =>
+  Effect.gen(function*() {
+    const { broker, claim, clean, objects } = yield* prepare
+    broker.publishRaw("docs-app-RETRY", {}, inline)
+    broker.on(
+      "GET_TOPICS_OF_NAMESPACE",
+      2,
+      TestBroker.run(({ handle }) => {
+        broker.publishRaw("docs-app-DLQ", {}, claim)
+        handle()
+      })
+    )
+    assert.strictEqual((yield* clean()).code, 0)
+    assert.lengthOf(objects(), 1)
+  }))
