@@ -25,9 +25,11 @@ const large = { ...restart, size: 12e6, chunkSize: undefined }
 const workloads: Readonly<Record<string, Workload>> = {
   "restart, loopback": restart,
   "restart, 50 Mbit/s": { ...restart, megabits: 50 },
+  "restart, backlog": { ...restart, hasBacklog: true },
   "kill, loopback": { ...restart, event: "kill" },
   "Key_Shared, restart, loopback": { ...restart, isKeyShared: true },
   "Key_Shared, restart, 50 Mbit/s": { ...restart, isKeyShared: true, megabits: 50 },
+  "Key_Shared, restart, backlog": { ...restart, isKeyShared: true, hasBacklog: true },
   "Key_Shared, kill, loopback": { ...restart, isKeyShared: true, event: "kill" },
   ...values.all && {
     "restart, 3 producers, mixed sizes, loopback": { ...restart, producers: 3, isMixed: true },

@@ -1,8 +1,10 @@
 /** The runs of a deploy: three worker processes on a new topic, and what happens to its messages. */
 import { spawn } from "node:child_process"
 import { randomUUID } from "node:crypto"
+import { availableParallelism } from "node:os"
 import { createInterface } from "node:readline"
 import { setTimeout as sleep } from "node:timers/promises"
+import { Worker as Thread } from "node:worker_threads"
 import { Auth, Client, Codec, Topic } from "../src/promises.ts"
 import { admin } from "../test/pulsar/admin.ts"
 import type { RunningBroker } from "../test/pulsar/broker.ts"
@@ -19,6 +21,8 @@ export interface Workload {
   readonly chunkSize: number | undefined
   readonly handlerMillis: number
   readonly producers: number
+  /** Whether the workers start on a backlog, while other threads keep all cores busy. */
+  readonly hasBacklog?: boolean
   /** The rate of a link that the workers and the producers share. */
   readonly megabits?: number
 }
@@ -66,6 +70,13 @@ export const freesDisk = {
 
 /** Producers pause at this backlog. It is more than three default receiver queues hold. */
 const maxWaitingBytes = 250e6
+/** With `hasBacklog`, the workers start at that backlog, and the producers pause at this one. */
+const maxBacklogBytes = 500e6
+
+const onBusyCores = async (work: () => Promise<void>) => {
+  const threads = Array.from({ length: availableParallelism() }, () => new Thread("for (;;);", { eval: true }))
+  await work().finally(() => Promise.all(threads.map((thread) => thread.terminate())))
+}
 
 class Worker {
   onLine = (_word: string, _argument: string) => {}
@@ -113,7 +124,7 @@ interface Team {
 const runOnce = async (
   { adminUrl, tokens }: RunningBroker,
   { serviceUrl, workers }: Team,
-  { chunkSize, event, handlerMillis, isMixed, producers: length, size }: Workload,
+  { chunkSize, event, handlerMillis, hasBacklog, isMixed, producers: length, size }: Workload,
   onStall: () => void
 ): Promise<Outcome> => {
   const api = admin(adminUrl, tokens?.admin)
@@ -156,7 +167,7 @@ const runOnce = async (
     if (waiting.size === 0) quietSince = Date.now()
     if (!handled.has(number)) waiting.set(number, Date.now())
   }
-  const isFull = () => waiting.size * size >= maxWaitingBytes
+  const isFull = () => waiting.size * size >= (hasBacklog === true ? maxBacklogBytes : maxWaitingBytes)
   const sendWhile = (isOn: () => boolean) =>
     Promise.all(producers.map(async (producer) => {
       while (isOn()) await (isFull() ? sleep(10) : send((bytes) => producer.send(bytes)))
@@ -200,11 +211,13 @@ const runOnce = async (
   }
 
   await tellAll(`pace ${handlerMillis}`)
+  if (hasBacklog === true) await sendWhile(() => sent * size < maxWaitingBytes)
   if (event === "start") await sendWhile(() => sent < 40)
   quietSince = Date.now()
   if (event === "kill") { for (const worker of workers) await worker.tell(`open ${topic.name}`) }
   else await tellAll(`open ${topic.name}`)
-  if (event !== "start") await (event === "kill" ? killOwner() : restartEach())
+  if (event === "kill") await killOwner()
+  if (event === "restart") await (hasBacklog === true ? onBusyCores(restartEach) : restartEach())
   await Promise.all(clients.map((client) => client.close()))
   await drain(stallMillis)
   if (waiting.size > 0 && waiting.size * size < maxIdleBytes) onStall()
