@@ -123,6 +123,17 @@ export interface Options {
    */
   readonly maxConcurrentLookups?: number | undefined
   /**
+   * Whether idle consumers keep asking the broker why nothing arrives. Default true.
+   *
+   * `false` spares a broker with many idle partitions. No consumer, reader or view then checks for a closed topic. An idle durable
+   * consumer asks nothing after the first minute of a subscribe, unless it has had a chunk on that partition, or has
+   * `chunks.rescueAfter` or `chunks.unloadOnStall`.
+   *
+   * No message is lost, but some stalls then last until a reconnect or an unload, without a warning. See
+   * docs/broker-load.md#without-idle-checks. Keep the default for chunks on a Shared subscription.
+   */
+  readonly idleChecks?: boolean | undefined
+  /**
    * Whether producers create a span for each send and propagate its context, and `run` handles each message in a child
    * span. See `Tracing`. Producers and consumers can override it with their own option. Default false.
    *
@@ -233,6 +244,7 @@ export interface Internals {
   readonly ending: <A>(wait: Effect.Effect<A>) => Effect.Effect<A>
   /** The default of the option `tracing` for producers and consumers. */
   readonly tracing: boolean
+  readonly idleChecks: boolean
   readonly messageProperties: MessageProperties | undefined
   /** The option warnings that were already logged, so that repeated calls don't log them again. */
   readonly warned: Set<string>
@@ -297,6 +309,7 @@ const rules = O.struct<Options | ClustersOptions>()({
   maxLookupRedirects: O.withDefault(O.integer(0), 20),
   maxRejectedLookups: O.withDefault(O.integer(1), 50),
   maxConcurrentLookups: O.withDefault(O.integer(1), 500),
+  idleChecks: O.withDefault(O.flag, true),
   tracing: O.withDefault(O.flag, false),
   metrics: O.withDefault(O.oneOf(["topic", "namespace", "none"]), "topic"),
   messageProperties: messagePropertiesRule
@@ -396,6 +409,7 @@ export const make = Effect.fnUntraced(function*(
       pause: transport.pause ?? sleepOnEitherClock,
       ending,
       tracing: checked.tracing,
+      idleChecks: checked.idleChecks,
       messageProperties: checked.messageProperties,
       warned,
       metrics: new MetricScope(checked.metrics),

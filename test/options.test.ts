@@ -118,6 +118,7 @@ const tables = [
     maxLookupRedirects: count,
     maxRejectedLookups: positiveCount,
     maxConcurrentLookups: positiveCount,
+    idleChecks: flag,
     tracing: flag,
     metrics: choice,
     messageProperties: [...properties, Effect.succeed({})],

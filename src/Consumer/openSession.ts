@@ -182,6 +182,7 @@ const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.
     traps: shared.traps,
     letters,
     stallCure,
+    idleChecks: internals.idleChecks,
     emit,
     nextConsumerId: internals.nextConsumerId,
     pause: internals.pause,

@@ -22,6 +22,7 @@ interface Service {
   readonly replicas: ReadonlyArray<Step>
   /** Runs beside the replicas. */
   readonly traffic?: Traffic
+  readonly idleChecks?: false
 }
 
 const send = (value: string, metadata: Partial<MessageMetadataInput> = {}) =>
@@ -41,22 +42,30 @@ const workers = (type: Type, count = 3): ReadonlyArray<Step> =>
   Array(count).fill(
     Effect.flatMap(subscribe(type), ({ run }) => Effect.forkScoped(run(handle, { concurrency: 2, drainTimeout: 0 })))
   )
+const reader = Effect.flatMap(
+  Reader.make({ topic, start: "earliest" }),
+  ({ messages }) => Effect.forkScoped(Stream.runDrain(messages))
+)
 
 /** A client without pings, and without the timer that measures its event loop. Their ticks would take most of the test's time. */
-const quietClientOf = Effect.fnUntraced(function*(broker: TestBroker.TestBroker) {
+const quietClientOf = Effect.fnUntraced(function*(broker: TestBroker.TestBroker, idleChecks?: false) {
   const clock = yield* Clock.Clock
   let isStarting = true
-  const client = yield* Effect.provideService(clientOf([broker], { keepAliveInterval: "1 day" }), Clock.Clock, {
-    ...clock,
-    sleep: (time) => isStarting ? Effect.never : clock.sleep(time)
-  })
+  const client = yield* Effect.provideService(
+    clientOf([broker], { idleChecks, keepAliveInterval: "1 day" }),
+    Clock.Clock,
+    {
+      ...clock,
+      sleep: (time) => isStarting ? Effect.never : clock.sleep(time)
+    }
+  )
   yield* Effect.sleep(1)
   isStarting = false
   return client
 })
 
 /** Plays a day on the test clock. Each replica has its own connection, and the result has their highest counts after `from`. */
-const play = async ({ replicas, traffic = Effect.void }: Service, from: number) => {
+const play = async ({ idleChecks, replicas, traffic = Effect.void }: Service, from: number) => {
   const day = Effect.gen(function*() {
     const broker = yield* TestBroker.TestBroker
     const count = (type: TestBroker.CommandName) => {
@@ -70,7 +79,7 @@ const play = async ({ replicas, traffic = Effect.void }: Service, from: number) 
       return () => Math.max(0, ...counts.values())
     }
     for (const replica of replicas) {
-      const client = yield* quietClientOf(broker)
+      const client = yield* quietClientOf(broker, idleChecks)
       yield* Effect.provideService(replica, PulsarClient.PulsarClient, client)
     }
     yield* Effect.andThen(Effect.forkScoped(traffic), Effect.sleep(from))
@@ -109,10 +118,6 @@ const keeps = (from: number, services: Record<string, readonly [Service, Budget]
 
 describe("after five minutes", () => {
   const idle = { subscriptions: 5, lastIds: 10, statistics: eachOf(60) }
-  const reader = Effect.flatMap(
-    Reader.make({ topic, start: "earliest" }),
-    ({ messages }) => Effect.forkScoped(Stream.runDrain(messages))
-  )
   keeps(5 * minute, {
     "an idle Shared pool": [{ replicas: workers("shared"), traffic: send("a") }, idle],
     "an idle Exclusive consumer of an empty topic": [{ replicas: workers("exclusive", 1) }, idle],
@@ -128,6 +133,24 @@ describe("after five minutes", () => {
       { replicas: [reader, TableView.make({ topic })], traffic: send("a") },
       { subscriptions: 5, lastIds: eachOf(60) + 10, statistics: 0 }
     ]
+  })
+})
+
+describe("with idleChecks: false", () => {
+  const nothing = { subscriptions: 0, lastIds: 0, statistics: 0 }
+  const idleChecks = false
+  keeps(0, {
+    "an idle consumer, a reader and a table view, from their start": [
+      { idleChecks, replicas: [...workers("shared", 1), reader, TableView.make({ topic })], traffic: send("a") },
+      { ...nothing, lastIds: eachOf(60) + 10 }
+    ]
+  })
+  keeps(minute, {
+    "an idle Shared pool": [{ idleChecks, replicas: workers("shared"), traffic: send("a") }, nothing],
+    "an idle Key_Shared pool": [{ idleChecks, replicas: workers("keyShared"), traffic: send("a") }, nothing],
+    "an idle Exclusive consumer of an empty topic": [{ idleChecks, replicas: workers("exclusive", 1) }, nothing],
+    "one delayed message": [{ idleChecks, replicas: workers("shared"), traffic: sendDelayed(48 * hour) }, nothing],
+    "one slow message": [{ idleChecks, replicas: workers("shared"), traffic: send("slow") }, nothing]
   })
 })
 

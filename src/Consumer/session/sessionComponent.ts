@@ -32,6 +32,7 @@ export interface ConsumerDeps {
   readonly memory: ChunkMemory
   readonly traps: ReceiveTraps
   readonly stallCure: StallCure | undefined
+  readonly idleChecks: boolean
   readonly letters: LetterWriter | undefined
   readonly emit: Emit | undefined
   readonly pause: (millis: number) => Effect.Effect<void>

@@ -50,6 +50,8 @@ export interface Watching {
   /** Counts those that were neither redelivered nor delayed. */
   readonly freshArrivals: number
   readonly pauses: Pauses
+  /** Whether `idleChecks: false` keeps this session from asking the broker while nothing arrives. */
+  readonly isQuiet: boolean
   /** Whether a chunk has ever arrived. */
   readonly hasSeenChunk: boolean
   /** Whether `chunks.rescueAfter` is not given, on a subscription and a broker that can withhold a message. */

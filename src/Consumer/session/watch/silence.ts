@@ -148,6 +148,11 @@ export class Silence extends SessionComponent<Deps> implements Check {
       idle.last = undefined
       return Effect.succeed(idle.wait)
     }
+    if (this.deps.watch.isQuiet) {
+      // The application may begin to receive only now, from a topic that was terminated before the subscribe.
+      this.onNoBacklog()
+      return Effect.succeed(idle.wait)
+    }
     return this.examine(idle, sight).pipe(
       // Act only if the broker no longer knows the consumer. Other failures of the check are temporary, or end in a
       // reconnect.

@@ -67,6 +67,12 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
     return this.mayWithhold && this.settings.rescuesByDefault
   }
 
+  get isQuiet(): boolean {
+    const { deps: { consumer, subscription, timers }, settings: { positionKind, rescueMillis } } = this
+    return !consumer.idleChecks && positionKind === "durable" && !this.hasSeenChunk &&
+      (consumer.stallCure ?? rescueMillis) === undefined && timers.now - subscription.subscribedAt >= quietAfterMillis
+  }
+
   get withheld(): ReadonlyArray<string> {
     return (this.unfinished?.withheld ?? []).concat(this.rescuing ?? [])
   }
@@ -82,7 +88,7 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
     if (!isPersistent) return
     this.silence.onSubscribed()
     // A last id that lags shows no growth.
-    if (BrokerVersion.leavesOnClosedTopics(serverVersion) && lastIdLags !== true) {
+    if (this.deps.consumer.idleChecks && BrokerVersion.leavesOnClosedTopics(serverVersion) && lastIdLags !== true) {
       const onTopicClosed = () => {
         this.silence.onTopicClosed()
         this.deps.onTopicClosed()
@@ -174,3 +180,4 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
 }
 
 const afterLossMillis = 1000
+const quietAfterMillis = 60_000
