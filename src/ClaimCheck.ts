@@ -31,6 +31,7 @@ import * as StoreCalls from "./ClaimCheck/storeCalls.ts"
 import { ClaimCheckStore, type Store } from "./ClaimCheckStore.ts"
 import type { ByteSource, Codec, DecodeContext, Unsent } from "./Codec.ts"
 import { checkCodec } from "./Codec/arguments.ts"
+import { guardedEncodeStream, needsNoCopy, ownIfSmall, valueFor } from "./Codec/memory/callerBytes.ts"
 import { wrapWithRules } from "./Codec/registry/topicRules.ts"
 import { asPlain } from "./internal/bytes.ts"
 import { immediateExit } from "./internal/effectInternals.ts"
@@ -285,14 +286,12 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
     this.encodeKey = delegate.encodeKey
     this.loaded = delegate.loaded
     this.autoProduce = delegate.autoProduce
+    const encodeStream = guardedEncodeStream(delegate)
     // Assign the codec's functions as fields, not methods, because other codecs are derived from this one by spreading it.
     this.encode = (value) => {
       const frame = (bytes: Uint8Array | null) =>
-        bytes === null
-          ? Exit.succeed(null)
-          // Copy the bytes to be stored, because the wrapped codec may reuse its buffer while the store still reads it.
-          : this.frame(bytes, bytes === value || bytes.length < threshold ? bytes : new Uint8Array(bytes))
-      const encoded = codecEffect(delegate.encode(value))
+        bytes === null ? Exit.succeed(null) : this.frame(bytes, bytes === value)
+      const encoded = codecEffect(delegate.encode(valueFor(delegate, value)))
       const exit = immediateExit(encoded)
       return exit === undefined
         ? Effect.flatMap(delegate.hasOwnTimeout === true ? encoded : this.withEncodeTimeout(encoded), frame)
@@ -303,12 +302,14 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
     this.decode = (bytes: Uint8Array | null, context?: DecodeContext) => this.unframe(bytes, context)
     this.onUnsent = (bytes, unsent) => this.unsent(bytes, unsent)
     this.encodeStream = (value) => {
-      if (delegate.encodeStream === undefined) return this.frameStream(value)
+      if (encodeStream === undefined) return this.frameStream(value)
       return Effect.flatMap(
-        codecEffect(delegate.encodeStream(value)),
+        codecEffect(encodeStream(value)),
         (encoded) => encoded instanceof Uint8Array ? this.frame(encoded) : this.frameStream(encoded)
       )
     }
+    needsNoCopy(this.encode)
+    needsNoCopy(this.encodeStream)
   }
 
   private withEncodeTimeout<B>(encoding: Effect.Effect<B, EncodeError>): Effect.Effect<B, EncodeError> {
@@ -319,14 +320,18 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
     })
   }
 
-  private frame(bytes: Uint8Array, stored = bytes): Effect.Effect<Uint8Array, EncodeError> {
+  private frame(bytes: Uint8Array, isCallers = false): Effect.Effect<Uint8Array, EncodeError> {
     const remember = (message: Uint8Array) => {
       if (this.delegate.onUnsent !== undefined) this.own.set(message, bytes)
       return message
     }
-    return bytes.length < this.threshold
-      ? Exit.succeed(remember(Framing.inline(bytes)))
-      : Effect.mapBoth(this.store(stored), { onFailure: notStored, onSuccess: (key) => remember(Framing.claim(key)) })
+    if (bytes.length < this.threshold) return Exit.succeed(remember(Framing.inline(bytes)))
+    // The store reads the bytes later. Meanwhile the wrapped codec may reuse its buffer, and the caller a small one.
+    const stored = isCallers ? ownIfSmall(bytes) : new Uint8Array(bytes)
+    return Effect.mapBoth(this.store(stored), {
+      onFailure: notStored,
+      onSuccess: (key) => remember(Framing.claim(key))
+    })
   }
 
   private frameStream<E, R>(value: ByteSource<E, R>): Effect.Effect<ByteSource<E, R> | Uint8Array, E | EncodeError, R> {

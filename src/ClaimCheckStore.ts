@@ -18,6 +18,7 @@ import { ClaimNotFoundError, ClaimStoreError } from "./ClaimCheck/errors.ts"
 import * as FileSystemStore from "./ClaimCheck/fileSystemStore.ts"
 import { shown } from "./ClaimCheck/framing.ts"
 import type { Store } from "./ClaimCheck/store.ts"
+import { ownPieces } from "./Codec/memory/callerBytes.ts"
 import { serviceKeys } from "./internal/effectInternals.ts"
 
 export type { StoreError } from "./ClaimCheck/errors.ts"
@@ -58,7 +59,7 @@ export const make = (
   size: (key) => Effect.map(functions.get(key), (bytes) => bytes?.length),
   putStream: (stream, keyOf) =>
     Effect.gen(function*() {
-      const bytes = Buffer.concat(yield* Stream.runCollect(stream))
+      const bytes = Buffer.concat(yield* Stream.runCollect(ownPieces(stream)))
       const content = Content.of(bytes)
       const key = keyOf(content instanceof Promise ? yield* Effect.promise(() => content) : content)
       yield* functions.put(key, bytes)
@@ -159,7 +160,8 @@ export const layerKeyValueStore: Layer.Layer<ClaimCheckStore, never, KeyValueSto
         new ClaimStoreError({ key, operation, message: `${operation} of ${shown(key)}: ${cause.message}`, cause })
       )
     return make({
-      put: (key, bytes) => failed(key, "put")(store.set(keyPrefix + key, bytes)),
+      // A `KeyValueStore` in memory keeps the array itself, which the sender may refill after its receipt.
+      put: (key, bytes) => failed(key, "put")(store.set(keyPrefix + key, new Uint8Array(bytes))),
       get: (key) => failed(key, "get")(store.getUint8Array(keyPrefix + key)),
       has: (key) => failed(key, "has")(store.has(keyPrefix + key)),
       remove: (key) => failed(key, "remove")(store.remove(keyPrefix + key)),

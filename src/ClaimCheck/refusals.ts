@@ -19,7 +19,7 @@ const maxExcess = 10
 const maxRemembered = 100_000
 
 const definite =
-  /Access ?Denied|Permission ?Denied|Forbidden|KMS\.?(?:InvalidState|NotFound)|KMS.*disabled|DisabledException|\b(?:EACCES|EPERM|EISDIR|ENOENT|(?:status|code|HTTP) 4(?:03|10))\b/i
+  /Access ?Denied|Permission ?Denied|Forbidden|KMS\.?(?:InvalidState|NotFound)|KMS.{0,500}disabled|DisabledException|\b(?:EACCES|EPERM|EISDIR|ENOENT|(?:status|code|HTTP) 4(?:03|10))\b/i
 /** Some stores throttle with the status 400 or 403. */
 const temporary = /timed? ?out|throttl|SlowDown|rate ?limit|quota|too many|\b(?:status|code|HTTP) (?:408|429|5\d\d)\b/i
 

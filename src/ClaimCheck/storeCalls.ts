@@ -8,6 +8,7 @@ import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import * as Queue from "effect/Queue"
 import * as Stream from "effect/Stream"
+import { ownPieces } from "../Codec/memory/callerBytes.ts"
 import { withoutCredentials } from "../internal/errors/errorText.ts"
 import { useRunDetached } from "../internal/runDetached.ts"
 import { requireEffect } from "../internal/userResult.ts"
@@ -62,12 +63,12 @@ const start = <A, E, R, B, E2, R2>(
 export const once = <A, E>(call: Call, work: () => Effect.Effect<A, E>): Effect.Effect<A, E | ClaimStoreError> =>
   start(call, work, (fiber) => inTime(call, Fiber.join(fiber)))
 
-/** Streams an object from the store. The call's time limit applies to each piece. */
+/** Streams an object from the store. The call's time limit applies to each piece. The queue reads ahead, so it holds copies. */
 export const read = (call: Call, store: Store): Stream.Stream<Uint8Array, StoreError> =>
   Stream.unwrap(Effect.gen(function*() {
     const pieces = yield* Queue.bounded<Uint8Array, StoreError | Cause.Done>(1)
     yield* Effect.acquireRelease(
-      Effect.forkDetach(Stream.runIntoQueue(Stream.suspend(() => store.getStream(call.key)), pieces)),
+      Effect.forkDetach(Stream.runIntoQueue(Stream.suspend(() => ownPieces(store.getStream(call.key))), pieces)),
       (fiber) => Effect.sync(() => fiber.interruptUnsafe())
     )
     return Stream.fromQueue(pieces).pipe(
@@ -84,7 +85,7 @@ const bytesInTime = 64 * 1024 * 1024
 
 /**
  * Writes a stream to the store. The store has the call's time limit for each piece, and that limit per 64 MiB to finish.
- * The source stream has no time limit. `failed` maps the store's errors.
+ * The source stream has no time limit. `failed` maps the store's errors. The queue reads ahead, so it holds copies.
  */
 export const write = <E, R, E2>(
   call: Call,
@@ -100,7 +101,7 @@ export const write = <E, R, E2>(
         const key = Fiber.join(fiber)
         const feed = Effect.gen(function*() {
           let length = 0
-          yield* Stream.runForEach(bytes, (piece) => {
+          yield* Stream.runForEach(ownPieces(bytes), (piece) => {
             length += piece.length
             return Effect.mapError(inTime(call, Queue.offer(pieces, piece)), failed)
           })

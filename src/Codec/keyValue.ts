@@ -7,9 +7,11 @@
 import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
 import { asBuffer, asPlain } from "../internal/bytes.ts"
+import { immediateExit } from "../internal/effectInternals.ts"
 import { codecEffect } from "../internal/userResult.ts"
 import { type DecodeError, EncodeError } from "../PulsarError.ts"
-import { failDecoding, inField, mismatch, tombstone } from "./mismatch.ts"
+import { ownValue, valueFor } from "./memory/callerBytes.ts"
+import { failDecoding, inField, isAsyncStep, mismatch, tombstone } from "./mismatch.ts"
 import type { Codec, MakeOptions, Unsent } from "./model.ts"
 import { isObject } from "./plainData.ts"
 import { type Finding, inPart, readFindingsOf, rulesOf, type TopicRules, withRules } from "./registry/topicRules.ts"
@@ -143,7 +145,9 @@ export const pairDecoder = <K, V>(decodeKey: Decode<K>, decodeValue: Decode<V>, 
       // The topic's schema records the encoding (inline or separated) of its first producer, and this message's producer may
       // have used the other. So if decoding fails, try the codec's own encoding.
       const decoded = decodeParts(first, context)
-      return first === own ? decoded : Effect.catchEager(decoded, () => decodeParts(own, context))
+      return first === own
+        ? decoded
+        : Effect.catchEager(decoded, (error) => isAsyncStep(error) ? Effect.fail(error) : decodeParts(own, context))
     })
   }
 }
@@ -224,11 +228,18 @@ export const makeKeyValue = <K, V>(
       ? Effect.fail(new EncodeError({ message: `expected { key, value }; the ${part} is missing, use null for none` }))
       : pair[part] === null
       ? nothing
-      : codecEffect(codec.encode(pair[part] as never))
+      : codecEffect(codec.encode(valueFor(codec, pair[part] as never)))
   const encodeKey = encodePart("key", key)
   const encodeValue = encodePart("value", value)
-  const encodeInline = (pair: KeyValue<K, V>) =>
-    Effect.flatMapEager(encodeKey(pair), (key) => Effect.mapEager(encodeValue(pair), (value) => joinParts(key, value)))
+  const encodeInline = (pair: KeyValue<K, V>) => {
+    const encodedKey = encodeKey(pair)
+    const kept = immediateExit(encodedKey) === undefined ? ownValue({ key: null, value: pair.value }) : pair
+    return Effect.flatMapEager(encodedKey, (bytes) => {
+      // The value's codec may wait, or write into the same buffer as the key's.
+      const key = bytes && Buffer.from(bytes)
+      return Effect.mapEager(encodeValue(kept), (value) => joinParts(key, value))
+    })
+  }
   const onUnsent = (bytes: Uint8Array, unsent: Unsent) => {
     const parts = isSeparated ? { key: null, value: bytes } : splitParts(bytes)!
     return Effect.andThen(

@@ -14,6 +14,7 @@ import type { Topic } from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
 import { parentProperty, propertiesOf } from "../Tracing.ts"
 import { fieldsOf, keyGivenTwice, optionWarner, type SendOptions } from "./options.ts"
+import { keptCall } from "./payloadGuard.ts"
 
 /**
  * A message that is encoded and not sent yet. A producer with `Codec.encodedAs("message")` sends it as
@@ -105,15 +106,19 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
     const codecKey = encodeKey?.(value)
     if (codecKey instanceof PulsarError.EncodeError) return yield* fail(codecKey)
     if (codecKey !== undefined && fields.partitionKey !== undefined) return yield* invalid(keyGivenTwice)
-    const key = codecKey ?? options?.key ?? undefined
+    const givenKey = codecKey ?? options?.key ?? undefined
+    // Copy the key and the payload, because the codec and the caller may reuse their buffers.
+    const key = givenKey instanceof Uint8Array ? new Uint8Array(givenKey) : givenKey
     const own = recordOf(options?.properties)
-    const payload = yield* encode(value, codec.onUnsent && kept)
+    const payload = yield* Effect.mapEager(
+      encode(value, codec.onUnsent && kept),
+      (bytes) => bytes && new Uint8Array(bytes)
+    )
     return {
-      // Copy the payload and the key, because the codec and the caller may reuse their buffers.
-      payload: payload && new Uint8Array(payload),
+      payload,
       schema: autoProduce === undefined ? codec.schemaInfo : autoProduce.schemaOf(value),
       options: {
-        key: key instanceof Uint8Array ? new Uint8Array(key) : key,
+        key,
         nullKey: codecKey === undefined ? fields.nullPartitionKey : codecKey === null || undefined,
         orderingKey: fields.orderingKey,
         properties: { ...common, ...(own[parentProperty] === undefined ? trace : undefined), ...own },
@@ -125,7 +130,8 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
     }
   })
 
-  const encodeKeeping: Encoder<A>["encodeKeeping"] = Effect.fnUntraced(function*(kept, values, options) {
+  const encodeKeeping: Encoder<A>["encodeKeeping"] = Effect.fnUntraced(function*(kept, givenValues, givenOptions) {
+    const [values, options] = keptCall([givenValues, givenOptions])
     if (values.length === 0) return []
     const common = yield* Effect.mapError(evaluate(messageProperties, topic), fail)
     const span = yield* Effect.orElseSucceed(Effect.currentSpan, () => undefined)

@@ -5,10 +5,11 @@
  * framed. After that, the frame's checksum reveals a change.
  */
 import { Buffer } from "node:buffer"
+import { maxCopiedBytes, ownKeys, ownValue } from "../Codec/memory/callerBytes.ts"
 import { InvalidConfigError } from "../PulsarError.ts"
+import type { SendOptions } from "./options.ts"
 import type { Item } from "./pipeline/pendingSend.ts"
 
-const maxCopiedBytes = 1024 * 1024
 const samples = 64
 const sampleBytes = 64
 
@@ -23,10 +24,6 @@ export const protect = (item: Item): Item => {
   }
   return item
 }
-
-/** For a value that is encoded later: a copy if it is a small payload, and otherwise itself. */
-export const ownIfSmall = <A>(value: A): A =>
-  value instanceof Uint8Array && value.length <= maxCopiedBytes ? Uint8Array.prototype.slice.call(value) as A : value
 
 export const hasChanged = ({ payload, protection }: Item): boolean =>
   typeof protection === "number" && protection !== fingerprintOf(payload!)
@@ -45,4 +42,23 @@ const fingerprintOf = (bytes: Uint8Array): number => {
     for (let at = start; at < start + sampleBytes; at++) hash = Math.imul(hash ^ bytes[at], 0x01000193)
   }
   return hash
+}
+
+type Call<A> = readonly [
+  values: ReadonlyArray<A>,
+  options: SendOptions | ((value: A, index: number) => SendOptions) | undefined
+]
+
+/**
+ * Copies the bytes of a `sendAll` whose values are encoded after a wait. A function for the options still gets the caller's own objects,
+ * by which it may look something up.
+ */
+export const keptCall = <A>([values, options]: Call<A>): Call<A> => {
+  const given = [...values]
+  return [
+    given.map(ownValue),
+    typeof options === "function"
+      ? (value, index) => options(value instanceof Uint8Array ? value : given[index], index)
+      : ownKeys(options)
+  ]
 }

@@ -15,6 +15,7 @@ import * as ChunkSplitter from "../Chunking/chunkSplitter.ts"
 import { bytes as bytesCodec, type Codec } from "../Codec.ts"
 import * as CodecRun from "../Codec/codecRun.ts"
 import { onTopic } from "../Codec/doubts.ts"
+import { guardedEncodeStream, ownIfSmall, ownKeys, valueFor } from "../Codec/memory/callerBytes.ts"
 import { ownBytes } from "../Codec/memory/ownBytes.ts"
 import { pooledFormOf } from "../Codec/memory/pooledEncoding.ts"
 import { asBuffer, isTransferred } from "../internal/bytes.ts"
@@ -45,6 +46,7 @@ import type { Producer } from "./producer.ts"
 import * as Router from "./router.ts"
 import type { Segments } from "./segments/segments.ts"
 import type { ProducerSession } from "./session.ts"
+import { stoppingSink } from "./sink.ts"
 import { withWhole } from "./source/whole.ts"
 import { awaitedByCommit } from "./spool/lateSends.ts"
 import { sendSpooled } from "./spool/sendSpooled.ts"
@@ -119,16 +121,19 @@ export const makeSender = Effect.fnUntraced(
     }
 
     const context = yield* Effect.context<never>()
-    const encode = CodecRun.encoder(codec, onTopic(context, settings.topic), fail)
+    const mayReuseBuffer = codec.encode !== bytesCodec.encode && pooledFormOf(codec.encode) === undefined
+    const runCodec = CodecRun.encoder(codec, onTopic(context, settings.topic), fail)
+    const encode: typeof runCodec = codec.encode === bytesCodec.encode
+      ? runCodec
+      : (value, kept) => runCodec(valueFor(codec, value), kept)
     /**
      * The value encoder for `sendAll`. All values are encoded before any is batched, so it copies each result if the
      * codec may reuse its buffer for the next value.
      */
-    const encodeOneOfMany: typeof encode =
-      codec.encode === bytesCodec.encode || pooledFormOf(codec.encode) !== undefined
-        ? encode
-        : (value, kept) => ownBytes(encode(value, kept), value)
-    const encodeStream = CodecRun.streamEncoder(codec, context, fail)
+    const encodeOneOfMany: typeof encode = mayReuseBuffer
+      ? (value, kept) => ownBytes(encode(value, kept), value)
+      : encode
+    const encodeStream = CodecRun.streamEncoder({ ...codec, encodeStream: guardedEncodeStream(codec) }, context, fail)
     const watched = CodecRun.watcher(codec, context, unlessCommitted)
 
     const encodeKey = CodecRun.keyEncoder(codec, context)
@@ -176,22 +181,39 @@ export const makeSender = Effect.fnUntraced(
     }
 
     /** Waits for the bytes, and then for the added properties or the value's schema. */
-    const itemLater: typeof itemOf = (session, value, fields, encoded, added) =>
-      Effect.flatMapEager(encoded, (payload) => {
+    const itemLater: typeof itemOf = (session, given, fields, encoded, added) => {
+      // The topic's schema may have to be fetched before the value is checked against it.
+      const value = autoProduce?.from === "topic" ? ownIfSmall(given) : given
+      return Effect.flatMapEager(encoded, (payload) => {
         traps.onPayload(payload)
         if (added !== undefined) {
-          // Protect the payload now, because the caller may reuse its buffer while `messageProperties` is being evaluated.
-          const item = protect({ payload, fields, alone: undefined })
-          return Effect.flatMap(added, (pairs) =>
-            hasChanged(item)
-              ? Exit.fail(fail(changedError()))
-              : effectOf(itemOf(session, value, fields, Exit.succeed(item.payload), Exit.succeed(pairs))))
+          return keepAcross(
+            added,
+            payload,
+            (kept, pairs) => itemOf(session, value, fields, Exit.succeed(kept), Exit.succeed(pairs))
+          )
         }
-        return autoProduce === undefined ? effectOf(prepare(session, payload, fields)) : Effect.flatMapEager(
+        return autoProduce === undefined ? effectOf(prepare(session, payload, fields)) : keepAcross(
           session.schemaFor(value, autoProduce),
-          (schema) => effectOf(prepare(session, payload, { ...fields ?? noFields, schema }))
+          payload,
+          (kept, schema) => prepare(session, kept, { ...fields ?? noFields, schema })
         )
       })
+    }
+
+    /** Protects a payload if `step` waits, because the caller may reuse its buffer meanwhile. */
+    const keepAcross = <B>(
+      step: Effect.Effect<B, PulsarError.PulsarError>,
+      payload: Uint8Array | null,
+      next: (payload: Uint8Array | null, result: B) => Prepared
+    ): Effect.Effect<Item, PulsarError.PulsarError> => {
+      const item: Item = { payload, fields: undefined, alone: undefined }
+      if (immediateExit(step) === undefined && !isTransferred(payload)) protect(item)
+      return Effect.flatMapEager(
+        step,
+        (result) => hasChanged(item) ? Exit.fail(fail(changedError())) : effectOf(next(item.payload, result))
+      )
+    }
 
     const hasOwnTimeout = codec.hasOwnTimeout === true
 
@@ -236,6 +258,8 @@ export const makeSender = Effect.fnUntraced(
       if (session instanceof PulsarError.PulsarError) return resume(Effect.fail(session))
       const item = itemOf(session, value, fields, encode(value, call.kept), call.added)
       if (transaction === undefined && isItem(item) && session.pipeline.joinBatch(item, resume)) return
+      // The fiber may yield before it queues the message, and another one may then call the codec.
+      if (mayReuseBuffer && isItem(item)) protect(item)
       resume(sendItem(session, item, fields, transaction))
     }
 
@@ -280,9 +304,10 @@ export const makeSender = Effect.fnUntraced(
       }
       return withWhole(stream, length, settings.topic, (whole) => {
         if (encode === undefined) return sendSource(whole, new ByteStreamSource(length), fields, added)
+        const options = ownKeys({ ...sendOptions })
         const sent = Effect.flatMap(
           encode({ bytes: exactly(whole, length, settings.topic), length }, kept),
-          ({ bytes, length }) => sendBytes(bytes, { ...sendOptions, length }, undefined, { added, kept })
+          ({ bytes, length }) => sendBytes(bytes, { ...options, length }, undefined, { added, kept })
         )
         return awaitedByCommit(sent, settings.topic)
       })
@@ -355,13 +380,15 @@ export const makeSender = Effect.fnUntraced(
         const failure = parts.put(i, itemOf(session, values[i], fields, encodeEach(values[i], kept), added))
         if (failure !== undefined) return failure
       }
+      if (mayReuseBuffer && values.length === 1) parts.items.forEach(protect)
       return parts
     }
 
     const sendAll: Producer<A>["sendAll"] = (values, sendOptions) =>
       values.length === 0 ? Effect.succeed([]) : withCall((call) => {
         const parts = partsOf(values, sendOptions, call, Fiber.getCurrent()!.getRef(CurrentTransaction))
-        return parts instanceof SendParts ? submit(parts) : parts
+        const sent = parts instanceof SendParts ? submit(parts) : parts
+        return call.kept === undefined ? sent : stoppingSink(sent)
       })
 
     const sendStream: Producer<A>["sendStream"] = (stream, sendOptions) =>

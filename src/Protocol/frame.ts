@@ -26,6 +26,7 @@ import type {
 } from "./PulsarApiGenerated.js"
 import { pulsar } from "./PulsarApiGenerated.js"
 import { readU32, writeU32 } from "./uint32.ts"
+import { WellFormedWriter } from "./wellFormedWriter.ts"
 
 const proto = pulsar.proto
 
@@ -154,7 +155,7 @@ const malformed = (message: string): Result.Result<never, EntryError> =>
 
 /** Encodes a command without an entry, as a whole frame. */
 export const encodeCommand = (command: BaseCommandInput): Uint8Array => {
-  const writer = proto.BaseCommand.encode(command)
+  const writer = proto.BaseCommand.encode(command, new WellFormedWriter())
   const bytes = writer.finish()
   const frame = Buffer.allocUnsafe(8 + bytes.length)
   writeU32(frame, 0, 4 + bytes.length)
@@ -165,7 +166,7 @@ export const encodeCommand = (command: BaseCommandInput): Uint8Array => {
 
 /** The encoded form of an entry's metadata. */
 export const encodeMetadata = (metadata: MessageMetadataInput): Uint8Array =>
-  proto.MessageMetadata.encode(metadata).finish()
+  proto.MessageMetadata.encode(metadata, new WellFormedWriter()).finish()
 
 /** An encoded frame with an entry, as parts to write in order. `payload` is not copied. */
 export interface EntryFrame {
@@ -179,7 +180,7 @@ export const encodeEntry = (
   metadata: Uint8Array,
   payload: Uint8Array
 ): EntryFrame => {
-  const bytes = proto.BaseCommand.encode(command).finish()
+  const bytes = proto.BaseCommand.encode(command, new WellFormedWriter()).finish()
   const head = Buffer.allocUnsafe(8 + bytes.length + 10 + metadata.length)
   writeU32(head, 0, head.length - 4 + payload.length)
   writeU32(head, 4, bytes.length)

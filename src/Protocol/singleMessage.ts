@@ -11,6 +11,7 @@ import { maxShortLength, writeShortText } from "../internal/shortText.ts"
 import type { SingleMessageMetadataInput } from "./PulsarApiGenerated.js"
 import { pulsar } from "./PulsarApiGenerated.js"
 import { writeU32 } from "./uint32.ts"
+import { WellFormedWriter } from "./wellFormedWriter.ts"
 
 const codec = pulsar.proto.SingleMessageMetadata
 
@@ -152,7 +153,8 @@ export class BatchWriter {
 }
 
 /** Encodes the metadata of a message in a batch. */
-export const encodeMetadata = (metadata: SingleMessageMetadataInput): Uint8Array => codec.encode(metadata).finish()
+export const encodeMetadata = (metadata: SingleMessageMetadataInput): Uint8Array =>
+  codec.encode(metadata, new WellFormedWriter()).finish()
 
 /**
  * The most properties to read from one message. Each becomes an object, and an entry could hold nearly a million empty

@@ -8,11 +8,10 @@ import * as Codec from "../Codec.ts"
 import { isMessageId } from "../MessageId.ts"
 import * as Producer from "../Producer.ts"
 import { settingsOf } from "../Producer/options.ts"
+import { warnOfOutboxCodec } from "../Producer/topicDefinition.ts"
 import type { Lenient } from "../PulsarClient.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import * as Topic from "../Topic.ts"
-import * as TopicSchema from "../TopicSchema.ts"
-import { logWarning } from "../Warnings/log.ts"
 import type { StoredRow } from "./rows.ts"
 import { type BatchLimits, demandOf, endOfWave, larger, noDemand } from "./waves.ts"
 
@@ -24,25 +23,6 @@ import { type BatchLimits, demandOf, endOfWave, larger, noDemand } from "./waves
 export type ProducerOptions = Lenient<
   Omit<Producer.Options<Codec.Encoded>, "topic" | "name" | "initialSequenceId">
 >
-
-/**
- * Warns of time fields whose unit differs from the topic's, since an outbox can't convert them as a producer does. It
- * finds them by running `TopicSchema.check` on the codec with `register: false`. A finding without a field path means that
- * the schemas differ in some other way, and then nothing is logged.
- */
-const warnOfTimeUnits = Effect.fnUntraced(function*<A>(name: string, codec: Codec.Codec<A>) {
-  if (codec.schemaInfo?.type !== "AVRO" && codec.schemaInfo?.type !== "KEY_VALUE") return
-  const fixed = { ...codec, schemaInfo: { ...codec.schemaInfo, register: false as const } }
-  const findings = (yield* TopicSchema.check(Topic.make(name, { codec: fixed }))).findings
-    .filter(({ use }) => use === "write")
-  if (findings.length === 0 || findings.some(({ path }) => path === "")) return
-  const fields = findings.map(({ message, path }) => `${path}: ${message}`).join("; ")
-  yield* logWarning(
-    "outbox_time_units",
-    name,
-    `${name}: the outbox writes times in other units than the topic has: ${fields}`
-  )
-})
 
 const producerOptionsOf = (topic: string, given: ProducerOptions, sendTimeout: Duration.Duration) => {
   const sending = given.sending ?? "auto"
@@ -79,7 +59,7 @@ export const makeSender = Effect.fnUntraced(function*<A>(
 ) {
   const options = producerOptionsOf(topic, given.producer, sendTimeout)
   const producer = yield* Producer.make(options)
-  yield* Effect.ignore(warnOfTimeUnits(topic, codec))
+  yield* Effect.ignore(warnOfOutboxCodec(topic, codec))
   const limits = yield* batchLimitsOf(options)
   let accepted = given.strictOrder ? undefined : noDemand
 

@@ -1,7 +1,8 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, type Scope, Stream } from "effect"
 import { createHash, randomBytes } from "node:crypto"
-import type { ClaimCheckStore } from "../../src/index.ts"
+import { ClaimCheck, ClaimCheckStore, Codec } from "../../src/index.ts"
+import { refilled } from "../guarantees/sendingWays.ts"
 
 export const keyFor = (bytes: Uint8Array) =>
   `sha256-${createHash("sha256").update(bytes).digest("hex")}-${bytes.length}`
@@ -46,4 +47,36 @@ export const contract = (
           assert.isFalse(yield* store.has(key))
         })
       ))
+
+    it.live("the store keeps the bytes of a buffer that is refilled", () =>
+      withStore(Effect.fnUntraced(function*(store) {
+        const { decode, encode } = ClaimCheck.wrap(Codec.bytes, { store })
+        const bytes = randomBytes(4_500_000)
+        const holds = (payload: Uint8Array | null, expected: Buffer) =>
+          Effect.map(decode(payload), (object) => assert.isTrue(expected.equals(object)))
+
+        const buffer = Buffer.alloc(100_000)
+        const claims = yield* Effect.all([1, 2].map((n) => encode(buffer.fill(n))))
+        yield* holds(claims[0], Buffer.alloc(100_000, 1))
+
+        // A large buffer may be refilled only after its send.
+        const large = Buffer.from(bytes)
+        const claim = yield* encode(large)
+        large.fill(0)
+        yield* holds(claim, bytes)
+
+        const pieces = refilled(bytes, 1_100_000)
+        yield* holds(
+          yield* Effect.provideService(
+            ClaimCheck.putStream(pieces, { keys: "unique" }),
+            ClaimCheckStore.ClaimCheckStore,
+            store
+          ),
+          bytes
+        )
+        assert.strictEqual(
+          yield* store.putStream(pieces, ({ length, sha256 }) => `sha256-${sha256}-${length}`),
+          keyFor(bytes)
+        )
+      })))
   })

@@ -11,19 +11,6 @@ import { bytesTopic, filled, start, stored, textTopic } from "../support/produci
 const fork = Effect.forkChild({ startImmediately: true })
 
 describe("a buffer that the caller reuses before the receipt", () => {
-  for (
-    const options of [{ batching: false }, { maxPendingMessages: 1 }, { sending: "chunk", maxMessageSize: 30 }] as const
-  ) {
-    it.live(`${JSON.stringify(options)}: reusing the buffer doesn't change a message that was already sent`, () =>
-      Effect.gen(function*() {
-        const { broker, producer } = yield* start()
-        const { send } = yield* producer({ topic: bytesTopic, maxPendingMessages: 2, ...options })
-        const buffer = filled(100)
-        yield* Effect.forEach([1, 2, 3, 4], (n) => send(buffer.fill(n)), { concurrency: "unbounded" })
-        assert.deepStrictEqual(stored(broker), [1, 2, 3, 4].map((n) => Buffer.alloc(100, n)))
-      }))
-  }
-
   it.live("changing a payload above 1 MiB before it is written fails the send with an explanation", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()

@@ -11,6 +11,7 @@ import {
   type SingleMessageMetadataInput
 } from "../../src/Protocol/PulsarApiGenerated.js"
 import { BatchWriter, encodeMetadata, plainOverhead } from "../../src/Protocol/singleMessage.ts"
+import { WellFormedWriter } from "../../src/Protocol/wellFormedWriter.ts"
 
 const codec = pulsar.proto.SingleMessageMetadata
 
@@ -19,7 +20,7 @@ const reference = (
   messages: ReadonlyArray<{ readonly metadata: SingleMessageMetadataInput; readonly payload: Uint8Array }>
 ): Uint8Array =>
   Buffer.concat(messages.flatMap(({ metadata, payload }) => {
-    const bytes = codec.encode(metadata).finish()
+    const bytes = codec.encode(metadata, new WellFormedWriter()).finish()
     const size = Buffer.alloc(4)
     size.writeUInt32BE(bytes.length)
     return [size, bytes, payload]
@@ -91,7 +92,7 @@ describe("SingleMessage", () => {
     assert.deepStrictEqual(Buffer.from(writer.take()), Buffer.from(reference(written)))
     const view = Result.getOrThrow(BatchView.read(writer.take(), messages.length))
     written.forEach(({ metadata }, i) => {
-      const expected = codec.decode(codec.encode(metadata).finish())
+      const expected = codec.decode(codec.encode(metadata, new WellFormedWriter()).finish())
       assert.deepStrictEqual([view.keyAt(i), view.propertiesAt(i)], [keyOf(expected), propertiesOf(expected)])
     })
   }, { arbitrary: { runs: 500 } })

@@ -1,7 +1,9 @@
 import { assert, it } from "@effect/vitest"
-import { Effect, Fiber } from "effect"
+import { Effect, Fiber, Stream } from "effect"
 import { ClaimCheck, ClaimCheckStore, Codec, Topic } from "../../src/index.ts"
 import { takeover } from "../support/producing.ts"
+import { textOf } from "./sendingChecks.ts"
+import { refilled } from "./sendingWays.ts"
 import { fork, pass } from "./support.ts"
 
 it.effect("a claim check keeps the object of a stored message whose resend is too large", () =>
@@ -15,4 +17,13 @@ it.effect("a claim check keeps the object of a stored message whose resend is to
     yield* Effect.all([big.received("SEND"), move, pass(2)])
     assert.strictEqual((yield* Fiber.join(sending)).reason._tag, "MessageTooLargeError")
     assert.isTrue(yield* store.has(ClaimCheck.keyOf(big.entries("t")[0].payload)!))
+  }))
+
+it.effect("getStream gives the bytes of a store that refills its buffer", () =>
+  Effect.gen(function*() {
+    const bytes = Buffer.from(textOf(0))
+    const store = { ...yield* ClaimCheckStore.makeMemory, getStream: () => refilled(bytes) }
+    const claim = yield* ClaimCheck.wrap(Codec.bytes, { store, threshold: 0 }).encode(bytes)
+    const pieces = Stream.provideService(ClaimCheck.getStream(claim!), ClaimCheckStore.ClaimCheckStore, store)
+    assert.deepStrictEqual(Buffer.concat(yield* Stream.runCollect(pieces)), bytes)
   }))

@@ -1,5 +1,5 @@
 /**
- * Statements of the manual about what Pulsar itself removes or delivers, which TestBroker can't prove.
+ * Statements of the manual about what Pulsar itself removes or delivers, which TestBroker can't prove, and samples of the table of sending.
  */
 import { assert, describe } from "@effect/vitest"
 import { Effect } from "effect"
@@ -11,6 +11,8 @@ import { readAll, values } from "../conformance/continuity.ts"
 import { idOf, needs, receiveN, testOn, textTopic } from "../conformance/support.ts"
 import { admin } from "../pulsar/admin.ts"
 import { eventually } from "../support/eventually.ts"
+import { keepsBytes, sinkLeavesNoHole, sinkStops, slowStore, tightMemory } from "./sendingChecks.ts"
+import { ways, wrappers } from "./sendingWays.ts"
 
 const given = inject("broker")
 
@@ -20,6 +22,19 @@ describe.skipIf("missing" in given).concurrent("a real Pulsar", () => {
   const api = admin(given.adminUrl)
   const texts = (name: string) => Topic.make(name, { codec: Codec.string })
   const shared = { subscription: "s", type: "shared" } as const
+
+  for (const way of ["send", "sendStream"]) {
+    test(`${way} through a claim check keeps the bytes of a refilled buffer`, () =>
+      Effect.provide(keepsBytes(ways[way], wrappers["a claim check"]), slowStore))
+  }
+
+  for (const stop of sinkStops) {
+    test(
+      `after ${stop}, a sink has stored a beginning of its Stream`,
+      () => Effect.map(sinkLeavesNoHole(stop, wrappers["batches"]), (stored) => assert.isAbove(stored, 0)),
+      tightMemory
+    )
+  }
 
   test("a namespace's TTL removes delayed messages, dead letters and retries, unless their topic has ttl 0", () =>
     Effect.gen(function*() {

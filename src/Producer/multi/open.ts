@@ -14,6 +14,7 @@ import * as Scheduler from "effect/Scheduler"
 import * as Scope from "effect/Scope"
 import type * as Stream from "effect/Stream"
 import type { Codec } from "../../Codec.ts"
+import { ownKeys, ownValue } from "../../Codec/memory/callerBytes.ts"
 import * as ConnectionState from "../../ConnectionState.ts"
 import { Completion } from "../../internal/completion.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
@@ -27,7 +28,7 @@ import { CurrentTransaction, type OpenTransaction } from "../../Transaction/open
 import { firstFailure, openProducer } from "../open.ts"
 import { commonRules, commonSettingsOf, longestClose, settingsOn, streamOptionsOf, sweepMillisOf } from "../options.ts"
 import { interruptedSend } from "../partitionFanOut.ts"
-import { ownIfSmall } from "../payloadGuard.ts"
+import { keptCall } from "../payloadGuard.ts"
 import { noSlotError } from "../pipeline/limits.ts"
 import type { Producer } from "../producer.ts"
 import { hash } from "../router.ts"
@@ -195,8 +196,9 @@ export const openMulti = Effect.fnUntraced(function*<A>(
     })
 
   /** A stream is spooled without a producer, or slow uploads would use up `maxOpen`, and hold up `flush`. */
-  const sendStream: MultiProducer<A>["sendStream"] = (name, stream, options) =>
+  const sendStream: MultiProducer<A>["sendStream"] = (name, stream, given) =>
     Effect.suspend(() => {
+      const options = ownKeys(given)
       const send = <E, R>(bytes: Stream.Stream<Uint8Array, E, R>) =>
         sending(name, bytes, identity, (producer) => producer.sendStream(bytes, options))
       const topic = Result.getOrUndefined(chooseTopic(name, namespace))
@@ -226,9 +228,14 @@ export const openMulti = Effect.fnUntraced(function*<A>(
   return withInspection<MultiProducer<A>>({
     connection,
     send: (topic, value, options) =>
-      sending(topic, value, ownIfSmall, (producer, value) => producer.send(value, options)),
+      sending(
+        topic,
+        { value, options },
+        () => ({ value: ownValue(value), options: ownKeys(options) }),
+        (producer, { value, options }) => producer.send(value, options)
+      ),
     sendAll: (topic, values, options) =>
-      sending(topic, values, (all) => all.map(ownIfSmall), (producer, all) => producer.sendAll(all, options)),
+      sending(topic, [values, options] as const, keptCall<A>, (producer, call) => producer.sendAll(...call)),
     sendStream,
     flush: Effect.suspend(() => {
       if (closed.isDone) return Effect.fail(closedError())

@@ -7,6 +7,7 @@ import { hasProperty } from "effect/Predicate"
 import * as Stream from "effect/Stream"
 import { Readable } from "node:stream"
 import { isUint8Array } from "node:util/types"
+import { ownIfSmall } from "../../Codec/memory/callerBytes.ts"
 import { isBegun, isRequest, isUpload } from "./origin.ts"
 
 export type Bytes = Stream.Stream<Uint8Array, unknown>
@@ -82,7 +83,7 @@ export const sourceOf = (bytes: unknown): Source | undefined => {
   if (bytes instanceof Readable) return ofReadable(bytes)
   if (bytes instanceof ReadableStream) return ofWebStream(bytes)
   if (hasProperty(bytes, Symbol.asyncIterator)) return ofIterable(bytes as AsyncIterable<Uint8Array>)
-  if (isUint8Array(bytes)) return { stream: Stream.succeed(bytes) }
+  if (isUint8Array(bytes)) return { stream: Stream.succeed(ownIfSmall(bytes)) }
   if (bytes instanceof Blob) return ofWebStream(bytes.stream())
   // Servers bring their own classes of `Request`.
   return hasProperty(bytes, "bodyUsed") && isRequest(bytes as Request) ? ofWebRequest(bytes as Request) : undefined

@@ -4,7 +4,7 @@
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import * as Scope from "effect/Scope"
-import * as Stream from "effect/Stream"
+import type * as Stream from "effect/Stream"
 import { maxTotalSize } from "../../Chunking/chunkSplitter.ts"
 import type { ByteSource } from "../../Codec/model.ts"
 import { canStream } from "../../Protocol/streamCompression.ts"
@@ -76,8 +76,7 @@ const prepare = Effect.fnUntraced(function*<E, R>(
   const given = yield* reading
   let plain = given
   if (encode !== undefined) {
-    // A codec may keep the arrays, so it gets copies.
-    const encoded = yield* encode({ bytes: Stream.map(given.bytes, (it) => new Uint8Array(it)), length: given.length })
+    const encoded = yield* encode({ bytes: given.bytes, length: given.length })
     plain = yield* spool.keep(exactly(encoded.bytes, encoded.length, topic), topic)
     yield* given.free
   }
