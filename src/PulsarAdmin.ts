@@ -98,7 +98,8 @@ export const layerHttpClient = (
 /**
  * Reads the statistics of a topic, and reports which subscriptions are stalled and why. It compares the broker's
  * timestamps with the local clock, so the two clocks should agree. If a subscription stands at a chunked message, it reads the
- * backlog's oldest entries. For compressed chunks that needs a provided `PulsarClient`.
+ * backlog's oldest entries, which needs the permission `consume`. If you also provide a `PulsarClient` of the same cluster, it reads
+ * them through a temporary subscription. That is faster, and the only way to read compressed chunks.
  *
  * @category getters
  */

@@ -134,6 +134,8 @@ export class TopicTerminatedError
 /**
  * Another client already uses the producer name, or has exclusive access to the topic or subscription.
  *
+ * A consumer also gets this reason if the subscription's other consumers have another `type`.
+ *
  * @category errors
  */
 export class BusyError extends Schema.TaggedError<BusyError>(`${id}/BusyError`)("BusyError", {
@@ -149,6 +151,8 @@ export class BusyError extends Schema.TaggedError<BusyError>(`${id}/BusyError`)(
 
 /**
  * Another producer took exclusive access to the topic, so this producer can't send any more.
+ *
+ * On a reconnect, the broker's ProducerFenced by a producer of the same name counts as ProducerBusy, and is retried.
  *
  * @category errors
  */
@@ -184,6 +188,8 @@ export class QuotaExceededError
 
 /**
  * The message does not fit into one broker entry, and was not (or could not be) sent in chunks.
+ *
+ * A message also gets this reason if it exceeds 2 GiB or `spooling.maxBytes`, or if its metadata alone fills an entry.
  *
  * @category errors
  */
@@ -314,6 +320,12 @@ export class ServiceNotReadyError
 /**
  * The broker refuses this operation for a reason that repeating it will not change.
  *
+ * A policy, the broker's version or the subscription type may forbid the call. Or the message is from before a switch of
+ * clusters, or the topic was migrated to a scalable topic.
+ *
+ * Brokers use a retryable code for four permanent refusals, which get this reason too: an unknown `listenerName`, more
+ * than 1024 characters of consumer `properties`, missing required encryption, and a reserved subscription name.
+ *
  * @category errors
  */
 export class NotAllowedError extends Schema.TaggedError<NotAllowedError>(`${id}/NotAllowedError`)("NotAllowedError", {
@@ -332,6 +344,8 @@ export class NotAllowedError extends Schema.TaggedError<NotAllowedError>(`${id}/
 
 /**
  * An option or argument is invalid. Nothing was sent, and no connection was attempted.
+ *
+ * A routing function that names no partition causes this reason too.
  *
  * @category errors
  */
@@ -436,6 +450,8 @@ export class EncryptionError extends Schema.TaggedError<EncryptionError>(`${id}/
  * A broker error that has no more specific reason in this client. `code` is the protocol's error number, which may be
  * newer than this client.
  *
+ * An error code that this client doesn't know is retried, and kept in `code`.
+ *
  * @category errors
  */
 export class ServerError extends Schema.TaggedError<ServerError>(`${id}/ServerError`)("ServerError", {
@@ -527,7 +543,7 @@ export class PulsarError extends Schema.TaggedError<PulsarError>(id)("PulsarErro
 }
 
 /**
- * Tells whether a value is a {@link PulsarError}.
+ * Tells whether a value is a {@link PulsarError}. Like `instanceof`, it also recognises the errors of another copy of the package.
  *
  * @category guards
  */
@@ -611,7 +627,7 @@ export class TransactionError extends Schema.TaggedError<TransactionError>(`${id
 }
 
 /**
- * Tells whether a value is a {@link TransactionError}.
+ * Tells whether a value is a {@link TransactionError}. Like `instanceof`, it also recognises the errors of another copy of the package.
  *
  * @category guards
  */

@@ -22,7 +22,7 @@ export type ByPartition<A> = Readonly<Record<string, A>>
 export interface Options {
   /**
    * The admin API's address: `http://host:8080` or `https://host:8443`. Separate several hosts with commas. A path in the
-   * URL is prepended to the path of each request.
+   * URL is prepended to the path of each request. If a host doesn't answer a read request, the next host is asked.
    */
   readonly adminUrl: string
   /** The authentication method, as in the `auth` option of `PulsarClient`. Default `Auth.none`. */
@@ -100,7 +100,19 @@ export interface DeleteOptions {
   readonly force?: boolean | undefined
 }
 
-/** The statistics of a topic: the sums over its partitions. */
+/**
+ * The statistics of a topic: the sums over its partitions.
+ *
+ * The fields have Pulsar's names. A field that the broker leaves out is zero, false or empty. An idle partition that the
+ * broker has deleted is empty.
+ *
+ * Pulsar doesn't say which subscriptions of a scalable topic are durable, so the client judges by the name. It leaves
+ * out its own temporary subscriptions, and errs in three cases:
+ *
+ * - A durable subscription with a name like `billing-20260101-1` looks like a reader while it has consumers.
+ * - A reader with a chosen `subscription` looks durable.
+ * - A reader with a chosen `subscriptionPrefix` looks durable after a seek or a table view's load.
+ */
 export interface TopicStats extends PartitionStats {
   /**
    * The statistics of each partition, or of each segment of a scalable topic. Empty for any other topic. Segments have rates, but
@@ -141,7 +153,12 @@ export interface TopicLayout {
   readonly segments: ReadonlyArray<SegmentInfo>
 }
 
-/** A message of a backlog. The broker replaces characters outside Latin-1 in the key and properties of an unbatched message. */
+/**
+ * A message of a backlog. The broker replaces characters outside Latin-1 in the key and properties of an unbatched message.
+ *
+ * On Pulsar 4.0.8, a peek fails with HTTP 500 above 8 KB of properties, and gets no answer for a compressed message's
+ * chunk. A reader has none of these limits.
+ */
 export interface PeekedMessage {
   /** The full name of the topic or partition that the message is stored on. */
   readonly topic: string
@@ -177,7 +194,7 @@ export interface SchemaVersion {
   readonly properties: Readonly<Record<string, string>>
 }
 
-/** The calls on clusters. All but `list` need a superuser. */
+/** The calls on clusters. On Pulsar 4.0 anybody may call `list`, and the others need a superuser. */
 export interface Clusters {
   /** The names of the clusters. */
   readonly list: Call<ReadonlyArray<string>>
@@ -189,7 +206,7 @@ export interface Clusters {
   readonly delete: (cluster: string) => Call
 }
 
-/** The calls on tenants. All but `get` need a superuser. */
+/** The calls on tenants. On Pulsar 4.0 `get` needs a tenant admin, and the others a superuser. */
 export interface Tenants {
   /** The names of the tenants. */
   readonly list: Call<ReadonlyArray<string>>
@@ -201,13 +218,17 @@ export interface Tenants {
   readonly delete: (tenant: string, options?: DeleteOptions) => Call
 }
 
-/** The calls on namespaces. The name of a namespace is `tenant/namespace`. */
+/**
+ * The calls on namespaces. The name of a namespace is `tenant/namespace`.
+ *
+ * On Pulsar 4.0 `unload` needs a superuser, and the others a tenant admin.
+ */
 export interface Namespaces {
   /** The names of a tenant's namespaces. */
   readonly list: (tenant: string) => Call<ReadonlyArray<string>>
   /**
    * Creates the namespace, and then sets its policies. If the broker refuses a policy, the call fails and the namespace
-   * remains.
+   * remains, as the error says.
    */
   readonly create: (namespace: string, policies?: NamespaceChanges) => Call
   /** Deletes a namespace. Without `force` it must have no topics. */
@@ -234,6 +255,10 @@ export interface Namespaces {
 /**
  * The calls on topics. A call on a partitioned topic covers all its partitions. `exists`, `create`, `partitions`, `delete`, `stats` and
  * the calls on layouts take a `topic://` name. The others refuse it with an `InvalidConfigError`.
+ *
+ * On Pulsar 4.0 the permission `produce` or `consume` allows `list`, `exists`, `partitions`, `lookup`, `stats` and
+ * `internalStats`. `lastMessageIds`, `messageIdsAt` and `peek` need `consume`. A tenant admin may call `create`,
+ * `setPartitions`, `delete`, `unload`, `terminate`, `compact`, `policies`, `retention` and `setPolicies`.
  */
 export interface Topics {
   /** The full names of a namespace's topics, sorted, without system topics. A partitioned topic appears once. */
@@ -255,7 +280,7 @@ export interface Topics {
   /** Seals two active neighbours, and opens one segment for both ranges. The request is not repeated. */
   readonly merge: (topic: string, first: number, second: number) => Call
   /**
-   * Turns a classic topic into the scalable topic of the same name, for good. Its partitions become sealed segments. Connected clients
+   * Turns a classic topic into the scalable topic of the same name, permanently. Its partitions become sealed segments. Connected clients
    * cause a conflict, or with `force` they fail with the new name.
    */
   readonly migrate: (topic: string, options?: { readonly force?: boolean | undefined }) => Call
@@ -306,6 +331,8 @@ export interface Topics {
 /**
  * The calls on subscriptions. A message id as a position is inclusive: that message is delivered next. `countMessages`, `skip`, `expire`,
  * `peek` and message ids don't work on a scalable topic.
+ *
+ * On Pulsar 4.0 the permission `produce` or `consume` allows `backlog`. The others need `consume`.
  */
 export interface Subscriptions {
   /** The names of a topic's subscriptions, sorted. */
@@ -340,14 +367,20 @@ export interface Subscriptions {
   readonly expire: (topic: string, subscription: string, olderThan: Duration.Input) => Call
   /**
    * Moves the subscription to a position, which makes its consumers reconnect. A message id moves only its own partition.
-   * Refuses an id of another topic. A time in the future drops the backlog, and logs a warning.
+   * Refuses an id of another topic. A time in the future drops the backlog, and logs a warning if it is more than a minute
+   * ahead. An id before all stored messages moves to the earliest message, with a warning.
    */
   readonly reset: (topic: string, subscription: string, to: Position) => Call
   /** The oldest messages of the backlog, one by default. Nothing is acknowledged or created. */
   readonly peek: (topic: string, subscription: string, count?: number) => Call<ReadonlyArray<PeekedMessage>>
 }
 
-/** The calls on a topic's schemas. To get the schema of a codec, use its `schemaInfo`. */
+/**
+ * The calls on a topic's schemas. To get the schema of a codec, use its `schemaInfo`.
+ *
+ * On Pulsar 4.0 the permission `produce` or `consume` allows `versions`. `create` needs `produce`. `isCompatible` and
+ * `delete` need a tenant admin.
+ */
 export interface Schemas {
   /** The versions of a topic's schema, oldest first. Empty for a topic without a schema. */
   readonly versions: (topic: string) => Call<ReadonlyArray<SchemaVersion>>

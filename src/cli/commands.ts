@@ -15,6 +15,7 @@ import { consume } from "./messages/consume.ts"
 import { produce } from "./messages/produce.ts"
 import { read } from "./messages/read.ts"
 import * as Errors from "./output/errors.ts"
+import { withNotes } from "./output/help.ts"
 import * as Output from "./output/output.ts"
 import { schema } from "./schemas/schema.ts"
 import { reset, skip, unsubscribe } from "./subscriptions/subscription.ts"
@@ -31,7 +32,7 @@ const { version }: { readonly version: string } = JSON.parse(
 )
 
 const root = Command.make(Output.name).pipe(
-  Command.withDescription(
+  Command.withDescription(withNotes(
     `Send and receive messages of any size through Apache Pulsar, and look after topics.
 
 The broker is named by --url or PULSAR_URL, its admin API by --admin-url or PULSAR_ADMIN_URL, a token by --token or PULSAR_TOKEN.
@@ -42,8 +43,28 @@ Exit codes:
   1    the broker, the network or a file said no; the one line on standard error tells what to change
   2    the command line can't be right, or lacks --yes; nothing was changed
   130  interrupted (Ctrl-C); 143: terminated (SIGTERM). The broker was told goodbye
-  141  the reader of standard output went away`
-  ),
+  141  the reader of standard output went away
+
+For all commands:`,
+    [
+      "A size is written as 1048576, 5MB (5,000,000 bytes) or 5MiB, and a duration as 500ms, 1h30m or 7d.",
+      "A message id is 12:3:-1 (ledger, entry and partition), or with a batch index 12:3:-1:7. The id of a chunked " +
+      "message names its first and last chunk: 12:1:-1..12:3:-1. You can write ; for the two dots, as JSON output " +
+      "and logs do. The Node addon's form '(12,3,-1,7)' works too.",
+      "Credential files may be UTF-8 or UTF-16. For an OAuth 2 issuer with a private certificate authority, set " +
+      "NODE_EXTRA_CA_CERTS, or --oauth2-ca with --oauth2-cert.",
+      "PULSAR_CONTEXT and PULSAR_CLIENT_CONF choose a configuration file only if no flag or variable gives an " +
+      "address.",
+      "From a client.conf, the commands read brokerServiceUrl, webServiceUrl (which alone is enough), authPlugin, " +
+      "authParams, tlsTrustCertsFilePath, tlsCertificateFilePath, tlsKeyFilePath and tlsAllowInsecureConnection. " +
+      "Plugins other than token, OAuth 2, TLS and basic are refused, and so are key stores and proxyServiceUrl. " +
+      "tlsEnableHostnameVerification can't turn host name verification off. As in Java, a comment needs a line of " +
+      "its own.",
+      "The plan of a change gives the broker's count of messages as 'at most', or no count, if the change covers " +
+      "over 10,000 entries or 64 MiB, a transaction is open, or the command can't connect.",
+      "No subscription is changed while a partition has no broker."
+    ]
+  )),
   Command.withSubcommands([
     produce,
     consume,

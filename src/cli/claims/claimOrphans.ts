@@ -20,6 +20,7 @@ import { withOmissions } from "../messages/omissions.ts"
 import { compactedOnly, type Look } from "../messages/reading.ts"
 import { findUnreadPartitions, openWhole } from "../messages/wholeTopic.ts"
 import * as Errors from "../output/errors.ts"
+import { withNotes } from "../output/help.ts"
 import * as Output from "../output/output.ts"
 import { size as formatSize } from "../output/progress.ts"
 import { counted } from "../output/table.ts"
@@ -211,12 +212,22 @@ export const orphans = Command.make(
   (input) => Client.run("claim", { ...input, topic: input.topics[0] }, runOrphans(input))
 ).pipe(
   Command.withShortDescription("List the objects that no message of the given topics needs; delete them with --delete"),
-  Command.withDescription(
+  Command.withDescription(withNotes(
     "Read everything that the topics retain, acknowledged or not, and write a line for each object that none of it " +
       "claims: orphan or deleted, the size in bytes, when it was put, and the key. Name every topic that shares the " +
       "store: an object that only another topic needs counts as an orphan. Their dead letter and retry topics are " +
-      "read too, if those have the default names and your role may list the namespace's topics. Otherwise name them."
-  ),
+      "read too, if those have the default names and your role may list the namespace's topics. Otherwise name them.",
+    [
+      "Compacted messages count too. Producers may keep running.",
+      "The command fails at an encrypted message, because it can't see which object that message needs.",
+      "--delete deletes nothing if a given topic is empty, because its name may be mistyped. The dead letter and " +
+      "retry topics of a given topic may be empty.",
+      "--delete deletes nothing unless it has read every message. A damaged entry prevents that. So does a " +
+      "partition that was left out or added meanwhile, or a transaction that stays open for --timeout.",
+      "--delete deletes nothing if a message lacks chunks, or has no claim check frame and is not older than its " +
+      "topic's first frame. --unframed-until declares that such messages up to that time need no object."
+    ]
+  )),
   Command.withExamples([
     {
       command: "effect-pulsar claim orphans documents --store /var/lib/claims",

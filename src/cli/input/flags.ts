@@ -233,7 +233,8 @@ export const adminConnection = {
   adminUrl: text(
     "admin-url",
     "URL",
-    "The admin API: http://HOST:8080, or https://HOST:8443. Default: PULSAR_ADMIN_URL, or the usual port of --url's host"
+    "The admin API: http://HOST:8080, or https://HOST:8443. Default: PULSAR_ADMIN_URL, " +
+      "or --url's host with port 8080 in place of 6650, or 8443 in place of 6651"
   ),
   ...connection
 }

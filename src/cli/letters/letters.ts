@@ -11,6 +11,7 @@ import * as Flags from "../input/flags.ts"
 import { formatId } from "../input/values.ts"
 import { type ExcludeEntries, failIfDamaged } from "../messages/omissions.ts"
 import * as Errors from "../output/errors.ts"
+import { withNotes } from "../output/help.ts"
 import * as Output from "../output/output.ts"
 import { size } from "../output/progress.ts"
 import { counted, shortName, table } from "../output/table.ts"
@@ -162,7 +163,19 @@ const drop = Command.make("drop", dropFlags, (input) => Client.run("letters", in
 )
 
 export const letters = Command.make("letters").pipe(
-  Command.withDescription("Show dead letters, and send them back or drop them"),
+  Command.withShortDescription("Show dead letters, and send them back or drop them"),
+  Command.withDescription(withNotes(
+    "Show dead letters, and send them back or drop them.",
+    [
+      "list, resend and drop take the same filters, and begin with the oldest dead letter. A whole batch is shown " +
+      "as long as one of its messages is unacknowledged.",
+      "If a message names no original topic, and the topic's name doesn't end with -DLQ, a consumer may still need " +
+      "it. list warns of such a message, and doesn't count it as a dead letter. resend warns too, and drop drops it " +
+      "only if you name it with --id.",
+      "All three warn if the topic is a retry topic or has an open transaction.",
+      "After a damaged entry, list and resend end with code 1. With --id or --count they only warn."
+    ]
+  )),
   Command.withSubcommands([list, resend, drop]),
   Command.withExamples([
     { command: "effect-pulsar letters orders-billing-DLQ", description: "Show why messages failed" },

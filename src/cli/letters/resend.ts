@@ -19,6 +19,7 @@ import { copyOf, makeLetterCopier } from "../messages/copies.ts"
 import { type ExcludeEntries, failIfDamaged } from "../messages/omissions.ts"
 import { patientOptions, rawTopic } from "../messages/reading.ts"
 import * as Errors from "../output/errors.ts"
+import { withNotes } from "../output/help.ts"
 import * as Output from "../output/output.ts"
 import { counted } from "../output/table.ts"
 import { choice, chooseLetters, defaultKeeper, findKeeper, isStranger, isUnchosen, warnOfDoubts } from "./letterList.ts"
@@ -169,9 +170,25 @@ export const resend = Command.make(
 )
   .pipe(
     Command.withShortDescription("Send letters back to their topics"),
-    Command.withDescription(
+    Command.withDescription(withNotes(
       "Send the letters that the same flags of list show back to their topics, with key, properties, event time and schema. " +
         "A letter is acknowledged when its copy has a receipt. Every subscription of the topic gets the copy, " +
-        "unless you pass --to-retry."
-    )
+        "unless you pass --to-retry.",
+      [
+        "A large copy travels in chunks, and a claim check keeps its key. The plan names the subscriptions that get " +
+        "it.",
+        "--to-retry sends to TOPIC-SUBSCRIPTION-RETRY, or to --to. It also works for dead letters of the Java and Go " +
+        "clients. The copy keeps the properties that name its origin, and its retry count begins at 0.",
+        "If the dead letter topic has no subscription, the command creates one named letters, to remember what it has " +
+        "sent.",
+        "A dead letter stays if the target has no subscription, retention or compaction that would keep the copy. " +
+        "Only a tenant admin can see the retention. Create a subscription with subscribe, or pass --force.",
+        "A dead letter stays if the filters select only a part of its batch, because a broker may forget the " +
+        "acknowledgement of such a part. The Go client writes dead letters in batches. Pass --whole-batches.",
+        "A dead letter stays if it names no original topic, or that topic is deleted. Name a topic with --to.",
+        "A dead letter stays if the retry topic lacks the subscription that failed, or has other subscriptions too. " +
+        "Pass --to without --to-retry.",
+        "A dead letter stays if it is encrypted, or a part of a chunked message. Remove it with letters drop."
+      ]
+    ))
   )

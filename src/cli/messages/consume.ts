@@ -22,6 +22,7 @@ import { subscribeCommand } from "../../Warnings/commandText.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import * as Errors from "../output/errors.ts"
+import { payloadNote, withNotes } from "../output/help.ts"
 import * as Output from "../output/output.ts"
 import * as Progress from "../output/progress.ts"
 import { protectSystem } from "../subscriptions/backlog.ts"
@@ -228,11 +229,16 @@ export const consume = Command.make(
   (input) => Client.run("consume", input, Effect.provide(receive(input), inOwnWords))
 ).pipe(
   Command.withShortDescription("Write a subscription's messages to standard output or into a folder"),
-  Command.withDescription(
+  Command.withDescription(withNotes(
     "Receive the messages of a subscription: as text, a line each, as JSON lines, or as files. A message is acknowledged " +
       "when it has been written, never before; one that was written and could not be acknowledged is redelivered. " +
-      "The text of a message may hold line feeds: with --json each line is exactly one message."
-  ),
+      "The text of a message may hold line feeds: with --json each line is exactly one message.",
+    [
+      payloadNote,
+      "A missing topic is created, with a warning.",
+      "A damaged entry is discarded with a warning, which doesn't change the exit code."
+    ]
+  )),
   Command.withExamples([
     {
       command: "effect-pulsar consume orders --subscription me",

@@ -18,6 +18,7 @@ import { flagText } from "../../Warnings/commandText.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import * as Errors from "../output/errors.ts"
+import { withNotes } from "../output/help.ts"
 import * as Output from "../output/output.ts"
 import * as Progress from "../output/progress.ts"
 import { makeEncoder, warnOfRawBytes } from "../schemas/topicSchema.ts"
@@ -369,11 +370,24 @@ const wholeInput = Effect.gen(function*() {
 export const produce = Command.make("produce", flags, (input) => Client.run("produce", input, send(input))).pipe(
   Command.validate(Flags.refuse(misuseOf)),
   Command.withShortDescription("Send text, standard input, files or folders as messages"),
-  Command.withDescription(
+  Command.withDescription(withNotes(
     "Send messages to a topic: a text, standard input, files, or all files of a folder. A message may have any size: " +
       "one above the broker's maximum message size is sent in chunks. " +
-      "Ends when the broker has confirmed every message."
-  ),
+      "Ends when the broker has confirmed every message.",
+    [
+      "--json skips blank lines, and warns of unknown fields. It ignores a deliverAt that is not a time, with a " +
+      "warning.",
+      "--lines drops a byte order mark, Windows line ends and blank lines at the end. Other carriage returns get a " +
+      "warning.",
+      "Empty input is sent as an empty message, with a warning. With --lines nothing is sent. With --no-empty, " +
+      "--json or --key the command fails.",
+      "--encode reads UTF-8 and UTF-16. It refuses a value that doesn't fit the schema, and an object that fits " +
+      "several branches of a union. For a JSON schema only the syntax is checked. PROTOBUF schemas lack field " +
+      "numbers, so only PROTOBUF_NATIVE works.",
+      "A time without a zone is local. But --encode stores an Avro date or local-timestamp as it is written, and " +
+      "converts it to UTC only if it has a zone."
+    ]
+  )),
   Command.withExamples([
     { command: `effect-pulsar produce orders --message "hello"`, description: "Send a text" },
     { command: "effect-pulsar produce orders < order.json", description: "Send standard input as one message" },

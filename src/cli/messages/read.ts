@@ -15,6 +15,7 @@ import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import { isMeant, parsePosition } from "../input/values.ts"
 import * as Errors from "../output/errors.ts"
+import { payloadNote, withNotes } from "../output/help.ts"
 import { counted } from "../output/table.ts"
 import {
   type Backlog,
@@ -237,10 +238,22 @@ export const read = Command.make(
     return clash && `--${clash[0]} and --${clash[1]} exclude each other`
   })),
   Command.withShortDescription("Look at the messages of a topic, and leave no subscription"),
-  Command.withDescription(
+  Command.withDescription(withNotes(
     "Write the stored messages of a topic to standard output, and end at the last one. Nothing is acknowledged, and " +
-      "nothing stays on the broker. An id in --from reads its own partition only."
-  ),
+      "nothing stays on the broker. An id in --from reads its own partition only.",
+    [
+      payloadNote,
+      "The command doesn't wait for a chunked message that lacks chunks. At the topic's end it warns with the id " +
+      "that skip --id takes, except with --last. That is no failure, because the upload may still run.",
+      "The publish times that --until compares come from the producers' clocks.",
+      "Without --compacted, the command warns if it leaves out messages that only the compacted topic has, except " +
+      "with --from or --subscription.",
+      "An open transaction hides all later messages. --subscription warns of it, and so does --last if you give the " +
+      "admin API's URL.",
+      "--subscription shows a whole batch as long as one of its messages is unacknowledged.",
+      "On a scalable topic, --last has to read the whole topic."
+    ]
+  )),
   Command.withExamples([
     {
       command: "effect-pulsar read orders --last 10 --follow",

@@ -17,6 +17,7 @@ import { changeFlags, type Outcome, printDone, runChange, unless } from "../chan
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import * as Errors from "../output/errors.ts"
+import { withNotes } from "../output/help.ts"
 import { counted, fullName } from "../output/table.ts"
 import { hasOpenTransaction, protectSystem, requireClassic, statsWith } from "./backlog.ts"
 import { countLeft, describeAmount, entries, type Move, type MovePlan, planMove } from "./cursorPlan.ts"
@@ -148,10 +149,18 @@ export const reset = Command.make("reset", {
     apply: ({ reset }, to) => reset(input.topic, input.subscription, to)
   })).pipe(
     Command.withShortDescription("Move a subscription to a time, an id or an end"),
-    Command.withDescription(
+    Command.withDescription(withNotes(
       "Move a subscription. Its consumers connect again and go on from there. An id moves its own partition only. " +
-        "Acknowledged messages come back only where retention has kept them."
-    ),
+        "Acknowledged messages come back only where retention has kept them.",
+      [
+        "A move to an id ends at the boundary of a chunked message instead of between its chunks. If other messages " +
+        "lie between the chunks, the command warns instead. A move by time also warns if it separates a message's " +
+        "chunks.",
+        "An id of another topic is refused. A time more than a minute in the future drops the backlog, and an id " +
+        "before all stored messages moves to the earliest message. Both get a warning.",
+        "On a compacted topic, the plan may be unable to say which messages a reset to a time affects."
+      ]
+    )),
     Command.withExamples([{
       command: "effect-pulsar reset orders -s billing --to 2h",
       description: "Repeat two hours"
@@ -222,7 +231,21 @@ export const skip = Command.make(
     return Option.isSome(to) && !deadLetter ? "--to needs --dead-letter" : undefined
   })),
   Command.withShortDescription("Acknowledge messages of a backlog without handling them"),
-  Command.withDescription("Acknowledge messages of a subscription's backlog. Other subscriptions keep their messages."),
+  Command.withDescription(withNotes(
+    "Acknowledge messages of a subscription's backlog. Other subscriptions keep their messages.",
+    [
+      "--count ends at the boundary of a chunked message instead of between its chunks. If other messages lie " +
+      "between the chunks, it warns instead. --older-than also warns if it separates a message's chunks.",
+      "--id also takes the id of a chunk whose message lacks other chunks. It reads the rest of the backlog to find " +
+      "that message's entries, and removes them. With --unfinished a command from an old warning is safe. " +
+      "--dead-letter doesn't work for an unfinished message.",
+      "For --id, stop the consumer of an Exclusive subscription, unless you skip only incomplete messages whose " +
+      "chunks are the oldest entries.",
+      "--dead-letter creates a subscription named letters if the dead letter topic has none. If you skip the same " +
+      "message of a batch again, it gets no second dead letter while the first is unacknowledged. That check needs " +
+      "the permission consume on the dead letter topic, and the command warns if it lacks it."
+    ]
+  )),
   Command.withExamples([{
     command: "effect-pulsar skip orders -s audit --older-than 7d",
     description: "Drop old messages"

@@ -13,6 +13,7 @@ import { changeFlags, planned } from "../change.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import * as Errors from "../output/errors.ts"
+import { withNotes } from "../output/help.ts"
 import * as Output from "../output/output.ts"
 import { table } from "../output/table.ts"
 import { type Changes, formatPolicy, parsePolicy, policyHelp } from "./policyText.ts"
@@ -106,7 +107,12 @@ export const policies = Command.make("policies", flags, (input) =>
     yield* input.set.length + input.remove.length === 0 ? show(input) : change(input)
   })).pipe(
     Command.withShortDescription("Show or set retention, TTL, quotas and other policies"),
-    Command.withDescription("Show the policies that are set on a topic or namespace, or change them."),
+    Command.withDescription(withNotes(
+      "Show the policies that are set on a topic or namespace, or change them.",
+      [
+        "Before you set a topic's TTL, the plan shows how much backlog each subscription would lose."
+      ]
+    )),
     Command.withExamples([
       {
         command: "effect-pulsar policies orders --set retention=7d",

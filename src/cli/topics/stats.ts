@@ -8,6 +8,7 @@ import * as TopicName from "../../TopicName.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import * as Errors from "../output/errors.ts"
+import { withNotes } from "../output/help.ts"
 import * as Output from "../output/output.ts"
 import { size } from "../output/progress.ts"
 import { counted, table } from "../output/table.ts"
@@ -185,11 +186,24 @@ export const stats = Command.make("stats", {
     yield* requireBroker(report)
   })).pipe(
     Command.withShortDescription("Show rates, backlogs and consumers, and why a subscription is stalled"),
-    Command.withDescription(
+    Command.withDescription(withNotes(
       "Show the rates of a topic, the backlog of each subscription, and each consumer's permits and unacknowledged " +
         "messages. Names the cause when a subscription is stalled, and notes policies that lose messages. " +
-        "BACKLOG counts entries: a batch counts once."
-    ),
+        "BACKLOG counts entries: a batch counts once.",
+      [
+        "Counting messages, and naming a chunked message that blocks, need the permission consume.",
+        "--stalled-after is measured by this machine's clock. If a consumer holds messages that were sent as one " +
+        "batch, the time is multiplied by the number of its messages. A consumer that is receiving a chunked message " +
+        "gets a minute after each chunk.",
+        "At a chunked message that blocks, the state is notDelivering, or blocked if the chunks fill the broker's " +
+        "limit of unacknowledged messages. While an upload's producer is connected, the state is unknown until a " +
+        "minute is known to have passed without a chunk. If handlers hang on later messages too, the state reports " +
+        "the handlers, and the text gives both causes.",
+        "To find such a message, the command downloads a part of the backlog for up to 15 seconds. If that doesn't " +
+        "settle the cause, it says that the message may be unfinished. top and the inspector continue the search.",
+        "On a scalable topic, the rates are those that the broker measured in its last minute."
+      ]
+    )),
     Command.withExamples([
       { command: "effect-pulsar stats orders", description: "Look at a topic" },
       {

@@ -12,6 +12,7 @@ import * as TopicName from "../../TopicName.ts"
 import { changeFlags, changeJson, dryRun, runChange, unless } from "../change.ts"
 import * as Flags from "../input/flags.ts"
 import * as Errors from "../output/errors.ts"
+import { withNotes } from "../output/help.ts"
 import { counted, fullName } from "../output/table.ts"
 import { durableSubscriptions, protectSystem, requireAllPartitions, requireClassic } from "../subscriptions/backlog.ts"
 import { planMove } from "../subscriptions/cursorPlan.ts"
@@ -214,7 +215,13 @@ export const deleteTopic = Command.make(
     })
 ).pipe(
   Command.withShortDescription("Delete a topic"),
-  Command.withDescription("Delete a topic with all its messages, subscriptions and schemas."),
+  Command.withDescription(withNotes(
+    "Delete a topic with all its messages, subscriptions and schemas.",
+    [
+      "The plan shows how much backlog each subscription would lose.",
+      "The command refuses system topics, and needs --force while clients are connected."
+    ]
+  )),
   Command.withExamples([{
     command: "effect-pulsar delete orders-copy --dry-run",
     description: "Show what would be lost"

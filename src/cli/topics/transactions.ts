@@ -12,6 +12,7 @@ import { changeFlags, planned, unless } from "../change.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import * as Errors from "../output/errors.ts"
+import { withNotes } from "../output/help.ts"
 import * as Output from "../output/output.ts"
 import { fullName, shortName, table } from "../output/table.ts"
 import { requireClassic } from "../subscriptions/backlog.ts"
@@ -118,9 +119,13 @@ export const transactions = Command.make(
     Client.runAdmin("transactions", input, Option.isSome(input.abort) ? abort(input, input.abort.value) : show(input))
 ).pipe(
   Command.withShortDescription("List the open transactions, or abort one"),
-  Command.withDescription(
-    "List the open transactions. An open transaction holds back all later messages of the topics that it sends to."
-  ),
+  Command.withDescription(withNotes(
+    "List the open transactions. An open transaction holds back all later messages of the topics that it sends to.",
+    [
+      "The command fails until a client has opened a transaction since the broker's start, because only that loads " +
+      "the coordinator."
+    ]
+  )),
   Command.withExamples([
     { command: "effect-pulsar transactions --topic orders", description: "Find what holds back a topic" },
     { command: "effect-pulsar transactions --abort 0:17", description: "End it" }
