@@ -12,6 +12,7 @@ import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import { wasOverTopicLimit } from "../../Producer/failures.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import type { Reason } from "../../PulsarError.ts"
+import { writerSchemaProperty } from "../messages/schemaCache.ts"
 import type { StoredPayload } from "../messages/storedChunk.ts"
 import { type Packing, sendFitting } from "./packing.ts"
 import type { Letter } from "./policy.ts"
@@ -34,7 +35,6 @@ export interface LetterTopicDeps {
   readonly scope: Scope.Scope
   readonly produce: (
     schema: SchemaInfo | undefined,
-    reference: string | undefined,
     packing: Packing
   ) => Effect.Effect<LetterProducer, PulsarError.PulsarError, Scope.Scope>
 }
@@ -44,9 +44,11 @@ interface Attempt {
   readonly key: string
   readonly producer: Deferred.Deferred<LetterProducer, PulsarError.PulsarError>
   readonly scope: Scope.Closeable
+  /** The sends that use the producer or wait for it. */
+  sends: number
 }
 
-/** The most producers per dead letter or retry topic, one per schema. Beyond that the least recently used is closed. */
+/** The most producers per dead letter or retry topic, one per schema. Beyond that the least recently used idle ones are closed. */
 const maxProducers = 8
 /** The longest backoff after a producer has failed. */
 const maxPauseMillis = 5_000
@@ -102,38 +104,55 @@ export class LetterTopic {
     return Effect.gen({ self: this }, function*() {
       const key = `${isStored(payload)} ${Object.values(packing)} ${schema.key}`
       if (!this.attempts.has(key) && this.failure !== undefined && this.pause > 0) return yield* this.failure
-      const attempt = yield* this.open(key, schema, packing)
+      const attempt = yield* Effect.acquireRelease(this.open(key, schema, packing), (attempt) => {
+        attempt.sends--
+        return this.closeSpare
+      })
       const producer = yield* Deferred.await(attempt.producer)
+      const options = producer.lacksSchema === true && schema.reference !== undefined
+        ? { ...letter, properties: { ...letter.properties, [writerSchemaProperty]: schema.reference } }
+        : letter
       const sent = isStored(payload)
-        ? producer.sendStream(payload.bytes, { ...letter, length: payload.length })
-        : producer.send(payload, letter)
+        ? producer.sendStream(payload.bytes, { ...options, length: payload.length })
+        : producer.send(payload, options)
       yield* sent.pipe(
         Effect.tapError((error) => keepsProducer(error) ? Effect.void : this.drop(attempt, Exit.fail(error)))
       )
       this.failures = 0
-    })
+    }).pipe(Effect.scoped)
+  }
+
+  private readonly closeSpare: Effect.Effect<void> = Effect.suspend(() => {
+    const excess = this.attempts.size - maxProducers
+    if (excess <= 0) return Effect.void
+    const spare = [...this.attempts.values()].filter(({ sends }) => sends === 0).slice(0, excess)
+    for (const { key } of spare) this.attempts.delete(key)
+    return Effect.forEach(spare, (attempt) => this.close(attempt, Exit.void), { discard: true })
+  })
+
+  private close({ scope }: Attempt, exit: Exit.Exit<unknown, unknown>) {
+    return Effect.forkIn(Scope.close(scope, exit), this.deps.scope, { startImmediately: true })
   }
 
   /**
-   * Gets or creates the producer for a schema. It is created in its own fiber, because the first caller may be
+   * Gets or creates the producer for a schema, and counts a send. It is created in its own fiber, because the first caller may be
    * interrupted while others wait.
    */
   private readonly open = Effect.fnUntraced(
     { self: this },
-    function*(this: LetterTopic, key: string, { info, reference }: LetterSchema, packing: Packing) {
+    function*(this: LetterTopic, key: string, { info }: LetterSchema, packing: Packing) {
       const current = this.attempts.get(key)
       if (current !== undefined) {
         this.attempts.delete(key)
         this.attempts.set(key, current)
+        current.sends++
         return current
       }
       const { produce, scope } = this.deps
-      const attempt: Attempt = { key, producer: Deferred.makeUnsafe(), scope: Scope.forkUnsafe(scope) }
+      const attempt: Attempt = { key, producer: Deferred.makeUnsafe(), scope: Scope.forkUnsafe(scope), sends: 1 }
       this.attempts.set(key, attempt)
-      for (const oldest of this.attempts.values()) {
-        if (this.attempts.size > maxProducers) yield* this.drop(oldest, Exit.void)
-      }
-      yield* Effect.flatMap(info, (schema) => produce(schema, reference, packing)).pipe(
+      yield* this.closeSpare
+      yield* Effect.flatMap(info, (schema) => produce(schema, packing)).pipe(
         Scope.provide(attempt.scope),
         Effect.onError((cause) => this.drop(attempt, Exit.failCause(cause))),
         Deferred.into(attempt.producer),
@@ -156,7 +175,7 @@ export class LetterTopic {
         this.pausedUntil = monotonicMillis(clock) +
           Backoff.delayMillis(step, this.failures++, yield* Random.next)
       }
-      yield* Effect.forkIn(Scope.close(attempt.scope, exit), this.deps.scope, { startImmediately: true })
+      yield* this.close(attempt, exit)
     })
   }
 }

@@ -11,7 +11,7 @@ import type { Envelope } from "../../Message.ts"
 import type { Producer, SendOptions } from "../../Producer.ts"
 import { WritesLetters } from "../../Producer/traps.ts"
 import type { PulsarError } from "../../PulsarError.ts"
-import { SchemaVersion, writerSchemaProperty } from "../messages/schemaCache.ts"
+import { SchemaVersion } from "../messages/schemaCache.ts"
 
 export interface LetterSchema {
   /** Identifies the schema. Dead letters and retry messages with the same value here share a producer. */
@@ -41,9 +41,9 @@ export const schemaOfLetter = (
   const reference = `${source.version} ${source.topic}`
   const known = needsSchema ? source.answer?.schema : undefined
   return {
-    // The same version number may later name another schema, for example on another cluster. So the key also includes the
-    // schema's content, or else the number of cluster switches.
-    key: `${reference} ${known === undefined ? message.received.switchesBefore : identityOf(known)}`,
+    // The same version number may later name another schema, for example on another cluster. So the key is the schema's
+    // content, or else includes the number of cluster switches.
+    key: known === undefined ? `${reference} ${message.received.switchesBefore}` : identityOf(known),
     info: Effect.catchIf(
       message.schema,
       ({ reason }) => reason._tag === "DecodeError",
@@ -58,6 +58,8 @@ type Payload = Uint8Array | null
 /** The part of a producer that writing dead letters needs. */
 export interface LetterProducer extends Pick<Producer<Payload>, "sendStream"> {
   readonly send: (payload: Payload, letter: SendOptions) => Effect.Effect<unknown, PulsarError>
+  /** Whether the topic has refused the schema, so that each message needs its `reference`. */
+  readonly lacksSchema?: boolean
 }
 
 const raw = Codec.nullable(Codec.bytes)
@@ -69,21 +71,15 @@ const unversioned: Codec.Codec<Payload> = { ...raw, autoProduce: { from: "messag
 
 export const produceWithSchema = <R>(
   open: (codec: Codec.Codec<Payload>) => Effect.Effect<Producer<Payload>, PulsarError, R>,
-  schemaInfo: SchemaInfo | undefined,
-  reference: string | undefined
+  schemaInfo: SchemaInfo | undefined
 ): Effect.Effect<LetterProducer, PulsarError, R> => {
   const produce = (codec: Codec.Codec<Payload>) => Effect.provideService(open(codec), WritesLetters, true)
   const isRefused = ({ reason }: PulsarError) => reason._tag === "IncompatibleSchemaError"
   const plain = Effect.catchIf(produce(raw), isRefused, () => produce(unversioned))
   if (schemaInfo === undefined || faultOf(schemaInfo) !== undefined) return plain
-  const added = reference === undefined ? undefined : { [writerSchemaProperty]: reference }
   return Effect.catchIf(
     produce({ ...raw, schemaInfo }),
     isRefused,
-    () =>
-      Effect.map(plain, ({ send, sendStream }): LetterProducer => ({
-        send: (payload, letter) => send(payload, { ...letter, properties: { ...letter.properties, ...added } }),
-        sendStream: (bytes, letter) => sendStream(bytes, { ...letter, properties: { ...letter.properties, ...added } })
-      }))
+    () => Effect.map(plain, ({ send, sendStream }): LetterProducer => ({ send, sendStream, lacksSchema: true }))
   )
 }

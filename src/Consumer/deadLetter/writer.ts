@@ -572,8 +572,8 @@ export const openLetterWriter = Effect.fnUntraced(function*(
       )
       return Topics.commonSchema(sources.map(([, codec]) => codec))
     },
-    produce: (name, initialSubscription) => (schema, reference, packing) =>
-      produceWithSchema((codec) => produce(name, initialSubscription, codec, packing), schema, reference).pipe(
+    produce: (name, initialSubscription) => (schema, packing) =>
+      produceWithSchema((codec) => produce(name, initialSubscription, codec, packing), schema).pipe(
         Effect.provideService(PulsarClient, client)
       )
   })
