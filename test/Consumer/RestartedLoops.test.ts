@@ -15,20 +15,22 @@ const loops = {
 } satisfies Record<string, (consumer: Consumer<string>, work: Work) => unknown>
 
 /** The work on the first of three messages waits for the gate, whatever interrupts it. */
-const setUp = Effect.gen(function*() {
-  const { consume, plain } = yield* stage()
-  for (const value of ["1", "2", "3"]) plain(value, { partitionKey: "k" })
-  const scope = yield* Scope.fork(yield* Effect.scope)
-  const consumer = yield* Scope.provide(consume({ type: "keyShared" }), scope)
-  const gate = yield* Latch.make()
-  const done: Array<string> = []
-  const work: Work = (value) =>
-    Effect.uninterruptible(Effect.map(value === "1" ? gate.await : Effect.void, () => done.push(value)))
-  const handle = yield* FiberHandle.make()
-  yield* Effect.addFinalizer(() => gate.open)
-  const restart = <E>(loop: Effect.Effect<void, E>) => Effect.tap(FiberHandle.run(handle, loop), settle)
-  return { consumer, done, open: Effect.andThen(gate.open, settle), restart, scope, work }
-})
+const setUpOn = (type: "keyShared" | "shared") =>
+  Effect.gen(function*() {
+    const { consume, plain } = yield* stage()
+    for (const value of ["1", "2", "3"]) plain(value, { partitionKey: "k" })
+    const scope = yield* Scope.fork(yield* Effect.scope)
+    const consumer = yield* Scope.provide(consume({ type }), scope)
+    const gate = yield* Latch.make()
+    const done: Array<string> = []
+    const work: Work = (value) =>
+      Effect.uninterruptible(Effect.map(value === "1" ? gate.await : Effect.void, () => done.push(value)))
+    const handle = yield* FiberHandle.make()
+    yield* Effect.addFinalizer(() => gate.open)
+    const restart = <E>(loop: Effect.Effect<void, E>) => Effect.tap(FiberHandle.run(handle, loop), settle)
+    return { consumer, done, open: Effect.andThen(gate.open, settle), restart, scope, work }
+  })
+const setUp = setUpOn("keyShared")
 
 describe("a restarted loop", () => {
   it.effect.each(["run", "byKey", "runBatches"] as const)(
@@ -62,6 +64,16 @@ describe("a restarted loop", () => {
       yield* restart(consumer.run(({ value }) => work(value), { concurrency: 2, ordering: "none" }))
       assert.deepStrictEqual(done, ["2", "3"])
     }))
+
+  it.effect.each(["run", "byKey", "runBatches", "runTransactions"] as const)(
+    "%s on Shared waits only with ordering",
+    (name) =>
+      Effect.gen(function*() {
+        const { consumer, done, restart, work } = yield* setUpOn("shared")
+        for (let i = 0; i < 2; i++) yield* restart(loops[name](consumer, work))
+        assert.deepStrictEqual(done, name === "byKey" ? [] : ["2", "3"])
+      })
+  )
 
   it.effect("doesn't wait for a loop that goes on", () =>
     Effect.gen(function*() {

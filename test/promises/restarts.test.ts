@@ -5,7 +5,11 @@ import { gate, setUp, work } from "./support.ts"
 const start = async () => {
   const { client, fill } = await setUp({ drainTimeout: "1 hour" })
   await fill("1", "2", "3")
-  return { consumer: await client.subscribe(work), controller: new AbortController(), done: new Array<string>() }
+  return {
+    consumer: await client.subscribe({ ...work, type: "exclusive" }),
+    controller: new AbortController(),
+    done: new Array<string>()
+  }
 }
 
 describe("a restarted loop with promises", () => {

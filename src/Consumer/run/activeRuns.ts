@@ -216,8 +216,9 @@ export class Runs<A> {
         ending: internals.ending,
         turn
       })
+      const keepsOrder = ordering !== "none" || (pool.concurrency === 1 && options.type !== "shared")
       // A handler that waits for its new loop would otherwise wait for itself.
-      const waits = (pool.concurrency === 1 || ordering !== "none") && !isInHandler(fiber)
+      const waits = keepsOrder && !isInHandler(fiber)
       const ready = waits && this.loops.size > 0 ? this.takeOver : Effect.void
       this.loops.set(loop, operation)
       // The loop logs in its caller's fiber, and the consumer's own layer may have silenced codes too.
