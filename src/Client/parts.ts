@@ -15,6 +15,8 @@ import * as O from "../options/rules.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import { logWarning } from "../Warnings/log.ts"
+import type { Traps } from "../Warnings/once.ts"
+import { warnIfPadded } from "../Warnings/paddedName.ts"
 import { isTopicNotFound } from "./connection/serverError.ts"
 import type { Lookup } from "./lookup/lookup.ts"
 import * as TopicList from "./lookup/topicList.ts"
@@ -131,18 +133,17 @@ export const lookUp = (whole: Part, mayCreate: boolean, deadline: Supervisor.Dea
 }
 
 /** @internal Finds the parts behind a name. A partition that is named directly needs no lookup. */
-export const find = (
+export const find = Effect.fnUntraced(function*(
   named: Part,
   mayCreate: boolean,
   deadline: Supervisor.Deadline,
-  client: Client
-): Effect.Effect<Found, PulsarError.PulsarError, Scope.Scope> =>
-  TopicName.isScalable(named.topic) ?
-    Effect.map(watchLayout(named.topic, mayCreate, deadline, client), ofLayout) :
-    Effect.map(
-      named.partition >= 0 ? Effect.succeed([named]) : lookUp(named, mayCreate, deadline, client),
-      (parts) => ({ parts, follow: followPartitions(named, parts[0].partitions ?? 0, client) })
-    )
+  client: Client & { readonly traps: Traps }
+): Effect.fn.Return<Found, PulsarError.PulsarError, Scope.Scope> {
+  yield* warnIfPadded(named.topic, client.traps)
+  if (TopicName.isScalable(named.topic)) return ofLayout(yield* watchLayout(named.topic, mayCreate, deadline, client))
+  const parts = named.partition >= 0 ? [named] : yield* lookUp(named, mayCreate, deadline, client)
+  return { parts, follow: followPartitions(named, parts[0].partitions ?? 0, client) }
+})
 
 const ofLayout = (layout: LayoutWatch): Found => ({
   layout,

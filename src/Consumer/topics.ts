@@ -38,6 +38,8 @@ export interface Selection<out A> {
   readonly hasScalable: boolean
   /** The codec of each topic. A pattern has one codec for all topics. */
   readonly codecs: ReadonlyMap<string, Codec<A>>
+  /** The topics that are listed with several codecs, of which the last counts. */
+  readonly withSeveralCodecs: ReadonlyArray<string>
 }
 
 /** The values of the option `topic`: a topic, a list of topics, or a pattern. */
@@ -61,19 +63,22 @@ export const resolve = <A>(topics: Topics<A>): Result.Result<Selection<A>, strin
         hasSeveral: true,
         isPersistent: pattern.isPersistent,
         hasScalable: pattern.isScalable,
-        codecs: new Map([[name, codec]])
+        codecs: new Map([[name, codec]]),
+        withSeveralCodecs: []
       })
     )
   }
   // A topic that is listed twice is consumed once.
   const named = new Map<string, Part>()
   const codecs = new Map<string, Codec<A>>()
+  const withSeveralCodecs = new Set<string>()
   for (const topic of isList(topics) ? topics : [topics]) {
     if (topic?.name === undefined) return Result.fail(noTopic)
     const name = TopicName.parse(topic.name)
     if (name._tag === "Failure") return Result.fail(name.failure)
     const part = partOf(TopicName.format(name.success))
     named.set(part.topic, part)
+    if ((codecs.get(part.baseTopic) ?? topic.codec) !== topic.codec) withSeveralCodecs.add(part.baseTopic)
     codecs.set(part.baseTopic, topic.codec)
   }
   if (named.size === 0) return Result.fail("topic is an empty list")
@@ -89,7 +94,8 @@ export const resolve = <A>(topics: Topics<A>): Result.Result<Selection<A>, strin
     hasSeveral: codecs.size > 1,
     isPersistent: [...named.values()].every(({ isPersistent }) => isPersistent),
     hasScalable: [...named.keys()].some(TopicName.isScalable),
-    codecs
+    codecs,
+    withSeveralCodecs: [...withSeveralCodecs]
   })
 }
 

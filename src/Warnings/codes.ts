@@ -26,6 +26,8 @@ export const codes = [
   "redeliveries_not_counted",
   "event_loop_blocked",
   "option_unknown",
+  "topic_name_padded",
+  "topic_has_two_codecs",
   "hash_ambiguous",
   "tracing_not_exported",
   "time_in_other_unit",

@@ -49,6 +49,17 @@ export class ReceiveTraps {
   onOpened(skipped: ReadonlyArray<string>): void {
     const { durable, initialPosition, readCompacted, startAfter, subscription } = this.options
     const { isReader, once, selection, sentTo } = this.deps
+    const [repeated, ...others] = selection.withSeveralCodecs
+    if (repeated !== undefined) {
+      once.warn(
+        "topic_has_two_codecs",
+        repeated,
+        `the list names this topic${
+          others.map((it) => ` and ${it}`).join("")
+        } with several codecs, and only the last ` +
+          "decodes its messages; name each topic once, with a codec for all its messages, such as that of a union"
+      )
+    }
     if (isReader) return
     if (readCompacted && !selection.isPersistent) this.onNotStored(selection.name, "readCompacted")
     if (selection.pattern === undefined && /\*|[.\]]\+/.test(selection.name)) {
