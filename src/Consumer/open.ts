@@ -22,6 +22,7 @@ import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { emitter } from "../Telemetry.ts"
 import { Once } from "../Warnings/once.ts"
+import { warnIfPadded } from "../Warnings/paddedName.ts"
 import { Activity } from "./activeState.ts"
 import type { Consumer } from "./consumer.ts"
 import { LetterWriter, openLetterWriter } from "./deadLetter/writer.ts"
@@ -96,6 +97,9 @@ export const open = Effect.fnUntraced(function*<A>(
   const retryTopic = policy?.retryTopic === undefined ? undefined : partOf(policy.retryTopic)
   const isOfRetry = ({ baseTopic }: Pick<Part, "baseTopic">) => baseTopic === retryTopic?.baseTopic
   const { hasSeveral, named, pattern } = selection
+  // `find` checks the other names. It would see that of a dead letter topic only at the first dead letter.
+  if (pattern !== undefined) yield* warnIfPadded(topic, internals.traps)
+  if (policy?.topic !== undefined) yield* warnIfPadded(policy.topic, internals.traps)
   const deadline = yield* Supervisor.deadlineIn(internals.operationTimeout)
   const { follow, layouts, parts } = yield* find(
     { ...selection, named: retryTopic === undefined ? named : [...named, retryTopic] },
@@ -200,7 +204,8 @@ export const open = Effect.fnUntraced(function*<A>(
   })
   yield* Effect.addFinalizer(() => shut)
   if (!isReader) yield* watchProgress(options, { log, messageDelivery, once, queue, runs, sessions, topic })
-  yield* follow(sessions, options.partitionUpdateInterval)
+  const following = yield* Scope.fork(yield* Effect.scope)
+  yield* Scope.provide(follow(sessions, options.partitionUpdateInterval), following)
   // Stop `run`, `runBatches` and `runTransactions` before the consumer is marked as closed, so that running handlers can still
   // acknowledge.
   yield* Effect.addFinalizer(() => runs.close)
@@ -245,7 +250,12 @@ export const open = Effect.fnUntraced(function*<A>(
     deadLetter: settlement.deadLetter,
     reconsumeLater: settlement.reconsumeLater,
     ...(yield* seekCallsOf(sessions, selection, traps, messageDelivery.streams)),
-    ...sessionCallsOf(sessions, letters, yield* makeUnsubscribe({ board, scalable, sessions, shut, topic }), topic)
+    ...sessionCallsOf(
+      sessions,
+      letters,
+      yield* makeUnsubscribe({ board, following, scalable, sessions, shut, topic }),
+      topic
+    )
   }, () => ({ _id: "Consumer", topic, subscription: options.subscription, connection: board }))
   const segments = Array.from(scalable, (one) => one.segments)
   return {

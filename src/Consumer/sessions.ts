@@ -14,6 +14,7 @@ import type { StartThrottle } from "../Client/sessions/startThrottle.ts"
 import type { Deadline } from "../Client/sessions/supervisor.ts"
 import type { Internals } from "../PulsarClient.ts"
 import type * as PulsarError from "../PulsarError.ts"
+import { Additions } from "./additions.ts"
 import type { MessageQueue } from "./messages/messageQueue.ts"
 import type { ConsumerSession, Share } from "./session/interfaces.ts"
 import type { Settings } from "./settings.ts"
@@ -93,6 +94,7 @@ export class Sessions implements Parts.Listener {
   /** Whether the consumer is closed. */
   isClosed = false
   isPaused: boolean
+  readonly additions = new Additions(() => this.isClosed)
   private readonly options: Options
   private readonly scopes = new Map<ConsumerSession, Scope.Closeable>()
   /** All sessions, including removed ones whose messages the application still holds. */
@@ -128,7 +130,7 @@ export class Sessions implements Parts.Listener {
 
   /** Adds a session to the running consumer, without waiting until it has subscribed. */
   add(part: Part): Effect.Effect<void, PulsarError.PulsarError> {
-    return Effect.asVoid(this.addWith(part, { isLate: true, onEnded: this.onEnded }))
+    return Effect.asVoid(this.additions.run(this.addWith(part, { isLate: true, onEnded: this.onEnded })))
   }
 
   addSegment(part: Part, segment: SegmentOpening): Effect.Effect<ConsumerSession, PulsarError.PulsarError> {

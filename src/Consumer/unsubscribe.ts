@@ -18,6 +18,8 @@ export type Unsubscribe = (force: boolean) => Effect.Effect<void, PulsarError.Pu
 
 interface Deps {
   readonly board: ConnectionState.Board
+  /** The scope of the search for new partitions and topics. */
+  readonly following: Scope.Closeable
   readonly scalable: ReadonlySet<ScalableTopic>
   readonly sessions: Sessions
   /** Marks the consumer as closed. */
@@ -41,7 +43,7 @@ const withNote = ({ operation, reason, topic }: PulsarError.PulsarError, note: s
 }
 
 export const makeUnsubscribe = Effect.fnUntraced(function*(
-  { board, scalable, sessions, shut, topic }: Deps
+  { board, following, scalable, sessions, shut, topic }: Deps
 ): Effect.fn.Return<Unsubscribe, never, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient
   const watch = { kind: "consumer", clock: yield* Clock.Clock, emit: undefined } as const
@@ -72,17 +74,18 @@ export const makeUnsubscribe = Effect.fnUntraced(function*(
       ...Array.from(scalable, (one) => one.unsubscribeRest(deleteOn)),
       ...remaining.map(deleteOn),
       shut,
+      Scope.close(following, Exit.void),
       Scope.close(failedStates, Exit.void),
       ...Array.from(scalable, (one) => one.leave)
     ], { discard: true })
   }
 
   return (force) =>
-    Effect.suspend(() => {
+    sessions.additions.suspendDuring(Effect.suspend(() => {
       if (sessions.isClosed) return Effect.fail(closedError("unsubscribe", topic))
       return deleteAll(force).pipe(
         Effect.onError(() => reportGone),
         Effect.mapError((error) => gone.size === 0 ? error : withNote(error, goneText([...gone])))
       )
-    })
+    }))
 })

@@ -149,11 +149,11 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
 
   /** Deletes the subscription, and closes the consumer. With `force`, also if other consumers use the subscription. */
   async unsubscribe(options: { readonly force?: boolean | undefined } = {}): Promise<void> {
-    this.life.isLeaving = true
+    this.life.unsubscribes++
     try {
       await this.life.call(this.core.unsubscribeWith(options))
     } catch (error) {
-      this.life.isLeaving = false
+      this.life.unsubscribes--
       throw error
     }
     // Not awaited, because the caller may be a handler, for which the close waits.

@@ -4,6 +4,7 @@
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
+import { isSpent } from "../Consumer/delivery/delivery.ts"
 import { payloadsOf } from "../Consumer/messages/payloadHead.ts"
 import { retryPause } from "../Consumer/run/retryPause.ts"
 import { LoggedError } from "../internal/errors/loggedError.ts"
@@ -25,13 +26,22 @@ export interface HandlerContext {
 /** Handles a message or a group of them. It succeeds by returning or resolving, and fails by throwing or rejecting. */
 export type Handler<Input> = (input: Input, context: HandlerContext) => unknown
 
-/** How a failed handler is called again, while the later messages of its key or partition wait. */
+/**
+ * How a failed handler is called again, while the later messages of its key or partition wait.
+ *
+ * The retries end when the consumer no longer holds the message: after a seek, a takeover, a resubscribe, an ack timeout, a nack, a dead
+ * letter or an unsubscribe. That is no failure, so `onFailure` is not called. A redelivery begins with attempt 1, and so does the rest of
+ * a group.
+ *
+ * A payload that can't be read again gets no retry, and fails with the handler's error. That is a chunked message whose stream has begun,
+ * or a buffer that was transferred to another thread.
+ */
 export interface RetryOptions {
   /** The most retries after the first call, or `Infinity`. After them the message has failed. */
   readonly times: number
   /** The pause before the first retry. Default 100 milliseconds. */
   readonly min?: Duration.Input | undefined
-  /** The longest pause. Default 10 seconds. */
+  /** The longest pause. Default: 10 seconds, or `min` if that is longer. */
   readonly max?: Duration.Input | undefined
   /** The factor by which each retry lengthens the pause. Default 2. */
   readonly multiplier?: number | undefined
@@ -49,13 +59,15 @@ export interface HandlerOptions {
   readonly signal?: AbortSignal | undefined
 }
 
+const defaultMax = Duration.seconds(10)
+
 const functionRule = O.required(O.callback<unknown>())
 
 const rules = O.struct<Omit<HandlerOptions, "signal">>()({
   retry: O.struct<RetryOptions>()({
     times: O.required(O.number(0)),
     min: O.withDefault(O.duration, 100),
-    max: O.withDefault(O.duration, "10 seconds"),
+    max: O.duration,
     multiplier: O.withDefault(O.number(1), 2),
     when: O.withDefault(O.callback<(error: unknown) => boolean>(), () => true)
   }),
@@ -98,17 +110,19 @@ export const toEffectHandler = Effect.fnUntraced(function*<Input extends Envelop
       within(once, timeout, call, "the handler has not ended"),
       (error) =>
         Effect.flatMap(isWorthRetry(error, attempt), (isWorth) => {
-          if (retry === undefined || !isWorth) return Effect.fail(error)
+          const messages = [input].flat() as ReadonlyArray<Envelope>
+          if (retry === undefined || !isWorth || messages.some(isSpent)) return Effect.fail(error)
           spanOf(Fiber.getCurrent()!)?.noteFailure(error)
           const growing = Duration.toMillis(retry.min) * retry.multiplier ** (attempt - 1)
-          const pause = Math.round(Math.min(growing || 0, Duration.toMillis(retry.max)))
-          const messages = [input].flat() as ReadonlyArray<Envelope>
+          const longest = retry.max ?? Duration.max(retry.min, defaultMax)
+          const pause = Math.round(Math.min(growing || 0, Duration.toMillis(longest)))
           const logged = new LoggedError(error, messages.flatMap(payloadsOf))
           const [{ messageId, topic }] = messages
           const line = `${topic}: the handler failed on message ${messageId}; retry ${attempt} follows in ${pause} ms`
           return Effect.flatMap(
-            Effect.andThen(logHandlerFailure(topic, () => line, logged), retryPause(pause)),
-            () => handle(input, attempt + 1)
+            Effect.andThen(logHandlerFailure(topic, () => line, logged), retryPause(pause, messages)),
+            // A call that has timed out may have begun to read during the pause.
+            () => messages.some(isSpent) ? Effect.fail(error) : handle(input, attempt + 1)
           )
         })
     )

@@ -31,8 +31,8 @@ export class Lifetime<R = PulsarClient> {
   readonly kind: "client" | "producer" | "consumer" | "reader" | "table view" | "outbox" | "inbox" | "admin client"
   readonly context: Context.Context<R>
   readonly drainTimeout: Duration.Duration
-  /** Set while the consumer unsubscribes. The error that this gives its loops is no failure. */
-  isLeaving = false
+  /** The calls of `unsubscribe` that are in flight or have succeeded. The error that one gives the loops is no failure. */
+  unsubscribes = 0
   /** Set when the client closes. A loop ends only after that, because the program may exit then. */
   ownerClosed: Promise<void> | undefined
   readonly #runFork: <A>(effect: Work<A, R>) => Fiber.Fiber<A, unknown>
@@ -143,7 +143,7 @@ export class Lifetime<R = PulsarClient> {
     const exit = await ended
     signal?.removeEventListener("abort", interrupt)
     this.#loops.delete(stop)
-    if (exit._tag === "Failure" && !Cause.hasInterruptsOnly(exit.cause) && !this.isLeaving) {
+    if (exit._tag === "Failure" && !Cause.hasInterruptsOnly(exit.cause) && this.unsubscribes === 0) {
       await rejection(Cause.squash(exit.cause))
     }
     await this.#afterClose()
@@ -201,7 +201,7 @@ export class Lifetime<R = PulsarClient> {
           if (isInBody) return result
         } catch (error) {
           await end()
-          if (!this.isLeaving) throw withCallerStack(error)
+          if (this.unsubscribes === 0) throw withCallerStack(error)
         }
         const isCutShort = hasEnd && this.#draining !== undefined
         await end()

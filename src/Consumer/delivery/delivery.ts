@@ -315,14 +315,11 @@ export class MessageDelivery<A> implements MessageHolder {
     if (this.deps.letters?.deadLetterIfExhausted(message) !== true) raise(message, Event.nack)
   }
 
-  /**
-   * Nacks a message whose payload can't be read again, because it was streamed or its buffer was transferred to another
-   * thread. Returns true if it has nacked the message.
-   */
+  /** Nacks a message whose payload can't be read again. Returns true if it has nacked the message. */
   redeliverIfSpent(message: Envelope): boolean {
-    const isSpent = message.received.streamed?.isBegun === true || isTransferred(message.heldPayload)
-    if (isSpent) raise(message, Event.nack)
-    return isSpent
+    if (!isSpent(message)) return false
+    raise(message, Event.nack)
+    return true
   }
 
   /**
@@ -386,6 +383,10 @@ export class MessageDelivery<A> implements MessageHolder {
     return [this.returned, ...this.streams].flatMap((holder) => holder.find(key))
   }
 }
+
+/** Whether a payload can't be read again, because it was streamed or its buffer was transferred to another thread. */
+export const isSpent = ({ heldPayload, received }: Envelope): boolean =>
+  received.streamed?.isBegun === true || isTransferred(heldPayload)
 
 const isMessage = <A>(delivery: Delivery<A>): delivery is Message<A> => delivery._tag === "Message"
 

@@ -1,10 +1,14 @@
 /**
- * A handler's pause before its next attempt. A shutdown doesn't wait for one that would outlast it.
+ * A handler's pause before its next attempt. A shutdown doesn't wait for one that would outlast it, and no attempt follows for
+ * a message that the consumer has given up.
  */
 import * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
+import type { Envelope } from "../../Message.ts"
+import { raise, stateOf } from "../messages/deliveredEntry.ts"
+import { Event, State } from "../messages/messageState.ts"
 
 /** What a handler can ask of the loop that has called it. */
 export const CurrentWorker = Context.Reference<{
@@ -14,11 +18,28 @@ export const CurrentWorker = Context.Reference<{
   readonly giveUp: Effect.Effect<never>
 }>("effect-pulsar/CurrentWorker", { defaultValue: () => ({ drainEnd: Effect.never, giveUp: Effect.interrupt }) })
 
-export const retryPause = Effect.fnUntraced(function*(millis: number) {
+/** A session keeps no list of its messages, so a long pause has to look whether they are given up. */
+const lookMillis = 1000
+
+const isGivenUp = ({ batchIndex, received }: Envelope): boolean => received.isGivenUp(batchIndex)
+
+/**
+ * Succeeds if the next attempt may follow. Otherwise it ends the handler without a failure, because `onFailure` could drop or dead-letter a
+ * message that has retries left. The rest of a group goes back to the receiver queue.
+ */
+export const retryPause = Effect.fnUntraced(function*(millis: number, messages: ReadonlyArray<Envelope>) {
   const { drainEnd, giveUp } = yield* CurrentWorker
   const end = monotonicMillis(yield* Clock.Clock) + millis
-  yield* Effect.raceFirst(
+  yield* Effect.raceAllFirst([
     Effect.sleep(millis),
+    Effect.repeat(Effect.sleep(lookMillis), { until: () => messages.some(isGivenUp) }),
     Effect.flatMap(drainEnd, (limit) => end < limit ? Effect.never : giveUp)
-  )
+  ])
+  const lost = messages.filter(isGivenUp)
+  if (lost.length === 0) return
+  // The message of a closed or non-durable session still counts as delivered, and would go back to the queue too.
+  for (const message of lost) if (stateOf(message) === State.delivered) raise(message, Event.nack)
+  const [{ messageId, topic }] = lost
+  yield* Effect.logInfo(`${topic}: message ${messageId} is not retried, because this consumer no longer holds it`)
+  return yield* giveUp
 })

@@ -83,6 +83,8 @@ export interface Loop {
 /** Holds the job that a worker is handling, so that the job can still be settled if the worker's fiber crashes. */
 interface Slot<J> {
   job: J | undefined
+  /** Whether the handler has ended the worker's fiber with `giveUp`. */
+  hasGivenUp: boolean
 }
 
 export class WorkerPool<J, R> implements Loop {
@@ -233,9 +235,9 @@ export class WorkerPool<J, R> implements Loop {
         this.scheduleWake()
         return handle(job)
       }
-      let hasGivenUp = false
+      slot.hasGivenUp = false
       const giveUp = Effect.callback<never>(() => {
-        hasGivenUp = true
+        slot.hasGivenUp = true
         queueMicrotask(() => fiber.interruptUnsafe())
       })
       const worker = { drainEnd: Deferred.await(this.drainEnd), giveUp }
@@ -244,7 +246,7 @@ export class WorkerPool<J, R> implements Loop {
         () =>
           Effect.sync(() => {
             if (slot.job === undefined) return
-            if (hasGivenUp) jobs.putBack([slot.job])
+            if (slot.hasGivenUp) jobs.putBack([slot.job])
             else jobs.onInterrupted(slot.job)
             this.release(slot)
             // The idle workers end only after the last job.
@@ -255,14 +257,15 @@ export class WorkerPool<J, R> implements Loop {
   }
 
   /**
-   * Runs one worker, and restarts it after a crash. A non-Effect value inside a handler's effect ends the fiber without
+   * Runs one worker, and restarts it after a crash or `giveUp`. A non-Effect value inside a handler's effect ends the fiber without
    * running finalizers, so the job is settled here.
    */
   private worker(slot: Slot<J>): Effect.Effect<void, never, R> {
     return Effect.forkChild(this.work(slot), { startImmediately: true }).pipe(
       Effect.flatMap(Fiber.await),
       Effect.flatMap((exit) => {
-        const { job } = slot
+        const { hasGivenUp, job } = slot
+        if (hasGivenUp) return this.worker(slot)
         if (Exit.isSuccess(exit) || (job === undefined && Cause.hasInterruptsOnly(exit.cause))) return Effect.void
         if (job !== undefined && !Cause.hasFails(exit.cause)) {
           const reported = this.jobs.onCrashed(job, exit.cause)
@@ -287,7 +290,7 @@ export class WorkerPool<J, R> implements Loop {
       this.jobs.partitions?.onArrival.add(this.scheduleWake)
       const workers: Array<Fiber.Fiber<void>> = []
       for (let i = 0; i < concurrency; i++) {
-        this.slots.push({ job: undefined })
+        this.slots.push({ job: undefined, hasGivenUp: false })
         workers.push(yield* Effect.forkChild(Effect.interruptible(this.worker(this.slots[i]))))
       }
       const all = Fiber.awaitAll(workers)

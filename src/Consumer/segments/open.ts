@@ -109,6 +109,7 @@ const consume = Effect.fnUntraced(function*(
   if (onRead === undefined) yield* segments.startAt(durable ? undefined : from, deadline)
   yield* layout.poll(options.partitionUpdateInterval)
   const fail = () => {
+    if (isUnsubscribed) return
     const error = layout.error!
     segments.fail(error)
     onState({ _tag: "Failed", error })
@@ -148,19 +149,23 @@ export const consumeScalable = Effect.fnUntraced(function*(
   deadline: Deadline,
   deps: Deps
 ): Effect.fn.Return<ReadonlySet<ScalableTopic>, PulsarError, Scope.Scope> {
-  const { internals, options: { initialPosition = "latest" }, selection: { name, pattern } } = deps
+  const { internals, options: { initialPosition = "latest" }, selection: { name, pattern }, sessions } = deps
   const open = (layout: LayoutWatch) => consume(layout, initialPosition, deadline, deps)
   const topics = new Set(yield* Effect.forEach(layouts, open, { concurrency: 10 }))
   if (pattern?.isScalable !== true) return topics
 
   const scope = yield* Effect.scope
   const running = new Map<string, Fiber.Fiber<unknown>>()
+  const add = Effect.fnUntraced(function*(topic: string, from: From) {
+    const soon = yield* deadlineIn(internals.operationTimeout)
+    const layout = yield* watchLayout(topic, false, soon, internals)
+    const one = yield* consume(layout, from, soon, deps)
+    yield* Effect.acquireRelease(Effect.sync(() => topics.add(one)), () => Effect.sync(() => topics.delete(one)))
+    return layout
+  })
   const untilDeleted = Effect.fnUntraced(
     function*(topic: string, from: From, onOpen: Effect.Effect<unknown>) {
-      const soon = yield* deadlineIn(internals.operationTimeout)
-      const layout = yield* watchLayout(topic, false, soon, internals)
-      const one = yield* consume(layout, from, soon, deps)
-      yield* Effect.acquireRelease(Effect.sync(() => topics.add(one)), () => Effect.sync(() => topics.delete(one)))
+      const layout = yield* sessions.additions.run(add(topic, from))
       yield* onOpen
       yield* layout.ended.await
       return yield* layout.error!
@@ -190,6 +195,7 @@ export const consumeScalable = Effect.fnUntraced(function*(
   }, { concurrency: 10, discard: true })
   yield* Effect.forkScoped(Effect.forever(Effect.gen(function*() {
     yield* list.changed
+    if (sessions.isClosed) return
     const { added, removed } = changes(new Set(running.keys()), list.current)
     for (const topic of added) yield* start(topic, whileListed(topic))
     yield* Fiber.interruptAll(removed.map((topic) => running.get(topic)!))

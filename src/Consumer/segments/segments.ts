@@ -120,7 +120,7 @@ export class Segments {
     if (this.isDoubted) yield* this.fork(Effect.ignore(this.layout.refresh))
     this.isDoubted = false
     // A session that opens in the background has no error to return.
-    yield* Effect.orDie(this.turns.withPermit(this.update(undefined)))
+    yield* Effect.orDie(this.deps.sessions.additions.run(this.turns.withPermit(this.update(undefined))))
   }))
 
   fail(error: PulsarError): void {
@@ -212,7 +212,7 @@ export class Segments {
     if (this.deleted.has(id) && this.from !== undefined) return warnOfPruned(this.layout.topic, [id])
     const isUnnoticed = () => typeof this.order !== "string" && this.order.has(id)
     const remind = Effect.suspend(() => isUnnoticed() ? this.deps.remindController : Effect.void)
-    return isUnnoticed() ? this.fork(Effect.delay(remind, "5 seconds")) : Effect.void
+    return isUnnoticed() ? this.fork(Effect.delay(this.deps.sessions.additions.run(remind), "5 seconds")) : Effect.void
   }
 
   /** Forgets the segments that the broker has pruned. It keeps those with a durable backlog, but waits for no reader. */

@@ -232,6 +232,13 @@ class WiredSession implements ConsumerSession {
     return this.position.epoch + this.position.movedAt + this.ackSender.duplicates.revision
   }
 
+  get hasGivenUp(): boolean {
+    const { position, settings: { positionKind }, state, subscription } = this
+    if (position.isUnsubscribed) return true
+    // A takeover outdates the messages of a durable session, but not those of a non-durable one.
+    return positionKind === "durable" ? state.isClosed : positionKind === "nonDurable" && !subscription.isActive
+  }
+
   get permits(): PermitAccount {
     return this.flow.permits.accountUnsafe
   }
@@ -305,6 +312,11 @@ class WiredSession implements ConsumerSession {
   readonly unsubscribe = (force: boolean): Effect.Effect<void, PulsarError.PulsarError> =>
     Effect.uninterruptible(Effect.flatMap(Effect.suspend(() => this.ackSender.idChecks.drain()), () => {
       this.ackSender.flush()
-      return Effect.map(this.subscription.unsubscribe(force), () => void this.stop())
+      return this.subscription.unsubscribe(force, () => {
+        void this.stop()
+        // No handler may begin with a message that waits for its key, or for a half of its group.
+        this.position.isUnsubscribed = true
+        this.epochs.begin()
+      })
     }))
 }

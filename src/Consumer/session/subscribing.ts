@@ -73,8 +73,8 @@ export class Subscribing extends SessionComponent<Deps> {
           return subscribeWith(autoConsume)
         })
     )
-    const afterSeek = Effect.suspend(() => subscription.awaitSeek)
-    const paused = lostCursor.pauseMillis === 0 ? afterSeek : Effect.delay(afterSeek, lostCursor.pauseMillis)
+    const answered = Effect.suspend(() => subscription.awaitAnswers)
+    const paused = lostCursor.pauseMillis === 0 ? answered : Effect.delay(answered, lostCursor.pauseMillis)
     return Effect.andThen(paused, withTimeLimit(subscribed, time, "subscribe", topic))
   }
 

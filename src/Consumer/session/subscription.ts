@@ -9,7 +9,7 @@ import * as Exit from "effect/Exit"
 import * as Schedule from "effect/Schedule"
 import type { Connection } from "../../Client/connection/connection.ts"
 import type { Target } from "../../Client/connection/connectionPool.ts"
-import { type Answer, askTwice, orFail } from "../../Client/inquiry/answer.ts"
+import { type Answer, askTwice, orFail, orUnknown } from "../../Client/inquiry/answer.ts"
 import { type BrokerView, type Last, lastOf, viewOf } from "../../Client/inquiry/consumerQuestions.ts"
 import { lastStored } from "../../Client/inquiry/storedEntries.ts"
 import type { Asker } from "../../Client/inquiry/temporarySubscription.ts"
@@ -117,6 +117,8 @@ export class Subscription extends Component<Deps> {
   private epoch = 0
   /** Set while a SEEK is in flight, and completed by its answer. */
   private seekAnswered: Completion | undefined
+  /** Set while an UNSUBSCRIBE is in flight, and completed when the session has acted on its answer. */
+  private unsubscribeAnswered: Completion | undefined
   private readonly awaitingPosition = new Set<() => void>()
 
   get connection(): Connection | undefined {
@@ -178,9 +180,12 @@ export class Subscription extends Component<Deps> {
     })
   }
 
-  /** Waits for the answer to a SEEK in flight, which may change the start position. */
-  get awaitSeek(): Effect.Effect<void> {
-    return this.seekAnswered?.await ?? Effect.void
+  /**
+   * What a subscribe must wait for. The answer to a SEEK may change its start position. After an UNSUBSCRIBE it would create the
+   * subscription again.
+   */
+  get awaitAnswers(): Effect.Effect<void> {
+    return Effect.andThen(this.seekAnswered?.await ?? Effect.void, this.unsubscribeAnswered?.await ?? Effect.void)
   }
 
   /**
@@ -291,17 +296,12 @@ export class Subscription extends Component<Deps> {
     this.subscribeAfterLeave(connection)
   }
 
-  /** Deletes the subscription on the broker. Run it uninterruptibly, so that the outcome is known. */
-  unsubscribe(force: boolean): Effect.Effect<void, PulsarError.PulsarError> {
+  /** Deletes the subscription on the broker. Run it at once and uninterruptibly, so that the outcome is known. `onDeleted` must end the session. */
+  unsubscribe(force: boolean, onDeleted: () => void): Effect.Effect<void, PulsarError.PulsarError> {
     const { consumerId, topic } = this.settings
     const { connection } = this
-    if (connection === undefined) {
-      return Effect.fail(PulsarError.make(
-        "unsubscribe",
-        new PulsarError.ConnectionError({ message: "not connected at the moment; try again" }),
-        topic
-      ))
-    }
+    if (connection === undefined) return Effect.fail(notConnected("unsubscribe", topic))
+    const answered = this.unsubscribeAnswered = new Completion()
     return connection.request("unsubscribe", topic, (requestId) => ({
       type: Frame.CommandType.UNSUBSCRIBE,
       unsubscribe: { consumerId, requestId, force: force || undefined }
@@ -311,8 +311,27 @@ export class Subscription extends Component<Deps> {
         Effect.sync(() => reason._tag === "TimeoutError" && this.resubscribe(connection))
       ),
       Effect.mapError((error) => force ? error : withForceHint(error)),
-      Effect.asVoid
+      Effect.map(onDeleted),
+      Effect.ensuring(Effect.sync(() => {
+        this.unsubscribeAnswered = undefined
+        answered.resolve(Exit.void)
+      }))
     )
+  }
+
+  /**
+   * Holds a request back while an UNSUBSCRIBE is in flight. The broker forgets the consumer before it answers. A check would take that
+   * for a fault, and CONSUMER_STATS would cost the connection.
+   */
+  private unlessUnsubscribed<A>(connection: Connection, operation: string, request: Answer<A>): Answer<A> {
+    const ifStillSubscribed = () =>
+      this.connection === connection ? held : orUnknown(Effect.fail(notConnected(operation, this.settings.topic)))
+    const held: Answer<A> = Effect.suspend(() =>
+      this.unsubscribeAnswered === undefined
+        ? request
+        : Effect.flatMap(this.unsubscribeAnswered.await, ifStillSubscribed)
+    )
+    return held
   }
 
   // ---- commands to the broker ----------------------------------------------------------------------------------
@@ -383,7 +402,7 @@ export class Subscription extends Component<Deps> {
 
   /** Requests the broker's statistics of the consumer. `viewOf` says why `last` usually comes first. */
   view(connection: Connection): Answer<BrokerView> {
-    return viewOf(connection, this.settings)
+    return this.unlessUnsubscribed(connection, "consumerStats", viewOf(connection, this.settings))
   }
 
   /** Requests the topic's last message id and the subscription's mark-delete position. */
@@ -415,10 +434,17 @@ export class Subscription extends Component<Deps> {
     // Answer locally for a non-persistent topic, which stores no message. Brokers refuse the request, and 2.10 closes the
     // connection.
     return this.settings.isPersistent
-      ? lastOf(connection, this.settings)
+      ? this.unlessUnsubscribed(connection, "lastMessageIds", lastOf(connection, this.settings))
       : Effect.succeed({ last: MessageId.earliest, mark: undefined })
   }
 }
+
+const notConnected = (operation: string, topic: string): PulsarError.PulsarError =>
+  PulsarError.make(
+    operation,
+    new PulsarError.ConnectionError({ message: "not connected at the moment; try again" }),
+    topic
+  )
 
 /** Adds advice to the broker's unclear error for unsubscribing while other consumers are connected. */
 const withForceHint = (error: PulsarError.PulsarError): PulsarError.PulsarError => {

@@ -29,6 +29,8 @@ export class SessionPosition {
    * that, and can't be acknowledged.
    */
   movedAt = 0
+  /** Whether the subscription is deleted. That outdates the received messages, also on a non-durable subscription. */
+  isUnsubscribed = false
   /** After a cluster switch: the position to seek to before any permit is granted. */
   resumeAt: TopicPosition.TopicPosition | TopicPosition.PublishTime | undefined
   /** The position that the application has given by an id, until the broker shows whether the topic reaches that far. */
@@ -106,7 +108,7 @@ export class SessionPosition {
   }
 
   willBeRedelivered(received: DeliveredEntry): boolean {
-    return received.epoch !== this.epoch && (!this.cursor.isLocal || this.isVoid(received))
+    return received.epoch !== this.epoch && (!this.cursor.isLocal || this.isVoid(received) || this.isUnsubscribed)
   }
 
   isBeforeReset({ epoch }: DeliveredEntry): boolean {
