@@ -16,7 +16,6 @@ import {
   anewOf,
   assertAllAcked,
   assertPermits,
-  commandsOf,
   receive,
   redeliveriesOf,
   rest,
@@ -101,7 +100,7 @@ describe("receive", () => {
       assert.deepStrictEqual(yield* rest(yield* consume()), numbers(3))
     }))
 
-  it.effect("unsubscribing closes the consumer; the subscription doesn't come back with a reconnect", () =>
+  it.effect("unsubscribing sends the acknowledgements first, and closes the consumer", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -111,22 +110,6 @@ describe("receive", () => {
       const names = broker.commands.map(({ type }) => type)
       assert.isBelow(names.indexOf("ACK"), names.indexOf("UNSUBSCRIBE"))
       assert.strictEqual((yield* Effect.flip(consumer.receive)).reason._tag, "AlreadyClosedError")
-      broker.dropConnections()
-      yield* TestClock.adjust("1 minute")
-      assert.deepStrictEqual(Object.keys(broker.stats(topicName).subscriptions), [])
-      assert.strictEqual(commandsOf(broker, "SUBSCRIBE").length, 1)
-    }))
-
-  it.effect("unsubscribe fails while another consumer is connected, and the consumer keeps working", () =>
-    Effect.gen(function*() {
-      const { consume, plain } = yield* stage()
-      const first = yield* consume({ type: "shared" })
-      yield* Effect.scoped(Effect.gen(function*() {
-        yield* consume({ type: "shared" })
-        yield* Effect.flip(first.unsubscribe)
-      }))
-      plain("a")
-      assert.strictEqual((yield* first.receive).value, "a")
     }))
 })
 

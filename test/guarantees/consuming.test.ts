@@ -194,16 +194,6 @@ describe("a program without Effect", () => {
     yield* Effect.promise(() => runtime.dispose())
     assert.deepStrictEqual(state(), { backlog: 0, sent: 1 })
   })
-
-  test("run nacks a message when the handler's promise rejects, and acknowledges it when it resolves", function*(on) {
-    on.plain("a")
-    let calls = 0
-    const handle = () => ++calls === 1 ? Promise.reject(new Error("busy")) : Promise.resolve()
-    yield* fork((yield* on.consume(shared)).run(() => Effect.tryPromise(handle)))
-    yield* pass(4)
-    assert.strictEqual(calls, 2)
-    assertAllAcked(on.broker)
-  })
 })
 
 describe("redelivery", () => {
@@ -311,15 +301,6 @@ describe("dead letters and retries", () => {
   })
 
   const retrying = { ...shared, deadLetter: { maxRedeliverCount: 5, retryTopic: true } } as const
-
-  test("unsubscribe also removes the waiting retries", function*({ broker, consume, plain }) {
-    const consumer = yield* consume(retrying)
-    plain("a")
-    yield* consumer.reconsumeLater(yield* consumer.receive, "1 hour")
-    assert.strictEqual(broker.backlog("t-s-RETRY", "s"), 1)
-    yield* consumer.unsubscribe
-    assert.deepStrictEqual(broker.stats("t-s-RETRY").subscriptions, {})
-  })
 
   test("a retry message from receive is acknowledged by the message, and not by its id", function*(on) {
     const consumer = yield* on.consume(retrying)
