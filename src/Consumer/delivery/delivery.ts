@@ -9,6 +9,7 @@ import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import { isStoreOutage } from "../../ClaimCheck/errors.ts"
 import { isRefusedAlone } from "../../ClaimCheck/refusals.ts"
+import { isAsyncStep } from "../../Codec/mismatch.ts"
 import { isTransferred } from "../../internal/bytes.ts"
 import { isEffect } from "../../internal/effectInternals.ts"
 import { decodeErrorText } from "../../internal/errors/loggedError.ts"
@@ -289,8 +290,10 @@ export class MessageDelivery<A> implements MessageHolder {
     // A non-persistent topic redelivers nothing, so there a dead letter is the only way to keep the message.
     const isOfStore = isPersistent && delivery._tag === "Undecodable" && isStoreOutage(delivery.error)
     const isOutage = isOfStore && !isRefusedAlone(delivery.error)
-    // A refused object may be served later, so its message may become a dead letter, but is never dropped.
-    const isOverruled = isOutage || (isOfStore && wanted === "ack")
+    const isOfProgram = isPersistent && delivery._tag === "Undecodable" && isAsyncStep(delivery.error)
+    // A refused object may be served later, and a corrected codec can run an asynchronous step. So such a message may become
+    // a dead letter, but is never dropped.
+    const isOverruled = isOutage || ((isOfStore || isOfProgram) && wanted === "ack")
     const choice = isOverruled ? "nack" : wanted
     // Unlike `nack`, the bare event makes no dead letter at `maxRedeliverCount`.
     if (isOutage) raise(delivery, Event.nack)
@@ -298,7 +301,7 @@ export class MessageDelivery<A> implements MessageHolder {
     else if (choice !== "deadLetter" || letters?.write(delivery, reason) !== true) this.nack(delivery)
     const isDead = stateOf(delivery) === State.deadLetteringDetached
     const fate = isDead ? "sent to the dead letter topic" : choice === "ack" || !isPersistent ? "dropped" : "nacked"
-    const basis = isOverruled ? "its store has failed" : `option ${option}`
+    const basis = !isOverruled ? `option ${option}` : isOfStore ? "its store has failed" : "the message may be valid"
     runFork(
       logWarning(
         "message_skipped",
