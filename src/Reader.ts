@@ -2,8 +2,8 @@
  * Readers read a topic from a position that you choose. A reader is typed and scoped, and the broker keeps no state for
  * it once it is closed. After a reconnect it resumes after the last message that it delivered.
  *
- * A reader has no acknowledgements, and delivers no message twice. If your application must not lose a message when it
- * stops while processing it, use a consumer, or store the position yourself.
+ * A reader has no acknowledgements, and a reconnect to the same cluster repeats no message. If your application must
+ * not lose a message when it stops while processing it, use a consumer, or store the position yourself.
  */
 import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
@@ -58,7 +58,7 @@ export type { Destination, Position } from "./Consumer/position.ts"
  * @category models
  */
 export interface Options<A> {
-  /** The topic or topics to read. See the consumer's option `topic`. */
+  /** The topic or topics to read, but no pattern. See the consumer's option `topic`. */
   readonly topic: Readable<A> | ReadonlyArray<Readable<A>>
   /**
    * Where to start: `"earliest"`, `"latest"`, a message id or a time. A time is a `Date`, milliseconds since 1970 or
@@ -79,7 +79,7 @@ export interface Options<A> {
   readonly subscription?: string | undefined
   /** Whether the broker may create a missing topic. With `false` a missing topic is a `TopicNotFoundError`. Default true. */
   readonly createTopic?: boolean | undefined
-  /** The prefix of the generated subscription name. Default `"reader"`. */
+  /** The prefix of the generated subscription name. Default `"reader"`, and for a table view `"table-view"`. */
   readonly subscriptionPrefix?: string | undefined
   /** The reader's name in the broker's statistics. Default: the host name and the process id. */
   readonly readerName?: string | undefined

@@ -300,8 +300,13 @@ export interface Options<A> {
   /**
    * What `messages`, `receive` and `run` do with a message that the codec can't decode: nack it, acknowledge it, or
    * write it to the dead letter topic (needs `deadLetter`). Each case logs a warning. `deliveries` emits the message
-   * instead. Default `"nack"`, because a later version of your program may be able to decode it. An outage of a
-   * claim check's store always leads to a nack, and to no dead letter.
+   * instead. Default `"nack"`, because a later version of your program may be able to decode it.
+   *
+   * On a persistent topic there are three exceptions, because the message may be valid:
+   *
+   * - An outage of a claim check's store always leads to a nack, and to no dead letter.
+   * - `"ack"` nacks a message whose object the store refuses.
+   * - `"ack"` nacks a message on which `Codec.json` or `Codec.avro` has met an asynchronous step.
    */
   readonly onUndecodable?: "nack" | "ack" | "deadLetter" | undefined
   /**

@@ -78,7 +78,7 @@ export interface DeadLetterOptions {
    * Chooses the error text that a dead letter stores, at most 500 characters. `false` stores only the error's tag.
    *
    * Default: the error's `message`, without quoted text, parts of the payload and common forms of credentials. An
-   * encrypted dead letter gets no text by default.
+   * encrypted dead letter gets no text by default, because the text is a property, and properties are not encrypted.
    */
   readonly errorMessage?: false | ((error: unknown) => string) | undefined
 }
