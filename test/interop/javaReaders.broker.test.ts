@@ -4,7 +4,10 @@
  */
 import { afterAll, assert, beforeAll, describe } from "@effect/vitest"
 import { Effect } from "effect"
-import { rows, sendRow } from "../Codec/registry/javaReaders.ts"
+import { Codec } from "../../src/index.ts"
+import { recordOf } from "../Codec/golden.ts"
+import { rows, sendRow, under } from "../Codec/registry/javaReaders.ts"
+import { write } from "../Codec/topics.ts"
 import { ofPulsar } from "../conformance/broker.ts"
 import { testOn, topicName } from "../conformance/support.ts"
 import { adminUrl, missing, serviceUrl } from "./interop.ts"
@@ -15,6 +18,18 @@ describe.skipIf(missing)("a Java reader", () => {
   beforeAll(async () => void (java = await startJavaGolden(serviceUrl)), 600_000)
   afterAll(() => java.stop())
   const test = testOn(() => ofPulsar(serviceUrl, adminUrl))
+
+  test(
+    "skips the header that the topic's schema names, so a codec without one is refused",
+    Effect.fnUntraced(function*() {
+      const [name, codec] = [topicName(), Codec.avro(recordOf({ x: "int" }))]
+      const withHeader = under({ ...codec.schemaInfo!, properties: { __AVRO_READ_OFFSET__: "1" } })
+      yield* Effect.promise(() => java.call("read", "auto", name, 0))
+      yield* write(name, withHeader, yield* Effect.map(codec.encode({ x: 320 }), (bytes) => bytes!))
+      assert.deepStrictEqual(yield* Effect.promise(() => java.call("read", "auto", name, 1)), [`{"x": -3}`])
+      assert.include((yield* Effect.flip(write(name, codec))).message, "skip 1 bytes")
+    })
+  )
 
   for (const row of rows) {
     const [title, { kind }, , [, expected], finding] = row

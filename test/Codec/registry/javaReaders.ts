@@ -5,6 +5,7 @@
 import { assert } from "@effect/vitest"
 import { BigDecimal, Effect, Schema } from "effect"
 import protobufjs from "protobufjs"
+import { z } from "zod"
 import { Codec, Topic, TopicSchema } from "../../../src/index.ts"
 import { EventSchema } from "../../fixtures/schemas/event_pb.js"
 import { logs } from "../../support/logs.ts"
@@ -150,6 +151,7 @@ export const rows: ReadonlyArray<Row> = [
   ["JSON: the same with a definition", jsonInstant, json(Schema.DateFromMillis, defined("long")), date, "a plain number"],
   ["JSON: an Instant of another unit", jsonInstant, json(Schema.DateFromMillis, { ...defined(millis), ...javaForms }), date],
   ["JSON: ISO text for an Instant", jsonInstant, json(Schema.Date, defined(millis)), date],
+  ["JSON: a Standard Schema's Date for an Instant", jsonInstant, () => Codec.standard(z.object({ x: z.coerce.date() }), defined(millis)), date],
   ["JSON: ISO text for a Long", jsonLong, json(Schema.Date, defined(millis)), counted, "x: the topic has long"],
   ["JSON: an Instant for a Long", jsonLong, json(Schema.Date, javaForms), counted, "x: the topic has long"],
   ["JSON: an Instant for a LocalDateTime", withX("json:Local", time("local-timestamp-millis")), json(Schema.Date, javaForms),
