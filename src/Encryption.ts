@@ -84,7 +84,7 @@ export interface ProducerOptions {
    * Default 4 hours, as in Java.
    */
   readonly renewAfter?: Duration.Input | undefined
-  /** How long the key source may take for all keys together. Default 10 seconds. */
+  /** How long the key source may take for all keys together. Later sends wait meanwhile. Default 10 seconds. */
   readonly timeout?: Duration.Input | undefined
 }
 
