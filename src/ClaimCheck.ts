@@ -72,6 +72,9 @@ export type Options =
      * The encoded size in bytes from which a value is stored. Smaller values stay inline in the message. Default 65536;
      * 0 stores every value. Consumers don't need this option, so it may change at any time and differ between
      * producers.
+     *
+     * Below 64 KiB, a round trip to the store costs more than sending the value through the broker. Above 2 GiB or the
+     * broker's quotas, only a claim check works.
      */
     readonly threshold?: number | undefined
     /**
@@ -83,6 +86,8 @@ export type Options =
      * The time limit for the store to put or get one object. A value that is sent as a stream gets this limit for each
      * piece. After its last piece, the store has this long per 64 MiB of the value to finish. The limit also applies to
      * encoding, if the wrapped codec has no timeout of its own. Default 1 minute.
+     *
+     * The producer's `sendTimeout` starts when the value is stored.
      */
     readonly timeout?: Duration.Input | undefined
   }
@@ -104,6 +109,8 @@ export type Options =
     /**
      * What happens to the stored object when its message was not sent. `"keep"`, the default, keeps it. `"remove"` deletes
      * it if it is certain that the broker did not store the message.
+     *
+     * `"remove"` also deletes the object if its Pulsar or SQL transaction has aborted.
      */
     readonly onSendFailed?: "keep" | "remove" | undefined
   })
@@ -444,6 +451,12 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
  *
  * Throws a `TypeError` for invalid options.
  *
+ * `sendAll` stores 16 values at once. With `keys: "content"`, sending a value again restores its missing or damaged
+ * object.
+ *
+ * During an outage of the store, `deliveries` emits the message as `Undecodable`, and goes on. {@link ClaimStoreError}
+ * says which failures are outages.
+ *
  * @example Documents in a folder
  * ```ts
  * import { NodeServices } from "@effect/platform-node"
@@ -480,6 +493,8 @@ export interface StreamOptions {
  * steps in `sendStream`.
  *
  * If the store supports streaming, the stream is not buffered in memory.
+ *
+ * The stream needs no known length.
  *
  * @category streaming
  */

@@ -37,6 +37,13 @@ export class ClaimCheckStore extends Context.Service<ClaimCheckStore, Store>()("
  * `getStream`, streams are buffered in memory. Without `list` and `removeUnused`, orphaned objects can't be found or
  * removed.
  *
+ * - `put` must be atomic. If it keeps the bytes after its end, it must copy them, because a sender may then refill its
+ *   buffer.
+ * - `get` gives `undefined` for a missing object. The client takes an unknown error for an outage, and readers and
+ *   table views then wait for that object. `ClaimStoreError` lists the errors that it knows.
+ * - **Don't trust keys**, because any producer of the topic can send any key. Refuse a key that points outside the
+ *   store with a `ClaimKeyError`.
+ *
  * @example A store over a Map
  * ```ts
  * import { Effect } from "effect"
@@ -127,6 +134,9 @@ export const layerMemory: Layer.Layer<ClaimCheckStore> = Layer.effect(ClaimCheck
  * The store accepts the keys that `ClaimCheck` makes. It also accepts other keys of up to 200 lower-case letters,
  * digits, dots, hyphens and underscores that begin and end with a letter or digit. Any other key fails with a
  * `ClaimKeyError`, so no key can escape the folder.
+ *
+ * Processes of different users need a common group and a umask of 002. A folder that is gone or wholly empty, as after
+ * an unmount, counts as an outage of the store.
  *
  * @category layers
  */

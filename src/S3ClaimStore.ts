@@ -28,6 +28,9 @@ export interface Options {
   /**
    * The bucket's URL, such as `https://claims.s3.eu-central-1.amazonaws.com` or `http://127.0.0.1:9000/claims`. The bucket
    * must exist.
+   *
+   * Put folders into `prefix`. The store follows no redirect. A key is sent only after the bucket has confirmed its
+   * object, so a send fails if the URL leads to a web page.
    */
   readonly bucketUrl: string
   /** The region that requests are signed for. Default `"us-east-1"`. */
@@ -42,12 +45,28 @@ export interface Options {
   /**
    * More headers to sign and send, such as `{ "x-amz-server-side-encryption": "aws:kms" }`. Each goes only on the requests
    * that take it. No value appears in an error, a log or a span. Default: none.
+   *
+   * To choose a KMS key, add `x-amz-server-side-encryption-aws-kms-key-id`. A header that the store sets itself, such
+   * as `Content-MD5`, is refused. The values are the same for every request. So for an Object Lock retention, use the
+   * bucket's default retention instead of a header with a date.
+   *
+   * | header | is sent with |
+   * | --- | --- |
+   * | `x-amz-server-side-encryption-customer-*` | each read and write of an object. **Consumers need these too** |
+   * | `x-amz-object-lock-*`, `x-amz-storage-class` | requests that create an object, but not in `.incoming/`. Exempt that folder if a bucket policy demands these headers |
+   * | `x-amz-bypass-governance-retention`, `x-amz-mfa` | deletions |
+   * | `x-amz-request-payer`, `x-amz-expected-bucket-owner` | all requests |
+   * | other `x-amz-*`, `x-goog-*`, `content-*`, `cache-control`, `expires` | requests that create an object |
+   * | any other, such as a gateway's token | all requests |
    */
   readonly headers?: Readonly<Record<string, Redacted.Redacted | string | undefined>> | undefined
   /**
    * How long the bucket may be silent before a request is repeated. An upload gets as long again for each 3 MiB that the
    * store is sending, and a copy for each 64 MiB. The limit doubles with each repeat. Raise it on a slow link, together
    * with the claim check's `timeout`. Default 10 seconds.
+   *
+   * The store warns of each request that exceeds the limit. The default is too short below 250 KB/s. The claim check's
+   * `timeout` ends all repeats.
    */
   readonly requestTimeout?: Duration.Input | undefined
 }
@@ -101,6 +120,31 @@ export const make = Effect.fnUntraced(function*(options: Options): Effect.fn.Ret
 
 /**
  * Provides the `ClaimCheckStore` in a bucket.
+ *
+ * - A key may have only lower-case letters, digits, `.`, `-` and `_`.
+ * - An object has at most 10,000 parts of 8 MiB, and a longer stream fails. An upload holds two parts in memory.
+ * - A stream of several parts goes to `<prefix>.incoming/`, and is copied to its key from there.
+ * - The store retries a temporary failure, and resumes a broken download.
+ * - If a server sends neither an ETag nor a request id, `has` and `size` download the object, and a key without a
+ *   digest can't be read.
+ * - If the store can't clean up after a write, a warning names what is left in the bucket. If the response to the start
+ *   of a multipart upload is lost, an empty upload may remain. The store removes such an upload from `.incoming/` if
+ *   you allow `s3:ListBucketMultipartUploads`.
+ *
+ * | if the bucket uses | what to do |
+ * | --- | --- |
+ * | a KMS key, also as the bucket's default | allow `kms:GenerateDataKey` and `kms:Decrypt` on the key |
+ * | versioning | allow `s3:DeleteObjectVersion`, or each stream above 8 MiB leaves a hidden copy in `.incoming/`, and a warning. Let the lifecycle rules expire noncurrent versions too, because each put makes one |
+ * | Object Lock with a default retention | expect each stream above 8 MiB to leave a hidden copy in `.incoming/`, with a warning. In governance mode you can avoid both: send the header `x-amz-bypass-governance-retention: true`, and grant the permission for it |
+ * | a lock that forbids overwriting, as on R2 | use `keys: "unique"` |
+ *
+ * | store | checked by | note |
+ * | --- | --- | --- |
+ * | SeaweedFS 4.18 | tests | Tested with versions, Object Lock, an encryption policy and a customer-provided key. SeaweedFS damages an encrypted stream above 5 GB, whose send then fails |
+ * | MinIO 2025-01-20 | tests in `npm run verify -- s3` | Tested with the same settings as SeaweedFS |
+ * | Amazon S3 | **no tests**, only its API reference | |
+ * | Cloudflare R2 | **no tests**, only its compatibility table, limits and error codes | R2 supports only the encryption headers for a customer-provided key |
+ * | Google Cloud Storage | **no tests**, only its pages on migration, multipart uploads and copies | It needs an HMAC key. Users report that it can't copy in parts, which a stream above 5 GB needs |
  *
  * @example
  * ```ts

@@ -41,6 +41,22 @@ export class ClaimNotFoundError extends Schema.TaggedError<ClaimNotFoundError>(`
 /**
  * A store operation failed or timed out.
  *
+ * For an S3 store, the message has S3's error code. The client judges a failed fetch by the `name`, `code`, HTTP status
+ * and `message` of the error and its causes:
+ *
+ * - **An outage** is a timeout, throttling, a status 5xx or an unknown error.
+ * - **A missing object** is `NoSuchKey`, `BlobNotFound`, the status 404, `ENOENT` for the object's file, or an
+ *   `AccessDenied` that names `s3:ListBucket`. An archived object (`InvalidObjectState`) and a file that is too large
+ *   to read at once count as missing too.
+ * - **A refusal** is any other `AccessDenied`, the status 403 or 410, a disabled KMS key, a missing file permission, or
+ *   `ENOENT` without a path.
+ *
+ * A refusal doesn't say whether you have lost access to one object or to all. So it counts as an outage until the store
+ * has refused the object repeatedly, and has served another one in between. The error then has `servesOthers: true`.
+ *
+ * A refusal stays an outage while the store refuses most objects, or while this process knows no other object to fetch.
+ * In the second case, send one value above `threshold`, or for a table view replace the key's value.
+ *
  * @category errors
  */
 export class ClaimStoreError extends Schema.TaggedError<ClaimStoreError>(`${id}/ClaimStoreError`)("ClaimStoreError", {
@@ -150,6 +166,8 @@ export type StoreError = ClaimStoreError | ClaimKeyError | ClaimNotFoundError
 /**
  * All errors of storing or fetching a claim-checked value. Such an error is the `cause` of the producer's `EncodeError`
  * or the consumer's `DecodeError`.
+ *
+ * Only a `ClaimNotFoundError` and a `ClaimStoreError` are retryable.
  *
  * @category errors
  */

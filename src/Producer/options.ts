@@ -69,6 +69,12 @@ export interface Settings extends Part {
 /**
  * The limits at which a batch is sent.
  *
+ * A batch is also sent at `flush`, and when a sender waits for capacity. It can leave earlier, together with another
+ * batch. Each of its messages has its own `MessageId`.
+ *
+ * A message is sent alone if it is large, or has a delivery time or `replicateTo`. Without `byKey`, so is an encrypted
+ * message with a key. Such a message keeps its position in the order of the sends.
+ *
  * @category models
  */
 export interface BatchOptions {
@@ -82,6 +88,8 @@ export interface BatchOptions {
    * Whether each key gets its own batch. Use it for Key_Shared subscriptions, which dispatch a whole batch by the key
    * of its first message. The limits on messages and bytes then apply to all open batches together, and messages with
    * different keys may be reordered. Default `false`: messages share a batch in the order of the sends.
+   *
+   * A message with an ordering key is batched by that key instead.
    */
   readonly byKey?: boolean | undefined
 }
@@ -92,11 +100,20 @@ export interface BatchOptions {
  * @category models
  */
 export interface SpoolingOptions {
-  /** An existing folder for the temporary files. Default: the system's, as `os.tmpdir()` gives it. */
+  /**
+   * An existing folder for the temporary files. Default: the system's, as `os.tmpdir()` gives it.
+   *
+   * Choose another folder if that one is a RAM disk. A send fails with an `InvalidConfigError` if the folder is missing
+   * or read-only, and with a retryable `EncodeError` if its disk is full.
+   */
   readonly folder?: string | undefined
   /** The most bytes of one stream, before compression. A longer one fails with a `MessageTooLargeError`. Default 1 GiB. */
   readonly maxBytes?: number | undefined
-  /** The most bytes of all streams of this producer. A stream that finds no room fails with a retryable `EncodeError`. Default 4 GiB. */
+  /**
+   * The most bytes of all streams of this producer. A stream that finds no room fails with a retryable `EncodeError`. Default 4 GiB.
+   *
+   * A producer for many topics has one limit for all of them.
+   */
   readonly maxTotalBytes?: number | undefined
 }
 
@@ -146,7 +163,26 @@ export type Options<A, Read = A> = SendingOptions & {
   readonly topic: Topic<Read, A>
   /** The producer's name, unique on the topic. Needed for deduplication across restarts. Default: the broker's choice. */
   readonly name?: string | undefined
-  /** Whether other producers may write to the topic at the same time. Default `"shared"`: any number may. */
+  /**
+   * Whether other producers may write to the topic at the same time. Default `"shared"`: any number may.
+   *
+   * After the topic has moved, a waiting producer can take up to 5 minutes to get its turn.
+   *
+   * A producer with `"exclusiveWithFencing"` or `"waitForExclusive"` can lose the topic while it is disconnected:
+   *
+   * - If another exclusive producer has taken over, the old one ends with a `ProducerFencedError`. Create a new
+   *   producer to wait again.
+   * - If only shared producers have come, `"exclusiveWithFencing"` takes the topic back. `"waitForExclusive"` waits for
+   *   them to leave, and its sends time out meanwhile.
+   *
+   * **Give competing producers different names or none**, unless deduplication needs one name. A reconnecting producer
+   * mistakes a successor of the same `name` for its own lost connection:
+   *
+   * - With `"waitForExclusive"`, it takes two minutes to notice the successor, and its sends time out meanwhile.
+   * - With `"exclusiveWithFencing"`, it is still fenced. But the broker also drops the successor without telling it, so
+   *   the successor's sends can time out. That can also happen to a successor of another name that opens just during
+   *   the reconnect.
+   */
   readonly accessMode?: "shared" | "exclusive" | "waitForExclusive" | "exclusiveWithFencing" | undefined
   /** The compression of payloads. Default `"none"`. */
   readonly compression?: Compression.CompressionType | undefined
@@ -154,11 +190,24 @@ export type Options<A, Read = A> = SendingOptions & {
   readonly encryption?: Encryption.ProducerOptions | undefined
   /** The folder and the limits of `sendStream` with `spool: true`. Default: 1 GiB for one stream, and 4 GiB for all. */
   readonly spooling?: SpoolingOptions | undefined
-  /** The limit on messages that await receipts, per partition. 0 means no limit. Default 1000. */
+  /**
+   * The limit on messages that await receipts, per partition. 0 means no limit. Default 1000.
+   *
+   * At this limit or the client's `memoryLimit`, senders wait in the order of their calls, even across producers. A
+   * value with a slow codec keeps its turn.
+   *
+   * - A message larger than `memoryLimit` is sent when no other message holds memory. A chunked message takes one queue
+   *   slot.
+   * - `memoryLimit` doesn't count the values of waiting senders. A connection that the broker stops reading can also
+   *   hold 1 MiB plus one entry of timed-out messages.
+   */
   readonly maxPendingMessages?: number | undefined
   /**
    * What a send does at `maxPendingMessages` or the client's `memoryLimit`: wait, or fail with a `QueueFullError`.
    * Default `"wait"`.
+   *
+   * With `"fail"`, a `sendAll` is accepted whole or not at all. A `sendAll` that exceeds a limit by itself is accepted
+   * if the producer has no messages ahead of it.
    */
   readonly onQueueFull?: "wait" | "fail" | undefined
   /**
@@ -169,6 +218,23 @@ export type Options<A, Read = A> = SendingOptions & {
   /**
    * How long a send may take from its call to its receipt. 0 means no limit. Default 30 seconds. A send with several
    * parts (chunks, a stream, a `sendAll`) times out only when none of its parts has made progress for this long.
+   *
+   * It includes encoding and time without a connection. A batch is as old as its oldest message. For a codec with
+   * `hasOwnTimeout`, like a claim check, it counts from the end of encoding. The timeout can fire up to a second late.
+   *
+   * A chunked or streamed send doesn't time out while the socket keeps taking its bytes. A spooled message, and the
+   * sends after it, don't time out while an earlier send makes progress.
+   *
+   * With low bandwidth, still choose a `maxMessageSize` that takes only a few seconds to send. The system's buffers can
+   * hide the progress of some megabytes, and a broker may close a connection on which one entry takes over 30 seconds.
+   *
+   * | the `TimeoutError` says | cause | fix |
+   * | --- | --- | --- |
+   * | `is not connected`, `had to reconnect` | The connection failed, for the reason that the error gives in parentheses | Remove that cause |
+   * | `is connected` | The broker is slow, or enforces a publish rate | Give the limited topic's producer a dedicated connection |
+   * | `leaving slowly` | The bandwidth is too low for the chunks, or the link has stopped | Lower `maxMessageSize` |
+   * | `for memory` | Other producers hold all of `memoryLimit` | Find the producer that gets no receipts |
+   * | `encoding`, `encoded`, `stream` | This send or an earlier one has a slow codec or stream | Give slow sends their own producer, or spool them |
    */
   readonly sendTimeout?: Duration.Input | undefined
   /** The first message gets this sequence id plus one. Default: the broker's last id for this producer name, or -1. */
@@ -209,6 +275,9 @@ export type Options<A, Read = A> = SendingOptions & {
   /**
    * Properties to add to every message of this producer. If a name occurs twice, the message's own property wins over
    * these, and these win over the client's. Default: none.
+   *
+   * A function runs once for each send call, with the caller's services. Sends keep their order while it runs. If it
+   * fails, the send fails with an `EncodeError`.
    */
   readonly messageProperties?: MessageProperties | undefined
   /** Metadata for the producer in the broker's statistics. It is not added to messages. Default: none. */
@@ -217,6 +286,8 @@ export type Options<A, Read = A> = SendingOptions & {
 
 /**
  * The metadata that one message carries besides its value.
+ *
+ * Don't change the options until their send ends. A lone surrogate in a key or a property is sent as U+FFFD.
  *
  * @category models
  */
@@ -232,15 +303,27 @@ export interface SendOptions {
   readonly orderingKey?: Uint8Array | undefined
   /** The message's properties: text values by name, which consumers read from `message.properties`. */
   readonly properties?: Readonly<Record<string, string>> | undefined
-  /** The time of the event that the message describes, as milliseconds since 1970 or a Date. */
+  /**
+   * The time of the event that the message describes, as milliseconds since 1970 or a Date.
+   *
+   * For an Effect `DateTime`, pass `DateTime.toEpochMillis(time)`.
+   */
   readonly eventTime?: number | Date | undefined
-  /** Delays delivery until this time, on Shared and Key_Shared subscriptions. Milliseconds since 1970, or a Date. */
+  /**
+   * Delays delivery until this time, on Shared and Key_Shared subscriptions. Milliseconds since 1970, or a Date.
+   *
+   * For an Effect `DateTime`, pass `DateTime.toEpochMillis(time)`.
+   */
   readonly deliverAt?: number | Date | undefined
   /** Delays delivery by this duration, on Shared and Key_Shared subscriptions. */
   readonly deliverAfter?: Duration.Input | undefined
   /**
    * The message's sequence id, for deduplication by your own numbering. It must grow from message to message. Default:
    * the producer's next id.
+   *
+   * A producer numbers its messages from 0. A send that fails before it is queued leaves no gap in the ids, but a
+   * failed stream does. Ids go up to 2^53 - 1, and `make` fails if another client has used a higher id under the same
+   * producer name.
    */
   readonly sequenceId?: number | undefined
   /** The clusters to replicate this message to. Default: the namespace's replication clusters. */
@@ -249,6 +332,24 @@ export interface SendOptions {
 
 /**
  * The options of `sendStream`: those of a message, and the stream's length.
+ *
+ * These sources fail with a `StreamError`, although they end without an error:
+ *
+ * - A form's file that its parser reports as `truncated`. busboy says that even of a whole file of exactly its limit.
+ * - A request whose body is shorter than its `Content-Length`.
+ * - A stream or request that was read to its end before, or of which another send has taken bytes.
+ * - A request or a form's file that is flowing, or has given bytes to a `data` listener or a pipe that is still
+ *   attached. With promises, a progress listener is fine if no `await` lies between it and the send.
+ * - Effect's request after any earlier read, if you pass the request itself.
+ *
+ * To peek at a file, keep it paused, and put the bytes back with `unshift`. If you then add a progress listener, call
+ * `resume` directly before the send, or the file looks as if it had lost bytes.
+ *
+ * A cancelled request fails the send with a `StreamError` too. But with promises, the send usually rejects with the
+ * request's own error, which has no `reason`.
+ *
+ * Your server can still answer after a failed send. With promises, the rest of a request or of a form's file is
+ * discarded, and any other Node stream is destroyed.
  *
  * @category models
  */
@@ -261,6 +362,11 @@ export interface SendStreamOptions extends SendOptions {
 
 /**
  * The options of a `sendStream` that reads its whole stream before it sends.
+ *
+ * A spooled message takes no `sequenceId`, because later sends overtake it. A `length` is checked if you give one.
+ *
+ * The producer's `"zstd"` or `"zlib"` applies, if the spool has space for the compressed copy. LZ4 and Snappy can't
+ * stream, and don't apply.
  *
  * @category models
  */

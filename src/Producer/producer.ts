@@ -13,6 +13,19 @@ import type { HttpServerRequest, StreamOptions, Widened } from "./source/paramet
 /**
  * A producer that sends values of type `A` to one topic. Many fibers may use it at the same time.
  *
+ * When one partition ends:
+ *
+ * | | after a `ProducerFencedError` or `TopicNotFoundError` | after a `TopicTerminatedError` or `IncompatibleSchemaError` |
+ * | --- | --- | --- |
+ * | `send`, `sendAll`, `sendStream`, `sink` | Pending and later sends fail on all partitions | A call fails if one of its messages is routed to the partition that has ended. Routing doesn't avoid that partition |
+ * | `flush` | It fails | It waits for the other partitions, and then fails |
+ * | `connection` | It is `Failed` | It is `Failed`, and its `topics` name the partition |
+ * | the other partitions | They are closed on the broker | They stay open |
+ * | a new partition | It is not opened | It is opened |
+ *
+ * `lastSequenceId`, `pendingMessages` and closing still work after any of these errors. On a scalable topic, every
+ * final error ends the whole producer. A fenced producer learns of that only at its next send or reconnect.
+ *
  * @category models
  */
 export interface Producer<A> {
@@ -58,8 +71,9 @@ export interface Producer<A> {
   ) => Effect.Effect<ReadonlyArray<SendReceipt>, PulsarError.PulsarError>
   /**
    * Sends one message from a stream of known length, such as a file. Each chunk is sent as soon as its bytes arrive.
-   * Memory holds only the chunks that await receipts (12 MiB) and the next chunk. The bytes must already be encoded as
-   * the topic's codec would encode them. They are not compressed, because the first chunk must state the total size.
+   * Memory holds only the chunks that await receipts (12 MiB) and the next chunk, which `memoryLimit` doesn't count.
+   * The bytes must already be encoded as the topic's codec would encode them.
+   * They are not compressed, because the first chunk must state the total size.
    *
    * The producer sends nothing else meanwhile: other sends wait, and their timeouts keep running. So give streams their
    * own producer. The send timeout restarts with each receipt, and whenever the stream delivers bytes.
@@ -97,9 +111,12 @@ export interface Producer<A> {
   /**
    * A Sink that sends its input in order, with up to `maxPendingMessages` in flight. It fails with the first failed
    * send.
+   *
+   * What a stopped sink has stored is a beginning of its Stream, or with partitions a beginning of each partition's
+   * share. A send that fails after a wait, in a codec, a store or the broker, can still leave a hole.
    */
   readonly sink: Sink.Sink<void, A, never, PulsarError.PulsarError>
-  /** Waits until all earlier sends have completed. Fails if one of them fails during the wait. */
+  /** Waits until all earlier sends have completed. If any of them fails during the wait, it fails with the first such error. */
   readonly flush: Effect.Effect<void, PulsarError.PulsarError>
   /** The highest sequence id that the broker has confirmed, or -1 if there is none. Each segment of a scalable topic counts anew. */
   readonly lastSequenceId: Effect.Effect<number>

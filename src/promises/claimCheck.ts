@@ -61,7 +61,11 @@ export async function* getStream(
 
 const folderRules = O.struct<{ readonly folder: string }>()({ folder: O.required(O.nonEmptyText) })
 
-/** A store in a folder, which is created if it is missing. Several processes may share it. */
+/**
+ * A store in a folder, which is created if it is missing. Several processes may share it.
+ *
+ * `ClaimCheckStore.layerFileSystem` has the details.
+ */
 export const fileStore = async (options: { readonly folder: string }): Promise<BuiltInStore> => {
   const path = await import("@effect/platform-node/NodePath")
   const store = O.check(folderRules, options, { operation: "fileStore" }).pipe(
@@ -86,7 +90,11 @@ export interface S3Options extends Omit<S3.Options, "credentials" | "headers"> {
   readonly headers?: Readonly<Record<string, string | undefined>> | undefined
 }
 
-/** A store in Amazon S3, or in an object store with the same API. Rejects with an `InvalidConfigError` for wrong options. */
+/**
+ * A store in Amazon S3, or in an object store with the same API. Rejects with an `InvalidConfigError` for wrong options.
+ *
+ * `S3ClaimStore.layer` lists the limits, and the permissions for KMS, versioning and Object Lock.
+ */
 export const s3Store = async (options: S3Options): Promise<BuiltInStore> => {
   const [{ make }, { layerWithoutTraces }] = await Promise.all([
     import("../S3ClaimStore.ts"),

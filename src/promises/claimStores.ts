@@ -17,7 +17,11 @@ export interface StoreContext {
 
 /** A store of your own. Anyone who can write to the topic chooses the keys that `get` is called with. */
 export interface Store {
-  /** Stores an object atomically. The same key always has the same bytes. */
+  /**
+   * Stores an object atomically. The same key always has the same bytes.
+   *
+   * To keep the bytes after the call has ended, copy them, because a sender may then refill its buffer.
+   */
   put(key: string, bytes: Uint8Array, context: StoreContext): unknown
   /** Fetches an object, or gives nothing if it doesn't exist. */
   get(key: string, context: StoreContext): Uint8Array | null | undefined | PromiseLike<Uint8Array | null | undefined>

@@ -28,9 +28,16 @@ export type MultiOptions<A, Read = A> =
     /**
      * Confines the sends to this `tenant/namespace`. A name without a slash is then a topic in it. Other namespaces, single
      * partitions, non-persistent and system topics are refused. Default: any topic.
+     *
+     * A system topic is one whose name begins with `__`. A name with a control character is refused too. Each refusal
+     * is an `InvalidConfigError`.
      */
     readonly namespace?: string | undefined
-    /** The most topics that have an open producer. The least recently used one closes for the next. Default 1000. */
+    /**
+     * The most topics that have an open producer. The least recently used one closes for the next. Default 1000.
+     *
+     * If all producers are busy, a send to another topic waits until one has finished.
+     */
     readonly maxOpen?: number | undefined
     /** A topic's producer closes after this time without a send. Default 5 minutes. */
     readonly idleTimeout?: Duration.Input | undefined
@@ -39,6 +46,9 @@ export type MultiOptions<A, Read = A> =
 /**
  * A producer that takes the topic with each send. Sends to one topic keep their order, and a failure of one topic fails only its
  * own sends. A value is encoded when its topic's producer is open, so don't change an object before its send has ended.
+ *
+ * With `onQueueFull: "fail"`, at most `maxPendingMessages` calls wait for a topic's producer. A producer that has
+ * failed permanently is replaced at the next send.
  *
  * @category models
  */
