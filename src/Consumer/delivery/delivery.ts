@@ -156,7 +156,7 @@ export class MessageDelivery<A> implements MessageHolder {
         const message = taken[taken.length - 1]
         this.decoding.add(message)
         message.received.session.delivered.onProgress(message.received)
-        return Effect.flatMap(waiting, (delivery) => {
+        return Effect.flatMap(queue.untilShut(waiting), (delivery) => {
           this.decoding.delete(message)
           onDecoding?.(false)
           taken.pop()

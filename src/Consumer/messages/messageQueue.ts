@@ -5,6 +5,7 @@
  * at its front, even after its end.
  */
 import * as Cause from "effect/Cause"
+import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scheduler from "effect/Scheduler"
 import { callUserCode } from "../../internal/callUserCode.ts"
@@ -50,6 +51,7 @@ export class MessageQueue {
   private readonly takers = new Set<() => void>()
   private isWakeScheduled = false
   private isShut = false
+  private readonly closing = Deferred.makeUnsafe<never, PulsarError.PulsarError>()
 
   constructor(dispatcher: Scheduler.SchedulerDispatcher) {
     this.dispatcher = dispatcher
@@ -177,6 +179,12 @@ export class MessageQueue {
     this.returned = []
     this.ending ??= Effect.failSync(error)
     this.wakeTakers()
+    callUserCode(() => Deferred.doneUnsafe(this.closing, Effect.failSync(error)))
+  }
+
+  /** Interrupts the decoding of a taken message when the consumer closes, and fails as a waiting receive does. */
+  untilShut<A>(decoding: Effect.Effect<A>): Effect.Effect<A, PulsarError.PulsarError> {
+    return Effect.raceFirst(decoding, Deferred.await(this.closing))
   }
 
   has(session: Session): boolean {
