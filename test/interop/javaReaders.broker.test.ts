@@ -19,15 +19,17 @@ describe.skipIf(missing)("a Java reader", () => {
   afterAll(() => java.stop())
   const test = testOn(() => ofPulsar(serviceUrl, adminUrl))
 
+  // Java 4.2.4 skips the header in a pair, but its `getValue` doesn't for a plain Avro message.
   test(
     "skips the header that the topic's schema names, so a codec without one is refused",
     Effect.fnUntraced(function*() {
       const [name, codec] = [topicName(), Codec.avro(recordOf({ x: "int" }))]
       const withHeader = under({ ...codec.schemaInfo!, properties: { __AVRO_READ_OFFSET__: "1" } })
       yield* Effect.promise(() => java.call("read", "auto", name, 0))
-      yield* write(name, withHeader, yield* Effect.map(codec.encode({ x: 320 }), (bytes) => bytes!))
-      assert.deepStrictEqual(yield* Effect.promise(() => java.call("read", "auto", name, 1)), [`{"x": -3}`])
-      assert.include((yield* Effect.flip(write(name, codec))).message, "skip 1 bytes")
+      const value = (yield* codec.encode({ x: 320 }))!
+      yield* write(name, Codec.keyValue(Codec.string, withHeader), { key: "k", value })
+      assert.deepStrictEqual(yield* Effect.promise(() => java.call("show", "auto", name, 1)), [`k {"x": -3}`])
+      assert.include((yield* Effect.flip(write(name, Codec.keyValue(Codec.string, codec)))).message, "skip 1 bytes")
     })
   )
 

@@ -214,6 +214,7 @@ public final class Golden {
     }
 
     private static String textOf(Object object) throws Exception {
+        if (object instanceof GenericObject generic) return textOf(generic.getNativeObject());
         if (object instanceof KeyValue pair) return textOf(pair.getKey()) + " " + textOf(pair.getValue());
         if (object == null || object.getClass().getEnclosingClass() != Golden.class) return oneLine(object);
         List<String> pairs = new ArrayList<>();
