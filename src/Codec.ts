@@ -20,6 +20,7 @@ import { type Auto, autoDecoder } from "./Codec/auto.ts"
 import { type AvroDefinition, type AvroOptions, makeAvro } from "./Codec/avro/codec.ts"
 import { type JsonOptions, makeJson } from "./Codec/json/codec.ts"
 import { isPairKey, type KeyValue, type KeyValueOptions, makeKeyValue, saysSeparated } from "./Codec/keyValue.ts"
+import { needsNoCopy, passingTo } from "./Codec/memory/callerBytes.ts"
 import { makeEncode } from "./Codec/memory/pooledEncoding.ts"
 import { construct, tombstone } from "./Codec/mismatch.ts"
 import type { ByteSource, Codec, MakeOptions, Unsent } from "./Codec/model.ts"
@@ -113,10 +114,11 @@ export const make = <A>(options: MakeOptions<A>): Codec<A> => {
  */
 export const bytes: Codec<Uint8Array> = make({
   contentType: "application/octet-stream",
-  encode: (value) =>
+  encode: needsNoCopy((value: Uint8Array) =>
     value instanceof Uint8Array
       ? Effect.succeed(value)
-      : Effect.fail(new EncodeError({ message: `expected a Uint8Array, got ${typeof value}` })),
+      : Effect.fail(new EncodeError({ message: `expected a Uint8Array, got ${typeof value}` }))
+  ),
   decode: (bytes) => bytes === null ? Effect.fail(tombstone) : Effect.succeed(bytes),
   canDecode: () => true
 })
@@ -615,7 +617,7 @@ export const nullable = <A, I = A>(codec: Codec<A, I>): Codec<A | null, I | null
 
 const withTombstones = <A, I>(codec: Codec<A, I>): Codec<A | null, I | null> => ({
   ...codec,
-  encode: (value) => value === null ? Effect.succeed(null) : codec.encode(value),
+  encode: passingTo(codec, (value: I | null) => value === null ? Effect.succeed(null) : codec.encode(value)),
   encodeKey: codec.encodeKey && ((value) => value === null ? Effect.succeed(undefined) : codec.encodeKey!(value)),
   decode: (bytes: Uint8Array | null, context?: DecodeContext): Effect.Effect<A | null, DecodeError> =>
     // If the codec stores a part of the value in the message key, a message with such a key and no payload is not a tombstone.

@@ -15,6 +15,7 @@ import { immediateExit } from "../internal/effectInternals.ts"
 import { unwrapUnknown } from "../internal/unwrapUnknown.ts"
 import { codecEffect } from "../internal/userResult.ts"
 import * as PulsarError from "../PulsarError.ts"
+import { ownIfSmall } from "./memory/callerBytes.ts"
 import { pooledFormOf } from "./memory/pooledEncoding.ts"
 import { unwrapped } from "./mismatch.ts"
 
@@ -120,7 +121,7 @@ export const streamEncoder = <A>(
       Effect.map((encoded): ByteSource<E, R> => {
         if (!(encoded instanceof Uint8Array)) return encoded
         kept?.push(encoded)
-        return { bytes: Stream.succeed(encoded), length: encoded.length }
+        return { bytes: Stream.succeed(ownIfSmall(encoded)), length: encoded.length }
       }),
       Effect.mapError((error): E | PulsarError.PulsarError =>
         error instanceof PulsarError.EncodeError ? fail(error) : error as E

@@ -46,7 +46,8 @@ export const reusing = Codec.make<Uint8Array>({
 })
 const collecting = Codec.make({
   ...bytes,
-  encodeStream: (source) => Effect.map(Stream.runCollect(source.bytes), (all) => Buffer.concat(all))
+  encodeStream: (source) =>
+    Effect.map(Stream.runCollect(source.bytes), (all) => output.subarray(0, Buffer.concat(all).copy(output)))
 })
 const inValue: Wrapper["shape"] = { wrap: (value) => ({ key: "k", value }), unwrap: ({ value }) => value }
 const inKey: Wrapper["shape"] = { wrap: (key) => ({ key, value: new Uint8Array(100) }), unwrap: ({ key }) => key }
