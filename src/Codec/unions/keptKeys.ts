@@ -83,6 +83,13 @@ const linkOf = memoize(({ annotations, typeParameters }: SchemaAST.Declaration):
     : toCodec?.(typeParameters.map((type) => Schema.make<Schema.Top>(type)))
 })
 
+const unionMembersOf = (node: AST): ReadonlyArray<AST> | undefined =>
+  node._tag === "Union"
+    ? node.types
+    : node._tag === "Declaration" && standsForUnion(node)
+    ? node.typeParameters
+    : undefined
+
 /** An object that stands for two nodes in the memo. */
 const pairOf = memoize((from: AST) => memoize((to: AST) => [from, to]))
 
@@ -115,7 +122,8 @@ export class KeptKeys {
 
   /** Whether `other` would keep everything of the value that `member` keeps, and more. Only `member` is known to fit. */
   *keepsMore(other: AST, member: AST, value: unknown): Steps<boolean> {
-    return (yield* this.compare(member, other, value)) === gain
+    const found = this.compare(member, other, value)
+    return (typeof found === "number" ? found : yield* found) === gain
   }
 
   /** The member's result, if the value fits. */
@@ -133,11 +141,7 @@ export class KeptKeys {
 
   /** The node that gets the value, inside any unions. Undefined if no member fits. */
   private *resolve(node: AST, value: object): Steps<AST | undefined> {
-    const members = node._tag === "Union"
-      ? node.types
-      : node._tag === "Declaration" && standsForUnion(node)
-      ? node.typeParameters
-      : undefined
+    const members = unionMembersOf(node)
     if (members === undefined) return node
     const candidates = members.filter((member) => mayAccept(member, value))
     if (candidates.length > 1 && isCrowded(this.options)) {
@@ -162,7 +166,8 @@ export class KeptKeys {
     return best
   }
 
-  private *compare(member: AST, other: AST, value: unknown): Steps<number> {
+  /** Most values need no look inside. Their answer is a plain number, because a generator for each would be slow. */
+  private compare(member: AST, other: AST, value: unknown): number | Steps<number> {
     const [from, to] = [inputOf(member), inputOf(other)]
     if (from === to || value === undefined) return same
     // `Void` takes any value, and keeps nothing of it.
@@ -170,14 +175,21 @@ export class KeptKeys {
     if (from._tag === "Void") return gain
     // `JSON.stringify` refuses a bigint.
     if (!Predicate.isObjectOrArray(value)) return typeof value === "bigint" && to._tag === "Any" ? loss : same
+    return this.compareObject(from, to, value)
+  }
+
+  private *compareObject(from: AST, to: AST, value: object): Steps<number> {
     const answers = answersTo<number>(this.options, pairOf(from)(to))
     const known = answers?.get(value)
     if (known !== undefined) return known
-    const a = yield* this.resolve(from, value)
-    const b = yield* this.resolve(to, value)
-    const change = a === undefined || b === undefined
+    const a = unionMembersOf(from) === undefined ? from : yield* this.resolve(from, value)
+    const b = unionMembersOf(to) === undefined ? to : yield* this.resolve(to, value)
+    const found = a === undefined || b === undefined
       ? loss
-      : yield* (a === from && b === to ? this.compareNodes(a, b, value) : this.compare(a, b, value))
+      : a === from && b === to
+      ? this.compareNodes(a, b, value)
+      : this.compare(a, b, value)
+    const change = typeof found === "number" ? found : yield* found
     answers?.set(value, change)
     return change
   }
@@ -193,10 +205,8 @@ export class KeptKeys {
     if (Array.isArray(value)) {
       for (let i = 0; i < value.length && change !== loss; i++) {
         const [from, to] = [itemOf(a, i, value.length), itemOf(b, i, value.length)]
-        change = Math.max(
-          change,
-          from === undefined || to === undefined ? loss : yield* this.compare(from, to, value[i])
-        )
+        const found = from === undefined || to === undefined ? loss : this.compare(from, to, value[i])
+        change = Math.max(change, typeof found === "number" ? found : yield* found)
       }
       return change
     }
@@ -206,8 +216,10 @@ export class KeptKeys {
       if (part === undefined) continue
       const named = fieldsOf(b).get(key)
       const [from, to] = [fieldsOf(a).get(key) ?? restOf(a), named ?? restOf(b)]
-      if (from !== undefined) change = Math.max(change, to === undefined ? loss : yield* this.compare(from, to, part))
-      else if (named !== undefined) change = gain
+      if (from !== undefined) {
+        const found = to === undefined ? loss : this.compare(from, to, part)
+        change = Math.max(change, typeof found === "number" ? found : yield* found)
+      } else if (named !== undefined) change = gain
       if (change === loss) break
     }
     return change
@@ -217,8 +229,8 @@ export class KeptKeys {
     if (declaredAs(a) === undefined || declaredAs(a) !== declaredAs(b)) return same
     const [from, to] = [linkOf(a), linkOf(b)]
     const getter = from?.transformation._tag === "Transformation" ? from.transformation.encode : undefined
-    return getter?._tag === "Transform" && to !== undefined
-      ? yield* this.compare(from!.to, to.to, getter.transform(value))
-      : same
+    if (getter?._tag !== "Transform" || to === undefined) return same
+    const found = this.compare(from!.to, to.to, getter.transform(value))
+    return typeof found === "number" ? found : yield* found
   }
 }
