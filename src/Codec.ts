@@ -65,6 +65,13 @@ const isJson = (contentType: string): boolean => /^application\/(.*\+)?json$/.te
 /**
  * Creates a custom codec from an `encode` and a `decode` function.
  *
+ * To use services, make the codec inside an Effect that takes them. `encode` and `decode` run in the context of the
+ * calling fiber, and also see the one that the producer or consumer was made in. A codec that throws or dies, also inside
+ * `Effect.try`, gives an `EncodeError` or a `DecodeError` with the cause's name and message.
+ *
+ * `decode(bytes, context)` gets the message's `key` and `schemaVersion`, and with `needsSchema: true` the writer's
+ * `schema`. A codec that wraps another must pass on `context`, `needsSchema` and `encodeKey`.
+ *
  * @example A codec for another format
  * ```ts
  * import { Effect } from "effect"
@@ -304,6 +311,44 @@ export interface SchemaWithoutServices<_Advice, A, I> extends Schema.Codec<A, I>
  * Avro can't express some schemas: a union of structs, a tuple, a field name with a hyphen. Their codec has no
  * `schemaInfo` and registers nothing. It logs a warning that names the field.
  *
+ * `Schema.Unknown` takes JSON values only, and `Schema.Any` whatever `JSON.stringify` makes. For a `Schema.Class`, the
+ * codec also takes a plain object.
+ *
+ * The schema runs synchronously, without the program's References or Clock. For any other schema, use {@link effectful}.
+ *
+ * **Unions**
+ *
+ * The codec takes the first member that keeps all keys of the value, at any depth. So `Union([Array(Cat), Array(Dog)])`
+ * gives dogs if the items have a field that only `Dog` has. If the value has a tag, the tag alone chooses the member. An
+ * instance of a class that has only its declared fields is encoded as that class.
+ *
+ * - Keys that no member names play no part in the choice. So a `Record` or `Unknown` that follows a struct in the union
+ *   gets only the values that the struct refuses.
+ * - Text goes to the first member that can read it, such as a `String` or a `Date`. Effect tries a `BigInt` before the
+ *   other members of the same union.
+ * - The keys of JSON inside a string, as with `Schema.fromJsonString`, play no part in the choice of a member for
+ *   decoding.
+ *
+ * A nested union behaves like its flat form, with one exception, which holds for Avro too. Take
+ * `Union([Union([Date, A]), String, B])`, where `A` and `B` are structs without tags. Both the inner `Date` and the outer
+ * `String` can read the text `"2024"`. The codec then chooses a member that would write exactly that text again, so
+ * `"2024"` stays a string and a `Date` stays a `Date`. If several members would, it prefers a literal, then a `Date`, and
+ * then the others in their order.
+ *
+ * If an object fits two members of a union, even a strict codec takes the first in two cases:
+ *
+ * - The union lies inside a plain object that you pass in place of a class's instance.
+ * - Refusing both members would give the value to another member, which drops some of its keys.
+ *
+ * Decoding nested unions without tags takes time in proportion to the message's size, and an error lists the first 12
+ * problems. In a recursive union without tags, let `Schema.suspend` return one constant schema. With
+ * `Schema.suspend(() => makeTree())`, each level has a new union, and the work doubles at each level where the codec must
+ * try two members. Such a schema has two limits:
+ *
+ * - The codec refuses a value after it has tried about 2,000 such unions.
+ * - If a member drops keys of a value with more than about six levels, the codec stops looking for nested members that
+ *   keep them, and warns once.
+ *
  * @example A codec from a class
  * ```ts
  * import { Schema } from "effect"
@@ -345,6 +390,62 @@ export const json = <A, I>(
  *
  * Nothing is registered with the broker, unless you give a `definition`.
  *
+ * An error doesn't have the library's message, which may quote values. A value above `maxDecodedSize` is still sent, with
+ * one warning.
+ *
+ * **What a send checks**
+ *
+ * Consumers get a `Date` or `bigint` as text, so the schema may give them another value than the sender's. Each send
+ * checks that:
+ *
+ * | for the text of a `Date` or `bigint`, the schema | example | the send |
+ * | --- | --- | --- |
+ * | gives the same output as for the value | `z.coerce.date()` | works |
+ * | accepts the text, but not the original value | `z.iso.datetime()`, also within a `catch` | works |
+ * | keeps the text | `z.union([z.date(), z.string()])`, `z.unknown()` | works, and warns once for each field |
+ * | gives another output, without a fallback | `z.union([z.bigint(), z.coerce.number()])` | works, and warns once for each field |
+ * | gives another output, within a `catch` or `fallback` | `z.date().catch(fallback)` | fails with an `EncodeError` |
+ * | refuses it | `z.date()` | fails with an `EncodeError` |
+ *
+ * A `catch` of zod or a `fallback` of valibot replaces a value without an error, so consumers wouldn't notice the loss. A
+ * send therefore fails if consumers would read another value than the sender's in such a field, whatever the cause. JSON
+ * leaves out an `undefined` field, and the send also fails if that makes other fields fall back.
+ *
+ * Any other difference only gives a warning. The codec doesn't recognize a fallback that you write as a transform, so that
+ * is one such case. Another is a lost value that a transform would have changed.
+ *
+ * You can use a default that varies, such as a random id: it is stored, so all consumers get the same one. The schema has
+ * to read it back unchanged, so write `z.coerce.date().default(() => new Date())`. With `z.date()` that default can't be
+ * stored, and the codec warns once.
+ *
+ * **Memory for invalid messages**
+ *
+ * The issues that a validation library reports for an invalid message can take a thousand times the memory of that
+ * message. If you don't trust a topic's producers, take two precautions:
+ *
+ * - Use `z.discriminatedUnion` or `v.variant` for unions, or declare the tag of each member first. A plain union tries all
+ *   its members.
+ * - If your schema collects all issues, as described below, set `maxDecodedSize` to about a two-hundredth of the heap. Set
+ *   it lower for objects with more than ten required fields. The limit doesn't count the memory of issues, but it bounds
+ *   their number.
+ *
+ * For a large message, the codec asks the library only for the first issues:
+ *
+ * | library | for a large message | still collects all issues |
+ * | --- | --- | --- |
+ * | valibot | stops at the first issue | of async containers such as `arrayAsync`, which start all their items at once |
+ * | zod 4.6 | stops at the first wrong type or missing field | of a record's entries, of async items, and of checks such as `min` |
+ * | zod 3 | keeps only the first issues | inside a union or a `catch` |
+ * | ArkType | first runs `allows`, so a `narrow` runs twice, and the error names no field | after a morph |
+ * | others, and a zod 4 without `z.validate` | validates as usual | always |
+ *
+ * A callback of valibot's `fallback` or zod 4's `catch` can read the issues, so a schema with one collects them all. That
+ * doesn't apply to a callback of the form `() => value`, or to one for a plain scalar such as `z.string()`. A schema also
+ * collects all issues if it has a `v.lazyAsync`, or a `v.lazy` whose callback takes the input, because these may hide a
+ * fallback.
+ *
+ * A message counts as large above 20 kB, or less if the schema has many fields or plain unions.
+ *
  * @example A codec from a zod schema
  * ```ts
  * import { Codec } from "effect-pulsar"
@@ -375,6 +476,43 @@ export const standard = <I, A>(
  * only an Avro definition, its values are plain objects, like those of {@link auto}.
  *
  * Throws a `PulsarError` with an `InvalidConfigError` for a schema or a definition that Avro can't use.
+ *
+ * The schema runs synchronously, without the program's References or Clock. For any other schema, use {@link effectful}.
+ *
+ * **Schemas and definitions**
+ *
+ * - An `undefined` in a list or map needs `NullOr`. For a tuple, `Unknown` or another class, `Codec.avro` throws and names
+ *   the field.
+ * - For a `Schema.Class`, the Avro and JSON codecs also take a plain object.
+ * - The option `definition` must have every field of the Effect Schema, except literal fields.
+ *
+ * A union's default belongs to the first branch that it fits. A malformed logical type, such as a decimal with
+ * `"precision": "10"`, is ignored with a warning, so the field has its underlying bytes or number.
+ *
+ * If the codec's own definition gives a `DateFromMillis` field no unit, the codec converts from the writer's unit. Without
+ * `strict`, it refuses a timestamp in a finer unit that would fall in early 1970, because that number is probably
+ * unconverted milliseconds.
+ *
+ * **Unions**
+ *
+ * The codec matches the members of a `Schema.Union` to the records of an Avro union by the table below, and not by their
+ * order. A message whose record matches no member is undecodable.
+ *
+ * | member of the `Schema.Union` | the Avro record or branch that it matches |
+ * | --- | --- |
+ * | a class, or a struct with an `identifier` | the record of that name |
+ * | a struct with a `_tag` or another literal | the record whose name is the literal's value, even if the record lacks that field. Case and separators are ignored, so `order_placed` matches `OrderPlaced` |
+ * | a struct without a name | the one record that has its fields |
+ * | `TaggedStruct("double", { value })` | the branch that the tag names, here `double`. Use this to tell apart branches whose JavaScript values look alike |
+ *
+ * To encode a value, the codec chooses its member as {@link json} does. A decoded object keeps its branch, unless you have
+ * added a key that only another member keeps.
+ *
+ * A codec without an Effect Schema remembers from which branch of a union it has read a record, and writes that object as
+ * the same branch. `Codec.branchOf(record)` gets that branch, and `Codec.asBranch(name, record)` sets it. Any other plain
+ * value takes the first branch that would read it back as the same kind of value, or else the first branch that fits.
+ *
+ * To decode in a test, call `codec.decode(bytes, { schema: codec.schemaInfo })`.
  *
  * @example A codec from a class
  * ```ts
@@ -412,11 +550,15 @@ export const avro: {
  * The codec keeps the services of the place where this effect runs, so use it only while they are alive. A `Reference` that
  * isn't set there comes from the fiber that sends or receives.
  *
- * A step can run several times for one value: in a union, for a plain object that stands for a class, and after a failure.
+ * A step can run several times for one value: in a union, for a plain object that stands for a class, and after a failure or an
+ * interruption.
+ *
  * `sendTimeout` limits the encoding, but nothing limits the decoding. If a step fails or dies, the send has an `EncodeError`, or
  * the message is undecodable. So give a call to a service its own timeout and retries.
  *
  * Fails with an `InvalidConfigError` for a schema or an option that the format can't use.
+ *
+ * The codec may read a value after a wait, so don't change an object, or the bytes in it, until its send has ended.
  *
  * @example A schema with an asynchronous check
  * ```ts
@@ -458,6 +600,15 @@ export const effectful = <Format extends "json" | "avro", A, I, RD, RE>(
  *
  * Throws a `PulsarError` with an `InvalidConfigError` for a type without descriptors.
  *
+ * | library | argument | values |
+ * | --- | --- | --- |
+ * | `@bufbuild/protobuf`, which you install | a generated schema, such as `OrderSchema` | typed, except in early 2.x versions |
+ * | `protobufjs` | a `Type`, because static classes have no descriptors | objects that pass `Type.verify`; integers may be `bigint` |
+ *
+ * Generate from the same `.proto` files as Java does. protobufjs forgets details of the files, so the broker may store its
+ * schema as an additional version. A message that is read and sent again keeps its unknown fields. The first call that
+ * needs `@bufbuild/protobuf` imports it, and is asynchronous.
+ *
  * @category constructors
  */
 export const protobufNative = <T extends ProtobufType, A = ProtobufValue<T>>(
@@ -480,6 +631,8 @@ export const protobuf = <T extends ProtobufType, A = ProtobufValue<T>>(
 
 /**
  * Creates a codec for key/value pairs, like the Java client's `Schema.KeyValue`. Either part may be `null`.
+ *
+ * A separated key chooses the partition, so its codec must encode without waiting.
  *
  * @category combinators
  */
@@ -542,6 +695,9 @@ export const autoWith = (options: Lenient<DecodeLimit>): Codec<Auto> =>
  *
  * Records are plain objects. A 64-bit integer is a `bigint`, bytes are a `Uint8Array`, an Avro timestamp is a `Date`,
  * and a decimal is text. This codec can't encode: to send, use {@link encodedAs}.
+ *
+ * Those rules hold for Avro, JSON and `PROTOBUF_NATIVE`, and an enum is text. Pairs and primitive types give the values of
+ * their codecs. A message without a schema gives bytes, and so does `PROTOBUF`, whose schema lacks the field numbers.
  *
  * @category constructors
  */
