@@ -48,6 +48,7 @@ export const costly = [
   "test/conformance/unreadable.broker.test.ts",
   // They start many processes of other clients.
   "test/differential/differential.broker.test.ts",
+  "test/interop/effectful.broker.test.ts",
   "test/interop/encryption.broker.test.ts",
   "test/interop/foreignTopics.broker.test.ts",
   "test/interop/formats.broker.test.ts",
