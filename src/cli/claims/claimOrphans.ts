@@ -27,7 +27,7 @@ import { counted } from "../output/table.ts"
 import { requireClassic } from "../subscriptions/backlog.ts"
 import { makeScan } from "./claimScan.ts"
 import { isBucket, isDeliverable, openStore, requireReadable, storeFlags, unlessMissing } from "./claimSources.ts"
-import { makeLetterTopics } from "./letterTopics.ts"
+import { isLetterTopicOf, makeLetterTopics } from "./letterTopics.ts"
 
 /**
  * The minimum age of an object that may be deleted. A younger one may belong to a send in progress, which by default can
@@ -109,7 +109,9 @@ const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Ma
     else all.push(scanned)
     yield* noteScanned(topic, count)
   }
-  const given = all.map(({ whole }) => whole)
+  const sources = [...all]
+  const given = sources.map(({ whole }) => whole)
+  const unreadable = []
   const seen = new Set(given.flatMap(({ partitions }) => partitions()))
   // List again after each round, because a message that fails meanwhile can create its dead letter topic.
   while (true) {
@@ -117,9 +119,14 @@ const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Ma
     if (found.length === 0) break
     for (const topic of found) {
       seen.add(topic)
-      const scanned = yield* scanTopic({ ...input, topic }, orphans, letterTopics.isOfOtherTopic)
-      if (scanned !== undefined) all.push(scanned)
-      yield* noteScanned(topic, scanned?.scan.count() ?? 0)
+      const scanned = yield* Effect.result(scanTopic({ ...input, topic }, orphans, letterTopics.isOfOtherTopic))
+      if (scanned._tag === "Failure") {
+        // The user didn't name this topic, so its failure prevents only a deletion.
+        unreadable.push(`${topic} may need objects, and could not be read: ${scanned.failure.message}`)
+      } else if (scanned.success !== undefined) {
+        all.push(scanned.success)
+        yield* noteScanned(topic, scanned.success.scan.count())
+      }
     }
   }
   // Without a list, a mistyped name would leave the real dead letter topic unread.
@@ -130,13 +137,14 @@ const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Ma
   const withheld = yield* Effect.forEach(all, ({ finish }) => finish)
   const unread = yield* findUnreadPartitions(given)
   const unclear = all.flatMap(({ scan, topic }) => {
-    const doubt = scan.doubt(Option.getOrElse(input.unframedUntil, () => -1))
+    const framedAt = sources.filter((one) => isLetterTopicOf(topic, one.topic)).map((one) => one.scan.firstFramedAt())
+    const doubt = scan.doubt(Option.getOrElse(input.unframedUntil, () => -1), Math.min(...framedAt))
     return doubt === undefined ? [] : [
       `message ${doubt.messageId} of ${topic} ${doubt.why}, so it may hide a key; if such messages need no object, ` +
       `pass --unframed-until ${timeOf(doubt.publishTime)}`
     ]
   })
-  return [...letterTopics.failures(), ...withheld.flat(), ...unread, ...unclear]
+  return [...letterTopics.failures(), ...unreadable, ...withheld.flat(), ...unread, ...unclear]
 })
 
 const refuseUnsafe = Effect.fnUntraced(function*(input: OrphansInput) {
@@ -220,12 +228,15 @@ export const orphans = Command.make(
     [
       "Compacted messages count too. Producers may keep running.",
       "The command fails at an encrypted message, because it can't see which object that message needs.",
+      "If the command can't read a dead letter or retry topic that you didn't name, it warns, and --delete deletes " +
+      "nothing.",
       "--delete deletes nothing if a given topic is empty, because its name may be mistyped. The dead letter and " +
       "retry topics of a given topic may be empty.",
       "--delete deletes nothing unless it has read every message. A damaged entry prevents that. So does a " +
       "partition that was left out or added meanwhile, or a transaction that stays open for --timeout.",
       "--delete deletes nothing if a message lacks chunks, or has no claim check frame and is not older than its " +
-      "topic's first frame. --unframed-until declares that such messages up to that time need no object."
+      "topic's first frame. --unframed-until declares that such messages up to that time need no object.",
+      "A dead letter or retry topic without any frame is judged by the first frame of its original topic."
     ]
   )),
   Command.withExamples([

@@ -42,6 +42,7 @@ export const makeScan = (orphans: Map<string, unknown>) => {
   }
 
   const keepObjectsOf = ({ keyBytes, payload }: Scanned): void => {
+    count++
     for (const bytes of [payload, keyBytes]) if (bytes != null) search(asBuffer(bytes))
   }
 
@@ -52,20 +53,23 @@ export const makeScan = (orphans: Map<string, unknown>) => {
       const { isComplete, messageId, payload, publishTime } = message
       const later = (last: typeof lastUnframed) =>
         last !== undefined && last.publishTime > publishTime ? last : { messageId, publishTime }
-      count++
       keepObjectsOf(message)
       if (!isComplete) lastIncomplete = later(lastIncomplete)
       else if (framesOf(message).length > 0) firstFramedAt = Math.min(firstFramedAt, publishTime)
       else if (!hasNoValue(payload)) lastUnframed = later(lastUnframed)
     },
     count: () => count,
+    /** The publish time of the oldest frame, or Infinity. */
+    firstFramedAt: () => firstFramedAt,
     /**
      * The newest message that may refer to an object without the scan seeing its key: one without a claim-check frame, or
-     * with missing chunks. Messages published up to `trustedUntil` are ignored.
+     * with missing chunks. Messages published up to `trustedUntil` are ignored. A dead letter or retry topic without any
+     * frame is judged by `sourceFramedAt`, the time of its original topic's first frame.
      */
-    doubt: (trustedUntil: number) => {
-      const isFromBefore = firstFramedAt < Infinity && lastUnframed !== undefined &&
-        lastUnframed.publishTime <= firstFramedAt
+    doubt: (trustedUntil: number, sourceFramedAt = Infinity) => {
+      const framedAt = firstFramedAt < Infinity ? firstFramedAt : sourceFramedAt
+      const isFromBefore = framedAt < Infinity && lastUnframed !== undefined &&
+        lastUnframed.publishTime <= framedAt
       return [
         lastUnframed && !isFromBefore ? { ...lastUnframed, why: "has no frame of a claim check" } : undefined,
         lastIncomplete && { ...lastIncomplete, why: "lacks chunks" }

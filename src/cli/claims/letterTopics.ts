@@ -6,17 +6,21 @@ import { PulsarClient } from "../../PulsarClient.ts"
 import { baseOf, namespaceIn } from "../../TopicName.ts"
 import { fullName } from "../output/table.ts"
 
+const wholeName = (topic: string) => baseOf(fullName(topic))
+
+/** Whether `topic` has the default name of a dead letter or retry topic of `source`. */
+export const isLetterTopicOf = (topic: string, source: string): boolean => {
+  const name = wholeName(topic)
+  return /-(DLQ|RETRY)$/.test(name) && name.startsWith(`${wholeName(source)}-`)
+}
+
 export const makeLetterTopics = Effect.fnUntraced(function*(topics: ReadonlyArray<string>) {
   const { lookup } = (yield* PulsarClient).internals
-  const wholeName = (topic: string) => baseOf(fullName(topic))
   const given = topics.map(wholeName)
   const listable = new Set(given.map(namespaceIn))
   const failures: Array<string> = []
 
-  const has = (topic: string): boolean => {
-    const name = wholeName(topic)
-    return /-(DLQ|RETRY)$/.test(name) && given.some((source) => name.startsWith(`${source}-`))
-  }
+  const has = (topic: string): boolean => topics.some((source) => isLetterTopicOf(topic, source))
 
   const listIn = Effect.fnUntraced(function*(namespace: string) {
     const list = yield* Effect.result(lookup.topics({ namespace, isPersistent: true, expression: ".*" }))

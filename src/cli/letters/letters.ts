@@ -108,7 +108,10 @@ const list = Command.make(
   (input) => Client.run("letters", input, failIfDamaged((exclude) => showLetters(input, exclude)))
 ).pipe(
   Command.withShortDescription("Show the unacknowledged dead letters; the word list may be left out"),
-  Command.withDescription("Show the unacknowledged letters of a dead letter topic, with their origin and their error.")
+  Command.withDescription(
+    "Show the unacknowledged letters of a dead letter topic, with their origin and their error. " +
+      "letters --help has the special cases."
+  )
 )
 
 const dropFlags = {

@@ -176,7 +176,7 @@ export const resend = Command.make(
         "unless you pass --to-retry.",
       [
         "A large copy travels in chunks, and a claim check keeps its key. The plan names the subscriptions that get " +
-        "it.",
+        "the copies.",
         "--to-retry sends to TOPIC-SUBSCRIPTION-RETRY, or to --to. It also works for dead letters of the Java and Go " +
         "clients. The copy keeps the properties that name its origin, and its retry count begins at 0.",
         "If the dead letter topic has no subscription, the command creates one named letters, to remember what it has " +

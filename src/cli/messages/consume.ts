@@ -235,7 +235,7 @@ export const consume = Command.make(
       "The text of a message may hold line feeds: with --json each line is exactly one message.",
     [
       payloadNote,
-      "A missing topic is created, with a warning.",
+      "A missing topic is created with a warning, unless you pass --no-create.",
       "A damaged entry is discarded with a warning, which doesn't change the exit code."
     ]
   )),

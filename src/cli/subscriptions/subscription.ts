@@ -237,8 +237,8 @@ export const skip = Command.make(
       "--count ends at the boundary of a chunked message instead of between its chunks. If other messages lie " +
       "between the chunks, it warns instead. --older-than also warns if it separates a message's chunks.",
       "--id also takes the id of a chunk whose message lacks other chunks. It reads the rest of the backlog to find " +
-      "that message's entries, and removes them. With --unfinished a command from an old warning is safe. " +
-      "--dead-letter doesn't work for an unfinished message.",
+      "that message's entries, and removes them. With --unfinished it leaves a whole message alone, so a command " +
+      "from an old warning is safe. --dead-letter doesn't work for an unfinished message.",
       "For --id, stop the consumer of an Exclusive subscription, unless you skip only incomplete messages whose " +
       "chunks are the oldest entries.",
       "--dead-letter creates a subscription named letters if the dead letter topic has none. If you skip the same " +

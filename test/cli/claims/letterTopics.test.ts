@@ -21,9 +21,9 @@ const prepare = Effect.gen(function*() {
   const objects = () => Object.keys(filesIn(path))
   for (const file of objects()) Fs.utimesSync(join(path, file), 0, 0)
   broker.publishRaw("docs", {}, inline)
-  const flags = ["--store", path, "--url", broker.serviceUrl, "--older-than", "1h", "--delete"]
-  const clean = (...args: Array<string>) => run(["claim", "orphans", "docs", ...args, ...flags])
-  return { broker, claim, clean, objects }
+  const flags = ["--store", path, "--url", broker.serviceUrl, "--older-than", "1h"]
+  const clean = (...args: Array<string>) => run(["claim", "orphans", "docs", ...args, ...flags, "--delete"])
+  return { broker, claim, clean, list: run(["claim", "orphans", "docs", ...flags]), objects }
 }).pipe(Effect.provide(NodeServices.layer))
 
 it.live("a refused list of topics only warns, unless a given topic is missing, and a failed list deletes nothing", () =>
@@ -53,4 +53,31 @@ it.live("a dead letter topic that appears during the scan keeps its object", () 
     )
     assert.strictEqual((yield* clean()).code, 0)
     assert.lengthOf(objects(), 1)
+  }))
+
+it.live.each([["older", 2001, 0], ["newer", 2003, 1]] as const)(
+  "a dead letter without a frame is judged by the first frame of its original topic: %s",
+  ([, year, expected]) =>
+    Effect.gen(function*() {
+      const { broker, clean, objects } = yield* prepare
+      broker.publishRaw("docs", { publishTime: Date.UTC(2002) }, inline)
+      broker.publishRaw("docs-app-DLQ", { publishTime: Date.UTC(year) }, Buffer.from("plain"))
+      const { code, stderr } = yield* clean()
+      assert.deepStrictEqual([code, objects().length], [expected, expected], stderr)
+    })
+)
+
+it.live("a dead letter topic that can't be read prevents only a deletion", () =>
+  Effect.gen(function*() {
+    const { broker, claim, clean, list, objects } = yield* prepare
+    const encryptionKeys = [{ key: "k", value: Uint8Array.of(1), metadata: [] }]
+    broker.publishRaw("docs-app-DLQ", { encryptionKeys, encryptionParam: new Uint8Array(12) }, Buffer.from("secret"))
+    const { code, stderr, stdout } = yield* list
+    assert.strictEqual(code, 0, stderr)
+    assert.match(`${stdout}`, /^orphan/)
+    assert.match(stderr, /warn: .*docs-app-DLQ may need objects/)
+    assertFailure(yield* clean("-q"), 1, /nothing was deleted: .*docs-app-DLQ may need objects/)
+    assert.lengthOf(objects(), 1)
+    broker.publishRaw("docs", {}, claim)
+    assert.strictEqual((yield* clean()).code, 0)
   }))
