@@ -181,3 +181,12 @@ it("with promises, sendStream sends the bytes of a refilled array or iterator", 
   await sendStream(topic.name, Stream.toAsyncIterable(refilled(Buffer.from(textOf(2)))), { length: 200 })
   assert.sameMembers(await sent(topic), upTo(3).map((n) => textOf(n)))
 })
+
+test("encodeStream may reuse the buffer of its payload", function*() {
+  const { texts, topic, valueOf } = yield* topicOf(wrappers["a codec that collects a stream"])
+  const { sendStream } = yield* Producer.make({ topic, maxPendingMessages: 1 })
+  yield* Effect.forEach(upTo(3), (n) => sendStream(Stream.succeed(valueOf(n)), { length: 200 }), {
+    concurrency: "unbounded"
+  })
+  assert.sameMembers(yield* texts(3), upTo(3).map((n) => textOf(n)))
+})
