@@ -97,7 +97,7 @@ describe("closing the client", () => {
   })
 
   it("makes a loop to the topic's end throw, so that a part doesn't look like the whole", async () => {
-    const { client, fill } = await setUp()
+    const { client, fill } = await setUp({ drainTimeout: 10 })
     await fill(..."abcdefgh")
     const reader = await client.createReader({ topic: input, start: "earliest", receiverQueueSize: 2 })
     const loop = async () => {
