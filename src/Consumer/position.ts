@@ -17,7 +17,7 @@ import * as TopicName from "../TopicName.ts"
 
 /**
  * A position on a topic: one of its ends, a message id, or a publish time. A time is a `Date`, milliseconds since 1970,
- * or `{ ago: duration }`.
+ * or `{ ago: duration }`. Pass an Effect `DateTime` as `DateTime.toEpochMillis(time)`.
  *
  * @category models
  */
