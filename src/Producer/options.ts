@@ -110,7 +110,7 @@ export interface SpoolingOptions {
   /** The most bytes of one stream, before compression. A longer one fails with a `MessageTooLargeError`. Default 1 GiB. */
   readonly maxBytes?: number | undefined
   /**
-   * The most bytes of all streams of this producer. A stream that finds no room fails with a retryable `EncodeError`. Default 4 GiB.
+   * The most bytes of all streams of this producer. A stream that exceeds it fails with a retryable `EncodeError`. Default 4 GiB.
    *
    * A producer for many topics has one limit for all of them.
    */
@@ -239,7 +239,7 @@ export type Options<A, Read = A> = SendingOptions & {
   readonly sendTimeout?: Duration.Input | undefined
   /** The first message gets this sequence id plus one. Default: the broker's last id for this producer name, or -1. */
   readonly initialSequenceId?: number | undefined
-  /** How messages without a key are assigned to partitions. Default `"roundRobin"`. */
+  /** How messages without a key are assigned to partitions. A function also routes those with a key. Default `"roundRobin"`. */
   readonly routing?: Router.Routing | undefined
   /**
    * The hash that maps a key to a partition. All producers of a topic should use the same. Default `"javaStringHash"`,
