@@ -44,6 +44,9 @@ const fingerprintOf = (bytes: Uint8Array): number => {
   return hash
 }
 
+const isRefilled = (given: unknown, copy: unknown): boolean =>
+  given instanceof Uint8Array && copy instanceof Uint8Array && given !== copy && Buffer.compare(given, copy) !== 0
+
 type Call<A> = readonly [
   values: ReadonlyArray<A>,
   options: SendOptions | ((value: A, index: number) => SendOptions) | undefined
@@ -51,14 +54,14 @@ type Call<A> = readonly [
 
 /**
  * Copies the bytes of a `sendAll` whose values are encoded after a wait. A function for the options still gets the caller's own objects,
- * by which it may look something up.
+ * by which it may look something up. It gets the copy only of an array that has been refilled.
  */
-export const keptCall = <A>([values, options]: Call<A>): Call<A> => {
+export const keptCall = <A>([values, options]: Call<A>, own: (value: A) => A = ownValue): Call<A> => {
   const given = [...values]
   return [
-    given.map(ownValue),
+    given.map((value) => own(value)),
     typeof options === "function"
-      ? (value, index) => options(value instanceof Uint8Array ? value : given[index], index)
+      ? (value, index) => options(isRefilled(given[index], value) ? value : given[index], index)
       : ownKeys(options)
   ]
 }

@@ -1,7 +1,7 @@
 /** Each promise of sending, for each way and wrapper of `sendingWays.ts`. A failure lists the pairs that break the promise. */
 import { assert, it } from "@effect/vitest"
 import { Cause, Effect, Exit, Fiber, Scheduler, Scope, Stream } from "effect"
-import { Codec, Producer, Topic } from "../../src/index.ts"
+import { ClaimCheck, Codec, Producer, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { topicName } from "../conformance/support.ts"
 import { claimsInMemory, setUp } from "../promises/support.ts"
@@ -17,7 +17,7 @@ import {
   within
 } from "./sendingChecks.ts"
 import { refilled, reusing, type Step, type Way, ways, type Wrapper, wrappers } from "./sendingWays.ts"
-import { fork, test } from "./support.ts"
+import { fork, storedOn, test } from "./support.ts"
 
 const table = <Row>(
   title: string,
@@ -189,4 +189,61 @@ test("encodeStream may reuse the buffer of its payload", function*() {
     concurrency: "unbounded"
   })
   assert.sameMembers(yield* texts(3), upTo(3).map((n) => textOf(n)))
+})
+
+class Labelled extends Uint8Array {
+  #label = ""
+  get label() {
+    return this.#label
+  }
+  set label(text) {
+    this.#label = text
+  }
+}
+
+test("a codec gets the fields of an array that holds more than bytes", function*() {
+  const codec = Codec.make<any>({ ...Codec.bytes, encode: (it) => Codec.string.encode((it.payload ?? it).label) })
+  const arrays = [new Labelled(1), Buffer.alloc(1)].map((bytes) => Object.assign(bytes, { label: "a" }))
+  for (const name of ["send", "sendAll", "the outbox", "makeMulti's send", "makeMulti's sendAll"]) {
+    const { texts, topic } = yield* topicOf({ codec })
+    const { send } = yield* ways[name].open(topic, {})
+    // While its producer opens, `makeMulti` copies a bare array of any class.
+    for (const value of [...arrays.map((payload) => ({ payload })), ...arrays]) yield* send(value)
+    assert.deepStrictEqual(yield* texts(4), [..."aaaa"], name)
+  }
+})
+
+test("a function for the options gets the caller's array, or its copy after a refill", function*() {
+  const { next, topic } = yield* topicOf({})
+  const [kept, reused] = [Buffer.from("a"), Buffer.from("b")]
+  const optionsOf = (bytes: Uint8Array) => ({ key: bytes === kept ? "kept" : String(bytes) })
+  const encoded = yield* (yield* Producer.makeEncoder({ topic })).encodeAll([kept], optionsOf)
+  assert.strictEqual(encoded[0].options.key, "kept")
+  const { sendAll } = yield* Producer.makeMulti({ codec: Codec.bytes })
+  const sending = yield* fork(sendAll(topic.name, [kept, reused], optionsOf))
+  reused.fill("c")
+  yield* Fiber.join(sending)
+  assert.deepStrictEqual([(yield* next).message.key, (yield* next).message.key], ["kept", "b"])
+})
+
+test("a stopped sink has stored a beginning of each partition's share", function*({ broker }) {
+  broker.createPartitionedTopic("t", 2)
+  let routed = 0
+  const topic = Topic.make("t", { codec: Codec.string })
+  const { flush, sink } = yield* Producer.make({ topic, batching: false, routing: () => routed++ % 2 })
+  const values = upTo(12).map((n) => textOf(n, n === 2 || n === 3 ? 600 : 20))
+  broker.withholdReceipts()
+  yield* Effect.flip(
+    Stream.run(Stream.concat(Stream.rechunk(Stream.fromArray(values), 2), Stream.fail("broken")), sink)
+  )
+  broker.releaseReceipts()
+  yield* flush
+  assert.deepStrictEqual([0, 1].map((i) => storedOn(broker, `t-partition-${i}`).map((it) => parseInt(it))), [[0, 2], [
+    1
+  ]])
+}, { client: tightMemory })
+
+test("a piece of text fails putStream, and doesn't become an empty object", function*() {
+  const putting = Effect.provide(ClaimCheck.putStream(Stream.succeed("text" as never)), slowStore)
+  assert.strictEqual((yield* Effect.flip(putting))._tag, "ClaimStoreError")
 })

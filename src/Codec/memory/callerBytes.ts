@@ -4,6 +4,8 @@
  */
 import * as Stream from "effect/Stream"
 import { Buffer } from "node:buffer"
+import { isDeepStrictEqual } from "node:util"
+import { isUint8Array } from "node:util/types"
 import type { Codec } from "../model.ts"
 import { markOf } from "../unions/unionCases.ts"
 
@@ -17,14 +19,25 @@ export function ownIfSmall(value: unknown): unknown {
   return Uint8Array.prototype.slice.call(value)
 }
 
-/** Copies each piece, whatever its size, before the stream is pulled again. */
+/** Like `ownIfSmall`, but a subclass and an array with added properties stay themselves, because their codec may need those fields. */
+const ownIfOnlyBytes = <A>(value: A): A => {
+  if (!(value instanceof Uint8Array) || (value.constructor !== Uint8Array && value.constructor !== Buffer)) return value
+  const copy = ownIfSmall(value)
+  // `Object.keys` would list every index.
+  return isDeepStrictEqual(copy, value) ? copy : value
+}
+
+/** Copies each piece, whatever its size, before the stream is pulled again. A piece of text stays, because its copy would be empty. */
 export const ownPieces = <E, R>(pieces: Stream.Stream<Uint8Array, E, R>): Stream.Stream<Uint8Array, E, R> =>
-  Stream.map(pieces, (piece) => Buffer.isBuffer(piece) ? Buffer.from(piece) : new Uint8Array(piece))
+  Stream.map(
+    pieces,
+    (piece) => Buffer.isBuffer(piece) ? Buffer.from(piece) : isUint8Array(piece) ? new Uint8Array(piece) : piece
+  )
 
 /** Copies a plain object if these fields hold small payloads, directly or within `depth` further objects. */
 const ownFields = <A>(given: A, fields: ReadonlyArray<string>, depth: number): A => {
   if (typeof given !== "object" || given === null || Object.getPrototypeOf(given) !== Object.prototype) {
-    return ownIfSmall(given)
+    return ownIfOnlyBytes(given)
   }
   if (depth < 0 || markOf(given) !== undefined) return given
   let own: A = given
@@ -51,15 +64,11 @@ export const needsNoCopy = <F extends object>(encode: F): F => {
   return encode
 }
 
-/** An application's own subclass may have fields that its codec needs, and that a copy would lack. */
-const isOnlyBytes = (value: unknown): boolean =>
-  value instanceof Uint8Array && (value.constructor === Uint8Array || Buffer.isBuffer(value))
-
 type ValueCodec<I> = Pick<Codec<unknown, I>, "encode">
 
 /** The value to give a codec. An unknown codec gets a copy of a payload, because only its result shows whether it waits. */
 export const valueFor = <I>(codec: ValueCodec<I>, value: I): I =>
-  isOnlyBytes(value) && !safe.has(codec.encode) ? ownIfSmall(value) : value
+  value instanceof Uint8Array && !safe.has(codec.encode) ? ownIfOnlyBytes(value) : value
 
 /** Declares that an `encode` passes its values to `inner` at once, and so needs a copy only if that codec does. */
 export const passingTo = <I, F extends object>(inner: ValueCodec<I>, encode: F): F =>

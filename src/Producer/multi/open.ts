@@ -14,7 +14,7 @@ import * as Scheduler from "effect/Scheduler"
 import * as Scope from "effect/Scope"
 import type * as Stream from "effect/Stream"
 import type { Codec } from "../../Codec.ts"
-import { ownKeys, ownValue } from "../../Codec/memory/callerBytes.ts"
+import { ownIfSmall, ownKeys, ownValue } from "../../Codec/memory/callerBytes.ts"
 import * as ConnectionState from "../../ConnectionState.ts"
 import { Completion } from "../../internal/completion.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
@@ -225,17 +225,25 @@ export const openMulti = Effect.fnUntraced(function*<A>(
     return Effect.map(internals.ending(served), () => pool.fail(({ topic }) => closedError(topic)))
   })
 
+  /** A bare array is copied whatever its class, as a single producer with `Codec.bytes` would do. */
+  const own = (value: A): A => value instanceof Uint8Array ? ownIfSmall(value) : ownValue(value)
+
   return withInspection<MultiProducer<A>>({
     connection,
     send: (topic, value, options) =>
       sending(
         topic,
         { value, options },
-        () => ({ value: ownValue(value), options: ownKeys(options) }),
+        () => ({ value: own(value), options: ownKeys(options) }),
         (producer, { value, options }) => producer.send(value, options)
       ),
     sendAll: (topic, values, options) =>
-      sending(topic, [values, options] as const, keptCall<A>, (producer, call) => producer.sendAll(...call)),
+      sending(
+        topic,
+        [values, options] as const,
+        (call) => keptCall(call, own),
+        (producer, call) => producer.sendAll(...call)
+      ),
     sendStream,
     flush: Effect.suspend(() => {
       if (closed.isDone) return Effect.fail(closedError())
