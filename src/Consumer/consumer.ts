@@ -342,6 +342,8 @@ export interface Consumer<out A> {
    * If the broker refuses before it has deleted anything, the consumer goes on. After a time-out or a lost connection
    * the outcome is unknown. The consumer then resubscribes, which creates the subscription again if it was deleted, so
    * call `unsubscribe` again.
+   *
+   * Once the deletion has begun, an interruption waits for its end. `operationTimeout` limits each of its requests.
    */
   readonly unsubscribe: Effect.Effect<void, PulsarError.PulsarError>
   /**

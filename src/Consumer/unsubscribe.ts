@@ -61,11 +61,11 @@ export const makeUnsubscribe = Effect.fnUntraced(function*(
 
   const deleteAll = (force: boolean) => {
     const deleteOn = (session: ConsumerSession) =>
-      Effect.uninterruptible(Effect.map(session.unsubscribe(force), () => {
+      Effect.map(session.unsubscribe(force), () => {
         const { topic: part } = session.settings
         if (!gone.has(part)) unreported.push(part)
         gone.add(part)
-      }))
+      })
     // Closed sessions were unsubscribed by an earlier call that failed on another partition.
     const remaining = sessions.all.filter(({ state }) => !state.isClosed)
     // If any partition is disconnected, fail before unsubscribing the others.
@@ -85,7 +85,9 @@ export const makeUnsubscribe = Effect.fnUntraced(function*(
       if (sessions.isClosed) return Effect.fail(closedError("unsubscribe", topic))
       return deleteAll(force).pipe(
         Effect.onError(() => reportGone),
-        Effect.mapError((error) => gone.size === 0 ? error : withNote(error, goneText([...gone])))
+        Effect.mapError((error) => gone.size === 0 ? error : withNote(error, goneText([...gone]))),
+        // An interruption would leave an open consumer that gets nothing, and no error would say so.
+        Effect.uninterruptible
       )
     }))
 })

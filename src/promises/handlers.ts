@@ -29,9 +29,12 @@ export type Handler<Input> = (input: Input, context: HandlerContext) => unknown
 /**
  * How a failed handler is called again, while the later messages of its key or partition wait.
  *
- * The retries end when the consumer no longer holds the message: after a seek, a takeover, a resubscribe, an ack timeout, a nack, a dead
- * letter or an unsubscribe. That is no failure, so `onFailure` is not called. A redelivery begins with attempt 1, and so does the rest of
- * a group.
+ * The retries end when the consumer has lost the message: after a seek, a takeover on Failover, a reconnect or an unsubscribe. That is no
+ * failure, so `onFailure` is not called. A redelivery begins with attempt 1, and so does the rest of a group. The retries go on if nothing
+ * would redeliver the message, as after a reconnect of a non-durable consumer.
+ *
+ * They also go on after a redelivery that this consumer has requested, by a nack, an ack timeout or `redeliverUnacknowledged`. Otherwise a
+ * bad message might never reach `onFailure`. Another consumer can then handle the message at the same time.
  *
  * A payload that can't be read again gets no retry, and fails with the handler's error. That is a chunked message whose stream has begun,
  * or a buffer that was transferred to another thread.

@@ -78,6 +78,26 @@ describe("an unsubscribe", () => {
     }
   )
 
+  for (const partitions of [1, 3]) {
+    test(`of ${partitions} partitions leaves no receive waiting if it is interrupted`, function*({ broker, consume }) {
+      broker.createPartitionedTopic("t", partitions)
+      const consumer = yield* consume()
+      const waiting = yield* fork(Effect.flip(consumer.receive))
+      unsubscribeSlowly(broker, "2 seconds")
+      yield* finish(Effect.timeoutOption(consumer.unsubscribe, "1 second"))
+      assert.strictEqual((yield* finish(Fiber.join(waiting))).reason._tag, "AlreadyClosedError")
+      assert.deepStrictEqual(subscribedOn(broker), [])
+    })
+  }
+
+  test("that times out after the deletion leaves a consumer that receives", function*({ broker, consume, plain }) {
+    const consumer = yield* consume()
+    unsubscribeSlowly(broker, "1 hour")
+    assert.strictEqual((yield* finish(Effect.flip(consumer.unsubscribe))).reason._tag, "TimeoutError")
+    plain("a")
+    assert.strictEqual((yield* finish(consumer.receive)).value, "a")
+  })
+
   const scalable = "topic://public/default/t"
 
   for (const type of ["shared", "exclusive", "keyShared"] as const) {
@@ -98,6 +118,15 @@ describe("an unsubscribe", () => {
       assert.isEmpty(commandsOf(broker, "SUBSCRIBE").filter(({ subscribe }) => subscribe!.durable))
     })
   }
+
+  test("times out if a sealed segment doesn't answer", function*({ broker, consume }) {
+    broker.createScalableTopic(scalable)
+    const consumer = yield* consume({ topic: texts(scalable) })
+    broker.splitSegment(scalable, 0)
+    yield* pass(5)
+    broker.on("SUBSCRIBE", "always", TestBroker.mute)
+    assert.strictEqual((yield* finish(Effect.flip(consumer.unsubscribe))).reason._tag, "TimeoutError")
+  })
 
   test("waits for a scalable topic that is being added", function*({ broker, consume }) {
     const consumer = yield* consume({ topic: Topic.matching(scalable, { codec: Codec.string }) })
@@ -152,7 +181,7 @@ describe("an unsubscribe", () => {
 type Handler<A> = Promises.Handler<Message<A>>
 type LoopOptions = Promises.HandlerOptions & {
   readonly concurrency?: number
-  readonly onFailure?: (error: unknown) => "ack"
+  readonly onFailure?: (error: unknown) => "ack" | "nack"
 }
 
 const drainTimeout = "10 seconds"
@@ -173,20 +202,12 @@ interface Incident {
 }
 
 const reconnect = ({ broker }: Stage) => broker.dropConnections()
-const timingOut = { type: "shared", ackTimeout: "2 seconds" } as const
 
 const incidents: Record<string, Incident> = {
   "a reconnect": { cause: reconnect, attempts: [1] },
   "a reconnect, beside an idle worker": { cause: reconnect, concurrency: 2, attempts: [1] },
-  "redeliverUnacknowledged": { cause: ({ consumer }) => consumer.redeliverUnacknowledged(), attempts: [1] },
-  "an ack timeout": { options: timingOut, attempts: [1] },
-  "an ack timeout, beside an idle worker": { options: timingOut, concurrency: 2, attempts: [1] },
-  "a nack": { options: { nackDelay: 1000 }, cause: ({ consumer, message }) => consumer.nack(message), attempts: [1] },
-  "a dead letter": {
-    options: { deadLetter: {} },
-    cause: ({ consumer, message }) => consumer.deadLetter(message),
-    attempts: []
-  },
+  "a reconnect on Shared": { options: { type: "shared" }, cause: reconnect, attempts: [1] },
+  "an unload": { cause: ({ broker }) => broker.closeConsumer({ topic: "t" }), attempts: [1] },
   "an unsubscribe": { cause: ({ consumer }) => consumer.unsubscribe(), attempts: [] },
   "the consumer's failure": {
     options: { createTopic: false },
@@ -235,6 +256,34 @@ describe.each(Object.entries(loops))("retry in %s", (_, loop) => {
     })
   }
 
+  const redeliveries: Record<string, ReadonlyArray<Partial<Options>>> = {
+    "ack timeouts on Shared": [{ type: "shared", ackTimeout: 2000 }],
+    "ack timeouts on Exclusive": [{ ackTimeout: 2000 }],
+    "another message's nacks on Exclusive": [{}],
+    "another message's nacks on Failover, with a peer": [{ type: "failover" }, { type: "failover" }]
+  }
+  for (const [name, consumers] of Object.entries(redeliveries)) {
+    test(`reaches onFailure despite ${name}`, function*({ broker, plain }) {
+      const calls = new Set<string>()
+      const isBad = (error: unknown) => String(error) === "Error: bad"
+      for (const options of consumers) {
+        const consumer = yield* subscribe(broker, { nackDelay: 1000, ...options })
+        yield* fork(attempt(() =>
+          loop(consumer, ({ value }) => {
+            calls.add(value)
+            if (value !== "good") throw new Error(value)
+          }, {
+            retry: { times: 1, min: "5 seconds", when: isBad },
+            onFailure: (error) => isBad(error) ? "ack" : "nack"
+          })
+        ))
+      }
+      for (const value of ["nacked", "bad", "good"]) plain(value)
+      yield* pass(14)
+      assert.deepStrictEqual([[...calls], broker.backlog("t", "s")], [["nacked", "bad", "good"], 1])
+    })
+  }
+
   test("ends after a takeover of a non-durable subscription", function*({ broker, consume }) {
     broker.createPartitionedTopic("t", 1)
     const failover = { type: "failover", durable: false } as const
@@ -244,6 +293,15 @@ describe.each(Object.entries(loops))("retry in %s", (_, loop) => {
     const peer = yield* consume(failover)
     yield* pass(8)
     assert.deepStrictEqual([attempts, yield* rest(peer)], [[], ["a"]])
+  })
+
+  test("ends when the broker has forgotten the consumer", function*({ broker, plain }) {
+    const consumer = yield* subscribe(broker)
+    plain("a")
+    const { attempts } = yield* failOnce(consumer, { retry: { times: 1, min: "40 seconds" } })
+    unsubscribeSlowly(broker, "1 hour")
+    yield* Effect.andThen(finish(Effect.flip(attempt(() => consumer.unsubscribe()))), pass(12))
+    assert.deepStrictEqual(attempts, [1])
   })
 
   test("doesn't finish a long pause after a seek", function*({ broker, plain }) {

@@ -18,7 +18,7 @@ export const recordingSession = (topic = "persistent://public/default/t") => {
   const session: Session & { epoch: number; movedAt: number } = {
     epoch: 0,
     movedAt: 0,
-    hasGivenUp: false,
+    hasLost: () => false,
     get revision() {
       return this.epoch + this.movedAt + duplicates.revision
     },

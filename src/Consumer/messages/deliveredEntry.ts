@@ -122,8 +122,8 @@ export interface Session {
   readonly epoch: number
   /** Grows whenever `isVoid`, `isCovered`, `willBeRedelivered` or `mayRepeat` may have a new answer for some entry. */
   readonly revision: number
-  /** Whether the subscription is deleted, or its unacknowledged messages go to other consumers. */
-  readonly hasGivenUp: boolean
+  /** Whether the subscription is deleted, or the broker has taken the entry away from this consumer. */
+  hasLost(received: DeliveredEntry): boolean
   readonly stats: ReceiveStats
   readonly schemas: SchemaLookup
   readonly position: Placing
@@ -226,8 +226,6 @@ export class DeliveredEntry {
   private kept: Map<number, EntryMessage> | undefined
   /** The messages that the application has declined. Their state doesn't tell: a dead letter ends as acknowledged. */
   private declined: Set<number> | undefined
-  /** The messages that a dead letter, a retry message or a later delivery has replaced. They too end as acknowledged. */
-  declare private replaced?: Set<number>
 
   constructor(
     session: Session,
@@ -289,7 +287,6 @@ export class DeliveredEntry {
     const state = this.storedState(batchIndex)
     if (isFinal(state)) return state
     const event = this.missedEvent(batchIndex)
-    if (event === Event.covered && !isUnsettled(state)) this.noteReplaced(batchIndex)
     return event === undefined ? state : this.enter(batchIndex, state, step(state, event).next)
   }
 
@@ -302,16 +299,8 @@ export class DeliveredEntry {
     const action = this.transition(batchIndex, event)
     if (action === "startAckTimeout") this.session.redelivery.startAckTimeout(this)
     else if (action === "redeliverLater") this.requestRedelivery()
-    else if (action === "writeLetter" && event !== Event.deadLetterInTransaction) {
-      this.hasLetter = true
-      this.noteReplaced(batchIndex)
-    }
+    else if (action === "writeLetter" && event !== Event.deadLetterInTransaction) this.hasLetter = true
     return action
-  }
-
-  private noteReplaced(batchIndex: number): void {
-    this.replaced ??= new Set()
-    this.replaced.add(batchIndex)
   }
 
   /** Raises an `ack` or `handled` event, and acknowledges the message if its state allows that. */
@@ -365,13 +354,11 @@ export class DeliveredEntry {
     return this.redeliveryCount > 0 || this.isRedeliveryRequested || this.hasLetter
   }
 
-  /** Whether a delivered message is no longer this consumer's work: it is skipped, deleted, delivered again or on another topic. */
+  /** Whether a delivered message is no longer this consumer's work. */
   isGivenUp(batchIndex: number): boolean {
     const state = this.stateOf(batchIndex)
-    // Nothing brings back a message that its handler has acknowledged early, or one of a non-persistent topic.
-    if (state === State.acknowledged) return this.replaced?.has(batchIndex) === true
-    if (state === State.void || state === State.deadLetteringDetached || this.session.hasGivenUp) return true
-    return !isUnsettled(state) && this.session.settings.isPersistent
+    // Nothing brings back a message that its handler has acknowledged early.
+    return state === State.void || (state !== State.acknowledged && this.session.hasLost(this))
   }
 
   /** Applies an expired ack timeout. Returns true if the entry must be redelivered. */

@@ -50,6 +50,8 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
   }
 
   onActiveChange({ isActive }: CommandActiveConsumerChange): void {
+    const { position } = this.deps
+    if (!isActive && this.isChosen) position.lostEpoch = position.epoch
     if (!isActive) this.stepDown()
     this.deps.subscription.isActive = this.isChosen = isActive
     this.reportActive()
@@ -88,6 +90,7 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
   private lose(how: Lost): void {
     if (how.onPurpose !== true) {
       this.deps.subscription.wasCutOff = true
+      this.deps.position.onDisconnected()
       this.stepDown()
     }
     this.deps.subscription.sessionState.lose(how)

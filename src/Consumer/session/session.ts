@@ -232,11 +232,11 @@ class WiredSession implements ConsumerSession {
     return this.position.epoch + this.position.movedAt + this.ackSender.duplicates.revision
   }
 
-  get hasGivenUp(): boolean {
-    const { position, settings: { positionKind }, state, subscription } = this
-    if (position.isUnsubscribed) return true
-    // A takeover outdates the messages of a durable session, but not those of a non-durable one.
-    return positionKind === "durable" ? state.isClosed : positionKind === "nonDurable" && !subscription.isActive
+  hasLost({ epoch }: { readonly epoch: number }): boolean {
+    const { position, settings: { isPersistent, positionKind }, state } = this
+    if (position.isUnsubscribed || (positionKind === "durable" && state.isClosed)) return true
+    // Until the next epoch begins, the queued messages would overtake a lost one.
+    return isPersistent && epoch <= position.lostEpoch && epoch < position.epoch
   }
 
   get permits(): PermitAccount {

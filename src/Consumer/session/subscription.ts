@@ -289,9 +289,10 @@ export class Subscription extends Component<Deps> {
     this.sessionState.lose({ error: undefined, assigned: targetOf(connection), onPurpose: true })
   }
 
-  /** Resubscribes, unless the connection has changed. */
+  /** Resubscribes a consumer that the broker may have dropped, unless the connection has changed. */
   resubscribe(connection: Connection): void {
     if (this.connection !== connection) return
+    this.deps.position.onDisconnected()
     this.sessionState.leave()
     this.subscribeAfterLeave(connection)
   }

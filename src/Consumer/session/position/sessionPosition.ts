@@ -29,6 +29,11 @@ export class SessionPosition {
    * that, and can't be acknowledged.
    */
   movedAt = 0
+  /**
+   * The last epoch whose messages the broker has taken away, by a takeover or a disconnect. A redelivery that the consumer has
+   * requested doesn't count. It can recur forever, so a handler's retries would never run out if it ended them.
+   */
+  lostEpoch = -1
   /** Whether the subscription is deleted. That outdates the received messages, also on a non-durable subscription. */
   isUnsubscribed = false
   /** After a cluster switch: the position to seek to before any permit is granted. */
@@ -101,6 +106,11 @@ export class SessionPosition {
   /** Whether the session finds its position on another cluster or topic by the publish time. */
   private get resumesByTime(): boolean {
     return this.cursor.isLocal && this.reader?.seeksItself !== true
+  }
+
+  /** A non-durable subscription loses nothing, because it resumes after the messages that the application holds. */
+  onDisconnected(): void {
+    if (!this.cursor.isLocal) this.lostEpoch = this.epoch
   }
 
   isVoid({ epoch }: DeliveredEntry): boolean {
