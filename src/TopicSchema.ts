@@ -84,9 +84,9 @@ export const policy: (topic: string) => Effect.Effect<Policy, PulsarError.Pulsar
  * The check sees no values. It doesn't examine the checks and transformations of the Effect Schema, nor whether the values of a
  * `long` fit a `Schema.Int`, or those of a field its Java class.
  *
- * An Avro producer checks values against the Java classes of numbers, `UUID` and `String`. It doesn't for other classes, such as
- * `URI` or a map's keys, nor for a record with nothing but plain `int`s, floating-point numbers, booleans and enums. JSON codecs
- * and an outbox check no Java classes. The schemas of `Codec.encodedAs("message")` and of dead letters are not compared at all.
+ * An Avro producer checks each value whose Java class is a number, a `UUID` or a `String`. For a `UUID` of the usual length it
+ * doesn't examine the digits. It checks neither other classes, such as `URI`, nor a map's keys. It also skips a record that has
+ * only plain `int`s, floating-point numbers, booleans and enums.
  *
  * @example A check for CI
  * ```ts

@@ -195,6 +195,7 @@ const pairRules = <K, V>(key: Codec<K>, value: Codec<V>, options: KeyValueOption
     },
     takesDefinition: rules.some((it) => it?.takesDefinition),
     isStrict: rules.some((it) => it?.isStrict),
+    refusesMisreadings: rules.some((it) => it?.refusesMisreadings),
     readFindings: (writer) => ofParts(writer, readFindingsOf),
     writeBy: (stored) => {
       const pair = makeKeyValue(writing("key", stored), writing("value", stored), options)

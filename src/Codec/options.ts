@@ -34,13 +34,14 @@ export interface FormatOptions extends DecodeLimit {
    */
   readonly register?: boolean | undefined
   /**
-   * Whether a questionable schema or value fails, such as an object key that the definition lacks, or a
-   * difference from the topic's schema that Java would misread. Otherwise the codec logs one warning.
-   * Default `false`, and `true` with `register: false`.
+   * Whether a questionable schema or value fails, such as an object key that the definition lacks. Otherwise the codec
+   * logs one warning. Default `false`, and `true` with `register: false`.
+   *
+   * A strict producer fails if its times differ from the topic's. For other differences that Java would misread, it fails only
+   * if you set `strict: true` yourself.
    */
   readonly strict?: boolean | undefined
 }
 
-export const isStrict = ({ register, strict = register === false }: FormatOptions): boolean => strict
-
-export const doubtsOf = (codec: string, options: FormatOptions): Doubts => new Doubts(codec, isStrict(options))
+export const doubtsOf = (codec: string, { register, strict = register === false }: FormatOptions): Doubts =>
+  new Doubts(codec, strict)

@@ -3,9 +3,10 @@
  * definition.
  */
 import * as Effect from "effect/Effect"
-import { fetchSchemas } from "../Client/schemas/storedSchemas.ts"
+import { fetchSchemas, tryFetchSchemas } from "../Client/schemas/storedSchemas.ts"
 import type { Codec } from "../Codec.ts"
 import { listOf } from "../Codec/registry/compatibility.ts"
+import { headersOf } from "../Codec/registry/registration.ts"
 import { rulesOf } from "../Codec/registry/topicRules.ts"
 import { comparedVersions, decideWriting, dependsOnTopic, misreadingsOf } from "../Codec/registry/topicWriting.ts"
 import { fromWire } from "../Codec/schemaInfo.ts"
@@ -16,32 +17,55 @@ import * as TopicName from "../TopicName.ts"
 import { logWarning } from "../Warnings/log.ts"
 import { WritesLetters } from "./traps.ts"
 
-const versionsFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>, count: number) {
-  const { internals } = yield* PulsarClient
-  const stored = yield* Effect.catchIf(
-    fetchSchemas(internals, topic, count),
-    // Go on as if the topic had no schemas if it doesn't exist yet. A codec with its own definition goes on after any
-    // refusal, because a producer needs no permission to read schemas.
-    ({ isRetryable, reason }) =>
-      reason._tag === "TopicNotFoundError" || !(isRetryable || rulesOf(codec)?.takesDefinition),
-    () => Effect.succeed([])
-  )
-  return stored.flatMap(({ schema }) => fromWire(schema) ?? [])
+const versionsFor = Effect.fnUntraced(
+  function*<A>(topic: string, codec: Codec<A>, count: number, fetch: typeof tryFetchSchemas) {
+    const { internals } = yield* PulsarClient
+    const stored = yield* Effect.catchIf(
+      fetch(internals, topic, count),
+      // Go on as if the topic had no schemas if it doesn't exist yet. A codec with its own definition goes on after any
+      // refusal, because a producer needs no permission to read schemas.
+      ({ isRetryable, reason }) =>
+        reason._tag === "TopicNotFoundError" || !(isRetryable || rulesOf(codec)?.takesDefinition),
+      () => Effect.succeed([])
+    )
+    return stored?.flatMap(({ schema }) => fromWire(schema) ?? [])
+  }
+)
+
+/** Reads as many versions as the decision needs. Undefined if the broker gives none, and the codec can write without them. */
+const decide = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) {
+  const { refusesMisreadings, takesDefinition } = rulesOf(codec) ?? {}
+  // The bytes of an Avro codec depend on the latest version. Other codecs read it only for a warning.
+  const needsLatest = takesDefinition || refusesMisreadings || headersOf(codec.schemaInfo).length > 0
+  const compared = yield* versionsFor(topic, codec, comparedVersions, tryFetchSchemas)
+  const latest = compared ?? (needsLatest ? yield* versionsFor(topic, codec, 1, fetchSchemas) : undefined)
+  if (latest === undefined) return undefined
+  const first = decideWriting(codec, latest)
+  const hasAll = compared !== undefined && compared.length < comparedVersions
+  // An earlier version may be one that the codec can write, or may name a time's unit.
+  const needsAll = first.obstacles.length > 0 || first.times.length > 0 ||
+    (!takesDefinition && first.codec.schemaInfo?.data !== codec.schemaInfo?.data)
+  if (hasAll || (!needsAll && first.misreadings.length === 0)) return first
+  const all = yield* versionsFor(topic, codec, Infinity, needsAll && needsLatest ? fetchSchemas : tryFetchSchemas)
+  return all === undefined ? first : decideWriting(codec, all)
 })
+
+const warnOfNoComparison = (topic: string) =>
+  logWarning(
+    "schema_unavailable",
+    topic,
+    `${topic}: the broker didn't give the topic's schema, so the producer can't compare its codec with it; see the broker's log`
+  )
 
 const codecFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) {
   // A dead letter keeps its writer's bytes and schema, whatever its topic has.
   if (yield* WritesLetters) return codec
-  const { isStrict = false, takesDefinition = false } = rulesOf(codec) ?? {}
-  const count = takesDefinition ? 1 : comparedVersions
-  const latest = yield* versionsFor(topic, codec, count)
-  const first = decideWriting(codec, latest)
-  const isSettled = latest.length < count || (first.obstacles.length + first.misreadings.length === 0 &&
-    (takesDefinition || first.codec.schemaInfo?.data === codec.schemaInfo?.data))
-  const { codec: fitted, misreadings, obstacles } = isSettled
-    ? first
-    : decideWriting(codec, yield* versionsFor(topic, codec, Infinity))
-  const errors = [...obstacles, ...misreadings.filter(({ severity }) => isStrict && severity === "error")]
+  const decision = yield* decide(topic, codec)
+  if (decision === undefined) return yield* Effect.as(warnOfNoComparison(topic), codec)
+  const { codec: fitted, misreadings, obstacles, times } = decision
+  const { isStrict, refusesMisreadings } = rulesOf(codec) ?? {}
+  const refused = refusesMisreadings ? misreadings : isStrict ? times : []
+  const errors = [...obstacles, ...refused.filter(({ severity }) => severity === "error")]
   if (errors.length > 0) {
     const message = `the codec can't write to the topic: ${listOf(errors)}`
     return yield* PulsarError.make("createProducer", new PulsarError.IncompatibleSchemaError({ message }), topic)
@@ -53,7 +77,10 @@ const codecFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) 
 /** Warns of what Java would misread of an outbox's rows. They are encoded already, so their codec adopts nothing. */
 export const warnOfOutboxCodec = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) {
   if (!dependsOnTopic(codec)) return
-  const misreadings = misreadingsOf(codec, yield* versionsFor(topic, codec, Infinity))
+  const latest = yield* versionsFor(topic, codec, comparedVersions, tryFetchSchemas)
+  if (latest === undefined) return yield* warnOfNoComparison(topic)
+  if (misreadingsOf(codec, latest).length === 0) return
+  const misreadings = misreadingsOf(codec, (yield* versionsFor(topic, codec, Infinity, tryFetchSchemas)) ?? latest)
   if (misreadings.length === 0) return
   const problem = "the outbox writes values in other forms or other units than the topic has"
   yield* logWarning("outbox_time_units", topic, `${topic}: ${problem}: ${listOf(misreadings)}`)

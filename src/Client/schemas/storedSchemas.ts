@@ -1,25 +1,52 @@
 /**
  * Fetches a topic's schemas for callers that have no producer or consumer on the topic.
  */
+import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type { PulsarError } from "../../PulsarError.ts"
+import type { Connection } from "../connection/connection.ts"
 import * as Supervisor from "../sessions/supervisor.ts"
 import { listSchemas, type Stored } from "./schemas.ts"
 
 type Client = Pick<Supervisor.Options, "clusters" | "lookup" | "pool" | "backoff" | "outages" | "operationTimeout">
 
-/** Fetches the newest `count` schema versions, newest first. Retries until the operation timeout. */
-export const fetchSchemas = (
+const askBroker = <A>(
   client: Client,
   topic: string,
-  count = Infinity
-): Effect.Effect<ReadonlyArray<Stored>, PulsarError> => {
+  question: (connection: Connection) => Effect.Effect<A, PulsarError>
+): Effect.Effect<A, PulsarError> => {
   const ask = Effect.scoped(Effect.gen(function*() {
     const connection = yield* client.pool.get(yield* client.lookup.broker(topic))
-    return yield* listSchemas(connection, topic, count)
+    return yield* question(connection)
   }))
   return Effect.flatMap(
     Supervisor.deadlineIn(client.operationTimeout),
     (deadline) => Supervisor.retryCreate(topic, ask, deadline, client)
   )
 }
+
+/** Fetches the newest `count` schema versions, newest first. Retries until the operation timeout. */
+export const fetchSchemas = (
+  client: Client,
+  topic: string,
+  count = Infinity
+): Effect.Effect<ReadonlyArray<Stored>, PulsarError> =>
+  askBroker(client, topic, (connection) => listSchemas(connection, topic, count))
+
+/**
+ * Like `fetchSchemas`, for a caller that can do without the schemas. It retries only to reach the broker, and gives undefined if
+ * that broker fails to read them or is slow.
+ */
+export const tryFetchSchemas = (
+  client: Client,
+  topic: string,
+  count: number
+): Effect.Effect<ReadonlyArray<Stored> | undefined, PulsarError> =>
+  askBroker(client, topic, (connection) =>
+    listSchemas(connection, topic, count).pipe(
+      Effect.catchIf(({ isRetryable }) => isRetryable, () => Effect.undefined),
+      Effect.timeoutOrElse({
+        duration: Math.min(5000, Duration.toMillis(client.operationTimeout) / 2),
+        orElse: () => Effect.undefined
+      })
+    ))

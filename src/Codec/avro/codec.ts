@@ -238,6 +238,7 @@ export const makeAvro = (source: Schema.Top | AvroDefinition, options: AvroOptio
   }, {
     takesDefinition: own === undefined,
     isStrict: doubts.isStrict,
+    refusesMisreadings: options.strict,
     readFindings: (writer) => findingsOf(...typesFor(writer), doubts),
     writeBy: (stored) => {
       if (stored.type !== "AVRO") mismatch(`the topic's schema is ${stored.type}`)

@@ -373,6 +373,7 @@ export const makeJson = <A, I>(
   return withRules(parts, {
     takesDefinition,
     isStrict: doubts.isStrict,
+    refusesMisreadings: options.strict,
     readFindings: (writer) => findingsFor("read", writer),
     writeBy: (stored) => {
       const [finding] = findingsFor("write", stored)

@@ -4,7 +4,7 @@
 import type * as SchemaAST from "effect/SchemaAST"
 import { meetingsOf } from "../avro/resolution.ts"
 import { describe, type Type, unitOf } from "../avro/type.ts"
-import { errorAt, type Finding } from "../registry/topicRules.ts"
+import { errorAt, type Finding, warningAt } from "../registry/topicRules.ts"
 import { findingsOf, plainCount } from "./fit.ts"
 import { notationOf } from "./javaForms.ts"
 
@@ -38,3 +38,14 @@ export const timeConflictsOf = (
     })
   ]
 }
+
+/** Compares only the definitions, for a codec that can't inspect its schema. Its values may still be right, so these are warnings. */
+export const definedTimeConflictsOf = (own: Type, topic: Type): ReadonlyArray<Finding> =>
+  meetingsOf(own, topic).flatMap(({ from, path, to }) => {
+    if (from === undefined || to === undefined || typeof notationOf(from) === typeof notationOf(to)) return []
+    const contrast = `the topic has ${describe(to)}, the codec has ${describe(from)}`
+    const advice = `send ${
+      typeof notationOf(to) === "bigint" ? "a number" : "ISO text"
+    }, and give the codec the topic's definition`
+    return warningAt(path, `${contrast}, and Java has other JSON for it; ${advice}`)
+  })

@@ -14,7 +14,7 @@ import type { Doubts } from "../doubts.ts"
 import { Budget } from "../memory/decodeLimit.ts"
 import { makeEncode } from "../memory/pooledEncoding.ts"
 import { failDecoding, failEncoding, mismatch, tombstone } from "../mismatch.ts"
-import { doubtsOf, type FormatOptions, isStrict } from "../options.ts"
+import { doubtsOf, type FormatOptions } from "../options.ts"
 import { formatJson, isObject } from "../plainData.ts"
 import { differencesOf } from "../registry/compatibility.ts"
 import { withRules, type Writing } from "../registry/topicRules.ts"
@@ -156,9 +156,10 @@ const withStrictness = <C extends Writing<any> & { readonly schemaInfo: SchemaIn
   options: FormatOptions
 ): C => {
   const { encode, schemaInfo } = codec
-  return !isStrict(options) ? codec : withRules(codec, {
+  return options.strict !== true ? codec : withRules(codec, {
     takesDefinition: false,
     isStrict: true,
+    refusesMisreadings: true,
     readFindings: (writer) => differencesOf(writer, schemaInfo, ["backward"]),
     writeBy: ({ type }) => type === schemaInfo.type ? { encode } : mismatch(`the topic's schema is ${type}`),
     unitConflicts: undefined

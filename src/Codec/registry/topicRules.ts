@@ -54,6 +54,11 @@ export interface TopicRules<A> {
   /** Whether the codec has no definition of its own, and encodes with the topic's. */
   readonly takesDefinition: boolean
   readonly isStrict: boolean
+  /**
+   * Whether the user has set `strict: true`. A codec that is strict only by `register: false` is refused only for its times,
+   * because running services write with other differences that their values or readers never meet.
+   */
+  readonly refusesMisreadings?: boolean | undefined
   readonly readFindings: (writer: SchemaInfo) => ReadonlyArray<Finding>
   /** Writes by a stored schema. The result's `schemaInfo` describes its bytes, also where a part of a pair keeps its own form. */
   readonly writeBy: (stored: SchemaInfo) => Writing<A> & Partial<Defined<A>>

@@ -20,6 +20,8 @@ export interface Decision<A> {
   readonly obstacles: ReadonlyArray<Finding>
   /** What Java readers would misread. A warning means that only some values or some readers are affected. */
   readonly misreadings: ReadonlyArray<Finding>
+  /** Those of the misreadings that concern the unit or notation of a time. */
+  readonly times: ReadonlyArray<Finding>
 }
 
 /** The number of latest versions that show whether a codec has a conflict. Earlier ones only help to judge it. */
@@ -39,16 +41,29 @@ const byTopicDefinition = <A>(
   versions: ReadonlyArray<SchemaInfo>
 ): Decision<A> => {
   const obstacles: Array<Finding> = []
-  for (const stored of versions) {
+  for (const [index, stored] of versions.entries()) {
     try {
       const { encode, encodeKey, schemaInfo: written = stored } = rules.writeBy(stored)
       const fitted: Codec<A> = { ...codec, encode, encodeKey, schemaInfo: { ...stored, register: false } }
-      return { codec: fitted, obstacles: [], misreadings: formatConflictsOf(written, stored) }
+      // The adopted version may be another producer's mistake.
+      const doubts = compare(fitted, stored, versions.slice(index), []).map(({ message, path }) =>
+        warningAt(
+          path,
+          `${message.split("; ")[0]}; the codec follows a version that differs from the one before it, ` +
+            "so give it the definition of the topic's owner"
+        )
+      )
+      return {
+        codec: fitted,
+        obstacles: [],
+        misreadings: [...formatConflictsOf(written, stored), ...doubts],
+        times: []
+      }
     } catch (thrown) {
       obstacles.push(findingOf(thrown))
     }
   }
-  return { codec, obstacles: [obstacles[0] ?? noSchema], misreadings: [] }
+  return { codec, obstacles: [obstacles[0] ?? noSchema], misreadings: [], times: [] }
 }
 
 const timeConflictsOf = <A>(codec: Codec<A>, stored: SchemaInfo) =>
@@ -87,13 +102,14 @@ const compare = <A>(
       `${it.message} (only for readers of the latest schema version: an earlier one agrees with the codec)`
     )
   )
-  const withPrevious = indexBefore(own, versions) === 0 ? [] : [
+  // The latest version may be the mistake of an earlier run or of another producer.
+  const withPrevious = versions.length < 2 || own.register === false ? [] : [
     ...timeConflictsOf(codec, versions[1]).filter(({ isDefault }) => !isDefault || own.data === codec.schemaInfo?.data),
     ...between(own, versions[1], !knowsTimes)
   ]
     .filter((it) => it.severity === "error" && !isBackedByEarlier(1, it))
     .map(({ message, path }) =>
-      warningAt(path, `${message} (for readers of the previous schema version: the latest is the codec's)`)
+      warningAt(path, `${message} (for readers of the previous schema version: the latest agrees with the codec)`)
     )
   const current = [...times, ...withLatest]
   return [...current, ...withPrevious.filter(({ path }) => !current.some((it) => it.path === path))]
@@ -132,7 +148,7 @@ const withJavaSettings = <A>(codec: Codec<A>, own: SchemaInfo, versions: Readonl
 export const decideWriting = <A>(codec: Codec<A>, versions: ReadonlyArray<SchemaInfo>): Decision<A> => {
   const [rules, own, [latest]] = [rulesOf(codec), codec.schemaInfo, versions]
   if (rules?.takesDefinition) return byTopicDefinition(codec, rules, versions)
-  if (own === undefined || latest === undefined) return { codec, obstacles: [], misreadings: [] }
+  if (own === undefined || latest === undefined) return { codec, obstacles: [], misreadings: [], times: [] }
   // Search all schema versions for the topic's time units: the latest may have a plain number where an earlier one names the
   // unit.
   const model = timeConflictsOf(codec, latest).length === 0
@@ -143,5 +159,5 @@ export const decideWriting = <A>(codec: Codec<A>, versions: ReadonlyArray<Schema
   const adapts = model !== undefined && own.register !== false && !versions.some((stored) => meanTheSame(own, stored))
   const fitted = adapts ? withUnits(codec, model) : withJavaSettings(codec, own, versions)
   const times = timeConflictsOf(codec, model ?? latest).filter(({ isDefault }) => !(adapts && isDefault))
-  return { codec: fitted, obstacles: [], misreadings: compare(codec, fitted.schemaInfo!, versions, times) }
+  return { codec: fitted, obstacles: [], misreadings: compare(codec, fitted.schemaInfo!, versions, times), times }
 }

@@ -13,6 +13,7 @@ import { Doubts } from "../doubts.ts"
 import { jsonTypeOf } from "../json/generic.ts"
 import { integerCheckOf } from "../json/integers.ts"
 import { jsonText, sizeOfJson, spendOnJson } from "../json/text.ts"
+import { definedTimeConflictsOf } from "../json/timeConflicts.ts"
 import { Budget, sizes } from "../memory/decodeLimit.ts"
 import { makeEncode } from "../memory/pooledEncoding.ts"
 import { failDecoding, failEncoding, mismatch, problemOf, tombstone } from "../mismatch.ts"
@@ -182,6 +183,9 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Stan
       return [warningAt("", "a Standard Schema can't be compared with a definition; only decoding tells")]
     },
     writeBy: (stored) => (requireJson(stored), { encode: encodeBy(stored) }),
-    unitConflicts: undefined
+    unitConflicts: schemaInfo &&
+      ((stored) =>
+        stored.type !== "JSON" ? [] : definedTimeConflictsOf(typeOf(schemaInfo.data), typeOf(stored.data))
+          .map((it) => ({ ...it, isDefault: false })))
   })
 }

@@ -1,5 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Layer, Schema, type Scope } from "effect"
+import { Effect, Fiber, Layer, Schema, type Scope } from "effect"
+import { TestClock } from "effect/testing"
 import { ClaimCheck, ClaimCheckStore, Codec, Producer, type PulsarClient, TopicSchema } from "../../../src/index.ts"
 import { warnOfOutboxCodec } from "../../../src/Producer/topicDefinition.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
@@ -10,6 +11,9 @@ import {
   cents,
   checkWriting,
   defined,
+  inline,
+  inPair,
+  instant,
   jsr310,
   millis,
   type Owner,
@@ -98,6 +102,58 @@ describe("a producer on a Java service's topic", () => {
     assert.include(yield* warningsOfWriting(name, codec), "set jsr310: true, and give the record another name")
     const renamed = avro(Schema.Date, { ...defined(millis, "Renamed"), jsr310: true })({ strict: true })
     assert.deepStrictEqual([yield* warningsOfWriting(name, renamed), yield* latestSetting], ["", "true"])
+  })
+
+  test("register: false alone refuses no difference but a time's unit", inPair(price), function*() {
+    const pair = (strict?: true) =>
+      Codec.keyValue(
+        Codec.string,
+        Codec.avro(defined(cents, "Price").definition, { register: false, strict }),
+        { encoding: "separated" }
+      )
+    assert.include(yield* warningsOfWriting(name, pair()), `the topic has encoding: "inline"`)
+    assert.include((yield* Effect.flip(write(name, pair(true)))).message, `the topic has encoding: "inline"`)
+  })
+
+  const wrongVersions = [
+    ["scale 2", price, Schema.String, "string"],
+    ["jsr310: true", jsr310, Schema.Date, millis],
+    ["timestamp-micros", instant, Schema.Date, millis]
+  ] as const
+  for (const [finding, owner, field, type] of wrongVersions) {
+    test(`another producer's wrong version doesn't hide ${finding}`, owner, function*() {
+      yield* warningsOfWriting(name, under(Codec.avro(defined(type).definition).schemaInfo!))
+      for (const options of [{ register: false }, defined(type, "Next")]) {
+        const codec = avro(field, options)({ strict: true })
+        assert.include(yield* checkWriting(name, codec), finding)
+        assert.include(yield* warningsOfWriting(name, codec), finding)
+      }
+    })
+  }
+
+  const numbered = Codec.keyValue(Codec.string, Codec.int32)
+
+  test("a producer that only compares warns if the broker fails to give the schema", inline, function*() {
+    const broker = yield* TestBroker.TestBroker
+    broker.on("GET_SCHEMA", "always", TestBroker.replyError("UnknownError"))
+    assert.include(yield* warningsOfWriting(name, numbered), "can't compare")
+  })
+
+  test("a producer that only compares doesn't wait long for the schema", inline, function*() {
+    const broker = yield* TestBroker.TestBroker
+    broker.clearLog()
+    broker.on("GET_SCHEMA", "always", TestBroker.delay("1 hour"))
+    const writing = yield* Effect.forkChild(warningsOfWriting(name, numbered))
+    yield* broker.received("GET_SCHEMA")
+    yield* TestClock.adjust("5 seconds")
+    assert.include(yield* Fiber.join(writing), "can't compare")
+  })
+
+  test("an unreadable earlier version doesn't stop an Avro producer", price, function*() {
+    const broker = yield* TestBroker.TestBroker
+    yield* write(name, asCents({}))
+    broker.on("GET_SCHEMA", 2, TestBroker.replyError("UnknownError"))
+    assert.include(yield* warningsOfWriting(name, asText({})), "scale 2")
   })
 
   test("a producer that may not read schemas still sends", price, function*() {

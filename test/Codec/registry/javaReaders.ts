@@ -71,7 +71,7 @@ export const millis = time("timestamp-millis")
 export const price = withX("avro:Price", cents)
 export const jsr310 = withX("jsr310:Moment", millis)
 export const uuid = withX("avro:Reference", { type: "string", logicalType: "uuid" })
-const instant = withX("avro:Moment", time("timestamp-micros"))
+export const instant = withX("avro:Moment", time("timestamp-micros"))
 const amount = withX("avro:Amount", { type: "string", "java-class": "java.math.BigDecimal" })
 const huge = withX("avro:Huge", { type: "string", "java-class": "java.math.BigInteger" })
 const text = withX("avro:Text", "string")
@@ -79,7 +79,7 @@ const short = narrow("Small", "Short")
 const jsonInstant = withX("json:Moment", time("timestamp-micros"))
 const jsonLong = withX("json:Counter", "long")
 const latin1 = { kind: "latin1", schema: { ...Codec.string.schemaInfo!, properties: { __charset: "ISO-8859-1" } } }
-const inline = ofCodec("pair-inline", Codec.keyValue(Codec.string, Codec.int32))
+export const inline = ofCodec("pair-inline", Codec.keyValue(Codec.string, Codec.int32))
 const separated = ofCodec("pair-separated", Codec.keyValue(Codec.string, Codec.int32, { encoding: "separated" }))
 const order = { kind: "native-order", schema: caseOf("protobuf-native").schema }
 const all = { kind: "protobuf-all", schema: caseOf("protobuf-all").schema }
@@ -152,6 +152,10 @@ export const rows: ReadonlyArray<Row> = [
   ["JSON: an Instant of another unit", jsonInstant, json(Schema.DateFromMillis, { ...defined(millis), ...javaForms }), date],
   ["JSON: ISO text for an Instant", jsonInstant, json(Schema.Date, defined(millis)), date],
   ["JSON: a Standard Schema's Date for an Instant", jsonInstant, () => Codec.standard(z.object({ x: z.coerce.date() }), defined(millis)), date],
+  ["JSON: a Standard Schema's Date for a Long", jsonLong, () => Codec.standard(z.object({ x: z.coerce.date() }), defined(millis)),
+    counted, "x: the topic has long", "doubtful"],
+  ["JSON: a Standard Schema's milliseconds for an Instant", jsonInstant, () => Codec.standard(z.object({ x: z.number() }), defined("long")),
+    x(Date.parse(iso), iso), "x: the topic has timestamp-micros", "doubtful"],
   ["JSON: ISO text for a Long", jsonLong, json(Schema.Date, defined(millis)), counted, "x: the topic has long"],
   ["JSON: an Instant for a Long", jsonLong, json(Schema.Date, javaForms), counted, "x: the topic has long"],
   ["JSON: an Instant for a LocalDateTime", withX("json:Local", time("local-timestamp-millis")), json(Schema.Date, javaForms),
