@@ -545,10 +545,12 @@ export const layer = (
     const listeners = options.client?.listenerName === undefined ? [] : [options.client.listenerName]
     const broker = yield* make({ failoverDelay: 0, listeners, ...options, transport: "memory" })
     const clock = yield* Clock.Clock
+    const pulse = isTestClock(clock) ? new TestPulse(clock) : undefined
+    broker.broker.onActivity = pulse?.onActivity
     const client = yield* PulsarClient.make({ ...options.client, serviceUrl: broker.serviceUrl }).pipe(
       Effect.provideService(Transport, memoryTransport(broker)),
       Effect.provideService(PulsarClient.LongestGathering, Duration.zero),
-      Effect.provideService(OtherPulse, isTestClock(clock) ? new TestPulse(clock) : undefined),
+      Effect.provideService(OtherPulse, pulse),
       Effect.provideService(PulsarClient.Ending, letTimePass)
     )
     const admin = yield* Effect.provideService(

@@ -39,3 +39,14 @@ it.effect("a stall that begins after an hour is reported on time", () => {
     assert.match(lines.join(), /has been running for 5 minutes/)
   }).pipe(Effect.scoped, Effect.provide(TestBroker.layer()), within)
 })
+
+it.effect("redeliveries keep pace with the clock after an idle time", () =>
+  Effect.gen(function*() {
+    const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: "1 second" })
+    let calls = 0
+    yield* Effect.forkScoped(consumer.run(() => Effect.tryPromise(() => Promise.reject(++calls))))
+    yield* TestClock.adjust("16 minutes")
+    yield* (yield* Producer.make({ topic })).send("a")
+    yield* TestClock.adjust("10500 millis")
+    assert.strictEqual(calls, 11)
+  }).pipe(Effect.scoped, Effect.provide(TestBroker.layer()), logs().within))

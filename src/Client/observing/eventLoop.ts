@@ -35,7 +35,8 @@ export const watch = (
       blockedMillis,
       Math.min(Duration.toMillis(keepAliveInterval), brokerKeepAliveMillis)
     )
-    while (pulse.wantsTicks) {
+    while (true) {
+      if (pulse.rest !== undefined) yield* pulse.rest
       const before = monotonicMillis(clock)
       const wallBefore = clock.currentTimeMillisUnsafe()
       yield* Effect.sleep(tickMillis)

@@ -7,8 +7,8 @@ import type * as Scope from "effect/Scope"
 
 export interface Pulse {
   readonly seconds: number
-  /** The monitor in `eventLoop.ts` ends when this is false. */
-  readonly wantsTicks: boolean
+  /** The monitor in `eventLoop.ts` waits for this before each tick. */
+  readonly rest?: Effect.Effect<void> | undefined
   /** Called at each tick of that monitor. */
   advance?(millis: number): void
   /** Calls the listener whenever `seconds` reaches a multiple of `interval`, until the scope closes. */
@@ -25,7 +25,6 @@ export const OtherPulse = Context.Reference<Pulse | undefined>("effect-pulsar/Cl
  * frozen process doesn't take its pause for a stalled application.
  */
 export class TickedPulse implements Pulse {
-  readonly wantsTicks = true
   seconds = 0
   private millis = 0
   private readonly intervals = new Map<() => void, number>()

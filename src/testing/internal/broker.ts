@@ -168,6 +168,8 @@ export class Broker {
   isReading = true
   /** A broker that is down refuses connections. */
   isUp = true
+  /** Called when the broker sends a message, a receipt, an error or a close, and when a connection ends. */
+  onActivity: (() => void) | undefined
   readonly commands
   readonly violations
   private readonly watches = new Set<Watch>()

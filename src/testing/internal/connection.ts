@@ -315,11 +315,13 @@ export class Connection implements BrokerConnection, Session {
     if (!this.isOpen || this.muted) return
     // A CONNECTED that a script sends also completes the handshake.
     if (command.connected != null) this.admitted()
+    if (isActivity(command)) this.broker.onActivity?.()
     this.outbox.push(Frame.encodeCommand(command))
   }
 
   sendEntry(command: BaseCommandInput, body: Uint8Array, messageIndex = 0, storedAt = 0): void {
     if (!this.isOpen || this.muted) return
+    this.broker.onActivity?.()
     const head = Frame.encodeCommand(command)
     const extra = this.broker.options.brokerEntryMetadata && this.clientInfo?.featureFlags?.supportsBrokerEntryMetadata
       ? brokerEntryMetadata(messageIndex, storedAt)
@@ -368,6 +370,7 @@ export class Connection implements BrokerConnection, Session {
   closed(): void {
     if (!this.isOpen) return
     this.state = "Closed"
+    this.broker.onActivity?.()
     this.cancelDeadline?.()
     this.cancelKeepAlive?.()
     for (const creation of this.creating.values()) creation.cancel()
@@ -386,6 +389,10 @@ export class Connection implements BrokerConnection, Session {
 }
 
 type RequestId = NonNullable<BaseCommandInput["error"]>["requestId"]
+
+/** The answers to an idle client's pings and checks don't count. */
+const isActivity = (command: BaseCommandInput): boolean =>
+  (command.sendReceipt ?? command.sendError ?? command.error ?? command.closeProducer ?? command.closeConsumer) != null
 
 const latestProtocol = 21
 
