@@ -531,8 +531,8 @@ export const avro: {
     options?: Lenient<AvroOptions>
   ): Codec<A>
   <A = unknown>(
-    // The compiler may explain only why the last overload doesn't fit, so the advice is here too.
-    definition: AvroDefinition | SchemaWithoutServices<"for services use Codec.effectful", A, unknown>,
+    // The compiler may explain only why the last overload doesn't fit, so the advice is here too. It doesn't widen the type.
+    definition: AvroDefinition | { readonly advice: "for services use Codec.effectful" },
     options?: Lenient<Pick<AvroOptions, "assumeOwnSchema" | "jsr310" | keyof FormatOptions>>
   ): Codec<A>
 } = (source: Schema.Codec<unknown, unknown> | AvroDefinition, options: Lenient<AvroOptions> = {}): Codec<any> => {
@@ -554,7 +554,8 @@ export const avro: {
  * interruption.
  *
  * `sendTimeout` limits the encoding, but nothing limits the decoding. If a step fails or dies, the send has an `EncodeError`, or
- * the message is undecodable. So give a call to a service its own timeout and retries.
+ * the message is undecodable. So give a call to a service its own timeout and retries. Let an outage die, as with `Effect.orDie`,
+ * because `onUndecodable: "ack"` then nacks the message. It drops a message whose step fails with an issue.
  *
  * Fails with an `InvalidConfigError` for a schema or an option that the format can't use.
  *
@@ -696,7 +697,7 @@ export const autoWith = (options: Lenient<DecodeLimit>): Codec<Auto> =>
  * Records are plain objects. A 64-bit integer is a `bigint`, bytes are a `Uint8Array`, an Avro timestamp is a `Date`,
  * and a decimal is text. This codec can't encode: to send, use {@link encodedAs}.
  *
- * Those rules hold for Avro, JSON and `PROTOBUF_NATIVE`, and an enum is text. Pairs and primitive types give the values of
+ * Avro, JSON and `PROTOBUF_NATIVE` messages all give such records, with text for an enum. Pairs and primitive types give the values of
  * their codecs. A message without a schema gives bytes, and so does `PROTOBUF`, whose schema lacks the field numbers.
  *
  * @category constructors

@@ -6,7 +6,7 @@
 import * as Cause from "effect/Cause"
 import * as Exit from "effect/Exit"
 import * as Predicate from "effect/Predicate"
-import { causesOf } from "../internal/unwrapUnknown.ts"
+import { causesOf, unwrapUnknown } from "../internal/unwrapUnknown.ts"
 import { DecodeError, EncodeError, invalidConfig } from "../PulsarError.ts"
 
 /** The deepest nesting of values and definitions. */
@@ -63,6 +63,20 @@ export const isStackOverflow = (thrown: unknown): boolean => {
 
 /** Whether a synchronous parser has met an asynchronous step, or an error has that cause. It says nothing about the value. */
 export const isAsyncStep = (thrown: unknown): boolean => causesOf(unwrapped(thrown)).some(Cause.isAsyncFiberError)
+
+const stepDefects = new WeakSet<object>()
+
+/** Marks the defect of a step of `Codec.effectful`, which may be a service's outage. A defect that is no object is wrapped. */
+export const asStepDefect = (thrown: unknown): object => {
+  const cause = unwrapUnknown(unwrapped(thrown))
+  const defect = Predicate.isObjectKeyword(cause) ? cause : new Error(String(cause))
+  stepDefects.add(defect)
+  return defect
+}
+
+/** Whether a schema's step couldn't run or has died, so that its message may be valid. */
+export const isUnfinishedStep = (error: DecodeError): boolean =>
+  isAsyncStep(error) || causesOf(error).some((it) => Predicate.isObjectKeyword(it) && stepDefects.has(it))
 
 const asyncStepDetails = (subject: string, thrown: unknown) => ({
   message: `${subject}: the schema has an asynchronous step; make the codec with Codec.effectful`,

@@ -306,7 +306,7 @@ export interface Options<A> {
    *
    * - An outage of a claim check's store always leads to a nack, and to no dead letter.
    * - `"ack"` nacks a message whose object the store refuses.
-   * - `"ack"` nacks a message on which `Codec.json` or `Codec.avro` has met an asynchronous step.
+   * - `"ack"` nacks a message on which `Codec.json` or `Codec.avro` has met an asynchronous step, or a step of `Codec.effectful` has died.
    */
   readonly onUndecodable?: "nack" | "ack" | "deadLetter" | undefined
   /**

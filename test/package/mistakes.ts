@@ -81,12 +81,14 @@ export const clients = [
 
 declare const Sealed: Schema.Codec<Order, string, Orders, Orders>
 
+export const asDefinition = (source: Parameters<typeof Codec.avro>[0]): Codec.AvroDefinition => source
+
 export const codecs = [
   // @ts-expect-error for services use Codec.effectful
   Codec.json(Schema.Struct({ order: Sealed })),
   // @ts-expect-error for services use Codec.effectful
   Codec.avro(Schema.Struct({ order: Sealed })),
-  // @ts-expect-error Type 'Orders' is not assignable to type 'never'
+  // @ts-expect-error for services use Codec.effectful
   Codec.avro(Sealed, { namespace: "shop" }),
   // @ts-expect-error Type 'Orders' is not assignable to type 'never'
   Effect.runSync(Codec.effectful("avro", Sealed)),

@@ -8,7 +8,7 @@ import { Scheduler } from "effect/Scheduler"
 import * as SchemaAST from "effect/SchemaAST"
 import * as SchemaIssue from "effect/SchemaIssue"
 import { ParentSpan } from "effect/Tracer"
-import { isStackOverflow, problemOf } from "../mismatch.ts"
+import { asStepDefect, isStackOverflow, problemOf } from "../mismatch.ts"
 import { withFatalDefects } from "../unions/memberAttempt.ts"
 import { openClasses } from "./schemaEncoder.ts"
 import { effectParserOf } from "./schemaParser.ts"
@@ -22,7 +22,7 @@ type EffectfulParse<A> = (input: unknown) => Effect.Effect<Result.Result<A, Sche
 const failIfTooDeep = (defect: unknown) =>
   isStackOverflow(defect)
     ? Effect.fail(new SchemaIssue.InvalidValue({ message: problemOf(defect) }))
-    : Effect.die(defect)
+    : Effect.die(asStepDefect(defect))
 
 /** The codec's services come before the calling fiber's, so that two codecs can have different keys, for example. */
 export const makeEffectfulParser = <A>(ast: SchemaAST.AST, services: Services): EffectfulParse<A> => {

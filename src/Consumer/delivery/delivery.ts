@@ -9,7 +9,7 @@ import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import { isStoreOutage } from "../../ClaimCheck/errors.ts"
 import { isRefusedAlone } from "../../ClaimCheck/refusals.ts"
-import { isAsyncStep } from "../../Codec/mismatch.ts"
+import { isUnfinishedStep } from "../../Codec/mismatch.ts"
 import { isTransferred } from "../../internal/bytes.ts"
 import { isEffect } from "../../internal/effectInternals.ts"
 import { decodeErrorText } from "../../internal/errors/loggedError.ts"
@@ -45,6 +45,8 @@ interface TakeOptions {
   readonly isApart?: ((message: Envelope) => boolean) | undefined
   /** Whether an empty receiver queue means the end of the topic, so that the call ends instead of waiting. */
   readonly isOver?: (() => boolean) | undefined
+  /** Whether a close interrupts the caller. Otherwise each asynchronous decoding races with the close, which costs two fibers. */
+  readonly isInterruptedAtClose?: boolean | undefined
 }
 
 interface Deps<out A> {
@@ -64,7 +66,7 @@ const maxTakenBytes = 8 * 1024 * 1024
 export class MessageDelivery<A> implements MessageHolder {
   /** The most messages to take at once: half the receiver queue, so that the broker can refill it while they are handled. */
   readonly most: number
-  /** Takes the next decoded message from the receiver queue, without starting its ack timeout. */
+  /** Takes the next decoded message from the receiver queue, without starting its ack timeout. It is for `run`, which a close interrupts. */
   readonly next: Taking<Message<A>>
   /** Takes the next decoded message from the receiver queue, and marks it as delivered, which starts its ack timeout. */
   readonly receive: Taking<Message<A>>
@@ -97,7 +99,7 @@ export class MessageDelivery<A> implements MessageHolder {
     this.settings = settings
     this.deps = deps
     this.most = Math.max(1, settings.receiverQueueSize >> 1)
-    this.next = this.take(1, (deliveries) => this.wholeOnly(deliveries)[0])
+    this.next = this.take(1, (deliveries) => this.wholeOnly(deliveries)[0], { isInterruptedAtClose: true })
     this.receive = this.take(1, (deliveries) => this.deliverWhole(deliveries)[0])
   }
 
@@ -137,7 +139,7 @@ export class MessageDelivery<A> implements MessageHolder {
   take<B>(
     max: number,
     keep: (deliveries: Array<Delivery<A>>) => B | undefined,
-    { isApart, isOver, onDecoding }: TakeOptions = {}
+    { isApart, isInterruptedAtClose, isOver, onDecoding }: TakeOptions = {}
   ): Taking<B> {
     const { queue } = this.deps
     return Effect.suspend(() => {
@@ -156,7 +158,7 @@ export class MessageDelivery<A> implements MessageHolder {
         const message = taken[taken.length - 1]
         this.decoding.add(message)
         message.received.session.delivered.onProgress(message.received)
-        return Effect.flatMap(queue.untilShut(waiting), (delivery) => {
+        return Effect.flatMap(isInterruptedAtClose ? waiting : queue.untilShut(waiting), (delivery) => {
           this.decoding.delete(message)
           onDecoding?.(false)
           taken.pop()
@@ -290,10 +292,10 @@ export class MessageDelivery<A> implements MessageHolder {
     // A non-persistent topic redelivers nothing, so there a dead letter is the only way to keep the message.
     const isOfStore = isPersistent && delivery._tag === "Undecodable" && isStoreOutage(delivery.error)
     const isOutage = isOfStore && !isRefusedAlone(delivery.error)
-    const isOfProgram = isPersistent && delivery._tag === "Undecodable" && isAsyncStep(delivery.error)
-    // A refused object may be served later, and a corrected codec can run an asynchronous step. So such a message may become
+    const isOfStep = isPersistent && delivery._tag === "Undecodable" && isUnfinishedStep(delivery.error)
+    // A refused object may be served later, and a schema's step may finish in another attempt. So such a message may become
     // a dead letter, but is never dropped.
-    const isOverruled = isOutage || ((isOfStore || isOfProgram) && wanted === "ack")
+    const isOverruled = isOutage || ((isOfStore || isOfStep) && wanted === "ack")
     const choice = isOverruled ? "nack" : wanted
     // Unlike `nack`, the bare event makes no dead letter at `maxRedeliverCount`.
     if (isOutage) raise(delivery, Event.nack)

@@ -150,7 +150,7 @@ describe.each(formats)("Codec.effectful with %s", (format) => {
       )
       const codec = yield* Effect.provideService(Codec.effectful(format, unionWith(secret)), Tenant, "")
       assert.deepStrictEqual(yield* roundTrip(codec, inUnion("a")), inUnion("a"))
-      assert.strictEqual(yield* Effect.catchDefect(codec.encode(inUnion("down")), Effect.succeed), "outage")
+      assert.propertyVal(yield* Effect.catchDefect(codec.encode(inUnion("down")), Effect.succeed), "message", "outage")
     })))
 })
 

@@ -137,6 +137,23 @@ describe.each(formats)("a slow schema on a topic of %s", (format) => {
       assert.deepStrictEqual((yield* finish(receiving)).value, values[1])
       assert.include(skipped()[2], "it is dropped")
     })
+
+    test(`a message whose step dies is nacked in spite of onUndecodable: "ack"`, function*(lines) {
+      const outages = [
+        Effect.promise(() => Promise.reject(new Error("down"))),
+        Effect.orDie(Effect.tryPromise(() => Promise.reject("down")))
+      ]
+      const schema = numbered(() => outages.pop() ?? wait).check(Schema.makeFilter(({ n }) => n > 0))
+      yield* write("t", yield* codecOf(numbered(() => wait)), values[0], values[1])
+      const codec = yield* codecOf(schema)
+      const consumer = yield* subscribe("t", codec, { type: "shared", onUndecodable: "ack", nackDelay: 100 })
+      const receiving = yield* Effect.forkChild(consumer.receive)
+      const skipped = () => lines.filter((line) => line.includes("is skipped"))
+      yield* stepUntil(Effect.yieldNow, () => skipped().length === 2)
+      for (const line of skipped()) assert.include(line, "down; it is nacked")
+      assert.deepStrictEqual((yield* finish(receiving)).value, values[1])
+      assert.include(skipped()[2], "it is dropped")
+    })
   })
 
   test("reads an older version, and is refused or reported where it doesn't fit the topic", function*() {
@@ -212,6 +229,17 @@ describe("a step that hangs", () => {
       assert.strictEqual(calls.interrupted, calls.started)
     })
   }
+
+  test("costs no fiber in run", function*() {
+    const fibers = new Set<number>()
+    const note = Effect.map(Effect.fiberId, (id) => fibers.add(id))
+    yield* write("t", plain, values[0], values[1])
+    const consumer = yield* subscribe("t", yield* Codec.effectful("avro", numbered(() => Effect.andThen(wait, note))))
+    let handled = 0
+    yield* Effect.forkScoped(consumer.run(() => Effect.map(note, () => handled++)))
+    yield* stepUntil(Effect.yieldNow, () => handled === 2)
+    assert.strictEqual(fibers.size, 1)
+  })
 
   test("ends when its table view closes", function*() {
     const { calls, entered, schema } = gated()
