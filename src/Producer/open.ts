@@ -16,6 +16,7 @@ import { makeSender } from "./prepareMessage.ts"
 import type { Producer } from "./producer.ts"
 import { openSessions } from "./sessions.ts"
 import * as SendSink from "./sink.ts"
+import { warnOfCharset } from "./topicDefinition.ts"
 import { traceSends } from "./tracing.ts"
 import { SendTraps } from "./traps.ts"
 
@@ -43,6 +44,7 @@ export const openProducer = Effect.fnUntraced(function*<A>(settings: Checked, co
   const traps = new SendTraps(settings, internals, yield* Clock.Clock, yield* Effect.context<never>())
   const { board, segments, sessions } = yield* openSessions(settings, traps, combined)
   yield* traps.onOpened(codec, sessions)
+  yield* warnOfCharset(settings.topic, codec, sessions[0])
   yield* settings.spool.checkFolder(settings.topic)
   const plain = yield* makeSender(codec, settings, sessions, traps, segments)
   const calls = settings.tracing ?? internals.tracing

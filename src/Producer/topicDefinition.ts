@@ -3,7 +3,7 @@
  * definition.
  */
 import * as Effect from "effect/Effect"
-import { fetchSchemas, tryFetchSchemas } from "../Client/schemas/storedSchemas.ts"
+import { fetchSchemas, tryFetchSchemas, tryListSchemas } from "../Client/schemas/storedSchemas.ts"
 import type { Codec } from "../Codec.ts"
 import { listOf } from "../Codec/registry/compatibility.ts"
 import { headersOf } from "../Codec/registry/registration.ts"
@@ -15,6 +15,7 @@ import * as PulsarError from "../PulsarError.ts"
 import type { Topic } from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
 import { logWarning } from "../Warnings/log.ts"
+import type { ProducerSession } from "./session.ts"
 import { WritesLetters } from "./traps.ts"
 
 const versionsFor = Effect.fnUntraced(
@@ -85,6 +86,20 @@ export const warnOfOutboxCodec = Effect.fnUntraced(function*<A>(topic: string, c
   const problem = "the outbox writes values in other forms or other units than the topic has"
   yield* logWarning("outbox_time_units", topic, `${topic}: ${problem}: ${listOf(misreadings)}`)
 })
+
+/**
+ * Warns if a topic of text has another charset. Nothing depends on the answer, so a producer asks on the connection that it has
+ * opened, which saves a lookup.
+ */
+export const warnOfCharset = Effect.fnUntraced(
+  function*<A>(topic: string, codec: Codec<any, A>, { sessionState: { connection }, settings }: ProducerSession) {
+    if (codec.schemaInfo?.type !== "STRING" || connection === undefined || (yield* WritesLetters)) return
+    const { internals } = yield* PulsarClient
+    const stored = yield* Effect.orElseSucceed(tryListSchemas(internals, connection, settings.topic, 1), () => [])
+    const misreadings = misreadingsOf<any>(codec, stored?.flatMap(({ schema }) => fromWire(schema) ?? []) ?? [])
+    if (misreadings.length > 0) yield* logWarning("codec_differs_from_topic", topic, `${topic}: ${listOf(misreadings)}`)
+  }
+)
 
 /** The codec, adapted to the schema of the topic with this full name. */
 export const fittedCodec = <A>(topic: string, codec: Codec<any, A>) =>

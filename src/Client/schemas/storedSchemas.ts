@@ -42,11 +42,14 @@ export const tryFetchSchemas = (
   topic: string,
   count: number
 ): Effect.Effect<ReadonlyArray<Stored> | undefined, PulsarError> =>
-  askBroker(client, topic, (connection) =>
-    listSchemas(connection, topic, count).pipe(
-      Effect.catchIf(({ isRetryable }) => isRetryable, () => Effect.undefined),
-      Effect.timeoutOrElse({
-        duration: Math.min(5000, Duration.toMillis(client.operationTimeout) / 2),
-        orElse: () => Effect.undefined
-      })
-    ))
+  askBroker(client, topic, (connection) => tryListSchemas(client, connection, topic, count))
+
+/** Like `tryFetchSchemas`, on a connection to the topic's broker. */
+export const tryListSchemas = (client: Client, connection: Connection, topic: string, count: number) =>
+  listSchemas(connection, topic, count).pipe(
+    Effect.catchIf(({ isRetryable }) => isRetryable, () => Effect.undefined),
+    Effect.timeoutOrElse({
+      duration: Math.min(5000, Duration.toMillis(client.operationTimeout) / 2),
+      orElse: () => Effect.undefined
+    })
+  )

@@ -131,8 +131,8 @@ export const hasJavaSettings = (own: SchemaInfo, stored: SchemaInfo): boolean =>
   ).length > 0
 
 /**
- * Whether a producer reads the topic's schema for these comparisons. Plain text is not worth that request, because Java's
- * `Schema.STRING` is always UTF-8. Neither is a record of only small numbers, unless its own definition names their classes.
+ * Whether a producer reads the topic's schema before it opens. Plain text is compared later, by `warnOfCharset`.
+ * A record of only small numbers is not worth that request, unless its own definition names their classes.
  */
 export const isWorthComparing = perSchema((own): boolean =>
   ["KEY_VALUE", "PROTOBUF", "PROTOBUF_NATIVE"].includes(own.type) ||

@@ -54,6 +54,7 @@ describe("ConnectionPool: sharing", () => {
         "LOOKUP",
         "LOOKUP",
         "PRODUCER",
+        "GET_SCHEMA",
         "SUBSCRIBE",
         "GET_LAST_MESSAGE_ID",
         "FLOW"

@@ -82,6 +82,7 @@ describe("an http:// service URL", () => {
       assert.deepStrictEqual([...new Set(requests.map(({ url }) => url))], [
         "/admin/v2/persistent/public/default/t/partitions?checkAllowAutoCreation=true",
         "/lookup/v2/topic/persistent/public/default/t?listenerName=a%20b",
+        "/admin/v2/schemas/public/default/t/schema",
         "/admin/v2/schemas/public/default/t/schema/0"
       ])
       assert.strictEqual(new Set(requests.map(({ socket }) => socket)).size, 1)

@@ -25,9 +25,8 @@ export type Make = (options: { readonly strict?: boolean }) => Codec.Codec<any>
  * - `lenient`: the same for a codec that has no `strict`.
  * - `doubtful`: the producer and the check warn.
  * - `value`: the send warns, and `strict` refuses it.
- * - `check`: only the check has an error.
  */
-type Level = "schema" | "lenient" | "doubtful" | "value" | "check"
+type Level = "schema" | "lenient" | "doubtful" | "value"
 
 export type Row = readonly [
   title: string,
@@ -163,7 +162,7 @@ export const rows: ReadonlyArray<Row> = [
   ["JSON: text for a decimal", withX("json:Price", cents), json(Schema.BigDecimal, {}), money],
   ["JSON: a decimal of another scale", withX("json:Price", cents), json(Schema.BigDecimal, { ...defined(decimal(10, 4)), ...javaForms }), money],
 
-  ["text in another charset", latin1, () => Codec.string, ["ü", "ü"], "the topic has text in ISO-8859-1", "check"],
+  ["text in another charset", latin1, () => Codec.string, ["ü", "ü"], "the topic has text in ISO-8859-1", "lenient"],
   ["a pair with text in another charset", inPair(latin1), pair(() => Codec.string), keyed(["ü", "ü"]), "value: the topic has text in", "lenient"],
   ["an inline pair", inline, pair(() => Codec.int32), five],
   ["an inline pair for a separated one", separated, pair(() => Codec.int32), five, `the topic has encoding: "separated"`, "lenient"],
@@ -213,8 +212,8 @@ export const sendRow = Effect.fnUntraced(function*(name: string, [, , make, [val
   const expect = (said: string, isFound: boolean) =>
     isFound ? assert.include(said, finding!) : assert.strictEqual(said, "")
   const checked = yield* checkWriting(name, make({}))
-  expect(checked, isAt("schema", "lenient", "doubtful", "check"))
-  assert.strictEqual(checked.startsWith("error"), isAt("schema", "lenient", "check"))
+  expect(checked, isAt("schema", "lenient", "doubtful"))
+  assert.strictEqual(checked.startsWith("error"), isAt("schema", "lenient"))
   const isRefused = isAt("schema", "value")
   if (isRefused) {
     const { reason } = yield* Effect.flip(write(name, make({ strict: true }), value))
