@@ -8,7 +8,7 @@ import type { Admin } from "../test/pulsar/admin.ts"
 import { buildFolder, type Settings } from "./clients.ts"
 import { type Command, Results, runDriver } from "./table.ts"
 
-const producing = { mode: "produce", variants: ["sendAll", "send"] }
+const producing = { mode: "produce", variants: ["sendAll", "send", "sink"] }
 const consuming = { mode: "consume", variants: ["receiveBatch", "messages", "run"] }
 const workloads = [
   { name: "produce 100 B", size: 100, count: 1_000_000, ...producing },

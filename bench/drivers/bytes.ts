@@ -97,6 +97,7 @@ const produce = (p: Producer.Producer<Uint8Array>, from: number, n: number) => {
   if (chunked) {
     return Effect.forEach(Array.from({ length: n }), () => p.send(base), { concurrency: 2, discard: true })
   }
+  if (args.variant === "sink") return Stream.run(Stream.map(Stream.range(from, from + n - 1, 100), message), p.sink)
   if (args.variant === "send") {
     let next = from
     const worker = Effect.whileLoop({
