@@ -23,6 +23,12 @@ const since = (first: Release) => releases.slice(releases.indexOf(first))
 
 const repairs: ReadonlyArray<Repair> = [
   {
+    releases,
+    file: "test/cli/runCli.ts",
+    // The helper takes the JSON parser's "at position" for a line of a stack trace.
+    edits: [[/\\s\+at /, "$&(?!position )"]]
+  },
+  {
     releases: ["1900dd74"],
     file: "test/PulsarAdmin/diagnosis.broker.test.ts",
     // The tests could take the verdict of a consumer's temporary subscription for that of their own.
