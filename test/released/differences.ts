@@ -27,6 +27,16 @@ export interface Difference {
 /** The error of `Effect.flip` on an effect that succeeds without a value. */
 const succeeds = /^Error: Unknown error: undefined$/
 
+/** The same failure in several releases. */
+const inEach = (some: ReadonlyArray<Release>, failure: AcceptedFailure): Difference["failures"] =>
+  Object.fromEntries(some.map((release) => [release, [failure]]))
+
+/** From 203e16d on, some test files are in subfolders. */
+const withSubfolders = ["203e16d", "fa8f3fff", "1900dd74", "fa492579"] as const
+const readsSchema = /"PRODUCER", "SUBSCRIBE", "GET_SCHEMA", "GET_LAST_MESSAGE_ID", "FLOW", \]/
+const readsSchemaByRest = /a%20b", "[\w/]+\/t\/schema", "[\w/]+\/t\/schema\/0", \]/
+const unquotedKey = /nothing was sent; to delete the key on purpose pass --message "" --key k\b/
+
 const ackForEachEntry: ReadonlyArray<AcceptedFailure> = [
   ["conformance/TestBroker", "one transaction spans partitions", /a length of 6 but got 14/],
   ["Transaction/transactions.broker", "one transaction spans partitions", /a length of 6 but got 14/]
@@ -273,7 +283,7 @@ export const differences: ReadonlyArray<Difference> = [
       "one probes its backlog. A partition that is still opening doesn't wait for its close. A Stream pulls less ahead.",
     failures: {
       "0fbd6d1": [
-        ["Client/ConnectionPool", "made at once", /"PRODUCER", "SUBSCRIBE", "GET_LAST_MESSAGE_ID", "FLOW", \]/],
+        ["Client/ConnectionPool", "made at once", readsSchema],
         ["Client/Reconnect", "a consumer comes back under its id", /"SUBSCRIBE", "GET_LAST_MESSAGE_ID", "FLOW", \]/],
         ["Client/Reconnect", "hands over > and the consumer", /"SUBSCRIBE", "GET_LAST_MESSAGE_ID", "FLOW", \]/],
         ["Consumer/Silence", "a busy consumer asks nothing", /expected 1 to equal \+0/],
@@ -525,7 +535,7 @@ export const differences: ReadonlyArray<Difference> = [
     kind: "exception",
     reason: "The test names requests. An idle consumer asks for statistics, for which the broker reads no entry.",
     failures: Object.fromEntries(
-      releases.slice(1).map((
+      releases.slice(1, releases.indexOf("fa492579")).map((
         release
       ) => [release, [["Consumer/Silence", "a busy consumer", /expected \[ 'CONSUMER_STATS', 'CONSUMER_STATS' \]/]]])
     )
@@ -548,6 +558,35 @@ export const differences: ReadonlyArray<Difference> = [
     kind: "decision",
     reason: "A consumer that can't read the topic advises no unload, because the messages may only be delayed.",
     failures: { fa8f3fff: [["Consumer/Rescue", "if the broker refuses temporary", /to match \/effect-pulsar unload/]] }
+  },
+  {
+    kind: "exception",
+    reason: "The test names requests. A text producer reads the topic's schema, to compare the charset.",
+    failures: {
+      ...inEach(["ae51ba5", "c7c8f2d"], ["Client/ConnectionPool", "created concurrently", readsSchema]),
+      ...inEach(withSubfolders, ["Client/connection/ConnectionPool", "created concurrently", readsSchema])
+    }
+  },
+  {
+    kind: "exception",
+    reason: "The test names requests. With an http:// URL, a text producer reads the topic's schema by REST.",
+    failures: {
+      c7c8f2d: [["Client/HttpLookup", "asks by REST under", readsSchemaByRest]],
+      ...inEach(withSubfolders, ["Client/rest/HttpLookup", "asks by REST under", readsSchemaByRest])
+    }
+  },
+  {
+    kind: "exception",
+    reason: "The wording of advice. A key is quoted as a shell needs it.",
+    failures: {
+      ...inEach(["ae51ba5", "c7c8f2d"], ["cli/input", "empty input", unquotedKey]),
+      ...inEach(withSubfolders, ["cli/input/input", "empty input", unquotedKey])
+    }
+  },
+  {
+    kind: "decision",
+    reason: "On Shared without `ordering`, a restarted loop starts at once, as in 0.4.0. No order is promised there.",
+    failures: { fa492579: [["promises/restarts", "keeps the order", /expected \[ '2', '3', '1' \]/]] }
   }
 ]
 

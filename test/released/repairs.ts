@@ -23,7 +23,13 @@ const since = (first: Release) => releases.slice(releases.indexOf(first))
 
 const repairs: ReadonlyArray<Repair> = [
   {
-    releases,
+    releases: since("fa492579"),
+    file: "test/conformance/takeover.ts",
+    // The test routes a client through its proxy by an internal map, which today's package doesn't share.
+    edits: [[/testServices\.set\(/, `usesInternal("testServices"); $&`]]
+  },
+  {
+    releases: releases.slice(0, releases.indexOf("fa492579") + 1),
     file: "test/cli/runCli.ts",
     // The helper takes the JSON parser's "at position" for a line of a stack trace.
     edits: [[/\\s\+at /, "$&(?!position )"]]
