@@ -144,7 +144,8 @@ test("a codec may reuse its buffer wherever the sending fiber yields", function*
     yield* Effect.provideService(
       Effect.all(sends, { concurrency: "unbounded" }),
       Scheduler.MaxOpsBeforeYield,
-      steps + 2
+      // With a limit below 3, no fiber of Effect 4.1 makes progress.
+      steps + 3
     )
     assert.sameMembers(yield* texts(6), upTo(6).map((n) => textOf(n)))
   }
