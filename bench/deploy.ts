@@ -51,7 +51,7 @@ const stallsOf = (all: ReadonlyArray<Outcome>) => all.map((it) => it.silenceMill
 const columns: Readonly<Record<string, (all: ReadonlyArray<Outcome>) => number | string>> = {
   "runs": (all) => all.length,
   "stalled": (all) => stallsOf(all).length,
-  "for good": (all) => stallsOf(all).filter((millis) => millis === Infinity).length,
+  "permanently": (all) => stallsOf(all).filter((millis) => millis === Infinity).length,
   "longest other stall": (all) => longest(stallsOf(all).filter(Number.isFinite)),
   "longest close": (all) => longest(all.flatMap((it) => it.longestCloseMillis || [])),
   "repeated": (all) => all.reduce((sum, it) => sum + it.repeats, 0),

@@ -45,7 +45,7 @@ export interface Outcome {
 const quickMillis = 5
 /** No handler takes this long, so such a silence is a stall. */
 export const stallMillis = 3000
-/** After a silence of this length, a run has stalled for good. The default rescue comes after two minutes. */
+/** After a silence of this length, a run has stalled permanently. The default rescue comes after two minutes. */
 const patienceMillis = 180_000
 /** How many runs may wait for the end of their stalls at once. */
 const maxTeams = 5

@@ -20,7 +20,12 @@ export interface Codec<A, I = A> {
    * accepted on any topic, like the Java client's `Schema.BYTES`.
    */
   readonly schemaInfo: SchemaInfo | undefined
-  /** Encodes a value to a payload. `null` sends a message without a value (a tombstone). */
+  /**
+   * Encodes a value to a payload. `null` sends a message without a value (a tombstone).
+   *
+   * A plain `Uint8Array` or `Buffer` of up to 1 MiB arrives as a copy, so it can't be the key of a `Map`. A subclass, or an
+   * array with added properties, is not copied.
+   */
   readonly encode: (value: I) => Effect.Effect<Uint8Array | null, EncodeError>
   /**
    * Whether `encode` limits its own duration, for example by a timeout on a service that it calls. The producer's

@@ -80,8 +80,8 @@ export interface Producer<A> {
    *
    * It needs a persistent topic, and `sending: "chunk"` or `"auto"` for a message above the broker's size limit. It
    * fails with the stream's own error, with a `StreamError` if the length differs from `length`, and with a
-   * `MessageTooLargeError` above 2 GiB - 1 byte. A failure or interruption midway leaves the first chunks on the topic,
-   * and consumers drop them as incomplete.
+   * `MessageTooLargeError` above 2 GiB - 1 byte. A failure or interruption midway leaves the first chunks on the topic
+   * as a broken upload, which no consumer delivers as a whole message.
    *
    * With `spool: true` the stream is first read into a temporary file, so it needs no `length`, holds up no other send, and
    * leaves no chunk if it fails or is interrupted. It is then compressed if the producer has `"zstd"` or `"zlib"`. Use that for

@@ -40,7 +40,7 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
    * and the message is redelivered after `nackDelay`, unless `onFailure` chooses another action.
    *
    * Resolves when the consumer is closed, `signal` has stopped it, or a terminated topic is read to its end. Rejects when
-   * the consumer fails for good, so await the result.
+   * the consumer fails permanently, so await the result.
    */
   readonly run = (
     handler: Handler<Message<A>>,
@@ -83,7 +83,7 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
   }
 
   /**
-   * The messages, which you must acknowledge. The loop ends when the consumer is closed, and throws when it fails for good.
+   * The messages, which you must acknowledge. The loop ends when the consumer is closed, and throws when it fails permanently.
    * After `break` or `throw`, the unacknowledged messages go to the next loop.
    */
   readonly messages = (): AsyncIterable<Message<A>> => this.life.follow(this.core.messages)

@@ -180,7 +180,8 @@ export class ReceiveTraps {
           ? "and the rescue is off; leave out chunks.rescueAfter, or set chunks.unloadOnStall"
           : "for two minutes or more until the rescue") +
         ". At a broken upload or behind a delayed message, it can stay stopped until an operator acts. From Pulsar 4.0 on, use the type " +
-        `"keyShared" (Key_Shared). If you keep Shared for long jobs, set deadLetter and chunks.onIncomplete: "deadLetter", and silence this warning`
+        `"keyShared" (Key_Shared). If you keep Shared for long jobs, set deadLetter.maxRedeliverCount and ` +
+        `chunks.onIncomplete: "deadLetter", and silence this warning`
     )
   }
 

@@ -37,13 +37,13 @@ import {
 export const choice = {
   topic: Flags.topic,
   subscription: Flag.optional(
-    Flags.subscription("The subscription that keeps the letters. Default: the topic's only one")
+    Flags.subscription("The subscription that keeps the dead letters. Default: the topic's only one")
   ),
-  id: Flags.ids("Only the letter with this id. Repeatable"),
-  error: Flags.text("error", "TEXT", "Only letters with this text in their reason or error"),
-  since: Flag.optional(Flags.age("since", "Only letters below this age")),
+  id: Flags.ids("Only the dead letter with this id. Repeatable"),
+  error: Flags.text("error", "TEXT", "Only dead letters with this text in their reason or error"),
+  since: Flag.optional(Flags.age("since", "Only dead letters below this age")),
   ...Flags.filters,
-  count: Flags.count("Only the first N letters"),
+  count: Flags.count("Only the first N dead letters"),
   subscriptionPrefix: Flags.subscriptionPrefix
 }
 

@@ -34,8 +34,8 @@ import { resend } from "./resend.ts"
 
 const listFlags = {
   ...choice,
-  all: Flags.toggle("all", "Show acknowledged letters too. Needs no admin API"),
-  json: Flags.toggle("json", "Write one JSON object a letter, without its payload"),
+  all: Flags.toggle("all", "Show acknowledged dead letters too. Needs no admin API"),
+  json: Flags.toggle("json", "Write one JSON object for each dead letter, without its payload"),
   ...Flags.adminConnection
 }
 
@@ -116,9 +116,9 @@ const list = Command.make(
 
 const dropFlags = {
   ...choice,
-  wholeBatches: Flags.toggle("whole-batches", "Also drop the letters that share a batch with a chosen letter"),
+  wholeBatches: Flags.toggle("whole-batches", "Also drop the dead letters that share a batch with a chosen one"),
   ...changeFlags,
-  json: Flags.toggle("json", "Write one JSON object a dropped letter, as list does"),
+  json: Flags.toggle("json", "Write one JSON object for each dropped dead letter, as list does"),
   ...Flags.adminConnection
 }
 
@@ -161,8 +161,8 @@ const dropLetters = Effect.fnUntraced(function*(input: Command.Command.Config.In
 })
 
 const drop = Command.make("drop", dropFlags, (input) => Client.run("letters", input, dropLetters(input))).pipe(
-  Command.withShortDescription("Acknowledge letters without sending them back"),
-  Command.withDescription("Acknowledge the letters that the same flags of list show. Nothing is resent.")
+  Command.withShortDescription("Acknowledge dead letters without sending them back"),
+  Command.withDescription("Acknowledge the dead letters that the same flags of list show. Nothing is resent.")
 )
 
 export const letters = Command.make("letters").pipe(
@@ -184,7 +184,7 @@ export const letters = Command.make("letters").pipe(
     { command: "effect-pulsar letters orders-billing-DLQ", description: "Show why messages failed" },
     {
       command: "effect-pulsar letters resend orders-billing-DLQ --error Timeout",
-      description: "Send some letters back"
+      description: "Send some dead letters back"
     }
   ])
 )

@@ -27,16 +27,16 @@ import { candidatesOf, lookAtTarget, planResend, type Route } from "./resendPlan
 
 const resendFlags = {
   ...choice,
-  to: Flags.text("to", "TOPIC", "The topic for the copies. Default: the topic that each letter came from"),
+  to: Flags.text("to", "TOPIC", "The topic for the copies. Default: the topic that each dead letter came from"),
   toRetry: Flags.toggle(
     "to-retry",
     "Send to the retry topic of the subscription that failed, so that no other subscription gets a copy"
   ),
-  wholeBatches: Flags.toggle("whole-batches", "Also send the letters that share a batch with a chosen letter"),
+  wholeBatches: Flags.toggle("whole-batches", "Also send the dead letters that share a batch with a chosen one"),
   force: Flags.toggle("force", "Also send to a topic where no subscription and no retention keeps the copy"),
   hashingScheme: Flags.hashingScheme,
   ...changeFlags,
-  json: Flags.toggle("json", "Write one JSON object a letter: messageId, topic, copyId"),
+  json: Flags.toggle("json", "Write one JSON object for each dead letter: messageId, topic, copyId"),
   ...Flags.adminConnection
 }
 
@@ -169,10 +169,10 @@ export const resend = Command.make(
   (input) => Client.run("letters", input, failIfDamaged((exclude) => resendLetters(input, exclude)))
 )
   .pipe(
-    Command.withShortDescription("Send letters back to their topics"),
+    Command.withShortDescription("Send dead letters back to their topics"),
     Command.withDescription(withNotes(
-      "Send the letters that the same flags of list show back to their topics, with key, properties, event time and schema. " +
-        "A letter is acknowledged when its copy has a receipt. Every subscription of the topic gets the copy, " +
+      "Send the dead letters that the same flags of list show back to their topics, with key, properties, event time and schema. " +
+        "A dead letter is acknowledged when its copy has a receipt. Every subscription of the topic gets the copy, " +
         "unless you pass --to-retry.",
       [
         "A large copy travels in chunks, and a claim check keeps its key. The plan names the subscriptions that get " +
