@@ -551,7 +551,7 @@ export const avro: {
  * isn't set there comes from the fiber that sends or receives.
  *
  * A step can run several times for one value: in a union, for a plain object that stands for a class, and after a failure or an
- * interruption.
+ * interruption. `runBatches` and `receiveBatch` interrupt a step when a group's `maxWait` is over, so keep that well above a step's time.
  *
  * `sendTimeout` limits the encoding, but nothing limits the decoding. If a step fails or dies, the send has an `EncodeError`, or
  * the message is undecodable. So give a call to a service its own timeout and retries. Let an outage die, as with `Effect.orDie`,

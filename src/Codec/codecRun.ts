@@ -17,7 +17,7 @@ import { codecEffect } from "../internal/userResult.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { ownIfSmall } from "./memory/callerBytes.ts"
 import { pooledFormOf } from "./memory/pooledEncoding.ts"
-import { unwrapped } from "./mismatch.ts"
+import { asStepDefect, unwrapped } from "./mismatch.ts"
 
 type Services = Context.Context<never>
 
@@ -36,7 +36,11 @@ const detailsOf = (subject: string, thrown: unknown) => {
 /** The codec's own error. For a defect, or what it threw in `Effect.try`, a new error of the given class. */
 const typed = <E>(cause: Cause.Cause<E>, Typed: new(details: ReturnType<typeof detailsOf>) => E): E => {
   const error = Cause.findErrorOption(cause)
-  if (error._tag === "None") return new Typed(detailsOf("the codec died", Cause.squash(cause)))
+  if (error._tag === "None") {
+    // A codec that interrupts itself, as at a closed `Pool`, has said nothing about the value.
+    const thrown = Cause.hasInterrupts(cause) ? asStepDefect(Cause.squash(cause)) : Cause.squash(cause)
+    return new Typed(detailsOf("the codec died", thrown))
+  }
   return Cause.isUnknownError(error.value) ? new Typed(detailsOf("the codec failed", error.value)) : error.value
 }
 

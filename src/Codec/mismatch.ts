@@ -66,7 +66,10 @@ export const isAsyncStep = (thrown: unknown): boolean => causesOf(unwrapped(thro
 
 const stepDefects = new WeakSet<object>()
 
-/** Marks the defect of a step of `Codec.effectful`, which may be a service's outage. A defect that is no object is wrapped. */
+/**
+ * Marks the defect of a step of `Codec.effectful`, or a codec's interruption of itself. Either may be a service's outage. A defect that is
+ * no object is wrapped.
+ */
 export const asStepDefect = (thrown: unknown): object => {
   const cause = unwrapUnknown(unwrapped(thrown))
   const defect = Predicate.isObjectKeyword(cause) ? cause : new Error(String(cause))
@@ -74,7 +77,7 @@ export const asStepDefect = (thrown: unknown): object => {
   return defect
 }
 
-/** Whether a schema's step couldn't run or has died, so that its message may be valid. */
+/** Whether a schema's step couldn't run, has died or was interrupted, so that its message may be valid. */
 export const isUnfinishedStep = (error: DecodeError): boolean =>
   isAsyncStep(error) || causesOf(error).some((it) => Predicate.isObjectKeyword(it) && stepDefects.has(it))
 

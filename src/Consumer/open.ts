@@ -200,7 +200,9 @@ export const open = Effect.fnUntraced(function*<A>(
   const shut = Effect.sync(() => {
     sessions.isClosed = true
     activity.close()
-    queue.shut(() => closedError("receive", topic))
+    const error = () => closedError("receive", topic)
+    queue.shut(error)
+    runs.onShut(error)
   })
   yield* Effect.addFinalizer(() => shut)
   if (!isReader) yield* watchProgress(options, { log, messageDelivery, once, queue, runs, sessions, topic })

@@ -80,11 +80,10 @@ export const openSessions = Effect.fnUntraced(
         const sending = [...begun].filter(({ pipeline }) => pipeline.hasSends)
         if (sending.length === 0) return Effect.void
         const pending = sending.reduce((sum, { pipeline }) => sum + pipeline.pendingMessages, 0)
-        return logWarning(
-          "close_waits",
-          settings.topic,
-          `${settings.topic}: closing waits for the receipts of messages under way: ${pending}`
-        )
+        const awaited = pending > 0
+          ? `closing waits for the receipts of messages under way: ${pending}`
+          : "closing waits for sends that are not queued yet, as in a slow codec"
+        return logWarning("close_waits", settings.topic, `${settings.topic}: ${awaited}`)
       })),
       Effect.andThen(Effect.never),
       Effect.interruptible

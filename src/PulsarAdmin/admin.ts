@@ -302,7 +302,7 @@ export interface Topics {
   readonly lastMessageIds: (topic: string) => Call<ByPartition<MessageId>>
   /**
    * For each partition, the id of the first entry published at or after this time, or else the position after its last
-   * entry.
+   * entry. Pass an Effect `DateTime` as `new Date(DateTime.toEpochMillis(time))`.
    */
   readonly messageIdsAt: (topic: string, time: Date) => Call<ByPartition<MessageId>>
   /** Reads the messages of one stored entry. On a partitioned topic, name the partition. */

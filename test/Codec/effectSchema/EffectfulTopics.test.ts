@@ -154,6 +154,25 @@ describe.each(formats)("a slow schema on a topic of %s", (format) => {
       assert.deepStrictEqual((yield* finish(receiving)).value, values[1])
       assert.include(skipped()[2], "it is dropped")
     })
+
+    test(
+      `a message whose step or codec interrupts itself is nacked in spite of onUndecodable: "ack"`,
+      function*(lines) {
+        const healthy = yield* Codec.effectful(format, numbered(() => wait))
+        const interruptions = [Effect.interrupt, Effect.andThen(wait, Effect.interrupt)]
+        let left: typeof interruptions = []
+        const step = () => left.pop() ?? wait
+        const own = Codec.make({ ...healthy, decode: (...args) => Effect.andThen(step(), healthy.decode(...args)) })
+        for (const [topic, codec] of [["step", yield* codecOf(numbered(step))], ["own", wrap(own)]] as const) {
+          yield* write(topic, wrap(healthy), values[0])
+          left = [...interruptions]
+          const consumer = yield* subscribe(topic, codec, { type: "shared", onUndecodable: "ack", nackDelay: 100 })
+          const received = yield* inTime(Effect.timeout(consumer.receive, "1 minute"))
+          assert.deepStrictEqual([received.value, received.redeliveryCount], [values[0], interruptions.length])
+        }
+        assert.isEmpty(lines.filter((line) => line.includes("it is dropped")))
+      }
+    )
   })
 
   test("reads an older version, and is refused or reported where it doesn't fit the topic", function*() {
@@ -230,6 +249,19 @@ describe("a step that hangs", () => {
     })
   }
 
+  for (const way of ["run", "runBatches"] as const) {
+    test(`ends when the consumer of ${way} unsubscribes`, function*() {
+      const { calls, entered, schema } = gated()
+      yield* write("t", plain, ...values)
+      const consumer = yield* subscribe("t", yield* Codec.effectful("avro", schema))
+      const running = yield* Effect.forkChild(Effect.timeout(consumer[way](Effect.die), "1 minute"))
+      yield* entered.await
+      yield* consumer.unsubscribe
+      assert.nestedPropertyVal(yield* Effect.flip(finish(running, 1000)), "reason._tag", "AlreadyClosedError")
+      assert.strictEqual(calls.interrupted, calls.started)
+    })
+  }
+
   test("costs no fiber in run", function*() {
     const fibers = new Set<number>()
     const note = Effect.map(Effect.fiberId, (id) => fibers.add(id))
@@ -255,7 +287,7 @@ describe("a step that hangs", () => {
     assert.deepStrictEqual(calls, { started: 1, interrupted: 1 })
   })
 
-  test("holds back a producer's source, and ends when the producer has closed", function*() {
+  test("holds back a producer's source, and ends when the producer has closed", function*(lines) {
     const { calls, entered, schema } = gated()
     const topic = Topic.make("t", { codec: yield* Codec.effectful("avro", schema) })
     const scope = yield* Scope.make()
@@ -269,5 +301,6 @@ describe("a step that hangs", () => {
     yield* finish(yield* Effect.forkChild(Scope.close(scope, Exit.void)), 5000)
     yield* Fiber.join(sending)
     assert.strictEqual(calls.interrupted, calls.started)
+    assert.match(lines.join("\n"), /closing waits for sends that are not queued yet/)
   })
 })
