@@ -29,7 +29,7 @@ export type Handler<Input> = (input: Input, context: HandlerContext) => unknown
 /**
  * How a failed handler is called again, while the later messages of its key or partition wait.
  *
- * The retries end when the consumer has lost the message: after a seek, a takeover on Failover, a reconnect or an unsubscribe. That is no
+ * The retries end when the consumer has lost the message: after a seek, a takeover on Failover, a lost connection or an unsubscribe. That is no
  * failure, so `onFailure` is not called. A redelivery begins with attempt 1, and so does the rest of a group. The retries go on if nothing
  * would redeliver the message, as after a reconnect of a non-durable consumer.
  *

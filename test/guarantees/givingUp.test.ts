@@ -284,6 +284,23 @@ describe.each(Object.entries(loops))("retry in %s", (_, loop) => {
     })
   }
 
+  for (const type of ["exclusive", "shared", "failover", "keyShared"] as const) {
+    test(`on ${type}, calls no handler during an outage, and keeps the order after it`, function*({ broker, plain }) {
+      const consumer = yield* subscribe(broker, { type })
+      for (const value of ["a", "b"]) plain(value)
+      const calls: Array<string> = []
+      yield* fork(attempt(() =>
+        loop(consumer, ({ value }, context) => {
+          if (calls.push(`${value}${context.attempt}`) === 1) throw new Error("down")
+        }, { retry: { times: 1, min: "2 seconds" } })
+      ))
+      yield* Effect.all([settle, broker.stop, pass(4)])
+      assert.deepStrictEqual(calls, ["a1"])
+      yield* Effect.andThen(broker.start, pass(10))
+      assert.deepStrictEqual([calls, broker.backlog("t", "s")], [["a1", "a1", "b1"], 0])
+    })
+  }
+
   test("ends after a takeover of a non-durable subscription", function*({ broker, consume }) {
     broker.createPartitionedTopic("t", 1)
     const failover = { type: "failover", durable: false } as const

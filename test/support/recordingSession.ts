@@ -19,6 +19,7 @@ export const recordingSession = (topic = "persistent://public/default/t") => {
     epoch: 0,
     movedAt: 0,
     hasLost: () => false,
+    onGivenUp: () => {},
     get revision() {
       return this.epoch + this.movedAt + duplicates.revision
     },

@@ -124,6 +124,8 @@ export interface Session {
   readonly revision: number
   /** Whether the subscription is deleted, or the broker has taken the entry away from this consumer. */
   hasLost(received: DeliveredEntry): boolean
+  /** Called when a handler's retries end for a message that is given up. */
+  onGivenUp(received: DeliveredEntry): void
   readonly stats: ReceiveStats
   readonly schemas: SchemaLookup
   readonly position: Placing

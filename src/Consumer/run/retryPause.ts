@@ -37,6 +37,7 @@ export const retryPause = Effect.fnUntraced(function*(millis: number, messages: 
   ])
   const lost = messages.filter(isGivenUp)
   if (lost.length === 0) return
+  for (const { received } of lost) received.session.onGivenUp(received)
   // The message of a closed or non-durable session still counts as delivered, and would go back to the queue too.
   for (const message of lost) if (stateOf(message) === State.delivered) raise(message, Event.nack)
   const [{ messageId, topic }] = lost

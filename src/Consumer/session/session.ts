@@ -235,8 +235,13 @@ class WiredSession implements ConsumerSession {
   hasLost({ epoch }: { readonly epoch: number }): boolean {
     const { position, settings: { isPersistent, positionKind }, state } = this
     if (position.isUnsubscribed || (positionKind === "durable" && state.isClosed)) return true
-    // Until the next epoch begins, the queued messages would overtake a lost one.
-    return isPersistent && epoch <= position.lostEpoch && epoch < position.epoch
+    return isPersistent && epoch <= position.lostEpoch
+  }
+
+  onGivenUp({ epoch }: { readonly epoch: number }): void {
+    const { position, state } = this
+    // During an outage, the queued messages would overtake a lost one. The next subscribe would drop them anyway.
+    if (epoch === position.epoch && epoch === position.lostEpoch && !state.isClosed) this.epochs.startOver()
   }
 
   get permits(): PermitAccount {
