@@ -384,8 +384,8 @@ export const produce = Command.make("produce", flags, (input) => Client.run("pro
       "--encode reads UTF-8 and UTF-16. It refuses a value that doesn't fit the schema, and an object that fits " +
       "several branches of a union. For a JSON schema only the syntax is checked. PROTOBUF schemas lack field " +
       "numbers, so only PROTOBUF_NATIVE works.",
-      "A time without a zone is local. But --encode stores an Avro date or local-timestamp as it is written, and " +
-      "converts it to UTC only if it has a zone."
+      "A time without a zone is local. But --encode stores an Avro date, a local-timestamp or a timestamp of Debezium " +
+      "as it is written, and converts it to UTC only if it has a zone."
     ]
   )),
   Command.withExamples([

@@ -8,7 +8,7 @@ import * as Effect from "effect/Effect"
 import protobuf from "protobufjs/minimal.js"
 import * as Codec from "../../Codec.ts"
 import { headerSizeOf } from "../../Codec/avro/codec.ts"
-import { nameOf, parseType, type Type, unitOf } from "../../Codec/avro/type.ts"
+import { nameOf, parseType, source, type Type, unitOf } from "../../Codec/avro/type.ts"
 import { makeWriteOf, makeWriter } from "../../Codec/avro/writer.ts"
 import { Doubts } from "../../Codec/doubts.ts"
 import { bytesOfBase64, typeAt } from "../../Codec/json/javaForms.ts"
@@ -26,8 +26,11 @@ const dateOf = (json: unknown, defaultZone?: "Z"): Date =>
   (typeof json === "string" ? parseTime(json, defaultZone) : undefined) ??
     mismatch("expected a time like 2026-01-31T09:00:00Z")
 
-/** Avro counts a date and a local timestamp as if they were in UTC, so the machine's zone must not move them. */
-const defaultZoneOf = (type: Type) => /^(date$|local-)/.test(unitOf(type)?.name ?? "") ? "Z" : undefined
+/** A date, a local timestamp and Debezium's timestamps count as if they were in UTC, so the machine's zone must not move them. */
+const defaultZoneOf = (type: Type) =>
+  /^(date$|local-)/.test(unitOf(type)?.name ?? "") || String(type[source]?.["connect.name"]).startsWith("io.debezium.")
+    ? "Z"
+    : undefined
 
 const floatOf = (json: unknown): unknown =>
   typeof json === "bigint" || (typeof json === "string" && /^(NaN|-?Infinity)$/.test(json)) ? Number(json) : json

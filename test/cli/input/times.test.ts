@@ -26,6 +26,9 @@ describe.each([["Europe/Berlin", 1], ["America/Los_Angeles", -8]])("in %s", (zon
     ["2026-01-31", { type: "int", "connect.name": "org.apache.kafka.connect.data.Date" }, 20484],
     ["2026-01-31T10:00", long("local-timestamp-millis"), ten],
     ["2026-01-31T10:00", long("local-timestamp-micros"), ten * 1000],
+    ["2026-01-31T10:00", { type: "long", "connect.name": "io.debezium.time.Timestamp" }, ten],
+    ["2026-01-31T10:00", { type: "long", "connect.name": "io.debezium.time.MicroTimestamp" }, ten * 1000],
+    ["2026-01-31T10:00", { type: "long", "connect.name": "org.apache.kafka.connect.data.Timestamp" }, localTen],
     ["2026-01-31T10:00", long("timestamp-millis"), localTen],
     ["2026-01-31T10:00", [date, long("timestamp-millis")], localTen],
     ["1965-03-02T10:00:00Z", long("timestamp-millis"), Date.UTC(1965, 2, 2, 10)]
