@@ -6,6 +6,7 @@ import java.nio.file.*;
 import java.util.*;
 import java.util.concurrent.*;
 import org.apache.pulsar.client.api.*;
+import org.apache.pulsar.client.impl.tracing.OpenTelemetryProducerInterceptor;
 
 /** The typed service with the Java client: Service URL TOPIC MODE FORMAT COUNT [CA_FILE]. bench/README.md describes the work. */
 public class Service {
@@ -46,8 +47,13 @@ public class Service {
       if (mode.startsWith("produce")) {
         Order[] orders = new Order[10_000];
         Arrays.setAll(orders, Service::order);
-        var producer = client.newProducer(schema).topic(topic).compressionType(CompressionType.LZ4)
-            .batcherBuilder(byKey ? BatcherBuilder.KEY_BASED : BatcherBuilder.DEFAULT).create();
+        var options = client.newProducer(schema).topic(topic).compressionType(CompressionType.LZ4)
+            .batcherBuilder(byKey ? BatcherBuilder.KEY_BASED : BatcherBuilder.DEFAULT);
+        // In 4.2.4, enableTracing gives a producer no spans: its interceptor is eligible only after a call that needs it to be eligible.
+        if (isTraced) options.intercept(new OpenTelemetryProducerInterceptor() {
+          @Override public boolean eligible(Message message) { return true; }
+        });
+        var producer = options.create();
         Semaphore places = new Semaphore(1000);
         for (int round = 0; round < 2; round++) {
           start();
