@@ -113,8 +113,8 @@ export interface Producer<A> {
    * send.
    *
    * What a stopped sink has stored is a beginning of its Stream, or with partitions a beginning of each partition's
-   * share. A send that fails after a wait, in a codec, a store or the broker, can still leave a hole. So can a
-   * timeout, and a message that is still too large after compression.
+   * share. A send that fails after a wait, in a codec, a store, `messageProperties` or the broker, can still leave a hole.
+   * So can a timeout, and a message that is still too large after compression.
    */
   readonly sink: Sink.Sink<void, A, never, PulsarError.PulsarError>
   /** Waits until all earlier sends have completed. If any of them fails during the wait, it fails with the first such error. */

@@ -8,7 +8,14 @@ import type { Codec } from "../Codec.ts"
 import { listOf } from "../Codec/registry/compatibility.ts"
 import { headersOf } from "../Codec/registry/registration.ts"
 import { rulesOf } from "../Codec/registry/topicRules.ts"
-import { comparedVersions, decideWriting, dependsOnTopic, misreadingsOf } from "../Codec/registry/topicWriting.ts"
+import {
+  comparedVersions,
+  decideWriting,
+  dependsOnTopic,
+  lacksFields,
+  misreadingsOf,
+  searchedVersions
+} from "../Codec/registry/topicWriting.ts"
 import { fromWire } from "../Codec/schemaInfo.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
@@ -33,12 +40,19 @@ const versionsFor = Effect.fnUntraced(
   }
 )
 
+/** The versions that show whether a codec has a conflict. Undefined if the broker gives none. */
+const comparedFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) {
+  const latest = yield* versionsFor(topic, codec, comparedVersions, tryFetchSchemas)
+  if (latest?.length !== comparedVersions || !lacksFields(codec, latest)) return latest
+  return (yield* versionsFor(topic, codec, searchedVersions, tryFetchSchemas)) ?? latest
+})
+
 /** Reads as many versions as the decision needs. Undefined if the broker gives none, and the codec can write without them. */
 const decide = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) {
   const { refusesMisreadings, takesDefinition } = rulesOf(codec) ?? {}
   // The bytes of an Avro codec depend on the latest version. Other codecs read it only for a warning.
   const needsLatest = takesDefinition || refusesMisreadings || headersOf(codec.schemaInfo).length > 0
-  const compared = yield* versionsFor(topic, codec, comparedVersions, tryFetchSchemas)
+  const compared = yield* comparedFor(topic, codec)
   const latest = compared ?? (needsLatest ? yield* versionsFor(topic, codec, 1, fetchSchemas) : undefined)
   if (latest === undefined) return undefined
   const first = decideWriting(codec, latest)
@@ -65,7 +79,7 @@ const codecFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) 
   if (decision === undefined) return yield* Effect.as(warnOfNoComparison(topic), codec)
   const { codec: fitted, misreadings, obstacles, times } = decision
   const { isStrict, refusesMisreadings } = rulesOf(codec) ?? {}
-  const refused = refusesMisreadings ? misreadings : isStrict ? times : []
+  const refused = refusesMisreadings ? misreadings : isStrict ? times.filter(({ isOfJson }) => !isOfJson) : []
   const errors = [...obstacles, ...refused.filter(({ severity }) => severity === "error")]
   if (errors.length > 0) {
     const message = `the codec can't write to the topic: ${listOf(errors)}`
@@ -78,7 +92,7 @@ const codecFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) 
 /** Warns of what Java would misread of an outbox's rows. They are encoded already, so their codec adopts nothing. */
 export const warnOfOutboxCodec = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) {
   if (!dependsOnTopic(codec)) return
-  const latest = yield* versionsFor(topic, codec, comparedVersions, tryFetchSchemas)
+  const latest = yield* comparedFor(topic, codec)
   if (latest === undefined) return yield* warnOfNoComparison(topic)
   if (misreadingsOf(codec, latest).length === 0) return
   const misreadings = misreadingsOf(codec, (yield* versionsFor(topic, codec, Infinity, tryFetchSchemas)) ?? latest)

@@ -355,7 +355,9 @@ export const makeJson = <A, I>(
     const conflicts = own && type ? timeConflictsOf(schema.ast, own, type, javaForms) : []
     // The codec itself reports where its own definition doesn't fit the Effect Schema.
     const known = own && options.definition ? timeConflictsOf(schema.ast, own, own, javaForms) : []
-    return conflicts.flatMap((it) => known.some(({ path }) => path === it.path) ? [] : { ...it, isDefault: false })
+    return conflicts.flatMap((it) =>
+      known.some(({ path }) => path === it.path) ? [] : { ...it, isDefault: false, isOfJson: true as const }
+    )
   }
   // With a given definition the Effect Schema can't be inspected yet, so any `long` may be a time.
   const mayHaveTimes = own !== undefined && options.register !== false && (hasTimes(own) ||

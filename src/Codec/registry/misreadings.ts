@@ -42,6 +42,19 @@ const inAllParts = (compare: Compare): Compare => (own, stored) =>
 const inAvroParts = (compare: Compare): Compare =>
   inAllParts((own, stored) => own.type === "AVRO" && stored.type === "AVRO" ? compare(own, stored) : [])
 
+const pathsIn = (own: SchemaInfo, stored: SchemaInfo) =>
+  new Set(meetingsOf(typeOf(own), typeOf(stored)).flatMap(({ from, path }) => from === undefined ? [] : path))
+
+const absencesOf: Compare = inAllParts((own, stored) => {
+  if (own.type !== stored.type || (own.type !== "AVRO" && own.type !== "JSON")) return []
+  const shared = pathsIn(own, stored)
+  return [...pathsIn(own, own)].flatMap((path) => shared.has(path) ? [] : warningAt(path, "absent"))
+})
+
+/** The paths of the Avro and JSON fields that a stored schema lacks. */
+export const absentFieldsOf = (own: SchemaInfo, stored: SchemaInfo): ReadonlyArray<string> =>
+  absencesOf(own, stored).map(({ path }) => path)
+
 const differ = (path: string, topic: string, codec: string, advice: string): ReadonlyArray<Finding> =>
   topic === codec
     ? []
@@ -132,7 +145,7 @@ export const hasJavaSettings = (own: SchemaInfo, stored: SchemaInfo): boolean =>
 
 /**
  * Whether a producer reads the topic's schema before it opens. Plain text is compared later, by `warnOfCharset`.
- * A record of only small numbers is not worth that request, unless its own definition names their classes.
+ * A record of only small numbers is not worth that request, unless its own definition names their classes or its codec is strict.
  */
 export const isWorthComparing = perSchema((own): boolean =>
   ["KEY_VALUE", "PROTOBUF", "PROTOBUF_NATIVE"].includes(own.type) ||

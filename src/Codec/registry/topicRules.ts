@@ -41,6 +41,8 @@ export interface UnitConflict extends Finding {
    * no precision.
    */
   readonly isDefault: boolean
+  /** Whether it concerns the notation of a time in JSON, for which only `strict: true` refuses a producer. */
+  readonly isOfJson?: true
 }
 
 /** The parts of a codec that depend on the definition it writes by. */
@@ -55,7 +57,7 @@ export interface TopicRules<A> {
   readonly takesDefinition: boolean
   readonly isStrict: boolean
   /**
-   * Whether the user has set `strict: true`. A codec that is strict only by `register: false` is refused only for its times,
+   * Whether the user has set `strict: true`. A codec that is strict only by `register: false` is refused only for its Avro times,
    * because running services write with other differences that their values or readers never meet.
    */
   readonly refusesMisreadings?: boolean | undefined

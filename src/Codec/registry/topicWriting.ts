@@ -3,7 +3,9 @@
  */
 import type { Codec } from "../model.ts"
 import type { SchemaInfo } from "../schemaInfo.ts"
+import { sourcesOf } from "./fieldHistory.ts"
 import {
+  absentFieldsOf,
   formatConflictsOf,
   hasJavaSettings,
   isWorthComparing,
@@ -12,7 +14,15 @@ import {
   unlessBroken
 } from "./misreadings.ts"
 import { meanTheSame } from "./registration.ts"
-import { errorAt, type Finding, findingOf, rulesOf, type TopicRules, warningAt } from "./topicRules.ts"
+import {
+  errorAt,
+  type Finding,
+  findingOf,
+  rulesOf,
+  type TopicRules,
+  type UnitConflict,
+  warningAt
+} from "./topicRules.ts"
 
 export interface Decision<A> {
   readonly codec: Codec<A>
@@ -21,16 +31,24 @@ export interface Decision<A> {
   /** What Java readers would misread. A warning means that only some values or some readers are affected. */
   readonly misreadings: ReadonlyArray<Finding>
   /** Those of the misreadings that concern the unit or notation of a time. */
-  readonly times: ReadonlyArray<Finding>
+  readonly times: ReadonlyArray<UnitConflict>
 }
 
 /** The number of latest versions that show whether a codec has a conflict. Earlier ones only help to judge it. */
 export const comparedVersions = 2
 
+/** The number of latest versions among which a producer looks for a field that those lack. Each costs a request. */
+export const searchedVersions = 20
+
+export const lacksFields = <A>({ schemaInfo: own }: Codec<A>, versions: ReadonlyArray<SchemaInfo>): boolean =>
+  own !== undefined && versions.some((stored) => absentFieldsOf(own, stored).length > 0)
+
 export const dependsOnTopic = <A>(codec: Codec<A>): boolean => {
   const [rules, own] = [rulesOf(codec), codec.schemaInfo]
   return rules?.takesDefinition === true ||
-    (own !== undefined && (rules?.unitConflicts !== undefined || isWorthComparing(own)))
+    (own !== undefined &&
+      (rules?.unitConflicts !== undefined || isWorthComparing(own) ||
+        (own.type === "AVRO" && rules?.refusesMisreadings === true)))
 }
 
 export const noSchema: Finding = errorAt("", "the topic has no schema yet; its owner has to register one first")
@@ -96,18 +114,27 @@ const compare = <A>(
     const differ = (a: SchemaInfo, b: SchemaInfo) => between(a, b).some((it) => it.path === path)
     return versions.slice(index + 1).some((earlier) => differ(earlier, versions[index]) && !differ(own, earlier))
   }
-  const withLatest = between(own, versions[0], !knowsTimes).flatMap((it) =>
-    !isBackedByEarlier(0, it) ? it : it.severity === "warning" ? [] : warningAt(
-      it.path,
-      `${it.message} (only for readers of the latest schema version: an earlier one agrees with the codec)`
+  const conflictsAt = (index: number) => [
+    ...index === 0 ?
+      [] :
+      timeConflictsOf(codec, versions[index]).filter(({ isDefault, path }) =>
+        (!isDefault || own.data === codec.schemaInfo?.data) && !times.some((it) => it.path === path)
+      ),
+    ...between(own, versions[index], !knowsTimes)
+  ]
+  const withLatest = sourcesOf(own, versions, 0).flatMap(({ countsFor, index }) =>
+    conflictsAt(index).filter(countsFor).flatMap((it) =>
+      !isBackedByEarlier(index, it) ? it : it.severity === "warning" ? [] : warningAt(
+        it.path,
+        `${it.message} (only for readers of the latest schema version: an earlier one agrees with the codec)`
+      )
     )
   )
   // The latest version may be the mistake of an earlier run or of another producer.
-  const withPrevious = versions.length < 2 || own.register === false ? [] : [
-    ...timeConflictsOf(codec, versions[1]).filter(({ isDefault }) => !isDefault || own.data === codec.schemaInfo?.data),
-    ...between(own, versions[1], !knowsTimes)
-  ]
-    .filter((it) => it.severity === "error" && !isBackedByEarlier(1, it))
+  const withPrevious = (own.register === false ? [] : sourcesOf(own, versions, 1))
+    .flatMap(({ countsFor, index }) =>
+      conflictsAt(index).filter((it) => countsFor(it) && it.severity === "error" && !isBackedByEarlier(index, it))
+    )
     .map(({ message, path }) =>
       warningAt(path, `${message} (for readers of the previous schema version: the latest agrees with the codec)`)
     )
@@ -128,7 +155,8 @@ const withUnits = <A>(codec: Codec<A>, model: SchemaInfo): Codec<A> => {
 
 /** Follows a version's JSR-310 setting and Java classes, and keeps the codec's definition. */
 const withJavaSettings = <A>(codec: Codec<A>, own: SchemaInfo, versions: ReadonlyArray<SchemaInfo>): Codec<A> => {
-  const model = [versions[indexBefore(own, versions)], versions[0]]
+  const [before, ...earlier] = sourcesOf(own, versions, indexBefore(own, versions)).map(({ index }) => versions[index])
+  const model = [before, versions[0], ...earlier]
     .find((stored) => hasJavaSettings(own, stored) && !mayTakeUnits(codec, stored))
   const fitted = model && rulesOf(codec)?.inUnitsOf?.(model)
   if (fitted === undefined) return codec
@@ -151,9 +179,9 @@ export const decideWriting = <A>(codec: Codec<A>, versions: ReadonlyArray<Schema
   if (own === undefined || latest === undefined) return { codec, obstacles: [], misreadings: [], times: [] }
   // Search all schema versions for the topic's time units: the latest may have a plain number where an earlier one names the
   // unit.
-  const model = timeConflictsOf(codec, latest).length === 0
-    ? undefined
-    : versions.find((stored) => mayTakeUnits(codec, stored))
+  const hasConflict = sourcesOf(own, own.register === false ? [latest] : versions, 0)
+    .some(({ countsFor, index }) => timeConflictsOf(codec, versions[index]).some(countsFor))
+  const model = hasConflict ? versions.find((stored) => mayTakeUnits(codec, stored)) : undefined
   // Don't adopt the topic's time units if the codec's own schema is already one of the topic's versions. The topic then has
   // consumers of both units.
   const adapts = model !== undefined && own.register !== false && !versions.some((stored) => meanTheSame(own, stored))

@@ -4,7 +4,9 @@ import { TestClock } from "effect/testing"
 import { ClaimCheck, ClaimCheckStore, Codec, Producer, type PulsarClient, TopicSchema } from "../../../src/index.ts"
 import { warnOfOutboxCodec } from "../../../src/Producer/topicDefinition.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
+import { commandsOf } from "../../support/consuming.ts"
 import { logs } from "../../support/logs.ts"
+import { Int32 } from "../golden.ts"
 import { write } from "../topics.ts"
 import {
   avro,
@@ -20,6 +22,7 @@ import {
   price,
   rows,
   sendRow,
+  short,
   under,
   uuid,
   warningsOfWriting
@@ -84,6 +87,11 @@ describe("a producer on a Java service's topic", () => {
     assert.match(log.lines.join("\n"), /^Warn: .*the outbox.*set jsr310: true$/)
   })
 
+  test("a strict codec checks the values of a record of only small numbers", short, function*() {
+    const codec = Codec.avro(Schema.Struct({ x: Int32 }), { strict: true })
+    assert.include((yield* Effect.flip(write(name, codec, { x: 70_000 }))).message, "the topic's short")
+  })
+
   test("a generated writer checks values too", uuid, function*() {
     const values = Array.from({ length: 2000 }, () => ({ x: "1-1-1-1-1" }))
     assert.include(yield* warningsOfWriting(name, asText({}), ...values, { x: "1" }), "the topic's UUID")
@@ -113,6 +121,29 @@ describe("a producer on a Java service's topic", () => {
       )
     assert.include(yield* warningsOfWriting(name, pair()), `the topic has encoding: "inline"`)
     assert.include((yield* Effect.flip(write(name, pair(true)))).message, `the topic has encoding: "inline"`)
+  })
+
+  const timed = (logicalType: string) =>
+    Codec.json(Schema.Struct({ x: Schema.NullOr(Schema.Date) }), {
+      ...defined({ type: "long", logicalType }),
+      javaForms: true
+    })
+  const keyOf = (register?: false) => Codec.avro(defined("string", "Key").definition, { register })
+  const local = timed("local-timestamp-millis")
+  const ownPair = { kind: "", schema: Codec.keyValue(keyOf(), local).schemaInfo! }
+
+  test("a key with register: false doesn't refuse the times of a JSON value", ownPair, function*() {
+    yield* warningsOfWriting(name, Codec.keyValue(keyOf(), timed("timestamp-micros")))
+    assert.include(yield* warningsOfWriting(name, Codec.keyValue(keyOf(false), local)), "Java has other JSON")
+  })
+
+  test("a producer reads at most 20 versions in search of a new field", price, function*() {
+    const broker = yield* TestBroker.TestBroker
+    for (let i = 0; i < 30; i++) yield* write(name, Codec.avro(defined(cents, `Version${i}`).definition))
+    broker.clearLog()
+    yield* write(name, Codec.avro(Schema.Struct({ y: Schema.NullOr(Schema.String) })))
+    // It reads the latest two first, and at last its own version for the header.
+    assert.lengthOf(commandsOf(broker, "GET_SCHEMA"), 2 + 20 + 1)
   })
 
   const wrongVersions = [

@@ -16,6 +16,8 @@ import { write } from "../topics.ts"
 export interface Owner {
   readonly kind: string
   readonly schema: Codec.SchemaInfo
+  /** The versions that other services have registered after it. */
+  readonly later?: ReadonlyArray<Codec.SchemaInfo>
 }
 
 export type Make = (options: { readonly strict?: boolean }) => Codec.Codec<any>
@@ -61,6 +63,15 @@ const narrow = (name: string, of: string) =>
 const ofCodec = (kind: string, { schemaInfo }: Codec.Codec<any>): Owner => ({ kind, schema: schemaInfo! })
 export const inPair = ({ kind, schema }: Owner) => ofCodec(`pair:${kind}`, Codec.keyValue(Codec.string, under(schema)))
 
+/** Other services have registered versions that lack the field `x`. */
+const behind = (count: number, owner: Owner): Owner => ({
+  ...owner,
+  later: Array.from(
+    { length: count },
+    (_, i) => Codec.avro(recordOf("Other", optional(`flag${i}`, "boolean"))).schemaInfo!
+  )
+})
+
 const decimal = (precision: number, scale: number) => ({ type: "bytes", logicalType: "decimal", precision, scale })
 const time = (logicalType: string) => ({ type: "long", logicalType })
 export const defined = (type: unknown, name = "Own") => ({ definition: recordOf(name, optional("x", type)) })
@@ -74,7 +85,7 @@ export const instant = withX("avro:Moment", time("timestamp-micros"))
 const amount = withX("avro:Amount", { type: "string", "java-class": "java.math.BigDecimal" })
 const huge = withX("avro:Huge", { type: "string", "java-class": "java.math.BigInteger" })
 const text = withX("avro:Text", "string")
-const short = narrow("Small", "Short")
+export const short = narrow("Small", "Short")
 const jsonInstant = withX("json:Moment", time("timestamp-micros"))
 const jsonLong = withX("json:Counter", "long")
 const latin1 = { kind: "latin1", schema: { ...Codec.string.schemaInfo!, properties: { __charset: "ISO-8859-1" } } }
@@ -117,6 +128,15 @@ export const rows: ReadonlyArray<Row> = [
   ["plain bytes for a decimal", price, avro(Schema.Uint8Array), x(Uint8Array.of(7, 207), "19.99")],
   ["encoded bytes of another scale", price, () => Codec.encoded(Codec.avro(defined(decimal(10, 0)).definition)),
     [Uint8Array.of(2, 2, 5), "x=5.00"], "scale 0", "lenient"],
+
+  ["text for a decimal that the latest version lacks", behind(1, price), avro(Schema.BigDecimal), money, "x: the topic has a decimal"],
+  ["text for a decimal that three versions lack", behind(3, price), avro(Schema.BigDecimal), money, "x: the topic has a decimal"],
+  ["a decimal that three versions lack", behind(3, price), avro(Schema.BigDecimal, defined(cents)), money],
+  ["a Date that the latest version lacks", behind(1, jsr310), avro(Schema.Date), date],
+  ["a Date that three versions lack", behind(3, jsr310), avro(Schema.Date), date],
+  ["a DateFromMillis that three versions lack", behind(3, jsr310), avro(Schema.DateFromMillis), date],
+  ["milliseconds for microseconds that three versions lack", behind(3, instant), avro(Schema.Date, { jsr310: true }), date, "timestamp-micros"],
+  ["other text for a UUID that three versions lack", behind(3, uuid), avro(Schema.String), x("order-1"), "the topic's UUID", "value"],
 
   ["a Date for JSR-310", jsr310, avro(Schema.Date), date],
   ["a DateFromMillis for JSR-310", jsr310, avro(Schema.DateFromMillis), date],
@@ -207,7 +227,9 @@ export const warningsOfWriting = Effect.fnUntraced(function*(...args: Parameters
 })
 
 /** Sends a row's value to a topic that has its owner's schema, and asserts what the check and the producers say. */
-export const sendRow = Effect.fnUntraced(function*(name: string, [, , make, [value], finding, level = "schema"]: Row) {
+export const sendRow = Effect.fnUntraced(function*(name: string, row: Row) {
+  const [, { later = [] }, make, [value], finding, level = "schema"] = row
+  for (const schema of later) yield* warningsOfWriting(name, under(schema))
   const isAt = (...levels: ReadonlyArray<Level>) => finding !== undefined && levels.includes(level)
   const expect = (said: string, isFound: boolean) =>
     isFound ? assert.include(said, finding!) : assert.strictEqual(said, "")
