@@ -1,6 +1,6 @@
 /** Each promise of sending, for each way and wrapper of `sendingWays.ts`. A failure lists the pairs that break the promise. */
 import { assert, it } from "@effect/vitest"
-import { Cause, Effect, Exit, Fiber, Scheduler, Scope, Stream } from "effect"
+import { Cause, Effect, Exit, Fiber, Layer, Scheduler, Scope, Stream } from "effect"
 import { ClaimCheck, Codec, Producer, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { topicName } from "../conformance/support.ts"
@@ -134,6 +134,21 @@ for (const end of ["flush", "closing"]) {
       assert.deepStrictEqual(yield* texts(2), [textOf(0), textOf(1)])
     })
   )
+}
+
+for (const name of ["batches", "a slow codec", "a claim check"]) {
+  test(`a payload of 1 MiB and a stream's larger pieces are copied, with ${name}`, function*() {
+    const mib = 1024 * 1024
+    const store = yield* Layer.build(slowStore)
+    const { texts, topic } = yield* Effect.provideContext(topicOf(wrappers[name]), store)
+    const { send, sendStream } = yield* Effect.provideContext(Producer.make({ topic }), store)
+    const buffer = Buffer.alloc(mib)
+    yield* Effect.forEach(["a", "b"], (text) => send(buffer.fill(text)), { concurrency: "unbounded" })
+    const long = ["c", "d", "e"].map((text) => text.repeat(mib + 1)).join("")
+    yield* sendStream(refilled(Buffer.from(long), mib + 1), { length: long.length })
+    const sent = ["a".repeat(mib), "b".repeat(mib), long]
+    assert.deepStrictEqual((yield* texts(3)).map((text, i) => text === sent[i]), [true, true, true])
+  })
 }
 
 test("a codec may reuse its buffer wherever the sending fiber yields", function*() {
