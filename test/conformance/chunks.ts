@@ -156,27 +156,34 @@ export const chunks = (name: string, getBroker: () => Broker) =>
       Effect.gen(function*() {
         yield* needs("3.0.2", "deduplication drops chunks")
         const topic = bytesTopic()
-        const consumer = yield* Consumer.make({
-          topic,
-          subscription: "s",
-          ackGrouping: { maxDelay: 0 },
-          chunks: { expireIncompleteAfter: "300 millis", cleanupInterval: "100 millis", onIncomplete: "ack" }
-        })
+        const subscribe = (chunks?: Consumer.Options<unknown>["chunks"]) =>
+          Consumer.make({ topic, subscription: "s", ackGrouping: { maxDelay: 0 }, chunks })
+        yield* Effect.scoped(subscribe())
         yield* Effect.promise(() => broker.deduplicate(topic.name))
         const produce = Producer.make({ topic, name: "me", sending: "chunk", maxMessageSize: MiB })
         const value = noise(6_000_000)
         yield* Effect.scoped(Effect.gen(function*() {
           const producer = yield* produce
           idOf(yield* producer.send(value, { sequenceId: 10 }))
-          const [message] = yield* receiveN(consumer, 1)
-          assert.isTrue(value.equals(message.value))
+          yield* Effect.scoped(Effect.gen(function*() {
+            const consumer = yield* subscribe()
+            const [message] = yield* receiveN(consumer, 1)
+            assert.isTrue(value.equals(message.value))
+            yield* consumer.ack(message)
+            yield* allAcked(broker, topic.name)
+          }))
+          // Only this consumer has a short expiry, which on a busy broker would also drop a whole message.
+          const hasty = yield* subscribe({
+            expireIncompleteAfter: "300 millis",
+            cleanupInterval: "100 millis",
+            onIncomplete: "ack"
+          })
           assert.strictEqual((yield* producer.send(value, { sequenceId: 10 }))._tag, "Deduplicated")
-          yield* nothingFor(consumer, 500)
-          yield* consumer.ack(message)
+          yield* nothingFor(hasty, 500)
           // The broker keeps all but the last chunk of the second sending, which might be a new message: they expire.
           yield* allAcked(broker, topic.name)
         }))
-        const producer = yield* produce
+        const [consumer, producer] = [yield* subscribe(), yield* produce]
         assert.strictEqual(yield* producer.lastSequenceId, 10)
         const next = noise(3_000_000)
         idOf(yield* producer.send(next))
