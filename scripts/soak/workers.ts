@@ -10,6 +10,10 @@
  * The workers have default options, on Shared and Key_Shared of 4.0.8 and 5.0.1, and on Shared of 3.0.7. Beside a slow handler, other files
  * may wait 10 seconds. After a kill all files must arrive, within 3 minutes on Shared and 45 seconds on Key_Shared. Two handlers of five
  * minutes beside a kill must run once, and on Shared the 3 minutes begin at their end.
+ *
+ * A rescue must wait for all older handlers. In Pulsar 4.0.8, `ServerCnx.handleGetLastMessageId` tells a consumer only the mark-delete
+ * position, and `createConsumerStatsResponse` only counts. So a later message that the broker withholds looks like one that a peer has
+ * acknowledged.
  */
 import assert from "node:assert"
 import { type ChildProcess, execFileSync, fork } from "node:child_process"
