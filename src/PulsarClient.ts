@@ -127,7 +127,8 @@ export interface Options {
    *
    * `false` spares a broker with many idle partitions. No consumer, reader or view then checks for a closed topic. An idle durable
    * consumer asks nothing after the first minute of a subscribe, unless it has had a chunk on that partition, or has
-   * `chunks.rescueAfter` or `chunks.unloadOnStall`. The checks for a consumer's own unacknowledged messages stay.
+   * `chunks.rescueAfter` or `chunks.unloadOnStall`. The checks for a consumer's own unacknowledged messages stay, and so does a
+   * Shared consumer's search for chunks in a backlog, such as one of delayed messages.
    *
    * No message is lost, but some stalls then last until a reconnect or an unload, without a warning. See
    * docs/broker-load.md#without-idle-checks. Keep the default for chunks on a Shared subscription.
