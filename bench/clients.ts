@@ -93,7 +93,7 @@ export const buildClients = async (checkouts: ReadonlyArray<string>): Promise<Cl
       ...go === undefined || driver !== "bytes" ? [] : [{ label: "Go", command: [go] }]
     ],
     javaV5: async () => {
-      const sources = ["Service", "v5/ScalableService"].map((name) => join(root, `bench/drivers/java/${name}.java`))
+      const sources = ["Orders", "v5/ScalableService"].map((name) => join(root, `bench/drivers/java/${name}.java`))
       const args = await optional("Java v5", () => javaV5Args(...sources))
       return args === undefined ? [] : [{ label: "Java", command: [javaCommand(), ...args, "ScalableService"] }]
     },

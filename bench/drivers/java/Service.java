@@ -1,8 +1,6 @@
 import io.opentelemetry.api.trace.propagation.W3CTraceContextPropagator;
 import io.opentelemetry.context.propagation.ContextPropagators;
 import io.opentelemetry.sdk.OpenTelemetrySdk;
-import java.lang.management.ManagementFactory;
-import java.nio.file.*;
 import java.util.*;
 import java.util.concurrent.*;
 import org.apache.pulsar.client.api.*;
@@ -10,30 +8,9 @@ import org.apache.pulsar.client.impl.tracing.OpenTelemetryProducerInterceptor;
 
 /** The typed service with the Java client: Service URL TOPIC MODE FORMAT COUNT [CA_FILE]. bench/README.md describes the work. */
 public class Service {
-  public static class Line { public double price; public long quantity; public String sku; }
-  public static class Order { public String customer, id; public List<Line> lines; public boolean paid; public long time; public double total; }
-
-  static long cpu, began;
-  static long cpuNow() { return ((com.sun.management.OperatingSystemMXBean) ManagementFactory.getOperatingSystemMXBean()).getProcessCpuTime(); }
-  static void start() { cpu = cpuNow(); began = System.nanoTime(); }
-  static void report(int count) throws Exception {
-    double rate = count * 1e9 / (System.nanoTime() - began), seconds = (cpuNow() - cpu) / 1e9;
-    String peak = Files.readAllLines(Path.of("/proc/self/status")).stream().filter(l -> l.startsWith("VmHWM")).findFirst().get();
-    System.out.printf(Locale.ROOT, "{\"msgs_per_s\":%.0f,\"cpu_s\":%.3f,\"peak_rss_mb\":%d}%n",
-        rate, seconds, Long.parseLong(peak.replaceAll("\\D", "")) >> 10);
-  }
-
-  static Order order(int i) {
-    Order o = new Order();
-    o.customer = "customer-" + i; o.id = "order-00000000" + i; o.paid = i % 2 == 0; o.time = 1_700_000_000_000L + i; o.total = 56.25;
-    o.lines = new ArrayList<>();
-    for (int k = 0; k < 3; k++) { Line l = new Line(); l.price = 18.75; l.quantity = k + 1; l.sku = "sku-" + (i + k); o.lines.add(l); }
-    return o;
-  }
-
   public static void main(String[] args) throws Exception {
     String topic = args[1], mode = args[2];
-    Schema<Order> schema = args[3].equals("avro") ? Schema.AVRO(Order.class) : Schema.JSON(Order.class);
+    Schema<Orders.Order> schema = args[3].equals("avro") ? Schema.AVRO(Orders.Order.class) : Schema.JSON(Orders.Order.class);
     int count = Integer.parseInt(args[4]);
     boolean byKey = mode.endsWith("by-key");
     boolean isTraced = mode.endsWith("traced");
@@ -45,8 +22,8 @@ public class Service {
     }
     try (PulsarClient client = builder.build()) {
       if (mode.startsWith("produce")) {
-        Order[] orders = new Order[10_000];
-        Arrays.setAll(orders, Service::order);
+        Orders.Order[] orders = new Orders.Order[10_000];
+        Arrays.setAll(orders, Orders::order);
         var options = client.newProducer(schema).topic(topic).compressionType(CompressionType.LZ4)
             .batcherBuilder(byKey ? BatcherBuilder.KEY_BASED : BatcherBuilder.DEFAULT);
         // In 4.2.4, enableTracing gives a producer no spans: its interceptor is eligible only after a call that needs it to be eligible.
@@ -56,10 +33,10 @@ public class Service {
         var producer = options.create();
         Semaphore places = new Semaphore(1000);
         for (int round = 0; round < 2; round++) {
-          start();
+          Orders.start();
           for (int i = 0; i < count; i++) {
             places.acquire();
-            Order o = orders[i % orders.length];
+            Orders.Order o = orders[i % orders.length];
             producer.newMessage().value(o).key(o.customer).property("tenant", "north").property("source", "shop").sendAsync()
                 .whenComplete((id, e) -> { if (e != null) System.exit(1); places.release(); });
           }
@@ -72,13 +49,13 @@ public class Service {
             .subscriptionInitialPosition(SubscriptionInitialPosition.Earliest)
             .deadLetterPolicy(DeadLetterPolicy.builder().maxRedeliverCount(5).build()).subscribe();
         for (int i = 0; i < 2 * count; i++) {
-          if (i == count) start();
-          Message<Order> m = consumer.receive();
+          if (i == count) Orders.start();
+          Message<Orders.Order> m = consumer.receive();
           if (!m.getValue().customer.equals(m.getKey()) || !m.getProperty("tenant").equals("north")) throw new Exception("wrong message");
           consumer.acknowledgeAsync(m);
         }
       }
-      report(count);
+      Orders.report(count);
     }
   }
 }

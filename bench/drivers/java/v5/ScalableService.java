@@ -11,19 +11,19 @@ import org.apache.pulsar.client.api.v5.schema.Schema;
 public class ScalableService {
   public static void main(String[] args) throws Exception {
     String topic = args[1];
-    Schema<Service.Order> schema = Schema.json(Service.Order.class);
+    Schema<Orders.Order> schema = Schema.json(Orders.Order.class);
     int count = Integer.parseInt(args[4]);
     try (PulsarClient client = PulsarClient.builder().serviceUrl(args[0]).build()) {
       if (args[2].startsWith("produce")) {
-        Service.Order[] orders = new Service.Order[10_000];
-        Arrays.setAll(orders, Service::order);
+        Orders.Order[] orders = new Orders.Order[10_000];
+        Arrays.setAll(orders, Orders::order);
         var producer = client.newProducer(schema).topic(topic).compressionPolicy(CompressionPolicy.of(CompressionType.LZ4)).create().async();
         Semaphore places = new Semaphore(1000);
         for (int round = 0; round < 2; round++) {
-          Service.start();
+          Orders.start();
           for (int i = 0; i < count; i++) {
             places.acquire();
-            Service.Order o = orders[i % orders.length];
+            Orders.Order o = orders[i % orders.length];
             producer.newMessage().value(o).key(o.customer).property("tenant", "north").property("source", "shop").send()
                 .whenComplete((id, e) -> { if (e != null) System.exit(1); places.release(); });
           }
@@ -34,13 +34,13 @@ public class ScalableService {
         var consumer = client.newStreamConsumer(schema).topic(topic).subscriptionName("s" + ProcessHandle.current().pid())
             .subscriptionInitialPosition(SubscriptionInitialPosition.EARLIEST).subscribe();
         for (int i = 0; i < 2 * count; i++) {
-          if (i == count) Service.start();
-          Message<Service.Order> m = consumer.receive();
+          if (i == count) Orders.start();
+          Message<Orders.Order> m = consumer.receive();
           if (!m.value().customer.equals(m.key().get()) || !m.properties().get("tenant").equals("north")) throw new Exception("wrong message");
           consumer.acknowledgeCumulative(m.id());
         }
       }
-      Service.report(count);
+      Orders.report(count);
     }
   }
 }
