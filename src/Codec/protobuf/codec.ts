@@ -28,7 +28,8 @@ import { checkedMessage } from "./protobufjsValues.ts"
 import type { Shape } from "./wire.ts"
 
 /**
- * A generated message schema of @bufbuild/protobuf, such as `OrderSchema`, or a `Type` of protobufjs.
+ * A generated message schema of @bufbuild/protobuf, such as `OrderSchema`, or a `Type` of protobufjs. After `protobufjs.parse` of a proto2
+ * file, call `root.resolveAll()`. Otherwise the schema describes a `required` field as optional, and a group as a message.
  *
  * @category models
  */

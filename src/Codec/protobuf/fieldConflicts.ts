@@ -5,7 +5,7 @@
  * PROTOBUF_NATIVE, and for PROTOBUF an Avro definition, which has neither the numbers nor the encodings of integers.
  */
 import { pathTo } from "../mismatch.ts"
-import { errorAt, type Finding, warningAt } from "../registry/topicRules.ts"
+import { errorAt, type Finding } from "../registry/topicRules.ts"
 import type { SchemaInfo } from "../schemaInfo.ts"
 import { fieldTypes } from "./descriptors.ts"
 import { rootShapeOf } from "./nativeSchema.ts"
@@ -13,15 +13,18 @@ import { type FieldShape, type FieldType, integerRanges, type Shape } from "./wi
 
 const advice = "use the .proto file of the topic's owner"
 
-/** The types of one group have the same bytes for the values that both hold. */
+/** The integers of one group have the same bytes for the values that both hold. */
 const groups: ReadonlyArray<ReadonlyArray<FieldType>> = [
   ["int32", "int64", "uint32", "uint64", "bool", "enum"],
   ["sint32", "sint64"],
   ["fixed32", "sfixed32"],
-  ["fixed64", "sfixed64"],
-  ["bytes", "string"],
-  ["bytes", "message"]
+  ["fixed64", "sfixed64"]
 ]
+
+/** Every string and message can be read as bytes, but not the other way round. */
+const isReadableAs = (own: FieldType, topic: FieldType): boolean =>
+  own === topic || (topic === "bytes" && (own === "string" || own === "message")) ||
+  groups.some((it) => it.includes(own) && it.includes(topic))
 
 const rangeOf = (type: FieldType): ReadonlyArray<bigint> | undefined =>
   type === "bool" ? [0n, 1n] : integerRanges[type === "enum" ? "int32" : type]
@@ -30,15 +33,39 @@ const titleOf = ({ isRepeated, type }: FieldShape): string => isRepeated ? `repe
 
 const typeConflictOf = (own: FieldShape, topic: FieldShape, path: string): Finding | undefined => {
   const contrast = `the topic has ${titleOf(topic)}, the codec has ${titleOf(own)}`
-  const isAlike = own.type === topic.type || groups.some((it) => it.includes(own.type) && it.includes(topic.type))
-  if (!isAlike || (own.isRepeated && !topic.isRepeated)) {
+  if (!isReadableAs(own.type, topic.type) || (own.isRepeated && !topic.isRepeated)) {
     return errorAt(path, `${contrast}, and Java doesn't convert; ${advice}`)
   }
   const [written, read] = [rangeOf(own.type), rangeOf(topic.type)]
-  // Protobuf allows such a change, and most values survive it.
   return written && read && (written[0] < read[0] || written[1] > read[1])
-    ? warningAt(path, `${contrast}, so Java misreads a number outside the range of ${topic.type}`)
+    ? errorAt(path, `${contrast}, so Java misreads a number outside the range of ${topic.type}; ${advice}`)
     : undefined
+}
+
+/** Proto3 writes nothing for a zero or an empty string. For a proto2 reader that field is absent. */
+const zeroConflictsOf = (
+  own: FieldShape,
+  { isRequired, otherDefault }: FieldShape,
+  path: string
+): ReadonlyArray<Finding> => {
+  if (!own.isImplicit || !(isRequired || otherDefault !== undefined)) return []
+  const result = isRequired ? "fails on this required field" : `reads the topic's default ${otherDefault}`
+  return [errorAt(path, `the codec leaves out a zero or empty value, so Java ${result}; ${advice}`)]
+}
+
+/** Finds the fields that the codec can send together, and of which Java keeps only the last. */
+const oneofConflictsOf = (own: Shape, topic: Shape, outer: string): ReadonlyArray<Finding> => {
+  const firsts = new Map<number, readonly [name: string, ownOneof: number | undefined]>()
+  return [...topic.fields].flatMap(([number, { name, oneof }]) => {
+    const field = own.fields.get(number)
+    if (oneof === undefined || field === undefined) return []
+    const first = firsts.get(oneof)
+    if (first === undefined) firsts.set(oneof, [name, field.oneof])
+    return first === undefined || (field.oneof !== undefined && field.oneof === first[1]) ? [] : errorAt(
+      pathTo(outer, name),
+      `the topic has this field in a oneof with ${first[0]}, so Java reads only one of them; ${advice}`
+    )
+  })
 }
 
 const otherNumber = (path: string, own: number, topic: number): Finding =>
@@ -52,7 +79,7 @@ const symbolConflictsOf = (own: FieldShape, topic: FieldShape, path: string): Re
   })
 }
 
-/** A PROTOBUF schema has the numbers only in a property, which leaves out nested messages and enums. */
+/** A PROTOBUF schema has the numbers only in a property, which leaves out nested messages, enums, oneofs and defaults. */
 const shapeOf = ({ data, properties, type }: SchemaInfo): Shape => {
   if (type === "PROTOBUF_NATIVE") return rootShapeOf(data)
   const fields = new Map<number, FieldShape>()
@@ -71,16 +98,20 @@ export const fieldConflictsOf = (ownSchema: SchemaInfo, stored: SchemaInfo): Rea
     if (own === undefined || topic === undefined || seen.get(own)?.has(topic)) return []
     seen.set(own, (seen.get(own) ?? new Set<Shape>()).add(topic))
     const numbers = new Map(Array.from(own.fields, ([number, { name }]) => [name, number]))
-    return [...topic.fields].flatMap(([number, theirs]) => {
+    const ofFields = [...topic.fields].flatMap(([number, theirs]) => {
       const [path, ownNumber] = [pathTo(outer, theirs.name), numbers.get(theirs.name) ?? number]
       if (ownNumber !== number) return otherNumber(path, ownNumber, number)
       const field = own.fields.get(number)
       if (field === undefined) {
         return theirs.isRequired ? errorAt(path, `the codec lacks this required field, so Java fails; ${advice}`) : []
       }
-      return typeConflictOf(field, theirs, path) ??
-        [...symbolConflictsOf(field, theirs, path), ...visit(field.message, theirs.message, path)]
+      return typeConflictOf(field, theirs, path) ?? [
+        ...zeroConflictsOf(field, theirs, path),
+        ...symbolConflictsOf(field, theirs, path),
+        ...visit(field.message, theirs.message, path)
+      ]
     })
+    return [...ofFields, ...oneofConflictsOf(own, topic, outer)]
   }
   const [own, topic] = [shapeOf(ownSchema), shapeOf(stored)]
   // Brokers refuse another message themselves.

@@ -9,12 +9,13 @@ import {
   declarationsOf,
   decodeFiles,
   encodeFiles,
+  type EnumDescriptor,
   type FieldDescriptor,
   fieldTypes,
   type FileDescriptor,
   labels
 } from "./descriptors.ts"
-import type { Shape } from "./wire.ts"
+import type { FieldType, Shape } from "./wire.ts"
 
 /** Sorts files in the order of Java's `HashMap` by name, because a broker compares the schema's bytes. */
 const inJavaOrder = (files: ReadonlyArray<FileDescriptor>): ReadonlyArray<FileDescriptor> => {
@@ -41,6 +42,16 @@ const implicitPresence = 2
 const isImplicit = ({ oneofIndex, options }: FieldDescriptor, file: FileDescriptor): boolean =>
   oneofIndex === undefined && (file.syntax === "proto3" ||
     (options?.features?.fieldPresence ?? file.options?.features?.fieldPresence) === implicitPresence)
+
+/** An enum without a stated default has its first symbol. */
+const otherDefaultOf = ({ defaultValue }: FieldDescriptor, type: FieldType, { value }: Partial<EnumDescriptor>) => {
+  const symbol = value?.find(({ name }) => name === (defaultValue ?? name))
+  if (symbol !== undefined) return symbol.number === 0 ? undefined : symbol.name
+  const isZero = type === "string" || type === "bytes"
+    ? defaultValue === ""
+    : defaultValue === "false" || Number(defaultValue) === 0
+  return isZero ? undefined : defaultValue
+}
 
 /** Finds a type from the innermost scope outwards. `protoc` writes full names, and other tools don't. */
 const findType = <A>(types: ReadonlyMap<string, A>, name: string, scope: string): A => {
@@ -79,6 +90,11 @@ export const shapeOf = (files: ReadonlyArray<FileDescriptor>, typeName: string):
         isRepeated: field.label === labels.repeated,
         isRequired: field.label === labels.required,
         isImplicit: isImplicit(field, file),
+        otherDefault: otherDefaultOf(
+          field,
+          type,
+          type === "enum" ? findType(enums, typeName, fullName).descriptor : {}
+        ),
         oneof: field.proto3Optional ? undefined : field.oneofIndex,
         message: type === "message" || type === "group" ? findType(shapes, typeName, fullName) : undefined,
         symbols: type === "enum" ? findType(symbols, typeName, fullName) : undefined

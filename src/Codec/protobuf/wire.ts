@@ -44,6 +44,8 @@ export interface FieldShape {
   readonly isRequired?: boolean
   /** Whether writers omit the field when it has its type's zero value. */
   readonly isImplicit: boolean
+  /** What readers get if the field is absent, unless that is its type's zero value. */
+  readonly otherDefault?: string | undefined
   readonly oneof?: number | undefined
   readonly message?: Shape | undefined
   readonly symbols?: ReadonlyMap<number, string> | undefined

@@ -34,8 +34,8 @@ const spellOut = (root: object): string => {
   const seen = new Set<unknown>()
   return JSON.stringify(root, (key, part) => {
     if (key === "aliases" && Array.isArray(part)) return undefined
-    // Protobuf's `required` changes no bytes.
-    if (key === "isRequired" && "isMapEntry" in root) return undefined
+    // Protobuf's `required` and defaults change no bytes.
+    if ((key === "isRequired" || key === "otherDefault") && "isMapEntry" in root) return undefined
     if (typeof part === "bigint") return String(part)
     if (part instanceof Map) return [...part].sort(([a], [b]) => a - b)
     if (typeof part?.fullName !== "string") return part

@@ -94,6 +94,7 @@ const separated = ofCodec("pair-separated", Codec.keyValue(Codec.string, Codec.i
 const order = { kind: "native-order", schema: caseOf("protobuf-native").schema }
 const all = { kind: "protobuf-all", schema: caseOf("protobuf-all").schema }
 const event = ofCodec("native-event", Codec.protobufNative(EventSchema))
+const classicEvent = ofCodec("protobuf-event", Codec.protobuf(EventSchema))
 
 type Field = Schema.Codec<any, any>
 export const avro = (x: Field, options: Codec.AvroOptions = {}): Make => (more) =>
@@ -103,10 +104,13 @@ const json = (x: Field, options: Codec.JsonOptions): Make => (more) =>
 const int: Make = (options) => Codec.avro(Schema.Struct({ x: Int32, y: Schema.optionalKey(Schema.String) }), options)
 const pair = (make: Make, options?: Codec.KeyValueOptions): Make => (more) =>
   Codec.keyValue(Codec.string, make(more), options)
-const messageOf = (space: string, name: string, body: string) =>
-  protobufjs.parse(`syntax = "proto3"; package ${space}; message ${name} { ${body} }`).root.lookupType(name)
+const messageOf = (space: string, name: string, body: string, syntax = "proto3") =>
+  protobufjs.parse(`syntax = "${syntax}"; package ${space}; message ${name} { ${body} }`).root.lookupType(name)
 const native = (body: string): Make => (options) => Codec.protobufNative(messageOf("shop", "Order", body), options)
 const classic = (body: string): Make => (options) => Codec.protobuf(messageOf("shop", "All", body), options)
+const ofEvent =
+  (syntax: string, body: string, format: "protobuf" | "protobufNative" = "protobufNative"): Make => (options) =>
+    Codec[format](messageOf("audit.log", "Event", body, syntax), options)
 
 const x = (value: unknown, inJava = String(value)) => [{ x: value }, `x=${inJava}`] as const
 const keyed = ([value, inJava]: Row[3]) => [{ key: "k", value }, `k ${inJava}`] as const
@@ -199,13 +203,35 @@ export const rows: ReadonlyArray<Row> = [
   ["native Protobuf: another number", order, native("int64 count = 20;"), count, "count: the topic has the number 2, the codec has 20"],
   ["native Protobuf: another encoding", order, native("sint64 count = 2;"), count, "the topic has int64, the codec has sint64"],
   ["native Protobuf: a list for one value", order, native("repeated int64 count = 2;"), [{ count: [5] }, "count: 5"], "has repeated int64"],
-  ["native Protobuf: a wider number", order, native("int64 maybe = 10;"), [{ maybe: 2 ** 32 }, `maybe: ${2 ** 32}`], "range of int32", "doubtful"],
+  ["native Protobuf: a wider number", order, native("int64 maybe = 10;"), [{ maybe: 2 ** 32 }, `maybe: ${2 ** 32}`], "range of int32"],
+  ["native Protobuf: an unsigned number", order, native("uint32 maybe = 10;"), [{ maybe: 2 ** 31 }, `maybe: ${2 ** 31}`], "range of int32"],
+  ["native Protobuf: a number for a bool", order, native("int32 cash = 9;"), [{ cash: 4 }, "cash: 4"], "range of bool"],
+  ["native Protobuf: bytes for a string", order, native("bytes id = 1;"), [{ id: Uint8Array.of(0xfc) }, `id: "\\374"`],
+    "id: the topic has string, the codec has bytes"],
+  ["native Protobuf: bytes for a message", order, native("bytes price = 6;"), [{ price: Uint8Array.of(0xff) }, `price: "\\377"`],
+    "price: the topic has message, the codec has bytes"],
+  ["native Protobuf: two fields for a oneof", order, native("string card = 8; bool cash = 9;"),
+    [{ card: "c", cash: true }, `card: "c" cash: true`], "cash: the topic has this field in a oneof with card"],
+  ["native Protobuf: a oneof", order, native("oneof other { string card = 8; bool cash = 9; }"), [{ cash: true }, "cash: true"]],
+  ["native Protobuf: one field of a oneof", order, native("string card = 8;"), [{ card: "c" }, `card: "c"`]],
   ["native Protobuf: a nested field", order, native("message M { double units = 1; } M price = 6;"),
     [{ price: { units: 5 } }, "price { units: 5 }"], "price.units: the topic has int64"],
   ["native Protobuf: an enum's numbers", order, native("enum C { RED = 0; BLUE = 1; GREEN = 2; } C color = 5;"),
     [{ color: 2 }, "color: GREEN"], "color.GREEN: the topic has the number 1"],
-  ["native Protobuf: no required field", event, (options) => Codec.protobufNative(messageOf("audit.log", "Event", "double weight = 3;"), options),
+  ["native Protobuf: no required field", event, ofEvent("proto3", "double weight = 3;"),
     [{ weight: 1.5 }, "weight: 1.5"], "event_id: the codec lacks this required field"],
+  ["native Protobuf: an empty string for a required field", event, ofEvent("proto3", "string event_id = 1;"),
+    [{ eventId: "" }, `event_id: ""`], "so Java fails on this required field"],
+  ["native Protobuf: a required field", event, ofEvent("proto2", "required string event_id = 1; optional double weight = 3;"),
+    [{ eventId: "", weight: 0 }, `event_id: "" weight: 0.0`]],
+  ["native Protobuf: a zero for a field with a default", event, ofEvent("proto3", "optional string event_id = 1; double weight = 3;"),
+    [{ eventId: "e", weight: 0 }, `event_id: "e" weight: 0.0`], "so Java reads the topic's default 2"],
+  ["native Protobuf: a zero for an enum with a default", event, ofEvent("proto3", "optional string event_id = 1; int32 level = 2;"),
+    [{ eventId: "e", level: 0 }, `event_id: "e" level: 0`], "so Java reads the topic's default HIGH"],
+  ["Protobuf: a string for bytes", all, classic("string raw = 12;"), [{ raw: "a" }, `raw: "a"`]],
+  ["Protobuf: a wider number", all, classic("uint32 i = 2;"), [{ i: 2 ** 31 }, `i: ${2 ** 31}`], "range of int32"],
+  ["Protobuf: bytes for a string", classicEvent, ofEvent("proto2", "required bytes event_id = 1;", "protobuf"),
+    [{ eventId: Uint8Array.of(0xfc) }, `event_id: "ü"`], "event_id: the topic has string, the codec has bytes"],
   ["Protobuf: some of the fields", all, classic("int32 i = 2;"), [{ i: 5 }, "i: 5"]],
   ["Protobuf: another number", all, classic("int32 i = 3;"), [{ i: 5 }, "i: 5"], "i: the topic has the number 2"],
   ["Protobuf: another encoding", all, classic("int32 s = 4;"), [{ s: 5 }, "s: 5"], "s: the topic has sint32"]
