@@ -331,13 +331,14 @@ export interface Consumer<out A> {
   readonly flushAcks: Effect.Effect<void>
   /**
    * Deletes the subscription on the broker, and closes the consumer. Running handlers finish, and no further handler
-   * starts. It deletes the subscription only on the partitions and topics that the consumer has found so far. The
-   * consumer never subscribes again, not even to a new partition, segment or matching topic.
+   * starts. It deletes the subscription only on the partitions and topics that the consumer has found so far. After a
+   * success the consumer never subscribes again, not even to a new partition, segment or matching topic.
    *
    * Fails with a `ConnectionError`, and changes nothing, unless all partitions are connected. If the broker refuses on
    * one partition, the earlier partitions stay unsubscribed. The error names them, and the consumer's state is `Failed`
    * until you call `unsubscribe` again for the rest. The client is not ready until that call succeeds, or you close the
-   * consumer.
+   * consumer. Until then the consumer goes on with the other partitions, and with new ones and new matching topics, so that
+   * the next call deletes the subscription there too. A close leaves the subscription on all of those.
    *
    * If the broker refuses before it has deleted anything, the consumer goes on. After a time-out or a lost connection
    * the outcome is unknown. The consumer then resubscribes, which creates the subscription again if it was deleted, so

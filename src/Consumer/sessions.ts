@@ -95,6 +95,8 @@ export class Sessions implements Parts.Listener {
   isClosed = false
   isPaused: boolean
   readonly additions = new Additions(() => this.isClosed)
+  /** The parts on which an unsubscribe has deleted the subscription. No session is added for them again. */
+  readonly unsubscribed = new Set<string>()
   private readonly options: Options
   private readonly scopes = new Map<ConsumerSession, Scope.Closeable>()
   /** All sessions, including removed ones whose messages the application still holds. */
@@ -130,7 +132,8 @@ export class Sessions implements Parts.Listener {
 
   /** Adds a session to the running consumer, without waiting until it has subscribed. */
   add(part: Part): Effect.Effect<void, PulsarError.PulsarError> {
-    return Effect.asVoid(this.additions.run(this.addWith(part, { isLate: true, onEnded: this.onEnded })))
+    const add = Effect.asVoid(this.addWith(part, { isLate: true, onEnded: this.onEnded }))
+    return this.additions.run(Effect.suspend(() => this.unsubscribed.has(part.topic) ? Effect.void : add))
   }
 
   addSegment(part: Part, segment: SegmentOpening): Effect.Effect<ConsumerSession, PulsarError.PulsarError> {

@@ -48,7 +48,7 @@ export const makeUnsubscribe = Effect.fnUntraced(function*(
   const { internals } = yield* PulsarClient
   const watch = { kind: "consumer", clock: yield* Clock.Clock, emit: undefined } as const
   const failedStates = yield* Scope.fork(yield* Effect.scope)
-  const gone = new Set<string>()
+  const gone = sessions.unsubscribed
   const unreported: Array<string> = []
 
   const reportGone = Effect.gen(function*() {

@@ -13,6 +13,7 @@ import {
   finish,
   type Options,
   promiseClient,
+  shapes,
   subscribedOn,
   texts,
   unsubscribeSlowly
@@ -118,6 +119,67 @@ describe("an unsubscribe", () => {
       assert.isEmpty(commandsOf(broker, "SUBSCRIBE").filter(({ subscribe }) => subscribe!.durable))
     })
   }
+
+  /** The broker deletes the subscription on the first part, and refuses on the second. */
+  const refuseHalfway = Effect.fnUntraced(
+    function*(broker: TestBroker.TestBroker, leave: Effect.Effect<void, unknown>) {
+      broker.on(
+        "UNSUBSCRIBE",
+        2,
+        TestBroker.run(({ connection, received: { command } }) => {
+          const { requestId } = command.unsubscribe!
+          connection.send({ type: CommandType.ERROR, error: { requestId, error: 1, message: "no" } })
+        })
+      )
+      assert.include(String(yield* finish(Effect.flip(leave))), "already deleted on")
+      return subscribedOn(broker)
+    }
+  )
+
+  for (const [name, { create, topic }] of Object.entries(shapes).filter(([, { parts }]) => parts[0] !== parts[1])) {
+    test(`of ${name} that is refused halfway follows new parts, and the next deletes them`, function*(on) {
+      const { broker } = on
+      create(broker, 2)
+      const consumer = yield* on.consume({ topic, partitionUpdateInterval: "1 second" })
+      const before = subscribedOn(broker)
+      const kept = yield* refuseHalfway(broker, consumer.unsubscribe)
+      create(broker, 3)
+      broker.dropConnections()
+      yield* pass(5)
+      const all = subscribedOn(broker)
+      assert.deepStrictEqual([all.length, all.filter((part) => before.includes(part))], [2, kept])
+      for (const part of all) broker.publishRaw(part, {}, part)
+      assert.sameMembers([...yield* rest(consumer)], all)
+      yield* consumer.unsubscribe
+      assert.deepStrictEqual(subscribedOn(broker), [])
+    })
+  }
+
+  test("that is refused halfway doesn't subscribe to a topic that returns", function*({ broker, consume }) {
+    const { create, topic } = shapes["a pattern"]
+    create(broker, 2)
+    const consumer = yield* consume({ topic, partitionUpdateInterval: "1 second" })
+    const kept = yield* refuseHalfway(broker, consumer.unsubscribe)
+    broker.deleteTopic("t0")
+    yield* pass(3)
+    broker.createTopic("t0")
+    yield* pass(3)
+    assert.deepStrictEqual(subscribedOn(broker), kept)
+  })
+
+  test("that is refused halfway doesn't subscribe to a segment whose turn comes later", function*({ broker, consume }) {
+    broker.createScalableTopic(scalable)
+    const consumer = yield* consume({ topic: texts(scalable) })
+    yield* (yield* Producer.make({ topic: texts(scalable), batching: false })).send("a")
+    broker.splitSegment(scalable, 0)
+    yield* pass(2)
+    const kept = yield* refuseHalfway(broker, consumer.unsubscribe)
+    yield* consumer.ack(yield* consumer.receive)
+    yield* pass(5)
+    assert.deepStrictEqual(subscribedOn(broker), kept)
+    yield* finish(consumer.unsubscribe)
+    assert.deepStrictEqual(subscribedOn(broker), [])
+  })
 
   test("times out if a sealed segment doesn't answer", function*({ broker, consume }) {
     broker.createScalableTopic(scalable)

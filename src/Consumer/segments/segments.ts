@@ -193,7 +193,7 @@ export class Segments {
       }
       yield* this.takeLayout()
       const wanted = Plan.wanted(this.known, this.order, finished)
-      const missing = wanted.filter(({ id }) => !open.has(id))
+      const missing = wanted.filter(({ id, topic }) => !open.has(id) && !sessions.unsubscribed.has(topic))
       // Open before closing, so that the topic's metrics go on counting.
       yield* Effect.forEach(missing, (segment) => this.add(segment, deadline), { concurrency: 50, discard: true })
       const kept = new Set(wanted.map(({ id }) => id))
