@@ -6,7 +6,7 @@ import { afterAll, assert, beforeAll, describe } from "@effect/vitest"
 import { Effect } from "effect"
 import { Codec } from "../../src/index.ts"
 import { recordOf } from "../Codec/golden.ts"
-import { rows, sendRow, under } from "../Codec/registry/javaReaders.ts"
+import { rows, rowsOfRealBroker, sendRow, under } from "../Codec/registry/javaReaders.ts"
 import { write } from "../Codec/topics.ts"
 import { ofPulsar } from "../conformance/broker.ts"
 import { testOn, topicName } from "../conformance/support.ts"
@@ -33,7 +33,7 @@ describe.skipIf(missing)("a Java reader", () => {
     })
   )
 
-  for (const row of rows) {
+  for (const row of [...rows, ...rowsOfRealBroker]) {
     const [title, { kind }, , [, expected], finding] = row
     test(
       `${finding === undefined ? "reads" : "misreads"} ${title}`,

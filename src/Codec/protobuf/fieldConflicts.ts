@@ -2,7 +2,7 @@
  * Compares the fields of a producer's Protobuf message with those of the topic.
  *
  * A Java reader decodes by the numbers and types of its own class. Brokers compare only the message's name for
- * PROTOBUF_NATIVE, and for PROTOBUF an Avro definition, which has neither the numbers nor the encodings of integers.
+ * PROTOBUF_NATIVE, and for PROTOBUF at most an Avro definition, which has neither the numbers nor the encodings of integers.
  */
 import { pathTo } from "../mismatch.ts"
 import { errorAt, type Finding } from "../registry/topicRules.ts"
@@ -48,7 +48,8 @@ const zeroConflictsOf = (
   { isRequired, otherDefault }: FieldShape,
   path: string
 ): ReadonlyArray<Finding> => {
-  if (!own.isImplicit || !(isRequired || otherDefault !== undefined)) return []
+  const omitsZero = own.isImplicit && !own.isRepeated && own.message === undefined
+  if (!omitsZero || !(isRequired || otherDefault !== undefined)) return []
   const result = isRequired ? "fails on this required field" : `reads the topic's default ${otherDefault}`
   return [errorAt(path, `the codec leaves out a zero or empty value, so Java ${result}; ${advice}`)]
 }
@@ -66,6 +67,18 @@ const oneofConflictsOf = (own: Shape, topic: Shape, outer: string): ReadonlyArra
       `the topic has this field in a oneof with ${first[0]}, so Java reads only one of them; ${advice}`
     )
   })
+}
+
+/** Finds the codec's number for a name of the topic. A protobufjs type may have `orderId` for the file's `order_id`. */
+const numbersByName = (own: Shape, topic: Shape) => {
+  const looseOf = (name: string) => name.replaceAll("_", "").toLowerCase()
+  const theirs = new Set(Array.from(topic.fields.values(), ({ name }) => name))
+  const [exact, loose] = [new Map<string, number>(), new Map<string, number>()]
+  for (const [number, { name }] of own.fields) {
+    if (theirs.has(name)) exact.set(name, number)
+    else loose.set(looseOf(name), number)
+  }
+  return (name: string): number | undefined => exact.get(name) ?? loose.get(looseOf(name))
 }
 
 const otherNumber = (path: string, own: number, topic: number): Finding =>
@@ -86,7 +99,8 @@ const shapeOf = ({ data, properties, type }: SchemaInfo): Shape => {
   for (const { label, name, number, type: typeName } of JSON.parse(properties.__PARSING_INFO__ ?? "[]")) {
     const type = fieldTypes.find((it) => it.toUpperCase() === typeName)
     if (type !== undefined) {
-      fields.set(number, { name, type, isRepeated: label === "LABEL_REPEATED", isImplicit: false })
+      const [isRepeated, isRequired] = [label === "LABEL_REPEATED", label === "LABEL_REQUIRED"]
+      fields.set(number, { name, type, isRepeated, isRequired, isImplicit: false })
     }
   }
   return { fullName: "", isMapEntry: false, fields }
@@ -97,9 +111,9 @@ export const fieldConflictsOf = (ownSchema: SchemaInfo, stored: SchemaInfo): Rea
   const visit = (own: Shape | undefined, topic: Shape | undefined, outer: string): ReadonlyArray<Finding> => {
     if (own === undefined || topic === undefined || seen.get(own)?.has(topic)) return []
     seen.set(own, (seen.get(own) ?? new Set<Shape>()).add(topic))
-    const numbers = new Map(Array.from(own.fields, ([number, { name }]) => [name, number]))
+    const numberOf = numbersByName(own, topic)
     const ofFields = [...topic.fields].flatMap(([number, theirs]) => {
-      const [path, ownNumber] = [pathTo(outer, theirs.name), numbers.get(theirs.name) ?? number]
+      const [path, ownNumber] = [pathTo(outer, theirs.name), numberOf(theirs.name) ?? number]
       if (ownNumber !== number) return otherNumber(path, ownNumber, number)
       const field = own.fields.get(number)
       if (field === undefined) {

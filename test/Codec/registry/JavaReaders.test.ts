@@ -17,6 +17,7 @@ import {
   inPair,
   instant,
   jsr310,
+  messageOf,
   millis,
   type Owner,
   price,
@@ -192,4 +193,20 @@ describe("a producer on a Java service's topic", () => {
     broker.on("GET_SCHEMA", "always", TestBroker.replyError("AuthorizationError"))
     assert.lengthOf(yield* write(name, asCents({ strict: true }), { x: "1" }), 1)
   })
+})
+
+describe("a native Protobuf codec gets no report", () => {
+  const codecOf = (syntax: string, body: string) =>
+    Codec.protobufNative(messageOf("shop", "M", body, syntax).root.resolveAll().lookupType("M"), { strict: true })
+  const harmless = [
+    ["for a required message", "message I {} required I i = 1;", "message I {} I i = 1;"],
+    ["for a list of enums", "enum E { A = 1; } repeated E e = 1;", "enum E { Z = 0; A = 1; } repeated E e = 1;"],
+    ["for a default of zero", "optional double a = 1 [default = 0.0];", "double a = 1;"],
+    ["for one of two similar names", "optional int32 ab = 1; optional int32 AB = 2;", "int32 ab = 1;"]
+  ]
+  for (const [title, proto2, proto3] of harmless) {
+    test(title, { kind: "", schema: codecOf("proto2", proto2).schemaInfo! }, function*() {
+      assert.strictEqual(yield* warningsOfWriting(name, codecOf("proto3", proto3)), "")
+    })
+  }
 })

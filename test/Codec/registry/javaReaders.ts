@@ -104,7 +104,7 @@ const json = (x: Field, options: Codec.JsonOptions): Make => (more) =>
 const int: Make = (options) => Codec.avro(Schema.Struct({ x: Int32, y: Schema.optionalKey(Schema.String) }), options)
 const pair = (make: Make, options?: Codec.KeyValueOptions): Make => (more) =>
   Codec.keyValue(Codec.string, make(more), options)
-const messageOf = (space: string, name: string, body: string, syntax = "proto3") =>
+export const messageOf = (space: string, name: string, body: string, syntax = "proto3") =>
   protobufjs.parse(`syntax = "${syntax}"; package ${space}; message ${name} { ${body} }`).root.lookupType(name)
 const native = (body: string): Make => (options) => Codec.protobufNative(messageOf("shop", "Order", body), options)
 const classic = (body: string): Make => (options) => Codec.protobuf(messageOf("shop", "All", body), options)
@@ -228,6 +228,8 @@ export const rows: ReadonlyArray<Row> = [
     [{ eventId: "e", weight: 0 }, `event_id: "e" weight: 0.0`], "so Java reads the topic's default 2"],
   ["native Protobuf: a zero for an enum with a default", event, ofEvent("proto3", "optional string event_id = 1; int32 level = 2;"),
     [{ eventId: "e", level: 0 }, `event_id: "e" level: 0`], "so Java reads the topic's default HIGH"],
+  ["native Protobuf: another number under another spelling", event, ofEvent("proto2", "required string eventId = 9; optional string id = 1;"),
+    [{ eventId: "e", id: "i" }, `event_id: "e"`], "event_id: the topic has the number 1, the codec has 9"],
   ["Protobuf: a string for bytes", all, classic("string raw = 12;"), [{ raw: "a" }, `raw: "a"`]],
   ["Protobuf: a wider number", all, classic("uint32 i = 2;"), [{ i: 2 ** 31 }, `i: ${2 ** 31}`], "range of int32"],
   ["Protobuf: bytes for a string", classicEvent, ofEvent("proto2", "required bytes event_id = 1;", "protobuf"),
@@ -235,6 +237,13 @@ export const rows: ReadonlyArray<Row> = [
   ["Protobuf: some of the fields", all, classic("int32 i = 2;"), [{ i: 5 }, "i: 5"]],
   ["Protobuf: another number", all, classic("int32 i = 3;"), [{ i: 5 }, "i: 5"], "i: the topic has the number 2"],
   ["Protobuf: another encoding", all, classic("int32 s = 4;"), [{ s: 5 }, "s: 5"], "s: the topic has sint32"]
+]
+
+/** TestBroker refuses these codecs by Avro's rules. A real broker has no checker for PROTOBUF by default. */
+// dprint-ignore
+export const rowsOfRealBroker: ReadonlyArray<Row> = [
+  ["Protobuf: no required field", classicEvent, ofEvent("proto2", "optional double weight = 3;", "protobuf"),
+    [{ weight: 1.5 }, "weight: 1.5"], "event_id: the codec lacks this required field"]
 ]
 
 /** The check's findings about writing, without its note on a new version. */
