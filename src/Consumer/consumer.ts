@@ -337,8 +337,12 @@ export interface Consumer<out A> {
    * Fails with a `ConnectionError`, and changes nothing, unless all partitions are connected. If the broker refuses on
    * one partition, the earlier partitions stay unsubscribed. The error names them, and the consumer's state is `Failed`
    * until you call `unsubscribe` again for the rest. The client is not ready until that call succeeds, or you close the
-   * consumer. Until then the consumer goes on with the other partitions, and with new ones and new matching topics, so that
-   * the next call deletes the subscription there too. A close leaves the subscription on all of those.
+   * consumer.
+   *
+   * Until then the consumer goes on with the other partitions, and with new partitions and matching topics. The next call
+   * deletes the subscription on all of those, and a close doesn't. The consumer doesn't return to an unsubscribed
+   * partition, even if that is created again, and a `seek` that includes it fails. The retry topic is unsubscribed last.
+   * Once one of its partitions is unsubscribed, `reconsumeLater` fails.
    *
    * If the broker refuses before it has deleted anything, the consumer goes on. After a time-out or a lost connection
    * the outcome is unknown. The consumer then resubscribes, which creates the subscription again if it was deleted, so

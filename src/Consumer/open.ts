@@ -255,7 +255,7 @@ export const open = Effect.fnUntraced(function*<A>(
     ...sessionCallsOf(
       sessions,
       letters,
-      yield* makeUnsubscribe({ board, following, scalable, sessions, shut, topic }),
+      yield* makeUnsubscribe({ board, following, isOfRetry, letters, scalable, sessions, shut, topic }),
       topic
     )
   }, () => ({ _id: "Consumer", topic, subscription: options.subscription, connection: board }))

@@ -6,9 +6,11 @@ import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
+import type { Part } from "../Client/parts.ts"
 import * as ConnectionState from "../ConnectionState.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
+import type { LetterWriter } from "./deadLetter/writer.ts"
 import { closedError } from "./errors.ts"
 import type { ScalableTopic } from "./segments/open.ts"
 import type { ConsumerSession } from "./session/interfaces.ts"
@@ -20,6 +22,8 @@ interface Deps {
   readonly board: ConnectionState.Board
   /** The scope of the search for new partitions and topics. */
   readonly following: Scope.Closeable
+  readonly isOfRetry: (part: Part) => boolean
+  readonly letters: LetterWriter | undefined
   readonly scalable: ReadonlySet<ScalableTopic>
   readonly sessions: Sessions
   /** Marks the consumer as closed. */
@@ -43,7 +47,7 @@ const withNote = ({ operation, reason, topic }: PulsarError.PulsarError, note: s
 }
 
 export const makeUnsubscribe = Effect.fnUntraced(function*(
-  { board, following, scalable, sessions, shut, topic }: Deps
+  { board, following, isOfRetry, letters, scalable, sessions, shut, topic }: Deps
 ): Effect.fn.Return<Unsubscribe, never, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient
   const watch = { kind: "consumer", clock: yield* Clock.Clock, emit: undefined } as const
@@ -65,6 +69,7 @@ export const makeUnsubscribe = Effect.fnUntraced(function*(
         const { topic: part } = session.settings
         if (!gone.has(part)) unreported.push(part)
         gone.add(part)
+        if (letters !== undefined && isOfRetry(session.settings)) letters.isRetryUnsubscribed = true
       })
     // Closed sessions were unsubscribed by an earlier call that failed on another partition.
     const remaining = sessions.all.filter(({ state }) => !state.isClosed)
@@ -72,7 +77,9 @@ export const makeUnsubscribe = Effect.fnUntraced(function*(
     const disconnected = remaining.find(({ state }) => state.connection === undefined)
     return disconnected?.unsubscribe(force) ?? Effect.all([
       ...Array.from(scalable, (one) => one.unsubscribeRest(deleteOn)),
-      ...remaining.map(deleteOn),
+      ...remaining.filter(({ settings }) => !isOfRetry(settings)).map(deleteOn),
+      // The retry topic goes last, because after a refusal the other parts still need it.
+      ...remaining.filter(({ settings }) => isOfRetry(settings)).map(deleteOn),
       shut,
       Scope.close(following, Exit.void),
       Scope.close(failedStates, Exit.void),

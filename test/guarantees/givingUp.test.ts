@@ -181,6 +181,47 @@ describe("an unsubscribe", () => {
     assert.deepStrictEqual(subscribedOn(broker), [])
   })
 
+  const retrying = { type: "shared", deadLetter: { maxRedeliverCount: 3, topic: "dead", retryTopic: "again" } } as const
+
+  for (const later of ["a topic", "a segment"]) {
+    test(
+      `that is refused on ${later} that was subscribed after the retry topic keeps retries working`,
+      function*({ broker, consume }) {
+        const topic = later === "a segment" ? texts(scalable) : shapes["a pattern"].topic
+        broker.createScalableTopic(scalable, 2)
+        const consumer = yield* consume({ ...retrying, topic, partitionUpdateInterval: "1 second" })
+        shapes["a pattern"].create(broker, 2)
+        yield* pass(3)
+        const kept = yield* refuseHalfway(broker, consumer.unsubscribe)
+        broker.publishRaw(kept.find((part) => !part.endsWith("again"))!, {}, "a")
+        yield* finish(Effect.flatMap(consumer.receive, (message) => consumer.reconsumeLater(message, "1 second")))
+        assert.strictEqual((yield* finish(consumer.receive)).value, "a")
+      }
+    )
+  }
+
+  for (const way of ["reconsumeLater", "onFailure"]) {
+    test(`that has deleted a part of the retry topic leaves the message of ${way}`, function*({ broker, consume }) {
+      broker.createPartitionedTopic("again", 2)
+      const { topic } = shapes["a pattern"]
+      const consumer = yield* consume({ ...retrying, topic, partitionUpdateInterval: "1 second" })
+      yield* refuseHalfway(broker, consumer.unsubscribe)
+      broker.createTopic("t0")
+      broker.publishRaw("t0", {}, "a")
+      if (way === "onFailure") {
+        yield* fork(consumer.run(() => Effect.fail("down"), { onFailure: () => ({ reconsumeLater: "1 hour" }) }))
+      } else {
+        const refused = Effect.flip(consumer.reconsumeLater(yield* finish(consumer.receive), "1 hour"))
+        assert.include(
+          (yield* finish(refused)).message,
+          "an unsubscribe has deleted the subscription on the retry topic"
+        )
+      }
+      yield* pass(5)
+      assert.strictEqual(broker.backlog("t0", "s"), 1)
+    })
+  }
+
   test("times out if a sealed segment doesn't answer", function*({ broker, consume }) {
     broker.createScalableTopic(scalable)
     const consumer = yield* consume({ topic: texts(scalable) })

@@ -100,7 +100,12 @@ interface InFlight {
 
 const retryOfOtherKind = "a transaction can't take both a topic:// topic and a persistent:// retry topic; use nack"
 
+const retryUnsubscribed =
+  "an unsubscribe has deleted the subscription on the retry topic; unsubscribe again to delete the rest, or make a new consumer"
+
 export class LetterWriter {
+  /** Whether a part of the retry topic has lost its subscription, so that nothing would keep a retry message. */
+  isRetryUnsubscribed = false
   readonly last = new LastDeliveries()
   readonly pauses = new Pauses()
   private readonly deps: Deps
@@ -254,7 +259,7 @@ export class LetterWriter {
     const addressed = addressOf(message)
     const size = message.heldPayload?.length ?? 0
     if (step(stateOf(message), Event.giveUp).action === "writeLetter") {
-      const obstacle = DeadLetter.obstacle(this.deps.policy, message, addressed.kind) ?? this.whyFull(size)
+      const obstacle = this.obstacleOf(message, addressed) ?? this.whyFull(size)
       if (obstacle !== undefined) {
         this.deps.runFork(
           this.failed(message, addressed, PulsarError.notAllowed("send", obstacle, addressed.target.topic))
@@ -323,6 +328,12 @@ export class LetterWriter {
     }
   }
 
+  private obstacleOf(message: Envelope, { kind }: AddressedLetter): string | undefined {
+    return kind === "later" && this.isRetryUnsubscribed
+      ? retryUnsubscribed
+      : DeadLetter.obstacle(this.deps.policy, message, kind)
+  }
+
   private whyFull(size: number): string | undefined {
     return this.inFlight.size >= maxLetters || (this.inFlight.size > 0 && this.bytes + size > maxLetterBytes)
       ? `${this.inFlight.size} dead letters or retry messages with ${this.bytes} bytes are already in flight`
@@ -378,7 +389,7 @@ export class LetterWriter {
     return Effect.withFiber((fiber) => {
       const addressed = addressedOf()
       if (addressed === undefined) return refused(operation, noRetryTopic, message)
-      const obstacle = DeadLetter.obstacle(this.deps.policy, message, addressed.kind)
+      const obstacle = this.obstacleOf(message, addressed)
       if (obstacle !== undefined) return refused(operation, obstacle, message)
       const transaction = fiber.getRef(CurrentTransaction)
       const isInTransaction = transaction !== undefined
