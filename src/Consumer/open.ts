@@ -120,9 +120,10 @@ export const open = Effect.fnUntraced(function*<A>(
   )
   if (unfit !== undefined) return yield* PulsarError.invalidConfig("subscribe", unfit, topic)
 
+  const isRetryUnsubscribed = (): boolean => [...sessions.unsubscribed].map(partOf).some(isOfRetry)
   const letters = policy === undefined
     ? undefined
-    : yield* openLetterWriter(policy, selection, options, emit)
+    : yield* openLetterWriter(policy, selection, options, emit, isRetryUnsubscribed)
   const messageDelivery: MessageDelivery<A> = new MessageDelivery<A>({
     ...settings,
     onUndecodable: options.onUndecodable,
@@ -255,7 +256,7 @@ export const open = Effect.fnUntraced(function*<A>(
     ...sessionCallsOf(
       sessions,
       letters,
-      yield* makeUnsubscribe({ board, following, isOfRetry, letters, scalable, sessions, shut, topic }),
+      yield* makeUnsubscribe({ board, following, isOfRetry, scalable, sessions, shut, topic }),
       topic
     )
   }, () => ({ _id: "Consumer", topic, subscription: options.subscription, connection: board }))

@@ -10,7 +10,6 @@ import type { Part } from "../Client/parts.ts"
 import * as ConnectionState from "../ConnectionState.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
-import type { LetterWriter } from "./deadLetter/writer.ts"
 import { closedError } from "./errors.ts"
 import type { ScalableTopic } from "./segments/open.ts"
 import type { ConsumerSession } from "./session/interfaces.ts"
@@ -23,7 +22,6 @@ interface Deps {
   /** The scope of the search for new partitions and topics. */
   readonly following: Scope.Closeable
   readonly isOfRetry: (part: Part) => boolean
-  readonly letters: LetterWriter | undefined
   readonly scalable: ReadonlySet<ScalableTopic>
   readonly sessions: Sessions
   /** Marks the consumer as closed. */
@@ -47,7 +45,7 @@ const withNote = ({ operation, reason, topic }: PulsarError.PulsarError, note: s
 }
 
 export const makeUnsubscribe = Effect.fnUntraced(function*(
-  { board, following, isOfRetry, letters, scalable, sessions, shut, topic }: Deps
+  { board, following, isOfRetry, scalable, sessions, shut, topic }: Deps
 ): Effect.fn.Return<Unsubscribe, never, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient
   const watch = { kind: "consumer", clock: yield* Clock.Clock, emit: undefined } as const
@@ -69,7 +67,6 @@ export const makeUnsubscribe = Effect.fnUntraced(function*(
         const { topic: part } = session.settings
         if (!gone.has(part)) unreported.push(part)
         gone.add(part)
-        if (letters !== undefined && isOfRetry(session.settings)) letters.isRetryUnsubscribed = true
       })
     // Closed sessions were unsubscribed by an earlier call that failed on another partition.
     const remaining = sessions.all.filter(({ state }) => !state.isClosed)

@@ -200,6 +200,7 @@ describe("dead letters in flight", () => {
       runFork: Effect.runForkWith(yield* Effect.context<never>()),
       scope,
       isShared: false,
+      isRetryUnsubscribed: () => false,
       needsSchema: false,
       schemaFor: () => undefined,
       produce: () => () => Effect.succeed({ sendStream: () => Effect.die("unused"), send: () => send })

@@ -62,6 +62,8 @@ export interface Deps extends Omit<LetterTopicDeps, "produce" | "scope"> {
   readonly policy: DeadLetter.Policy
   /** Whether several source topics share one dead letter topic. */
   readonly isShared: boolean
+  /** Whether a part of the retry topic has lost its subscription, so that nothing would keep a retry message. */
+  readonly isRetryUnsubscribed: () => boolean
   /** Whether any of the consumer's codecs needs the producer's schema to decode a message. */
   readonly needsSchema: boolean
   /** The schema for a dead letter or retry topic: the schema of its source topics' codecs, if they all have the same. */
@@ -104,8 +106,6 @@ const retryUnsubscribed =
   "an unsubscribe has deleted the subscription on the retry topic; unsubscribe again to delete the rest, or make a new consumer"
 
 export class LetterWriter {
-  /** Whether a part of the retry topic has lost its subscription, so that nothing would keep a retry message. */
-  isRetryUnsubscribed = false
   readonly last = new LastDeliveries()
   readonly pauses = new Pauses()
   private readonly deps: Deps
@@ -329,7 +329,7 @@ export class LetterWriter {
   }
 
   private obstacleOf(message: Envelope, { kind }: AddressedLetter): string | undefined {
-    return kind === "later" && this.isRetryUnsubscribed
+    return kind === "later" && this.deps.isRetryUnsubscribed()
       ? retryUnsubscribed
       : DeadLetter.obstacle(this.deps.policy, message, kind)
   }
@@ -539,7 +539,8 @@ export const openLetterWriter = Effect.fnUntraced(function*(
   policy: DeadLetter.Policy,
   { codecs, hasSeveral }: Topics.Selection<unknown>,
   options: Pick<CheckedOptions, "consumerName" | "dedicatedConnection" | "name">,
-  emit: ((event: TelemetryEvent) => void) | undefined
+  emit: ((event: TelemetryEvent) => void) | undefined,
+  isRetryUnsubscribed: () => boolean
 ) {
   const client = yield* PulsarClient
   // A separate scope, so that writes in flight can finish while the consumer's scope is closing.
@@ -570,6 +571,7 @@ export const openLetterWriter = Effect.fnUntraced(function*(
   return new LetterWriter({
     policy,
     isShared: hasSeveral && policy.topic !== undefined,
+    isRetryUnsubscribed,
     clock: yield* Clock.Clock,
     backoff: client.internals.backoff,
     emit,
