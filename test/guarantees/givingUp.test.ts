@@ -123,14 +123,7 @@ describe("an unsubscribe", () => {
   /** The broker deletes the subscription on the first part, and refuses on the second. */
   const refuseHalfway = Effect.fnUntraced(
     function*(broker: TestBroker.TestBroker, leave: Effect.Effect<void, unknown>) {
-      broker.on(
-        "UNSUBSCRIBE",
-        2,
-        TestBroker.run(({ connection, received: { command } }) => {
-          const { requestId } = command.unsubscribe!
-          connection.send({ type: CommandType.ERROR, error: { requestId, error: 1, message: "no" } })
-        })
-      )
+      broker.on("UNSUBSCRIBE", 2, TestBroker.replyError(1, "no"))
       assert.include(String(yield* finish(Effect.flip(leave))), "already deleted on")
       return subscribedOn(broker)
     }

@@ -4,6 +4,7 @@
  * A Java reader decodes by the numbers and types of its own class. Brokers compare only the message's name for
  * PROTOBUF_NATIVE, and for PROTOBUF at most an Avro definition, which has neither the numbers nor the encodings of integers.
  */
+import { plainName } from "../../internal/nearestName.ts"
 import { pathTo } from "../mismatch.ts"
 import { errorAt, type Finding } from "../registry/topicRules.ts"
 import type { SchemaInfo } from "../schemaInfo.ts"
@@ -71,14 +72,13 @@ const oneofConflictsOf = (own: Shape, topic: Shape, outer: string): ReadonlyArra
 
 /** Finds the codec's number for a name of the topic. A protobufjs type may have `orderId` for the file's `order_id`. */
 const numbersByName = (own: Shape, topic: Shape) => {
-  const looseOf = (name: string) => name.replaceAll("_", "").toLowerCase()
   const theirs = new Set(Array.from(topic.fields.values(), ({ name }) => name))
   const [exact, loose] = [new Map<string, number>(), new Map<string, number>()]
   for (const [number, { name }] of own.fields) {
     if (theirs.has(name)) exact.set(name, number)
-    else loose.set(looseOf(name), number)
+    else loose.set(plainName(name), number)
   }
-  return (name: string): number | undefined => exact.get(name) ?? loose.get(looseOf(name))
+  return (name: string): number | undefined => exact.get(name) ?? loose.get(plainName(name))
 }
 
 const otherNumber = (path: string, own: number, topic: number): Finding =>
