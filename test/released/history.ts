@@ -6,7 +6,16 @@ import { mkdirSync, rmSync } from "node:fs"
 import { join } from "node:path"
 
 /** The oldest release comes first. */
-export const releases = ["0fbd6d1", "ae51ba5", "c7c8f2d", "203e16d", "fa8f3fff", "1900dd74", "fa492579"] as const
+export const releases = [
+  "0fbd6d1",
+  "ae51ba5",
+  "c7c8f2d",
+  "203e16d",
+  "fa8f3fff",
+  "1900dd74",
+  "fa492579",
+  "fb49be1b"
+] as const
 
 export type Release = typeof releases[number]
 
