@@ -459,7 +459,7 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
  *
  * @example Documents in a folder
  * ```ts
- * import { NodeServices } from "@effect/platform-node"
+ * import * as NodeServices from "@effect/platform-node/NodeServices"
  * import { Layer, Schema } from "effect"
  * import { ClaimCheck, ClaimCheckStore, Codec, Topic } from "effect-pulsar"
  *

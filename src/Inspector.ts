@@ -24,7 +24,7 @@ export { type ConnectionView, type Snapshot, snapshot } from "./Inspector/snapsh
  *
  * @example The page on a port of its own
  * ```ts
- * import { NodeHttpServer } from "@effect/platform-node"
+ * import * as NodeHttpServer from "@effect/platform-node/NodeHttpServer"
  * import { Layer } from "effect"
  * import { Inspector } from "effect-pulsar"
  * import { HttpRouter } from "effect/http"

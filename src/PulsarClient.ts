@@ -75,8 +75,10 @@ export interface Options {
   /** The authentication method. Default `Auth.none`. */
   readonly auth?: Auth.Auth | undefined
   /**
-   * The TLS settings, for `pulsar+ssl://` and `https://`. Default: trust the system's certificates, and verify host names. An
-   * Effect runs for every connection, so renewed certificates need no restart. If it fails, the connection fails with
+   * The TLS settings, for `pulsar+ssl://` and `https://`. Default: verify host names, and trust Node's own list of
+   * authorities, not the system's. For a private one, use `tls.ca`, `NODE_EXTRA_CA_CERTS` or `node --use-system-ca`.
+   *
+   * An Effect runs for every connection, so renewed certificates need no restart. If it fails, the connection fails with
    * an `AuthenticationError`.
    */
   readonly tls?: TlsOptions | Effect.Effect<TlsOptions, unknown> | undefined

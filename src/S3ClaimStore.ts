@@ -148,7 +148,7 @@ export const make = Effect.fnUntraced(function*(options: Options): Effect.fn.Ret
  *
  * @example
  * ```ts
- * import { NodeHttpClient } from "@effect/platform-node"
+ * import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
  * import { Config, Layer } from "effect"
  * import * as S3ClaimStore from "effect-pulsar/S3ClaimStore"
  *

@@ -25,7 +25,10 @@ import { invalidConfig, type PulsarError } from "./PulsarError.ts"
  * @category models
  */
 export interface TlsOptions {
-  /** Certificates (PEM) to trust instead of the system's. */
+  /**
+   * Certificates (PEM) to trust instead of Node's own list of authorities. That list is not the system's:
+   * `NODE_EXTRA_CA_CERTS` adds a file to it, and `node --use-system-ca` adds the system's authorities.
+   */
   readonly ca?: string | ReadonlyArray<string> | undefined
   /** The client's own certificate (PEM), for brokers that ask for one. */
   readonly cert?: string | undefined
@@ -45,7 +48,7 @@ export interface TlsOptions {
  * @category models
  */
 export interface TlsFiles extends Pick<TlsOptions, "allowInsecure" | "serverName"> {
-  /** The path of the PEM file with the certificates to trust. Default: the system's certificates. */
+  /** The path of the PEM file with the certificates to trust. Default: Node's own list of authorities. */
   readonly ca?: string | undefined
   /** The path of the PEM file with the client's certificate. */
   readonly cert?: string | undefined
@@ -94,11 +97,11 @@ export interface Address {
  * `connect` fails only for unusable settings, with an `InvalidConfigError`, and the reader reports an unreachable host.
  *
  * @example A SOCKS proxy
- * Provide this layer in place of `NodeTransport.layer`. It trusts the system's authorities, and ignores the settings in
+ * Provide this layer in place of `NodeTransport.layer`. It trusts Node's own authorities, and ignores the settings in
  * the client's option `tls`. Give your own certificates to `Tls.connect`.
  *
  * ```ts
- * import { NodeSocket } from "@effect/platform-node"
+ * import * as NodeSocket from "@effect/platform-node/NodeSocket"
  * import { Effect, Layer } from "effect"
  * import { Transport } from "effect-pulsar"
  * import { Socket } from "effect/socket"

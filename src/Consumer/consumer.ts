@@ -36,8 +36,8 @@ export interface Consumer<out A> {
   /**
    * The partitions on which the consumer is active right now. `active` emits the same value whenever it changes.
    *
-   * `isActive` is true if the consumer is active on any partition, so ask `partitions.has(0)` to elect one consumer of
-   * a partitioned topic. `PulsarClient.partitions(topic)` lists the partitions.
+   * `isActive` is true if the consumer is active on any partition, and `partitions.has(n)` asks for one of them.
+   * Don't use this as a lock or to elect a leader: two consumers may both be active for a moment.
    */
   readonly activeState: Effect.Effect<ActiveState>
   /**

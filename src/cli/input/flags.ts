@@ -206,7 +206,7 @@ export const connection = {
   oauth2Ca: text("oauth2-ca", "FILE", "With --oauth2-cert: the issuer's authority. Default: PULSAR_OAUTH2_CA_FILE"),
   oauth2Audience: text("oauth2-audience", "TEXT", "OAuth 2: the audience. Default: PULSAR_OAUTH2_AUDIENCE"),
   oauth2Scope: text("oauth2-scope", "TEXT", "OAuth 2: the scopes. Default: PULSAR_OAUTH2_SCOPE"),
-  ca: text("ca", "FILE", "Certificates to trust instead of the system's, for TLS. Default: PULSAR_CA_FILE"),
+  ca: text("ca", "FILE", "Certificates to trust instead of Node's own, for TLS. Default: PULSAR_CA_FILE"),
   cert: text("cert", "FILE", "The client's own certificate, for a broker that asks for one. Default: PULSAR_CERT_FILE"),
   certKey: text(
     "cert-key",
