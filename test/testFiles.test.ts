@@ -17,7 +17,7 @@ it("the two test commands have chunks, conformance, transactions and scalable to
 
 it("the files in memory use the TestClock, and no child process, real clock or real broker", () => {
   const files = filesInMemory()
-  assert.include(files, "test/Consumer/Nacks.test.ts")
+  assert.include(files, "test/Consumer/session/redelivering/Nacks.test.ts")
   for (const name of ["docs", "conformance/TestBroker", "chaos/chaos.broker"]) {
     assert.notInclude(files, `test/${name}.test.ts`)
   }

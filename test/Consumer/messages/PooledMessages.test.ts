@@ -1,0 +1,109 @@
+/** The option `poolMessages`: a buffer is reused only when its message can no longer be read. */
+import { assert, describe, it } from "@effect/vitest"
+import { Effect, Schema, Stream } from "effect"
+import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic } from "../../../src/index.ts"
+import type { Message } from "../../../src/Message.ts"
+import * as TestBroker from "../../../src/testing/TestBroker.ts"
+import { settle, stage } from "../../support/consuming.ts"
+
+const start = Effect.fnUntraced(function*(options: Partial<Consumer.Options<string>> = {}) {
+  const { chunk, consume } = yield* stage()
+  const consumer = yield* consume({ poolMessages: true, type: "shared", ...options })
+  let sequenceId = 0
+  /** Publishes a message of two chunks, and returns its text. */
+  const publish = (size = 100) => {
+    const text = "".padEnd(size, `${++sequenceId},`)
+    const parts = [text.slice(0, Math.ceil(size / 2)), text.slice(Math.ceil(size / 2))]
+    for (const id of [0, 1]) chunk(`u${sequenceId}`, id, parts, { sequenceId })
+    return text
+  }
+  const next = Effect.fnUntraced(function*(size?: number) {
+    const text = publish(size)
+    const message = yield* consumer.receive
+    assert.strictEqual(message.value, text)
+    return message
+  })
+  return { consumer, next, publish }
+})
+
+const isIntact = ({ payload, value }: Message<string>) => new TextDecoder().decode(payload!) === value
+
+describe("poolMessages", () => {
+  for (const poolMessages of [true, undefined]) {
+    it.effect(`poolMessages ${poolMessages}: messages of similar sizes ${poolMessages ? "share one" : "each keep their"} buffer`, () =>
+      Effect.gen(function*() {
+        const { consumer, next } = yield* start({ poolMessages })
+        const messages = yield* Effect.forEach([100, 110, 61], (size) => Effect.tap(next(size), consumer.ack))
+        assert.strictEqual(new Set(messages.map(({ payload }) => payload!.buffer)).size, poolMessages ? 1 : 3)
+      }))
+  }
+
+  it.live("poolMessages reads a backlog of large messages with one buffer", () =>
+    Effect.gen(function*() {
+      const { serviceUrl } = yield* TestBroker.make({ maxMessageSize: 600_000 })
+      const topic = Topic.make("t", { codec: Codec.bytes })
+      const sent = Array.from({ length: 8 }, (_, i) => Buffer.alloc(4_700_000, i))
+      const buffers = new Set<ArrayBufferLike>()
+      yield* Effect.gen(function*() {
+        yield* (yield* Producer.make({ topic, sending: "chunk" })).sendAll(sent)
+        const consumer = yield* Consumer.make({
+          topic,
+          subscription: "s",
+          initialPosition: "earliest",
+          poolMessages: true
+        })
+        for (const bytes of sent) {
+          const message = yield* consumer.receive
+          assert.isTrue(bytes.equals(message.value))
+          buffers.add(message.value.buffer)
+          yield* consumer.ack(message)
+        }
+      }).pipe(Effect.scoped, Effect.provide(PulsarClient.layer({ serviceUrl })), Effect.provide(NodeTransport.layer))
+      assert.strictEqual(buffers.size, 1)
+    }))
+
+  it.effect.prop(
+    "a pooled message keeps its bytes until it is acknowledged, whichever other messages are acknowledged",
+    {
+      steps: Schema.Array(Schema.Struct({
+        size: Schema.Int.check(Schema.isBetween({ minimum: 40, maximum: 120 })),
+        acks: Schema.Array(Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 20 })))
+      }))
+    },
+    ({ steps }) =>
+      Effect.scoped(Effect.gen(function*() {
+        const { consumer, next } = yield* start()
+        const all: Array<Message<string>> = []
+        const acked = new Set<Message<string>>()
+        for (const { acks, size } of steps) {
+          all.push(yield* next(size))
+          assert.isTrue(all.every((message) => acked.has(message) || isIntact(message)))
+          const chosen = acks.slice(0, 2).map((at) => all[at % all.length])
+          for (const message of chosen) acked.add(message)
+          yield* consumer.ackAll(chosen)
+        }
+      }))
+  )
+
+  it.effect("a pooled message that a Stream put back keeps its bytes for the next receiver", () =>
+    Effect.gen(function*() {
+      const { consumer, next, publish } = yield* start()
+      publish()
+      const first = yield* Stream.runCollect(Stream.take(consumer.messages, 1))
+      const second = yield* consumer.receive
+      yield* consumer.ackAll(first)
+      yield* next()
+      assert.isTrue(isIntact(second))
+    }))
+
+  it.effect("a pooled message keeps its bytes while its dead letter is written", () =>
+    Effect.gen(function*() {
+      const { consumer, next } = yield* start({ deadLetter: {} })
+      const message = yield* next()
+      yield* Effect.forkChild(consumer.deadLetter(message), { startImmediately: true })
+      yield* consumer.ack(message)
+      yield* next()
+      yield* settle
+      assert.isTrue(isIntact(message))
+    }))
+})
