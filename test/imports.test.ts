@@ -41,7 +41,7 @@ const homes: Readonly<Record<string, string>> = {
 
 const src = `${import.meta.dirname}/../src`
 const imports = new Map(
-  globSync("**/*.ts", { cwd: src }).map((file) => [
+  globSync("**/*.ts", { cwd: src }).map((file) => file.replaceAll("\\", "/")).map((file) => [
     file,
     Array.from(
       readFileSync(`${src}/${file}`, "utf8").matchAll(/(?:from |import\()"(\.[^"]+)"/g),
