@@ -6,10 +6,10 @@
  */
 import * as Arr from "effect/Array"
 import * as Cause from "effect/Cause"
-import type * as Context from "effect/Context"
+import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
-import * as Option from "effect/Option"
+import type * as Option from "effect/Option"
 import type { SqlClient } from "effect/sql/SqlClient"
 import { isSqlError, type SqlError } from "effect/sql/SqlError"
 import { randomUUID } from "node:crypto"
@@ -21,6 +21,7 @@ import * as PulsarError from "./PulsarError.ts"
 import { createTable, idProperty, openTable, reasonOf, sqlStateOf, tableRule } from "./Sql/table.ts"
 import { poolerAdvice, warnOfWaits } from "./Sql/warnings.ts"
 import { type Backlog, backlog, monitor, type MonitorOptions } from "./SqlOutbox/backlog.ts"
+import { makeCallOrder } from "./SqlOutbox/callOrder.ts"
 import { relay, type RelayOptions } from "./SqlOutbox/relay.ts"
 import { watchRollbacks } from "./SqlOutbox/rollbacks.ts"
 import { layout, metadataProblem, rowOf } from "./SqlOutbox/row.ts"
@@ -75,13 +76,17 @@ export interface SqlOutbox<A> {
    * the property `OUTBOX_ID`, in place of any value that you gave that property. Fails with a `NotAllowedError` outside a
    * transaction. Don't change the value until the call has ended.
    *
+   * Calls that overlap encode side by side, and insert in the order of the calls. An insert waits only for earlier calls of this
+   * outbox in the same transaction, where each nested transaction counts as one of its own. A send from inside a codec or
+   * `messageProperties` waits for no other call.
+   *
    * A claim check's `onSendFailed` applies to a failed `send` and to a rollback. While a transaction with an object is open, that
    * costs five queries a second. An object stays without a warning after a rollback to a savepoint, if the process ends first, or
    * if the database is unreachable for a minute. After a restart or a failover of PostgreSQL, the outbox removes no object of an
    * earlier transaction.
    */
   readonly send: (value: A, options?: SendOptions) => Effect.Effect<string, PulsarError.PulsarError | SqlError>
-  /** Like `send`, for many messages. Stores them in order, and returns their ids. */
+  /** Like `send`, for many messages. Encodes up to 16 at once, stores them in order, and returns their ids. */
   readonly sendAll: (
     values: ReadonlyArray<A>,
     options?: SendOptions | ((value: A, index: number) => SendOptions)
@@ -225,16 +230,17 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
   }
 
   const store = Effect.fnUntraced(
-    function*(progress: Progress, ...[values, sendOptions]: Parameters<SqlOutbox<A>["sendAll"]>) {
-      if (Option.isNone(yield* Effect.serviceOption(sql.transactionService))) {
-        const message = "the outbox needs an SQL transaction; call send inside withTransaction of the same SqlClient"
-        return yield* PulsarError.notAllowed("send", message, topic)
-      }
+    function*(
+      progress: Progress,
+      turn: Effect.Effect<void>,
+      ...[values, sendOptions]: Parameters<SqlOutbox<A>["sendAll"]>
+    ) {
       const messages = yield* encodeKeeping(progress.payloads, values, sendOptions)
       if (messages.some(({ options }) => options.sequenceId !== undefined)) {
         const message = "the outbox takes no sequenceId, because deduplication would drop later commits; leave it out"
         return yield* PulsarError.invalidConfig("send", message, topic)
       }
+      yield* turn
       // Call `afterCommit` before the insert. It dies if this fiber has outlived its SQL transaction, and no row must be written
       // then.
       yield* sql.afterCommit(wakeRelays(rows))
@@ -268,11 +274,19 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
     }
   )
 
+  const inOrder = makeCallOrder()
   const sendAll: SqlOutbox<A>["sendAll"] = (values, sendOptions) =>
-    Effect.suspend(() => {
+    Effect.contextWith((context: Context.Context<never>) => {
+      const level = Context.getOrUndefined(context, sql.transactionService)
+      if (level === undefined) {
+        const message = "the outbox needs an SQL transaction; call send inside withTransaction of the same SqlClient"
+        return PulsarError.notAllowed("send", message, topic)
+      }
       const progress: Progress = { payloads: [], insertsBegun: 0 }
-      return Effect.onError(store(progress, values, sendOptions), (cause) =>
-        reportUnsent(progress.payloads, unsentOf(cause, progress, topic)))
+      return Effect.onError(
+        inOrder(level, (turn) => store(progress, turn, values, sendOptions)),
+        (cause) => reportUnsent(progress.payloads, unsentOf(cause, progress, topic))
+      )
     })
 
   return {

@@ -3,6 +3,7 @@
  */
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
 import type { Encoded, Unsent } from "../Codec.ts"
 import * as CodecRun from "../Codec/codecRun.ts"
 import { onTopic } from "../Codec/doubts.ts"
@@ -14,6 +15,7 @@ import type { Topic } from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
 import { parentProperty, propertiesOf } from "../Tracing.ts"
 import { fieldsOf, keyGivenTwice, optionWarner, type SendOptions } from "./options.ts"
+import { encodedAtOnce } from "./partitionFanOut.ts"
 import { keptCall } from "./payloadGuard.ts"
 
 /**
@@ -38,7 +40,7 @@ export interface EncodedMessage extends Encoded {
 export interface Encoder<A> {
   /** The topic's full name. */
   readonly topic: string
-  /** Encodes several messages. It takes the arguments of `sendAll`, and fails like it for an invalid value or option. */
+  /** Encodes several messages, up to 16 at once. It takes the arguments of `sendAll`, and fails like it for an invalid value or option. */
   readonly encodeAll: (
     values: ReadonlyArray<A>,
     options?: SendOptions | ((value: A, index: number) => SendOptions)
@@ -65,6 +67,28 @@ export interface EncoderOptions<A, Read = A> {
 }
 
 const rules = O.struct<EncoderOptions<unknown>>()({ topic: O.topic, messageProperties: messagePropertiesRule })
+
+/**
+ * Encodes several values at once. After a failure no other encoding begins, and those under way run to their end. An interruption
+ * could leave a claim check's object unreported, or cancel a codec's statement and with it the caller's SQL transaction.
+ */
+const sideBySide = Effect.fnUntraced(function*<A, B, E>(
+  values: ReadonlyArray<A>,
+  encode: (value: A, index: number) => Effect.Effect<B, E>
+) {
+  const exits: Array<Exit.Exit<B, E>> = []
+  let [next, hasFailed] = [0, false]
+  const work = Effect.gen(function*() {
+    while (next < values.length && !hasFailed) {
+      const index = next++
+      exits[index] = yield* Effect.exit(Effect.suspend(() => encode(values[index], index)))
+      hasFailed ||= Exit.isFailure(exits[index])
+    }
+  })
+  const concurrency = Math.min(values.length, encodedAtOnce)
+  yield* Effect.replicateEffect(work, concurrency, { concurrency, discard: true })
+  return yield* Effect.all(exits)
+})
 
 /**
  * Makes an encoder, for messages that are stored now and sent later, as in an outbox. It needs no broker. Each message carries the
@@ -136,7 +160,7 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
     const common = yield* Effect.mapError(evaluate(messageProperties, topic), fail)
     const span = yield* Effect.orElseSucceed(Effect.currentSpan, () => undefined)
     const trace = span && propertiesOf(span)
-    return yield* Effect.forEach(
+    return yield* sideBySide(
       values,
       (value, index) =>
         encodeOne(kept, value, typeof options === "function" ? options(value, index) : options, common, trace)

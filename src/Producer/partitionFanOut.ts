@@ -21,7 +21,7 @@ import type { SendPipeline } from "./pipeline/pipeline.ts"
 type Receipts = Effect.Effect<ReadonlyArray<SendReceipt>, PulsarError.PulsarError>
 
 /** How many values of one `sendAll` an asynchronous codec encodes concurrently. */
-const encodedAtOnce = 16
+export const encodedAtOnce = 16
 
 /** A message that is ready for its pipeline, or the effect that prepares it. */
 export type Prepared = Item | Effect.Effect<Item, PulsarError.PulsarError>

@@ -30,17 +30,16 @@ export const notInTransaction = Effect.suspend(() =>
 
 export const transactionIdStatement = "SELECT txid_current()::text AS id"
 
-/** The work begins at once, so that it reads its arguments before they change. Its writes wait for `turn`. */
-export const joinTransaction =
-  (sql: SqlClient, connection: Connection, turn: Effect.Effect<unknown>) => <A, E, R>(work: Effect.Effect<A, E, R>) =>
-    Effect.gen(function*() {
-      const asked = yield* Effect.forkChild(sql.unsafe(transactionIdStatement).values, { startImmediately: true })
-      const condition = Effect.map(
-        Fiber.join(asked),
-        ([[id]]) => sql`txid_current_if_assigned() = ${String(id)}::bigint`
-      )
-      return yield* Effect.provideService(work, Condition, Effect.andThen(turn, condition))
-    }).pipe(Effect.provideService(sql.transactionService, [connection, 0]))
+/** The work begins at once, so that it reads its arguments before they change. */
+export const joinTransaction = (sql: SqlClient, connection: Connection) => <A, E, R>(work: Effect.Effect<A, E, R>) =>
+  Effect.gen(function*() {
+    const asked = yield* Effect.forkChild(sql.unsafe(transactionIdStatement).values, { startImmediately: true })
+    const condition = Effect.map(
+      Fiber.join(asked),
+      ([[id]]) => sql`txid_current_if_assigned() = ${String(id)}::bigint`
+    )
+    return yield* Effect.provideService(work, Condition, condition)
+  }).pipe(Effect.provideService(sql.transactionService, [connection, 0]))
 
 /**
  * Like `withTransaction`. A foreign transaction must still be sound after the work: following a statement that has failed, its COMMIT

@@ -15,12 +15,15 @@ import { until } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
 import { start } from "../support/memoryClient.ts"
 import { contentOf, pipeline } from "../Transaction/support.ts"
+import { overlappingSends } from "./overlappingSends.ts"
 import { startProcess, storm } from "./storm.ts"
 import { assertRefused, besidePostgres, drained, limitedTopic, logged, subscribe, valuesOf, withId } from "./suite.ts"
 import { count, database, ordersTopic, pulsar } from "./support.ts"
 
 besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
   describe("an outbox", () => {
+    overlappingSends(test)
+
     for (const deduplication of [false, true]) {
       test(
         `publishes a committed row even if a row with a later id committed first (deduplication: ${deduplication})`,

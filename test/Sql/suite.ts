@@ -18,7 +18,7 @@ import { count, database, newDatabase, pulsar } from "./support.ts"
 type Services = SqlClient.SqlClient | PulsarClient.PulsarClient | Scope.Scope
 type Body = (sql: SqlClient.SqlClient, url: string) => Generator<Effect.Effect<unknown, unknown, Services>, void, never>
 
-interface Suite {
+export interface Suite {
   readonly api: ReturnType<typeof admin>
   readonly broker: { readonly serviceUrl: string; readonly adminUrl: string }
   readonly postgres: () => Postgres

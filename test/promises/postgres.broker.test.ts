@@ -387,6 +387,24 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
     for (const text of ["slow", "quick"]) assert.strictEqual((await consumer.receive()).value, text)
   })
 
+  it("a send from inside an encoding waits for no other call, and a failed call gives up its place", async () => {
+    const { client, pool, topic: { name } } = await setUp()
+    let sendInside: () => Promise<unknown>
+    const encode = async (text: string) => {
+      await pool.query("SELECT 1")
+      if (text === "outer") await sendInside()
+      return text === "refused" ? fail() : Buffer.from(text)
+    }
+    const codec = Codec.make({ contentType: "text/plain", encode, decode: fail })
+    const outbox = await client.createOutbox({ pool, topic: Topic.make(name, { codec }) })
+    await libraries.pg(pool).transact((tx) => {
+      sendInside = () => outbox.send(tx, "inner")
+      return Promise.allSettled([outbox.send(tx, "outer"), outbox.send(tx, "refused"), outbox.sendAll(tx, ["a", "b"])])
+    })
+    const { rows } = await pool.query("SELECT payload FROM pulsar_outbox ORDER BY id")
+    assert.deepStrictEqual(rows.map(({ payload }) => String(payload)), ["inner", "outer", "a", "b"])
+  })
+
   it("the Effect API shares its tables", async () => {
     const { inbox, outbox, pool, subscribe, topic, url } = await setUp()
     const consumer = await subscribe()

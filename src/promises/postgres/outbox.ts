@@ -6,9 +6,11 @@ import * as Latch from "effect/Latch"
 import * as Option from "effect/Option"
 import * as Stream from "effect/Stream"
 import * as Tracer from "effect/Tracer"
+import { AsyncLocalStorage } from "node:async_hooks"
 import { PulsarClient } from "../../PulsarClient.ts"
 import { invalidConfig } from "../../PulsarError.ts"
 import * as Core from "../../SqlOutbox.ts"
+import { type Call, ForeignLevel, OuterCall } from "../../SqlOutbox/callOrder.ts"
 import { sendSpanOf, withErrorType } from "../../Tracing.ts"
 import type { HandlerOptions } from "../handlers.ts"
 import type { Lifetime } from "../lifetime.ts"
@@ -45,6 +47,9 @@ const traced = <A>(topic: string, count: number, store: Effect.Effect<A, unknown
 /** The outbox doesn't see the application's commit. So after a send its relay looks for rows after each of these pauses. */
 const lookAfterMillis = [5, 20, 80, 320, 1280, 5120]
 
+/** Carries a call through the promises of its codec, to the sends that those make. */
+const calls = new AsyncLocalStorage<Call>()
+
 /** Publishes a message if its SQL transaction commits, and never otherwise. */
 export class Outbox<A> implements AsyncDisposable {
   /** The topic's full name. */
@@ -52,8 +57,6 @@ export class Outbox<A> implements AsyncDisposable {
   readonly #core: Core.SqlOutbox<A>
   readonly #sql: OnPool<unknown>["sql"]
   readonly #life: Lifetime
-  /** The end of the latest send of each transaction. Sends that overlap keep their order, however long each takes to encode. */
-  readonly #sending = new WeakMap<object, Promise<void>>()
   readonly #woken = Latch.makeUnsafe()
   #nextLook: { readonly step: number; readonly timer: NodeJS.Timeout } | undefined
 
@@ -65,7 +68,12 @@ export class Outbox<A> implements AsyncDisposable {
     this.#life = life
   }
 
-  /** Stores a message in your open transaction, and gives the id that it carries in the property `OUTBOX_ID`. */
+  /**
+   * Stores a message in your open transaction, and gives the id that it carries in the property `OUTBOX_ID`.
+   *
+   * Calls that overlap encode side by side. Those with the same `transaction` insert in the order of the calls, except that a
+   * send from inside a codec or `messageProperties` waits for no other call.
+   */
   readonly send = async (transaction: SqlTransaction, value: A, options?: Core.SendOptions): Promise<string> =>
     (await this.sendAll(transaction, [value], options))[0]
 
@@ -77,17 +85,13 @@ export class Outbox<A> implements AsyncDisposable {
     if (!Array.isArray(values)) {
       throw invalidConfig("send", "sendAll takes a transaction and a list of values", this.topic)
     }
-    const earlier = this.#sending.get(transaction)
-    const store = joining(
-      "send",
-      this.#sql,
-      transaction,
-      this.#core.sendAll([...values], options),
-      Effect.promise(async () => earlier)
+    const store = joining("send", this.#sql, transaction, this.#core.sendAll([...values], options)).pipe(
+      Effect.provideService(ForeignLevel, transaction),
+      Effect.provideService(OuterCall, calls.getStore())
     )
-    const { promise: ended, resolve: end } = Promise.withResolvers<void>()
-    this.#sending.set(Object(transaction), ended)
-    const ids = await this.#life.call(traced(this.topic, values.length, store)).finally(() => end(earlier))
+    const call = { isOver: false }
+    const ids = await calls.run(call, () => this.#life.call(traced(this.topic, values.length, store)))
+      .finally(() => call.isOver = true)
     if (this.#nextLook?.step !== 0) this.#lookLater(0)
     return ids
   }

@@ -189,12 +189,11 @@ export const joining = <A>(
   operation: string,
   sql: SqlClient.SqlClient,
   transaction: SqlTransaction,
-  work: Effect.Effect<A, unknown>,
-  turn: Effect.Effect<unknown> = Effect.void
+  work: Effect.Effect<A, unknown>
 ): Effect.Effect<A, unknown> => {
   const db = queryableOf(operation, transaction)
   const wanted = "a client of pg, a transaction of Kysely or of Drizzle on pg, or an object with query(text, values)"
   return db === undefined
     ? PulsarError.invalidConfig(operation, `the first argument must be ${wanted}`)
-    : withPlainErrors(operation, joinTransaction(sql, connectionOf(db), turn)(work))
+    : withPlainErrors(operation, joinTransaction(sql, connectionOf(db))(work))
 }
