@@ -64,7 +64,7 @@ export const keysOf = (credentials: Effect.Effect<Credentials, unknown>): Effect
 /** S3 refuses a body that doesn't match these digests. Object Lock demands the MD5, which Node lacks in FIPS mode. */
 const digestsOf = ({ body, operation }: Request): Headers => ({
   "x-amz-content-sha256": createHash("sha256").update(body ?? "").digest("hex"),
-  ...(body !== undefined && methods[operation] === "PUT" && getFips() === 0 &&
+  ...(body !== undefined && methods[operation] === "PUT" && !getFips() &&
     { "content-md5": createHash("md5").update(body).digest("base64") })
 })
 
