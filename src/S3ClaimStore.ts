@@ -62,7 +62,7 @@ export interface Options {
   readonly headers?: Readonly<Record<string, Redacted.Redacted | string | undefined>> | undefined
   /**
    * How long the bucket may be silent before a request is repeated. An upload gets as long again for each 3 MiB that the
-   * store is sending, and a copy for each 64 MiB. The limit doubles with each repeat. Raise it on a slow link, together
+   * store is sending and for each other part under way, and a copy for each 64 MiB. The limit doubles with each repeat. Raise it on a slow link, together
    * with the claim check's `timeout`. Default 10 seconds.
    *
    * The store warns of each request that exceeds the limit. The default is too short below 250 KB/s. The claim check's
@@ -122,7 +122,11 @@ export const make = Effect.fnUntraced(function*(options: Options): Effect.fn.Ret
  * Provides the `ClaimCheckStore` in a bucket.
  *
  * - A key may have only lower-case letters, digits, `.`, `-` and `_`.
- * - An object has at most 10,000 parts of 8 MiB, and a longer stream fails. An upload holds two parts in memory.
+ * - An object has at most 10,000 parts of 8 MiB, and a longer stream fails.
+ * - A value in memory is sent four parts at a time. A stream holds two parts in memory, and sends both at once. If one of
+ *   them takes longer than `requestTimeout`, the stream goes on one part at a time.
+ * - The store uses your `HttpClient` as it is. Give it one that keeps its connections, as in the example, or `fetch`. With
+ *   plain `NodeHttpClient.layerNodeHttp`, each request opens a connection.
  * - A stream of several parts goes to `<prefix>.incoming/`, and is copied to its key from there.
  * - The store retries a temporary failure, and resumes a broken download.
  * - If a server sends neither an ETag nor a request id, `has` and `size` download the object, and a key without a
@@ -152,6 +156,11 @@ export const make = Effect.fnUntraced(function*(options: Options): Effect.fn.Ret
  * import { Config, Layer } from "effect"
  * import * as S3ClaimStore from "effect-pulsar/S3ClaimStore"
  *
+ * // An idle connection closes after 4 seconds, before most servers would close it.
+ * const http = NodeHttpClient.layerNodeHttpNoAgent.pipe(
+ *   Layer.provide(NodeHttpClient.layerAgentOptions({ keepAlive: true, timeout: 4000 }))
+ * )
+ *
  * const store = S3ClaimStore.layer({
  *   bucketUrl: "https://claims.s3.eu-central-1.amazonaws.com",
  *   region: "eu-central-1",
@@ -159,7 +168,7 @@ export const make = Effect.fnUntraced(function*(options: Options): Effect.fn.Ret
  *     accessKeyId: Config.String("AWS_ACCESS_KEY_ID"),
  *     secretAccessKey: Config.Redacted("AWS_SECRET_ACCESS_KEY")
  *   })
- * }).pipe(Layer.provide(NodeHttpClient.layerNodeHttp))
+ * }).pipe(Layer.provide(http))
  * ```
  *
  * @category layers

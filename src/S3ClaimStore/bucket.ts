@@ -48,7 +48,7 @@ export const makeBucket = Effect.fnUntraced(function*(settings: {
 }) {
   const http = HttpClient.withScope(yield* HttpClient.HttpClient)
   const fetchOptions = Option.getOrUndefined(yield* Effect.serviceOption(FetchHttpClient.RequestInit))
-  /** The bytes of all bodies that are being sent. They share one link. */
+  /** The bytes of all bodies that are being sent, and the allowances of their parts. They share one link. */
   let sendingBytes = 0
 
   /** Waits for `millis`, asks for `moreMillis` and waits for those too, and then fails. */
@@ -92,18 +92,21 @@ export const makeBucket = Effect.fnUntraced(function*(settings: {
     )
     const signed = yield* sign(request, keys, settings)
     const bytes = request.body?.length ?? 0
+    // Parts side by side get as much time together as one after the other, where each has a `requestTimeout` of its own.
+    const allowance = request.operation === "UploadPart" ? bytesPerTimeout : 0
+    const moreMillis = () => bytes && limit * (sendingBytes - allowance) / bytesPerTimeout
     const response = yield* Effect.acquireUseRelease(
-      Effect.sync(() => sendingBytes += bytes),
+      Effect.sync(() => sendingBytes += bytes + allowance),
       () =>
         http.execute(signed).pipe(
           Effect.provideService(FetchHttpClient.RequestInit, { ...fetchOptions, redirect: "manual" }),
           Effect.provideService(HttpClient.TracerHeaderFilter, () => false),
           Effect.mapError(lostConnection),
           Effect.raceFirst(
-            stall(`no answer to ${request.operation}`, limit, () => bytes && limit * sendingBytes / bytesPerTimeout)
+            stall(`no answer to ${request.operation}`, limit, moreMillis)
           )
         ),
-      () => Effect.sync(() => sendingBytes -= bytes)
+      () => Effect.sync(() => sendingBytes -= bytes + allowance)
     )
     const silence = stall(`no more of the answer to ${request.operation}`, limit)
     const body = response.stream.pipe(

@@ -65,7 +65,10 @@ export const makeStore = (
     onObject("has", key, (name) => {
       const content = Content.parse(key)
       const ask = (operation: "HeadObject" | "GetObject") =>
-        Effect.scoped(bucket.open({ operation, name })).pipe(
+        bucket.open({ operation, name }).pipe(
+          // Only an answer that is read to its end leaves its connection for the next request.
+          Effect.tap(({ xml }) => operation === "HeadObject" ? xml : Effect.void),
+          Effect.scoped,
           Effect.map(({ headers }) => isObject(headers) ? lengthIn(headers) : content),
           Effect.filterOrFail((size) => size !== undefined, () => unexpected(`result of ${operation}`)),
           Effect.retry(repeats(() => false))

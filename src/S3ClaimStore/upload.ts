@@ -5,6 +5,7 @@
  */
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
+import * as Option from "effect/Option"
 import * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import { Buffer } from "node:buffer"
@@ -28,6 +29,9 @@ export const s3Limits: Limits = { partBytes: 8 * 1024 * 1024, maxParts: 10_000, 
 /** The folder for temporary objects, below the prefix. No key begins with a dot, so none can collide with it. */
 const temporaryFolder = ".incoming/"
 
+/** How many parts of a value in memory are sent at once. */
+const partsAtOnce = 4
+
 export const makeUploads = (bucket: Bucket, prefix: string, { copyBytes, maxParts, partBytes }: Limits) => {
   const writes = makeWrites(bucket)
   const { forget, join } = makeSharedPut()
@@ -39,9 +43,9 @@ export const makeUploads = (bucket: Bucket, prefix: string, { copyBytes, maxPart
       )
       : Effect.void
 
-  const inParts = Effect.fnUntraced(function*(target: Target, parts: ReadonlyArray<Part>, isUnderWay: boolean) {
-    const upload = yield* writes.begin(target, isUnderWay)
-    for (const part of parts) yield* upload.addPart(part)
+  const inParts = Effect.fnUntraced(function*(target: Target, parts: ReadonlyArray<Part>, isCopy: boolean) {
+    const upload = yield* writes.begin(target, isCopy)
+    yield* Effect.forEach(parts, upload.addPart, { concurrency: isCopy ? 1 : partsAtOnce, discard: true })
     yield* upload.complete
   }, Effect.scoped)
 
@@ -79,8 +83,8 @@ export const makeUploads = (bucket: Bucket, prefix: string, { copyBytes, maxPart
   })
 
   /**
-   * Uploads a stream with two parts in memory: one is filled while the other is sent. `nameOf` is called once, at the
-   * stream's end.
+   * Uploads a stream with two parts in memory. Each is sent as soon as it is full, and filled again when it has arrived.
+   * `nameOf` is called once, at the stream's end.
    */
   const putStream = <E, R, E2>(
     stream: Stream.Stream<Uint8Array, E, R>,
@@ -91,14 +95,26 @@ export const makeUploads = (bucket: Bucket, prefix: string, { copyBytes, maxPart
       const temporary = { name: `${prefix}${temporaryFolder}${mark}`, mark, isTemporary: true }
       const hash = createHash("sha256")
       let [filling, spare] = [Buffer.allocUnsafeSlow(partBytes), Buffer.allocUnsafeSlow(partBytes)]
-      let [filled, length] = [0, 0]
+      let [filled, length, index, isSlow] = [0, 0, 0, false]
       let upload: Effect.Success<ReturnType<typeof writes.begin>> | undefined
       let sending: Effect.Effect<void, S3Failure> = Effect.void
 
-      const sendPart = Effect.gen(function*() {
+      /** Starts the part in `filling`, and waits for the one before it. */
+      const sendPart = Effect.fnUntraced(function*(isLast: boolean) {
         upload ??= yield* Scope.provide(writes.begin(temporary, false), scope)
-        yield* sending
-        sending = Fiber.join(yield* Effect.forkIn(upload.addPart({ body: filling.subarray(0, filled) }), scope))
+        const start = Effect.forkIn(upload.addPart({ body: filling.subarray(0, filled) }, index++), scope)
+        if (isSlow) yield* sending
+        let part = yield* start
+        const earlier = Effect.raceFirst(sending, Effect.andThen(Fiber.join(part), sending))
+        // While two parts share a slow link, the stream would stand still for twice as long, and the claim check limits that time.
+        const isLate = !isLast && Option.isNone(yield* Effect.timeoutOption(earlier, bucket.settings.requestTimeout))
+        if (isLate && part.pollUnsafe() === undefined) {
+          isSlow = true
+          yield* Fiber.interrupt(part)
+          yield* sending
+          part = yield* start
+        } else yield* earlier
+        sending = Fiber.join(part)
         ;[filling, spare, filled] = [spare, filling, 0]
         return upload
       })
@@ -109,7 +125,7 @@ export const makeUploads = (bucket: Bucket, prefix: string, { copyBytes, maxPart
           hash.update(piece)
           yield* checkLength(length += piece.length)
           for (let at = 0; at < piece.length;) {
-            if (filled === partBytes) yield* sendPart
+            if (filled === partBytes) yield* sendPart(false)
             const some = piece.subarray(at, at + partBytes - filled)
             filling.set(some, filled)
             filled += some.length
@@ -120,7 +136,7 @@ export const makeUploads = (bucket: Bucket, prefix: string, { copyBytes, maxPart
       const digest = hash.digest()
       const name = yield* nameOf({ sha256: digest.toString("hex"), length })
       if (length <= partBytes) return yield* put(name, filling.subarray(0, filled))
-      const { complete, source } = yield* sendPart
+      const { complete, source } = yield* sendPart(true)
       yield* sending
       yield* complete
       yield* join(name, digest, copy(temporary.name, { name, mark, isTemporary: false }, source, length))

@@ -126,9 +126,9 @@ export const makeWrites = (bucket: Bucket) => {
     const parts: Array<string> = []
     let length = 0
 
-    /** Uploads the next part. Calls must not overlap. */
-    const addPart = Effect.fnUntraced(function*(part: Part) {
-      const query = { partNumber: String(parts.length + 1), uploadId }
+    /** Uploads the part at `index`, which counts from 0. Calls may overlap. */
+    const addPart = Effect.fnUntraced(function*(part: Part, index: number) {
+      const query = { partNumber: String(index + 1), uploadId }
       const bytes = "body" in part ? part.body.length : part.end - part.start
       const attempt = "body" in part
         ? askInUpload({ operation: "UploadPart", name, query, body: part.body }, etagInHeader)
@@ -144,10 +144,10 @@ export const makeWrites = (bucket: Bucket) => {
         }, etagInXml)
       const etag = yield* attempt.pipe(
         Effect.retry(repeats(() => true)),
-        // If the store doesn't know the id at the first part, the id was damaged.
+        // If the store doesn't know the id before any part has arrived, the id was damaged.
         Effect.tapError(({ code }) => Effect.sync(() => hasUnknownId ||= code === "NoSuchUpload" && parts.length === 0))
       )
-      parts.push(`<Part><PartNumber>${query.partNumber}</PartNumber><ETag>${escape(etag)}</ETag></Part>`)
+      parts[index] = `<Part><PartNumber>${query.partNumber}</PartNumber><ETag>${escape(etag)}</ETag></Part>`
       length += bytes
     })
 

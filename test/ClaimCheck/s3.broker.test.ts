@@ -20,6 +20,7 @@ import { logs } from "../support/logs.ts"
 import { because, isMissing } from "../support/skipping.ts"
 import { contract, keyFor } from "./contract.ts"
 import { buckets, customerKeyHeaders } from "./s3Buckets.ts"
+import { connections } from "./s3Connections.ts"
 import { faults } from "./s3Faults.ts"
 import { proxy, skippingClock, webPage } from "./s3Proxy.ts"
 import {
@@ -77,6 +78,8 @@ describe.skipIf("missing" in broker || isMissing(givenServer?.name ?? weedProgra
     assert.isTrue(value.equals((yield* consumer.receive).value))
     assert.lengthOf(yield* names(prefix), 1)
   })
+
+  connections()
 
   for (const [name, http] of Object.entries(clients)) {
     contract(

@@ -130,7 +130,9 @@ const attempt = Effect.fnUntraced(function*(
 ) {
   const { isRead, limits, result, run, value } = transfers[title]
   const [clock, log, steps] = [skippingClock(), logs(), [] as Array<Operation>]
-  const stall = () => clock.expireUntil(() => log.lines.some((line) => line.includes("stalled")))
+  // The limit of another part may expire first.
+  const stall = ({ outgoing }: Call) =>
+    clock.expireUntil(() => outgoing.destroyed && log.lines.some((line) => line.includes("stalled")))
   let wasMet = false
   const bucketUrl = yield* proxy(urlOf(bucket), (call) => {
     steps.push(call.operation)
@@ -138,7 +140,7 @@ const attempt = Effect.fnUntraced(function*(
       return call.forward()
     }
     wasMet = true
-    return allFaults[at.fault](call, stall)
+    return allFaults[at.fault](call, () => stall(call))
   })
   const name = prefix + keyFor(value)
   if (isRead) yield* (yield* limitedStore({}, { bucketUrl: urlOf(bucket), prefix })).put(keyFor(value), value)

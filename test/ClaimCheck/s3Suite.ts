@@ -3,7 +3,7 @@
  */
 import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
 import { it } from "@effect/vitest"
-import { Duration, Effect, type Scope } from "effect"
+import { Duration, Effect, Layer, type Scope } from "effect"
 import { FetchHttpClient, type HttpClient } from "effect/http"
 import { randomUUID } from "node:crypto"
 import * as S3ClaimStore from "../../src/S3ClaimStore.ts"
@@ -14,7 +14,14 @@ import { adminRequest, namesIn, type S3Server } from "../servers/s3.ts"
 
 export const MiB = 2 ** 20
 export const keyOf = ({ length, sha256 }: { length: number; sha256: string }) => `sha256-${sha256}-${length}`
-export const clients = { node: NodeHttpClient.layerNodeHttp, fetch: FetchHttpClient.layer }
+/** Node's client is that of the manual. */
+export const clients = {
+  node: Layer.provide(
+    NodeHttpClient.layerNodeHttpNoAgent,
+    NodeHttpClient.layerAgentOptions({ keepAlive: true, timeout: 4000 })
+  ),
+  fetch: FetchHttpClient.layer
+}
 
 /** `npm run verify -- s3` starts its servers itself, and names one here. */
 export const givenServer: S3Server | undefined = process.env["S3_SERVER"] && JSON.parse(process.env["S3_SERVER"])
