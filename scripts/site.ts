@@ -83,7 +83,7 @@ write(
     out,
     entryPoints: modules.sort(),
     projectDocuments: pages,
-    plugin: ["publicNames.js", "layout.js", "search.js"].map((file) => join(tools, file)),
+    plugin: ["publicNames.js", "entries.js", "layout.js", "search.js"].map((file) => join(tools, file)),
     customCss: join(tools, "site.css")
   })
 )

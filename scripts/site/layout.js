@@ -1,8 +1,12 @@
 /**
- * A TypeDoc plugin. It shows the README's groups of pages in the sidebar, and labels table cells for narrow screens.
+ * A TypeDoc plugin. It shows the README's groups of pages in the sidebar, labels table cells for narrow screens, and links
+ * the public names in the text.
  */
 import { readFileSync } from "node:fs"
-import { DefaultTheme, JSX, PageEvent, ReflectionKind } from "typedoc"
+import { DefaultTheme, JSX, PageEvent, ReflectionKind, RendererEvent } from "typedoc"
+import { entriesOf, pathOf } from "./entries.js"
+import { homes, linkNames } from "./nameLinks.ts"
+import { makeFinder } from "./names.ts"
 
 const h = JSX.createElement
 
@@ -14,9 +18,12 @@ class ManualTheme extends DefaultTheme {
 }
 
 const sidebar = (groups) => (context) => {
+  const all = groups.flatMap(({ pages }) => pages)
   const link = ({ label, title }) => {
+    // A guide and its reference may have one label in the README, where their rows tell them apart.
+    const text = all.find((it) => it.label === label).title === title ? label : title
     const page = context.page.project.documents.find(({ name }) => name === title)
-    return h("a", { href: context.urlTo(page), class: page === context.page.model ? "current" : undefined }, label)
+    return h("a", { href: context.urlTo(page), class: page === context.page.model ? "current" : undefined }, text)
   }
   return h(
     "nav",
@@ -36,7 +43,15 @@ const labelCells = (table) => {
 export const load = (app) => {
   app.renderer.defineTheme("manual", ManualTheme)
   app.renderer.hooks.on("sidebar.begin", sidebar(JSON.parse(readFileSync("groups.json", "utf8"))))
+  let finder
+  app.renderer.on(RendererEvent.BEGIN, ({ project }) => {
+    const missing = Object.keys(homes).filter((title) => !project.documents.some(({ name }) => name === title))
+    if (missing.length > 0) throw new Error(`nameLinks.ts names missing pages: ${missing.join("; ")}`)
+    finder = makeFinder(entriesOf(app.renderer.router))
+  })
   app.renderer.on(PageEvent.END, (page) => {
-    page.contents = page.contents.replace(/<table>[^]*?<\/table>/g, labelCells)
+    const { model, url } = page
+    const subject = model.isDeclaration() ? { module: pathOf(model).split(".")[0] } : { title: model.name }
+    page.contents = linkNames(page.contents.replace(/<table>[^]*?<\/table>/g, labelCells), { ...subject, url }, finder)
   })
 }

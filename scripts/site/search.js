@@ -5,9 +5,11 @@
 import lunr from "lunr"
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { deflateSync, inflateSync } from "node:zlib"
-import { PageEvent, ReflectionKind } from "typedoc"
+import { deflateSync } from "node:zlib"
+import { PageEvent, ReflectionKind, RendererEvent } from "typedoc"
+import { entriesOf } from "./entries.js"
 import { keywords } from "./keywords.js"
+import { endsOf, isOption } from "./names.ts"
 
 const textOf = (html) =>
   html.replace(/<[^>]*>/g, " ").replace(/&#39;/g, "'").replace(/&\w+;/g, " ").replace(/\s+/g, " ").trim()
@@ -109,16 +111,62 @@ export const rank = (index, typed, synonyms) => {
   )
 }
 
+/**
+ * Runs in the browser, and puts the entries first whose name was typed. A plain word such as "compression" may as well be a subject. So
+ * there the best section of the manual stays first, and two options follow.
+ */
+export const putNamesFirst = (hits, typed, { named, rows }) => {
+  const name = typed.replace(/\(\)$/, "")
+  const isWord = /^[a-z]+$/.test(name)
+  const [, ids = []] = named.find(([it]) => it === name) ??
+    named.find(([it]) => it.toLowerCase() === name.toLowerCase()) ?? []
+  const section = hits.find(({ ref }) => rows[ref].url.startsWith("documents/"))
+  const options = ids.filter((id) => rows[id].isOption).slice(0, 2)
+  const first = !isWord ? ids.slice(0, 5) : section && options.length > 0 ? [Number(section.ref), ...options] : options
+  return Array.from(new Set([...first, ...hits.map(({ ref }) => Number(ref))]), (ref) => ({ ref }))
+}
+
+/** Of the entries with one name, these come first. */
+const mainEntries = [
+  /^\w+$/,
+  /^(Producer|Consumer)\.(Sending)?Options\.\w+$/,
+  /^(PulsarClient\.|Consumer\.Run|Producer\.Send)Options\.\w+$/,
+  /^(Producer|Consumer)\.|^Chunking\.ChunkOptions/,
+  /^(?!promises|TestBroker|Inspector|Chunking)/,
+  /^/
+]
+
+/** Lists the entries' ids for each name that they can be typed as. */
+const idsByName = (entries) => {
+  const placeOf = ({ paths }) => mainEntries.findIndex((pattern) => pattern.test(paths[0]))
+  const named = new Map()
+  for (const { id, paths } of entries.toSorted((a, b) => placeOf(a) - placeOf(b))) {
+    for (const name of new Set(paths.flatMap(endsOf))) {
+      // Nobody types a long way from a type to a member.
+      if (name === paths[0] || name.split(".").length <= 3) named.set(name, [...named.get(name) ?? [], id])
+    }
+  }
+  return [...named]
+}
+
+const rowOf = (entry) => {
+  const [, parent, name] = /^(?:(.*)\.)?(.*)$/.exec(entry.paths[0])
+  return { kind: entry.kind, name, parent, url: entry.url, isOption: isOption(entry) || undefined }
+}
+
 const replaceSearch = (file) => {
   const script = readFileSync(file, "utf8")
   const own =
     /let (\w+)=(\w+)\.split\(" "\)\.map\(\w+=>\w+\.length\?`\*\$\{\w+\}\*`:""\)\.join\(" "\);(\w+)=(\w+)\.index\.search\(\1\)/
-  if (!own.test(script)) throw new Error("TypeDoc builds its search query in another way now")
+  const sorting = /(\w+)\.sort\(\((\w+),(\w+)\)=>\3\.score-\2\.score\)/
+  if (!own.test(script) || !sorting.test(script)) throw new Error("TypeDoc builds its search query in another way now")
   const call = (_, __, typed, results, state) =>
     `${results}=(${rank})(Object.assign(${state}.index,{weights:${state}.data.weights}),${typed},${
       JSON.stringify(synonyms)
     })`
-  writeFileSync(file, script.replace(own, call))
+  const [, , typed, results, state] = own.exec(script)
+  const reorder = (sort) => `${results}=(${putNamesFirst})(${sort},${typed},${state}.data)`
+  writeFileSync(file, script.replace(sorting, reorder).replace(own, call))
 }
 
 /** A guide comes before the reference, that before the names of the API, and those before the pages about the project. */
@@ -138,17 +186,17 @@ const fieldOf = (name, text) =>
 
 export const load = (app) => {
   const sections = []
+  let names
+  app.renderer.on(RendererEvent.BEGIN, () => {
+    names = entriesOf(app.renderer.router).filter(({ isCopy }) => !isCopy)
+  })
   app.renderer.on(PageEvent.END, (page) => {
     if (page.model.isDocument?.()) sections.push(...sectionsOf(page))
   })
   app.on("generateOutputsEnd", () => {
     replaceSearch(join(app.options.getValue("out"), "assets/main.js"))
     const file = join(app.options.getValue("out"), "assets/search.js")
-    const [, packed] = readFileSync(file, "utf8").split("\"")
-    // The generated protocol types would crowd out the client's own names.
-    const names = JSON.parse(inflateSync(Buffer.from(packed, "base64"))).rows
-      .filter(({ kind, parent }) => kind !== ReflectionKind.Document && !parent?.startsWith("Protocol"))
-    const entries = [...sections, ...names.map((row) => ({ row }))]
+    const entries = [...sections, ...names.map((entry) => ({ row: rowOf(entry) }))]
 
     const builder = new lunr.Builder()
     builder.pipeline.add(lunr.trimmer)
@@ -171,8 +219,9 @@ export const load = (app) => {
       unused.delete(key)
     }
     if (unused.size > 0) throw new Error(`keywords.js names missing sections: ${[...unused.keys()].join("; ")}`)
+    const named = idsByName(names.map(({ paths }, i) => ({ id: sections.length + i, paths })))
     const weights = entries.map(({ row, text }) => weightOf(row, text))
-    const data = JSON.stringify({ rows: entries.map(({ row }) => row), weights, index: builder.build() })
+    const data = JSON.stringify({ rows: entries.map(({ row }) => row), weights, named, index: builder.build() })
     writeFileSync(file, `window.searchData = "${deflateSync(data).toString("base64")}";`)
   })
 }

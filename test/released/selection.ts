@@ -22,7 +22,7 @@ export const importsOf = (file: string, text: string): ReadonlyArray<string> =>
 export const isCandidate = (file: string, texts: Texts, publicModules: ReadonlySet<string>): boolean => {
   const text = texts.get(file) ?? ""
   if (text.includes("new Error().stack") && text.includes("/src\\/")) return false
-  if (/scripts\/(build|protocol)\.ts|"pack"/.test(text)) return false
+  if (/scripts\/(build|protocol|site)\.ts|"pack"/.test(text)) return false
   const reached = new Set([file])
   for (const path of reached) for (const name of importsOf(path, texts.get(path) ?? "")) reached.add(name)
   return [...reached].some((name) => publicModules.has(name) || /^(effect-pulsar\b|node:child_process$)/.test(name))

@@ -71,7 +71,9 @@ export const costly = [
   "test/cli/cli.broker.test.ts",
   "test/install/",
   "test/large/memory.broker.test.ts",
-  "test/scalable/TestBroker.test.ts"
+  "test/scalable/TestBroker.test.ts",
+  // It builds the site, and searches it in a browser.
+  "test/site/browser.test.ts"
 ]
 
 /** Whether a file has a sign, or imports a helper that has it. */
