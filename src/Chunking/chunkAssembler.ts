@@ -122,7 +122,7 @@ export interface ChunkOptions {
    * hold it. One consumer then rescues that message: it reads the message from the topic and handles it, because the
    * broker may be keeping it for a consumer that was killed. A rescue needs no admin right. 0 turns it off.
    *
-   * Without this option, a consumer rescues after 2 minutes, but only on Pulsar 3.0 to 4.2.4, and only a chunked message
+   * Without this option, a consumer rescues after 2 minutes, but only on Pulsar 3.0 to 5.0.0, and only a chunked message
    * that no consumer of effect-pulsar 0.4.0 or newer holds. Writing `"2 minutes"` is not the same.
    *
    * A time of your own works on every broker, and also for messages without chunks. But a message that another consumer

@@ -28,8 +28,8 @@ export const deduplicatesChunks = (serverVersion: string): boolean =>
 /** Whether a Shared subscription gives all chunks of a message to one consumer. */
 export const keepsChunksTogether = (serverVersion: string): boolean => !isBefore(serverVersion, "3.0")
 
-/** Whether a Shared subscription can stall when a consumer leaves in the middle of a chunked message. */
-export const stallsOnSharedChunks = (serverVersion: string): boolean => isBefore(serverVersion, "4.2.5")
+/** Whether a Shared subscription can stall when a consumer leaves in the middle of a chunked message. 5.0.1 is the first version known not to. */
+export const stallsOnSharedChunks = (serverVersion: string): boolean => isBefore(serverVersion, "5.0.1")
 
 /**
  * Whether a consumer that joins a Key_Shared subscription gets nothing until all earlier entries are acknowledged. The first chunks of a

@@ -369,6 +369,14 @@ describe("after a kill", () => {
     assert.deepStrictEqual([world.handled, world.warnings("subscription_stalled").length], [[], 2])
   })
 
+  for (const version of ["4.2.5", "5.0.0"]) {
+    test(`the message is rescued on ${version}, which is not known to have the fix`, function*(world) {
+      yield* kill(world)
+      yield* Effect.sleep("3 minutes")
+      assert.deepStrictEqual([world.names(), world.warnings("message_rescued").length], [["a"], 1])
+    }, version)
+  }
+
   test("with unloadOnStall one of them unloads, a minute after the topic's load at the earliest", function*(world) {
     yield* kill(world, unloading)
     yield* Effect.forkChild(

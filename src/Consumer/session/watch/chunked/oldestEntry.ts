@@ -1,5 +1,5 @@
 /**
- * Pulsar 3.0 to 4.2.4 keep a chunked message for a Shared consumer that has gone (apache/pulsar#26395). The default rescue and the holder's
+ * Pulsar 3.0 to 5.0.0 keep a chunked message for a Shared consumer that has gone (apache/pulsar#26395). The default rescue and the holder's
  * lock can go with those versions. The rest stays while a chunk without its first one remains in the backlog, as it does on 5.0.1.
  *
  * This check notices that a subscription's mark-delete position stands still, and carries out all remedies for that.
