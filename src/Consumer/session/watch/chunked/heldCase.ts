@@ -34,6 +34,11 @@ export class HeldCase {
   /** Only a head has one, except on Key_Shared, where any chunk keeps its key from moving. */
   readonly trace: Trace | undefined
   restarts = 0
+  /**
+   * The restarts that came after a full wait, also in the message's earlier cases. Under a rate limit each redelivery gets to another
+   * chunk, which opens a new case, and only a longer wait lets the message finish.
+   */
+  waits = 0
   /** Whether its first chunk has left the backlog, so that it is dropped in place of its expiry. */
   isSkipped = false
   /** The first chunk that it lacks, if that is stored before its latest one, and after the mark-delete position. */
@@ -79,8 +84,14 @@ export class HeldCase {
     if (mark !== undefined && !isBefore(mark, this.earlierChunk ?? mark)) this.earlierChunk = undefined
   }
 
-  onRestarted(): void {
+  /** How often the wait before the next restart has doubled. */
+  get backoff(): number {
+    return Math.max(this.restarts, this.waits)
+  }
+
+  onRestarted(isEarly: boolean): void {
     this.restarts++
+    if (!isEarly) this.waits++
     this.ofSlot = undefined
   }
 

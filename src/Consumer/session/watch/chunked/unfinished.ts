@@ -1,5 +1,5 @@
 /**
- * Pulsar 3.0 to 4.2.4 can strand a message's later chunks on Shared, and that restart can go with them. The rest stays while brokers move
+ * Pulsar 3.0 to 5.0.0 can strand a message's later chunks on Shared, and that restart can go with them. The rest stays while brokers move
  * keys in the middle of a message and keep broken uploads, as 5.0.1 still does.
  *
  * This check finds out why a message that this consumer holds gets no further chunk, by reading the topic after its latest one.
@@ -222,6 +222,7 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
     const mayBeStuck = this.quietOf(held) >= this.lookMillis
     if (held.state !== "expired" && !mayBeStuck && !suspects.some(({ uuid }) => uuid === held.uuid)) return undefined
     const opened = new HeldCase(held, this.slots)
+    opened.waits = before?.waits ?? 0
     this.known.set(key, opened)
     return opened
   }
@@ -237,7 +238,7 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
       silence: buffer.time.now() - this.freshAt,
       // Without stall detection, a message is restarted when it would expire.
       patience: stallTimeout === Infinity ? this.deps.chunks.config.expireIncompleteAfter : 2 * stallTimeout,
-      restarts: one.restarts,
+      restarts: one.backoff,
       topic: one.finding({ due: isSuspect ? last : this.earlierLast, furthest, last }, stored.isAvailable)
     }
   }
@@ -301,9 +302,9 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
     const slow = cases.find((one) => !isSuspect(one))
     // On Key_Shared the first restarts are the normal way of a moved key.
     const isStall = this.type !== "keyShared" ||
-      (slow?.nextChunk !== undefined && slow.restarts === Limits.maxHopefulRestarts)
+      (slow?.nextChunk !== undefined && slow.backoff === Limits.maxHopefulRestarts)
     if (slow !== undefined && isStall && !this.deps.watch.isBlocked) this.warnOfStall(slow)
-    for (const one of cases) one.onRestarted()
+    for (const one of cases) one.onRestarted(isSuspect(one))
     this.restart(cases.map(({ held }) => held.uuid))
   }
 

@@ -18,7 +18,7 @@ export interface Held {
   readonly silence: number
   /** Twice `stallTimeout`. */
   readonly patience: number
-  /** How often its redelivery has brought nothing new. */
+  /** How often its redelivery has brought nothing new, or has not finished it within its wait. */
   readonly restarts: number
   /**
    * What the topic has after its latest chunk. `"unread"`: entries that are yet to be read. `"unknown"`: entries that can't be read.
