@@ -5,6 +5,7 @@ import { assert, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Logger } from "effect"
 import { TestClock } from "effect/testing"
 import { Buffer } from "node:buffer"
+import { vi } from "vitest"
 import { Codec, Producer, PulsarClient, Topic } from "../../src/index.ts"
 import { start, topicName } from "../support/memoryClient.ts"
 
@@ -61,6 +62,26 @@ const sendWithFault = Effect.fnUntraced(function*(options: Partial<Producer.Opti
   assert.deepStrictEqual(broker.violations, [])
   return hasFailed
 }, Effect.scoped)
+
+it.effect("a batch that can't grow is not stored after its sends have failed", () =>
+  Effect.gen(function*() {
+    const { broker, client } = yield* start()
+    const made = Producer.make({ topic, batching: { maxDelay: "100 millis", maxBytes: 4_000_000 } })
+    const { send } = yield* Effect.provideService(made, PulsarClient.PulsarClient, client)
+    const begin = (size: number) => Effect.forkChild(send(new Uint8Array(size)), { startImmediately: true })
+    const first = yield* begin(1)
+    const allocation = vi.spyOn(Buffer, "allocUnsafeSlow").mockImplementationOnce(() => {
+      throw new RangeError("Array buffer allocation failed")
+    })
+    const second = yield* Effect.ensuring(begin(2_000_000), Effect.sync(() => allocation.mockRestore()))
+    for (const failed of [first, second]) {
+      assert.include((yield* Effect.flip(Fiber.join(failed))).message, "allocation failed")
+    }
+    const later = yield* begin(3)
+    yield* TestClock.adjust("1 second")
+    yield* Fiber.join(later)
+    assert.deepStrictEqual((yield* broker.messages(topic)).map(({ value }) => value.length), [3])
+  }))
 
 for (const [shape, options] of Object.entries(shapes)) {
   it.effect(`${shape}: whichever allocation fails, every send ends and frees its memory`, () =>
