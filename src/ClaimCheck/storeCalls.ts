@@ -8,10 +8,12 @@ import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import * as Queue from "effect/Queue"
 import * as Stream from "effect/Stream"
+import { CodecTopic } from "../Codec/doubts.ts"
 import { ownPieces } from "../Codec/memory/callerBytes.ts"
 import { withoutCredentials } from "../internal/errors/errorText.ts"
 import { useRunDetached } from "../internal/runDetached.ts"
 import { requireEffect } from "../internal/userResult.ts"
+import { warnOfStall } from "../Warnings/stalledStream.ts"
 import type { Content } from "./content.ts"
 import { ClaimStoreError, type StoreError } from "./errors.ts"
 import { shown } from "./framing.ts"
@@ -85,7 +87,7 @@ const bytesInTime = 64 * 1024 * 1024
 
 /**
  * Writes a stream to the store. The store has the call's time limit for each piece, and that limit per 64 MiB to finish.
- * The source stream has no time limit. `failed` maps the store's errors. The queue reads ahead, so it holds copies.
+ * The source stream has no time limit, and draws a warning if it stalls. `failed` maps the store's errors. The queue reads ahead, so it holds copies.
  */
 export const write = <E, R, E2>(
   call: Call,
@@ -99,17 +101,28 @@ export const write = <E, R, E2>(
     (pieces) =>
       start(call, () => store.putStream(Stream.fromQueue(pieces), keyOf), (fiber) => {
         const key = Fiber.join(fiber)
+        let length = 0
+        let isStoresTurn = false
         const feed = Effect.gen(function*() {
-          let length = 0
           yield* Stream.runForEach(ownPieces(bytes), (piece) => {
             length += piece.length
-            return Effect.mapError(inTime(call, Queue.offer(pieces, piece)), failed)
+            isStoresTurn = true
+            return Effect.mapBoth(inTime(call, Queue.offer(pieces, piece)), {
+              onFailure: failed,
+              onSuccess: () => isStoresTurn = false
+            })
           })
+          isStoresTurn = true
           yield* Queue.end(pieces)
           const timeout = Duration.times(call.timeout, 1 + Math.floor(length / bytesInTime))
           return yield* Effect.mapError(inTime({ ...call, timeout }, key), failed)
         })
+        const sizeNow = () => isStoresTurn ? NaN : length
+        const warning = Effect.flatMap(
+          CodecTopic,
+          (topic) => warnOfStall(sizeNow, topic, "a claim check's stream", "in the store")
+        )
         // Report a store failure at once, even while the source stream is waiting for data.
-        return Effect.raceFirst(feed, Effect.andThen(Effect.mapError(key, failed), Effect.never))
+        return Effect.raceAllFirst([feed, Effect.andThen(Effect.mapError(key, failed), Effect.never), warning])
       })
   )

@@ -13,7 +13,9 @@ import { Mismatch } from "./mismatch.ts"
 const maxWarnings = 100
 
 /** The topic for which a codec runs. A codec can serve several, so its warning names the first on which the doubt arose. */
-const CodecTopic = Context.Reference<string | undefined>("effect-pulsar/Codec/Topic", { defaultValue: () => undefined })
+export const CodecTopic = Context.Reference<string | undefined>("effect-pulsar/Codec/Topic", {
+  defaultValue: () => undefined
+})
 
 /** Adds the topic to the services with which a codec runs. */
 export const onTopic = (services: Context.Context<never>, topic: string): Context.Context<never> =>

@@ -95,6 +95,8 @@ export interface Entry extends Pending {
   /** The bytes that the entry counts against the limit on chunk bytes in flight. */
   readonly windowed: number
   readonly unbatched: UnbatchedMessage | undefined
+  /** Whether the entry is a chunk, and not its message's last one. */
+  readonly hasNextChunk: boolean
   readonly transaction: OpenTransaction | undefined
   /**
    * Whether the broker once rejected the entry for a bad checksum. A later "duplicate" receipt then doesn't prove it is
@@ -411,6 +413,7 @@ export class EntryWriter {
       count: 1,
       windowed: chunked ? payload.length : 0,
       unbatched,
+      hasNextChunk: !unbatched.isWritten,
       transaction
     }
   }
@@ -485,6 +488,7 @@ export class EntryWriter {
       count: taken.count,
       windowed: 0,
       unbatched: undefined,
+      hasNextChunk: false,
       transaction
     }
   }

@@ -225,6 +225,12 @@ export type Options<A, Read = A> = SendingOptions & {
    * A chunked or streamed send doesn't time out while the socket keeps taking its bytes. A spooled message, and the
    * sends after it, don't time out while an earlier send makes progress.
    *
+   * A message of which only some chunks are written also fails after a pause of more than twice this time, as in a frozen process,
+   * because consumers may have given up those chunks. Keep twice this time within their `chunks.expireIncompleteAfter`.
+   *
+   * Later sends go on when one times out, so its repeat is stored after them. Where the order matters, await each send of a key before
+   * the next, or choose 0. A failed send waits at most this long again for the codec's `onUnsent`, or 30 seconds with 0.
+   *
    * With low bandwidth, still choose a `maxMessageSize` that takes only a few seconds to send. The system's buffers can
    * hide the progress of some megabytes, and a broker may close a connection on which one entry takes over 30 seconds.
    *
@@ -233,6 +239,7 @@ export type Options<A, Read = A> = SendingOptions & {
    * | `is not connected`, `had to reconnect` | The connection failed, for the reason that the error gives in parentheses | Remove that cause |
    * | `is connected` | The broker is slow, or enforces a publish rate | Give the limited topic's producer a dedicated connection |
    * | `leaving slowly` | The bandwidth is too low for the chunks, or the link has stopped | Lower `maxMessageSize` |
+   * | `stood still` | The process was frozen or blocked between two chunks | Send the message again |
    * | `for memory` | Other producers hold all of `memoryLimit` | Find the producer that gets no receipts |
    * | `encoding`, `encoded`, `stream` | This send or an earlier one has a slow codec or stream | Give slow sends their own producer, or spool them |
    */

@@ -6,6 +6,7 @@
  */
 import { Buffer } from "node:buffer"
 import { maxCopiedBytes, ownKeys, ownValue } from "../Codec/memory/callerBytes.ts"
+import { recordOf } from "../internal/properties.ts"
 import { InvalidConfigError } from "../PulsarError.ts"
 import type { SendOptions } from "./options.ts"
 import type { Item } from "./pipeline/pendingSend.ts"
@@ -47,6 +48,21 @@ const fingerprintOf = (bytes: Uint8Array): number => {
 const isRefilled = (given: unknown, copy: unknown): boolean =>
   given instanceof Uint8Array && copy instanceof Uint8Array && given !== copy && Buffer.compare(given, copy) !== 0
 
+/** For a message's options that are read after a wait: copies what the caller may change meanwhile. Wrong values stay, for their check. */
+export const ownOptions = <O extends SendOptions | undefined>(options: O): O => {
+  // A copy of a class's instance would lose its getters.
+  if (options == null || Object.getPrototypeOf(options) !== Object.prototype) return options
+  const { deliverAt, eventTime, properties, replicateTo } = options
+  const isRecord = typeof properties === "object" && properties !== null && !Array.isArray(properties)
+  return ownKeys({
+    ...options,
+    ...(isRecord && { properties: { ...recordOf(properties) } }),
+    ...(Array.isArray(replicateTo) && { replicateTo: [...replicateTo] }),
+    ...(deliverAt instanceof Date && { deliverAt: new Date(deliverAt) }),
+    ...(eventTime instanceof Date && { eventTime: new Date(eventTime) })
+  })
+}
+
 type Call<A> = readonly [
   values: ReadonlyArray<A>,
   options: SendOptions | ((value: A, index: number) => SendOptions) | undefined
@@ -62,6 +78,6 @@ export const keptCall = <A>([values, options]: Call<A>, own: (value: A) => A = o
     given.map((value) => own(value)),
     typeof options === "function"
       ? (value, index) => options(isRefilled(given[index], value) ? value : given[index], index)
-      : ownKeys(options)
+      : ownOptions(options)
   ]
 }

@@ -15,7 +15,7 @@ import * as ChunkSplitter from "../Chunking/chunkSplitter.ts"
 import { bytes as bytesCodec, type Codec } from "../Codec.ts"
 import * as CodecRun from "../Codec/codecRun.ts"
 import { onTopic } from "../Codec/doubts.ts"
-import { guardedEncodeStream, ownIfSmall, ownKeys, valueFor } from "../Codec/memory/callerBytes.ts"
+import { guardedEncodeStream, ownIfSmall, valueFor } from "../Codec/memory/callerBytes.ts"
 import { ownBytes } from "../Codec/memory/ownBytes.ts"
 import { pooledFormOf } from "../Codec/memory/pooledEncoding.ts"
 import { asBuffer, isTransferred } from "../internal/bytes.ts"
@@ -32,6 +32,7 @@ import {
   type Checked,
   fieldsOf,
   keyGivenTwice,
+  longestClose,
   optionWarner,
   type SendOptions,
   type SendStreamOptions,
@@ -39,7 +40,8 @@ import {
   streamOptionsOf
 } from "./options.ts"
 import { first, isItem, type Prepared, SendParts, submit, submitOne } from "./partitionFanOut.ts"
-import { changedError, hasChanged, protect } from "./payloadGuard.ts"
+import { changedError, hasChanged, ownOptions, protect } from "./payloadGuard.ts"
+import { untilClosed, withDetachedCleanup } from "./pipeline/outerWaits.ts"
 import type { Fields, Item, Resume, SendReceipt } from "./pipeline/pendingSend.ts"
 import type { SendPipeline } from "./pipeline/pipeline.ts"
 import type { Producer } from "./producer.ts"
@@ -133,8 +135,11 @@ export const makeSender = Effect.fnUntraced(
     const encodeOneOfMany: typeof encode = mayReuseBuffer
       ? (value, kept) => ownBytes(encode(value, kept), value)
       : encode
-    const encodeStream = CodecRun.streamEncoder({ ...codec, encodeStream: guardedEncodeStream(codec) }, context, fail)
-    const watched = CodecRun.watcher(codec, context, unlessCommitted)
+    const encodeStream = CodecRun.streamEncoder(
+      { ...codec, encodeStream: guardedEncodeStream(codec) },
+      onTopic(context, settings.topic),
+      fail
+    )
 
     const encodeKey = CodecRun.keyEncoder(codec, context)
     const { autoProduce } = codec
@@ -223,6 +228,20 @@ export const makeSender = Effect.fnUntraced(
       hasOwnTimeout && !Duration.isZero(settings.sendTimeout) ? settings.sendTimeout : undefined
     )
 
+    const closing = new Completion<never, PulsarError.PulsarError>()
+    yield* Effect.addFinalizer(() =>
+      Effect.sync(() =>
+        closing.resolve(
+          Effect.suspend(() => PulsarError.alreadyClosed("send", "the producer is closed", settings.topic))
+        )
+      )
+    )
+    const closed = untilClosed(closing, internals, settings.topic)
+    const watcher = CodecRun.watcher(codec, context, unlessCommitted)
+    const watched = codec.onUnsent === undefined
+      ? watcher
+      : withDetachedCleanup(watcher, longestClose(settings), closed)
+
     /** Runs one call of `send`, `sendAll` or `sendStream`. */
     const withCall = <B, E, R>(send: (call: Call) => Effect.Effect<B, E, R>) => {
       const begin = (added?: AddedProperties) => Effect.suspend(() => watched((kept) => send({ kept, added })))
@@ -270,15 +289,6 @@ export const makeSender = Effect.fnUntraced(
       ? (value, sendOptions) => sendOne(value, sendOptions, plainCall)
       : (value, sendOptions) => withCall((call) => sendOne(value, sendOptions, call))
 
-    const closed = new Completion<never, PulsarError.PulsarError>()
-    yield* Effect.addFinalizer(() =>
-      Effect.sync(() =>
-        closed.resolve(
-          Effect.suspend(() => PulsarError.alreadyClosed("send", "the producer is closed", settings.topic))
-        )
-      )
-    )
-
     const sendBytes = <E, R>(
       stream: Stream.Stream<Uint8Array, E, R>,
       sendOptions: SendStreamOptions | SpooledSendOptions,
@@ -298,15 +308,15 @@ export const makeSender = Effect.fnUntraced(
         const sent = sendSpooled(stream, length, settings, {
           encode: encode && ((value) => encode(value, kept)),
           send: (bytes, source) => sendSource(bytes, source, fields, added),
-          untilClosed: closed.await
+          untilClosed: closed
         })
         return awaitedByCommit(sent, settings.topic)
       }
       return withWhole(stream, length, settings.topic, (whole) => {
         if (encode === undefined) return sendSource(whole, new ByteStreamSource(length), fields, added)
-        const options = ownKeys({ ...sendOptions })
+        const options = ownOptions({ ...sendOptions })
         const sent = Effect.flatMap(
-          encode({ bytes: exactly(whole, length, settings.topic), length }, kept),
+          Effect.raceFirst(closed, encode({ bytes: exactly(whole, length, settings.topic), length }, kept)),
           ({ bytes, length }) => sendBytes(bytes, { ...options, length }, undefined, { added, kept })
         )
         return awaitedByCommit(sent, settings.topic)

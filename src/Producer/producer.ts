@@ -89,7 +89,8 @@ export interface Producer<A> {
    * before, or lacks bytes of its `Content-Length`.
    *
    * With a claim check, the bytes must be encoded for the wrapped codec. A stream at or above the threshold is written
-   * to the store, whatever its size, while other sends continue. Then the message with its key is sent.
+   * to the store, whatever its size, while other sends continue. Then the message with its key is sent. That stream has no time
+   * limit: a stalled one draws a warning, and a close fails the send without waiting for it.
    *
    * @example Sending a file
    * ```ts

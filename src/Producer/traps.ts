@@ -26,6 +26,9 @@ import type { News } from "./stats.ts"
 /** The property that marks a dead letter with only a part of a chunked message. */
 const incompleteMark = "INCOMPLETE_REASON"
 
+export const overtaken = "a send has timed out while later sends go on, so they can be stored before its repeat; " +
+  "where the order matters, await each send of a key before the next, or set sendTimeout: 0"
+
 /** True for the producers of a consumer's dead letters and retry messages. */
 export const WritesLetters = Context.Reference("effect-pulsar/Producer/WritesLetters", { defaultValue: () => false })
 
@@ -194,6 +197,8 @@ export class SendTraps {
           "the broker has stored a message whose sequenceId was not above an earlier one, so it doesn't deduplicate this " +
             "topic; switch on the deduplication policy of the namespace or topic, and give the producer a name"
         )
+      case "overtaken":
+        return this.warn("timeout_breaks_order", overtaken)
       case "timeout": {
         const { failoverMillis } = this.internals.clusters
         const timeout = Duration.toMillis(settings.sendTimeout)

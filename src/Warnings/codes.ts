@@ -17,6 +17,7 @@ export const codes = [
   "nobody_receives",
   "handler_failed",
   "handler_defect",
+  "handler_outlives_timeout",
   "drain_timed_out",
   "ack_timeout",
   "stream_blocked",
@@ -53,6 +54,7 @@ export const codes = [
   "sequence_ids_by_key",
   "chunks_on_compacted",
   "message_dropped",
+  "timeout_breaks_order",
   "receipts_delayed",
   "close_waits",
   // Connections and clusters

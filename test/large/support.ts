@@ -66,7 +66,7 @@ export const onPulsar = <E>(
 interface TopicOptions {
   readonly partitions?: number | undefined
   /** Policies of the namespace, by their names in the REST API. */
-  readonly policies?: Readonly<Record<string, number>>
+  readonly policies?: Readonly<Record<string, number | object>>
 }
 
 /** A topic that keeps its messages without a subscription, until the scope deletes it. */

@@ -46,6 +46,8 @@ export const costly = [
   "test/cli/roles.broker.test.ts",
   "test/conformance/http.broker.test.ts",
   "test/conformance/unreadable.broker.test.ts",
+  // It waits for a minute.
+  "test/large/pauses.broker.test.ts",
   // They start many processes of other clients.
   "test/differential/differential.broker.test.ts",
   "test/interop/effectful.broker.test.ts",

@@ -14,7 +14,7 @@ import * as Scheduler from "effect/Scheduler"
 import * as Scope from "effect/Scope"
 import type * as Stream from "effect/Stream"
 import type { Codec } from "../../Codec.ts"
-import { ownIfSmall, ownKeys, ownValue } from "../../Codec/memory/callerBytes.ts"
+import { ownIfSmall, ownValue } from "../../Codec/memory/callerBytes.ts"
 import * as ConnectionState from "../../ConnectionState.ts"
 import { Completion } from "../../internal/completion.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
@@ -25,16 +25,19 @@ import * as O from "../../options/rules.ts"
 import { PulsarClient } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { CurrentTransaction, type OpenTransaction } from "../../Transaction/openTransaction.ts"
+import { Once } from "../../Warnings/once.ts"
 import { firstFailure, openProducer } from "../open.ts"
 import { commonRules, commonSettingsOf, longestClose, settingsOn, streamOptionsOf, sweepMillisOf } from "../options.ts"
 import { interruptedSend } from "../partitionFanOut.ts"
-import { keptCall } from "../payloadGuard.ts"
+import { keptCall, ownOptions } from "../payloadGuard.ts"
 import { noSlotError } from "../pipeline/limits.ts"
+import { untilClosed } from "../pipeline/outerWaits.ts"
 import type { Producer } from "../producer.ts"
 import { hash } from "../router.ts"
 import { awaitedByCommit } from "../spool/lateSends.ts"
 import { readFirst } from "../spool/sendSpooled.ts"
 import { fittedCodec } from "../topicDefinition.ts"
+import { overtaken } from "../traps.ts"
 import type { MultiOptions, MultiProducer } from "./multiProducer.ts"
 import { ProducerPool, type Slot } from "./producerPool.ts"
 import { chooseTopic, namespaceRule } from "./topicChoice.ts"
@@ -118,7 +121,10 @@ export const openMulti = Effect.fnUntraced(function*<A>(
     close: ({ scope }, done) => fork(Effect.uninterruptible(Scope.close(scope, Exit.void))).addObserver(done),
     hasFailed: ({ board }) => board.hasFailed
   })
-  fork(Effect.forever(Effect.map(Effect.sleep(sweepMillisOf(common) ?? 1000), () => pool.sweep())))
+  const context = yield* Effect.context<never>()
+  const warnOfOrder = (topic: string) =>
+    new Once(internals.traps, topic, context).warn("timeout_breaks_order", topic, overtaken)
+  fork(Effect.forever(Effect.map(Effect.sleep(sweepMillisOf(common) ?? 1000), () => pool.sweep().forEach(warnOfOrder))))
 
   /** After a failure or an interruption, messages of the call may still be pending. Closing would have to wait for them. */
   const release = (slot: Slot<Member<A>>, exit: Exit.Exit<unknown, unknown>): void => {
@@ -198,7 +204,7 @@ export const openMulti = Effect.fnUntraced(function*<A>(
   /** A stream is spooled without a producer, or slow uploads would use up `maxOpen`, and hold up `flush`. */
   const sendStream: MultiProducer<A>["sendStream"] = (name, stream, given) =>
     Effect.suspend(() => {
-      const options = ownKeys(given)
+      const options = ownOptions(given)
       const send = <E, R>(bytes: Stream.Stream<Uint8Array, E, R>) =>
         sending(name, bytes, identity, (producer) => producer.sendStream(bytes, options))
       const topic = Result.getOrUndefined(chooseTopic(name, namespace))
@@ -206,7 +212,7 @@ export const openMulti = Effect.fnUntraced(function*<A>(
       if (topic === undefined || typeof checked === "string") return send(stream)
       if (!checked.spool) return codec.encodeStream === undefined ? send(stream) : awaitedByCommit(send(stream), topic)
       return awaitedByCommit(
-        readFirst(stream, checked.length, { spool: common.spool, topic }, closed.await, send),
+        readFirst(stream, checked.length, { spool: common.spool, topic }, untilClosed(closed, internals, topic), send),
         topic
       )
     })
@@ -234,7 +240,7 @@ export const openMulti = Effect.fnUntraced(function*<A>(
       sending(
         topic,
         { value, options },
-        () => ({ value: own(value), options: ownKeys(options) }),
+        () => ({ value: own(value), options: ownOptions(options) }),
         (producer, { value, options }) => producer.send(value, options)
       ),
     sendAll: (topic, values, options) =>

@@ -108,15 +108,20 @@ export class ProducerPool<P> {
     if (this.unopened.size > 0 || slot.waiting.size > 0) this.scheduleStep()
   }
 
-  /** Closes the producers that are idle for too long or have failed, and fails the calls that have waited too long. */
-  sweep(): void {
+  /**
+   * Closes the producers that are idle for too long or have failed, and fails the calls that have waited too long. Returns the topics
+   * on which later calls still wait.
+   */
+  sweep(): ReadonlyArray<string> {
     const { hasFailed, idleMillis, now, timeoutMillis } = this.deps
     const time = now()
     for (const slot of this.idle) {
       slot.idleSince ??= time
       if (time - slot.idleSince >= idleMillis || hasFailed(slot.producer!)) this.close(slot)
     }
-    this.fail((slot, { since }) => time - since >= timeoutMillis ? this.lateError(slot) : undefined)
+    const late = new Set<Slot<P>>()
+    this.fail((slot, { since }) => time - since >= timeoutMillis ? (late.add(slot), this.lateError(slot)) : undefined)
+    return [...late].flatMap(({ topic, waiting }) => [...waiting].some(({ since }) => since < time) ? [topic] : [])
   }
 
   /** Fails the waiting calls for which `errorOf` gives an error. */

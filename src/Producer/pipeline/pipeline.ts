@@ -37,7 +37,7 @@ import {
 import { Receipts } from "./receipts.ts"
 import { Resending } from "./resending.ts"
 import { type Deps, SendState } from "./state.ts"
-import { creditProgress, failLateSends } from "./timeout.ts"
+import { creditProgress, failLateSends, failPaused } from "./timeout.ts"
 
 export class SendPipeline {
   readonly receipts: Receipts
@@ -300,8 +300,8 @@ export class SendPipeline {
   private progressed(source: ByteStreamSource): void {
     const { current } = this.state
     if (current?.source !== source) return
-    if (!source.isSpooled) this.state.progressedAt = current.group.progressedAt = this.deps.now()
-    if (source.error !== undefined || current.hasNext) this.run()
+    if (!source.isSpooled) this.state.onProgress(current.group.progressedAt = this.deps.now())
+    if (source.error !== undefined || current.hasNext || this.state.pauses.found !== undefined) this.run()
   }
 
   /**
@@ -338,6 +338,8 @@ export class SendPipeline {
   private pump(): void {
     const now = this.state.queue.isEmpty && this.state.current === undefined ? 0 : this.deps.now()
     while (this.ended === undefined) {
+      // The entries behind the paused message have waited for its refused chunk.
+      if (failPaused(this.deps, this.state)) this.resending.writable()
       if (this.state.current !== undefined) {
         if (!this.writeChunks(this.state.current, now)) break
         continue
@@ -540,7 +542,7 @@ export class SendPipeline {
   /** Fails the sends that have timed out. The session's timer calls it periodically, and says whether its bytes flow. */
   sweep(isFlowing = false): void {
     creditProgress(this.state, isFlowing ? this.deps.now() : -Infinity)
-    if (failLateSends(this.deps, this.state, this.batch)) this.run()
+    if (failLateSends(this.deps, this.state, this.batch) || this.state.pauses.found !== undefined) this.run()
   }
 
   /** Rejects all new sends with this error. Sends that were already accepted continue. */

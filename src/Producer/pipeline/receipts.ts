@@ -98,7 +98,8 @@ export class Receipts {
     this.state.transactional.onReceipt(entry, id !== undefined)
     this.state.limits.release(entry)
     if (entry.isSigned && id !== undefined) this.deps.entries.signature.onStored()
-    const now = this.state.progressedAt = this.deps.now()
+    const now = this.deps.now()
+    this.state.onProgress(now)
     const { unbatched } = entry
     if (unbatched !== undefined) {
       // The chunk is confirmed and won't be resent, so its buffer can be reused.
@@ -137,6 +138,7 @@ export class Receipts {
     const message = { group, start: index, count: 1 }
     this.confirm(sequenceId, isDuplicate)
     this.state.limits.leave(1)
+    this.state.pauses.forget(unbatched)
     if (isDuplicate && unbatched.isChunked) this.deps.entries.signature.onBroken()
     if (unbatched.damaged && isDuplicate) return this.state.failMessages(message, this.deps.entries.damaged())
     if (isDuplicate && unbatched.isChunked && (unbatched.isFirstTry || !this.deduplicatesChunks)) {

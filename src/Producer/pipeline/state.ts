@@ -2,6 +2,7 @@
  * The state that the parts of one pipeline share, and the steps that complete or fail its sends. Callers are resumed
  * later, in `SendPipeline.run`.
  */
+import * as Duration from "effect/Duration"
 import type { MemoryBudget } from "../../Client/memoryBudget.ts"
 import type * as Frame from "../../Protocol/frame.ts"
 import * as PulsarError from "../../PulsarError.ts"
@@ -15,6 +16,7 @@ import type { TransactionalEntries } from "../transactionalEntries.ts"
 import type { UnbatchedMessage } from "../unbatchedMessage.ts"
 import { UnconfirmedEntries } from "../unconfirmedEntries.ts"
 import { SendLimits } from "./limits.ts"
+import { Pauses } from "./pauses.ts"
 import type { Messages, SendGroup } from "./pendingSend.ts"
 import { UnsettledSends, WaitQueue } from "./waitQueue.ts"
 
@@ -52,6 +54,7 @@ export class SendState {
   readonly transactional: TransactionalEntries
   /** The queue slots and memory that messages hold until their receipts. */
   readonly limits: SendLimits
+  readonly pauses: Pauses
   /** The message whose chunks are being written. Nothing else is written before its last chunk. */
   current: UnbatchedMessage | undefined
   /**
@@ -64,12 +67,21 @@ export class SendState {
   private readonly topic: string
   private readonly entries: EntryWriter
 
-  constructor({ budget, entries, settings, write }: Deps, transactional: TransactionalEntries, run: () => void) {
+  constructor({ budget, entries, now, settings, write }: Deps, transactional: TransactionalEntries, run: () => void) {
     this.entries = entries
     this.topic = settings.topic
     this.transactional = transactional
     this.limits = new SendLimits(settings, budget, run)
-    this.pending = new UnconfirmedEntries((entry) => transactional.write(entry, write))
+    this.pauses = new Pauses(Duration.toMillis(settings.sendTimeout))
+    const writeEntry = (entry: Entry) => transactional.write(entry, write)
+    this.pending = new UnconfirmedEntries((entry) =>
+      entry.unbatched?.isChunked === true ? this.pauses.write(entry, now(), writeEntry) : writeEntry(entry)
+    )
+  }
+
+  onProgress(now: number): void {
+    this.progressedAt = now
+    this.pauses.onProgress(now)
   }
 
   error(reason: PulsarError.Reason): PulsarError.PulsarError {
@@ -121,6 +133,7 @@ export class SendState {
    */
   drop(unbatched: UnbatchedMessage): void {
     unbatched.dropped = true
+    this.pauses.forget(unbatched)
     if (unbatched.isChunked) this.entries.signature.onBroken()
     this.limits.leave(1)
     if (this.current === unbatched) this.current = undefined
@@ -160,6 +173,7 @@ export class SendState {
    */
   failUnfinished(error: PulsarError.PulsarError): void {
     this.current = undefined
+    this.pauses.forget()
     this.queue.clear()
     this.pending.clear()
     this.limits.freeAll()

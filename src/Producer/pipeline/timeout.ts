@@ -4,6 +4,7 @@
 import * as Duration from "effect/Duration"
 import * as PulsarError from "../../PulsarError.ts"
 import type { OpenBatch } from "./openBatch.ts"
+import type { SendGroup } from "./pendingSend.ts"
 import type { Deps, SendState } from "./state.ts"
 
 /**
@@ -12,6 +13,7 @@ import type { Deps, SendState } from "./state.ts"
  */
 export const creditProgress = (state: SendState, flowedAt: number): void => {
   if (flowedAt > -Infinity) {
+    state.pauses.onProgress(flowedAt)
     for (const message of [state.current, ...Array.from(state.pending, ({ unbatched }) => unbatched)]) {
       if (message !== undefined && (message.isChunked || message.source !== undefined)) {
         message.group.progressedAt = flowedAt
@@ -26,6 +28,26 @@ export const creditProgress = (state: SendState, flowedAt: number): void => {
       group.progressedAt = Math.max(group.progressedAt, state.progressedAt, flowedAt)
     }
   }
+}
+
+/** Tells of sends that are still under way behind one that has timed out. `sends` are those from before, oldest first. */
+const checkOrder = (state: SendState, sends: ReadonlyArray<SendGroup>): void => {
+  const failed = sends.findIndex(({ left }) => left === 0)
+  if (failed >= 0 && failed < sends.findLastIndex(({ left }) => left > 0)) state.stats.onNews?.("overtaken")
+}
+
+/** Fails the chunked message that has paused for too long. Returns false if there is none. */
+export const failPaused = ({ settings }: Deps, state: SendState): boolean => {
+  const { found } = state.pauses
+  if (found === undefined) return false
+  const sends = state.sends.all
+  const afterMillis = Duration.toMillis(settings.sendTimeout)
+  const message =
+    `the send stood still for ${Math.round(found.millis)} ms between two chunks, as in a frozen or blocked process, ` +
+    "so consumers may have given up its first chunks; send it again"
+  state.failEntries([], state.error(new PulsarError.TimeoutError({ message, afterMillis })), [found.message])
+  checkOrder(state, sends)
+  return true
 }
 
 /** Fails the sends that have made no progress within the timeout. Returns false if there are none. */
@@ -48,6 +70,7 @@ export const failLateSends = (
     ? [current]
     : []
   if (expired.length === 0 && waiting.length === 0 && !batched && stuck.length === 0) return false
+  const sends = state.sends.all
   const late = (message: string) => state.error(new PulsarError.TimeoutError({ message, afterMillis: timeout }))
   // Share one error per cause, because a thousand sends may time out at once.
   if (stuck.length > 0 && stuck[0].isIncomplete && !stuck[0].hasNext) {
@@ -75,5 +98,6 @@ export const failLateSends = (
   )
   state.failWaiting(waiting.filter(({ items }) => items !== undefined), behind)
   if (batched) batch.fail(noReceipt)
+  checkOrder(state, sends)
   return true
 }

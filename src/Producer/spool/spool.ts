@@ -12,6 +12,7 @@ import { checkFolder, folderAdvice } from "../../Chunking/namelessFile.ts"
 import { compressStream, type StreamableType } from "../../Protocol/streamCompression.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { logWarning } from "../../Warnings/log.ts"
+import { warnOfStall } from "../../Warnings/stalledStream.ts"
 import { currentRequest, hasBegunForm } from "../source/currentRequest.ts"
 import { blockBytes, SpoolFile } from "./spoolFile.ts"
 
@@ -53,24 +54,6 @@ const diskError = (topic: string, folder: string, cause: unknown): PulsarError.P
     : `a temporary file in ${folder} failed (${message})`
   return notSpooled(topic, why, cause)
 }
-
-const stallMinutes = 3
-
-/** Warns once if the size of a spooled stream stands still. The stream may only be slow, so its send goes on. */
-const warnOfStall = Effect.fnUntraced(function*(sizeNow: () => number, topic: string) {
-  for (let minutes = 0; minutes < stallMinutes;) {
-    const size = sizeNow()
-    yield* Effect.sleep("1 minute")
-    minutes = sizeNow() === size ? minutes + 1 : 0
-  }
-  yield* logWarning(
-    "spool_stalled",
-    topic,
-    `${topic}: a spooled stream has given nothing for ${stallMinutes} minutes, and holds ${sizeNow()} bytes of ` +
-      "spooling.maxTotalBytes until it ends; when a client cancels its upload, abort the send's signal, or interrupt the send"
-  )
-  return yield* Effect.never
-})
 
 export class Spool {
   private readonly settings: SpoolSettings
@@ -121,7 +104,8 @@ export class Spool {
     return Effect.suspend(() => {
       let size = 0
       const limited = Stream.tap(stream, ({ length }) => this.checkSize(size += length, topic) ?? Effect.void)
-      return Effect.raceFirst(this.keep(limited, topic), warnOfStall(() => size, topic))
+      const warning = warnOfStall(() => size, topic, "a spooled stream", "of spooling.maxTotalBytes")
+      return Effect.raceFirst(this.keep(limited, topic), warning)
     })
   }
 

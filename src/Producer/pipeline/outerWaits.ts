@@ -1,0 +1,44 @@
+/** Ends the waits of a send that lie outside the pipeline, where neither its timeout nor its close reaches them. */
+import type * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as Fiber from "effect/Fiber"
+import * as Stream from "effect/Stream"
+import type * as CodecRun from "../../Codec/codecRun.ts"
+import type { Completion } from "../../internal/completion.ts"
+import type { Internals } from "../../PulsarClient.ts"
+import * as PulsarError from "../../PulsarError.ts"
+
+type Closed = Effect.Effect<never, PulsarError.PulsarError>
+type Watcher = ReturnType<typeof CodecRun.watcher>
+
+/** Fails when the producer begins to close, or when its client has closed, whose scope may end first. */
+export const untilClosed = (
+  closed: Completion<never, PulsarError.PulsarError>,
+  { board }: Internals,
+  topic?: string
+): Closed =>
+  Effect.raceFirst(
+    closed.await,
+    Effect.flatMap(
+      Stream.runDrain(board.changes),
+      () => PulsarError.alreadyClosed("send", "the client is closed", topic)
+    )
+  )
+
+/**
+ * Keeps a codec's `onUnsent` from holding a failed send, as a store that hangs would do for each value of a `sendAll`. The send waits
+ * for it until `limit`, an interruption or a close. The cleanup then goes on alone.
+ */
+export const withDetachedCleanup = (watched: Watcher, limit: Duration.Duration, closed: Closed): Watcher => (send) =>
+  Effect.uninterruptibleMask(Effect.fnUntraced(function*(restore) {
+    const payloads: Array<Uint8Array | null> = []
+    const exit = yield* Effect.exit(restore(send(payloads)))
+    const reported = watched((kept) => {
+      for (const payload of payloads) kept!.push(payload)
+      return exit
+    })
+    if (exit._tag === "Success") return yield* reported
+    const cleanup = yield* Effect.forkDetach(reported, { startImmediately: true })
+    const givenUp = Effect.andThen(Effect.timeoutOption(Effect.ignore(closed), limit), exit)
+    return yield* cleanup.pollUnsafe() ?? restore(Effect.raceFirst(Fiber.join(cleanup), givenUp))
+  }))
