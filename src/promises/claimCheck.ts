@@ -1,6 +1,7 @@
 /**
  * Claim checks with promises: a large value is written to a store, and the message carries only its key.
  */
+import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
 import * as Scope from "effect/Scope"
@@ -14,6 +15,7 @@ import type * as S3 from "../S3ClaimStore.ts"
 import { rejection } from "./callerStack.ts"
 import { type BuiltInStore, type Store, toEffectStore, toPlainStore } from "./claimStores.ts"
 import { nodeFiles } from "./files.ts"
+import { consoleContext } from "./logging.ts"
 import { fromAsync } from "./userCode.ts"
 
 export {
@@ -53,7 +55,7 @@ export async function* getStream(
 ): AsyncIterable<Uint8Array> {
   const pieces = Stream.provideService(Core.getStream(payload, options), ClaimCheckStore, toEffectStore(store))
   try {
-    yield* Stream.toAsyncIterable(pieces)
+    yield* Stream.toAsyncIterableWith(pieces, consoleContext())
   } catch (error) {
     await rejection(error)
   }
@@ -76,7 +78,7 @@ export const fileStore = async (options: { readonly folder: string }): Promise<B
     ),
     Effect.provide([nodeFiles, path.layer])
   )
-  return toPlainStore(await Effect.runPromise(store).catch(rejection))
+  return toPlainStore(await Effect.runPromiseWith(consoleContext())(store).catch(rejection))
 }
 
 /** The keys that sign requests to a bucket. */
@@ -104,5 +106,9 @@ export const s3Store = async (options: S3Options): Promise<BuiltInStore> => {
   const credentials = typeof given === "function" ? fromAsync(() => given()) : given
   // Nothing closes this scope. Idle connections keep no process alive.
   const http = await Effect.runPromise(Layer.buildWithScope(layerWithoutTraces, Scope.makeUnsafe()))
-  return toPlainStore(await Effect.runPromiseWith(http)(make({ ...options, credentials })).catch(rejection))
+  return toPlainStore(
+    await Effect.runPromiseWith(Context.merge(http, consoleContext()))(make({ ...options, credentials })).catch(
+      rejection
+    )
+  )
 }

@@ -67,7 +67,7 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
     const { signal, ...rest } = options ?? {}
     const call = { operation: "runTransactions", topic: this.topic }
     const loop = Effect.flatMap(toEffectHandler(handler, {}, call), (each) => this.core.runTransactions(each, rest))
-    return this.life.loop(call.operation, loop, this.life.drainTimeout, signal)
+    return this.life.loop(call.operation, Effect.scoped(loop), this.life.drainTimeout, signal)
   }
 
   #loop<Input extends Envelope | ReadonlyArray<Envelope>>(
@@ -79,7 +79,7 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
     const { drainTimeout = this.life.drainTimeout, retry, signal, timeout, ...rest } = options ?? {}
     const each = toEffectHandler(handler, { retry, timeout }, { operation, topic: this.topic })
     const loop = Effect.flatMap(each, (each) => run(each, { ...rest, drainTimeout }))
-    return this.life.loop(operation, loop, O.durationOf(drainTimeout) ?? this.life.drainTimeout, signal)
+    return this.life.loop(operation, Effect.scoped(loop), O.durationOf(drainTimeout) ?? this.life.drainTimeout, signal)
   }
 
   /**

@@ -11,7 +11,7 @@ import { LoggedError } from "../internal/errors/loggedError.ts"
 import type { Envelope } from "../Message.ts"
 import * as O from "../options/rules.ts"
 import * as PulsarError from "../PulsarError.ts"
-import { logHandlerFailure } from "../Warnings/log.ts"
+import { logHandlerFailure, logWarning } from "../Warnings/log.ts"
 import { spanOf } from "./tracing.ts"
 import { fromAsync } from "./userCode.ts"
 
@@ -56,7 +56,12 @@ export interface RetryOptions {
 export interface HandlerOptions {
   /** Calls a failed handler again before it counts as failed, which keeps the order. Default: no retry. */
   readonly retry?: RetryOptions | undefined
-  /** How long one call may take. Then its signal aborts, and it fails with a `TimeoutError`. Default: no limit. */
+  /**
+   * How long one call may take. Then its signal aborts, and it fails with a `TimeoutError`. Default: no limit.
+   *
+   * A handler that ignores its signal runs on beside later calls, so `concurrency` and `ordering` no longer hold. The loop warns once
+   * if one still runs a further `timeout` later.
+   */
   readonly timeout?: Duration.Input | undefined
   /** Stops this loop as a close does, and leaves the consumer open. */
   readonly signal?: AbortSignal | undefined
@@ -106,11 +111,32 @@ export const toEffectHandler = Effect.fnUntraced(function*<Input extends Envelop
   const isWorthRetry = (error: unknown, attempt: number): Effect.Effect<unknown> =>
     retry === undefined || attempt > retry.times ? Effect.void : Effect.promise(async () => retry.when(error))
 
-  const handle = (input: Input, attempt = 1): Effect.Effect<unknown, unknown> => {
+  const scope = yield* Effect.scope
+  let hasWarned = false
+  const warn = Effect.suspend(() => {
+    if (hasWarned) return Effect.void
+    hasWarned = true
+    const line = `${call.topic}: a handler still runs after twice its timeout of ${Duration.toMillis(timeout!)} ms, ` +
+      "beside later calls, so concurrency and ordering don't hold; pass its signal to what it awaits, or raise timeout"
+    return logWarning("handler_outlives_timeout", call.topic, line)
+  })
+
+  const callOnce = (input: Input, attempt: number): Effect.Effect<unknown, unknown> => {
     // Each attempt gets its own array, because the handler may empty it.
-    const once = fromAsync((context) => handler(Array.isArray(input) ? [...input] as never : input, context), attempt)
-    return Effect.catch(
-      within(once, timeout, call, "the handler has not ended"),
+    const work = (context: HandlerContext) => handler(Array.isArray(input) ? [...input] as never : input, context)
+    if (timeout === undefined) return fromAsync(work, attempt)
+    let running: Promise<unknown> | undefined
+    const once = fromAsync((context) => running = Promise.resolve(work(context)), attempt)
+    return Effect.tapError(within(once, timeout, call, "the handler has not ended"), () => {
+      if (hasWarned) return Effect.void
+      const ended = Effect.promise(() => Promise.allSettled([running]))
+      return Effect.forkIn(Effect.timeoutOrElse(ended, { duration: timeout, orElse: () => warn }), scope)
+    })
+  }
+
+  const handle = (input: Input, attempt = 1): Effect.Effect<unknown, unknown> =>
+    Effect.catch(
+      callOnce(input, attempt),
       (error) =>
         Effect.flatMap(isWorthRetry(error, attempt), (isWorth) => {
           const messages = [input].flat() as ReadonlyArray<Envelope>
@@ -129,6 +155,5 @@ export const toEffectHandler = Effect.fnUntraced(function*<Input extends Envelop
           )
         })
     )
-  }
   return (input: Input) => handle(input)
 })

@@ -67,6 +67,9 @@ export const logRules = {
   silence: O.withDefault(O.listOf(O.text), [])
 }
 
+/** For calls without a client. Effect's own logger would write warnings to standard output. */
+export const consoleContext = (): Context.Context<never> => loggingContext(toConsole, "info")
+
 export const loggingContext = (logger: Logger, lowest: LogLevel | "silent"): Context.Context<never> => {
   const adapter = EffectLogger.make(({ cause, fiber, logLevel, message: parts }) => {
     const level = lineLevels.find((level) => levels[level] === logLevel) ?? (logLevel === "Fatal" ? "error" : "debug")
