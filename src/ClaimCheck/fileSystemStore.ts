@@ -3,16 +3,21 @@
  *
  * A file is renamed into place only after it is fully on disk, so no reader sees a partial file, even after a crash.
  * Files that are being written or removed have temporary names in `<folder>/.incoming`.
+ *
+ * A store's folder is never empty, but its mount point is after an unmount. That is an outage, and a missing file then says nothing
+ * of its object. So no call may leave anything in an empty folder.
  */
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as FileSystem from "effect/FileSystem"
 import * as Option from "effect/Option"
 import * as Path from "effect/Path"
-import type { PlatformError } from "effect/PlatformError"
+import { PlatformError } from "effect/PlatformError"
+import * as Predicate from "effect/Predicate"
 import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import { createHash, randomUUID } from "node:crypto"
+import { syncFolder } from "../internal/syncFolder.ts"
 import * as Content from "./content.ts"
 import { ClaimKeyError, ClaimNotFoundError, ClaimStoreError, type StoreError } from "./errors.ts"
 import { shown } from "./framing.ts"
@@ -23,7 +28,7 @@ const leftoverMillis = 24 * 60 * 60 * 1000
 const safeKey = /^[a-z0-9](?:[a-z0-9._-]{0,198}[a-z0-9])?$/
 const shardName = /^[0-9a-f]{2}$/
 
-/** The subfolder that every file store has, by which a folder is recognized as a store. */
+/** The subfolder that every file store makes, by which a folder is recognized as a store. */
 export const markOf = (folder: string): string => `${folder}/${incoming}`
 
 /** The two subfolder names for a key. Undefined for a key that this store rejects. */
@@ -32,6 +37,42 @@ export const shardsOf = (key: string): readonly [string, string] | undefined => 
   const digest = Content.parse(key)?.sha256 ?? createHash("sha256").update(key).digest("hex")
   return [digest.slice(0, 2), digest.slice(2, 4)]
 }
+
+const shardsIn = (fs: FileSystem.FileSystem, folder: string) =>
+  Effect.map(fs.readDirectory(folder), (names) => names.filter((name) => shardName.test(name)).sort())
+
+/** The objects in a folder. */
+const filesIn = (fs: FileSystem.FileSystem, root: string) =>
+  Stream.fromArrayEffect(shardsIn(fs, root)).pipe(
+    Stream.mapEffect((first) =>
+      Effect.map(shardsIn(fs, `${root}/${first}`), (names) => names.map((second) => `${first}/${second}`))
+    ),
+    Stream.flattenIterable,
+    Stream.mapEffect((shards) =>
+      Effect.map(
+        fs.readDirectory(`${root}/${shards}`),
+        (names) =>
+          names.filter((key) => shardsOf(key)?.join("/") === shards).sort()
+            .map((key) => ({ key, file: `${root}/${shards}/${key}` }))
+      )
+    ),
+    Stream.flattenIterable
+  )
+
+/** Whether a folder has the mark of a store, or an object. A job that removes empty folders takes the mark away. */
+export const isStore = (fs: FileSystem.FileSystem, folder: string): Effect.Effect<boolean> =>
+  fs.exists(markOf(folder)).pipe(
+    Effect.flatMap((isMarked) =>
+      isMarked ? Effect.succeed(true) : Effect.map(Stream.runHead(filesIn(fs, folder)), Option.isSome)
+    ),
+    Effect.orElseSucceed(() => false)
+  )
+
+const isMissing = (error: PlatformError): boolean => error.reason._tag === "NotFound"
+
+/** Effect's own message lacks the system's reason, and calls a full disk "Unknown". */
+const reasonOf = ({ message, reason: { cause } }: PlatformError): string =>
+  Predicate.hasProperty(cause, "code") && cause instanceof Error ? `${message}: ${cause.message}` : message
 
 export const make = Effect.fnUntraced(function*(
   options: { readonly folder: string }
@@ -45,17 +86,49 @@ export const make = Effect.fnUntraced(function*(
   const clock = yield* Clock.Clock
   const root = path.resolve(options.folder)
   const writing = path.join(root, incoming)
-  yield* fs.makeDirectory(writing, { recursive: true })
+  // A consumer may have the store read-only, and can't make a removed subfolder again.
+  yield* Effect.catch(
+    fs.makeDirectory(writing, { recursive: true }),
+    (error) => Effect.flatMap(isStore(fs, root), (isOne) => isOne ? Effect.void : Effect.fail(error))
+  )
 
-  const isMissing = (error: PlatformError): boolean => error.reason._tag === "NotFound"
+  type Operation = ClaimStoreError["operation"]
 
-  const failed = (key: string, operation: ClaimStoreError["operation"]) => (cause: PlatformError) =>
-    new ClaimStoreError({
-      key,
-      operation,
-      message: `${operation} of ${shown(key)} in ${root}: ${cause.message}`,
-      cause
-    })
+  const errorOf = (key: string, operation: Operation, why: string, cause?: PlatformError) =>
+    new ClaimStoreError({ key, operation, message: `${operation} of ${shown(key)} in ${root}: ${why}`, cause })
+
+  const failed = (key: string, operation: Operation) => (cause: PlatformError) =>
+    errorOf(key, operation, reasonOf(cause), cause)
+
+  /** Fails unless the folder is known to have an entry. */
+  const checkFolder = Effect.fnUntraced(function*(key: string, operation: Operation) {
+    if (yield* Effect.orElseSucceed(fs.exists(writing), () => false)) return undefined
+    const names = yield* fs.readDirectory(root).pipe(
+      Effect.catchIf(isMissing, () => Effect.succeed([])),
+      Effect.mapError(failed(key, operation))
+    )
+    if (names.length > 0) return undefined
+    return yield* errorOf(key, operation, `the folder is gone or empty; mount it again, or create ${writing}`)
+  })
+
+  /** Gives a step the store's errors. If it misses a file, the reason may be an outage. */
+  const named = (key: string, operation: Operation) => <A, R>(step: Effect.Effect<A, PlatformError, R>) =>
+    Effect.catch(step, (error) =>
+      Effect.andThen(
+        isMissing(error) ? checkFolder(key, operation) : Effect.void,
+        Effect.fail(failed(key, operation)(error))
+      ))
+
+  /** Makes one folder, and none of its parents. */
+  const makeFolder = (folder: string) =>
+    Effect.catchIf(fs.makeDirectory(folder), ({ reason }) => reason._tag === "AlreadyExists", () => Effect.void)
+
+  /** Runs a step that makes a name in `.incoming`, and makes that folder again if it was removed. */
+  const withIncoming = <A, R>(key: string, operation: Operation, step: Effect.Effect<A, PlatformError, R>) =>
+    Effect.catch(step, (error) =>
+      isMissing(error)
+        ? Effect.andThen(checkFolder(key, operation), named(key, operation)(Effect.andThen(makeFolder(writing), step)))
+        : Effect.fail(failed(key, operation)(error)))
 
   /** Validates a key and calls `use` with its file path. No other code turns keys into paths. */
   const at = <A, E, R>(
@@ -78,28 +151,66 @@ export const make = Effect.fnUntraced(function*(
 
   const putAtOf = (info: FileSystem.File.Info): number => Option.getOrElse(info.mtime, () => new Date(0)).getTime()
 
-  /** A temporary file path. The file is removed when the scope closes, unless it was renamed. */
+  /** A temporary path. What is there is removed when the scope closes. */
   const temporary: Effect.Effect<string, never, Scope.Scope> = Effect.acquireRelease(
     Effect.sync(() => path.join(writing, randomUUID())),
-    (file) => Effect.ignore(fs.remove(file, { force: true }))
+    (file) => Effect.ignore(fs.remove(file, { force: true, recursive: true }))
   )
 
-  /** Syncs a folder, which makes a rename durable. Errors are ignored, because some systems can't open a folder. */
-  const syncFolder = (folder: string) =>
-    Effect.ignore(Effect.scoped(Effect.flatMap(fs.open(folder, { flag: "r" }), (file) => file.sync)))
+  /** A new first subfolder is moved out of `.incoming`. That fails after an unmount, where making it in its place would succeed. */
+  const makeShards = ([first, second]: readonly [string, string]) => {
+    const makeSecond = makeFolder(path.join(root, first, second))
+    return Effect.catchIf(makeSecond, isMissing, () =>
+      Effect.scoped(Effect.gen(function*() {
+        const staged = yield* temporary
+        yield* fs.makeDirectory(staged)
+        // A rename replaces an empty folder, which another put may be about to use.
+        yield* fs.makeDirectory(path.join(staged, second))
+        yield* Effect.catch(fs.rename(staged, path.join(root, first)), (error) =>
+          Effect.mapError(makeSecond, () => error))
+      })))
+  }
 
-  const publish = Effect.fnUntraced(function*(file: string, target: string, shards: readonly [string, string]) {
+  /**
+   * Whether an object is there and right. Its modification time is then renewed, so that cleanup keeps it. If that fails, it
+   * must be written again: its file may have just been removed, or belong to another user.
+   */
+  const keep = (target: string, isRight: Effect.Effect<boolean, PlatformError>) =>
+    isRight.pipe(
+      Effect.tap((isSo) => {
+        const now = new Date(clock.currentTimeMillisUnsafe())
+        return isSo ? fs.utimes(target, now, now) : Effect.void
+      }),
+      Effect.orElseSucceed(() => false)
+    )
+
+  const publish = Effect.fnUntraced(function*(
+    file: string,
+    target: string,
+    shards: readonly [string, string],
+    isRight: Effect.Effect<boolean, PlatformError>
+  ) {
     const first = path.join(root, shards[0])
     const second = path.join(first, shards[1])
     const isNew = !(yield* fs.exists(second))
-    if (isNew) yield* fs.makeDirectory(second, { recursive: true })
-    yield* fs.rename(file, target)
-    yield* syncFolder(second)
+    if (isNew) yield* makeShards(shards)
+    // Windows doesn't replace a file that a consumer has open.
+    yield* Effect.catch(
+      fs.rename(file, target),
+      (error) => Effect.flatMap(keep(target, isRight), (isKept) => isKept ? Effect.void : Effect.fail(error))
+    )
+    yield* syncFolder(fs, second)
     if (isNew) {
-      yield* syncFolder(first)
-      yield* syncFolder(root)
+      yield* syncFolder(fs, first)
+      yield* syncFolder(fs, root)
     }
   })
+
+  const hasDigest = (file: string, sha256: string): Effect.Effect<boolean, PlatformError> =>
+    Effect.map(
+      Stream.runFold(fs.stream(file), () => createHash("sha256"), (hash, piece) => hash.update(piece)),
+      (hash) => hash.digest("hex") === sha256
+    )
 
   const isSame = (file: string, bytes: Uint8Array): Effect.Effect<boolean, PlatformError> =>
     Effect.flatMap(statOf(file), (info) =>
@@ -116,60 +227,45 @@ export const make = Effect.fnUntraced(function*(
   const put = (key: string, bytes: Uint8Array) =>
     at(key, (target, shards) =>
       Effect.scoped(Effect.gen(function*() {
-        // If the same object exists, renew its modification time so that cleanup keeps it. If renewing fails, write the object
-        // again: its file may have just been removed, or belong to another user.
-        const now = new Date(clock.currentTimeMillisUnsafe())
-        const kept = yield* isSame(target, bytes).pipe(
-          Effect.flatMap((same) => same ? Effect.as(fs.utimes(target, now, now), true) : Effect.succeed(false)),
-          Effect.orElseSucceed(() => false)
-        )
-        if (kept) return
+        const isRight = isSame(target, bytes)
+        if (yield* keep(target, isRight)) return
         const file = yield* temporary
         yield* Effect.scoped(Effect.flatMap(
-          fs.open(file, { flag: "wx" }),
-          (handle) => Effect.andThen(handle.writeAll(bytes), handle.sync)
+          withIncoming(key, "put", fs.open(file, { flag: "wx" })),
+          (handle) => named(key, "put")(Effect.andThen(handle.writeAll(bytes), handle.sync))
         ))
-        yield* publish(file, target, shards)
-      })).pipe(Effect.mapError(failed(key, "put"))))
+        yield* named(key, "put")(publish(file, target, shards, isRight))
+      })))
 
   const putStream = <E, R>(
     stream: Stream.Stream<Uint8Array, E, R>,
     keyOf: (content: Content.Content) => string
   ): Effect.Effect<string, StoreError | E, R> =>
     Effect.scoped(Effect.gen(function*() {
-      const broken = Effect.mapError(failed("", "put"))
+      const broken = named("", "put")
       const file = yield* temporary
       const meter = new Content.Meter()
       yield* Effect.scoped(Effect.gen(function*() {
-        const handle = yield* broken(fs.open(file, { flag: "wx" }))
+        const handle = yield* withIncoming("", "put", fs.open(file, { flag: "wx" }))
         yield* Stream.runForEach(stream, (bytes) => {
           meter.add(bytes)
           return broken(handle.writeAll(bytes))
         })
         yield* broken(handle.sync)
       }))
-      const key = keyOf(meter.content())
-      yield* at(key, (target, shards) => Effect.mapError(publish(file, target, shards), failed(key, "put")))
+      const content = meter.content()
+      const key = keyOf(content)
+      yield* at(key, (target, shards) =>
+        named(key, "put")(publish(file, target, shards, hasDigest(target, content.sha256))))
       return key
     }))
-
-  /** A store has at least its subfolder for writing. After an unmount it has nothing, and a missing file says nothing of its object. */
-  const checkFolder = Effect.fnUntraced(function*(key: string) {
-    const isGone = yield* Effect.match(fs.readDirectory(root), {
-      onFailure: isMissing,
-      onSuccess: (names) => names.length === 0
-    })
-    if (!isGone) return undefined
-    const message = `get of ${shown(key)} in ${root}: the folder is gone or empty; mount it again, or create ${writing}`
-    return yield* new ClaimStoreError({ key, operation: "get", message })
-  })
 
   const get = (key: string) =>
     at(
       key,
       (file) =>
         Effect.catch(fs.readFile(file), (error) =>
-          isMissing(error) ? checkFolder(key) : Effect.fail(failed(key, "get")(error)))
+          isMissing(error) ? checkFolder(key, "get") : Effect.fail(failed(key, "get")(error)))
     )
 
   const getStream = (key: string): Stream.Stream<Uint8Array, StoreError> =>
@@ -178,19 +274,18 @@ export const make = Effect.fnUntraced(function*(
         Stream.catch(fs.stream(file), (error): Stream.Stream<never, StoreError> => {
           if (!isMissing(error)) return Stream.fail(failed(key, "get")(error))
           const missing = new ClaimNotFoundError({ key, message: `${root} has no object ${shown(key)}` })
-          return Stream.fromEffect(Effect.andThen(checkFolder(key), Effect.fail(missing)))
+          return Stream.fromEffect(Effect.andThen(checkFolder(key, "get"), Effect.fail(missing)))
         })
       )))
 
-  const has = (key: string) =>
-    at(key, (file) => Effect.mapError(Effect.map(statOf(file), Option.isSome), failed(key, "has")))
-
   const size = (key: string) =>
     at(key, (file) =>
-      Effect.mapError(
-        Effect.map(statOf(file), (info) => Option.isNone(info) ? undefined : Number(info.value.size)),
-        failed(key, "has")
+      Effect.flatMap(
+        Effect.mapError(statOf(file), failed(key, "has")),
+        (info) => Option.isNone(info) ? checkFolder(key, "has") : Effect.succeed(Number(info.value.size))
       ))
+
+  const has = (key: string) => Effect.map(size(key), (bytes) => bytes !== undefined)
 
   const remove = (key: string) =>
     at(key, (file) => Effect.mapError(fs.remove(file, { force: true }), failed(key, "remove")))
@@ -207,7 +302,7 @@ export const make = Effect.fnUntraced(function*(
           Option.isSome(info) && putAtOf(info.value) <= putBefore
         if (!isOld(yield* statOf(file))) return false
         const aside = path.join(writing, randomUUID())
-        yield* fs.rename(file, aside)
+        yield* withIncoming(key, "remove", fs.rename(file, aside))
         if (isOld(yield* statOf(aside))) {
           yield* fs.remove(aside)
           return true
@@ -216,30 +311,11 @@ export const make = Effect.fnUntraced(function*(
         return false
       }).pipe(
         Effect.uninterruptible,
-        Effect.catchIf(isMissing, () => Effect.succeed(false)),
-        Effect.mapError(failed(key, "remove"))
+        Effect.catchTag("PlatformError", (error) => Effect.fail(failed(key, "remove")(error))),
+        Effect.catchIf(({ cause }) => cause instanceof PlatformError && isMissing(cause), () => Effect.succeed(false))
       ))
 
-  const folders = (folder: string) =>
-    Effect.map(fs.readDirectory(folder), (names) => names.filter((name) => shardName.test(name)).sort())
-
-  const list = Stream.fromEffect(folders(root)).pipe(
-    Stream.flattenIterable,
-    Stream.mapEffect((first) =>
-      Effect.map(folders(path.join(root, first)), (names) => names.map((second) => [first, second] as const))
-    ),
-    Stream.flattenIterable,
-    Stream.mapEffect(([first, second]) =>
-      Effect.map(
-        fs.readDirectory(path.join(root, first, second)),
-        (names) =>
-          names.filter((key) => shardsOf(key)?.join() === `${first},${second}`).sort().map((key) => ({
-            key,
-            file: path.join(root, first, second, key)
-          }))
-      )
-    ),
-    Stream.flattenIterable,
+  const list = filesIn(fs, root).pipe(
     Stream.mapEffect(({ file, key }) =>
       Effect.map(
         statOf(file),
@@ -256,7 +332,9 @@ export const make = Effect.fnUntraced(function*(
     for (const name of yield* fs.readDirectory(writing)) {
       const file = path.join(writing, name)
       const info = yield* statOf(file)
-      if (Option.isSome(info) && putAtOf(info.value) < before) yield* Effect.ignore(fs.remove(file))
+      if (Option.isSome(info) && putAtOf(info.value) < before) {
+        yield* Effect.ignore(fs.remove(file, { recursive: true }))
+      }
     }
   }).pipe(Effect.ignore)
 

@@ -10,7 +10,16 @@ import { systemError } from "effect/PlatformError"
 import { type ChildProcess, spawn } from "node:child_process"
 import { randomBytes } from "node:crypto"
 import { once } from "node:events"
-import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "node:fs"
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmdirSync,
+  statSync,
+  utimesSync,
+  writeFileSync
+} from "node:fs"
 import { basename, join } from "node:path"
 import { fileURLToPath } from "node:url"
 import * as FileSystemStore from "../../src/ClaimCheck/fileSystemStore.ts"
@@ -293,6 +302,151 @@ describe("files of a store", () => {
         assert.include(error.message, folder)
       })
     ))
+})
+
+describe("what operators do to a store's folder", () => {
+  const bytes = randomBytes(1000)
+  const key = keyFor(bytes)
+  const puts = {
+    put: (store: ClaimCheckStore.Store) => store.put(key, bytes),
+    putStream: (store: ClaimCheckStore.Store) => Effect.asVoid(store.putStream(Stream.make(bytes), () => key))
+  }
+  const ways = ["put", "putStream"] as const
+  const refuse = (_tag: "Unknown" | "PermissionDenied", method: string, message: string) => () =>
+    Effect.fail(systemError({
+      _tag,
+      module: "FileSystem",
+      method,
+      cause: Object.assign(new Error(message), { code: message.split(":")[0] })
+    }))
+  const unmount = (folder: string) => {
+    renameSync(folder, `${folder}-volume`)
+    mkdirSync(folder)
+  }
+
+  it.live.each(ways)(
+    "%s makes nothing in the bare mount point, whenever the volume is unmounted",
+    (way) =>
+      inFolder((home) =>
+        Effect.gen(function*() {
+          for (let at = 0, isUnmounted = true; isUnmounted; at++) {
+            const folder = join(home, `${at}`)
+            let left = Infinity
+            const counting = <F extends (...args: Array<any>) => Effect.Effect<any, any, any>>(call: F) =>
+              ((...args) => Effect.suspend(() => (left-- === 0 && unmount(folder), call(...args)))) as F
+            const store = yield* storeWith(folder, (fs) => ({
+              exists: counting(fs.exists),
+              makeDirectory: counting(fs.makeDirectory),
+              open: counting(fs.open),
+              rename: counting(fs.rename),
+              stat: counting(fs.stat)
+            }))
+            left = at
+            const result = yield* Effect.result(puts[way](store))
+            isUnmounted = left < 0
+            if (isUnmounted) assert.deepStrictEqual(readdirSync(folder), [], `before call ${at}`)
+            if (result._tag === "Failure") assert.include(result.failure.message, "mount it again")
+            else assert.lengthOf(objectsIn(isUnmounted ? `${folder}-volume` : folder), 1)
+          }
+        })
+      )
+  )
+
+  it.live("no call takes an empty or unreadable folder for a missing object", () =>
+    inFolder((home) =>
+      Effect.gen(function*() {
+        const folder = join(home, "store")
+        const store = yield* storeIn(folder)
+        const blind = yield* storeWith(
+          folder,
+          () => ({ readDirectory: refuse("Unknown", "readDirectory", "EIO: i/o error") })
+        )
+        unmount(folder)
+        for (const [one, why] of [[store, "mount it again"], [blind, "EIO"]] as const) {
+          for (const call of [one.get(key), one.has(key), one.size(key), puts.put(one), puts.putStream(one)]) {
+            assert.include((yield* Effect.flip<unknown, Error, never>(call)).message, why)
+          }
+        }
+        assert.deepStrictEqual(readdirSync(folder), [])
+      })
+    ))
+
+  it.live.each(ways)(
+    "%s and removeUnused make a deleted .incoming again",
+    (way) =>
+      inFolder((folder) =>
+        Effect.gen(function*() {
+          const store = yield* storeIn(folder)
+          yield* store.put("other", bytes)
+          rmdirSync(join(folder, ".incoming"))
+          yield* puts[way](store)
+          assert.isTrue(bytes.equals((yield* store.get(key))!))
+          rmdirSync(join(folder, ".incoming"))
+          assert.isTrue(yield* store.removeUnused(key, Infinity))
+        })
+      )
+  )
+
+  it.live("a read-only store opens without .incoming, but another read-only folder doesn't", () =>
+    inFolder((folder) =>
+      Effect.gen(function*() {
+        const readOnly = () => ({ makeDirectory: refuse("Unknown", "makeDirectory", "EROFS: read-only file system") })
+        yield* Effect.flip(storeWith(folder, readOnly))
+        yield* puts.put(yield* storeIn(folder))
+        rmdirSync(join(folder, ".incoming"))
+        assert.isTrue(yield* (yield* storeWith(folder, readOnly)).has(key))
+      })
+    ))
+
+  it.live("puts side by side share their new subfolders", () =>
+    inFolder((folder) =>
+      Effect.gen(function*() {
+        const store = yield* storeIn(folder)
+        const keys = Array.from({ length: 24 }, (_, i) => `sha256-ab0${i % 3}${"0".repeat(60)}-${i}`)
+        yield* Effect.forEach(keys, (one) => store.put(one, bytes), { concurrency: "unbounded" })
+        assert.sameMembers(objectsIn(folder).map((file) => basename(file)), keys)
+        assert.deepStrictEqual(readdirSync(join(folder, ".incoming")), [])
+      })
+    ))
+
+  it.live.each(["ENOSPC: no space left on device", "EROFS: read-only file system", "EMFILE: too many open files"])(
+    "an error names the system's reason %s",
+    (reason) =>
+      inFolder((folder) =>
+        Effect.gen(function*() {
+          const fail = refuse("Unknown", "open", reason)
+          const store = yield* storeWith(folder, () => ({ open: fail, readFile: fail }))
+          for (const call of [puts.put(store), puts.putStream(store), store.get(key)]) {
+            assert.include((yield* Effect.flip<unknown, Error, never>(call)).message, reason)
+          }
+        })
+      )
+  )
+
+  it.live.each(ways)(
+    "%s that may not replace an open file succeeds if that is right, and renews it",
+    (way) =>
+      inFolder((folder) =>
+        Effect.gen(function*() {
+          const theirs = yield* storeIn(folder)
+          let content = bytes
+          // As on Windows, where another sender has just stored the object, and a consumer reads it.
+          const ours = yield* storeWith(folder, (fs) => ({
+            rename: (from, to) =>
+              basename(to) !== key ? fs.rename(from, to) : Effect.orDie(theirs.put(key, content)).pipe(
+                Effect.andThen(Effect.sync(() => utimesSync(to, 1, 1))),
+                Effect.andThen(refuse("PermissionDenied", "rename", "EPERM: operation not permitted"))
+              )
+          }))
+          yield* puts[way](ours)
+          assert.isFalse(yield* theirs.removeUnused(key, Date.now() - 60_000))
+          assert.lengthOf(filesIn(folder), 1)
+          yield* theirs.remove(key)
+          content = randomBytes(1000)
+          assert.include((yield* Effect.flip(puts[way](ours))).message, "EPERM")
+        })
+      )
+  )
 })
 
 describe("several processes on one store folder", () => {

@@ -73,7 +73,7 @@ const openFolder = Effect.fnUntraced(function*(folder: string) {
   const fs = yield* FileSystem.FileSystem
   const info = yield* Effect.mapError(fs.stat(folder), Errors.unreadable(folder, "--store"))
   if (info.type !== "Directory") return yield* Errors.failure(`${folder} is not a folder; check --store`)
-  if (!(yield* Effect.orElseSucceed(fs.exists(FileSystemStore.markOf(folder)), () => false))) {
+  if (!(yield* FileSystemStore.isStore(fs, folder))) {
     return yield* Errors.failure(`${folder} is not a claim store; check --store`)
   }
   return ClaimCheckStore.make(yield* FileSystemStore.make({ folder }))

@@ -10,13 +10,17 @@ import type { PlatformError } from "effect/PlatformError"
 import * as Stream from "effect/Stream"
 import { randomUUID } from "node:crypto"
 import type { ByteStream } from "../../Consumer.ts"
+import { syncFolder } from "../../internal/syncFolder.ts"
 import type { Message } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import * as Errors from "../output/errors.ts"
 import * as FileName from "./fileName.ts"
 
 export interface Inbox {
-  /** Writes a message's bytes to a file as they arrive, and returns its path and size. An incomplete message leaves no file. */
+  /**
+   * Writes a message's bytes to a file as they arrive, and returns its path and size. The file is then on the disk, so the message
+   * may be acknowledged. An incomplete message leaves no file.
+   */
   readonly save: (
     message: Message<ByteStream>,
     /**
@@ -45,13 +49,15 @@ export const make = Effect.fnUntraced(function*(
    * Creates a folder and its parents. Node's recursive `mkdir` loops forever if the parent exists and the folder can't be
    * created, as under a dangling symbolic link.
    */
-  const makeFolder = (path: string): Effect.Effect<void, PlatformError> =>
-    Effect.catch(fs.makeDirectory(path), (error) =>
+  const makeFolder = (path: string): Effect.Effect<void, PlatformError> => {
+    const makeLast = Effect.andThen(fs.makeDirectory(path), syncFolder(fs, dirname(path)))
+    return Effect.catch(makeLast, (error) =>
       error.reason._tag === "AlreadyExists"
         ? Effect.void
         : error.reason._tag === "NotFound" && dirname(path) !== path
-        ? Effect.andThen(makeFolder(dirname(path)), fs.makeDirectory(path))
+        ? Effect.andThen(makeFolder(dirname(path)), makeLast)
         : Effect.fail(error))
+  }
 
   const root = yield* makeFolder(folder).pipe(
     Effect.andThen(fs.access(folder, { writable: true })),
@@ -124,6 +130,7 @@ export const make = Effect.fnUntraced(function*(
           size += bytes.length
           return Effect.mapError(open.writeAll(bytes), cantWrite)
         })
+        yield* Effect.mapError(open.sync, cantWrite)
       })))
       const name = () => parent === undefined ? FileName.flat(names()) : names().at(-1)!
       const finish = () => Effect.mapError(publish(temporary, target, name()), cantWrite)
@@ -131,6 +138,7 @@ export const make = Effect.fnUntraced(function*(
         // Remove the temporary file after a failure, so that only complete files remain.
         Effect.onError(() => Effect.ignore(fs.remove(temporary, { force: true })))
       )
+      yield* syncFolder(fs, target)
       return { file, size }
     })
 
