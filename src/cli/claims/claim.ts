@@ -6,6 +6,7 @@
 import * as Command from "effect/cli/Command"
 import * as Flag from "effect/cli/Flag"
 import * as Effect from "effect/Effect"
+import { identity } from "effect/Function"
 import * as Option from "effect/Option"
 import * as Stream from "effect/Stream"
 import * as ClaimCheck from "../../ClaimCheck.ts"
@@ -103,6 +104,8 @@ const line = ({ key, kind, messageId, problem, size, stored }: Shown): string =>
     ...(problem === null ? [] : [problem])
   ].join("\t")
 
+const askedAtOnce = 16
+
 const runShow = Effect.fnUntraced(
   function*(input: Command.Command.Config.Infer<typeof showFlags>, exclude: ExcludeEntries) {
     const store = yield* openStore(input)
@@ -127,15 +130,22 @@ const runShow = Effect.fnUntraced(
       (message) => isDeliverable(message) && (wanted === undefined || isMeant(wanted, message.messageId))
     )
     let count = 0
-    yield* Stream.runForEach(
-      messages,
-      (message) =>
-        !message.isComplete ?
-          Effect.logWarning(`message ${message.messageId} is left out: it lacks chunks`) :
-          Effect.flatMap(Effect.andThen(requireReadable(message), look(message, store)), (shown) => {
-            count++
-            return write(Buffer.from(`${input.json ? JSON.stringify(shown) : line(shown)}\n`))
+    const print = (shown: Shown) => {
+      count++
+      return write(Buffer.from(`${input.json ? JSON.stringify(shown) : line(shown)}\n`))
+    }
+    yield* messages.pipe(
+      // A question holds no payload. Its answer is what to do at the message's turn, so a failure cuts off no earlier line.
+      Stream.map((message): Effect.Effect<Effect.Effect<void, Errors.Failure | ClaimCheck.ClaimCheckError>> =>
+        message.isComplete
+          ? Effect.match(Effect.andThen(requireReadable(message), look(message, store)), {
+            onFailure: Effect.fail,
+            onSuccess: (shown) => Effect.suspend(() => print(shown))
           })
+          : Effect.succeed(Effect.logWarning(`message ${message.messageId} is left out: it lacks chunks`))
+      ),
+      Stream.mapEffect(identity, { concurrency: askedAtOnce }),
+      Stream.runForEach(identity)
     )
     if (wanted !== undefined && count === 0) {
       return yield* Errors.failure(

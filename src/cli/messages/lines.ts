@@ -53,11 +53,15 @@ class LineCutter {
   }
 }
 
+/** The lines of pieces that come together stay together, up to 4,096 of them. */
 export const lines = <E, R>(stdin: Stream.Stream<Uint8Array, E, R>): Stream.Stream<Uint8Array, E, R> =>
   Stream.suspend(() => {
     const cutter = new LineCutter()
+    function* cutAll(pieces: ReadonlyArray<Uint8Array>) {
+      for (const bytes of pieces) yield* cutter.cut(bytes, false)
+    }
     return Stream.concat(
-      Stream.flatMap(stdin, (bytes) => Stream.fromIterable(cutter.cut(bytes, false))),
+      Stream.flatMap(Stream.chunks(stdin), (pieces) => Stream.fromIterable(cutAll(pieces), { chunkSize: 4096 })),
       Stream.suspend(() => Stream.fromIterable(cutter.cut(empty, true)))
     )
   })

@@ -11,6 +11,7 @@ import * as Stream from "effect/Stream"
 import * as Codec from "../../Codec.ts"
 import * as Producer from "../../Producer.ts"
 import * as Compression from "../../Protocol/compression.ts"
+import { isPulsarError, type PulsarError } from "../../PulsarError.ts"
 import { Telemetry, type TelemetryEvent } from "../../Telemetry.ts"
 import * as Topic from "../../Topic.ts"
 import * as TopicName from "../../TopicName.ts"
@@ -26,6 +27,7 @@ import { type Copy, idOf, makeCopier } from "./copies.ts"
 import * as Files from "./files.ts"
 import { makeLineReader, noTime } from "./jsonLine.ts"
 import { lines } from "./lines.ts"
+import { readAhead } from "./readAhead.ts"
 
 const flags = {
   topic: Flags.topic,
@@ -135,6 +137,8 @@ const standardInput = Stream.unwrap(Effect.gen(function*() {
   )
 }))
 
+const inputLines = lines(readAhead(standardInput))
+
 const producerOptionsOf = (input: Input) => ({
   compression: input.compression,
   hashingScheme: input.hashingScheme,
@@ -197,6 +201,41 @@ const encoderOf = Effect.fnUntraced(function*({ key, topic }: Input) {
     : encoder
 })
 
+/** Whether a `sendAll` has refused one of its values, and so has sent none of them. */
+const isRefused = ({ reason }: PulsarError): boolean =>
+  reason._tag === "MessageTooLargeError"
+    ? reason.wasSent !== true
+    : ["InvalidConfigError", "EncodeError", "IncompatibleSchemaError"].includes(reason._tag)
+
+/**
+ * Sends the values of the lines with these numbers in one call. If one is refused, it halves them until all before that one are sent.
+ * The error says where to resume.
+ */
+const sendNumbered = <A, E, R>(
+  values: ReadonlyArray<A>,
+  numbers: ReadonlyArray<number>,
+  send: (values: ReadonlyArray<A>) => Effect.Effect<void, E, R>
+): Effect.Effect<void, E | Errors.Midway, R> =>
+  Effect.catch(send(values), (cause): Effect.Effect<void, E | Errors.Midway, R> => {
+    if (!isPulsarError(cause) || cause.operation !== "send") return Effect.fail(cause)
+    const midway = (done: string) => Effect.fail(new Errors.Midway({ cause, done }))
+    const [first, last] = [numbers[0], numbers.at(-1)]
+    if (!isRefused(cause)) {
+      return midway(
+        first > 1
+          ? `the lines before line ${first} are sent, and any up to line ${last} may be`
+          : `any line up to line ${last} may be sent`
+      )
+    }
+    if (values.length === 1) {
+      return midway(`that is line ${first}${first > 1 ? ", and the lines before it are sent" : ""}`)
+    }
+    const part = (from: number, to?: number) =>
+      Effect.suspend(() => sendNumbered(values.slice(from, to), numbers.slice(from, to), send))
+    const half = values.length >> 1
+    return Effect.andThen(part(0, half), part(half))
+  })
+
 /** Sends the lines up to the first invalid one, so that the error can say where to resume. */
 const sendLines = <E, R>(
   read: (line: Uint8Array) => Effect.Effect<Copy, string>,
@@ -204,21 +243,23 @@ const sendLines = <E, R>(
 ) => {
   let number = 0
   return Stream.runForEachArray(
-    lines(standardInput),
+    inputLines,
     Effect.fnUntraced(function*(lines) {
       const copies: Array<Copy> = []
+      const numbers: Array<number> = []
       for (const line of lines) {
         number++
         if (isBlank(line)) continue
         const copy = yield* Effect.result(read(line))
         if (copy._tag === "Failure") {
-          yield* send(copies)
+          yield* sendNumbered(copies, numbers, send)
           const before = number > 1 ? "; the lines before it are sent" : ""
           return yield* Errors.failure(`line ${number}: ${copy.failure}${before}`)
         }
         copies.push(copy.success)
+        numbers.push(number)
       }
-      yield* send(copies)
+      yield* sendNumbered(copies, numbers, send)
     })
   )
 }
@@ -303,10 +344,12 @@ const sendBytes = Effect.fnUntraced(function*(
       const warn = yield* Effect.cached(Effect.logWarning(
         "a line holds carriage returns, and only a line feed ends a line; if they are line ends, add | tr '\\r' '\\n'"
       ))
-      return yield* Stream.runForEachArray(
-        lines(standardInput),
-        (values) => Effect.andThen(values.some((line) => line.includes(0x0d)) ? warn : Effect.void, sendAll(values))
-      )
+      let number = 0
+      return yield* Stream.runForEachArray(inputLines, (values) =>
+        Effect.andThen(
+          values.some((line) => line.includes(0x0d)) ? warn : Effect.void,
+          sendNumbered(values, values.map(() => ++number), sendAll)
+        ))
     }
     const value = yield* wholeInput
     if (value.length === 0) yield* admitEmpty(input)
@@ -379,6 +422,8 @@ export const produce = Command.make("produce", flags, (input) => Client.run("pro
       "warning.",
       "--lines drops a byte order mark, Windows line ends and blank lines at the end. Other carriage returns get a " +
       "warning.",
+      "Lines that have already been read are sent together, up to 4 MiB. If a send fails, the error says which lines " +
+      "are sent, and which may be.",
       "Empty input is sent as an empty message, with a warning. With --lines nothing is sent. With --no-empty, " +
       "--json or --key the command fails.",
       "--encode reads UTF-8 and UTF-16. It refuses a value that doesn't fit the schema, and an object that fits " +

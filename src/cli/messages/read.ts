@@ -29,7 +29,7 @@ import {
 import { type Entry, type ExcludeEntries, failIfDamaged, precedes } from "./omissions.ts"
 import { makePrinter } from "./printer.ts"
 import {
-  compactedOnly,
+  hasCompactedOnly,
   isEmpty,
   lastMessages,
   lastOfSegments,
@@ -74,12 +74,12 @@ type Input = Command.Command.Config.Infer<typeof flags>
 const warnOfCompacted = (input: Input) =>
   input.compacted ?
     Effect.void :
-    Effect.matchEffect(Stream.runHead(compactedOnly({ ...input, receiverQueueSize: 1 })), {
+    Effect.matchEffect(hasCompactedOnly(input), {
       onFailure: ({ message }) => Effect.logWarning(`cannot tell whether compacted messages are left out: ${message}`),
-      onSuccess: (found) =>
-        Option.isNone(found)
-          ? Effect.void
-          : Effect.logWarning("older messages exist only in the compacted topic, and are left out; pass --compacted")
+      onSuccess: (isFound) =>
+        isFound
+          ? Effect.logWarning("older messages exist only in the compacted topic, and are left out; pass --compacted")
+          : Effect.void
     })
 
 /**

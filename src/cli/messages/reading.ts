@@ -12,6 +12,7 @@ import * as PulsarClient from "../../PulsarClient.ts"
 import * as Reader from "../../Reader.ts"
 import * as Topic from "../../Topic.ts"
 import * as TopicName from "../../TopicName.ts"
+import { fewPartitions, type Share, sideBySide } from "./sideBySide.ts"
 
 export const rawTopic = (name: string) => Topic.make(name, { codec: Codec.nullable(Codec.bytes) })
 
@@ -33,7 +34,7 @@ export const patientOptions = (timeoutSeconds: number) => ({
   }
 })
 
-export interface Look {
+export interface Look extends Share {
   readonly topic: string
   readonly timeout: number
   readonly subscriptionPrefix?: string
@@ -51,6 +52,7 @@ export const readerOptions = (look: Look, start: Start, inclusive = false) => ({
   topic: rawTopic(look.topic),
   subscriptionPrefix: look.subscriptionPrefix ?? "effect-pulsar",
   receiverQueueSize: look.receiverQueueSize,
+  maxReceiveBytes: look.maxReceiveBytes,
   readCompacted: look.compacted,
   start,
   inclusive
@@ -93,8 +95,14 @@ export const openReader = Effect.fnUntraced(function*(look: Look, start: Start, 
 
 export type OpenReader = Effect.Success<ReturnType<typeof openReader>>
 
-const readAll = (look: Look) =>
-  Stream.unwrap(Effect.map(openReader(look, "earliest"), (reader) => reader.deliveriesToEnd))
+const readAll = (look: Look, start: Start = "earliest", inclusive = false) =>
+  Stream.map(
+    Stream.unwrap(Effect.map(openReader(look, start, inclusive), (reader) => reader.deliveriesToEnd)),
+    (message) => {
+      look.onBytes?.(message.payload?.length ?? 0)
+      return message
+    }
+  )
 
 const compactedOnlyOf = Effect.fnUntraced(function*(look: Look) {
   const firstStored = yield* Effect.cached(Stream.runHead(readAll({ ...look, compacted: false, receiverQueueSize: 1 })))
@@ -105,13 +113,25 @@ const compactedOnlyOf = Effect.fnUntraced(function*(look: Look) {
   )
 }, Stream.unwrap)
 
+const compactable = (topic: string) =>
+  !TopicName.isPersistent(topic) || TopicName.isScalable(topic) ? Effect.succeed([]) : PulsarClient.partitions(topic)
+
 /** The messages that only the compacted topic still has. Other readers get none of them. */
 export const compactedOnly = (look: Look) =>
-  !TopicName.isPersistent(look.topic) || TopicName.isScalable(look.topic) ? Stream.empty : Stream.flatMap(
-    Stream.fromArrayEffect(PulsarClient.partitions(look.topic)),
-    (topic) => compactedOnlyOf({ ...look, topic }),
-    { concurrency: 8 }
-  )
+  Stream.flatMap(Stream.fromArrayEffect(compactable(look.topic)), (topic) => compactedOnlyOf({ ...look, topic }), {
+    concurrency: fewPartitions
+  })
+
+/** Whether {@link compactedOnly} has a message. */
+export const hasCompactedOnly = Effect.fnUntraced(function*(look: Look) {
+  let isFound = false
+  yield* sideBySide(yield* compactable(look.topic), (topic, share) =>
+    isFound ? Effect.void : Effect.map(
+      Stream.runHead(compactedOnlyOf({ ...look, ...share, topic, receiverQueueSize: 1 })),
+      (first) => void (isFound ||= Option.isSome(first))
+    ))
+  return isFound
+})
 
 /** The partition that a message id names. */
 export const topicOf = (topic: string, { partition }: MessageId.MessageId): string =>
@@ -140,15 +160,19 @@ function* startsBefore({ entryId, ledgerId, partition }: MessageId.MessageId, co
   yield "earliest" as const
 }
 
-/**
- * Merges the messages of several partitions by time. Producers' clocks differ, so each message is sorted by the highest
- * time so far in its partition, which keeps each partition's order.
- */
+/** Producers' clocks differ, so each message of a partition gets the highest time so far, which keeps the partition's order. */
+const timed = <A>(items: ReadonlyArray<A>, partition: number, timeOf: (item: A) => number) => {
+  let time = 0
+  return items.map((item) => ({ item, partition, time: time = Math.max(time, timeOf(item)) }))
+}
+
+type Timed<A> = ReturnType<typeof timed<A>>
+
+const inOrder = <A>(all: Timed<A>): Timed<A> => all.sort((a, b) => a.time - b.time || a.partition - b.partition)
+
+/** Merges the messages of several partitions by time. */
 export const byTime = <A>(partitions: ReadonlyArray<ReadonlyArray<A>>, timeOf: (item: A) => number): Array<A> =>
-  partitions.flatMap((items) => {
-    let time = 0
-    return items.map((item) => ({ item, time: time = Math.max(time, timeOf(item)) }))
-  }).sort((a, b) => a.time - b.time).map(({ item }) => item)
+  inOrder(partitions.flatMap((items, index) => timed(items, index, timeOf))).map(({ item }) => item)
 
 type Raw = Delivery<Uint8Array | null>
 
@@ -157,8 +181,7 @@ const lastOfPartition = Effect.fnUntraced(
     let found: Array<Raw> = []
     for (const start of isEmpty(end) ? [] : startsBefore(end, count)) {
       found = []
-      const deliveries = Stream.unwrap(Effect.map(openReader(look, start, true), (reader) => reader.deliveriesToEnd))
-      yield* Stream.runForEach(deliveries, (message) =>
+      yield* Stream.runForEach(readAll(look, start, true), (message) =>
         Effect.sync(() => {
           const isCounted = message.isComplete && MessageId.compareEntries(message.messageId, end) <= 0
           if (isCounted && isWanted(message) && found.push(message) >= 2 * count) found = found.slice(-count)
@@ -173,18 +196,23 @@ const lastOfPartition = Effect.fnUntraced(
  * The last messages of a topic up to the given end of each partition, ordered by publish time. Reads only as far back as
  * necessary.
  */
-export const lastMessages = (
+export const lastMessages = Effect.fnUntraced(function*(
   look: Look,
   ends: ReadonlyArray<TopicMessageId>,
   count: number,
   isWanted: (message: Raw) => boolean
-) =>
-  Effect.map(
-    Effect.forEach(ends, ({ messageId, topic }) => lastOfPartition({ ...look, topic }, messageId, count, isWanted), {
-      concurrency: 8
-    }),
-    (parts) => byTime(parts, ({ publishTime }) => publishTime).slice(-count)
+) {
+  let found: Timed<Raw> = []
+  yield* sideBySide(
+    [...ends.entries()],
+    ([index, { messageId, topic }], share) =>
+      Effect.map(lastOfPartition({ ...look, ...share, topic }, messageId, count, isWanted), (own) => {
+        for (const one of timed(own, index, ({ publishTime }) => publishTime)) found.push(one)
+        if (found.length >= 2 * count) found = inOrder(found).slice(-count)
+      })
   )
+  return inOrder(found).slice(-count).map(({ item }) => item)
+})
 
 /** As `lastMessages`, on a scalable topic. A reader can't start at an id there, so this takes all messages. */
 export const lastOfSegments = Effect.fnUntraced(function*<E>(wanted: Stream.Stream<Raw, E>, count: number) {

@@ -45,6 +45,9 @@ export class Failure extends Data.TaggedError("CliFailure")<{
   }
 }
 
+/** An error, and a remark on what the command had done by then. */
+export class Midway extends Data.TaggedError("CliMidway")<{ readonly cause: unknown; readonly done: string }> {}
+
 export const failure = (message: string, cause?: unknown): Failure =>
   new Failure({ message: oneLine(message), code: exitCode.failure, details: causesOf(cause) })
 
@@ -104,6 +107,10 @@ export const describe = (cause: Cause.Cause<unknown>, circumstances: Circumstanc
   if (found === undefined) return failure("interrupted")
   const error = found._tag === "Fail" ? found.error : found.defect
   if (error instanceof Failure) return error
+  if (error instanceof Midway) {
+    const { code, details, message } = describe(Cause.fail(error.cause), circumstances)
+    return new Failure({ code, details, message: `${message}; ${error.done}` })
+  }
   if (PulsarError.isPulsarError(error)) return ofPulsar(error, circumstances)
   if (error instanceof PlatformError.PlatformError) {
     return failure(`${pathOf(error)}: ${whyNot(error)}`, error)
