@@ -9,6 +9,7 @@ import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
+import * as Fiber from "effect/Fiber"
 import * as Stream from "effect/Stream"
 import type { ByteSource, Codec, DecodeContext, Unsent } from "../Codec.ts"
 import { immediateExit } from "../internal/effectInternals.ts"
@@ -94,14 +95,14 @@ export const encoder = <A>(
 
 /**
  * The message key of a value, for a codec that sets one. The key chooses the partition, so it must be computed
- * synchronously.
+ * synchronously. Like the value, it gets the services of the fiber that sends.
  */
 export const keyEncoder = <A>({ encodeKey }: Codec<unknown, A>, made: Services) => {
   if (encodeKey === undefined) return undefined
   const encode = settled((value: A) => encodeKey(value), made, (cause) => typed(cause, PulsarError.EncodeError))
   return (value: A): Uint8Array | null | undefined | PulsarError.EncodeError => {
     const encoded = encode(value)
-    const exit = immediateExit(encoded) ?? Effect.runSyncExit(encoded)
+    const exit = immediateExit(encoded) ?? Effect.runSyncExitWith(Fiber.getCurrent()?.context ?? made)(encoded)
     if (Exit.isSuccess(exit)) return exit.value
     const cause = Cause.squash(exit.cause)
     return Cause.hasFails(exit.cause)

@@ -52,23 +52,34 @@ const check = (key: KeyObject): Result.Result<KeyObject, string> => {
     : Result.fail(`an EC key on the curve ${curve}; it must be one of ${Object.keys(curves).join(", ")}`)
 }
 
-/** Parses a public key (or a certificate) in PEM. */
-export const publicKey = (pem: string): Result.Result<KeyObject, string> => {
+/** The object identifier of a prime field, in DER. A key has it only if it spells out its curve. */
+const primeField = Buffer.from("06072a8648ce3d0101", "hex")
+
+/** Bun and Deno can't read an EC key with explicit parameters, which Node maps to the curve's name. */
+const hasExplicitCurve = (pem: string): boolean =>
+  pem.split("-----").some((part) => Buffer.from(part, "base64").includes(primeField))
+
+const parse = (given: string, create: (pem: string) => KeyObject, unreadable: string, flags: string) => {
+  let pem = ""
   try {
-    return check(createPublicKey(cleanPem(String(pem))))
+    pem = cleanPem(String(given))
+    return check(create(pem))
   } catch {
-    return Result.fail("not a public key in PEM")
+    return Result.fail(
+      hasExplicitCurve(pem)
+        ? `an EC key with explicit curve parameters that can't be read; convert it with openssl ec ${flags}`
+        : unreadable
+    )
   }
 }
 
+/** Parses a public key (or a certificate) in PEM. */
+export const publicKey = (pem: string): Result.Result<KeyObject, string> =>
+  parse(pem, createPublicKey, "not a public key in PEM", "-pubin -param_enc named_curve")
+
 /** Parses a private key in PEM. */
-export const privateKey = (pem: string): Result.Result<KeyObject, string> => {
-  try {
-    return check(createPrivateKey(cleanPem(String(pem))))
-  } catch {
-    return Result.fail("not a private key in PEM, or one that is encrypted itself")
-  }
-}
+export const privateKey = (pem: string): Result.Result<KeyObject, string> =>
+  parse(pem, createPrivateKey, "not a private key in PEM, or one that is encrypted itself", "-param_enc named_curve")
 
 /** Encrypts the data key with a recipient's public key. */
 export const wrap = (key: KeyObject, dataKey: Uint8Array): Result.Result<Uint8Array, string> => {

@@ -3,6 +3,7 @@
  */
 import type { SessionState } from "../Client/sessions/sessionState.ts"
 import { advice } from "../internal/advice.ts"
+import { defaultMaxMessageSize } from "../Protocol/frame.ts"
 import { pulsar } from "../Protocol/PulsarApiGenerated.js"
 import { NotAllowedError, type PulsarError } from "../PulsarError.ts"
 import { type Entry, entrySize } from "./entryWriter.ts"
@@ -39,8 +40,11 @@ export const whyNoReceipt = (
     return `the producer is not connected${queued}${outage === undefined ? "" : ` (${causeOf(outage)})`}`
   }
   if (outage !== undefined && outage.until > since) return `the producer had to reconnect (${causeOf(outage)})`
+  const bookies = connection.maxMessageSize > defaultMaxMessageSize
+    ? ". The broker's maxMessageSize is raised, and a larger entry gets no receipt unless the bookies' nettyMaxFrameSizeBytes is raised too"
+    : ""
   return "the producer is connected, so the broker is slow or has stopped reading the connection, or the link is narrow. A publish rate limit " +
-    `on one topic stops all topics of its connection; ${advice.dedicateConnection}`
+    `on one topic stops all topics of its connection; ${advice.dedicateConnection}${bookies}`
 }
 
 /** Added to a timeout's explanation if the connection has taken the bytes only slowly. */

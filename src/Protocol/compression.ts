@@ -90,6 +90,8 @@ const probedBytes = 16 * 1024 * 1024
  * `RangeError`, whereas the native codec would abort the process.
  */
 const nativeWithRoom = (type: "lz4" | "snappy", size: number): Codec | undefined => {
+  // On Bun, the Snappy package's empty result is a detached buffer.
+  if (size === 0) return undefined
   // The LZ4 package copies its output once, so it needs twice the size. `transfer(0)` frees the trial buffer at once.
   if (size >= probedBytes) new ArrayBuffer(type === "lz4" ? 2 * size : size).transfer(0)
   return native(type)
