@@ -8,7 +8,7 @@ import { start } from "../support/producing.ts"
 const Tenant = Context.Reference("test/keyContext/Tenant", { defaultValue: () => "default" })
 const part = { ...Codec.string, encode: () => Effect.map(Tenant, (name) => Buffer.from(name)) }
 const codec = Codec.keyValue(part, part, { encoding: "separated" })
-const pair = { key: "", value: "" }
+const pair: Codec.KeyValue<string, string> = { key: "", value: "" }
 
 const ways = {
   send: ({ send }: Producer.Producer<typeof pair>) => Effect.asVoid(send(pair)),

@@ -161,7 +161,7 @@ afterAll(async () => {
 
 const assertSmoke = async (folder: string, ...command: ReadonlyArray<string>) => {
   const output = await run(folder, ...command, broker.serviceUrl, broker.tlsServiceUrl!, broker.adminUrl!, caFile)
-  assert.strictEqual(output.replaceAll("\n", " "), "lz4 snappy zlib zstd rsa ec avro tls admin http")
+  assert.strictEqual(output.replaceAll("\n", " "), "lz4 snappy zlib zstd rsa ec avro tls admin http empty curve md5")
 }
 
 describe.skipIf(isSkipped).each([

@@ -13,7 +13,7 @@ import { filesIn, folder, sha256 } from "../runCli.ts"
 const message = { properties: { filename: "a/b.txt" }, value: Stream.make(Buffer.from("text")) }
 
 /** Saves the message below the new folder `out`. Each sync is noted with what the synced folder holds, or as `file`. */
-const save = Effect.fnUntraced(function*(failing?: "file" | "folder") {
+const save = Effect.fnUntraced(function*(failing: "file" | "folder" | "nothing") {
   const fs = yield* FileSystem.FileSystem
   const home = realpathSync(yield* folder)
   const synced: Array<string> = []
@@ -33,7 +33,7 @@ const save = Effect.fnUntraced(function*(failing?: "file" | "folder") {
 }, Effect.provide(NodeServices.layer))
 
 it.live("a saved file is synced before it gets its name, and so is each new name on its path", () =>
-  Effect.map(save(), ({ synced }) => assert.deepStrictEqual(synced, ["out", "out/a", "file", "out/a/b.txt"])))
+  Effect.map(save("nothing"), ({ synced }) => assert.deepStrictEqual(synced, ["out", "out/a", "file", "out/a/b.txt"])))
 
 it.live("a folder that can't be synced is no error, but a file is", () =>
   Effect.gen(function*() {
