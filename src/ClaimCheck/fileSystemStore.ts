@@ -17,11 +17,11 @@ import * as Predicate from "effect/Predicate"
 import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import { createHash, randomUUID } from "node:crypto"
-import { syncFolder } from "../internal/syncFolder.ts"
 import * as Content from "./content.ts"
 import { ClaimKeyError, ClaimNotFoundError, ClaimStoreError, type StoreError } from "./errors.ts"
 import { shown } from "./framing.ts"
 import type { Store } from "./store.ts"
+import { syncFolder } from "./syncFolder.ts"
 
 const incoming = ".incoming"
 const leftoverMillis = 24 * 60 * 60 * 1000
