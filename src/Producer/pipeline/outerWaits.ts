@@ -4,25 +4,35 @@ import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import * as Stream from "effect/Stream"
 import type * as CodecRun from "../../Codec/codecRun.ts"
-import type { Completion } from "../../internal/completion.ts"
+import { Completion } from "../../internal/completion.ts"
 import type { Internals } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
 
 type Closed = Effect.Effect<never, PulsarError.PulsarError>
 type Watcher = ReturnType<typeof CodecRun.watcher>
 
+/** All sends of a client share one subscription to its states, because each new subscription wakes all others. */
+const clientEnds = new WeakMap<Internals["board"], Completion>()
+
+const endOf = ({ board }: Internals): Effect.Effect<void> =>
+  Effect.suspend(() => {
+    if (!clientEnds.has(board)) {
+      const end = new Completion()
+      clientEnds.set(board, end)
+      Effect.runFork(Stream.runDrain(board.changes)).addObserver(() => end.resolve(Effect.void))
+    }
+    return clientEnds.get(board)!.await
+  })
+
 /** Fails when the producer begins to close, or when its client has closed, whose scope may end first. */
 export const untilClosed = (
   closed: Completion<never, PulsarError.PulsarError>,
-  { board }: Internals,
-  topic?: string
+  client: Internals,
+  topic: string
 ): Closed =>
   Effect.raceFirst(
     closed.await,
-    Effect.flatMap(
-      Stream.runDrain(board.changes),
-      () => PulsarError.alreadyClosed("send", "the client is closed", topic)
-    )
+    Effect.flatMap(endOf(client), () => PulsarError.alreadyClosed("send", "the client is closed", topic))
   )
 
 /**
