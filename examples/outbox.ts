@@ -6,7 +6,7 @@
  *
  * It creates the tables shop_orders, shop_invoices, pulsar_outbox and pulsar_inbox.
  */
-import { NodeRuntime } from "@effect/platform-node"
+import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import { PgClient } from "@effect/sql-pg"
 import { Config, Effect, Layer, Schedule, Schema } from "effect"
 import { Codec, Consumer, NodeTransport, PulsarClient, Topic } from "effect-pulsar"

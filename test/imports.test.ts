@@ -105,6 +105,15 @@ describe("imports", () => {
   })
 })
 
+describe("programs that users run or copy", () => {
+  it("import Effect's Node modules by their own paths, because the index loads redis, which Yarn doesn't install", () => {
+    const files = globSync(["*.md", "docs/*.md", "{examples,src}/**/*.ts"], { cwd: `${src}/..` })
+    const importsIndex = /(from |import\(|require\()\\?["']@effect\/platform-node\\?["']/
+    assert.includeMembers(files, ["README.md", "AGENTS.md"])
+    assert.deepStrictEqual(files.filter((file) => importsIndex.test(readFileSync(`${src}/../${file}`, "utf8"))), [])
+  })
+})
+
 describe("scalable topics", () => {
   it("outside the folders named segments, only five files ask whether a part is a segment", () => {
     const asking = matching(/\bsegment\)? (>=?|<|[!=]==) (0|-1)|\b(is|of)Segment\b/)

@@ -2,13 +2,14 @@
  * A new user's first ten minutes, in empty folders outside the checkout. These tests need the npm registry.
  *
  * One application installs a tarball and the newest Effect. Another one installs the oldest Effect, and with `FULL_SIZE=1` a git URL,
- * for which npm installs all development tools and builds the package again.
+ * for which npm installs all development tools and builds the package again. A third gets no peer that the README doesn't name, as with Yarn.
  */
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect, Exit, Scope } from "effect"
 import { once } from "node:events"
 import {
   cpSync,
+  existsSync,
   globSync,
   mkdirSync,
   mkdtempSync,
@@ -36,6 +37,7 @@ import { shopPackages, testShop } from "./shop.ts"
 const root = join(import.meta.dirname, "../..")
 const home = mkdtempSync(join(tmpdir(), "effect-pulsar-install-"))
 const [fromTarball, withOldest, clone, tools] = ["tarball", "oldest", "clone", "tools"].map((name) => join(home, name))
+const withoutPeers = join(home, "without-peers")
 const usesGit = Boolean(process.env["FULL_SIZE"])
 const tool = (name: string) => join(tools, "node_modules/.bin", name)
 const read = (...path: ReadonlyArray<string>) => readFileSync(join(...path), "utf8")
@@ -102,6 +104,9 @@ const installOldest = async (source: string) => {
   ])
 }
 
+const installWithoutPeers = (source: string) =>
+  install(withoutPeers, ["--legacy-peer-deps", "--prefer-offline", source, "effect", "@effect/platform-node"])
+
 const installTools = () =>
   install(tools, [
     "--prefer-offline",
@@ -147,6 +152,7 @@ beforeAll(async () => {
     makeTlsFiles(home),
     tarball.then(installNewest),
     (usesGit ? makeGitUrl() : tarball).then(installOldest),
+    tarball.then(installWithoutPeers),
     installTools()
   ])
   const tls = { cert: read(files.serverCertFile), key: read(files.serverKeyFile) }
@@ -164,20 +170,36 @@ const assertSmoke = async (folder: string, ...command: ReadonlyArray<string>) =>
   assert.strictEqual(output.replaceAll("\n", " "), "lz4 snappy zlib zstd rsa ec avro tls admin http empty curve md5")
 }
 
+const assertReadme = async (folder: string, node: string) => {
+  const programs = [...read(folder, "node_modules/effect-pulsar/README.md").matchAll(/^```ts.*\n([\s\S]*?)^```$/gm)]
+  const outputs = [/charging 9\.5/, /: 50000000 bytes/]
+  assert.lengthOf(programs, outputs.length)
+  const cli = start(folder, ["node_modules/.bin/effect-pulsar", "broker", "--port", "0"])
+  for (const [i, [, program]] of programs.entries()) {
+    writeFileSync(join(folder, "main.ts"), program)
+    const example = start(folder, [node, "main.ts"], { PULSAR_URL: await cli.printed(/pulsar:\S+/) })
+    await example.printed(outputs[i])
+    assert.strictEqual(await example.stop(), 130)
+  }
+}
+
 describe.skipIf(isSkipped).each([
   { name: "a tarball, the newest Effect and Node 24", folder: fromTarball, node: process.execPath },
   { name: `${usesGit ? "a git URL" : "a tarball"}, the oldest Effect and Node`, folder: withOldest, node: tool("node") }
 ])("$name", ({ folder, node }) => {
-  it("the README's example receives its message from the command line's broker", async () => {
-    const readme = read(folder, "node_modules/effect-pulsar/README.md")
-    writeFileSync(join(folder, "main.ts"), /^```ts.*\n([\s\S]*?)^```$/m.exec(readme)![1])
-    const cli = start(folder, ["node_modules/.bin/effect-pulsar", "broker", "--port", "0"])
-    const example = start(folder, [node, "main.ts"], { PULSAR_URL: await cli.printed(/pulsar:\S+/) })
-    await example.printed(/charging 9\.5/)
-    assert.strictEqual(await example.stop(), 130)
-  })
+  it("the README's programs receive their messages from the command line's broker", () => assertReadme(folder, node))
 
   it("passes the smoke test", () => assertSmoke(folder, node, "smoke.ts"))
+})
+
+describe.skipIf(isSkipped)("without the peers of peers", () => {
+  it("the README's programs run", async () => {
+    assert.isFalse(
+      existsSync(join(withoutPeers, "node_modules/redis")),
+      "the peer of @effect/platform-node is installed"
+    )
+    await assertReadme(withoutPeers, process.execPath)
+  })
 })
 
 describe.skipIf(isSkipped).concurrent("the smoke test", () => {
