@@ -6,6 +6,7 @@
  * applies. The key contains the object's length and SHA-256, and fetched bytes that don't match them are refused.
  */
 import * as Cause from "effect/Cause"
+import * as Context from "effect/Context"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
@@ -25,12 +26,13 @@ import {
   ClaimStoreError,
   type StoreError
 } from "./ClaimCheck/errors.ts"
+import { contentOf, fetchAhead, fetchObject, mismatch } from "./ClaimCheck/fetching.ts"
 import * as Framing from "./ClaimCheck/framing.ts"
-import { fetchJudged } from "./ClaimCheck/refusals.ts"
 import * as StoreCalls from "./ClaimCheck/storeCalls.ts"
 import { ClaimCheckStore, type Store } from "./ClaimCheckStore.ts"
 import type { ByteSource, Codec, DecodeContext, Unsent } from "./Codec.ts"
 import { checkCodec } from "./Codec/arguments.ts"
+import { type FindClaim, withClaimFinder } from "./Codec/claimFinder.ts"
 import { guardedEncodeStream, needsNoCopy, ownIfSmall, valueFor } from "./Codec/memory/callerBytes.ts"
 import { wrapWithRules } from "./Codec/registry/topicRules.ts"
 import { asPlain } from "./internal/bytes.ts"
@@ -154,10 +156,7 @@ export const parse = (bytes: Uint8Array): Framed => Framing.parse(bytes)
  *
  * @category inspection
  */
-export const keyOf = (bytes: Uint8Array | null): string | undefined => {
-  const framed = bytes === null ? undefined : Framing.parse(bytes)
-  return framed?._tag === "Claim" ? framed.key : undefined
-}
+export const keyOf = (bytes: Uint8Array | null): string | undefined => Framing.claimedKey(bytes)
 
 /**
  * Returns a stored object's length in bytes, read from its key. Returns `undefined` for a key that this package did not
@@ -202,37 +201,6 @@ const findStore = (options: { readonly store?: Store | undefined }, key: string,
               "provide a layer of ClaimCheckStore"
           })
         ))
-
-const notFound = (key: string) =>
-  new ClaimNotFoundError({
-    key,
-    message: `the object ${Framing.shown(key)} is not in the store: removed, stored elsewhere, or not there yet`
-  })
-
-/** Checks an object's length and SHA-256 against its key. Keys in another format carry neither, and always pass. */
-const mismatch = (key: string, actual: Content.Content): ClaimLengthError | ClaimDigestError | undefined => {
-  const expected = Content.parse(key)
-  if (expected === undefined) return undefined
-  if (actual.length !== expected.length) {
-    return new ClaimLengthError({
-      key,
-      message: `the object ${Framing.shown(key)} has ${actual.length} bytes, not ${expected.length}`,
-      expected: expected.length,
-      actual: actual.length
-    })
-  }
-  return actual.sha256 === expected.sha256 ? undefined : new ClaimDigestError({
-    key,
-    message: `the object ${Framing.shown(key)} has the SHA-256 ${actual.sha256}: it was changed or damaged`,
-    expected: expected.sha256,
-    actual: actual.sha256
-  })
-}
-
-const contentOf = (bytes: Uint8Array): Effect.Effect<Content.Content> => {
-  const content = Content.of(bytes)
-  return content instanceof Promise ? Effect.promise(() => content) : Effect.succeed(content)
-}
 
 const framingError = ({ key, problem }: { readonly key: string; readonly problem: string }) =>
   new ClaimFramingError({
@@ -306,7 +274,10 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
         ? frame(exit.value)
         : exit
     }
-    this.decode = (bytes: Uint8Array | null, context?: DecodeContext) => this.unframe(bytes, context)
+    this.decode = withClaimFinder(
+      this.findClaim,
+      (bytes: Uint8Array | null, context?: DecodeContext) => this.unframe(bytes, context)
+    )
     this.onUnsent = (bytes, unsent) => this.unsent(bytes, unsent)
     this.encodeStream = (value) => {
       if (encodeStream === undefined) return this.frameStream(value)
@@ -359,7 +330,7 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
   private readonly keyOf = (content: Content.Content): string =>
     Content.keyOf(content, this.options.keys === "unique" ? randomUUID() : undefined)
 
-  private call<A, E>(operation: "put" | "get" | "remove", key: string, work: () => Effect.Effect<A, E>) {
+  private call<A, E>(operation: "put" | "remove", key: string, work: () => Effect.Effect<A, E>) {
     return StoreCalls.once({ operation, key, timeout: this.timeout }, work)
   }
 
@@ -383,24 +354,20 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
     if (framed._tag === "Inline") return decode(framed.bytes)
     const undecodable = (cause: ClaimCheckError) => new DecodeError({ message: cause.message, cause })
     if (framed._tag === "Foreign") return Exit.fail(undecodable(framingError(framed)))
-    return this.fetch(framed.key).pipe(
+    return findStore(this.options, framed.key, "the value is the object").pipe(
+      Effect.flatMap((store) => fetchObject(store, framed.key, this.timeout)),
       Effect.mapError(undecodable),
       Effect.flatMap((object) => codecEffect(decode(object)))
     )
   }
 
-  private fetch(key: string): Effect.Effect<Uint8Array, ClaimCheckError> {
-    return Effect.gen({ self: this }, function*() {
-      const store = yield* findStore(this.options, key, "the value is the object")
-      // The bytes may have been damaged only on their way, so wrong ones are fetched once more.
-      for (let isLast = false;; isLast = true) {
-        const object = yield* fetchJudged(store, key, (it) => this.call("get", it, () => store.get(it)))
-        if (object === undefined) return yield* notFound(key)
-        const wrong = mismatch(key, yield* contentOf(object))
-        if (wrong === undefined) return asPlain(object)
-        if (isLast) return yield* wrong
-      }
-    })
+  private readonly findClaim: FindClaim = (payload) => {
+    const key = Framing.claimedKey(payload)
+    return key === undefined ? undefined : {
+      length: lengthOf(key),
+      fetchAhead: (services) =>
+        fetchAhead(this.options.store ?? Context.getOrUndefined(services, ClaimCheckStore), key, this.timeout)
+    }
   }
 
   readonly needsOnUnsent = (bytes: Uint8Array): boolean => this.own.has(bytes) || keyOf(bytes) !== undefined
@@ -453,6 +420,9 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
  *
  * `sendAll` stores 16 values at once. With `keys: "content"`, sending a value again restores its missing or damaged
  * object.
+ *
+ * Consumers, readers and table views fetch up to 16 objects at once from the S3 and file stores. Their option
+ * `decodeConcurrency` has the details.
  *
  * During an outage of the store, `deliveries` emits the message as `Undecodable`, and goes on. {@link ClaimStoreError}
  * says which failures are outages.

@@ -15,6 +15,7 @@ import * as Stream from "effect/Stream"
 import { Buffer } from "node:buffer"
 import * as Content from "./ClaimCheck/content.ts"
 import { ClaimNotFoundError, ClaimStoreError } from "./ClaimCheck/errors.ts"
+import { asBuiltIn } from "./ClaimCheck/fetching.ts"
 import * as FileSystemStore from "./ClaimCheck/fileSystemStore.ts"
 import { shown } from "./ClaimCheck/framing.ts"
 import type { Store } from "./ClaimCheck/store.ts"
@@ -143,7 +144,7 @@ export const layerMemory: Layer.Layer<ClaimCheckStore> = Layer.effect(ClaimCheck
 export const layerFileSystem = (options: {
   readonly folder: string
 }): Layer.Layer<ClaimCheckStore, PlatformError.PlatformError, FileSystem.FileSystem | Path.Path> =>
-  Layer.effect(ClaimCheckStore, Effect.map(FileSystemStore.make(options), make))
+  Layer.effect(ClaimCheckStore, Effect.map(FileSystemStore.make(options), (functions) => asBuiltIn(make(functions))))
 
 /**
  * Refers to Effect's `KeyValueStore` by its key, because importing its module would load Effect's SQL client at

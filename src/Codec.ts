@@ -18,6 +18,7 @@ import type { StandardSchemaV1 } from "effect/StandardSchema"
 import { checkCodec, isCodec, isEffectSchema, isStandardSchema, refuse } from "./Codec/arguments.ts"
 import { type Auto, autoDecoder } from "./Codec/auto.ts"
 import { type AvroDefinition, type AvroOptions, makeAvro } from "./Codec/avro/codec.ts"
+import { claimFinderOf, withClaimFinder } from "./Codec/claimFinder.ts"
 import { type JsonOptions, makeJson } from "./Codec/json/codec.ts"
 import { isPairKey, type KeyValue, type KeyValueOptions, makeKeyValue, saysSeparated } from "./Codec/keyValue.ts"
 import { needsNoCopy, passingTo } from "./Codec/memory/callerBytes.ts"
@@ -551,7 +552,8 @@ export const avro: {
  * isn't set there comes from the fiber that sends or receives.
  *
  * A step can run several times for one value: in a union, for a plain object that stands for a class, and after a failure or an
- * interruption. `runBatches` and `receiveBatch` interrupt a step when a group's `maxWait` is over, so keep that well above a step's time.
+ * interruption. A decoding outlives an interrupted receiving call, as `Consumer.receive` describes. The consumer's option
+ * `decodeConcurrency` runs the steps of several messages at once.
  *
  * `sendTimeout` limits the encoding, but nothing limits the decoding. If a step fails or dies, the send has an `EncodeError`, or
  * the message is undecodable. So give a call to a service its own timeout and retries. Let an outage die, as with `Effect.orDie`,
@@ -776,11 +778,14 @@ const withTombstones = <A, I>(codec: Codec<A, I>): Codec<A | null, I | null> => 
   ...codec,
   encode: passingTo(codec, (value: I | null) => value === null ? Effect.succeed(null) : codec.encode(value)),
   encodeKey: codec.encodeKey && ((value) => value === null ? Effect.succeed(undefined) : codec.encodeKey!(value)),
-  decode: (bytes: Uint8Array | null, context?: DecodeContext): Effect.Effect<A | null, DecodeError> =>
-    // If the codec stores a part of the value in the message key, a message with such a key and no payload is not a tombstone.
-    bytes === null && !(codec.encodeKey !== undefined && isPairKey(context?.key))
-      ? Effect.succeed(null)
-      : codec.decode(bytes, context)
+  decode: withClaimFinder(
+    claimFinderOf(codec),
+    (bytes: Uint8Array | null, context?: DecodeContext): Effect.Effect<A | null, DecodeError> =>
+      // If the codec stores a part of the value in the message key, a message with such a key and no payload is not a tombstone.
+      bytes === null && !(codec.encodeKey !== undefined && isPairKey(context?.key))
+        ? Effect.succeed(null)
+        : codec.decode(bytes, context)
+  )
 })
 
 /**

@@ -91,6 +91,11 @@ export interface Options<A> {
   readonly receiverQueueSize?: number | undefined
   /** The limit on received but unread bytes, over all partitions. 0 means no limit. Default 64 MiB. */
   readonly maxReceiveBytes?: number | undefined
+  /**
+   * How many messages may be decoded at once; see the consumer's option. With 1, nothing is read ahead. Default: 16 objects
+   * are fetched at once from this package's S3 and file stores.
+   */
+  readonly decodeConcurrency?: number | undefined
   /** The largest size that a message or batch is decompressed to, in bytes. A larger one is undecodable. Default 2 GiB. */
   readonly maxUncompressedSize?: number | undefined
   /**
@@ -134,7 +139,7 @@ export interface Reader<out A> {
   readonly subscription: string
   /** The reader's connection state, combined over all partitions. */
   readonly connection: ConnectionState.Connection
-  /** Waits for the next message and returns it. Interrupting the wait loses no message. */
+  /** Waits for the next message and returns it. Interrupting the wait loses no message, and the next read continues its decoding. */
   readonly readNext: Effect.Effect<Message<A>, PulsarError.PulsarError>
   /**
    * Tells whether the topic has an unread message. It asks the broker, and never waits for a message to be published.

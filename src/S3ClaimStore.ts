@@ -8,6 +8,7 @@ import * as Effect from "effect/Effect"
 import type { HttpClient } from "effect/http/HttpClient"
 import * as Layer from "effect/Layer"
 import type * as Redacted from "effect/Redacted"
+import { asBuiltIn } from "./ClaimCheck/fetching.ts"
 import { ClaimCheckStore, type Store } from "./ClaimCheckStore.ts"
 import * as O from "./options/rules.ts"
 import type { PulsarError } from "./PulsarError.ts"
@@ -115,7 +116,7 @@ export const make = Effect.fnUntraced(function*(options: Options): Effect.fn.Ret
     ...settings,
     credentials: Effect.isEffect(credentials) ? credentials : Effect.succeed(credentials)
   })
-  return makeStore(bucket, settings, s3Limits)
+  return asBuiltIn(makeStore(bucket, settings, s3Limits))
 })
 
 /**

@@ -12,6 +12,7 @@ import * as Layer from "effect/Layer"
 import type * as Scope from "effect/Scope"
 import type * as Stream from "effect/Stream"
 import type { DecodeContext } from "./Codec.ts"
+import { claimFinderOf, withClaimFinder } from "./Codec/claimFinder.ts"
 import type * as ConnectionState from "./ConnectionState.ts"
 import { standalone } from "./internal/bytes.ts"
 import { withInspection } from "./internal/withInspection.ts"
@@ -130,8 +131,11 @@ export const make = Effect.fnUntraced(function*<A>(
         needsSchema: codec.needsSchema,
         // An empty payload deletes the key, as in the broker's compaction. Copy other payloads: a decoded value may be
         // a view, which would keep its whole batch in memory.
-        decode: (bytes: Uint8Array | null, context?: DecodeContext) =>
-          bytes === null || bytes.length === 0 ? Effect.succeed(null) : decoder.decode(standalone(bytes), context)
+        decode: withClaimFinder(
+          claimFinderOf(codec),
+          (bytes: Uint8Array | null, context?: DecodeContext) =>
+            bytes === null || bytes.length === 0 ? Effect.succeed(null) : decoder.decode(standalone(bytes), context)
+        )
       }
     },
     start: "earliest",

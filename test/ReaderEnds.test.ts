@@ -3,6 +3,7 @@ import { Effect, Fiber, Stream } from "effect"
 import { TestClock } from "effect/testing"
 import { Codec, Producer, PulsarAdmin, Reader, Topic } from "../src/index.ts"
 import * as TestBroker from "../src/testing/TestBroker.ts"
+import { pass } from "./support/consuming.ts"
 
 it.effect(
   "a reader still gets the messages that the broker skips right after a resubscribe",
@@ -34,4 +35,20 @@ it.effect("messagesToEnd waits for a slow codec on the last message, and decodes
     const reading = yield* Effect.forkChild(Stream.runCollect(reader.messagesToEnd))
     yield* TestClock.adjust("5 minutes")
     assert.deepStrictEqual([(yield* Fiber.join(reading)).map(({ value }) => value), calls], [["last"], 1])
+  }).pipe(Effect.provide(TestBroker.layer())))
+
+it.effect("messagesToEnd ends at an unfinished message that follows an asynchronous decoding", () =>
+  Effect.gen(function*() {
+    const broker = yield* TestBroker.TestBroker
+    broker.publishRaw("t", {}, "whole")
+    const upload = { producerName: "p", sequenceId: 0, uuid: "u", numChunksFromMsg: 9, totalChunkMsgSize: 9 }
+    for (let chunkId = 0; chunkId < 5; chunkId++) broker.publishRaw("t", { ...upload, chunkId }, "c")
+    broker.on("FLOW", "always", TestBroker.delay("100 millis"))
+    const decode = (bytes: Uint8Array | null) => Effect.andThen(Effect.yieldNow, Codec.string.decode(bytes))
+    const topic = Topic.make("t", { codec: { ...Codec.string, decode } })
+    const reader = yield* Reader.make({ topic, start: "earliest", receiverQueueSize: 1 })
+    const reading = yield* Effect.forkChild(Stream.runCollect(reader.messagesToEnd))
+    yield* pass(10)
+    assert.isDefined(reading.pollUnsafe())
+    assert.deepStrictEqual((yield* Fiber.join(reading)).map(({ value }) => value), ["whole"])
   }).pipe(Effect.provide(TestBroker.layer())))

@@ -77,6 +77,7 @@ const receiving = {
   createTopic: flag,
   receiverQueueSize: count,
   maxReceiveBytes: size,
+  decodeConcurrency: [...count, 0, 1001],
   maxUncompressedSize: positiveSize,
   encryption: object,
   chunks: object,

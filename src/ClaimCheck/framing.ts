@@ -84,6 +84,12 @@ export const parse = (bytes: Uint8Array): Framed => {
   }
 }
 
+/** The key of a valid claim. It is quick for any other payload. */
+export const claimedKey = (bytes: Uint8Array | null): string | undefined => {
+  const framed = bytes?.[2] === claimFlag && isMarked(bytes) ? parse(bytes) : undefined
+  return framed?._tag === "Claim" ? framed.key : undefined
+}
+
 /**
  * Whether the start of a streamed payload is enough to classify it. A claim must be read to its end, or past the key
  * limit.

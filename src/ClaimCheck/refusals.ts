@@ -60,8 +60,9 @@ class Answers {
   /** For each key: how many of its refusals count, and the value of `served` at the last one. */
   private readonly refused = new BoundedMap<string, { times: number; served: number }>(maxRemembered)
 
-  fetch(key: string, get: Get): ReturnType<Get> {
-    return Effect.catchIf(this.noting(key, get), isRefusal, (error) => this.judge(key, error, get))
+  fetch(key: string, get: Get, isTentative: boolean): ReturnType<Get> {
+    const fetch = this.noting(key, get)
+    return isTentative ? fetch : Effect.catchIf(fetch, isRefusal, (error) => this.judge(key, error, get))
   }
 
   private noting(key: string, get: Get): ReturnType<Get> {
@@ -98,8 +99,8 @@ class Answers {
 
 const answers = new WeakMap<Store, Answers>()
 
-/** Fetches an object with `get`. The error has `servesOthers` once the store's answers show that. */
-export const fetchJudged = (store: Store, key: string, get: Get): ReturnType<Get> => {
+/** Fetches an object with `get`. The error has `servesOthers` once the store's answers show that. A tentative fetch's refusal is no evidence. */
+export const fetchJudged = (store: Store, key: string, get: Get, isTentative = false): ReturnType<Get> => {
   if (!answers.has(store)) answers.set(store, new Answers())
-  return answers.get(store)!.fetch(key, get)
+  return answers.get(store)!.fetch(key, get, isTentative)
 }

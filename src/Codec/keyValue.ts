@@ -10,6 +10,7 @@ import { asBuffer, asPlain } from "../internal/bytes.ts"
 import { immediateExit } from "../internal/effectInternals.ts"
 import { codecEffect } from "../internal/userResult.ts"
 import { type DecodeError, EncodeError } from "../PulsarError.ts"
+import { claimFinderOf, withClaimFinder } from "./claimFinder.ts"
 import { ownValue, valueFor } from "./memory/callerBytes.ts"
 import { failDecoding, inField, isAsyncStep, mismatch, tombstone } from "./mismatch.ts"
 import type { Codec, MakeOptions, Unsent } from "./model.ts"
@@ -259,6 +260,7 @@ export const makeKeyValue = <K, V>(
     },
     ...(codecs.some((codec) => codec.schemaInfo?.register === false) ? { register: false } : undefined)
   }
+  const findClaim = claimFinderOf(value)
   return withRules<MakeOptions<KeyValue<K, V>>>({
     contentType: "application/octet-stream",
     // Register no schema if the key or the value codec reads any schema, as `Codec.auto` does. That part would be registered
@@ -269,10 +271,13 @@ export const makeKeyValue = <K, V>(
     loaded: Effect.andThen(key.loaded ?? Effect.void, value.loaded ?? Effect.void),
     encode: isSeparated ? encodeValue : encodeInline,
     encodeKey: isSeparated ? encodeKey : undefined,
-    decode: pairDecoder(
-      (bytes, context) => codecEffect(key.decode(bytes, context)),
-      (bytes, context) => codecEffect(value.decode(bytes, context)),
-      isSeparated
+    decode: withClaimFinder(
+      findClaim && ((payload) => findClaim(splitParts(payload)?.value ?? payload)),
+      pairDecoder(
+        (bytes, context) => codecEffect(key.decode(bytes, context)),
+        (bytes, context) => codecEffect(value.decode(bytes, context)),
+        isSeparated
+      )
     ),
     onUnsent: codecs.some((codec) => codec.onUnsent !== undefined) ? onUnsent : undefined
   }, pairRules(key, value, options))

@@ -64,7 +64,17 @@ export interface Consumer<out A> {
    * Like `messages`, but also emits undecodable messages and, with `deliverIncomplete`, incomplete chunked messages.
    */
   readonly deliveries: Stream.Stream<Delivery<A>, PulsarError.PulsarError>
-  /** Waits for the next message and returns it. An interrupted call consumes no message. */
+  /**
+   * Waits for the next message and returns it. An interrupted call consumes no message.
+   *
+   * With every way to receive, a decoding outlives an interrupted call, and the next call continues it. That covers
+   * decompression, a claim check's fetch and a codec's step. A close, a seek or the loss of the message ends it.
+   *
+   * - The decoding keeps the context of its first caller. If it fails after that caller has left, the next call tries it
+   *   once more.
+   * - A call that finds an abandoned decoding older than 30 seconds starts it again, and that limit doubles each time. A
+   *   decompression is never started again.
+   */
   readonly receive: Effect.Effect<Message<A>, PulsarError.PulsarError>
   /**
    * Receives messages until `maxMessages`, `maxBytes` or `maxWait` is reached. The result is empty if no message

@@ -26,7 +26,7 @@ import { warnIfPadded } from "../Warnings/paddedName.ts"
 import { Activity } from "./activeState.ts"
 import type { Consumer } from "./consumer.ts"
 import { LetterWriter, openLetterWriter } from "./deadLetter/writer.ts"
-import { asByteStream, decoderOf } from "./delivery/decoding.ts"
+import { asByteStream, decoderOf } from "./delivery/decoder.ts"
 import { MessageDelivery, type Taking } from "./delivery/delivery.ts"
 import { gather, limitsOf } from "./delivery/gather.ts"
 import { messageStreams } from "./delivery/messageStream.ts"
@@ -132,7 +132,9 @@ export const open = Effect.fnUntraced(function*<A>(
     queue,
     sessions: () => sessions.all,
     letters,
-    decode: streaming ? asByteStream : decoderOf(selection.codecs, context),
+    decoder: streaming ? asByteStream : decoderOf(selection.codecs, context, settings),
+    clock,
+    context,
     runFork
   })
 
@@ -201,9 +203,7 @@ export const open = Effect.fnUntraced(function*<A>(
   const shut = Effect.sync(() => {
     sessions.isClosed = true
     activity.close()
-    const error = () => closedError("receive", topic)
-    queue.shut(error)
-    runs.onShut(error)
+    queue.shut(() => closedError("receive", topic))
   })
   yield* Effect.addFinalizer(() => shut)
   if (!isReader) yield* watchProgress(options, { log, messageDelivery, once, queue, runs, sessions, topic })

@@ -61,6 +61,7 @@ export const receivingRules = {
   readCompacted: O.flag,
   receiverQueueSize: O.withDefault(O.integer(0), 1000),
   maxReceiveBytes: O.byteSize(0),
+  decodeConcurrency: O.integer(1, 1000),
   maxUncompressedSize: O.byteSize(1),
   encryption: decryptionRules,
   chunks: chunkRules,

@@ -210,9 +210,27 @@ export interface Options<A> {
    * the excess.
    *
    * Outside its queue, the consumer keeps a message in memory in only two cases: the message is unsettled in a Stream,
-   * or this is its last delivery before a dead letter.
+   * or this is its last delivery before a dead letter. What it reads ahead can take as many bytes again; see
+   * `decodeConcurrency`.
    */
   readonly maxReceiveBytes?: number | undefined
+  /**
+   * How many messages may be decoded at once, from 1 to 1000: the one whose turn it is, and the next ones in the receiver
+   * queue. It applies to every store and codec, whose code then runs before a message's turn, out of order, and in the
+   * context of an earlier receiving call. With 1, nothing is read ahead.
+   *
+   * By default, 16 objects of a claim check are fetched at once, but only from this package's S3 and file stores. Each codec
+   * then still runs at its message's turn. A store or codec of your own is not read ahead, nor is your wrapper around ours.
+   *
+   * - Messages keep their order, and an ack timeout begins only with the delivery.
+   * - Nothing is read ahead at first, or after a seek or a reconnect. Each delivered message then allows one more.
+   * - What is read ahead may take `maxReceiveBytes`, or 64 MiB if that is 0. A claim that doesn't fit, or whose key has no
+   *   length, is fetched at its turn.
+   * - A failure before a message's turn, or beside other messages, doesn't count. The message is decoded again at its
+   *   turn, alone and with a new time limit, and reading ahead begins anew.
+   * - Concurrent receiving calls decode side by side, whatever this option says.
+   */
+  readonly decodeConcurrency?: number | undefined
   /**
    * The largest size that a message or a batch is decompressed to, in bytes. A few kilobytes on the wire can stand for
    * gigabytes. A larger message is undecodable, and no memory is allocated for it. It gets no dead letter. Default 2

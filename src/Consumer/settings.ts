@@ -105,6 +105,7 @@ export interface Settings extends Part {
   readonly decryption: DecryptionSettings | undefined
   /** The largest payload after decompression, in bytes. */
   readonly maxUncompressedSize: number
+  readonly decodeConcurrency: number | undefined
 }
 
 const subTypes = {
@@ -272,6 +273,7 @@ export const settingsOf = <A>(
     rescuesByDefault: options.chunks?.rescueAfter === undefined,
     spareBytes: (options.chunks?.maxPendingChunkBytes ?? ChunkAssembly.defaultConfig.maxPendingChunkBytes) || Infinity,
     decryption: options.encryption,
+    decodeConcurrency: options.decodeConcurrency,
     maxUncompressedSize: Math.min(options.maxUncompressedSize ?? Infinity, largestUncompressedSize)
   })
 }

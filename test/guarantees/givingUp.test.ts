@@ -1,4 +1,4 @@
-/** A consumer does nothing with what it has given up: the cases that `receiving.test.ts` has no column for. */
+/** A consumer does nothing with what it has given up: the cases that `receivingTable.ts` has no column for. */
 import { assert, describe } from "@effect/vitest"
 import { Effect, Fiber, Latch, Schema } from "effect"
 import { Codec, Consumer, Producer, Topic } from "../../src/index.ts"

@@ -1,4 +1,4 @@
-/** The ways to receive and the shapes of a consumer. Each promise of `receiving.test.ts` holds for all of them. */
+/** The ways to receive and the shapes of a consumer. Each promise of `receivingTable.ts` holds for all of them. */
 import { Clock, Context, Duration, Effect, Exit, Scope, Stream } from "effect"
 import { Codec, Consumer, PulsarClient, Topic } from "../../src/index.ts"
 import type { Delivery, Message } from "../../src/Message.ts"
@@ -11,7 +11,7 @@ import { pass } from "./support.ts"
 
 type Broker = TestBroker.TestBroker
 
-export const texts = (name: string) => Topic.make(name, { codec: Codec.string })
+export const texts = (name: string, codec = Codec.string) => Topic.make(name, { codec })
 
 /** Lets time pass until an effect has ended. */
 export const finish = <A, E, R>(effect: Effect.Effect<A, E, R>) =>
@@ -63,24 +63,26 @@ export interface Shape {
   readonly create: (broker: Broker, size: number) => void
 }
 
-export const shapes: Record<string, Shape> = {
-  "a topic": { topic: texts("t"), parts: ["t", "t"], create: (broker) => broker.createTopic("t") },
+export const shapesWith = (codec: Codec.Codec<string>): Record<string, Shape> => ({
+  "a topic": { topic: texts("t", codec), parts: ["t", "t"], create: (broker) => broker.createTopic("t") },
   "partitions": {
-    topic: texts("t"),
+    topic: texts("t", codec),
     parts: ["t-partition-0", "t-partition-1"],
     create: (broker, size) => broker.createPartitionedTopic("t", size)
   },
   "a list": {
-    topic: [texts("t"), texts("u")],
+    topic: [texts("t", codec), texts("u", codec)],
     parts: ["t", "u-partition-0"],
     create: (broker, size) => broker.createPartitionedTopic("u", size - 1)
   },
   "a pattern": {
-    topic: Topic.matching("t\\d", { codec: Codec.string }),
+    topic: Topic.matching("t\\d", { codec }),
     parts: ["t0", "t1"],
     create: (broker, size) => Array.from({ length: size }, (_, i) => broker.createTopic(`t${i}`))
   }
-}
+})
+
+export const shapes = shapesWith(Codec.string)
 
 /** The application's work. It throws for a message that fails. */
 type Work = (message: Message<string>) => void

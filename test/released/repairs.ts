@@ -23,6 +23,12 @@ const since = (first: Release) => releases.slice(releases.indexOf(first))
 
 const repairs: ReadonlyArray<Repair> = [
   {
+    releases: ["fb49be1b"],
+    file: "test/Codec/effectSchema/EffectfulTopics.test.ts",
+    // A decoding outlives an interrupted receiving call, so only the send's step ends. The test would wait for the others for ever.
+    edits: [[/calls\.interrupted === all\.length/, "calls.interrupted === 1"]]
+  },
+  {
     releases: since("fa492579"),
     file: "test/conformance/takeover.ts",
     // The test routes a client through its proxy by an internal map, which today's package doesn't share.

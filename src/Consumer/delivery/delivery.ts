@@ -6,12 +6,13 @@
  * applies the options for undecodable and incomplete messages. It knows nothing of connections.
  */
 import * as Cause from "effect/Cause"
+import type * as Clock from "effect/Clock"
+import type * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import { isStoreOutage } from "../../ClaimCheck/errors.ts"
 import { isRefusedAlone } from "../../ClaimCheck/refusals.ts"
 import { isUnfinishedStep } from "../../Codec/mismatch.ts"
 import { isTransferred } from "../../internal/bytes.ts"
-import { isEffect } from "../../internal/effectInternals.ts"
 import { decodeErrorText } from "../../internal/errors/loggedError.ts"
 import { undoOnFailure } from "../../internal/undoOnFailure.ts"
 import type { Delivery, Envelope, Message } from "../../Message.ts"
@@ -26,14 +27,17 @@ import { payloadsOf } from "../messages/payloadHead.ts"
 import type { Options } from "../options.ts"
 import type { ConsumerSession } from "../session/interfaces.ts"
 import type { Checked } from "../settings.ts"
+import type { Decoder } from "./decoder.ts"
+import { Decodings } from "./decodings.ts"
 import type { PoisonMessages } from "./poisonMessages.ts"
-import { type Decode, prepare, type Prepared } from "./prepareDelivery.ts"
+import { sizeOnceTaken } from "./prepareDelivery.ts"
+import type { Settings as DecodingSettings } from "./readAhead.ts"
 import type { Overflow, UnsettledMessages } from "./unsettledMessages.ts"
 
 /** An effect that takes from the receiver queue. It fails with `Done` at the end of the topic. */
 export type Taking<A> = Effect.Effect<A, PulsarError.PulsarError | Cause.Done>
 
-interface Settings extends Pick<Checked, "receiverQueueSize" | "maxUncompressedSize" | "streaming"> {
+interface Settings extends DecodingSettings, Pick<Checked, "receiverQueueSize"> {
   readonly onUndecodable: Options<never>["onUndecodable"]
   readonly onIncomplete: NonNullable<Options<never>["chunks"]>["onIncomplete"]
 }
@@ -45,15 +49,17 @@ interface TakeOptions {
   readonly isApart?: ((message: Envelope) => boolean) | undefined
   /** Whether an empty receiver queue means the end of the topic, so that the call ends instead of waiting. */
   readonly isOver?: (() => boolean) | undefined
-  /** Whether a close interrupts the caller. Otherwise each asynchronous decoding races with the close, which costs two fibers. */
-  readonly isInterruptedAtClose?: boolean | undefined
+  /** Whether to wait for a message's asynchronous decoding. Otherwise the message stays queued, and the call ends with `Done`. */
+  readonly accepts?: ((message: Envelope) => boolean) | undefined
 }
 
 interface Deps<out A> {
   readonly queue: MessageQueue
   readonly sessions: () => ReadonlyArray<ConsumerSession>
   readonly letters: LetterWriter | undefined
-  readonly decode: Decode<A>
+  readonly decoder: Decoder<A>
+  readonly clock: Clock.Clock
+  readonly context: Context.Context<never>
   readonly runFork: (effect: Effect.Effect<void>) => unknown
 }
 
@@ -66,14 +72,13 @@ const maxTakenBytes = 8 * 1024 * 1024
 export class MessageDelivery<A> implements MessageHolder {
   /** The most messages to take at once: half the receiver queue, so that the broker can refill it while they are handled. */
   readonly most: number
-  /** Takes the next decoded message from the receiver queue, without starting its ack timeout. It is for `run`, which a close interrupts. */
+  /** Takes the next decoded message from the receiver queue, without starting its ack timeout. */
   readonly next: Taking<Message<A>>
   /** Takes the next decoded message from the receiver queue, and marks it as delivered, which starts its ack timeout. */
   readonly receive: Taking<Message<A>>
   /** The unsettled messages of each running Stream. */
   readonly streams = new Set<UnsettledMessages>()
-  /** The messages for whose codec a receive is waiting. */
-  readonly decoding = new Set<Envelope>()
+  readonly decodings: Decodings<A>
   private takenEntries = 0
   /** An index by id of the messages that were taken and then put back into the receiver queue. */
   private readonly returned = new MessageIndex()
@@ -82,11 +87,6 @@ export class MessageDelivery<A> implements MessageHolder {
    * the receiver queue, so the broker must redeliver them.
    */
   private overflows: ReadonlyArray<Overflow> = []
-  /**
-   * The asynchronous decoding that `poll` started and could not wait for. The next call that takes the message continues
-   * it.
-   */
-  private begun: { readonly message: Undecoded; readonly rest: Effect.Effect<Delivery<A> | undefined> } | undefined
   /**
    * Messages that a reader acknowledged and was interrupted before passing to the application. They are delivered again
    * although they are acknowledged.
@@ -98,8 +98,9 @@ export class MessageDelivery<A> implements MessageHolder {
   constructor(settings: Settings, deps: Deps<A>) {
     this.settings = settings
     this.deps = deps
+    this.decodings = new Decodings(settings, deps)
     this.most = Math.max(1, settings.receiverQueueSize >> 1)
-    this.next = this.take(1, (deliveries) => this.wholeOnly(deliveries)[0], { isInterruptedAtClose: true })
+    this.next = this.take(1, (deliveries) => this.wholeOnly(deliveries)[0])
     this.receive = this.take(1, (deliveries) => this.deliverWhole(deliveries)[0])
   }
 
@@ -118,28 +119,23 @@ export class MessageDelivery<A> implements MessageHolder {
   pollAny(accepts?: (message: Envelope) => boolean): Delivery<A> | undefined {
     const { queue } = this.deps
     while (!queue.isEmpty && this.overflows.length === 0 && accepts?.(queue.peek()!) !== false) {
-      const message = queue.shift()!
-      if (!this.takeOne(message)) continue
-      const delivery = this.prepare(message)
-      if (delivery === undefined) continue
-      if (delivery !== message && isEffect(delivery)) {
-        this.begun = { message, rest: delivery }
-        raise(message, Event.putBack)
-        return void this.requeue([message])
-      }
-      return delivery
+      const message = queue.peek()!
+      if (this.decodings.has(message)) return undefined
+      const delivery = this.takeOne(queue.shift()!)
+      if (delivery === "pending") return void this.putBack([message])
+      if (delivery !== undefined) return delivery
     }
     return undefined
   }
 
   /**
    * Takes up to `max` messages from the receiver queue, and returns what `keep` makes of them. If `keep` returns
-   * undefined, further messages are taken. An interrupted call puts its messages back.
+   * undefined, further messages are taken. An interrupted call puts its messages back, and its decoding goes on.
    */
   take<B>(
     max: number,
     keep: (deliveries: Array<Delivery<A>>) => B | undefined,
-    { isApart, isInterruptedAtClose, isOver, onDecoding }: TakeOptions = {}
+    { accepts, isApart, isOver, onDecoding }: TakeOptions = {}
   ): Taking<B> {
     const { queue } = this.deps
     return Effect.suspend(() => {
@@ -152,56 +148,53 @@ export class MessageDelivery<A> implements MessageHolder {
         if (this.overflows.length > 0) this.redeliverOverflows()
         taken = []
         if (queue.isEmpty) return queue.ending ?? (isOver?.() === true ? Cause.done() : this.afterChange(look))
-        const waiting = this.takeInto(taken, max, isApart)
-        if (waiting === undefined) return finish()
+        const pending = this.takeInto(taken, max, isApart)
+        if (pending === undefined) return finish()
+        if (accepts?.(pending) === false) return Cause.done()
         onDecoding?.(true)
-        const message = taken[taken.length - 1]
-        this.decoding.add(message)
-        message.received.session.delivered.onProgress(message.received)
-        return Effect.flatMap(isInterruptedAtClose ? waiting : queue.untilShut(waiting), (delivery) => {
-          this.decoding.delete(message)
+        return this.decodings.wait(pending, (delivery) => {
           onDecoding?.(false)
           taken.pop()
           if (delivery !== undefined) taken.push(delivery)
-          return finish()
+          return queue.closed ?? finish()
         })
       }
-      return undoOnFailure(Effect.suspend(look), () => {
-        if (taken.length > 0) this.decoding.delete(taken[taken.length - 1])
-        this.putBack(taken)
-      })
+      return undoOnFailure(Effect.suspend(look), () => this.putBack(taken))
     })
   }
 
   /**
    * Moves up to `max` queued messages into `taken`, fewer if they are large. Stops at a message that decodes
-   * asynchronously, and returns the effect that decodes it. The codec may fetch a value much larger than the payload, as
-   * for a claim check.
+   * asynchronously, and returns it. The codec may fetch a value much larger than the payload, as for a claim check.
    */
   private takeInto(
     taken: Array<Delivery<A>>,
     max: number,
     isApart: TakeOptions["isApart"]
-  ): Effect.Effect<Delivery<A> | undefined> | undefined {
+  ): Message<never> | undefined {
     const { queue } = this.deps
     let bytes = 0
     while (taken.length < max && !queue.isEmpty) {
       const message = queue.peek()!
       bytes += sizeOnceTaken(message)
       if (taken.length > 0 && (bytes > maxTakenBytes || isApart?.(taken[0]) || isApart?.(message))) break
-      if (!this.takeOne(queue.shift()!)) continue
-      const delivery = this.prepare(message)
-      if (delivery !== message && isEffect(delivery)) {
+      const delivery = this.takeOne(queue.shift()!)
+      if (delivery === "pending") {
         taken.push(message)
-        return delivery
+        return message as Message<never>
       }
       if (delivery !== undefined) taken.push(delivery)
     }
     return undefined
   }
 
+  /** Decodes a message that has left the queue. Returns undefined if it must not be delivered. */
+  private takeOne(message: Undecoded): Delivery<A> | "pending" | undefined {
+    return this.onTaken(message) ? this.decodings.prepare(message) : void this.decodings.end(message)
+  }
+
   /** Records that a message has left the queue. Returns false if it must not be delivered. */
-  private takeOne(message: Undecoded): boolean {
+  private onTaken(message: Undecoded): boolean {
     const { received } = message
     // Messages that were put back leave the queue first. So once another message leaves it, their index can be cleared.
     if (!this.returned.isEmpty && !this.returned.delete(message)) this.returned.clear()
@@ -210,14 +203,6 @@ export class MessageDelivery<A> implements MessageHolder {
     if (raise(message, Event.take) !== "handOut") return this.unseen.has(message)
     if (received.streamed?.isLost === true || this.deps.letters?.attachIfInFlight(message) === true) return false
     return !this.redeliverIfSpent(message)
-  }
-
-  private prepare(message: Undecoded): Prepared<A> {
-    const { begun } = this
-    this.begun = undefined
-    return begun?.message === message
-      ? begun.rest
-      : prepare(message, this.deps.decode, this.settings)
   }
 
   /**
@@ -331,14 +316,18 @@ export class MessageDelivery<A> implements MessageHolder {
    * Puts the unsettled ones of these messages at the front of the queue, in the order in which they were first taken.
    */
   putBack(messages: ReadonlyArray<Delivery<unknown>>): void {
-    this.requeue(
-      messages
-        .filter((message) => raise(message, Event.putBack) === "requeue" || this.isUnseen(message))
-        // Queue a new message object, because the application may have kept or frozen the one that it received.
-        .map((message) =>
-          message._tag === "Incomplete" || this.unseen.has(message) ? message as Undecoded : message.undecoded()
-        )
-    )
+    const { decodings } = this
+    this.requeue(messages.flatMap((message) => {
+      const isQueued = raise(message, Event.putBack) === "requeue" || this.isUnseen(message)
+      const isDecoding = decodings.has(message)
+      if (isDecoding && isQueued) decodings.onAbandoned(message)
+      else if (isDecoding) decodings.end(message)
+      if (!isQueued) return []
+      // Queue a new message object, because the application may have kept or frozen the one that it received.
+      return isDecoding || message._tag === "Incomplete" || this.unseen.has(message)
+        ? message as Undecoded
+        : message.undecoded()
+    }))
   }
 
   /** Puts a message back into the receiver queue although a reader has already acknowledged it. */
@@ -394,10 +383,3 @@ export const isSpent = ({ heldPayload, received }: Envelope): boolean =>
   received.streamed?.isBegun === true || isTransferred(heldPayload)
 
 const isMessage = <A>(delivery: Delivery<A>): delivery is Message<A> => delivery._tag === "Message"
-
-/**
- * The payload size of a message after decompression. Batches are decompressed on arrival, and a streamed message has no
- * payload yet.
- */
-const sizeOnceTaken = ({ heldPayload: payload, received: { batchSize, streamed, metadata } }: Envelope): number =>
-  Math.max(payload?.length ?? 0, batchSize > 0 || streamed !== undefined ? 0 : metadata[0].uncompressedSize)

@@ -14,7 +14,8 @@ import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import { undoOnFailure } from "../../internal/undoOnFailure.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
-import { fetchedBytesOf } from "./decoding.ts"
+import { fetchedBytesOf } from "./decoder.ts"
+import type { Decodings } from "./decodings.ts"
 import type { MessageDelivery, Taking } from "./delivery.ts"
 
 export interface Limits {
@@ -41,11 +42,13 @@ export const limitsOf = (
 class Group<A> {
   readonly messages: Array<Message<A>> = []
   private readonly rules: Rules
+  private readonly decodings: Decodings<A>
   private bytes = 0
   private isClosed = false
 
-  constructor(rules: Rules) {
+  constructor(rules: Rules, decodings: Decodings<A>) {
     this.rules = rules
+    this.decodings = decodings
   }
 
   /** Whether the message must be added, because the group already has a part of its batch. */
@@ -53,12 +56,16 @@ class Group<A> {
     return this.rules.keepsBatches === true && next !== undefined && next.received === this.messages.at(-1)?.received
   }
 
-  /** Whether this message may join the group. Called with undefined, it tells whether the group has room for more at all. */
+  /**
+   * Whether this message may join the group. A claim counts with the length in its key. Called with undefined, it tells whether the
+   * group has room for more at all.
+   */
   readonly accepts = (next: Envelope | undefined): boolean => {
     const { messages, rules } = this
     if (messages.length === 0 || this.needs(next)) return true
+    const size = next === undefined ? 0 : this.decodings.claimedBytesOf(next) || next.payloadSize
     return !this.isClosed && messages.length < rules.maxMessages && this.bytes < rules.maxBytes &&
-      this.bytes + (next?.payloadSize ?? 0) <= rules.maxBytes && rules.isApart?.(messages[0], next) !== true
+      this.bytes + size <= rules.maxBytes && rules.isApart?.(messages[0], next) !== true
   }
 
   /** Adds a message. Returns false if it doesn't fit at its decompressed size. */
@@ -68,7 +75,7 @@ class Group<A> {
       return false
     }
     this.messages.push(message)
-    this.bytes += message.payloadSize + fetchedBytes
+    this.bytes += fetchedBytes || this.decodings.claimedBytesOf(message) || message.payloadSize
     return true
   }
 }
@@ -84,7 +91,7 @@ export const gather = <A, B>(
   finish: (messages: Array<Message<A>>) => B
 ): Taking<B> =>
   Clock.clockWith((clock) => {
-    const group = new Group<A>(rules)
+    const group = new Group<A>(rules, from.decodings)
     const { messages } = group
     let until = rules.waitsForFirst ? undefined : monotonicMillis(clock) + rules.maxWaitMillis
 
@@ -99,7 +106,7 @@ export const gather = <A, B>(
       if (!group.add(message, fetchedBytes)) from.putBack([message])
     }
     const takeOne = (isOver?: () => boolean) =>
-      Effect.map(from.take(1, from.wholeOnly, { isOver }), ([message]) =>
+      Effect.map(from.take(1, from.wholeOnly, { accepts: group.accepts, isOver }), ([message]) =>
         message && add(message, fetchedBytesOf(message)))
     // Decode the first message without a time limit. Otherwise a slow codec would leave every group empty.
     const takeQueued = Effect.catchIf(

@@ -1,15 +1,12 @@
 /**
  * Prepares a message from the queue for the application: decompresses it and runs the codec.
- *
- * Cumulative acknowledgements skip a message that is still being decoded, or is undecodable, until it is delivered.
  */
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
-import { immediateExit } from "../../internal/effectInternals.ts"
+import { immediateExit, isEffect } from "../../internal/effectInternals.ts"
 import type { Delivery, Envelope, Message } from "../../Message.ts"
 import * as Compression from "../../Protocol/compression.ts"
 import { DecodeError } from "../../PulsarError.ts"
-import type { Undecoded } from "../messages/messageQueue.ts"
 import type { Checked } from "../settings.ts"
 import { leavePacked } from "./packedPayload.ts"
 
@@ -21,26 +18,82 @@ export type Prepared<A> = Delivery<A> | undefined | Effect.Effect<Delivery<A> | 
 
 export type Decode<A> = (message: Message<never>) => Effect.Effect<A, DecodeError>
 
-type Settings = Pick<Checked, "maxUncompressedSize" | "streaming">
+export type Settings = Pick<Checked, "maxUncompressedSize" | "streaming">
 
 /** Payloads from this size on are decompressed on another thread. */
 const asyncDecompressionBytes = 1024 * 1024
 
-export const prepare = <A>(message: Undecoded, decode: Decode<A>, settings: Settings): Prepared<A> => {
-  if (message._tag === "Incomplete") return message
+/** Up to this size, a queued message is decompressed to see whether it is a claim. */
+const maxPeekedBytes = 1024
+
+export const asEffect = <A>(prepared: Prepared<A>): Effect.Effect<Delivery<A> | undefined> =>
+  isEffect(prepared) ? prepared : Effect.succeed(prepared)
+
+/** Whether a message's payload has yet to be decompressed. */
+export const isPacked = ({ heldPayload, isReady, received: { batchSize, metadata } }: Envelope): boolean =>
+  batchSize === 0 && metadata[0].compression !== 0 && metadata[0].encryptionKeys.length === 0 && !isReady &&
+  heldPayload !== null
+
+/**
+ * The payload size of a message after decompression. Batches are decompressed on arrival, and a streamed message has no
+ * payload yet.
+ */
+export const sizeOnceTaken = (
+  { heldPayload: payload, received: { batchSize, streamed, metadata } }: Envelope
+): number => Math.max(payload?.length ?? 0, batchSize > 0 || streamed !== undefined ? 0 : metadata[0].uncompressedSize)
+
+export const prepare = <A>(message: Message<never>, decode: Decode<A>, settings: Settings): Prepared<A> => {
   const { heldPayload: payload, received } = message
-  const metadata = received.metadata[0]
-  const isPlain = received.batchSize > 0 || metadata.compression === 0 || metadata.encryptionKeys.length > 0
-  if (payload === null || message.isReady || (isPlain && received.chunk === undefined)) return valueOf(message, decode)
-  return isPlain ? onWhole(message, payload, decode) : decompress(message, payload, decode, settings)
+  if (isPacked(message)) return decompress(message, payload!, decode, settings)
+  if (received.chunk !== undefined && payload !== null && !message.isReady) setWhole(message, payload)
+  return valueOf(message, decode)
 }
 
-const onWhole = <A>(message: Message<never>, payload: Uint8Array, decode: Decode<A>): Prepared<A> => {
+const setWhole = <M extends Envelope>(message: M, payload: Uint8Array): M => {
   const { received } = message
   message.payload = payload
   message.isReady = true
   if (received.chunk !== undefined) received.session.chunks.onWhole(received, payload.length)
-  return valueOf(message, decode)
+  return message
+}
+
+/** Whether a queued message would reach its codec. */
+export const canDecodeAhead = (message: Envelope, { maxUncompressedSize }: Settings): boolean => {
+  const [metadata] = message.received.metadata
+  return message._tag === "Message" && metadata.encryptionKeys.length === 0 &&
+    !Compression.isAboveLimit(metadata, maxUncompressedSize)
+}
+
+/** The payload of a queued message as its codec will get it. Null if that is unknown, or costly to find out. */
+export const peekPayload = (message: Envelope, settings: Settings, maxBytes = maxPeekedBytes): Uint8Array | null => {
+  if (!canDecodeAhead(message, settings)) return null
+  if (!isPacked(message)) return message.payload
+  if (sizeOnceTaken(message) >= maxBytes) return null
+  const { compression, uncompressedSize } = message.received.metadata[0]
+  const plain = Compression.decompress(compression, message.payload!, uncompressedSize, settings.maxUncompressedSize)
+  return plain._tag === "Success" ? setWhole(message, plain.success).payload : null
+}
+
+/**
+ * Runs the codec for a queued message, and gives a `Decode` that has its result. It reports no failure to the session. The result is
+ * an `Exit` if nothing had to wait.
+ */
+export const decodeAhead = <A>(
+  message: Message<never>,
+  decode: Decode<A>,
+  settings: Settings
+): Effect.Effect<Decode<A>, unknown> => {
+  peekPayload(message, settings, asyncDecompressionBytes)
+  if (isPacked(message)) {
+    const { compression, uncompressedSize } = message.received.metadata[0]
+    return Effect.flatMap(
+      Compression.decompressAsync(compression, message.payload!, uncompressedSize, settings.maxUncompressedSize),
+      (plain) => decodeAhead(setWhole(message, plain), decode, settings)
+    )
+  }
+  const decoded = decode(message)
+  const exit = immediateExit(decoded)
+  return exit === undefined ? Effect.map(decoded, (value) => () => Exit.succeed(value)) : Exit.succeed(() => exit)
 }
 
 const decompress = <A>(
@@ -53,25 +106,21 @@ const decompress = <A>(
   const { compression, uncompressedSize } = received.metadata[0]
   if (Compression.isAboveLimit(received.metadata[0], limit)) {
     const why = `the message has ${uncompressedSize} bytes when it is decompressed, and maxUncompressedSize is ${limit}`
-    return spared(message).undecodable(new DecodeError({ message: why }))
+    return message.undecodable(new DecodeError({ message: why }))
   }
   const bytes = streaming ? leavePacked(message, payload) : undefined
   if (bytes !== undefined) return withValue(message, bytes as A)
   // The application can still recover an unsupported form from the payload.
   const onFailure = (error: Compression.CompressionError) =>
     error.isUnsupported
-      ? spared(message).undecodable(new DecodeError({ message: error.message }))
+      ? message.undecodable(new DecodeError({ message: error.message }))
       : void received.session.onUnread(received, error)
   if (payload.length < asyncDecompressionBytes && uncompressedSize < asyncDecompressionBytes) {
     const plain = Compression.decompress(compression, payload, uncompressedSize, limit)
-    return plain._tag === "Success" ? onWhole(message, plain.success, decode) : onFailure(plain.failure)
+    return plain._tag === "Success" ? valueOf(setWhole(message, plain.success), decode) : onFailure(plain.failure)
   }
-  spared(message)
   return Effect.matchEffect(Compression.decompressAsync(compression, payload, uncompressedSize, limit), {
-    onSuccess: (plain) => {
-      const prepared = onWhole(message, plain, decode)
-      return Effect.isEffect(prepared) ? prepared : Effect.succeed(prepared)
-    },
+    onSuccess: (plain) => asEffect(valueOf(setWhole(message, plain), decode)),
     onFailure: (error) => Effect.sync(() => onFailure(error))
   })
 }
@@ -80,11 +129,10 @@ const valueOf = <A>(message: Message<never>, decode: Decode<A>): Prepared<A> => 
   const { streamed, metadata } = message.received
   // Only a streaming consumer has streamed messages, and its `A` is `ByteStream`.
   if (streamed !== undefined) return withValue(message, streamed.stream as A)
-  if (metadata[0].encryptionKeys.length > 0) return spared(message).undecodable(encryptedError(message))
+  if (metadata[0].encryptionKeys.length > 0) return message.undecodable(encryptedError(message))
   const decoded = decode(message)
   const exit = immediateExit(decoded)
   if (exit?._tag === "Success") return withValue(message, exit.value)
-  spared(message)
   const error = exit && Exit.findErrorOption(exit)
   return error?._tag === "Some" ? message.undecodable(error.value) : Effect.match(decoded, {
     onSuccess: (value) => withValue(message, value),
@@ -92,13 +140,7 @@ const valueOf = <A>(message: Message<never>, decode: Decode<A>): Prepared<A> => 
   })
 }
 
-const spared = (message: Message<never>): Message<never> => {
-  message.received.ackGuard?.spare(message.received, message.batchIndex)
-  return message
-}
-
 const withValue = <A>(message: Message<never>, value: A): Message<A> => {
-  message.received.ackGuard?.unspare(message.received, message.batchIndex)
   ;(message as { value: A }).value = value
   return message
 }

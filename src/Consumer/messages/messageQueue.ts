@@ -5,7 +5,6 @@
  * at its front, even after its end.
  */
 import * as Cause from "effect/Cause"
-import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scheduler from "effect/Scheduler"
 import { callUserCode } from "../../internal/callUserCode.ts"
@@ -32,6 +31,10 @@ const laterFirst = (a: Undecoded, b: Undecoded): number => turnOf(b) - turnOf(a)
 export class MessageQueue {
   /** What a receive gets from the empty queue once the topic has ended or the consumer has failed. Undefined until then. */
   ending: Effect.Effect<never, PulsarError.PulsarError | Cause.Done> | undefined
+  /** The consumer's error once it is closed. */
+  closed: Effect.Effect<never, PulsarError.PulsarError> | undefined
+  /** Called when a session's messages were taken out, and without a session at the close. */
+  onCleared: ((session: Session | undefined) => void) | undefined
   /** Counts the messages that have left at the front. */
   taken = 0
   private readonly dispatcher: Scheduler.SchedulerDispatcher
@@ -50,8 +53,6 @@ export class MessageQueue {
   readonly onArrival = new Set<() => void>()
   private readonly takers = new Set<() => void>()
   private isWakeScheduled = false
-  private isShut = false
-  private readonly closing = Deferred.makeUnsafe<never, PulsarError.PulsarError>()
 
   constructor(dispatcher: Scheduler.SchedulerDispatcher) {
     this.dispatcher = dispatcher
@@ -73,7 +74,7 @@ export class MessageQueue {
   }
 
   putBack(messages: ReadonlyArray<Undecoded>): void {
-    if (this.isShut) return
+    if (this.closed !== undefined) return
     for (const message of messages.toReversed()) {
       const next = this.returned.at(-1)
       if (next !== undefined && laterFirst(next, message) > 0) this.isSorted = false
@@ -103,6 +104,23 @@ export class MessageQueue {
     if (first?._tag !== "Batch" || first.length === 1) front.shift()
     if (front !== this.messages && front.length === 0) this.aside.delete(first!.received.topic)
     return first?._tag === "Batch" ? first.shift() : first
+  }
+
+  /** Up to `count` messages, in the order in which they will probably leave. They stay queued. */
+  upcoming(count: number): Array<Undecoded> {
+    const next = this.sortedReturned.slice(Math.max(0, this.returned.length - count)).reverse()
+    for (
+      const part of this.aside.size === 0
+        ? [this.messages]
+        : new Set([this.front, ...this.aside.values(), this.messages])
+    ) {
+      for (const queued of part) {
+        if (next.length === count) return next
+        if (queued._tag === "Batch") next.push(...queued.upcoming(count - next.length))
+        else next.push(queued)
+      }
+    }
+    return next
   }
 
   private get front(): Fifo<Queued> {
@@ -173,18 +191,13 @@ export class MessageQueue {
 
   /** Drops the queued messages and fails the queue, because the consumer is closed. The broker redelivers them. */
   shut(error: () => PulsarError.PulsarError): void {
-    this.isShut = true
+    this.closed = Effect.failSync(error)
     this.messages.clear()
     this.aside.clear()
     this.returned = []
-    this.ending ??= Effect.failSync(error)
+    this.ending ??= this.closed
+    this.onCleared?.(undefined)
     this.wakeTakers()
-    callUserCode(() => Deferred.doneUnsafe(this.closing, Effect.failSync(error)))
-  }
-
-  /** Interrupts the decoding of a taken message when the consumer closes, and fails as a waiting receive does. */
-  untilShut<A>(decoding: Effect.Effect<A>): Effect.Effect<A, PulsarError.PulsarError> {
-    return Effect.raceFirst(decoding, Deferred.await(this.closing))
   }
 
   has(session: Session): boolean {
@@ -200,6 +213,7 @@ export class MessageQueue {
     const { topic } = session.settings
     const aside = this.aside.get(topic)?.removeUnless(isOthers) ?? []
     if (this.aside.get(topic)?.length === 0) this.aside.delete(topic)
+    this.onCleared?.(session)
     return [...returned, ...aside, ...this.messages.removeUnless(isOthers)]
   }
 }

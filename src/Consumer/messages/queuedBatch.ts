@@ -27,6 +27,8 @@ export class QueuedBatch {
   private readonly sharedBytes: number
   private taken = 0
   private next: Message<never> | undefined
+  /** The messages after `next` that `upcoming` has created. */
+  private later: Array<Message<never>> | undefined
 
   constructor(received: DeliveredEntry, view: BatchView, indexes: ReadonlyArray<number>, sharedBytes: number) {
     this.received = received
@@ -51,12 +53,19 @@ export class QueuedBatch {
   }
 
   peek(): Message<never> {
-    return this.next ??= this.makeNext()
+    return this.next ??= this.make(this.taken)
+  }
+
+  /** The next messages, at least one and at most `count`. */
+  upcoming(count: number): ReadonlyArray<Message<never>> {
+    const later = this.later ??= []
+    while (later.length + 1 < Math.min(count, this.length)) later.push(this.make(this.taken + later.length + 1))
+    return [this.peek(), ...later.slice(0, count - 1)]
   }
 
   shift(): Message<never> {
-    const message = this.next ?? this.makeNext()
-    this.next = undefined
+    const message = this.next ?? this.make(this.taken)
+    this.next = this.later?.shift()
     this.taken++
     return message
   }
@@ -65,15 +74,15 @@ export class QueuedBatch {
     return Array.from({ length: this.length }, () => this.shift())
   }
 
-  private makeNext(): Message<never> {
+  private make(at: number): Message<never> {
     const { received, view } = this
-    const index = this.indexes[this.taken]
+    const index = this.indexes[at]
     const payload = view.isNullAt(index) ? null : view.payloadAt(index)
     // For a batch of one message, read the metadata now. The application may transfer the payload's buffer to another thread,
     // and the metadata is in the same buffer.
     const source = received.batchSize === 1 ? view.metadataAt(index) : view
     const message = new Message<never>(received, index, payload, source, view.sequenceIdAt(index), 1)
-    message.heldBytes = this.weightAt(this.taken)
+    message.heldBytes = this.weightAt(at)
     return message
   }
 

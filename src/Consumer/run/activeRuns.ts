@@ -113,11 +113,6 @@ export class Runs<A> {
     })
   })
 
-  /** Ends the loops that wait for a message of a consumer that is closed. After an unsubscribe, nothing else interrupts a codec. */
-  onShut(error: () => PulsarError.PulsarError): void {
-    for (const loop of this.loops.keys()) loop.failIfTaking(error)
-  }
-
   readonly run: Consumer<A>["run"] = (handler, given) =>
     Effect.flatMap(
       this.check("run", handler, runRules, given),

@@ -78,8 +78,6 @@ export interface Loop {
   readonly stop: Effect.Effect<void>
   /** Waits for the handlers if the loop is stopping, for at most `handOverMillis`. Otherwise it completes at once. */
   readonly handOver: Effect.Effect<void>
-  /** Fails the loop if a worker is taking a job. That worker may wait for a codec, and would not notice a closed queue. */
-  failIfTaking(error: () => PulsarError): void
 }
 
 /** Holds the job that a worker is handling, so that the job can still be settled if the worker's fiber crashes. */
@@ -148,10 +146,6 @@ export class WorkerPool<J, R> implements Loop {
     if (this.end === undefined || Exit.isSuccess(this.end)) this.end = exit
     if (Exit.isFailure(exit)) this.stopTaking()
     else this.wakeAll()
-  }
-
-  failIfTaking(error: () => PulsarError): void {
-    if (this.taker !== undefined && this.end === undefined) this.finish(Exit.fail(error()))
   }
 
   private stopTaking(): void {

@@ -8,7 +8,7 @@ import { PulsarClient } from "../../PulsarClient.ts"
 import * as TopicName from "../../TopicName.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import type { Once } from "../../Warnings/once.ts"
-import type { MessageDelivery } from "../delivery/delivery.ts"
+import type { Decodings } from "../delivery/decodings.ts"
 import { type DeliveryLog, oldestOf, unsettledOf } from "../messages/deliveryLog.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import type { CheckedOptions } from "../optionRules.ts"
@@ -19,7 +19,7 @@ import * as Stalls from "./stalls.ts"
 interface Deps {
   readonly topic: string
   readonly log: DeliveryLog
-  readonly messageDelivery: Pick<MessageDelivery<unknown>, "decoding">
+  readonly messageDelivery: { readonly decodings: Pick<Decodings<unknown>, "awaited"> }
   readonly once: Once
   readonly queue: MessageQueue
   readonly runs: Pick<Runs<unknown>, "hasHandlers" | "oldestHandled">
@@ -76,7 +76,7 @@ export const watchProgress = Effect.fnUntraced(function*(options: CheckedOptions
       hasQueued: !queue.isEmpty && options.receiverQueueSize > 0,
       hasHandlers: runs.hasHandlers,
       handled: runs.oldestHandled(),
-      decoded: oldestOf(Array.from(messageDelivery.decoding, (message) => unsettledOf([message]))),
+      decoded: oldestOf(messageDelivery.decodings.awaited.map((message) => unsettledOf([message]))),
       delivered: options.durable && !log.isCumulative
         ? oldestOf(sessions.all.map(({ delivered }) => delivered.oldest))
         : undefined,

@@ -101,26 +101,26 @@ describe.each(formats)("a slow schema on a topic of %s", (format) => {
       assert.deepStrictEqual(yield* view.get("k"), values.at(-1))
     })
 
-    test("an interrupted send or receive ends the step, and loses no message", function*() {
+    test("an interrupted send ends the step", function*() {
+      const { calls, entered, schema } = gated()
+      const producer = yield* produce("t", yield* codecOf(schema))
+      yield* Effect.raceFirst(producer.send(values[0]), entered.await)
+      yield* stepUntil(Effect.yieldNow, () => calls.interrupted === 1)
+    })
+
+    test("an interrupted receive leaves the step to the next call", function*() {
       const { calls, entered, gate, schema } = gated()
       const codec = yield* codecOf(schema)
       yield* write("t", yield* codecOf(numbered(() => wait)), ...values)
-      const [producer, consumer] = [yield* produce("t", codec), yield* subscribe("t", codec)]
-      const topic = Topic.make("t", { codec })
-      const reader = yield* Reader.make({ topic, start: "earliest" })
-      const all: Array<Program<unknown>> = [
-        producer.send(values[0]),
-        consumer.receive,
-        reader.readNext,
-        TableView.make({ topic })
-      ]
+      const reader = yield* Reader.make({ topic: Topic.make("t", { codec }), start: "earliest" })
+      const all = [(yield* subscribe("t", codec)).receive, reader.readNext]
       for (const call of all) {
         yield* entered.close
         yield* Effect.raceFirst(call, entered.await)
       }
-      yield* stepUntil(Effect.yieldNow, () => calls.interrupted === all.length)
       yield* gate.open
-      for (const next of [consumer.receive, reader.readNext]) assert.deepStrictEqual((yield* next).value, values[0])
+      for (const next of all) assert.deepStrictEqual((yield* next).value, values[0])
+      assert.deepStrictEqual(calls, { started: 2, interrupted: 0 })
     })
 
     test(`the synchronous codec's message is nacked in spite of onUndecodable: "ack"`, function*(lines) {
@@ -262,7 +262,7 @@ describe("a step that hangs", () => {
     })
   }
 
-  test("costs no fiber in run", function*() {
+  test("costs one fiber for each message in run", function*() {
     const fibers = new Set<number>()
     const note = Effect.map(Effect.fiberId, (id) => fibers.add(id))
     yield* write("t", plain, values[0], values[1])
@@ -270,7 +270,7 @@ describe("a step that hangs", () => {
     let handled = 0
     yield* Effect.forkScoped(consumer.run(() => Effect.map(note, () => handled++)))
     yield* stepUntil(Effect.yieldNow, () => handled === 2)
-    assert.strictEqual(fibers.size, 1)
+    assert.strictEqual(fibers.size, 1 + handled)
   })
 
   test("ends when its table view closes", function*() {

@@ -7,23 +7,36 @@ import type * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Stream from "effect/Stream"
+import * as Content from "../../ClaimCheck/content.ts"
 import * as Framing from "../../ClaimCheck/framing.ts"
 import type { DecodeContext, SchemaInfo } from "../../Codec.ts"
+import { type Claim, claimFinderOf } from "../../Codec/claimFinder.ts"
 import * as CodecRun from "../../Codec/codecRun.ts"
 import { onTopic } from "../../Codec/doubts.ts"
 import { isOfClaimCheck } from "../../internal/errors/loggedError.ts"
 import { type KeepsUnframed, unframed } from "../../internal/unframedBytes.ts"
-import type { Message } from "../../Message.ts"
+import type { Envelope, Message } from "../../Message.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import type * as Topic from "../../Topic.ts"
 import * as TopicName from "../../TopicName.ts"
 import * as DeadLetter from "../deadLetter/policy.ts"
 import * as Topics from "../topics.ts"
-import type { Decode } from "./prepareDelivery.ts"
+import { type Decode, peekPayload, type Settings } from "./prepareDelivery.ts"
+
+export interface Decoder<A> {
+  readonly decode: Decode<A>
+  /** The claim that the codec will fetch for a message. Absent if no codec is known to be a claim check. */
+  readonly claimOf: ((message: Envelope) => Claim | undefined) | undefined
+  /** Like `claimOf`, but it also finds a claim that a codec of the application may pass to a claim check. */
+  readonly possibleClaimOf: (message: Envelope) => Pick<Claim, "length"> | undefined
+}
 
 /** Wraps a complete payload in a Stream. */
-export const asByteStream = ({ payload }: Message<never>): Exit.Exit<any> =>
-  Exit.succeed(payload === null ? Stream.empty : Stream.succeed(payload))
+export const asByteStream: Decoder<any> = {
+  decode: ({ payload }) => Exit.succeed(payload === null ? Stream.empty : Stream.succeed(payload)),
+  claimOf: undefined,
+  possibleClaimOf: () => undefined
+}
 
 const notStreamed = `the message has no stream; subscribe with assembly: "stream", or read message.payload`
 
@@ -85,6 +98,8 @@ const decoderWith = <A>(codec: Topic.Readable<A>["codec"], services: Context.Con
   const run = CodecRun.decoder(codec, services)
   const decode = (message: Message<never>, schema?: SchemaInfo) => {
     const { payload } = message
+    // An earlier attempt may have fetched the value.
+    message.unframed?.splice(0)
     const decoded = run(payload, new MessageContext(message, schema))
     return payload !== null && Framing.isMarked(payload)
       ? Effect.mapErrorEager(decoded, (error) => explainFrame(message, error))
@@ -114,17 +129,38 @@ const decoderWith = <A>(codec: Topic.Readable<A>["codec"], services: Context.Con
   }
 }
 
+const realTopicOf = (message: Envelope): string => message.properties[DeadLetter.property.realTopic] ?? "no topic"
+
 /** Decodes each message with the codec of its topic. A retry message uses the codec of its original topic. */
-export const decoderOf = <A>(codecs: Topics.Selection<A>["codecs"], context: Context.Context<never>) => {
-  const decoders = new Map(Array.from(codecs, ([topic, codec]) => [topic, decoderWith(codec, onTopic(context, topic))]))
-  const [first] = decoders.values()
-  if (decoders.size === 1) return first
-  return (message: Message<never>) => {
-    const own = decoders.get(TopicName.baseOf(message.topic))
-    if (own !== undefined) return own(message)
-    const before = message.properties[DeadLetter.property.realTopic] ?? "no topic"
-    return decoders.get(TopicName.baseOf(before))?.(message) ?? Exit.fail(
-      new PulsarError.DecodeError({ message: `there is no codec for it; it says that it was on ${before} before` })
+export const decoderOf = <A>(
+  codecs: Topics.Selection<A>["codecs"],
+  context: Context.Context<never>,
+  settings: Settings
+): Decoder<A> => {
+  const all = new Map(Array.from(codecs, ([topic, codec]) => [
+    topic,
+    { decode: decoderWith(codec, onTopic(context, topic)), findClaim: claimFinderOf(codec) }
+  ]))
+  const [only] = all.size === 1 ? all.values() : []
+  const codecOf = (message: Envelope) =>
+    only ?? all.get(TopicName.baseOf(message.topic)) ?? all.get(TopicName.baseOf(realTopicOf(message)))
+  const decode: Decode<A> = (message) =>
+    codecOf(message)?.decode(message) ?? Exit.fail(
+      new PulsarError.DecodeError({
+        message: `there is no codec for it; it says that it was on ${realTopicOf(message)} before`
+      })
     )
+  const claimOf = (message: Envelope) => {
+    const findClaim = codecOf(message)?.findClaim
+    const payload = findClaim && peekPayload(message, settings)
+    return payload ? findClaim(payload) : undefined
+  }
+  return {
+    decode: only?.decode ?? decode,
+    claimOf: [...all.values()].some(({ findClaim }) => findClaim !== undefined) ? claimOf : undefined,
+    possibleClaimOf: (message) => {
+      const key = Framing.claimedKey(peekPayload(message, settings))
+      return key === undefined ? claimOf(message) : { length: Content.parse(key)?.length }
+    }
   }
 }
