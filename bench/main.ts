@@ -106,7 +106,7 @@ if (tables.includes("latency")) {
 if (tables.includes("segments")) {
   const broker = serviceUrl && adminUrl
     ? { serviceUrl, adminUrl, stop: async () => {} }
-    : await startBroker({ version: "5.0.1" })
+    : await startBroker({ version: "5.0.2" })
   printHeader("A typed service on segments")
   await compareSegments(settings, broker).finally(() => broker.stop())
 }

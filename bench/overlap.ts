@@ -1,7 +1,7 @@
 /**
  * Reads a backlog of messages of 30 MB whose chunks overlap, beside Java:
  *
- *     npm run bench:overlap -- [--version 5.0.1] [--writers 1,8,40] [--rounds 3] [--patience SECONDS]
+ *     npm run bench:overlap -- [--version 5.0.2] [--writers 1,8,40] [--rounds 3] [--patience SECONDS]
  *       [--only PATTERN] [--read-ahead ENTRIES] [--beside FOLDER]
  *
  * bench/README.md describes the workload and the columns.

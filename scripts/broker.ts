@@ -2,7 +2,7 @@
  * Runs a real Pulsar broker until it is interrupted:
  *
  *     npm run broker -- [--port N] [--web-port N] [--data DIR] [--max-message-size BYTES] [--set KEY=VALUE]...
- *                       [--token-auth] [--tls] [--log FILE] [--version 2.10.5|4.0.8|4.2.4|5.0.1]
+ *                       [--token-auth] [--tls] [--log FILE] [--version 2.10.5|4.0.8|4.2.4|5.0.2]
  */
 import { parseArgs } from "node:util"
 import { pulsarVersion, startBroker } from "../test/pulsar/broker.ts"

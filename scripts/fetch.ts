@@ -8,4 +8,4 @@ import { ensureJars } from "../test/pulsar/versions.ts"
 
 // The first call of Maven fetches the plugin that the others need too.
 await Promise.all([ensureDistribution(), pythonPeer()])
-await Promise.all([ensureJars("5.0.1"), javaPeer()])
+await Promise.all([ensureJars("5.0.2"), javaPeer()])

@@ -2,7 +2,7 @@
  * Runs the conformance suite on real brokers of each supported version, one after the other, and then once more on
  * 4.0.8 through an `http://` service URL. With `--version` or `--http`, it makes only the runs that they name:
  *
- *     npm run verify -- brokers -- [--version 2.10.5|3.0.7|4.0.8|4.2.4|5.0.1]... [--http] [-t PATTERN]
+ *     npm run verify -- brokers -- [--version 2.10.5|3.0.7|4.0.8|4.2.4|5.0.2]... [--http] [-t PATTERN]
  *
  * A test that an old broker can't pass is listed as skipped, with the reason.
  */

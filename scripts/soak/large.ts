@@ -1,5 +1,5 @@
 /**
- * Runs the tests of test/large at their full sizes, on Pulsar 4.0.8 and then on 5.0.1:
+ * Runs the tests of test/large at their full sizes, on Pulsar 4.0.8 and then on 5.0.2:
  *
  *     npm run verify -- large -- [--version VERSION]... [-t PATTERN] [PART_OF_A_FILE_NAME]...
  *
@@ -21,7 +21,7 @@ import { parseVersion } from "../../test/pulsar/versions.ts"
 const { positionals, values } = parseArgs({
   allowPositionals: true,
   options: {
-    version: { type: "string", multiple: true, default: ["4.0.8", "5.0.1"] },
+    version: { type: "string", multiple: true, default: ["4.0.8", "5.0.2"] },
     test: { type: "string", short: "t" }
   }
 })

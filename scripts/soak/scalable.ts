@@ -1,6 +1,6 @@
 /**
  * Runs the tests of scalable topics with the slow ones: those that wait for a real broker's timers, and those with the Java v5 client.
- * It starts Pulsar 5.0.1, unless PULSAR_5_URL and PULSAR_5_ADMIN_URL name one. Further arguments go to Vitest:
+ * It starts Pulsar 5.0.2, unless PULSAR_5_URL and PULSAR_5_ADMIN_URL name one. Further arguments go to Vitest:
  *
  *     npm run verify -- scalable -- [-t PATTERN]
  *
@@ -13,7 +13,7 @@ import { startBroker } from "../../test/pulsar/broker.ts"
 const { PULSAR_5_ADMIN_URL, PULSAR_5_URL } = process.env
 const own = PULSAR_5_URL
   ? undefined
-  : await startBroker({ version: "5.0.1", settings: { transactionCoordinatorEnabled: "true" } })
+  : await startBroker({ version: "5.0.2", settings: { transactionCoordinatorEnabled: "true" } })
 const { adminUrl, serviceUrl } = own ?? { serviceUrl: PULSAR_5_URL, adminUrl: PULSAR_5_ADMIN_URL }
 
 const vitest = spawn(

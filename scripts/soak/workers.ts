@@ -7,7 +7,7 @@
  * It runs on the Pulsar that PULSAR_URL names, or on a fresh one of each version. The cases run one after the other.
  * PATTERN is matched against "TYPE: TROUBLE".
  *
- * The workers have default options, on Shared and Key_Shared of 4.0.8 and 5.0.1, and on Shared of 3.0.7. Beside a slow handler, other files
+ * The workers have default options, on Shared and Key_Shared of 4.0.8 and 5.0.2, and on Shared of 3.0.7. Beside a slow handler, other files
  * may wait 10 seconds. After a kill all files must arrive, within 3 minutes on Shared and 45 seconds on Key_Shared. Two handlers of five
  * minutes beside a kill must run once, and on Shared the 3 minutes begin at their end.
  *
@@ -29,7 +29,7 @@ import { parseVersion } from "../../test/pulsar/versions.ts"
 
 const { values } = parseArgs({
   options: {
-    version: { type: "string", multiple: true, default: ["4.0.8", "5.0.1", "3.0.7"] },
+    version: { type: "string", multiple: true, default: ["4.0.8", "5.0.2", "3.0.7"] },
     only: { type: "string", default: "" }
   }
 })

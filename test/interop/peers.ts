@@ -97,7 +97,7 @@ export const spawnJava = async (program: string, ...args: ReadonlyArray<string>)
 /** Compiles programs for the Java v5 client, which is among the jars of Pulsar 5. Gives the arguments of `java` that find them. */
 export const javaV5Args = async (...sources: ReadonlyArray<string>): Promise<ReadonlyArray<string>> => {
   await requireJava(17)
-  const jars = join(await ensureJars("5.0.1"), "lib", "*")
+  const jars = join(await ensureJars("5.0.2"), "lib", "*")
   const classes = await cached(`interop-v5-${await hashOf(...sources)}`, async (dir) => {
     await run(javaCommand("javac"), ["-proc:none", "-cp", jars, "-d", dir, ...sources])
   })

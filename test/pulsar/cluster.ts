@@ -39,7 +39,7 @@ type Settings = Readonly<Record<string, string>>
 
 export interface ClusterOptions {
   /** The brokers' version, if it is not the distribution's. */
-  readonly version?: "5.0.1" | undefined
+  readonly version?: "5.0.2" | undefined
   /** The superuser's token, where the settings ask for one. */
   readonly token?: string | undefined
   /** Ports that the settings use. */

@@ -51,7 +51,7 @@ export const startProxy5 = async (proxy4Url: string, tls: TlsFiles, brokerPorts:
         supportsScalableTopics: isPaired,
         supportsTcMetadataDiscovery: isPaired
       }
-      return { ...command, connected: { ...connected, serverVersion: "Pulsar Server5.0.1", featureFlags } }
+      return { ...command, connected: { ...connected, serverVersion: "Pulsar Server5.0.2", featureFlags } }
     })
   })
   await once(server.listen(0, "127.0.0.1"), "listening")

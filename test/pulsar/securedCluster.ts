@@ -1,5 +1,5 @@
 /**
- * A cluster of Pulsar 5.0.1 as companies run it: TLS, tokens, an advertised listener, a proxy, transactions, and no automatic
+ * A cluster of Pulsar 5.0.2 as companies run it: TLS, tokens, an advertised listener, a proxy, transactions, and no automatic
  * creation of topics.
  */
 import { randomBytes } from "node:crypto"
@@ -59,7 +59,7 @@ export const startSecuredCluster = async (dataDir?: string): Promise<SecuredClus
     brokerClientTrustCertsFilePath: tls.caFile
   }
   const cluster = await startCluster({
-    version: "5.0.1",
+    version: "5.0.2",
     dataDir,
     taken,
     token: tokens.admin,

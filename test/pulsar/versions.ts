@@ -6,7 +6,7 @@ import { rm, writeFile } from "node:fs/promises"
 import { join } from "node:path"
 import { cached, dependencyPlugin, maven, run } from "./cache.ts"
 
-export const pulsarVersions = ["2.10.5", "3.0.7", "4.0.8", "4.2.4", "5.0.1"] as const
+export const pulsarVersions = ["2.10.5", "3.0.7", "4.0.8", "4.2.4", "5.0.2"] as const
 
 export type PulsarVersion = typeof pulsarVersions[number]
 
@@ -21,7 +21,7 @@ export const parseVersion = (text: string): PulsarVersion => {
 }
 
 /** The oldest Java that runs a version. */
-export const javaVersionFor = (version: PulsarVersion): number => version === "5.0.1" ? 21 : 17
+export const javaVersionFor = (version: PulsarVersion): number => version === "5.0.2" ? 21 : 17
 
 interface Build {
   /** The poms that keep the dependencies in step. */
@@ -35,7 +35,7 @@ const builds = {
   "2.10.5": { boms: ["org.apache.pulsar:pulsar:2.10.5"], slf4j: "1.7.32" },
   "3.0.7": { boms: ["org.apache.pulsar:pulsar:3.0.7"], slf4j: "1.7.32" },
   "4.2.4": { boms: ["io.opentelemetry:opentelemetry-bom:1.62.0"], slf4j: "2.0.17" },
-  "5.0.1": {
+  "5.0.2": {
     boms: ["io.netty:netty-bom:4.2.19.Final", "com.fasterxml.jackson:jackson-bom:2.21.7"],
     // The first needs a jar of tests that can't be fetched. The second is a second Bouncy Castle.
     exclusions: ["org.apache.bookkeeper:statelib", "org.bouncycastle:bc-fips"]

@@ -28,7 +28,7 @@ describe.skipIf(isSkipped)("a real Pulsar 5", () => {
   beforeAll(async () => {
     const { PULSAR_5_ADMIN_URL, PULSAR_5_URL } = process.env
     if (!PULSAR_5_URL) {
-      own = await startBroker({ version: "5.0.1", settings: { transactionCoordinatorEnabled: "true" } })
+      own = await startBroker({ version: "5.0.2", settings: { transactionCoordinatorEnabled: "true" } })
     }
     broker = await ofPulsar5(own?.serviceUrl ?? PULSAR_5_URL!, own?.adminUrl ?? PULSAR_5_ADMIN_URL!)
   })
