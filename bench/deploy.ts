@@ -7,7 +7,7 @@
  */
 import { parseArgs } from "node:util"
 import { pulsarVersion, startBroker } from "../test/pulsar/broker.ts"
-import { parseVersion } from "../test/pulsar/versions.ts"
+import { parseVersion, type PulsarVersion } from "../test/pulsar/versions.ts"
 import { buildClients } from "./clients.ts"
 import { freesDisk, type Outcome, restart, runAll, stallMillis, type Workload } from "./deployRun.ts"
 
@@ -22,7 +22,9 @@ const { values } = parseArgs({
 })
 
 const large = { ...restart, size: 12e6, chunkSize: undefined }
-const workloads: Readonly<Record<string, Workload>> = {
+const onPulsar5 = { ...restart, version: "5.0.2" } as const
+/** A workload with a version of its own ignores `--version`. */
+const workloads: Readonly<Record<string, Workload & { readonly version?: PulsarVersion }>> = {
   "restart, loopback": restart,
   "restart, 50 Mbit/s": { ...restart, megabits: 50 },
   "restart, backlog": { ...restart, hasBacklog: true },
@@ -31,6 +33,9 @@ const workloads: Readonly<Record<string, Workload>> = {
   "Key_Shared, restart, 50 Mbit/s": { ...restart, isKeyShared: true, megabits: 50 },
   "Key_Shared, restart, backlog": { ...restart, isKeyShared: true, hasBacklog: true },
   "Key_Shared, kill, loopback": { ...restart, isKeyShared: true, event: "kill" },
+  "Pulsar 5, restart, loopback": onPulsar5,
+  "Pulsar 5, restart, 50 Mbit/s": { ...onPulsar5, megabits: 50 },
+  "Pulsar 5, kill, loopback": { ...onPulsar5, event: "kill" },
   ...values.all && {
     "restart, 3 producers, mixed sizes, loopback": { ...restart, producers: 3, isMixed: true },
     "restart, 3 producers, slow handlers, loopback": { ...restart, producers: 3, handlerMillis: 250 },
@@ -52,7 +57,9 @@ const columns: Readonly<Record<string, (all: ReadonlyArray<Outcome>) => number |
   "runs": (all) => all.length,
   "stalled": (all) => stallsOf(all).length,
   "permanently": (all) => stallsOf(all).filter((millis) => millis === Infinity).length,
-  "longest other stall": (all) => longest(stallsOf(all).filter(Number.isFinite)),
+  "longest other pause": (all) => longest(all.map((it) => it.silenceMillis).filter(Number.isFinite)),
+  "messages that waited": (all) => all.reduce((sum, it) => sum + it.waited, 0),
+  "longest wait": (all) => longest(all.map((it) => it.waitMillis).filter(Number.isFinite)),
   "longest close": (all) => longest(all.flatMap((it) => it.longestCloseMillis || [])),
   "repeated": (all) => all.reduce((sum, it) => sum + it.repeats, 0),
   "lost": (all) => all.reduce((sum, it) => sum + it.lost, 0),
@@ -67,12 +74,12 @@ for (const [name, workload] of Object.entries(workloads)) {
     const { command, label } of [
       ...built.peers("worker"),
       own,
-      ...workload.isKeyShared === true ? [] : [rescuing],
+      ...workload.isKeyShared === true || workload.version !== undefined ? [] : [rescuing],
       ...others
     ]
   ) {
     if (!new RegExp(values.only).test(`${name}: ${label}`)) continue
-    const broker = await startBroker({ version: parseVersion(values.version), settings: freesDisk })
+    const broker = await startBroker({ version: workload.version ?? parseVersion(values.version), settings: freesDisk })
     const all = await runAll(broker, (url) => [...command, url, "--dead-letters"], workload, Number(values.runs))
       .finally(() => broker.stop())
     printRow(name, label, ...Object.values(columns).map((cell) => cell(all)))

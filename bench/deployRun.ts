@@ -32,6 +32,8 @@ export interface Outcome {
   readonly silenceMillis: number
   /** The longest time from a message's receipt to its handler. Both times are Infinity if the patience has run out. */
   readonly waitMillis: number
+  /** How many messages have waited through a stall. */
+  readonly waited: number
   readonly longestCloseMillis: number
   /** The messages that didn't arrive even after unloads. */
   readonly lost: number
@@ -133,10 +135,16 @@ const runOnce = async (
   /** The time of each receipt whose message no handler has got. */
   const waiting = new Map<number, number>()
   const handled = new Set<number>()
+  const stalledOn = new Set<number>()
   const working = new Set<Worker>()
   const warnings: Array<string> = []
   let [sent, repeats, silenceMillis, waitMillis, longestCloseMillis] = [0, 0, 0, 0, 0]
   let quietSince = Date.now()
+  const countStalled = () => {
+    const latest = Date.now() - stallMillis
+    if (quietSince > latest) return
+    for (const [number, since] of waiting) if (since <= latest) stalledOn.add(number)
+  }
   for (const worker of workers) {
     worker.onLine = (word, argument) => {
       if (word === "warning") warnings.push(argument)
@@ -144,6 +152,7 @@ const runOnce = async (
       if (handled.has(Number(argument))) return void repeats++
       waitMillis = Math.max(waitMillis, Date.now() - (waiting.get(Number(argument)) ?? Infinity))
       if (waiting.size > 0) silenceMillis = Math.max(silenceMillis, Date.now() - quietSince)
+      countStalled()
       quietSince = Date.now()
       waiting.delete(Number(argument))
       handled.add(Number(argument))
@@ -223,7 +232,9 @@ const runOnce = async (
   if (waiting.size > 0 && waiting.size * size < maxIdleBytes) onStall()
   await drain(patienceMillis)
   if (waiting.size > 0) silenceMillis = waitMillis = Infinity
-  const measured = { longestCloseMillis, repeats, silenceMillis, waitMillis, warnings: [...warnings] }
+  countStalled()
+  const waited = stalledOn.size
+  const measured = { longestCloseMillis, repeats, silenceMillis, waited, waitMillis, warnings: [...warnings] }
 
   for (let unloads = 0; waiting.size > 0 && unloads < 20; unloads++) {
     await api.unload(topic.name)
