@@ -1,6 +1,6 @@
 /**
- * Tests the last commit on the versions that `npm test` leaves out: the oldest Node of `engines`, and the newest Effect of the peer range,
- * which may be newer than the lock file's.
+ * Tests the last commit on the versions that `npm test` leaves out: the oldest Node of `engines`, the newest long-term release of Node, and
+ * the newest Effect of the peer range, which may be newer than the lock file's.
  *
  *     npm run verify -- versions
  *
@@ -36,8 +36,10 @@ const env = { ...fewCases, ...process.env }
 
 const test = (args: ReadonlyArray<string>) => run("test:only", args, env)
 
+const node = (version: string) => [`node@${version}`]
+
 // Each step changes one version.
-for (const packages of [[`node@${engines.node.replace(">=", "")}`], newestEffect, [`node@${devDependencies.node}`]]) {
+for (const packages of [node(engines.node.replace(">=", "")), newestEffect, node("26"), node(devDependencies.node)]) {
   install(packages)
   runs.forEach(test)
 }
