@@ -48,6 +48,10 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
     this.skips.onArrived(entry)
   }
 
+  onExhausted(): void {
+    this.skips.onExhausted()
+  }
+
   admitChunk(entry: EntryId, metadata: MessageMetadata): "read" | "drop" | EntryId {
     const step = this.lookBack?.onChunk(entry, metadata, this.deps.session.subscription.markAtStart) ?? "read"
     if (step !== "lost") return step

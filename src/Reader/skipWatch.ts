@@ -6,6 +6,9 @@
  * ledger, markers, aborted transactions, compaction. So the entries after a gap wait until the broker has reported the
  * mark-delete position ("mark"). A mark beyond the entry before the gap makes the reader resubscribe. A gap that
  * remains after that is natural.
+ *
+ * A mark at the start of a later ledger is ambiguous. A broker moves it there when the ledger before is acknowledged, whether by the
+ * reader, by a trim or by an expiry (Pulsar 5.0.2 does so at once). So the reader resubscribes then too, once for each ledger.
  */
 import type * as Clock from "effect/Clock"
 import type { Last } from "../Client/inquiry/consumerQuestions.ts"
@@ -26,11 +29,8 @@ interface Deps {
 interface SuspectGap extends Gap {
   /** The furthest mark-delete position that the reader's own acknowledgements can explain. */
   readonly markLimit: EntryId
-  /**
-   * Whether the application had taken all messages before the gap. If so, the broker may have moved the mark-delete
-   * position itself, past transaction markers.
-   */
-  readonly wasTaken: boolean
+  /** Whether the reader had kept up until the gap. */
+  readonly hadKeptUp: boolean
 }
 
 /**
@@ -51,10 +51,14 @@ export class SkipWatch extends Component<Deps> {
   /** The last gap in the entry ids that made the reader resubscribe, and when. */
   private checked: { readonly gap: string; readonly at: number } | undefined
   private hasOwnGaps = false
+  /** Whether the broker has lacked permits since `previous` arrived. */
+  private wasFull = false
+  /** Whether the last resubscribe had no other reason than an ambiguous mark. Most quiet topics cause that, so it draws no warning. */
+  private isPrecaution = false
 
   onLocated({ cursor, from, mark }: Located): void {
     if (cursor === "old") return
-    if (cursor === "ahead") {
+    if (cursor === "ahead" && !this.isPrecaution) {
       this.warn(
         "reader_missed_messages",
         "the broker has deleted messages that the reader may not have read; raise the retention"
@@ -67,19 +71,26 @@ export class SkipWatch extends Component<Deps> {
       : mark
     this.previous = start && { ledgerId: start.ledgerId, entryId: BigInt.asIntN(64, start.entryId) }
     this.next = undefined
+    this.wasFull = this.isPrecaution = false
+  }
+
+  onExhausted(): void {
+    this.wasFull = true
   }
 
   /** Checks whether entry ids are missing between the previous entry and this one. Call it before `Cursor.onArrived`. */
   onArrived(entry: EntryId): void {
-    const { previous } = this
+    const { previous, wasFull } = this
     if (previous === undefined) return
     const isNext = entry.ledgerId === previous.ledgerId && entry.entryId === previous.entryId + 1n
     // An earlier entry than the previous one is no gap: compacted messages may be before the mark-delete position.
     if (!isNext && !isBefore(previous, entry)) return
     this.previous = entry
+    this.wasFull = false
     if (isNext || this.isOwnGap(previous, entry)) return
     const { cursor } = this.deps
-    const suspect = { before: cursor.furthest, first: entry, markLimit: previous, wasTaken: cursor.hasTaken(previous) }
+    const hadKeptUp = !wasFull && cursor.hasTaken(previous)
+    const suspect = { before: cursor.furthest, first: entry, markLimit: previous, hadKeptUp }
     if (cursor.gap === undefined) this.ask(suspect)
     else this.next ??= suspect
   }
@@ -93,15 +104,16 @@ export class SkipWatch extends Component<Deps> {
     if (previous === undefined || mark === undefined || this.deps.cursor.gap !== undefined) return
     // A wholly trimmed topic has no last message, but the mark-delete position shows where it ended.
     const end = isEntry(last) ? last : mark
-    if (isEntry(end) && isBefore(previous, end) && !isBefore(mark, end) && !this.isOwnGap(previous, end)) {
-      this.goBack(previous, end, mark)
-    }
+    if (isEnd(end) || !isBefore(previous, end) || isBefore(mark, end) || this.isOwnGap(previous, end)) return
+    this.goBack(previous, end, mark, !isEntry(end) && !this.wasFull)
   }
 
   private isOwnGap(previous: EntryId, entry: EntryId): boolean {
     const { checked } = this
     if (checked?.gap === nameOf(previous, entry) && monotonicMillis(this.deps.clock) - checked.at < recheckMillis) {
-      return this.hasOwnGaps = true
+      // Every topic has gaps between its ledgers.
+      this.hasOwnGaps ||= isEntry(entry) && entry.entryId > 0n
+      return true
     }
     return this.hasOwnGaps && this.deps.cursor.hasTaken(previous)
   }
@@ -115,12 +127,10 @@ export class SkipWatch extends Component<Deps> {
     }
     session.inquiry.checkMark(onAsked, (mark) => {
       if (cursor.gap !== suspect) return
-      const isSkipped = mark === undefined
-        ? !this.hasOwnGaps
-        // A mark-delete position at the start of a ledger is no skip if the reader had taken everything. Without a backlog the
-        // broker moves it there by itself.
-        : isBefore(suspect.markLimit, mark) && (isEntry(mark) || !suspect.wasTaken)
-      if (isSkipped) return this.goBack(suspect.markLimit, suspect.first, mark)
+      const { first, hadKeptUp, markLimit } = suspect
+      if (mark === undefined ? !this.hasOwnGaps : isBefore(markLimit, mark)) {
+        return this.goBack(markLimit, first, mark, mark !== undefined && !isEntry(mark) && hadKeptUp)
+      }
       if (mark === undefined) {
         this.warnOfDoubt(
           "that a gap in the message ids is one of the topic's own",
@@ -134,7 +144,8 @@ export class SkipWatch extends Component<Deps> {
   }
 
   /** Resubscribes the reader before the gap, to get the messages that the broker has skipped. */
-  private goBack(previous: EntryId, entry: EntryId, mark: EntryId | undefined): void {
+  private goBack(previous: EntryId, entry: EntryId, mark: EntryId | undefined, isPrecaution: boolean): void {
+    this.isPrecaution = isPrecaution
     this.checked = { gap: nameOf(previous, entry), at: monotonicMillis(this.deps.clock) }
     this.deps.session.seeking.undoSkip(mark)
   }

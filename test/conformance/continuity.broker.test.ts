@@ -4,6 +4,7 @@ import { admin } from "../pulsar/admin.ts"
 import { beyondEnd } from "./beyondEnd.ts"
 import { ofPulsar } from "./broker.ts"
 import { continuity } from "./continuity.ts"
+import { ledgerEnds } from "./ledgerEnds.ts"
 import { nonDurable } from "./nonDurable.ts"
 import { oldTopics } from "./oldTopics.ts"
 
@@ -16,5 +17,6 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   continuity("continuity on Pulsar", () => broker, () => api)
   beyondEnd("ids beyond the end on Pulsar", () => broker)
   nonDurable("non-durable redelivery on Pulsar", () => broker)
+  ledgerEnds("ledger ends on Pulsar", () => broker, () => api)
   oldTopics("old topics on Pulsar", () => broker, () => api)
 })

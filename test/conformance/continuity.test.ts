@@ -5,18 +5,24 @@ import { admin } from "../pulsar/admin.ts"
 import { beyondEnd } from "./beyondEnd.ts"
 import { ofTestBroker } from "./broker.ts"
 import { continuity } from "./continuity.ts"
+import { ledgerEnds } from "./ledgerEnds.ts"
 import { nonDurable } from "./nonDurable.ts"
 import { oldTopics } from "./oldTopics.ts"
 
 const scope = Scope.makeUnsafe()
 let broker: TestBroker.TestBroker
+let quirky: TestBroker.TestBroker
 
 beforeAll(async () => {
   broker = await Effect.runPromise(Scope.provide(TestBroker.make({ adminPort: 0 }), scope))
+  const quirks = { marksNextLedger: true }
+  quirky = await Effect.runPromise(Scope.provide(TestBroker.make({ adminPort: 0, quirks }), scope))
 })
 afterAll(() => Effect.runPromise(Scope.close(scope, Exit.void)))
 
 continuity("continuity on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
 beyondEnd("ids beyond the end on the TestBroker", () => ofTestBroker(broker))
 nonDurable("non-durable redelivery on the TestBroker", () => ofTestBroker(broker))
+ledgerEnds("ledger ends on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
+ledgerEnds("ledger ends as on Pulsar 5.0.2", () => ofTestBroker(quirky), () => admin(quirky.adminUrl!))
 oldTopics("old topics on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))

@@ -2,7 +2,7 @@
  * Readers and table views on topics that are compacted, trimmed or expired.
  */
 import { assert, describe } from "@effect/vitest"
-import { Context, Effect, Latch, Layer, Stream } from "effect"
+import { Context, Effect, Layer, Stream } from "effect"
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Reader, TableView, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import type { Admin } from "../pulsar/admin.ts"
@@ -13,30 +13,34 @@ import type { Broker } from "./broker.ts"
 import { across, behindAddress, numbers, readAll, readN, values, viewBecomes } from "./continuity.ts"
 import { idOf, isBefore, needs, receiveN, testOn, topicName } from "./support.ts"
 
+/** A topic with these keys. A key is its own value. */
+export const tableOn = (getAdmin: () => Admin) =>
+  Effect.fnUntraced(function*(keys: ReadonlyArray<string>) {
+    const topic = Topic.make(topicName(), { codec: Codec.nullable(Codec.string) })
+    const producer = yield* Producer.make({ topic, batching: false })
+    const put = (keys: ReadonlyArray<string>) => producer.sendAll(keys, (_, i) => ({ key: keys[i] }))
+    yield* put(keys)
+    const trimmed = () =>
+      getAdmin().request("POST", `${topic.name.replace("://", "/")}/trim`).catch(() => {})
+        .then(() => getAdmin().internalStats(topic.name))
+    const trimClosed = eventually("trimmed", trimmed, ({ ledgers }) => ledgers.length <= 1)
+    return {
+      topic,
+      put,
+      remove: (key: string) => producer.send(null, { key }),
+      compact: Effect.promise(() => getAdmin().compact(topic.name)),
+      trimClosed,
+      trim: Effect.andThen(Effect.promise(() => getAdmin().unload(topic.name)), trimClosed)
+    }
+  })
+
+export const asEntries = (keys: ReadonlyArray<string>) => Object.fromEntries(keys.map((key) => [key, key]))
+
 export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () => Admin) =>
   describe(name, () => {
     const test = testOn(getBroker)
 
-    /** A topic with these keys. A key is its own value. */
-    const table = Effect.fnUntraced(function*(keys: ReadonlyArray<string>) {
-      const topic = Topic.make(topicName(), { codec: Codec.nullable(Codec.string) })
-      const producer = yield* Producer.make({ topic, batching: false })
-      const put = (keys: ReadonlyArray<string>) => producer.sendAll(keys, (_, i) => ({ key: keys[i] }))
-      yield* put(keys)
-      const trimmed = () =>
-        getAdmin().request("POST", `${topic.name.replace("://", "/")}/trim`).catch(() => {})
-          .then(() => getAdmin().internalStats(topic.name))
-      const trimClosed = eventually("trimmed", trimmed, ({ ledgers }) => ledgers.length <= 1)
-      return {
-        topic,
-        put,
-        remove: (key: string) => producer.send(null, { key }),
-        compact: Effect.promise(() => getAdmin().compact(topic.name)),
-        trimClosed,
-        trim: Effect.andThen(Effect.promise(() => getAdmin().unload(topic.name)), trimClosed)
-      }
-    })
-    const asEntries = (keys: ReadonlyArray<string>) => Object.fromEntries(keys.map((key) => [key, key]))
+    const table = tableOn(getAdmin)
 
     for (const [kept, newer] of [[[], []], [["a"], []], [["a"], ["c", "d"]], [[], ["c", "d"]]]) {
       test(`a topic of ${kept.length} compacted and ${newer.length} newer keys that was terminated while idle is read whole`, (broker) =>
@@ -245,22 +249,6 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
         assert.deepStrictEqual(Object.fromEntries(yield* view.entries), asEntries(["a", "b"]))
         yield* Effect.andThen(remove("a"), view.refresh)
         assert.deepStrictEqual(Object.fromEntries(yield* view.entries), asEntries(["b"]))
-      }))
-
-    test("a table view that lags while its topic is compacted and wholly trimmed gets every key", () =>
-      Effect.gen(function*() {
-        yield* needs("3.0", "a topic can't be trimmed on request")
-        const { compact, put, topic, trimClosed } = yield* table(["a"])
-        yield* Effect.promise(() => getAdmin().createSubscription(topic.name, "keeper", "earliest"))
-        const gate = yield* Latch.make(true)
-        const decode = (bytes: Uint8Array | null) => gate.whenOpen(topic.codec.decode(bytes))
-        const slow = Topic.make(topic.name, { codec: { ...topic.codec, decode } })
-        const view = yield* TableView.make({ topic: slow, receiverQueueSize: 2 })
-        yield* Effect.andThen(gate.close, put(numbers(30)))
-        yield* across(view, Effect.promise(() => getAdmin().unload(topic.name)))
-        yield* Effect.andThen(compact, Effect.promise(() => getAdmin().deleteSubscription(topic.name, "keeper")))
-        yield* Effect.all([trimClosed, gate.open, view.refresh])
-        assert.deepStrictEqual(Object.fromEntries(yield* view.entries), asEntries(["a", ...numbers(30)]))
       }))
 
     test("a reader of the compacted topic gets the new cluster's compacted messages after a switch", (broker) =>

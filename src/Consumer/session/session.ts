@@ -114,6 +114,7 @@ class WiredSession implements ConsumerSession {
       onExhausted: () => {
         this.chunks.streamed?.starving.onExhausted()
         slow.onExhausted()
+        this.reader?.onExhausted()
       }
     })
     const ackSender = this.ackSender = new AckSender(core, {})

@@ -157,6 +157,14 @@ const onSubscribe: Handler = (connection, command) => {
       subscribe.durable,
       () => startMark(topic.log, subscribe, broker.now())
     )
+    // From the earliest id, a broker reads the whole compacted topic, also with a cursor that a seek has left after it.
+    const isFromEarliest = subscribe.startMessageId != null && positionOf(subscribe.startMessageId).ledgerId < 0
+    if (
+      isFromEarliest && subscribe.readCompacted && !subscribe.durable && topic.log.compacted !== undefined &&
+      subscription.consumers.length === 0
+    ) {
+      subscription.cursor.reset(startMark(topic.log, subscribe, broker.now()))
+    }
     if (
       topic.hasLostLastId && !subscribe.durable && subscribe.startMessageId == null && subscribe.initialPosition !== 1
     ) {
@@ -297,8 +305,7 @@ export const consuming: Handlers = {
     }
     const last = topic.firstLastMessage ?? topic.lastMessage(place.consumer.readsCompacted)
     if (topic.isSegment && connection.broker.cluster.options.transactionCoordinators > 0) topic.firstLastMessage = last
-    const { cursor, markAlias } = subscription
-    const mark = cursor.mark === markAlias?.index ? markAlias.position : topic.log.position(cursor.mark)
+    const mark = subscription.markPosition
     connection.send({
       type: CommandType.GET_LAST_MESSAGE_ID_RESPONSE,
       getLastMessageIdResponse: {

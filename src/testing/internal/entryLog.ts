@@ -158,6 +158,12 @@ export class EntryLog {
     return { ledgerId: this.ledgers[0].id, entryId: -1 }
   }
 
+  /** Entry -1 of the ledger that begins right after an index, if one does. */
+  ledgerStartAfter(index: number): Position | undefined {
+    const ledger = this.ledgers.findLast(({ first }) => first === index + 1)
+    return ledger && { ledgerId: ledger.id, entryId: -1 }
+  }
+
   /** The first index whose publish time is not before `time`. It assumes that publish times rise. */
   firstPublishedAt(time: number): number {
     let low = this.offset

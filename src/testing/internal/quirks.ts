@@ -16,4 +16,6 @@ export interface Quirks {
   readonly strandsChunks?: boolean
   /** The last message id may name an entry that no consumer gets, as before Pulsar 3.2.3. */
   readonly namesMarkers?: boolean
+  /** A mark-delete position that moves to the end of a closed ledger goes on to the start of the next one, as on Pulsar 5.0.2. */
+  readonly marksNextLedger?: boolean
 }

@@ -48,6 +48,7 @@ export class Subscription {
   lastAckedAt = 0
   /** The mark-delete position to report at this index, where the log can't name it: in a deleted ledger, or in an empty one. */
   markAlias: { readonly index: number; readonly position: Position } | undefined
+  private readonly firstMark: number
   private readonly batchIndexAcks: boolean
   private readonly context: DispatcherContext
 
@@ -55,9 +56,16 @@ export class Subscription {
     this.name = options.name
     this.durable = options.durable
     this.cursor = new Cursor(options.mark)
+    this.firstMark = options.mark
     this.batchIndexAcks = options.batchIndexAcks
     this.acks = makeLog(options.logLimit)
     this.context = { ...options.context, cursor: this.cursor, pendingAcks: new PendingAcks(this.cursor) }
+  }
+
+  get markPosition(): Position {
+    const { context: { log, quirks }, cursor: { mark }, markAlias } = this
+    const moved = quirks.marksNextLedger === true && mark !== this.firstMark ? log.ledgerStartAfter(mark) : undefined
+    return moved ?? (mark === markAlias?.index ? markAlias.position : log.position(mark))
   }
 
   get consumers(): ReadonlyArray<Consumer> {

@@ -38,6 +38,8 @@ export interface ReaderHooks {
   onAnswer(answer: Last): void
   /** Called for each entry, before `Cursor.onArrived`. */
   onArrived(entry: EntryId): void
+  /** Called when the broker has used the last permit, and gets no new one. */
+  onExhausted(): void
   /** What to do with a chunk. An entry id means: resubscribe from there, for the message's first chunks. */
   admitChunk(entry: EntryId, metadata: MessageMetadata): "read" | "drop" | EntryId
   /** Called after a seek, and without a position after a cluster switch. */

@@ -1,0 +1,125 @@
+/**
+ * Readers and table views whose cursor the broker moves to a ledger's end. On Pulsar 5.0.2 the mark-delete position is then the start
+ * of the next ledger, as it is for a reader that has missed nothing.
+ */
+import { assert, describe } from "@effect/vitest"
+import { Effect, Latch } from "effect"
+import { Reader, TableView, Topic } from "../../src/index.ts"
+import type { Admin } from "../pulsar/admin.ts"
+import { eventually } from "../support/eventually.ts"
+import { logged } from "../Warnings/support.ts"
+import type { Broker } from "./broker.ts"
+import { across, numbers, readAll, readN, viewBecomes } from "./continuity.ts"
+import { asEntries, tableOn } from "./oldTopics.ts"
+import { needs, testOn } from "./support.ts"
+
+export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () => Admin) =>
+  describe(name, () => {
+    const test = testOn(getBroker)
+
+    /** A topic whose messages stay until `trimAll`. */
+    const keptTable = Effect.fnUntraced(function*(keys: ReadonlyArray<string>) {
+      yield* needs("3.0", "a topic can't be trimmed on request")
+      const table = yield* tableOn(getAdmin)(keys)
+      const { name } = table.topic
+      yield* Effect.promise(() => getAdmin().createSubscription(name, "keeper", "earliest"))
+      const release = Effect.promise(() => getAdmin().deleteSubscription(name, "keeper"))
+      return {
+        ...table,
+        closeLedger: (reader: Parameters<typeof across>[0]) =>
+          across(reader, Effect.promise(() => getAdmin().unload(name))),
+        trimAll: Effect.all([release, table.trimClosed])
+      }
+    })
+
+    /** Waits until the broker has sent the one message that fits into the reader's queue. */
+    const untilFull = (reader: Reader.Reader<unknown>) =>
+      eventually(
+        "a full queue",
+        () => getAdmin().stats(reader.topic),
+        ({ subscriptions }) => (subscriptions[reader.subscription]?.consumers[0]?.msgOutCounter ?? 0) > 0
+      )
+
+    for (const newer of [[], ["new"]]) {
+      const how = newer.length === 0 ? "by a refresh" : "when a new message follows"
+
+      test(`a table view that lags while its topic is compacted and wholly trimmed gets every key ${how}`, () =>
+        Effect.gen(function*() {
+          const { closeLedger, compact, put, topic, trimAll } = yield* keptTable(["a"])
+          const gate = yield* Latch.make(true)
+          const decode = (bytes: Uint8Array | null) => gate.whenOpen(topic.codec.decode(bytes))
+          const slow = Topic.make(topic.name, { codec: { ...topic.codec, decode } })
+          const view = yield* TableView.make({ topic: slow, receiverQueueSize: 2 })
+          yield* Effect.all([gate.close, put(numbers(30)), closeLedger(view), compact, trimAll, gate.open])
+          const expected = asEntries(["a", ...numbers(30), ...newer])
+          if (newer.length === 0) yield* view.refresh
+          else yield* Effect.andThen(put(newer), viewBecomes(view, expected))
+          assert.deepStrictEqual(Object.fromEntries(yield* view.entries), expected)
+        }))
+
+      test(`a lagging reader warns of trimmed messages, with ${newer.length} newer ones`, () =>
+        logged((log) =>
+          Effect.gen(function*() {
+            const { closeLedger, put, topic, trimAll } = yield* keptTable(numbers(10))
+            const reader = yield* Reader.make({ topic, start: "earliest", receiverQueueSize: 1 })
+            yield* Effect.all([closeLedger(reader), untilFull(reader), trimAll, put(newer)])
+            assert.deepStrictEqual(yield* readN(reader, 1 + newer.length), ["0", ...newer])
+            assert.deepStrictEqual(yield* readAll(reader), [])
+            assert.include(log.codes(), "reader_missed_messages")
+          })
+        ))
+
+      test(`a reader that has read a trimmed ledger doesn't warn, with ${newer.length} newer messages`, () =>
+        logged((log) =>
+          Effect.gen(function*() {
+            const { closeLedger, put, topic, trimAll } = yield* keptTable(numbers(3))
+            const reader = yield* Reader.make({ topic, start: "earliest" })
+            assert.deepStrictEqual(yield* readAll(reader), numbers(3))
+            yield* Effect.all([closeLedger(reader), trimAll, put(newer)])
+            assert.deepStrictEqual([...yield* readN(reader, newer.length), ...yield* readAll(reader)], newer)
+            assert.notInclude(log.codes(), "reader_missed_messages")
+          })
+        ))
+
+      test(`a lagging reader of the compacted topic gets every key, with ${newer.length} newer ones`, () =>
+        Effect.gen(function*() {
+          const { closeLedger, compact, put, topic, trimAll } = yield* keptTable(numbers(10))
+          const reader = yield* Reader.make({ topic, start: "earliest", readCompacted: true, receiverQueueSize: 1 })
+          yield* Effect.all([closeLedger(reader), untilFull(reader), compact, trimAll, put(newer)])
+          assert.deepStrictEqual(yield* readAll(reader), [...numbers(10), ...newer])
+        }))
+    }
+
+    for (const readCompacted of [false, true]) {
+      test(`a reader gets the stored messages that are skipped up to a ledger's end, with readCompacted ${readCompacted}`, () =>
+        Effect.gen(function*() {
+          const { closeLedger, put, topic } = yield* keptTable(numbers(10))
+          const reader = yield* Reader.make({ topic, start: "earliest", readCompacted, receiverQueueSize: 1 })
+          yield* Effect.all([closeLedger(reader), untilFull(reader)])
+          yield* Effect.promise(() =>
+            getAdmin().run((api) => api.subscriptions.skipAll(topic.name, reader.subscription))
+          )
+          yield* put(["new"])
+          assert.deepStrictEqual(yield* readN(reader, 2), numbers(2))
+          assert.deepStrictEqual(yield* readAll(reader), [...numbers(8, 2), "new"])
+        }))
+    }
+
+    test("a reader that has passed a ledger's end still notices a skip inside the next ledger", () =>
+      Effect.gen(function*() {
+        const { closeLedger, put, topic } = yield* keptTable(["old"])
+        const reader = yield* Reader.make({ topic, start: "earliest", receiverQueueSize: 1 })
+        const acknowledged = () => getAdmin().backlog(topic.name, reader.subscription)
+        yield* Effect.all([
+          closeLedger(reader),
+          readN(reader, 1),
+          eventually("acknowledged", acknowledged, (n) => n === 0)
+        ])
+        yield* Effect.all([put(["first"]), readN(reader, 1), put(numbers(10))])
+        const sent = ({ subscriptions }: Awaited<ReturnType<Admin["stats"]>>) =>
+          subscriptions[reader.subscription]?.consumers[0]?.availablePermits === 0
+        yield* eventually("a full queue", () => getAdmin().stats(topic.name), sent)
+        yield* Effect.promise(() => getAdmin().run((api) => api.subscriptions.skip(topic.name, reader.subscription, 5)))
+        assert.deepStrictEqual(yield* readN(reader, 2), numbers(2))
+      }))
+  })
