@@ -7,6 +7,8 @@ import { Comment, KindRouter, ReflectionKind } from "typedoc"
 /** The alternatives of a type, and the parts of an intersection. */
 const partsOf = (type) => type?.types?.flatMap(partsOf) ?? (type ? [type] : [])
 
+const ownMembersOf = ({ type }) => partsOf(type).flatMap((part) => part.declaration?.children ?? [])
+
 class MemberRouter extends KindRouter {
   buildChildPages(target, pages) {
     super.buildChildPages(target, pages)
@@ -19,8 +21,8 @@ class MemberRouter extends KindRouter {
   }
 
   /** TypeDoc may not show a member without a comment. Of the members that a union has under one name, the first gets the anchor. */
-  anchorMembers({ type }, page) {
-    const members = partsOf(type).flatMap((part) => part.declaration?.children ?? []).filter((it) => it.hasComment())
+  anchorMembers(holder, page) {
+    const members = ownMembersOf(holder).filter((it) => it.hasComment())
     for (const [first] of Map.groupBy(members, ({ name }) => name).values()) {
       if (!this.hasUrl(first)) this.buildAnchors(first, page)
     }
@@ -65,10 +67,18 @@ export const entriesOf = (router) => {
   const sourceOf = ({ comment, name }) => `${name} ${Comment.combineDisplayParts(comment?.summary)}`
   const isInherited = (it) => it.flags.isInherited || (!it.parent.isProject() && isInherited(it.parent))
   const originals = new Set(all.filter((it) => !isInherited(it)).map(sourceOf))
+  // Where a union's alternatives differ in a member, as in `sending`, only the type's own comment is about all of them.
+  const urlOf = (it) => {
+    const alias = it.parent.parent
+    const variants = alias?.kindOf(ReflectionKind.TypeAlias)
+      ? ownMembersOf(alias).filter(({ name }) => name === it.name)
+      : []
+    return router.getFullUrl(variants.length > 1 && variants.includes(it) ? alias : it)
+  }
   return all.map((it) => ({
     paths: [...paths.get(it)],
     kind: it.kind,
-    url: router.getFullUrl(it),
+    url: urlOf(it),
     isCopy: isInherited(it) && originals.has(sourceOf(it))
   }))
 }

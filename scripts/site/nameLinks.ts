@@ -66,11 +66,17 @@ export const linkNames = (html: string, { module, title = "", url }: Page, { at,
     isPromises: aboutPromises.test(module ?? title),
     isMixed: mixedPages.test(title)
   }
+  // On a function's page, a property is a field of a parameter.
+  const parameter = url.startsWith("functions/")
+    ? /"tsd-kind-(?:parameter|property)">(\w+)</g
+    : /"tsd-kind-parameter">(\w+)</g
+  const parameters = new Set(Array.from(html.matchAll(parameter), ([, name]) => name))
   let [chapter, section, column] = ["", "", ""]
   let comparesClients = false
   let last: { readonly entry: Entry; readonly end: number } | undefined
 
   const entryOf = (code: string, start: number, end: number): Entry | undefined => {
+    if (parameters.has(code)) return undefined
     if (comparesClients && column !== "here") return undefined
     const isPromises = column !== "with Effect" && (page.isPromises || aboutPromises.test(chapter + section + column))
     const scope = { ...page, isPromises }
@@ -110,7 +116,9 @@ export const linkNames = (html: string, { module, title = "", url }: Page, { at,
     }
     const end = start + token.length
     const entry = entryOf(textOf(code), start, end)
-    if (entry === undefined) return token
+    // In the Effect API's comments, `createProducer` is the name of an operation.
+    const isOtherApi = module !== undefined && !page.isPromises && entry?.paths[0].startsWith("promises.")
+    if (entry === undefined || isOtherApi) return token
     last = { entry, end }
     return entry.url === url
       ? token

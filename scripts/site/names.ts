@@ -51,7 +51,7 @@ const isEcho = ({ paths }: Entry) =>
     paths[0]
   )
 
-/** Without a value, these are as often a column, a field of the user's, or another library's type. */
+/** These are as often a column, a field of the user's, or another library's type. */
 const commonNames = new Set([
   "id",
   "key",
@@ -97,10 +97,10 @@ export const makeFinder = (entries: ReadonlyArray<Entry>) => {
       : [...isPromises ? [withPromises] : [], withEffect].map((type) => [type, ...rest].join("."))
     const exact = form === ":" || name === "promises" ? undefined : full.map(at).find(Boolean)
     if (exact !== undefined || withEffect !== undefined || (isMixed && rest.length === 0)) return exact
-    if (form === undefined && commonNames.has(name)) return undefined
+    if (commonNames.has(name) && (form === undefined || homes.length === 0)) return undefined
 
-    // A single word, such as `start` or `Order`, can be anything. It needs a home, and must be a type, a call or an option there.
-    const isWord = /^[A-Za-z][a-z\d]*$/.test(name)
+    // A single word, such as `start` or `Order`, can be anything. Without a value it needs a home, and must be a type, a call or an option there.
+    const isWord = form !== ":" && /^[A-Za-z][a-z\d]*$/.test(name)
     const named = (byEnd.get(name) ?? []).filter(({ entry }) =>
       form === undefined || isOption(entry) === (form === ":")
     )

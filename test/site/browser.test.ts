@@ -106,7 +106,10 @@ describe.skipIf(isSkipped)("the site", { timeout: 300_000 }, () => {
       const anchor = option.split(".").at(-1)!.toLowerCase()
       const pages = option.includes(".") ? owner.innerPages : owner.pages
       const hits = await search(option)
-      if (!hits.some((url) => pages.test(url) && new URL(url).hash.endsWith(anchor))) missed[option] = hits
+      // One short page explains the three options that depend on each other.
+      const isEntry = (url: string) =>
+        url.endsWith(/^(sending|batching|maxMessageSize)$/.test(option) ? "SendingOptions.html" : anchor)
+      if (!hits.some((url) => pages.test(url) && isEntry(url))) missed[option] = hits
     }
     assert.deepStrictEqual(missed, {})
   })

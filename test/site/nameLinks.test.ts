@@ -8,6 +8,7 @@ const finder = makeFinder([
   "Producer.Options",
   "Producer.Producer",
   "Producer.Options.sendTimeout",
+  "Producer.Options.sending",
   "Producer.Options.name",
   "Producer.Options.tracing",
   "Consumer.Options",
@@ -37,6 +38,7 @@ describe("a name in a page", () => {
   it.each([
     ["Errors", "`Producer.Options`", "Producer.Options"],
     ["Errors", "`sendTimeout: 0`", "Producer.Options.sendTimeout"],
+    ["Errors", "`name: \"a\"` and `sending: \"auto\"`", "Producer.Options.sending"],
     ["Errors", "`chunks.rescueAfter`", "Chunking.ChunkOptions.rescueAfter"],
     ["Errors", "`yield* consumer.run(handler)`", "Consumer.Consumer.run"],
     ["Errors", "`Producer.Producer` and `Options`", "Producer.Producer Producer.Options"],
@@ -59,6 +61,7 @@ describe("a name in a page", () => {
     ["Errors", "`receiverQueueSize`, `Options`, `run`, `Order` and `constructor.name`"],
     ["Consuming", "`deadLetter`"],
     ["Sending", "`name`"],
+    ["Errors", `<span class="tsd-kind-parameter">sendTimeout</span> \`sendTimeout\``],
     ["Protocol", "`sendTimeout`"],
     ["Errors", `<pre>\`Producer\`</pre><h2>\`Producer\`</h2><a href="other.html">\`Producer\`</a>`]
   ])("stays plain in %s: %s", (title, text) => assert.strictEqual(targetsIn(title, text), ""))
