@@ -81,6 +81,20 @@ const numbersByName = (own: Shape, topic: Shape) => {
   return (name: string): number | undefined => exact.get(name) ?? loose.get(plainName(name))
 }
 
+/**
+ * Finds the fields of the topic that the codec keeps under a new name, and whose name it gives to a new number. Java reads the old
+ * field as before, and skips the new one.
+ */
+const retirementsIn = (own: Shape, topic: Shape) => {
+  const names = new Set(Array.from(topic.fields.values(), ({ name }) => plainName(name)))
+  const kindOf = (field: FieldShape) => `${titleOf(field)} ${field.isRequired === true} ${field.message?.fullName}`
+  return (number: number, newNumber: number): boolean => {
+    const field = own.fields.get(number)
+    return field !== undefined && !names.has(plainName(field.name)) && !topic.fields.has(newNumber) &&
+      kindOf(field) === kindOf(topic.fields.get(number)!)
+  }
+}
+
 const otherNumber = (path: string, own: number, topic: number): Finding =>
   errorAt(path, `the topic has the number ${topic}, the codec has ${own}, and Java reads by number; ${advice}`)
 
@@ -111,10 +125,10 @@ export const fieldConflictsOf = (ownSchema: SchemaInfo, stored: SchemaInfo): Rea
   const visit = (own: Shape | undefined, topic: Shape | undefined, outer: string): ReadonlyArray<Finding> => {
     if (own === undefined || topic === undefined || seen.get(own)?.has(topic)) return []
     seen.set(own, (seen.get(own) ?? new Set<Shape>()).add(topic))
-    const numberOf = numbersByName(own, topic)
+    const [numberOf, isRetired] = [numbersByName(own, topic), retirementsIn(own, topic)]
     const ofFields = [...topic.fields].flatMap(([number, theirs]) => {
       const [path, ownNumber] = [pathTo(outer, theirs.name), numberOf(theirs.name) ?? number]
-      if (ownNumber !== number) return otherNumber(path, ownNumber, number)
+      if (ownNumber !== number && !isRetired(number, ownNumber)) return otherNumber(path, ownNumber, number)
       const field = own.fields.get(number)
       if (field === undefined) {
         return theirs.isRequired ? errorAt(path, `the codec lacks this required field, so Java fails; ${advice}`) : []
