@@ -25,7 +25,7 @@ import {
 } from "./Producer/options.ts"
 import type { Deduplicated, SendReceipt } from "./Producer/pipeline/pendingSend.ts"
 import type { Producer } from "./Producer/producer.ts"
-import { withTopicDefinition } from "./Producer/topicDefinition.ts"
+import { sharingReads, withTopicDefinition } from "./Producer/topicDefinition.ts"
 import { PulsarClient } from "./PulsarClient.ts"
 import type * as PulsarError from "./PulsarError.ts"
 
@@ -89,7 +89,7 @@ const makeAll = Effect.fnUntraced(function*<A>(given: Lenient<Options<A, any>>) 
   const options = yield* withTopicDefinition(given)
   const settings = yield* settingsOf(options, internals.longestGathering)
   return (yield* openProducer<A>(settings, options.topic.codec, internals.board)).producer
-})
+}, sharingReads)
 
 /**
  * Creates a layer that provides a producer as the given service.

@@ -5,6 +5,7 @@
  * incompatible fields. Nothing in this module registers a schema or creates a topic.
  */
 import * as Effect from "effect/Effect"
+import { isWithheld } from "./Client/schemas/schemas.ts"
 import { fetchSchemas } from "./Client/schemas/storedSchemas.ts"
 import type { AvroDefinition, Codec, SchemaInfo } from "./Codec.ts"
 import { parseType } from "./Codec/avro/type.ts"
@@ -66,7 +67,9 @@ export const policy: (topic: string) => Effect.Effect<Policy, PulsarError.Pulsar
     const applied = TopicName.isScalable(name) ? undefined : yield* admin.request(
       "GET",
       `persistent/${tenant}/${namespace}/${local}/schemaCompatibilityStrategy?applied=true`
-    ).pipe(Effect.catchIf(({ isRetryable }) => !isRetryable, () => Effect.undefined))
+    ).pipe(
+      Effect.catchIf((error) => isWithheld(error) || error.reason._tag === "TopicNotFoundError", () => Effect.undefined)
+    )
     const compatibility = [applied, shared.schema_compatibility_strategy]
       .find((it) => typeof it === "string" && /^(FULL|BACKWARD|FORWARD|ALWAYS)/.test(it))
     return {

@@ -5,6 +5,7 @@
  * read. The schema's encoding property decides only when both forms fit.
  */
 import * as Effect from "effect/Effect"
+import * as Result from "effect/Result"
 import { Buffer } from "node:buffer"
 import { asBuffer, asPlain } from "../internal/bytes.ts"
 import { immediateExit } from "../internal/effectInternals.ts"
@@ -15,7 +16,16 @@ import { ownValue, valueFor } from "./memory/callerBytes.ts"
 import { failDecoding, inField, isAsyncStep, mismatch, tombstone } from "./mismatch.ts"
 import type { Codec, MakeOptions, Unsent } from "./model.ts"
 import { isObject } from "./plainData.ts"
-import { type Finding, inPart, readFindingsOf, rulesOf, type TopicRules, withRules } from "./registry/topicRules.ts"
+import {
+  type Finding,
+  hasAvroTimes,
+  inPart,
+  readFindingsOf,
+  rulesOf,
+  type TopicRules,
+  type Versions,
+  withRules
+} from "./registry/topicRules.ts"
 import { type DecodeContext, isSchemaType, perSchema, type SchemaInfo } from "./schemaInfo.ts"
 
 /**
@@ -181,20 +191,22 @@ const pairRules = <K, V>(key: Codec<K>, value: Codec<V>, options: KeyValueOption
         ? codec
         : mismatch(`the topic's schema is ${schema?.type ?? "BYTES"}`)
     })
-  const inUnitsOf = (part: keyof Parts, stored: SchemaInfo): Codec<any> => {
+  const inUnitsOf = (part: keyof Parts, stored: SchemaInfo, versions: Versions | undefined): Codec<any> => {
     const [codec, schema] = [codecs[part], splitSchema(stored)[part]]
-    return { ...codec, ...schema && rulesOf(codec)?.inUnitsOf?.(schema) }
+    const parts = versions?.map((it) => it && Result.getOrUndefined(Result.try(() => splitSchema(it)[part])))
+    return { ...codec, ...schema && rulesOf(codec)?.inUnitsOf?.(schema, parts) }
   }
   return {
-    inUnitsOf: (stored) => {
+    inUnitsOf: (stored, versions) => {
       const { encode, encodeKey, schemaInfo } = makeKeyValue(
-        inUnitsOf("key", stored),
-        inUnitsOf("value", stored),
+        inUnitsOf("key", stored, versions),
+        inUnitsOf("value", stored, versions),
         options
       )
       return { encode, encodeKey, schemaInfo }
     },
     takesDefinition: rules.some((it) => it?.takesDefinition),
+    hasAvroTimes: hasAvroTimes(key) || hasAvroTimes(value),
     isStrict: rules.some((it) => it?.isStrict),
     refusesMisreadings: rules.some((it) => it?.refusesMisreadings),
     readFindings: (writer) => ofParts(writer, readFindingsOf),

@@ -12,10 +12,12 @@ import type { Connection } from "../Client/connection/connection.ts"
 import {
   getOrCreateSchema,
   getSchema,
+  isWithheld,
   noSchemaType,
   versionOf,
   withStoredEquivalent
 } from "../Client/schemas/schemas.ts"
+import { StartReads, warnOfNoComparison } from "../Client/schemas/startReads.ts"
 import * as Backoff from "../Client/sessions/backoff.ts"
 import type { SessionState } from "../Client/sessions/sessionState.ts"
 import type { AutoProduce } from "../Codec/model.ts"
@@ -49,6 +51,7 @@ export class ProducerSchemas {
   private readonly turn = Semaphore.makeUnsafe(1)
   /** The topic's latest known schema, for a codec that has no schema of its own. */
   private current: SchemaInfo | undefined
+  private attempts = 0
 
   constructor(settings: Settings, sessionState: SessionState) {
     this.settings = settings
@@ -71,11 +74,15 @@ export class ProducerSchemas {
     const leaveOnError = <A>(step: Asking<A>) =>
       Effect.tapError(step, () => Effect.sync(() => this.sessionState.leave()))
     if (autoProduce === undefined) {
-      return Effect.tap(
-        withStoredEquivalent(connection, topic, schema, producerJudge, request),
-        ({ producerSuccess }) =>
-          leaveOnError(this.checkHeader(connection, schema && fromWire(schema), producerSuccess!.schemaVersion))
-      )
+      return StartReads.use((start) => {
+        // A start can last long, as when it waits for exclusive access, so a further attempt reads anew.
+        const get = this.attempts++ === 0 ? start.get : getSchema
+        return Effect.tap(
+          withStoredEquivalent(connection, topic, schema, producerJudge, request, get),
+          ({ producerSuccess }) =>
+            leaveOnError(this.checkHeader(connection, schema && fromWire(schema), producerSuccess!.schemaVersion, get))
+        )
+      })
     }
     return Effect.gen({ self: this }, function*() {
       // With `encodedAs("topic")`, don't fetch the topic's latest schema again on a reconnect. The application goes on
@@ -140,13 +147,27 @@ export class ProducerSchemas {
    * Fails if this codec and the topic's stored schema version disagree on the length of the header before each payload.
    * Consumers would then skip the wrong number of bytes.
    */
-  private checkHeader(connection: Connection, own: SchemaInfo | undefined, versionBytes: Uint8Array): Asking<void> {
+  private checkHeader(
+    connection: Connection,
+    own: SchemaInfo | undefined,
+    versionBytes: Uint8Array,
+    get: typeof getSchema = getSchema
+  ): Asking<void> {
     const { topic } = this.settings
     const version = versionOf(versionBytes)
     if (version === undefined || headersOf(own).length === 0) return Effect.void
-    return getSchema(connection, topic, version).pipe(
-      // Skip the check if the schema is unreadable: a producer needs no permission to read schemas.
-      Effect.catchIf(({ isRetryable }) => !isRetryable, () => Effect.undefined),
+    return StartReads.use(({ isDemanding }) =>
+      Effect.suspend(() => get(connection, topic, version)).pipe(
+        // A producer needs no permission to read schemas.
+        Effect.catchIf(isWithheld, () => Effect.undefined),
+        // The session repeats the check only after a retryable error.
+        Effect.retry({ times: 1, while: ({ isRetryable }) => !isRetryable }),
+        Effect.catchIf(
+          ({ isRetryable }) => !isRetryable && !isDemanding,
+          (error) => Effect.as(warnOfNoComparison(topic, error), undefined)
+        )
+      )
+    ).pipe(
       Effect.flatMap((stored) => {
         const message = stored && headerConflictOf(own, fromWire(stored.schema))
         return message === undefined

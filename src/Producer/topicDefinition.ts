@@ -3,20 +3,26 @@
  * definition.
  */
 import * as Effect from "effect/Effect"
-import { fetchSchemas, tryFetchSchemas, tryListSchemas } from "../Client/schemas/storedSchemas.ts"
+import * as Result from "effect/Result"
+import { type IsEnough, isWithheld, type Stored } from "../Client/schemas/schemas.ts"
+import { StartReads, warnOfNoComparison, withStartReads } from "../Client/schemas/startReads.ts"
+import { fetchSchemas, listSchemasSoon, tryFetchSchemas } from "../Client/schemas/storedSchemas.ts"
 import type { Codec } from "../Codec.ts"
 import { listOf } from "../Codec/registry/compatibility.ts"
 import { headersOf } from "../Codec/registry/registration.ts"
-import { rulesOf } from "../Codec/registry/topicRules.ts"
+import { hasAvroTimes, rulesOf } from "../Codec/registry/topicRules.ts"
 import {
   comparedVersions,
   decideWriting,
+  type Decision,
   dependsOnTopic,
+  equalsLatest,
   lacksFields,
   misreadingsOf,
-  searchedVersions
+  searchedVersions,
+  searchedVersionsIfEqual
 } from "../Codec/registry/topicWriting.ts"
-import { fromWire } from "../Codec/schemaInfo.ts"
+import { fromWire, type SchemaInfo } from "../Codec/schemaInfo.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Topic } from "../Topic.ts"
@@ -25,60 +31,76 @@ import { logWarning } from "../Warnings/log.ts"
 import type { ProducerSession } from "./session.ts"
 import { WritesLetters } from "./traps.ts"
 
-const versionsFor = Effect.fnUntraced(
-  function*<A>(topic: string, codec: Codec<A>, count: number, fetch: typeof tryFetchSchemas) {
-    const { internals } = yield* PulsarClient
-    const stored = yield* Effect.catchIf(
-      fetch(internals, topic, count),
-      // Go on as if the topic had no schemas if it doesn't exist yet. A codec with its own definition goes on after any
-      // refusal, because a producer needs no permission to read schemas.
-      ({ isRetryable, reason }) =>
-        reason._tag === "TopicNotFoundError" || !(isRetryable || rulesOf(codec)?.takesDefinition),
-      () => Effect.succeed([])
+const schemasOf = (list: ReadonlyArray<Stored>) => list.flatMap(({ schema }) => fromWire(schema) ?? [])
+
+const isMissing = ({ reason }: PulsarError.PulsarError): boolean => reason._tag === "TopicNotFoundError"
+
+type Judge<A> = (versions: ReadonlyArray<SchemaInfo>) => Decision<A>
+
+/**
+ * Reads as many versions as the decision needs. After a failed read a demanding caller reads again or fails. Any other is warned,
+ * and decides by the versions that have come.
+ */
+const decide = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>, judge: Judge<A>, isDemanding: boolean) {
+  const { internals } = yield* PulsarClient
+  const { takesDefinition } = rulesOf(codec) ?? {}
+  let seen: ReadonlyArray<Stored> = []
+  let failure: PulsarError.PulsarError | undefined
+
+  const read = (count: number, isEnough?: (versions: ReadonlyArray<SchemaInfo>) => boolean) => {
+    const onVersion: IsEnough = (list) => {
+      if (list.length > seen.length) seen = list
+      return isEnough?.(schemasOf(list)) === true
+    }
+    const insist = fetchSchemas(internals, topic, count, onVersion)
+    const goOn = (error: PulsarError.PulsarError) => Effect.sync(() => (failure = error, seen))
+    const asked = isDemanding && count === Infinity ? insist : Effect.flatMap(
+      tryFetchSchemas(internals, topic, count, onVersion),
+      Result.match({
+        onSuccess: Effect.succeed,
+        onFailure: (error) => !error.isRetryable ? Effect.fail(error) : isDemanding ? insist : goOn(error)
+      })
     )
-    return stored?.flatMap(({ schema }) => fromWire(schema) ?? [])
+    return asked.pipe(
+      Effect.catch((error) => {
+        // A topic that doesn't exist yet has no schemas. A codec with its own definition needs no permission to read them.
+        if (isMissing(error) || (isWithheld(error) && !takesDefinition)) return Effect.succeed([])
+        // An error that is still retryable has used up the time for reaching the broker.
+        return isDemanding || error.isRetryable ? Effect.fail(error) : goOn(error)
+      }),
+      Effect.map((list) => schemasOf(seen = list))
+    )
   }
-)
 
-/** The versions that show whether a codec has a conflict. Undefined if the broker gives none. */
-const comparedFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) {
-  const latest = yield* versionsFor(topic, codec, comparedVersions, tryFetchSchemas)
-  if (latest?.length !== comparedVersions || !lacksFields(codec, latest)) return latest
-  return (yield* versionsFor(topic, codec, searchedVersions, tryFetchSchemas)) ?? latest
-})
+  let versions = yield* read(searchedVersionsIfEqual, (versions) =>
+    versions.length >= comparedVersions &&
+    !(equalsLatest(codec, versions) && (lacksFields(codec, versions) || judge(versions).misreadings.length > 0)))
+  // An Avro codec may still adopt the Java settings of the latest version.
+  const mayAdopt = versions.length === 0 && headersOf(codec.schemaInfo).length > 0
+  if (mayAdopt && failure?.isRetryable && failure.reason._tag !== "TimeoutError") versions = yield* read(1)
+  const isEqual = equalsLatest(codec, versions)
+  const mayHaveMore = () => failure === undefined && versions.length >= comparedVersions
+  if (mayHaveMore() && !isEqual && lacksFields(codec, versions)) versions = yield* read(searchedVersions)
 
-/** Reads as many versions as the decision needs. Undefined if the broker gives none, and the codec can write without them. */
-const decide = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) {
-  const { refusesMisreadings, takesDefinition } = rulesOf(codec) ?? {}
-  // The bytes of an Avro codec depend on the latest version. Other codecs read it only for a warning.
-  const needsLatest = takesDefinition || refusesMisreadings || headersOf(codec.schemaInfo).length > 0
-  const compared = yield* comparedFor(topic, codec)
-  const latest = compared ?? (needsLatest ? yield* versionsFor(topic, codec, 1, fetchSchemas) : undefined)
-  if (latest === undefined) return undefined
-  const first = decideWriting(codec, latest)
-  const hasAll = compared !== undefined && compared.length < comparedVersions
-  // An earlier version may be one that the codec can write, or may name a time's unit.
+  const first = judge(versions)
+  // An earlier version may be one that the codec can write, may name a time's unit, or may agree with the codec.
   const needsAll = first.obstacles.length > 0 || first.times.length > 0 ||
-    (!takesDefinition && first.codec.schemaInfo?.data !== codec.schemaInfo?.data)
-  if (hasAll || (!needsAll && first.misreadings.length === 0)) return first
-  const all = yield* versionsFor(topic, codec, Infinity, needsAll && needsLatest ? fetchSchemas : tryFetchSchemas)
-  return all === undefined ? first : decideWriting(codec, all)
+    (!takesDefinition && first.codec.schemaInfo?.data !== codec.schemaInfo?.data) ||
+    first.misreadings.some(({ severity }) => severity === "error" || !isEqual)
+  const decision = mayHaveMore() && needsAll ? judge(yield* read(Infinity)) : first
+  if (failure !== undefined) yield* warnOfNoComparison(topic, failure)
+  return { ...decision, seen }
 })
-
-const warnOfNoComparison = (topic: string) =>
-  logWarning(
-    "schema_unavailable",
-    topic,
-    `${topic}: the broker didn't give the topic's schema, so the producer can't compare its codec with it; see the broker's log`
-  )
 
 const codecFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) {
   // A dead letter keeps its writer's bytes and schema, whatever its topic has.
   if (yield* WritesLetters) return codec
-  const decision = yield* decide(topic, codec)
-  if (decision === undefined) return yield* Effect.as(warnOfNoComparison(topic), codec)
-  const { codec: fitted, misreadings, obstacles, times } = decision
-  const { isStrict, refusesMisreadings } = rulesOf(codec) ?? {}
+  const { isStrict, refusesMisreadings, takesDefinition } = rulesOf(codec) ?? {}
+  const start = yield* StartReads
+  start.isDemanding = takesDefinition || refusesMisreadings || hasAvroTimes(codec)
+  const decision = yield* decide(topic, codec, (versions) => decideWriting(codec, versions), start.isDemanding)
+  const { codec: fitted, misreadings, obstacles, seen, times } = decision
+  start.remember(seen)
   const refused = refusesMisreadings ? misreadings : isStrict ? times.filter(({ isOfJson }) => !isOfJson) : []
   const errors = [...obstacles, ...refused.filter(({ severity }) => severity === "error")]
   if (errors.length > 0) {
@@ -92,14 +114,12 @@ const codecFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) 
 /** Warns of what Java would misread of an outbox's rows. They are encoded already, so their codec adopts nothing. */
 export const warnOfOutboxCodec = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) {
   if (!dependsOnTopic(codec)) return
-  const latest = yield* comparedFor(topic, codec)
-  if (latest === undefined) return yield* warnOfNoComparison(topic)
-  if (misreadingsOf(codec, latest).length === 0) return
-  const misreadings = misreadingsOf(codec, (yield* versionsFor(topic, codec, Infinity, tryFetchSchemas)) ?? latest)
+  const judge: Judge<A> = (all) => ({ codec, obstacles: [], misreadings: misreadingsOf(codec, all), times: [] })
+  const { misreadings } = yield* decide(topic, codec, judge, false)
   if (misreadings.length === 0) return
   const problem = "the outbox writes values in other forms or other units than the topic has"
   yield* logWarning("outbox_time_units", topic, `${topic}: ${problem}: ${listOf(misreadings)}`)
-})
+}, (comparing, topic) => Effect.catch(comparing, (error) => warnOfNoComparison(topic, error)))
 
 /**
  * Warns if a topic of text has another charset. Nothing depends on the answer, so a producer asks on the connection that it has
@@ -109,11 +129,18 @@ export const warnOfCharset = Effect.fnUntraced(
   function*<A>(topic: string, codec: Codec<any, A>, { sessionState: { connection }, settings }: ProducerSession) {
     if (codec.schemaInfo?.type !== "STRING" || connection === undefined || (yield* WritesLetters)) return
     const { internals } = yield* PulsarClient
-    const stored = yield* Effect.orElseSucceed(tryListSchemas(internals, connection, settings.topic, 1), () => [])
-    const misreadings = misreadingsOf<any>(codec, stored?.flatMap(({ schema }) => fromWire(schema) ?? []) ?? [])
+    const stored = yield* Effect.catch(
+      listSchemasSoon(internals, connection, settings.topic, 1),
+      (error) => Effect.as(warnOfNoComparison(topic, error), [])
+    )
+    const misreadings = misreadingsOf<any>(codec, schemasOf(stored))
     if (misreadings.length > 0) yield* logWarning("codec_differs_from_topic", topic, `${topic}: ${listOf(misreadings)}`)
   }
 )
+
+/** Wraps a producer's start, whose comparison and partitions then share the schema versions that they read. */
+export const sharingReads = <A, E, R>(start: Effect.Effect<A, E, R>): Effect.Effect<A, E, R | PulsarClient> =>
+  PulsarClient.use(({ internals }) => withStartReads(start, internals.clusters))
 
 /** The codec, adapted to the schema of the topic with this full name. */
 export const fittedCodec = <A>(topic: string, codec: Codec<any, A>) =>

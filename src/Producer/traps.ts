@@ -11,6 +11,7 @@ import * as Framing from "../ClaimCheck/framing.ts"
 import { findAdminService } from "../Client/adminServices.ts"
 import { shownNameOf } from "../Client/parts.ts"
 import { listSchemas } from "../Client/schemas/schemas.ts"
+import { warnOfNoComparison } from "../Client/schemas/startReads.ts"
 import type { Codec } from "../Codec.ts"
 import { isText } from "../Codec/registry/compatibility.ts"
 import { fromWire } from "../Codec/schemaInfo.ts"
@@ -96,7 +97,7 @@ export class SendTraps {
   private compareJson(sessions: ReadonlyArray<ProducerSession>): Effect.Effect<void> {
     const connection = sessions.find(({ sessionState }) => sessionState.connection)?.sessionState.connection
     if (connection === undefined) return Effect.void
-    return Effect.ignore(Effect.map(listSchemas(connection, this.settings.baseTopic, 1), ([latest]) => {
+    return Effect.map(listSchemas(connection, this.settings.baseTopic, 1), ([latest]) => {
       const stored = latest && fromWire(latest.schema)
       // The payload of a separated pair is only its value, which may be JSON.
       if (stored === undefined || isText(stored) || stored.type === "KEY_VALUE") return
@@ -105,7 +106,7 @@ export class SendTraps {
         `the producer sends JSON without a schema, and the topic has ${stored.type}, so its consumers can't read these ` +
           "messages; use a codec of the topic's type, or another topic"
       )
-    }))
+    }).pipe(Effect.catch((error) => warnOfNoComparison(this.settings.topic, error)))
   }
 
   /** Called for each message that has send options or a key. */

@@ -2,7 +2,9 @@
  * Helpers for tests of codecs on topics: sending and reading in a line, and the schema settings of both brokers.
  */
 import { Effect, Stream } from "effect"
+import assert from "node:assert"
 import { randomUUID } from "node:crypto"
+import { toWire } from "../../src/Codec/schemaInfo.ts"
 import { type Codec, Consumer, type Message, Producer, Topic } from "../../src/index.ts"
 import type * as TestBroker from "../../src/testing/TestBroker.ts"
 import { admin } from "../pulsar/admin.ts"
@@ -37,6 +39,17 @@ export const readDeliveries = <A>(name: string, codec: Codec.Codec<A>, count: nu
 
 export const read = <A>(name: string, codec: Codec.Codec<A>, count: number) =>
   Effect.map(readDeliveries(name, codec, count), (all) => all.map(outcomeOf))
+
+/** Stores schema versions, the oldest first, at less cost than producers would. `name` is a full name. */
+export const storeVersions = (
+  { broker }: TestBroker.TestBroker,
+  name: string,
+  versions: ReadonlyArray<Codec.SchemaInfo>
+) => {
+  for (const schema of versions) {
+    assert(broker.cluster.schemas.admitProducer(name, toWire(schema)) instanceof Uint8Array)
+  }
+}
 
 export const versionOf = ({ schemaVersion }: Message.Envelope) => schemaVersion?.at(-1)
 

@@ -34,7 +34,7 @@ describe.skipIf(missing)("a Java reader", () => {
   )
 
   for (const row of [...rows, ...rowsOfRealBroker]) {
-    const [title, { kind }, , [, expected], finding] = row
+    const [title, { kind, reader = kind }, , [, expected], finding] = row
     test(
       `${finding === undefined ? "reads" : "misreads"} ${title}`,
       Effect.fnUntraced(function*() {
@@ -42,7 +42,7 @@ describe.skipIf(missing)("a Java reader", () => {
         // The subscription registers the schema, and keeps the messages.
         yield* Effect.promise(() => java.call("show", kind, name, 0))
         yield* sendRow(name, row)
-        const read = yield* Effect.promise(() => java.call("show", kind, name, 1).then(String, String))
+        const read = yield* Effect.promise(() => java.call("show", reader, name, 1).then(String, String))
         assert.notMatch(read, /no message|Java ended|PulsarClientException/)
         assert.strictEqual(read === expected, finding === undefined, read)
       })

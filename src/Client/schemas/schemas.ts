@@ -5,8 +5,8 @@ import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
 import { asBuffer } from "../../internal/bytes.ts"
 import { CommandType } from "../../Protocol/frame.ts"
-import type { Schema } from "../../Protocol/PulsarApiGenerated.js"
-import { IncompatibleSchemaError, make, type PulsarError } from "../../PulsarError.ts"
+import { pulsar, type Schema } from "../../Protocol/PulsarApiGenerated.js"
+import { IncompatibleSchemaError, make, type PulsarError, ServerError } from "../../PulsarError.ts"
 import type { Connection } from "../connection/connection.ts"
 
 /** The protocol's schema type for raw bytes, which a broker also reports for a deleted schema. */
@@ -36,6 +36,10 @@ export interface Stored {
   readonly version: bigint | undefined
 }
 
+/** Whether the broker refuses to give a schema. Any other failure leaves open what the topic has. */
+export const isWithheld = ({ reason }: PulsarError): boolean =>
+  reason._tag === "AuthorizationError" || reason._tag === "NotAllowedError"
+
 const askConnection = (
   connection: Connection,
   topic: string,
@@ -49,10 +53,13 @@ const askConnection = (
       const { schema, schemaVersion } = getSchemaResponse!
       return schema == null ? undefined : { schema, version: versionOf(schemaVersion) }
     }),
-    Effect.catchIf(
-      ({ reason }) => reason._tag === "TopicNotFoundError" || reason._tag === "IncompatibleSchemaError",
-      () => Effect.succeed(undefined)
-    )
+    Effect.catchIf(({ reason }) => reason._tag === "TopicNotFoundError", () => Effect.undefined),
+    // Callers must not take a failed read for the broker's verdict on their own schema.
+    Effect.mapError((error) => {
+      if (error.reason._tag !== "IncompatibleSchemaError") return error
+      const message = error.reason.message.replace(/; change the codec$/, "")
+      return make("getSchema", new ServerError({ message, code: pulsar.proto.ServerError.IncompatibleSchema }), topic)
+    })
   )
 
 /** The schema of a version, by default the latest. Undefined when the broker has none. */
@@ -84,18 +91,23 @@ export const getOrCreateSchema = (
     ({ getOrCreateSchemaResponse }) => getOrCreateSchemaResponse!.schemaVersion
   )
 
-/**
- * Lists up to `count` schema versions since the last deletion, newest first. It stops at the first one that `isLast`
- * accepts.
- */
+export type IsEnough = (list: ReadonlyArray<Stored>) => boolean
+
+/** Lists up to `count` schema versions since the last deletion, newest first. It stops as soon as `isEnough` accepts the list. */
 export const listSchemas = Effect.fnUntraced(
-  function*(connection: Connection, topic: string, count: number, isLast: (stored: Schema) => boolean = () => false) {
+  function*(
+    connection: Connection,
+    topic: string,
+    count: number,
+    isEnough?: IsEnough,
+    get: typeof getSchema = getSchema
+  ) {
     const list: Array<Stored> = []
-    let stored = yield* getSchema(connection, topic)
+    let stored = yield* get(connection, topic)
     while (stored !== undefined && stored.schema.type !== noSchemaType) {
-      const { schema, version = 0n } = stored
-      if (list.push(stored) >= count || version <= 0n || isLast(schema)) break
-      stored = yield* getSchema(connection, topic, version - 1n)
+      const { version = 0n } = stored
+      if (list.push(stored) >= count || version <= 0n || isEnough?.(list)) break
+      stored = yield* get(connection, topic, version - 1n)
     }
     return list
   }
@@ -124,18 +136,20 @@ export const withStoredEquivalent = <A>(
   topic: string,
   own: OwnSchema | undefined,
   judge: Judge,
-  request: (schema: Schema | undefined) => Effect.Effect<A, PulsarError>
+  request: (schema: Schema | undefined) => Effect.Effect<A, PulsarError>,
+  get = getSchema
 ): Effect.Effect<A, PulsarError> => {
   if (own === undefined || own === autoConsume) return request(own)
-  const isEquivalent = (stored: Schema) => own.schemaData.length > 0 && judge.meansTheSame(own, stored)
+  const endsInEquivalent = (list: ReadonlyArray<Stored>) =>
+    list.length > 0 && own.schemaData.length > 0 && judge.meansTheSame(own, list.at(-1)!.schema)
   const requestStored = (list: ReadonlyArray<Stored>, operation: string, refusal: string) => {
-    if (list.length > 0 && isEquivalent(list.at(-1)!.schema)) return request(list.at(-1)!.schema)
+    if (endsInEquivalent(list)) return request(list.at(-1)!.schema)
     const message = (list[0] && judge.explain(refusal, own, list[0].schema)) ?? refusal
     return Effect.fail(make(operation, new IncompatibleSchemaError({ message }), topic))
   }
   if (own.register === false) {
     return !judge.isProducer ? request(autoConsume) : Effect.flatMap(
-      listSchemas(connection, topic, Infinity, isEquivalent),
+      listSchemas(connection, topic, Infinity, endsInEquivalent, get),
       (list) => requestStored(list, "createProducer", "the topic has no version with the codec's definition")
     )
   }
@@ -144,10 +158,10 @@ export const withStoredEquivalent = <A>(
     ({ reason }) => reason._tag === "IncompatibleSchemaError",
     (refusal) =>
       Effect.matchEffect(
-        listSchemas(connection, topic, own.schemaData.length > 0 ? 1 + maxEarlierVersions : 1, isEquivalent),
+        listSchemas(connection, topic, own.schemaData.length > 0 ? 1 + maxEarlierVersions : 1, endsInEquivalent, get),
         {
           onSuccess: (list) => requestStored(list, refusal.operation, refusal.reason.message),
-          onFailure: (error) => Effect.fail(error.isRetryable ? error : refusal)
+          onFailure: (error) => Effect.fail(isWithheld(error) ? refusal : error)
         }
       )
   )

@@ -3,10 +3,12 @@
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import type * as Result from "effect/Result"
+import { withTimeLimit } from "../../internal/withTimeLimit.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { Connection } from "../connection/connection.ts"
 import * as Supervisor from "../sessions/supervisor.ts"
-import { listSchemas, type Stored } from "./schemas.ts"
+import { type IsEnough, listSchemas, type Stored } from "./schemas.ts"
 
 type Client = Pick<Supervisor.Options, "clusters" | "lookup" | "pool" | "backoff" | "outages" | "operationTimeout">
 
@@ -29,27 +31,25 @@ const askBroker = <A>(
 export const fetchSchemas = (
   client: Client,
   topic: string,
-  count = Infinity
+  count = Infinity,
+  isEnough?: IsEnough
 ): Effect.Effect<ReadonlyArray<Stored>, PulsarError> =>
-  askBroker(client, topic, (connection) => listSchemas(connection, topic, count))
+  askBroker(client, topic, (connection) => listSchemas(connection, topic, count, isEnough))
 
 /**
- * Like `fetchSchemas`, for a caller that can do without the schemas. It retries only to reach the broker, and gives undefined if
+ * Like `fetchSchemas`, for a caller that can do without the schemas. It retries only to reach the broker. The result is a failure if
  * that broker fails to read them or is slow.
  */
 export const tryFetchSchemas = (
   client: Client,
   topic: string,
-  count: number
-): Effect.Effect<ReadonlyArray<Stored> | undefined, PulsarError> =>
-  askBroker(client, topic, (connection) => tryListSchemas(client, connection, topic, count))
+  count: number,
+  isEnough?: IsEnough
+): Effect.Effect<Result.Result<ReadonlyArray<Stored>, PulsarError>, PulsarError> =>
+  askBroker(client, topic, (connection) => Effect.result(listSchemasSoon(client, connection, topic, count, isEnough)))
 
-/** Like `tryFetchSchemas`, on a connection to the topic's broker. */
-export const tryListSchemas = (client: Client, connection: Connection, topic: string, count: number) =>
-  listSchemas(connection, topic, count).pipe(
-    Effect.catchIf(({ isRetryable }) => isRetryable, () => Effect.undefined),
-    Effect.timeoutOrElse({
-      duration: Math.min(5000, Duration.toMillis(client.operationTimeout) / 2),
-      orElse: () => Effect.undefined
-    })
-  )
+/** Like `listSchemas`, and fails if the broker is slow. */
+export const listSchemasSoon = (client: Client, ...args: Parameters<typeof listSchemas>) => {
+  const millis = Math.min(5000, Duration.toMillis(client.operationTimeout) / 2)
+  return withTimeLimit(listSchemas(...args), Duration.millis(millis), "getSchema", args[1])
+}

@@ -261,8 +261,9 @@ class Binder {
   private bindRecord(type: RecordType, member: Member, place: Place): RecordType {
     const { origin } = this.options
     const properties = propertiesOf(member)
+    const names = new Set(type.fields.map(({ name }) => name))
     const constants = [...properties.values()]
-      .filter(({ name }) => !type.fields.some((field) => field.name === name))
+      .filter(({ name }) => !names.has(name))
       .flatMap((property) => constantOf(property, origin === "read"))
     const record: RecordType = {
       ...type,

@@ -22,7 +22,7 @@ import { makeEncode } from "../memory/pooledEncoding.ts"
 import { failDecoding, failEncoding, mismatch, tombstone } from "../mismatch.ts"
 import { doubtsOf, type FormatOptions } from "../options.ts"
 import { formatJson, type PlainObject } from "../plainData.ts"
-import { encodeNeedsTopic, withRules } from "../registry/topicRules.ts"
+import { encodeNeedsTopic, unlessBroken, withRules } from "../registry/topicRules.ts"
 import { type DecodeContext, hasJsr310, javaProperties, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { withExactCases } from "../unions/unionCases.ts"
 import { type BindOptions, bindType } from "./binding.ts"
@@ -33,7 +33,7 @@ import { valueChecksOf } from "./javaClasses.ts"
 import { findingsOf, makeRead, makeReader, type MessageReader } from "./reader.ts"
 import { canRead } from "./resolution.ts"
 import { parseDefinition, parseType, type Type } from "./type.ts"
-import { definitionInUnitsOf, hasTimes, keepsCounts, unitConflictsOf } from "./units.ts"
+import { definitionInUnits, hasTimes, jsr310Units, keepsCounts, unitConflictsOf, unitsOfVersions } from "./units.ts"
 import { makeWriteOf, makeWriter } from "./writer.ts"
 
 /**
@@ -60,7 +60,8 @@ export interface AvroOptions extends FormatOptions {
   readonly definition?: AvroDefinition | undefined
   /**
    * Whether a `Date` is written in milliseconds, like Java's `withJSR310ConversionEnabled`. Default: a producer follows the
-   * topic's schema. On a new topic it is `false`, which means microseconds.
+   * topic's schema. A `Date` takes the unit that the topic has for its field, and a field that is new to the topic follows the
+   * setting of the latest version. On a new topic it is `false`, which means microseconds.
    */
   readonly jsr310?: boolean | undefined
   /** Java's `withAlwaysAllowNull`: the definition lets text, bytes, times, lists, maps and records be null. Default `true`. */
@@ -82,6 +83,10 @@ export const headerSizeOf = ({ properties }: SchemaInfo): number => {
 
 const typeOf = (schema: SchemaInfo): Type =>
   schema.type === "AVRO" ? parseType(schema.data) : mismatch(`its writer's schema is ${schema.type}`)
+
+/** No type for a version that is no Avro, or that can't be parsed here. */
+const avroTypesOf = (schema: SchemaInfo | undefined): ReadonlyArray<Type> =>
+  schema?.type === "AVRO" ? unlessBroken(() => [typeOf(schema)]) : []
 
 /** Reads the messages of a writer's schema as plain values. */
 export const avroReaderOf = (schema: SchemaInfo, doubts: Doubts): MessageReader => {
@@ -251,12 +256,18 @@ export const makeAvro = (source: Schema.Top | AvroDefinition, options: AvroOptio
     unitConflicts: type !== undefined && hasTimes(type)
       ? (stored) => stored.type === "AVRO" ? unitConflictsOf(type, parseType(stored.data)) : []
       : undefined,
-    inUnitsOf: own && ((stored) => {
+    inUnitsOf: own && ((stored, versions = []) => {
       const topic = stored.type === "AVRO" ? parseType(stored.data) : undefined
       const json = parseDefinition(own.info.data)
-      const changed = topic === undefined ? json : definitionInUnitsOf(json, own.parsed, type!, topic)
+      const known = unitsOfVersions(type!, hasTimes(type!) ? [stored, ...versions].flatMap(avroTypesOf) : [])
+      const [latest] = versions
+      const added = latest?.type === "AVRO" && hasJsr310(latest) ? [...jsr310Units(type!, known)] : []
+      const changed = definitionInUnits(json, own.parsed, new Map([...known, ...added]))
       const data = changed === json ? own.info.data : new TextEncoder().encode(formatJson(changed))
-      const properties = javaProperties({ ...options, jsr310: options.jsr310 ?? hasJsr310(stored) })
+      const properties = javaProperties({
+        ...options,
+        jsr310: options.jsr310 ?? (hasJsr310(stored) || added.length > 0)
+      })
       return {
         schemaInfo: { ...own.info, data, properties },
         encode: encodeBy(bind(parseType(data), origin, keepsCounts(type!)), options.register !== false, topic)

@@ -6,7 +6,7 @@
  */
 import { isObject, type PlainObject } from "../plainData.ts"
 import type { UnitConflict } from "../registry/topicRules.ts"
-import { nanosPerMilli, type TimeUnit } from "./logicalTypes.ts"
+import { nanosPerMilli, type TimeUnit, timeUnitOf } from "./logicalTypes.ts"
 import { meetingsOf } from "./resolution.ts"
 import { describe, type IntegerType, source, type Type, unitOf } from "./type.ts"
 
@@ -30,8 +30,10 @@ const mayTake = (time: IntegerType, unit: TimeUnit): boolean =>
   unit.since === (time.member?.meaning === "Duration" ? "midnight" : "1970") &&
   unit.nanos <= (time.member?.nanos ?? nanosPerMilli)
 
-/** The time units to adopt from the topic, keyed by the JSON of the codec's types. */
-const unitsToTake = (own: Type, topic: Type): ReadonlyMap<unknown, TimeUnit | undefined> => {
+/** The time units to adopt, keyed by the JSON of the codec's types. A time that keeps its own unit has undefined. */
+type Units = ReadonlyMap<unknown, TimeUnit | undefined>
+
+const unitsToTake = (own: Type, topic: Type): Units => {
   const units = new Map<unknown, TimeUnit | undefined>()
   // A codec that writes times unconverted, in the Effect Schema's unit, adopts no unit from the topic.
   for (const { from, to } of keepsCounts(own) ? [] : timesOf(own, topic)) {
@@ -45,12 +47,20 @@ const unitsToTake = (own: Type, topic: Type): ReadonlyMap<unknown, TimeUnit | un
   return units
 }
 
-/**
- * Returns the JSON of the codec's definition, with the time units that it can adopt from the topic. `parsed` is the parsed
- * definition, and `own` the same type bound to the Effect Schema.
- */
-export const definitionInUnitsOf = (definition: unknown, parsed: Type, own: Type, topic: Type): unknown => {
-  const units = unitsToTake(own, topic)
+/** Each time follows the first of the topic's types that has it. `own` is bound to the Effect Schema. */
+export const unitsOfVersions = (own: Type, versions: ReadonlyArray<Type>): Units =>
+  new Map(versions.toReversed().flatMap((topic) => [...unitsToTake(own, topic)]))
+
+/** Milliseconds, which JSR-310 means for Java, for each time of a default unit that has no entry in `known`. */
+export const jsr310Units = (own: Type, known: Units): Units =>
+  new Map(
+    (keepsCounts(own) ? [] : timesOf(own, own))
+      .filter(({ from }) => from.isDefaultUnit === true && !known.has(from[source]))
+      .map(({ from }) => [from[source], timeUnitOf("long", "timestamp-millis")])
+  )
+
+/** Returns the JSON of the codec's definition with these time units. `parsed` is the parsed definition. */
+export const definitionInUnits = (definition: unknown, parsed: Type, units: Units): unknown => {
   const change = (json: unknown, type: Type): unknown => {
     const unit = units.get(type[source])
     if (unit !== undefined) return { ...type[source], logicalType: unit.name }

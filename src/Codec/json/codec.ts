@@ -37,7 +37,7 @@ import {
 } from "../mismatch.ts"
 import { doubtsOf, type FormatOptions } from "../options.ts"
 import { formatJson, utf8 } from "../plainData.ts"
-import { encodeNeedsTopic, type Finding, withRules } from "../registry/topicRules.ts"
+import { encodeNeedsTopic, type Finding, pathsOf, withRules } from "../registry/topicRules.ts"
 import { type DecodeContext, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { withExactCases } from "../unions/unionCases.ts"
 import { jsonFormOf } from "./effectForm.ts"
@@ -354,10 +354,8 @@ export const makeJson = <A, I>(
     const type = typeOf(stored)
     const conflicts = own && type ? timeConflictsOf(schema.ast, own, type, javaForms) : []
     // The codec itself reports where its own definition doesn't fit the Effect Schema.
-    const known = own && options.definition ? timeConflictsOf(schema.ast, own, own, javaForms) : []
-    return conflicts.flatMap((it) =>
-      known.some(({ path }) => path === it.path) ? [] : { ...it, isDefault: false, isOfJson: true as const }
-    )
+    const known = pathsOf(own && options.definition ? timeConflictsOf(schema.ast, own, own, javaForms) : [])
+    return conflicts.flatMap((it) => known.has(it.path) ? [] : { ...it, isDefault: false, isOfJson: true as const })
   }
   // With a given definition the Effect Schema can't be inspected yet, so any `long` may be a time.
   const mayHaveTimes = own !== undefined && options.register !== false && (hasTimes(own) ||

@@ -4,7 +4,7 @@
 import type * as SchemaAST from "effect/SchemaAST"
 import { meetingsOf } from "../avro/resolution.ts"
 import { describe, type Type, unitOf } from "../avro/type.ts"
-import { errorAt, type Finding, warningAt } from "../registry/topicRules.ts"
+import { errorAt, type Finding, pathsOf, warningAt } from "../registry/topicRules.ts"
 import { findingsOf, plainCount } from "./fit.ts"
 import { notationOf } from "./javaForms.ts"
 
@@ -18,14 +18,15 @@ export const timeConflictsOf = (
   const times = meetingsOf(own, topic).flatMap(({ from, path, to }) =>
     from && to && unitOf(from) ? { from, path, to } : []
   )
+  const [timePaths, unconvertedPaths] = [pathsOf(times), pathsOf(unconverted)]
   const counts = unconverted.filter(({ message, path }) =>
-    message === plainCount && !(javaForms && times.some((it) => it.path === path))
+    message === plainCount && !(javaForms && timePaths.has(path))
   )
   const others = times.filter(({ from, path, to }) =>
     javaForms
       ? notationOf(from) !== notationOf(to)
       // Without Java's forms a `Date` is ISO text, which Java reads into a time, but not into a number.
-      : unitOf(to) === undefined && unconverted.some((it) => it.path === path)
+      : unitOf(to) === undefined && unconvertedPaths.has(path)
   )
   return [
     ...counts,

@@ -14,20 +14,11 @@ import { utf8 } from "../plainData.ts"
 import { fieldConflictsOf } from "../protobuf/fieldConflicts.ts"
 import { hasJsr310, perSchema, type SchemaInfo } from "../schemaInfo.ts"
 import { meanTheSame } from "./registration.ts"
-import { errorAt, type Finding, inPart, warningAt } from "./topicRules.ts"
+import { errorAt, type Finding, inPart, unlessBroken, warningAt } from "./topicRules.ts"
 
 type Compare = (own: SchemaInfo, stored: SchemaInfo) => ReadonlyArray<Finding>
 
 const typeOf = perSchema(({ data }) => parseType(data))
-
-/** A definition that can't be parsed here is left to the broker. */
-export const unlessBroken = <A>(find: () => ReadonlyArray<A>): ReadonlyArray<A> => {
-  try {
-    return find()
-  } catch {
-    return []
-  }
-}
 
 /** Extends a comparison to the parts of pairs. A part of plain bytes fits any other. */
 const inAllParts = (compare: Compare): Compare => (own, stored) =>
@@ -45,15 +36,24 @@ const inAvroParts = (compare: Compare): Compare =>
 const pathsIn = (own: SchemaInfo, stored: SchemaInfo) =>
   new Set(meetingsOf(typeOf(own), typeOf(stored)).flatMap(({ from, path }) => from === undefined ? [] : path))
 
-const absencesOf: Compare = inAllParts((own, stored) => {
-  if (own.type !== stored.type || (own.type !== "AVRO" && own.type !== "JSON")) return []
+const absencesOf = (own: SchemaInfo, stored: SchemaInfo, kinds?: ReadonlyArray<string>): ReadonlyArray<Finding> => {
   const shared = pathsIn(own, stored)
-  return [...pathsIn(own, own)].flatMap((path) => shared.has(path) ? [] : warningAt(path, "absent"))
-})
+  return meetingsOf(typeOf(own), typeOf(own)).flatMap(({ from, path }) =>
+    shared.has(path) || kinds?.includes(from!.kind) === false ? [] : warningAt(path, "absent")
+  )
+}
+
+const absencesInParts: Compare = inAllParts((own, stored) =>
+  own.type === stored.type && (own.type === "AVRO" || own.type === "JSON") ? absencesOf(own, stored) : []
+)
+
+/** Whether a stored schema lacks an Avro field for which another version may name a Java class. */
+export const lacksClassFields = (own: SchemaInfo, stored: SchemaInfo): boolean =>
+  inAvroParts((own, stored) => absencesOf(own, stored, ["int", "string", "bytes"]))(own, stored).length > 0
 
 /** The paths of the Avro and JSON fields that a stored schema lacks. */
 export const absentFieldsOf = (own: SchemaInfo, stored: SchemaInfo): ReadonlyArray<string> =>
-  absencesOf(own, stored).map(({ path }) => path)
+  absencesInParts(own, stored).map(({ path }) => path)
 
 const differ = (path: string, topic: string, codec: string, advice: string): ReadonlyArray<Finding> =>
   topic === codec
@@ -115,17 +115,14 @@ const hintsOf = ({ data }: SchemaInfo): string =>
   String(utf8.decode(data).replace(/\s/g, "").match(/"(java-|avro\.|connect\.|logicalType)[^"]*":"[^"]*"/g)?.sort())
 
 /** Whether a producer's messages get this stored version, and so its properties. */
-const getsVersion = (own: SchemaInfo, stored: SchemaInfo): boolean =>
+export const getsVersion = (own: SchemaInfo, stored: SchemaInfo): boolean =>
   meanTheSame(own, stored) && (own.register === false ||
     (own.type === "AVRO" ? hintsOf(own) === hintsOf(stored) : Buffer.compare(own.data, stored.data) === 0))
 
-export const jsr310ConflictsOf = (
-  own: SchemaInfo,
-  stored: SchemaInfo,
-  versions: ReadonlyArray<SchemaInfo>
-): ReadonlyArray<Finding> => {
-  const version = versions.find((it) => getsVersion(own, it))
-  return jsr310ConflictsWith(version !== undefined)(version ?? own, stored)
+/** Makes the comparison of JSR-310 settings for a topic with these versions. */
+export const jsr310ConflictsAmong = (versions: ReadonlyArray<SchemaInfo>): Compare => {
+  const versionOf = perSchema((own) => versions.find((it) => getsVersion(own, it)))
+  return (own, stored) => jsr310ConflictsWith(versionOf(own) !== undefined)(versionOf(own) ?? own, stored)
 }
 
 const avroPartsOf = (own: SchemaInfo | undefined, stored: SchemaInfo | undefined): Array<[SchemaInfo, SchemaInfo]> =>

@@ -44,8 +44,8 @@ const spellOut = (root: object): string => {
 }
 
 /** A schema without the parts that change no message: comments, hints for Java, the files of a descriptor set. */
-const meaningOf = (schema: SchemaInfo | undefined): unknown => {
-  switch (schema?.type) {
+const meaningOf = perSchema((schema): unknown => {
+  switch (schema.type) {
     case "AVRO":
     case "JSON":
     case "PROTOBUF":
@@ -53,16 +53,16 @@ const meaningOf = (schema: SchemaInfo | undefined): unknown => {
     case "PROTOBUF_NATIVE":
       return [schema.type, spellOut(rootShapeOf(schema.data))]
     case "KEY_VALUE":
-      return Object.values(splitSchema(schema)).map(meaningOf)
+      return Object.values(splitSchema(schema)).map((part) => part && meaningOf(part))
     default:
-      return schema?.type
+      return schema.type
   }
-}
+})
 
 /** Whether two schemas are equivalent, so that messages written with one may carry the schema version of the other. */
 export const meanTheSame = (own: SchemaInfo | undefined, stored: SchemaInfo | undefined): boolean => {
   try {
-    return isDeepStrictEqual(meaningOf(own), meaningOf(stored))
+    return isDeepStrictEqual(own && meaningOf(own), stored && meaningOf(stored))
   } catch {
     return false
   }

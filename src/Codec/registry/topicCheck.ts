@@ -6,7 +6,15 @@ import type { Codec } from "../model.ts"
 import type { SchemaInfo } from "../schemaInfo.ts"
 import { differencesOf, type Direction } from "./compatibility.ts"
 import { headerConflictOf, meanTheSame } from "./registration.ts"
-import { errorAt, type Finding as Located, findingOf, readFindingsOf, rulesOf, warningAt } from "./topicRules.ts"
+import {
+  errorAt,
+  type Finding as Located,
+  findingOf,
+  pathsOf,
+  readFindingsOf,
+  rulesOf,
+  warningAt
+} from "./topicRules.ts"
 import { decideWriting, noSchema } from "./topicWriting.ts"
 
 /**
@@ -108,15 +116,17 @@ const reading = <A>(codec: Codec<A>, versions: ReadonlyArray<Version>, policy: P
   ])
   if (own === undefined || own.register === false || meanTheSame(own, versions[0].schema)) return found
   const directions: Array<Direction> = compatibility === "FULL_TRANSITIVE" ? ["backward", "forward"] : ["backward"]
-  const isNamed = ({ path }: Located) =>
-    found.some(([, findings]) => findings.some((it) => it.severity === "error" && it.path === path))
+  const named = pathsOf(found.flatMap(([, findings]) => findings.filter(({ severity }) => severity === "error")))
   const refusals = refusalsOf(
     own,
     versions,
     compatibility.startsWith("FORWARD") ? "BACKWARD" : compatibility,
     directions
   )
-  return [...found, ...refusals.map(([version, findings]): Found => [version, findings.filter((it) => !isNamed(it))])]
+  return [
+    ...found,
+    ...refusals.map(([version, findings]): Found => [version, findings.filter(({ path }) => !named.has(path))])
+  ]
 }
 
 const registering = <A>(codec: Codec<A>, versions: ReadonlyArray<Version>, policy: Policy): ReadonlyArray<Found> => {
@@ -157,15 +167,17 @@ const writing = <A>(given: Codec<A>, versions: ReadonlyArray<Version>, policy: P
 
 /** Joins equal findings of several versions. */
 const joined = (use: Finding["use"], found: ReadonlyArray<Found>): ReadonlyArray<Finding> => {
-  const byText = new Map<string, Finding>()
+  const byText = new Map<string, readonly [Located, Set<number>]>()
   for (const [it, findings] of found) {
-    for (const { message, path, severity } of findings) {
-      const key = JSON.stringify([severity, path, message])
-      const versions = new Set([...it === undefined ? [] : [it.version], ...byText.get(key)?.versions ?? []])
-      byText.set(key, { use, severity, versions: [...versions].sort((a, b) => a - b), path, message })
+    for (const finding of findings) {
+      const key = JSON.stringify([finding.severity, finding.path, finding.message])
+      if (!byText.has(key)) byText.set(key, [finding, new Set()])
+      if (it !== undefined) byText.get(key)![1].add(it.version)
     }
   }
-  return [...byText.values()]
+  return Array.from(byText.values(), ([{ message, path, severity }, versions]) => (
+    { use, severity, versions: [...versions].sort((a, b) => a - b), path, message }
+  ))
 }
 
 /** Checks a codec against a topic's schema versions. `versions` has the oldest first. */

@@ -32,7 +32,17 @@ export const inPart = <F extends Finding>(part: string, finding: F): F => ({
   ...finding,
   path: finding.path === "" ? part : `${part}.${finding.path}`
 })
+export const pathsOf = (found: ReadonlyArray<{ readonly path: string }>) => new Set(found.map(({ path }) => path))
 export const textOfFinding = ({ message, path }: Finding): string => path === "" ? message : `${path}: ${message}`
+
+/** A definition that can't be parsed here is left to the broker. */
+export const unlessBroken = <A>(find: () => ReadonlyArray<A>): ReadonlyArray<A> => {
+  try {
+    return find()
+  } catch {
+    return []
+  }
+}
 
 /** A time that the codec writes in another unit than the topic's definition has. */
 export interface UnitConflict extends Finding {
@@ -66,12 +76,17 @@ export interface TopicRules<A> {
   readonly writeBy: (stored: SchemaInfo) => Writing<A> & Partial<Defined<A>>
   /** Finds the times whose unit differs from a stored schema's. Undefined for a codec without times. */
   readonly unitConflicts: ((stored: SchemaInfo) => ReadonlyArray<UnitConflict>) | undefined
+  /** Set by a pair, in which the times may all be those of a JSON part. */
+  readonly hasAvroTimes?: boolean | undefined
   /**
    * The codec's own definition, with the time units and the JSR-310 setting of a stored schema in place of its defaults. The
-   * result checks each value against that schema's Java classes.
+   * result checks each value against that schema's Java classes. `versions` decide the units of the times that `stored` lacks.
    */
-  readonly inUnitsOf?: ((stored: SchemaInfo) => Defined<A>) | undefined
+  readonly inUnitsOf?: ((stored: SchemaInfo, versions?: Versions) => Defined<A>) | undefined
 }
+
+/** A topic's versions, newest first. One is undefined where it is a pair's part of plain bytes, or no pair. */
+export type Versions = ReadonlyArray<SchemaInfo | undefined>
 
 /**
  * All copies of this package share the rules, because a global command line or Next.js gets its codecs from another copy.
@@ -81,6 +96,12 @@ const key = Symbol.for("effect-pulsar/TopicRules/1")
 const known = (globalThis as { [key]?: WeakMap<Codec<never>["encode"], unknown> })[key] ??= new WeakMap()
 
 export const rulesOf = <A>({ encode }: Writing<A>) => known.get(encode) as TopicRules<A> | undefined
+
+/** Whether the codec's bytes depend on the time units of the topic. */
+export const hasAvroTimes = <A>(codec: Codec<A>): boolean => {
+  const rules = rulesOf(codec)
+  return rules?.hasAvroTimes ?? (rules?.unitConflicts !== undefined && codec.schemaInfo?.type !== "JSON")
+}
 
 export const withRules = <C extends Writing<any>>(codec: C, rules: TopicRules<any>): C => {
   known.set(codec.encode, rules)
@@ -121,6 +142,6 @@ export const wrapWithRules = <A, I, C extends Defined<any>>(inner: Codec<A, I>, 
   return withRules(wrap(inner), {
     ...rules,
     writeBy: (stored) => wrap({ ...inner, ...rules.writeBy(stored) }),
-    inUnitsOf: (stored) => wrap({ ...inner, ...rules.inUnitsOf?.(stored) })
+    inUnitsOf: (stored, versions) => wrap({ ...inner, ...rules.inUnitsOf?.(stored, versions) })
   })
 }

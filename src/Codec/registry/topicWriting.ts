@@ -1,26 +1,32 @@
 /**
  * Decides by which definition a producer writes, given the topic's versions, and finds what Java readers would misread.
  */
+import { Buffer } from "node:buffer"
 import type { Codec } from "../model.ts"
-import type { SchemaInfo } from "../schemaInfo.ts"
+import { perSchema, type SchemaInfo } from "../schemaInfo.ts"
 import { sourcesOf } from "./fieldHistory.ts"
 import {
   absentFieldsOf,
   formatConflictsOf,
+  getsVersion,
   hasJavaSettings,
   isWorthComparing,
-  jsr310ConflictsOf,
-  namedUnitConflictsOf,
-  unlessBroken
+  jsr310ConflictsAmong,
+  lacksClassFields,
+  namedUnitConflictsOf
 } from "./misreadings.ts"
-import { meanTheSame } from "./registration.ts"
+import { headersOf, meanTheSame } from "./registration.ts"
 import {
+  type Defined,
   errorAt,
   type Finding,
   findingOf,
+  hasAvroTimes,
+  pathsOf,
   rulesOf,
   type TopicRules,
   type UnitConflict,
+  unlessBroken,
   warningAt
 } from "./topicRules.ts"
 
@@ -39,6 +45,19 @@ export const comparedVersions = 2
 
 /** The number of latest versions among which a producer looks for a field that those lack. Each costs a request. */
 export const searchedVersions = 20
+
+/** The same for a codec that equals the latest version. It can then find only what to warn of. */
+export const searchedVersionsIfEqual = 5
+
+/** Whether the codec equals the latest version, and versions before these change neither its bytes nor what it refuses. */
+export const equalsLatest = <A>(codec: Codec<A>, versions: ReadonlyArray<SchemaInfo>): boolean => {
+  const [own, [latest, previous = latest]] = [codec.schemaInfo, versions]
+  if (own === undefined || latest === undefined) return false
+  // With `strict`, the Java class of a field in an earlier version refuses values.
+  const needsClasses = rulesOf(codec)?.refusesMisreadings === true && own.register !== false &&
+    lacksClassFields(own, previous) && ![latest, previous].some((stored) => hasJavaSettings(own, stored))
+  return !needsClasses && (headersOf(own).length > 0 ? getsVersion : meanTheSame)(own, latest)
+}
 
 export const lacksFields = <A>({ schemaInfo: own }: Codec<A>, versions: ReadonlyArray<SchemaInfo>): boolean =>
   own !== undefined && versions.some((stored) => absentFieldsOf(own, stored).length > 0)
@@ -105,21 +124,27 @@ const compare = <A>(
   times: ReadonlyArray<Finding>
 ): ReadonlyArray<Finding> => {
   const knowsTimes = rulesOf(codec)?.unitConflicts !== undefined
+  const jsr310ConflictsOf = jsr310ConflictsAmong(versions)
   const between = (schema: SchemaInfo, stored: SchemaInfo, hasUnits = true) => [
     ...hasUnits ? namedUnitConflictsOf(schema, stored) : [],
     ...formatConflictsOf(schema, stored),
-    ...jsr310ConflictsOf(schema, stored, versions)
+    ...jsr310ConflictsOf(schema, stored)
   ]
-  const isBackedByEarlier = (index: number, { path }: Finding) => {
-    const differ = (a: SchemaInfo, b: SchemaInfo) => between(a, b).some((it) => it.path === path)
-    return versions.slice(index + 1).some((earlier) => differ(earlier, versions[index]) && !differ(own, earlier))
-  }
+  const differences = perSchema((schema) => perSchema((stored) => pathsOf(between(schema, stored))))
+  const absences = perSchema((stored) => new Set(absentFieldsOf(own, stored)))
+  // Only a version that has the field and agrees with the codec is compared with another, so that not all pairs are.
+  const isBackedByEarlier = (index: number, { path }: Finding) =>
+    versions.slice(index + 1).some((earlier) =>
+      !absences(earlier).has(path) && !differences(own)(earlier).has(path) &&
+      differences(earlier)(versions[index]).has(path)
+    )
+  const timePaths = pathsOf(times)
   const conflictsAt = (index: number) => [
-    ...index === 0 ?
-      [] :
-      timeConflictsOf(codec, versions[index]).filter(({ isDefault, path }) =>
-        (!isDefault || own.data === codec.schemaInfo?.data) && !times.some((it) => it.path === path)
-      ),
+    ...index === 0 ? [] : timeConflictsOf(codec, versions[index]).filter(({ isDefault, path }) =>
+      // A default unit is no conflict once the producer has adopted that of the version.
+      (!isDefault || own.data === codec.schemaInfo?.data || differences(own)(versions[index]).has(path)) &&
+      !timePaths.has(path)
+    ),
     ...between(own, versions[index], !knowsTimes)
   ]
   const withLatest = sourcesOf(own, versions, 0).flatMap(({ countsFor, index }) =>
@@ -139,7 +164,8 @@ const compare = <A>(
       warningAt(path, `${message} (for readers of the previous schema version: the latest agrees with the codec)`)
     )
   const current = [...times, ...withLatest]
-  return [...current, ...withPrevious.filter(({ path }) => !current.some((it) => it.path === path))]
+  const named = pathsOf(current)
+  return [...current, ...withPrevious.filter(({ path }) => !named.has(path))]
 }
 
 /** What Java would misread of messages that the codec has encoded without a producer, as for an outbox. */
@@ -148,18 +174,28 @@ export const misreadingsOf = <A>(codec: Codec<A>, versions: ReadonlyArray<Schema
     ? []
     : compare(codec, codec.schemaInfo, versions, timeConflictsOf(codec, versions[0]))
 
-const withUnits = <A>(codec: Codec<A>, model: SchemaInfo): Codec<A> => {
-  const { encode, encodeKey, schemaInfo } = rulesOf(codec)!.inUnitsOf!(model)
+const withUnits = <A>(codec: Codec<A>, model: SchemaInfo, versions: ReadonlyArray<SchemaInfo>): Codec<A> => {
+  const { encode, encodeKey, schemaInfo } = rulesOf(codec)!.inUnitsOf!(model, versions)
   return { ...codec, encode, encodeKey, schemaInfo }
 }
 
-/** Follows a version's JSR-310 setting and Java classes, and keeps the codec's definition. */
-const withJavaSettings = <A>(codec: Codec<A>, own: SchemaInfo, versions: ReadonlyArray<SchemaInfo>): Codec<A> => {
+/** Follows a version's JSR-310 setting and Java classes. The definition changes only for times that are new to the topic. */
+const withJavaSettings = <A>(
+  codec: Codec<A>,
+  own: SchemaInfo,
+  versions: ReadonlyArray<SchemaInfo>,
+  mayAdapt: boolean
+): Codec<A> => {
   const [before, ...earlier] = sourcesOf(own, versions, indexBefore(own, versions)).map(({ index }) => versions[index])
   const model = [before, versions[0], ...earlier]
     .find((stored) => hasJavaSettings(own, stored) && !mayTakeUnits(codec, stored))
-  const fitted = model && rulesOf(codec)?.inUnitsOf?.(model)
-  if (fitted === undefined) return codec
+  const { inUnitsOf } = rulesOf(codec) ?? {}
+  if (model === undefined || inUnitsOf === undefined) return codec
+  const isOwn = ({ schemaInfo }: Defined<A>) => schemaInfo && Buffer.compare(schemaInfo.data, own.data) === 0
+  const unchanged = inUnitsOf(model)
+  const adapts = mayAdapt && hasAvroTimes(codec) && isOwn(unchanged)
+  const fitted = adapts ? inUnitsOf(model, versions) : unchanged
+  const data = adapts && !isOwn(fitted) ? fitted.schemaInfo!.data : own.data
   // Take only the properties that are switched on, because a copy of the codec may have a `schemaInfo` of its own.
   const adopted = Object.entries(fitted.schemaInfo?.properties ?? {})
     .filter((entry) => /__jsr310ConversionEnabled\W+true/.test(entry.join()))
@@ -168,7 +204,7 @@ const withJavaSettings = <A>(codec: Codec<A>, own: SchemaInfo, versions: Readonl
     ...codec,
     encode: fitted.encode,
     encodeKey: fitted.encodeKey ?? codec.encodeKey,
-    schemaInfo: { ...own, properties }
+    schemaInfo: { ...own, data, properties }
   }
 }
 
@@ -184,8 +220,9 @@ export const decideWriting = <A>(codec: Codec<A>, versions: ReadonlyArray<Schema
   const model = hasConflict ? versions.find((stored) => mayTakeUnits(codec, stored)) : undefined
   // Don't adopt the topic's time units if the codec's own schema is already one of the topic's versions. The topic then has
   // consumers of both units.
-  const adapts = model !== undefined && own.register !== false && !versions.some((stored) => meanTheSame(own, stored))
-  const fitted = adapts ? withUnits(codec, model) : withJavaSettings(codec, own, versions)
+  const mayAdapt = own.register !== false && !versions.some((stored) => meanTheSame(own, stored))
+  const adapts = model !== undefined && mayAdapt
+  const fitted = adapts ? withUnits(codec, model, versions) : withJavaSettings(codec, own, versions, mayAdapt)
   const times = timeConflictsOf(codec, model ?? latest).filter(({ isDefault }) => !(adapts && isDefault))
   return { codec: fitted, obstacles: [], misreadings: compare(codec, fitted.schemaInfo!, versions, times), times }
 }

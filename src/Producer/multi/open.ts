@@ -36,7 +36,7 @@ import type { Producer } from "../producer.ts"
 import { hash } from "../router.ts"
 import { awaitedByCommit } from "../spool/lateSends.ts"
 import { readFirst } from "../spool/sendSpooled.ts"
-import { fittedCodec } from "../topicDefinition.ts"
+import { fittedCodec, sharingReads } from "../topicDefinition.ts"
 import { overtaken } from "../traps.ts"
 import type { MultiOptions, MultiProducer } from "./multiProducer.ts"
 import { ProducerPool, type Slot } from "./producerPool.ts"
@@ -101,7 +101,7 @@ export const openMulti = Effect.fnUntraced(function*<A>(
     // A topic's producers all route alike, or `routing: "single"` would change its partition at each opening.
     const settings = { ...yield* settingsOn(common, topic, fitted, given), routingStart: seed + hash("murmur3", topic) }
     return yield* openProducer(settings, fitted, connection)
-  })
+  }, sharingReads)
   const pool = new ProducerPool<Member<A>>({
     maxOpen,
     idleMillis: Duration.toMillis(idleTimeout),

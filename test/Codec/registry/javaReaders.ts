@@ -18,6 +18,8 @@ export interface Owner {
   readonly schema: Codec.SchemaInfo
   /** The versions that other services have registered after it. */
   readonly later?: ReadonlyArray<Codec.SchemaInfo>
+  /** The kind with which the service reads, if its class has gained a field since. */
+  readonly reader?: string
 }
 
 export type Make = (options: { readonly strict?: boolean }) => Codec.Codec<any>
@@ -102,6 +104,8 @@ export const avro = (x: Field, options: Codec.AvroOptions = {}): Make => (more) 
 const json = (x: Field, options: Codec.JsonOptions): Make => (more) =>
   Codec.json(Schema.Struct({ x: Schema.NullOr(x) }), { ...options, ...more })
 const int: Make = (options) => Codec.avro(Schema.Struct({ x: Int32, y: Schema.optionalKey(Schema.String) }), options)
+const dates: Make = (options) =>
+  Codec.avro(Schema.Struct({ x: Schema.NullOr(Schema.Date), y: Schema.NullOr(Schema.Date) }), options)
 const pair = (make: Make, options?: Codec.KeyValueOptions): Make => (more) =>
   Codec.keyValue(Codec.string, make(more), options)
 export const messageOf = (space: string, name: string, body: string, syntax = "proto3") =>
@@ -117,6 +121,9 @@ const keyed = ([value, inJava]: Row[3]) => [{ key: "k", value }, `k ${inJava}`] 
 const iso = "2023-11-14T22:13:20.123Z"
 const [money, date, five] = [x(BigDecimal.fromStringUnsafe("19.99"), "19.99"), x(new Date(iso), iso), keyed([5, "5"])]
 const counted = x(new Date(iso), String(Date.parse(iso)))
+const twoDates = [{ x: new Date(iso), y: new Date(iso) }, `x=${iso} y=${iso}`] as const
+const gainsTime = (owner: Owner, reader = "jsr310:Moments"): Owner => ({ ...owner, reader })
+const onlyY = { ...writerOf(recordOf("Other", optional("y", millis))), properties: jsr310.schema.properties }
 const count = [{ count: 5 }, "count: 5"] as const
 const javaForms = { javaForms: true }
 
@@ -143,6 +150,11 @@ export const rows: ReadonlyArray<Row> = [
   ["other text for a UUID that three versions lack", behind(3, uuid), avro(Schema.String), x("order-1"), "the topic's UUID", "value"],
 
   ["a Date for JSR-310", jsr310, avro(Schema.Date), date],
+  ["a new Date beside one for JSR-310", gainsTime(jsr310), dates, twoDates],
+  ["a first Date for JSR-310", gainsTime(ofClass("jsr310:Blank"), "jsr310:Moment"), avro(Schema.Date), date],
+  ["a new Date in a pair for JSR-310", gainsTime(inPair(jsr310), "pair:jsr310:Moments"), pair(dates), keyed(twoDates)],
+  ["a new Date without JSR-310", gainsTime(instant, "avro:Moments"), dates, twoDates],
+  ["Dates of two versions for JSR-310", gainsTime({ ...jsr310, later: [onlyY] }), dates, twoDates],
   ["a DateFromMillis for JSR-310", jsr310, avro(Schema.DateFromMillis), date],
   ["an Int for JSR-310", jsr310, avro(Schema.Int), x(Date.parse(iso), iso)],
   ["a plain definition for JSR-310", jsr310, (options) => Codec.avro(defined(millis).definition, options), date],
@@ -201,6 +213,14 @@ export const rows: ReadonlyArray<Row> = [
   ["native Protobuf: a renamed, narrower field", order, native("int32 n = 2;"), [{ n: -5 }, "count: -5"]],
   ["native Protobuf: one value for a list", order, native("string tags = 4;"), [{ tags: "a" }, `tags: "a"`]],
   ["native Protobuf: another number", order, native("int64 count = 20;"), count, "count: the topic has the number 2, the codec has 20"],
+  ["native Protobuf: a retired field whose name has a new number", order, native("double legacy_total = 3 [deprecated = true]; int64 total = 20;"),
+    [{ legacyTotal: 1.5, total: 5 }, "total: 1.5 20: 5"]],
+  ["native Protobuf: a retired field of another type", order, native("int64 legacy_total = 3; double total = 20;"),
+    [{ legacyTotal: 1, total: 1.5 }, "total: 1.5"], "total: the topic has the number 3, the codec has 20"],
+  ["native Protobuf: a retired field whose name has another's number", order, native("string legacy_id = 1; string id = 8;"),
+    [{ legacyId: "a", id: "b" }, `id: "a" 8: "b"`], "id: the topic has the number 1, the codec has 8"],
+  ["native Protobuf: a field on the number of a moved one", order, native("string card = 1; string id = 20;"),
+    [{ card: "c" }, `card: "c"`], "id: the topic has the number 1, the codec has 20"],
   ["native Protobuf: another encoding", order, native("sint64 count = 2;"), count, "the topic has int64, the codec has sint64"],
   ["native Protobuf: a list for one value", order, native("repeated int64 count = 2;"), [{ count: [5] }, "count: 5"], "has repeated int64"],
   ["native Protobuf: a wider number", order, native("int64 maybe = 10;"), [{ maybe: 2 ** 32 }, `maybe: ${2 ** 32}`], "range of int32"],
@@ -236,6 +256,8 @@ export const rows: ReadonlyArray<Row> = [
     [{ eventId: Uint8Array.of(0xfc) }, `event_id: "ü"`], "event_id: the topic has string, the codec has bytes"],
   ["Protobuf: some of the fields", all, classic("int32 i = 2;"), [{ i: 5 }, "i: 5"]],
   ["Protobuf: another number", all, classic("int32 i = 3;"), [{ i: 5 }, "i: 5"], "i: the topic has the number 2"],
+  ["Protobuf: a retired field whose name has a new number", all, classic("int32 legacy_i = 2 [deprecated = true]; int32 i = 20;"),
+    [{ legacyI: 5, i: 6 }, "i: 5 20: 6"]],
   ["Protobuf: another encoding", all, classic("int32 s = 4;"), [{ s: 5 }, "s: 5"], "s: the topic has sint32"]
 ]
 

@@ -101,6 +101,8 @@ public final class Golden {
     public static class Legacy { public Date x; }
 
     public static class Moment { public Instant x; }
+    public static class Blank { }
+    public static class Moments { public Instant x; public Instant y; }
     public static class Counter { public Long x; }
     public static class Text { public String x; }
     public static class Tiny { public byte x; public String y; }

@@ -1,0 +1,273 @@
+/**
+ * A producer's comparison with its topic's schema: failed reads, the number of reads, its cost, and the units of new times.
+ */
+import { assert, describe, it } from "@effect/vitest"
+import { Effect, Redacted, Schema, type Scope } from "effect"
+import { TestClock } from "effect/testing"
+import { decideWriting } from "../../../src/Codec/registry/topicWriting.ts"
+import { Auth, Codec, Producer, PulsarClient, TopicSchema, Transport } from "../../../src/index.ts"
+import { warnOfOutboxCodec } from "../../../src/Producer/topicDefinition.ts"
+import * as TestBroker from "../../../src/testing/TestBroker.ts"
+import { commandsOf } from "../../support/consuming.ts"
+import { logs } from "../../support/logs.ts"
+import { definitionText, Int32, writerOf } from "../golden.ts"
+import { outcomeOf, produce, storeVersions, subscribe, take, write } from "../topics.ts"
+import { avro, cents, inPair, jsr310, messageOf, millis, price, uuid, warningsOfWriting } from "./javaReaders.ts"
+
+const name = "persistent://public/default/t"
+
+type Services = PulsarClient.PulsarClient | TestBroker.TestBroker | Scope.Scope
+
+const test = (title: string, body: (broker: TestBroker.TestBroker) => Effect.gen.Return<void, unknown, Services>) =>
+  it.effect(
+    title,
+    () => TestBroker.TestBroker.use(Effect.fnUntraced(body)).pipe(Effect.scoped, Effect.provide(TestBroker.layer()))
+  )
+
+const inTime = <A, E, R>(effect: Effect.Effect<A, E, R>) =>
+  Effect.raceFirst(effect, Effect.forever(TestClock.adjust("1 second")))
+
+const register = (...versions: ReadonlyArray<Codec.SchemaInfo>) =>
+  TestBroker.TestBroker.useSync((broker) => storeVersions(broker, name, versions))
+
+const recordOf = (fields: Record<string, unknown>, jsr310 = false): Codec.SchemaInfo => ({
+  ...writerOf({
+    type: "record",
+    name: "Payment",
+    fields: Object.entries(fields).map(([name, type]) => ({ name, type: ["null", type], default: null }))
+  }),
+  properties: { __jsr310ConversionEnabled: String(jsr310) }
+})
+
+const micros = { type: "long", logicalType: "timestamp-micros" }
+const date = Schema.NullOr(Schema.Date)
+
+describe("a failed read of the topic's schema", () => {
+  /** A client whose token function throws at its first call. */
+  const withBadToken = <A, E>(broker: TestBroker.TestBroker, body: Effect.Effect<A, E, Services>) => {
+    let calls = 0
+    const auth = Auth.token(Effect.sync(() => calls++ === 0 ? assert.fail("no token") : Redacted.make("t")))
+    return body.pipe(
+      Effect.provideServiceEffect(
+        PulsarClient.PulsarClient,
+        PulsarClient.make({ serviceUrl: broker.serviceUrl, auth })
+      ),
+      Effect.provideService(Transport.Transport, TestBroker.memoryTransport(broker))
+    )
+  }
+
+  for (const options of [{ strict: true }, {}, { register: false }]) {
+    test(`a token that fails once stops a codec with a time and ${JSON.stringify(options)}`, function*(broker) {
+      yield* register(jsr310.schema)
+      const error = yield* Effect.flip(withBadToken(broker, write(name, avro(Schema.Date, options)({}))))
+      assert.strictEqual(error.reason._tag, "AuthenticationError")
+      assert.lengthOf(yield* TopicSchema.versions(name), 1)
+    })
+  }
+
+  test("a token that fails once fails one send of makeMulti", function*(broker) {
+    yield* register(jsr310.schema)
+    yield* withBadToken(
+      broker,
+      Effect.gen(function*() {
+        const producer = yield* Producer.makeMulti({ codec: avro(Schema.Date)({}), batching: false })
+        const error = yield* Effect.flip(producer.send(name, { x: new Date(1) }))
+        assert.strictEqual(error.reason._tag, "AuthenticationError")
+      })
+    )
+  })
+
+  test("a token that fails once draws a warning for a codec without times, and for an outbox", function*(broker) {
+    yield* register(price.schema)
+    const warning = /can't compare its codec with it: the token supplier failed/
+    assert.match(yield* withBadToken(broker, warningsOfWriting(name, avro(Schema.String)({}))), warning)
+    const log = logs()
+    yield* log.within(withBadToken(broker, warnOfOutboxCodec(name, avro(Schema.Date)({ strict: true }))))
+    assert.match(log.lines.join(), warning)
+  })
+
+  const timedJson = Codec.json(Schema.Struct({ x: date }), { javaForms: true })
+  const lenient: Record<string, Codec.Codec<any>> = {
+    "Avro without times": avro(Schema.String)({}),
+    "a pair whose only times are in JSON": Codec.keyValue(avro(Schema.String)({}), timedJson),
+    "JSON with times": timedJson,
+    Protobuf: Codec.protobufNative(messageOf("shop", "Order", "int64 n = 1;"))
+  }
+  for (const [title, codec] of Object.entries(lenient)) {
+    test(`${title} starts and warns, and its PRODUCER repairs a lost ledger`, function*(broker) {
+      broker.on("GET_SCHEMA", "always", TestBroker.replyError("UnknownError", "No such ledger"), {
+        where: () => commandsOf(broker, "PRODUCER").length === 0
+      })
+      assert.match(yield* inTime(warningsOfWriting(name, codec)), /^[^\n]*can't compare its codec.*No such ledger$/)
+    })
+  }
+
+  for (const [title, codec] of Object.entries({ ...lenient, text: Codec.string })) {
+    test(`${title} starts and warns after errors that aren't retryable`, function*(broker) {
+      broker.on("GET_SCHEMA", "always", TestBroker.replyError("AuthenticationError"))
+      assert.include(yield* warningsOfWriting(name, codec), "can't compare its codec")
+    })
+  }
+
+  test("JSON without a schema warns", function*(broker) {
+    broker.on("GET_SCHEMA", "always", TestBroker.replyError("UnknownError"))
+    const log = logs()
+    const producer = yield* log.within(produce(name, Codec.withoutSchema(timedJson)))
+    yield* producer.send({ x: null })
+    assert.include(log.lines.join(), "can't compare its codec")
+  })
+
+  test("a failed search among earlier versions draws a warning", function*(broker) {
+    yield* register(price.schema, recordOf({ a: "int" }), recordOf({ b: "int" }))
+    broker.on("GET_SCHEMA", 5, TestBroker.replyError("UnknownError"))
+    assert.include(yield* warningsOfWriting(name, avro(Schema.String)({})), "can't compare its codec")
+  })
+
+  test("a codec without times still adopts the JSR-310 setting if a second read succeeds", function*(broker) {
+    yield* register(jsr310.schema)
+    broker.on("GET_SCHEMA", 1, TestBroker.replyError("UnknownError"))
+    assert.include(yield* warningsOfWriting(name, avro(Schema.Int)({})), "can't compare its codec")
+    assert.strictEqual((yield* TopicSchema.versions(name))[1].schema.properties.__jsr310ConversionEnabled, "true")
+  })
+
+  test("a strict codec doesn't start without the check of the header", function*(broker) {
+    broker.on("GET_SCHEMA", "always", TestBroker.replyError("AuthenticationError"), {
+      where: () => commandsOf(broker, "PRODUCER").length > 0
+    })
+    const error = yield* Effect.flip(write(name, avro(Schema.String)({ strict: true })))
+    assert.strictEqual(error.reason._tag, "AuthenticationError")
+  })
+
+  test("is not reported as the refusal that an equivalent version would have overcome", function*(broker) {
+    const codec = Codec.avro(Schema.Struct({ n: Int32 }))
+    broker.on("PRODUCER", 1, TestBroker.replyError("IncompatibleSchema"))
+    broker.on("GET_SCHEMA", 1, TestBroker.replyError("AuthenticationError"))
+    assert.strictEqual((yield* Effect.flip(write(name, codec))).reason._tag, "AuthenticationError")
+  })
+
+  test("with the code IncompatibleSchema is no missing schema, for any caller", function*(broker) {
+    const codec = Codec.avro(Schema.Struct({ n: Int32 }))
+    yield* write(name, codec, { n: 1 })
+    const failOnce = () => broker.on("GET_SCHEMA", 1, TestBroker.replyError("IncompatibleSchema"))
+    failOnce()
+    assert.lengthOf(yield* inTime(TopicSchema.versions(name)), 1)
+    failOnce()
+    const delivered = yield* logs().within(inTime(Effect.flatMap(subscribe(name, codec), (it) => take(it, 1))))
+    assert.deepStrictEqual(delivered.map(outcomeOf), [{ n: 1 }])
+    failOnce()
+    yield* inTime(produce(name, Codec.encodedAs("topic")))
+    assert.isNotNull(commandsOf(broker, "PRODUCER").at(-1)!.producer!.schema)
+  })
+})
+
+describe("a start whose codec equals the latest of 20 versions, which has added a field", () => {
+  const codecOf = (added: Schema.Codec<any, any>, options?: Codec.AvroOptions) =>
+    Codec.avro(Schema.Struct({ at: date, added: Schema.NullOr(added) }), options)
+  const { schemaInfo } = codecOf(Schema.String)
+  const cases = [
+    ["by default", 0, Schema.String, {}],
+    ["with strict", 0, Schema.Date, { strict: true }],
+    ["on 8 partitions", 8, Schema.String, {}],
+    ["with register: false on 8 partitions", 8, Schema.String, {
+      register: false,
+      definition: definitionText(schemaInfo)
+    }],
+    ["by the topic's definition on 8 partitions", 8, Schema.String, { register: false }]
+  ] as const
+  for (const [title, partitions, added, options] of cases) {
+    test(`sends at most five GET_SCHEMA requests ${title}`, function*(broker) {
+      if (partitions > 0) broker.createPartitionedTopic(name, partitions)
+      const earlier = Array.from({ length: 19 }, (_, i) => recordOf({ at: micros, [`flag${i}`]: "boolean" }))
+      yield* register(...earlier, codecOf(added).schemaInfo!)
+      assert.strictEqual(yield* warningsOfWriting(name, codecOf(added, options)), "")
+      assert.isAtMost(commandsOf(broker, "GET_SCHEMA").length, 5)
+    })
+  }
+
+  test("still refuses a value that doesn't fit the Java class of a far earlier version", function*() {
+    const codec = avro(Schema.String)({ strict: true })
+    const others = Array.from({ length: 18 }, (_, i) => recordOf({ [`flag${i}`]: "boolean" }))
+    yield* register(uuid.schema, ...others, codec.schemaInfo!)
+    assert.include((yield* Effect.flip(write(name, codec, { x: "order-1" }))).message, "the topic's UUID")
+  })
+
+  test("shares no read with a reconnect, at which the topic may have other versions", function*(broker) {
+    const codec = avro(Schema.String)({})
+    yield* register(codec.schemaInfo!)
+    const producer = yield* Producer.make({ topic: { name, codec }, batching: false })
+    broker.clearLog()
+    broker.unload(name)
+    yield* inTime(producer.send({ x: "a" }))
+    assert.lengthOf(commandsOf(broker, "GET_SCHEMA"), 1)
+  })
+})
+
+describe("the cost of a comparison", () => {
+  /** How often the comparison looks at a version. Each look may walk all fields. */
+  const looksFor = (conflicts: number, count: number, fieldsOf: (version: number) => Array<number>) => {
+    const schemaOf = (indexes: Array<number>, type: unknown, version = 0) =>
+      recordOf({ ...Object.fromEntries(indexes.map((i) => [`f${i}`, type])), [`v${version}`]: "boolean" })
+    let looks = 0
+    const versions = Array.from({ length: count }, (_, version): Codec.SchemaInfo => ({
+      ...schemaOf(fieldsOf(version), cents, version),
+      get type() {
+        looks++
+        return "AVRO" as const
+      }
+    }))
+    const codec = Codec.avro(definitionText(schemaOf(range(conflicts), { ...cents, scale: 4 })))
+    assert.lengthOf(decideWriting(codec, versions).misreadings, conflicts)
+    return looks
+  }
+  const range = (length: number) => Array.from({ length }, (_, i) => i)
+
+  it("doesn't look at a version once for each conflict", () => {
+    assert.strictEqual(looksFor(20, 6, () => range(20)), looksFor(2, 6, () => range(2)))
+  })
+
+  it("grows with the versions, and not with their pairs", () => {
+    assert.isAtMost(looksFor(2, 30, () => range(2)), 12 * looksFor(2, 3, () => range(2)))
+    assert.isAtMost(looksFor(30, 30, (version) => [version]), 12 * looksFor(3, 3, (version) => [version]))
+  })
+})
+
+describe("the unit of a time that the latest version lacks", () => {
+  const unitsOf = (schema: Codec.SchemaInfo) => definitionText(schema).match(/(?<=timestamp-)\w+/g)?.join(" ") ?? ""
+  const payment = (paidAt: Schema.Codec<any, any>, options?: Codec.AvroOptions) =>
+    Codec.avro(Schema.Struct({ at: date, paidAt: Schema.NullOr(paidAt) }), options)
+  const java = recordOf({ at: millis }, true)
+  const both = recordOf({ at: millis, paidAt: micros }, true)
+  const fillers = Array.from({ length: 21 }, (_, i) => recordOf({ at: millis, [`flag${i}`]: "boolean" }, true))
+
+  // dprint-ignore
+  const cases: ReadonlyArray<readonly [string, Array<Codec.SchemaInfo>, Codec.Codec<any>, units: string]> = [
+    ["a new Date follows JSR-310", [java], payment(Schema.Date), "millis millis"],
+    ["a new DateTimeUtc follows JSR-310", [java], payment(Schema.DateTimeUtc), "millis millis"],
+    ["a new Date follows JSR-310 where no other time changes", [recordOf({ at: micros }, true)], payment(Schema.Date), "micros millis"],
+    ["a new Date follows the latest setting", [java, recordOf({ at: millis, b: "int" })], payment(Schema.Date), "millis micros"],
+    ["a new Date in a pair follows JSR-310", [inPair({ kind: "", schema: java }).schema], Codec.keyValue(Codec.string, Codec.nullable(payment(Schema.Date))), "millis millis"],
+    ["a Date of an earlier version keeps microseconds", [both, java], payment(Schema.Date), "millis micros"],
+    ["a Date of a far earlier version keeps microseconds", [both, ...fillers], payment(Schema.Date), "millis micros"],
+    ["a Date of an earlier version keeps milliseconds", [recordOf({ at: millis, paidAt: millis }), recordOf({ at: millis })], payment(Schema.Date), "millis millis"],
+    ["an annotation stays", [java], payment(Schema.Date.annotate({ avro: micros })), "millis micros"],
+    ["a definition stays", [java], payment(Schema.Date, { definition: definitionText(both) }), "millis micros"],
+    ["jsr310: false stays", [java], payment(Schema.Date, { jsr310: false }), "micros micros"],
+    ["a DateFromMillis stays a plain number", [java], payment(Schema.DateFromMillis), "millis"],
+    ["a finer type stays", [java], payment(Schema.BigInt.annotate({ avro: micros })), "millis micros"]
+  ]
+  for (const [title, versions, codec, units] of cases) {
+    test(`${title}, also after a restart`, function*(broker) {
+      yield* register(...versions)
+      for (let start = 0; start < 2; start++) {
+        yield* warningsOfWriting(name, codec)
+        const { schemaData } = commandsOf(broker, "PRODUCER").at(-1)!.producer!.schema!
+        assert.strictEqual(unitsOf({ ...java, data: schemaData }), units)
+      }
+    })
+  }
+
+  test("a time in microseconds that a release has added is reported once Java has the field", function*() {
+    yield* register(recordOf({ at: millis, paidAt: millis }, true), both)
+    assert.match(yield* warningsOfWriting(name, payment(Schema.Date)), /paidAt: the topic has timestamp-millis/)
+  })
+})
