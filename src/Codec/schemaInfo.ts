@@ -7,6 +7,7 @@ import type * as Effect from "effect/Effect"
 import { asBuffer } from "../internal/bytes.ts"
 import { fromPairs } from "../internal/properties.ts"
 import type { Schema } from "../Protocol/PulsarApiGenerated.js"
+import type { DecodeError } from "../PulsarError.ts"
 
 /**
  * Pulsar's schema types, named as in the admin API and the Java client.
@@ -75,8 +76,8 @@ export interface DecodeContext {
    * is null.
    */
   readonly key?: string | Uint8Array | null | undefined
-  /** @internal Fetches the writer's schema, for a codec that needs it for few messages. Undefined when it is unavailable. */
-  readonly fetchSchema?: Effect.Effect<SchemaInfo | undefined> | undefined
+  /** @internal Fetches the writer's schema, for a codec that needs it for few messages. Undefined if the broker has none to give. */
+  readonly fetchSchema?: Effect.Effect<SchemaInfo | undefined, DecodeError> | undefined
 }
 
 const numbers: Readonly<Record<SchemaType, number>> = {

@@ -81,7 +81,12 @@ class MessageContext implements DecodeContext, KeepsUnframed {
   }
 
   get fetchSchema() {
-    return Effect.catch(this.#message.schema, () => Effect.undefined)
+    // Wait through an outage, as a codec with `needsSchema` does. Only a deleted or withheld schema counts as none.
+    return this.#message.schema.pipe(
+      Effect.retry({ while: ({ operation, reason }) => operation === "getSchema" && reason._tag === "TimeoutError" }),
+      Effect.catchReason("PulsarError", "DecodeError", () => Effect.undefined),
+      Effect.mapError((cause) => new PulsarError.DecodeError({ message: cause.message, cause }))
+    )
   }
 }
 

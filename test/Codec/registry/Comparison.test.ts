@@ -2,10 +2,19 @@
  * A producer's comparison with its topic's schema: failed reads, the number of reads, its cost, and the units of new times.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Redacted, Schema, type Scope } from "effect"
+import { Clock, Effect, Redacted, Schema, type Scope } from "effect"
 import { TestClock } from "effect/testing"
 import { decideWriting } from "../../../src/Codec/registry/topicWriting.ts"
-import { Auth, Codec, Producer, PulsarClient, TopicSchema, Transport } from "../../../src/index.ts"
+import {
+  Auth,
+  Codec,
+  Producer,
+  PulsarAdmin,
+  PulsarClient,
+  PulsarError,
+  TopicSchema,
+  Transport
+} from "../../../src/index.ts"
 import { warnOfOutboxCodec } from "../../../src/Producer/topicDefinition.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import { commandsOf } from "../../support/consuming.ts"
@@ -16,7 +25,7 @@ import { avro, cents, inPair, jsr310, messageOf, millis, price, uuid, warningsOf
 
 const name = "persistent://public/default/t"
 
-type Services = PulsarClient.PulsarClient | TestBroker.TestBroker | Scope.Scope
+type Services = PulsarClient.PulsarClient | PulsarAdmin.PulsarAdmin | TestBroker.TestBroker | Scope.Scope
 
 const test = (title: string, body: (broker: TestBroker.TestBroker) => Effect.gen.Return<void, unknown, Services>) =>
   it.effect(
@@ -143,6 +152,25 @@ describe("a failed read of the topic's schema", () => {
     broker.on("PRODUCER", 1, TestBroker.replyError("IncompatibleSchema"))
     broker.on("GET_SCHEMA", 1, TestBroker.replyError("AuthenticationError"))
     assert.strictEqual((yield* Effect.flip(write(name, codec))).reason._tag, "AuthenticationError")
+  })
+
+  test("doesn't make a consumer guess the encoding of a pair", function*(broker) {
+    const pairOf = (encoding: "inline" | "separated") => Codec.keyValue(Codec.string, Codec.bytes, { encoding })
+    const value = (yield* pairOf("inline").encode({ key: "inner", value: Uint8Array.of(1) }))!
+    yield* write(name, pairOf("separated"), { key: "outer", value })
+    const consumer = yield* logs().within(subscribe(name, pairOf("inline")))
+    const until = (yield* Clock.currentTimeMillis) + 45_000
+    broker.on("GET_SCHEMA", "always", TestBroker.replyError("UnknownError"), { where: ({ at }) => at < until })
+    assert.strictEqual((yield* logs().within(inTime(consumer.receive))).value.key, "outer")
+  })
+
+  test("TopicSchema.policy doesn't take a failed read for a topic without a strategy", function*() {
+    const admin = yield* PulsarAdmin.PulsarAdmin
+    const error = PulsarError.make("request", new PulsarError.AuthenticationError({ message: "no token" }))
+    const request: typeof admin.request = (_, path) =>
+      path.includes("Strategy") ? Effect.fail(error) : Effect.succeed({})
+    const asked = Effect.provideService(TopicSchema.policy(name), PulsarAdmin.PulsarAdmin, { ...admin, request })
+    assert.strictEqual(yield* Effect.flip(asked), error)
   })
 
   test("with the code IncompatibleSchema is no missing schema, for any caller", function*(broker) {
