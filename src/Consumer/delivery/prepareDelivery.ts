@@ -59,7 +59,7 @@ const setWhole = <M extends Envelope>(message: M, payload: Uint8Array): M => {
 
 /** Whether a queued message would reach its codec. */
 export const canDecodeAhead = (message: Envelope, { maxUncompressedSize }: Settings): boolean => {
-  const [metadata] = message.received.metadata
+  const metadata = message.received.metadata[0]
   return message._tag === "Message" && metadata.encryptionKeys.length === 0 &&
     !Compression.isAboveLimit(metadata, maxUncompressedSize)
 }

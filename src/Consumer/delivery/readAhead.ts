@@ -92,21 +92,23 @@ export class ReadAhead<A> {
 
   /** Prepares a message that was just taken, and starts the trials of the next ones. */
   prepare(message: Message<never>): Prepared<A> {
-    let own = this.dequeue(message)
-    if (own?.hasFailed) return this.prepareAlone(message)
+    const { deps: { decoder: { decode } }, settings } = this
+    const early = this.dequeue(message)
+    if (early?.hasFailed) return this.prepareAlone(message)
     const next = this.choose()
-    const work = own === undefined ? this.workFor(message) : undefined
-    if (work !== undefined && next.length + this.queued.size === 0) this.alone.add(message)
-    else if (work !== undefined) own = this.start(work, this.due)
-    else if (own !== undefined) this.due.set(message, own)
+    if (early === undefined && next.length + this.queued.size === 0) {
+      const prepared = prepare(message, decode, settings)
+      if (prepared !== message && this.workFor(message) !== undefined) this.alone.add(message)
+      return prepared
+    }
+    if (early !== undefined) this.due.set(message, early)
+    const work = early === undefined ? this.workFor(message) : undefined
+    const own = work === undefined ? early : this.start(work, this.due)
     for (const work of next) {
       // A trial can fail at once, which closes the window.
       if (this.window > 0 && this.alone.size === 0) this.start(work, this.queued)
     }
-    const { settings } = this
-    if (own === undefined || own.immediate) {
-      return prepare(message, own?.immediate ?? this.deps.decoder.decode, settings)
-    }
+    if (own === undefined || own.immediate) return prepare(message, own?.immediate ?? decode, settings)
     return Effect.flatMap(
       own.outcome.await,
       (finish) => asEffect(finish === undefined ? this.prepareAlone(message) : prepare(message, finish, settings))
@@ -147,6 +149,7 @@ export class ReadAhead<A> {
       const ahead = queue.upcoming(maxWindow * windowsPerSearch)
       const first = ahead.findIndex((message) => this.workFor(message) !== undefined)
       this.nextSearch = queue.taken + (first < 0 ? ahead.length : first + 1) - maxWindow
+      if (first < 0) return none
     }
     const chosen: Array<Work<A>> = []
     let room = (this.settings.maxReceiveBytes || defaultMaxBytes) - this.bytes
