@@ -112,7 +112,7 @@ export interface Options<A> {
   /**
    * What `readNext` and `messages` do with a message that the codec can't decode. `"fail"`, the default, fails with a
    * `DecodeError`, and the next read continues after that message. `"skip"` skips it with a warning. If a claim
-   * check's store fails, the read always fails, and the next one tries the same message.
+   * check's store fails, the read always fails, and the next one tries the same message. Only then can the error be retryable.
    */
   readonly onUndecodable?: "fail" | "skip" | undefined
   /**
@@ -350,7 +350,8 @@ const open = Effect.fnUntraced(function*<A>(
 
   type Admitted<B> = B | undefined | PulsarError.PulsarError
 
-  const admitDecoded = (delivery: Delivery<A>): Admitted<Message<A>> => {
+  /** A view's error stays as retryable as its cause, because a new view reads the message again. */
+  const admitDecoded = (delivery: Delivery<A>, isForView = false): Admitted<Message<A>> => {
     switch (delivery._tag) {
       case "Message":
         settle(delivery)
@@ -364,7 +365,10 @@ const open = Effect.fnUntraced(function*<A>(
         if (isOutage || onUndecodable === "fail") {
           const problem = isOutage ? "can't be fetched now, and the next read tries it again" : "can't be decoded"
           const message = `message ${messageId} ${problem}: ${why}`
-          return PulsarError.make("read", new PulsarError.DecodeError({ message, cause: error }), delivery.topic)
+          const reason = new PulsarError.DecodeError({ message, cause: error })
+          // The reader has gone on, so a retry would skip the message.
+          if (!isOutage && !isForView) Object.defineProperty(reason, "isRetryable", { value: false })
+          return PulsarError.make("read", reason, delivery.topic)
         }
         warn(delivery, why)
         return undefined
@@ -525,7 +529,7 @@ const open = Effect.fnUntraced(function*<A>(
   const forEach: Internals<A>["forEach"] = (use, toEnd) =>
     Stream.runForEachArray(
       stream((delivery) => {
-        const admitted = admitDecoded(delivery)
+        const admitted = admitDecoded(delivery, true)
         if (admitted !== undefined && !PulsarError.isPulsarError(admitted)) use(admitted)
         return admitted
         // A backlog would otherwise keep the event loop until the queue is empty.
