@@ -199,7 +199,8 @@ export class SendTraps {
             "topic; switch on the deduplication policy of the namespace or topic, and give the producer a name"
         )
       case "overtaken":
-        return this.warn("timeout_breaks_order", overtaken)
+        // Dead letters have no order, and the application has no say in their sends.
+        return this.writesLetters ? undefined : this.warn("timeout_breaks_order", overtaken)
       case "timeout": {
         const { failoverMillis } = this.internals.clusters
         const timeout = Duration.toMillis(settings.sendTimeout)
