@@ -89,6 +89,8 @@ export type Options =
      * piece. After its last piece, the store has this long per 64 MiB of the value to finish. The limit also applies to
      * encoding, if the wrapped codec has no timeout of its own. Default 1 minute.
      *
+     * A stream's source has no time limit, and neither has the wrapped codec's `encodeStream`, which may read it.
+     *
      * The producer's `sendTimeout` starts when the value is stored.
      */
     readonly timeout?: Duration.Input | undefined
@@ -464,7 +466,7 @@ export interface StreamOptions {
  *
  * If the store supports streaming, the stream is not buffered in memory.
  *
- * The stream needs no known length.
+ * The stream needs no known length, and has no time limit. One that gives nothing for three minutes draws a warning.
  *
  * @category streaming
  */

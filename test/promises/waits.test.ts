@@ -90,6 +90,42 @@ describe.each(waits)("a sendStream that waits for %s", (what, { bytes, codec, is
   })
 })
 
+describe.each(["consumer", "reader"] as const)("a %s that waits for the store", (kind) => {
+  const begin = async () => {
+    const world = await setUp()
+    const [asked, object] = [gate(), gate<Uint8Array>()]
+    const signals: Array<AbortSignal> = []
+    const codec = claims({ get: (_, { signal }) => (signals.push(signal), asked.resolve(), object.promise) })
+    const topic = Topic.make("files", { codec })
+    await (await world.client.createProducer({ topic })).send(value)
+    const owner = kind === "consumer"
+      ? await world.client.subscribe({ ...work, topic })
+      : await world.client.createReader({ topic, start: "earliest" })
+    return { ...world, asked, next: "receive" in owner ? owner.receive : owner.readNext, object, owner, signals }
+  }
+
+  it("ends its call at a signal and at a timeout, and the next call goes on with the same fetch", async () => {
+    const { asked, broker, next, object, signals } = await begin()
+    const stop = new AbortController()
+    const cancelled = rejectionOf(next({ signal: stop.signal }))
+    await asked.promise
+    stop.abort("cancelled")
+    assert.strictEqual(await cancelled, "cancelled")
+    await Promise.all([rejects(next({ timeout: "5 seconds" }), "TimeoutError"), broker.advance("5 seconds")])
+    assert.deepStrictEqual(signals.map(({ aborted }) => aborted), [false])
+    object.resolve(value)
+    assert.deepStrictEqual([(await next()).value, signals.length], [value, 1])
+  })
+
+  it.each(["owner", "client"] as const)("ends its call and the fetch at the close of its %s", async (closed) => {
+    const { asked, next, signals, ...world } = await begin()
+    const failed = rejects(next(), "AlreadyClosedError")
+    await asked.promise
+    await Promise.all([world[closed].close(), failed])
+    assert.deepStrictEqual(signals.map(({ aborted }) => aborted), [true])
+  })
+})
+
 it("a close removes the temporary file of a claim check's stalled stream", async () => {
   const folder = await mkdtemp(join(tmpdir(), "claims-"))
   onTestFinished(() => rm(folder, { recursive: true }))
