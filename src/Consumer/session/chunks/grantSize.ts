@@ -2,7 +2,7 @@
  * For how many bytes a consumer of chunked messages on Shared has permits out. Mutable, one per session.
  *
  * Permits can't be taken back, and a consumer can leave safely only when they are used up. So on a narrow link they follow the measured
- * rate. Elsewhere they don't, because Pulsar 3.0 to 4.2.4 can strand a message whenever a grant runs out. This class can go with them.
+ * rate. Elsewhere they don't, because Pulsar 3 and 4 can strand a message whenever a grant runs out. This class can go with them.
  */
 import { isChunk } from "../../../Chunking/reducer.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"

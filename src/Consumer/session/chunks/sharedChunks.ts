@@ -1,5 +1,5 @@
 /**
- * Pulsar 3.0 to 4.2.4 stall a Shared subscription if a consumer leaves or runs out of permits inside a chunked message
+ * Pulsar 3 and 4 stall a Shared subscription if a consumer leaves or runs out of permits inside a chunked message
  * (apache/pulsar#26395). All that depends on `faulty` can go with those versions.
  *
  * This class keeps such messages flowing: it gets permits for the messages that are tied to this consumer, names
