@@ -5,6 +5,7 @@
  */
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
+import { Buffer } from "node:buffer"
 import { type Content, keyOf, Meter } from "../ClaimCheck/content.ts"
 import { type Answer, type Bucket, isObject } from "./bucket.ts"
 import { repeats, S3Failure, unexpected } from "./failure.ts"
@@ -39,6 +40,24 @@ const unlessPage = (body: Stream.Stream<Uint8Array, S3Failure>, content: Content
     )
   )
 }
+
+/** Anyone can send a key with any length, so no more than this is allocated ahead of the bytes. */
+const maxReservedBytes = 256 * 1024 * 1024
+
+/** Joins an object's pieces. Each goes to its place as it arrives, as far as the `expected` length has room, so none is held twice. */
+export const collect = Effect.fnUntraced(function*(pieces: Stream.Stream<Uint8Array, S3Failure>, expected = 0) {
+  let [head, filled] = [undefined as Buffer | undefined, 0]
+  const rest: Array<Uint8Array> = []
+  yield* Stream.runForEach(pieces, (piece) => {
+    head ??= Buffer.allocUnsafeSlow(expected > maxReservedBytes ? 0 : expected)
+    if (rest.length > 0 || filled + piece.length > head.length) rest.push(piece)
+    else head.set(piece, (filled += piece.length) - piece.length)
+    return Effect.void
+  })
+  return filled === head?.length && rest.length === 0
+    ? head
+    : Buffer.concat([head?.subarray(0, filled) ?? [], rest].flat())
+})
 
 /** `content` is the digest and size in the object's key, if it has them. */
 export const download = (

@@ -6,7 +6,7 @@ import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as HttpClientRequest from "effect/http/HttpClientRequest"
 import * as Redacted from "effect/Redacted"
-import { createHash, getFips } from "node:crypto"
+import { createHash, createHmac, createSecretKey, getFips, type KeyObject } from "node:crypto"
 import { runDetached } from "../internal/runDetached.ts"
 import { unwrapUnknown } from "../internal/unwrapUnknown.ts"
 import * as O from "../options/rules.ts"
@@ -68,6 +68,29 @@ const digestsOf = ({ body, operation }: Request): Headers => ({
     { "content-md5": createHash("md5").update(body).digest("base64") })
 })
 
+const hmac = (key: KeyObject, text: string) => createHmac("sha256", key).update(text).digest()
+
+/** The latest signing key, which serves one secret and region for a day. */
+let derived: { readonly from: string; readonly key: KeyObject } | undefined
+
+const signingKeyOf = (secret: string, scope: string): KeyObject => {
+  const from = `${secret} ${scope}`
+  if (derived?.from !== from) {
+    const first = createSecretKey(`AWS4${secret}`, "utf8")
+    derived = { from, key: scope.split("/").reduce((key, step) => createSecretKey(hmac(key, step)), first) }
+  }
+  return derived.key
+}
+
+/** Signs without WebCrypto, whose six jobs in the thread pool cost half as much as all the rest of a small download. */
+class Signer extends AwsV4Signer {
+  override async signature(): Promise<string> {
+    const digest = createHash("sha256").update(await this.canonicalString()).digest("hex")
+    const key = signingKeyOf(this.secretAccessKey, this.credentialString)
+    return hmac(key, ["AWS4-HMAC-SHA256", this.datetime, this.credentialString, digest].join("\n")).toString("hex")
+  }
+}
+
 export const sign = Effect.fnUntraced(function*(
   request: Request,
   { sessionToken, ...keys }: Keys,
@@ -77,7 +100,7 @@ export const sign = Effect.fnUntraced(function*(
   const url = settings.bucketUrl + pathOf(request)
   // A cache in front of the store may change the range, so it isn't signed.
   const { range, ...headers } = { ...headersFor(request, settings.headers), ...request.headers, ...digestsOf(request) }
-  const signer = new AwsV4Signer({
+  const signer = new Signer({
     ...keys,
     ...(sessionToken && { sessionToken }),
     method,

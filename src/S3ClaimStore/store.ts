@@ -5,12 +5,11 @@
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as Stream from "effect/Stream"
-import { Buffer } from "node:buffer"
 import { ClaimKeyError, ClaimNotFoundError, ClaimStoreError } from "../ClaimCheck.ts"
 import * as Content from "../ClaimCheck/content.ts"
 import * as ClaimCheckStore from "../ClaimCheckStore.ts"
 import { type Bucket, confirmsDeletion, isObject, type Reader } from "./bucket.ts"
-import { download, lengthIn } from "./download.ts"
+import { collect, download, lengthIn } from "./download.ts"
 import { repeats, S3Failure, unexpected } from "./failure.ts"
 import { type Limits, makeUploads } from "./upload.ts"
 import { elementsOf, textOf } from "./xml.ts"
@@ -112,11 +111,14 @@ export const makeStore = (
         )
       }),
     get: (key) =>
-      onObject("get", key, (name) =>
-        Stream.runCollect(download(bucket, name, Content.parse(key))).pipe(
-          Effect.map((pieces): Uint8Array => Buffer.concat(pieces)),
-          Effect.catchIf(isAbsent, () => Effect.undefined)
-        )),
+      onObject("get", key, (name): Effect.Effect<Uint8Array | undefined, S3Failure> => {
+        const content = Content.parse(key)
+        return Effect.catchIf(
+          collect(download(bucket, name, content), content?.length),
+          isAbsent,
+          () => Effect.undefined
+        )
+      }),
     getStream: (key) =>
       Stream.unwrap(
         Effect.map(nameOf(key), (name) =>

@@ -3,6 +3,7 @@
  * because no store that runs here refuses a misplaced header.
  */
 import { assert, describe, it } from "@effect/vitest"
+import { AwsV4Signer } from "aws4fetch"
 import { Config, Effect, Fiber, Redacted, Stream, Tracer } from "effect"
 import { HttpClient, type HttpClientRequest, HttpClientResponse } from "effect/http"
 import { TestClock } from "effect/testing"
@@ -85,6 +86,30 @@ describe("the S3 store's headers", () => {
           sent["authorization"],
           `SignedHeaders=content-md5;content-type;host;x-amz-content-sha256;x-amz-date;x-amz-meta-claim-write;${sse},`
         )
+      }
+    }))
+
+  it.effect("the signature is that of aws4fetch, also after a change of the secret or the region", () =>
+    Effect.gen(function*() {
+      for (
+        const [secretAccessKey, region] of [["a", "eu-west-1"], ["a", "eu-west-1"], ["b", "eu-west-1"], ["b", "auto"]]
+      ) {
+        const keys = { accessKeyId: "id", secretAccessKey }
+        const store = yield* storeWith(({ headers, method, url }) =>
+          Effect.promise(async () => {
+            const { authorization, "x-amz-date": datetime } = headers
+            const signed = /SignedHeaders=(.*?),/.exec(authorization)![1].split(";").filter((name) => name !== "host")
+            const request = {
+              method,
+              url,
+              datetime,
+              headers: signed.map((name) => [name, headers[name]] as [string, string])
+            }
+            const signer = new AwsV4Signer({ ...keys, ...request, region, service: "s3", allHeaders: true })
+            assert.strictEqual(authorization, await signer.authHeader())
+            return stored()
+          }), { credentials: keys, region })
+        yield* store.put("a", Buffer.from("a"))
       }
     }))
 
@@ -188,6 +213,19 @@ describe("the S3 store's time limits", () => {
       }
     }))
 })
+
+it.effect("the S3 store gives an object's own bytes, whatever length its key states", () =>
+  Effect.gen(function*() {
+    const body = () => ReadableStream.from(["ab", "cde", "f"].map((text) => Buffer.from(text)))
+    const store = yield* storeWith(
+      () => Effect.sync(() => new Response(body(), { headers: { "etag": `"a"`, "content-length": "6" } })),
+      { requestTimeout: Infinity }
+    )
+    for (const length of [0, 3, 5, 6, 7, 1e14]) {
+      const object = yield* inSteps(store.get(Content.keyOf({ sha256: "0".repeat(64), length })), () => true)
+      assert.strictEqual(String(object), "abcdef")
+    }
+  }))
 
 describe("a bucket that sends neither an ETag nor a request id", () => {
   const stepped = <A, E>(effect: Effect.Effect<A, E>) => inSteps(effect, () => true)
