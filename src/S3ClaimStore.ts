@@ -124,8 +124,8 @@ export const make = Effect.fnUntraced(function*(options: Options): Effect.fn.Ret
  *
  * - A key may have only lower-case letters, digits, `.`, `-` and `_`.
  * - An object has at most 10,000 parts of 8 MiB, and a longer stream fails.
- * - A value in memory is sent four parts at a time. A stream holds two parts in memory, and sends both at once. If one of
- *   them takes longer than `requestTimeout`, the stream goes on one part at a time.
+ * - A value in memory is sent four parts at a time. A stream holds two parts in memory, and sends both at once. It sends
+ *   its first part alone, and goes on one at a time while a part takes longer than `requestTimeout`.
  * - The store uses your `HttpClient` as it is. Give it one that keeps its connections, as in the example, or `fetch`. With
  *   plain `NodeHttpClient.layerNodeHttp`, each request opens a connection.
  * - A stream of several parts goes to `<prefix>.incoming/`, and is copied to its key from there.

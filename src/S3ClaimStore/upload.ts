@@ -3,9 +3,9 @@
  *
  * A stream's name is known only at its end. So a stream of several parts goes to a temporary name, and S3 copies it from there.
  */
+import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
-import * as Option from "effect/Option"
 import * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import { Buffer } from "node:buffer"
@@ -83,7 +83,7 @@ export const makeUploads = (bucket: Bucket, prefix: string, { copyBytes, maxPart
   })
 
   /**
-   * Uploads a stream with two parts in memory. Each is sent as soon as it is full, and filled again when it has arrived.
+   * Uploads a stream with two parts in memory. Both are sent at once, if the latest part has shown that the link is fast.
    * `nameOf` is called once, at the stream's end.
    */
   const putStream = <E, R, E2>(
@@ -95,25 +95,20 @@ export const makeUploads = (bucket: Bucket, prefix: string, { copyBytes, maxPart
       const temporary = { name: `${prefix}${temporaryFolder}${mark}`, mark, isTemporary: true }
       const hash = createHash("sha256")
       let [filling, spare] = [Buffer.allocUnsafeSlow(partBytes), Buffer.allocUnsafeSlow(partBytes)]
-      let [filled, length, index, isSlow] = [0, 0, 0, false]
+      let [filled, length, index, isFast] = [0, 0, 0, false]
       let upload: Effect.Success<ReturnType<typeof writes.begin>> | undefined
       let sending: Effect.Effect<void, S3Failure> = Effect.void
 
       /** Starts the part in `filling`, and waits for the one before it. */
-      const sendPart = Effect.fnUntraced(function*(isLast: boolean) {
+      const sendPart = Effect.gen(function*() {
         upload ??= yield* Scope.provide(writes.begin(temporary, false), scope)
-        const start = Effect.forkIn(upload.addPart({ body: filling.subarray(0, filled) }, index++), scope)
-        if (isSlow) yield* sending
-        let part = yield* start
-        const earlier = Effect.raceFirst(sending, Effect.andThen(Fiber.join(part), sending))
-        // While two parts share a slow link, the stream would stand still for twice as long, and the claim check limits that time.
-        const isLate = !isLast && Option.isNone(yield* Effect.timeoutOption(earlier, bucket.settings.requestTimeout))
-        if (isLate && part.pollUnsafe() === undefined) {
-          isSlow = true
-          yield* Fiber.interrupt(part)
-          yield* sending
-          part = yield* start
-        } else yield* earlier
+        // While two parts share a slow link, the stream stands still for twice as long, and the claim check limits that time.
+        if (!isFast) yield* sending
+        const part = yield* Effect.timed(upload.addPart({ body: filling.subarray(0, filled) }, index++)).pipe(
+          Effect.map(([time]) => void (isFast = Duration.isLessThan(time, bucket.settings.requestTimeout))),
+          Effect.forkIn(scope)
+        )
+        yield* Effect.raceFirst(sending, Effect.andThen(Fiber.join(part), sending))
         sending = Fiber.join(part)
         ;[filling, spare, filled] = [spare, filling, 0]
         return upload
@@ -125,7 +120,7 @@ export const makeUploads = (bucket: Bucket, prefix: string, { copyBytes, maxPart
           hash.update(piece)
           yield* checkLength(length += piece.length)
           for (let at = 0; at < piece.length;) {
-            if (filled === partBytes) yield* sendPart(false)
+            if (filled === partBytes) yield* sendPart
             const some = piece.subarray(at, at + partBytes - filled)
             filling.set(some, filled)
             filled += some.length
@@ -136,7 +131,7 @@ export const makeUploads = (bucket: Bucket, prefix: string, { copyBytes, maxPart
       const digest = hash.digest()
       const name = yield* nameOf({ sha256: digest.toString("hex"), length })
       if (length <= partBytes) return yield* put(name, filling.subarray(0, filled))
-      const { complete, source } = yield* sendPart(true)
+      const { complete, source } = yield* sendPart
       yield* sending
       yield* complete
       yield* join(name, digest, copy(temporary.name, { name, mark, isTemporary: false }, source, length))

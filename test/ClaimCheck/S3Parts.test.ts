@@ -80,24 +80,24 @@ describe("the parts of an upload", () => {
       assert.deepStrictEqual(seen, { most: 4, object: "1aaaa2bbbb3cccc4dddd5eeee6f" })
     }))
 
-  it.effect("a stream has two parts under way, and fills no part that is being sent", () =>
+  it.effect("after its first part a stream has two under way, and fills no part that is being sent", () =>
     Effect.gen(function*() {
       const { answer, arrive, putStream, seen } = yield* setUp()
       const upload = yield* putStream(value)
-      yield* arrive(1, 2)
-      yield* Effect.all([answer(2), answer(1), arrive(3, 4), answer(3), arrive(5), answer(4), arrive(6)])
+      yield* Effect.all([arrive(1), answer(1), arrive(2, 3), answer(3), answer(2), arrive(4, 5), answer(4), arrive(6)])
       yield* Effect.all([answer(6), answer(5)])
       yield* Fiber.join(upload)
       assert.deepStrictEqual(seen, { most: 2, object: "1aaaa2bbbb3cccc4dddd5eeee6f" })
     }))
 
-  for (const [call, parts] of [["put", [1, 2, 3, 4]], ["putStream", [1, 2]]] as const) {
-    for (const failing of [1, 2, undefined]) {
+  for (const [call, parts] of [["put", [1, 2, 3, 4]], ["putStream", [2, 3]]] as const) {
+    for (const failing of [2, 3, undefined]) {
       const title = failing === undefined ? "an interruption" : `a refusal of part ${failing}`
       it.effect(`${title} cancels the other parts of a ${call}, and then aborts the upload`, () =>
         Effect.gen(function*() {
           const { answer, arrive, events, ...calls } = yield* setUp()
           const upload: Fiber.Fiber<unknown, Error> = yield* calls[call](value)
+          if (call === "putStream") yield* Effect.all([arrive(1), answer(1)])
           yield* arrive(...parts)
           if (failing === undefined) yield* Fiber.interrupt(upload)
           else {
@@ -110,19 +110,13 @@ describe("the parts of an upload", () => {
     }
   }
 
-  it.effect("on a slow link a stream goes on one part at a time", () =>
+  it.effect("on a slow link a stream sends one part at a time", () =>
     Effect.gen(function*() {
-      const { answer, arrive, events, putStream, seen } = yield* setUp()
+      const { answer, arrive, putStream, seen } = yield* setUp()
       const upload = yield* putStream(value)
-      yield* arrive(1, 2)
-      yield* TestClock.adjust("10 seconds")
-      assert.deepStrictEqual(events, ["POST", "cancel 2"])
-      seen.most = 0
-      for (const number of [2, 3, 4, 5, 6]) {
-        yield* answer(number - 1)
-        yield* arrive(number)
+      for (const number of [1, 2, 3, 4, 5, 6]) {
+        yield* Effect.all([arrive(number), TestClock.adjust("10 seconds"), answer(number)])
       }
-      yield* answer(6)
       yield* Fiber.join(upload)
       assert.deepStrictEqual(seen, { most: 1, object: "1aaaa2bbbb3cccc4dddd5eeee6f" })
     }))
