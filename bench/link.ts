@@ -87,3 +87,40 @@ export const startLink = async (brokerPort: number, roundTripMillis: number, meg
     close: stop
   }
 }
+
+/** What a connection may have under way in each direction: the largest receive buffer of Linux. */
+const windowBytes = 6 * 1024 * 1024
+
+/** The same link for any other server. A new connection costs one round trip, as the handshake of TCP does. */
+export const startByteLink = async (target: string, roundTripMillis: number, megabits?: number) => {
+  const [up, down] = megabits === undefined ? [] : [narrow(megabits), narrow(megabits)]
+  const counts = { connections: 0, bytesUp: 0, bytesDown: 0 }
+
+  const pipe = (from: Socket, to: Socket, isFromClient: boolean) => {
+    let [underWay, isPassing, passing] = [0, false, Promise.resolve()]
+    const pass = isFromClient ? up : down
+    const flow = () => void (isPassing || underWay > windowBytes ? from.pause() : from.resume())
+    const write = (bytes: Buffer) => {
+      underWay += bytes.length
+      counts[isFromClient ? "bytesUp" : "bytesDown"] += bytes.length
+      setTimeout(() => to.write(bytes, () => (underWay -= bytes.length, flow())), roundTripMillis / 2)
+      return !to.destroyed
+    }
+    from.on("data", (data: Buffer) => {
+      if (pass === undefined) write(data)
+      else [isPassing, passing] = [true, pass(data, write).then(() => (isPassing = false, flow()))]
+      flow()
+    })
+    from.on("close", () => void passing.then(() => setTimeout(() => to.destroy(), roundTripMillis)))
+  }
+
+  const { port, stop } = await startProxy(target, async (client, dial) => {
+    counts.connections++
+    await sleep(roundTripMillis)
+    if (client.destroyed) return
+    const server = dial()
+    pipe(client, server, true)
+    pipe(server, client, false)
+  })
+  return { port, counts, close: stop }
+}

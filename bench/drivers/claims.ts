@@ -1,0 +1,119 @@
+/**
+ * The worker of `bench/claims.ts` and of the suite `s3`. Its argument is a `Job` as JSON. It handles a backlog of claims, and prints
+ * one JSON line, whose times run from the end of the warm-up to the last message.
+ */
+import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
+import { Deferred, Effect, Layer } from "effect"
+import { ClaimCheck, Codec, Consumer, type Message, NodeTransport, PulsarClient, Topic } from "effect-pulsar"
+import * as Promises from "effect-pulsar/promises"
+import * as S3ClaimStore from "effect-pulsar/S3ClaimStore"
+import assert from "node:assert/strict"
+import { createHash } from "node:crypto"
+import { readFileSync, writeSync } from "node:fs"
+import { createRequire } from "node:module"
+import { crc32 } from "node:zlib"
+
+export interface Job {
+  readonly way: "run" | "promises" | "by hand"
+  readonly serviceUrl: string
+  readonly topic: string
+  readonly subscription: string
+  readonly bucketUrl: string
+  readonly credentials: { readonly accessKeyId: string; readonly secretAccessKey: string }
+  /** The messages of the backlog. Each has its index in the property `index`. */
+  readonly count: number
+  readonly warmUp?: number
+  /** Prints each message's index and CRC-32. The first message may then be any. */
+  readonly isListing?: boolean
+  readonly options?: { readonly decodeConcurrency?: number }
+  /** The folder in which the AWS SDK is installed. */
+  readonly sdk?: string
+}
+
+const job: Job = JSON.parse(process.argv[2])
+const { bucketUrl, count, credentials, serviceUrl, subscription, warmUp = 0 } = job
+
+let next = job.isListing ? undefined : 0
+let start = { at: performance.now(), cpu: process.cpuUsage() }
+
+/** Checks the order. Returns whether this is the last message. */
+const handle = ({ properties }: Pick<Message.Message<unknown>, "properties">, value: Uint8Array): boolean => {
+  const index = Number(properties["index"])
+  assert.equal(index, next ?? index)
+  next = index + 1
+  if (job.isListing) writeSync(1, `${index} ${crc32(value)}\n`)
+  if (next === warmUp) start = { at: performance.now(), cpu: process.cpuUsage() }
+  if (next < count) return false
+  const { system, user } = process.cpuUsage(start.cpu)
+  // `maxRSS` begins at the size of the parent process, which has written the objects.
+  const peak_rss_mb = Number(/VmHWM:\s*(\d+)/.exec(readFileSync("/proc/self/status", "utf8"))![1]) / 1024
+  const msgs_per_s = (count - warmUp) / (performance.now() - start.at) * 1000
+  console.log(JSON.stringify({ msgs_per_s, cpu_s: (system + user) / 1e6, peak_rss_mb }))
+  return true
+}
+
+const withEffect = () => {
+  const agent = NodeHttpClient.layerAgentOptions({ keepAlive: true, timeout: 4000 })
+  const http = Layer.provide(NodeHttpClient.layerNodeHttpNoAgent, agent)
+  return Effect.gen(function*() {
+    const topic = Topic.make(job.topic, { codec: ClaimCheck.wrap(Codec.bytes) })
+    const consumer = yield* Consumer.make({ topic, subscription, ...job.options })
+    const done = yield* Deferred.make<void>()
+    const loop = consumer.run((message) =>
+      Effect.suspend(() => handle(message, message.value) ? Deferred.succeed(done, undefined) : Effect.void)
+    )
+    yield* Effect.raceFirst(loop, Deferred.await(done))
+  }).pipe(
+    Effect.scoped,
+    Effect.provide([
+      Layer.provide(PulsarClient.layer({ serviceUrl }), NodeTransport.layer),
+      Layer.provide(S3ClaimStore.layer({ bucketUrl, credentials }), http)
+    ]),
+    Effect.runPromise
+  )
+}
+
+const withPromises = async () => {
+  const store = await Promises.ClaimCheck.s3Store({ bucketUrl, credentials })
+  const client = new Promises.Client({ serviceUrl })
+  const topic = Topic.make(job.topic, { codec: Promises.ClaimCheck.wrap(Codec.bytes, { store }) })
+  const consumer = await client.subscribe({ topic, subscription, ...job.options })
+  await consumer.run((message) => void (handle(message, message.value) && client.close()))
+}
+
+/** The limits of reading ahead, by default. */
+const ahead = { messages: 16, bytes: 64 * 1024 * 1024 }
+
+const byHand = async () => {
+  const { GetObjectCommand, S3Client } = createRequire(`${job.sdk}/`)("@aws-sdk/client-s3")
+  const { origin, pathname } = new URL(bucketUrl)
+  const s3 = new S3Client({ endpoint: origin, region: "us-east-1", forcePathStyle: true, credentials })
+  const get = async (Key: string): Promise<Uint8Array> => {
+    const { Body } = await s3.send(new GetObjectCommand({ Bucket: pathname.slice(1), Key }))
+    const value = await Body.transformToByteArray()
+    assert.equal(createHash("sha256").update(value).digest("hex"), Key.split("-")[1])
+    return value
+  }
+  const client = new Promises.Client({ serviceUrl })
+  const consumer = await client.subscribe({ topic: Topic.make(job.topic, { codec: Codec.bytes }), subscription })
+  const fetching: Array<{ message: Message.Message<Uint8Array>; value: Promise<Uint8Array>; length: number }> = []
+  const handleOldest = async () => {
+    const { message, value } = fetching.shift()!
+    handle(message, await value)
+    await consumer.ack(message)
+  }
+  for (let i = 0; i < count; i++) {
+    const message = await consumer.receive()
+    const key = ClaimCheck.keyOf(message.value)!
+    const length = Number(key.split("-")[2])
+    // As in `run`, the message whose turn has come doesn't count against the bytes.
+    const bytes = () => fetching.slice(1).reduce((sum, it) => sum + it.length, length)
+    while (fetching.length >= ahead.messages || (fetching.length > 0 && bytes() > ahead.bytes)) await handleOldest()
+    fetching.push({ message, length, value: get(key) })
+  }
+  while (fetching.length > 0) await handleOldest()
+  await client.close()
+  s3.destroy()
+}
+
+await { "run": withEffect, "promises": withPromises, "by hand": byHand }[job.way]()
