@@ -1,11 +1,17 @@
 /**
  * The S3 store on a real SeaweedFS, and on a real MinIO if that is installed:
  *
- *     npm run verify -- s3 -- [memory] [release] [faults]
+ *     npm run verify -- s3 -- [memory] [release] [faults] [kill] [narrow] [backlog]
  *
  * - `memory` sends streams of 200 MB and 1 GB there and back. The client's memory must grow by less than 200 MiB.
  * - `release` reads the objects of the first released store with today's, and the reverse. It needs git's history.
  * - `faults` runs the store's tests, with every fault at every step of a transfer.
+ *
+ * Three more have 40 ms in front of the broker and of SeaweedFS:
+ *
+ * - `kill` kills three `run` workers in turn. Every file must arrive whole.
+ * - `narrow` sends and receives at 250 KB/s, beside 0.6.0, for which it needs git's history. All must arrive with both.
+ * - `backlog` receives 100 and 1,000 claims of 20 MB. The peak memory must be the same, within 100 MB.
  *
  * It uses the broker of PULSAR_URL and PULSAR_ADMIN_URL, or starts one.
  *
@@ -28,6 +34,7 @@ import { unpack, whyUnavailable } from "../../test/released/history.ts"
 import { minioProgram, noMinio, startMinio } from "../../test/servers/minio.ts"
 import type { S3Server } from "../../test/servers/s3.ts"
 import { startSeaweed } from "../../test/servers/seaweed.ts"
+import * as Distance from "./s3Distance.ts"
 
 const root = join(import.meta.dirname, "../..")
 type Run = (server: S3Server, env: NodeJS.ProcessEnv) => Promise<void>
@@ -87,7 +94,20 @@ const faults: Run = async (server, env) => {
   assert.equal((await once(tests, "exit"))[0], 0)
 }
 
-const runs: Readonly<Record<string, Run>> = { memory, release, faults }
+/** These runs test the consumer rather than the server, so one server is enough. */
+const distant = (name: keyof typeof Distance): Run => async (bucket, env) => {
+  const broker = { serviceUrl: env["PULSAR_URL"]!, adminUrl: env["PULSAR_ADMIN_URL"]! }
+  if (bucket.name === "SeaweedFS") await Distance[name]({ broker, bucket })
+}
+
+const runs: Readonly<Record<string, Run>> = {
+  memory,
+  release,
+  faults,
+  kill: distant("kill"),
+  narrow: distant("narrow"),
+  backlog: distant("backlog")
+}
 const chosen = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(runs)
 for (const name of chosen) assert.ok(Object.hasOwn(runs, name), `${name} is not one of ${Object.keys(runs).join(", ")}`)
 

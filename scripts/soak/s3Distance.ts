@@ -1,0 +1,126 @@
+/**
+ * The runs of `s3.ts` that have 40 ms in front of the broker and the bucket.
+ */
+import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
+import { Effect, Stream } from "effect"
+import assert from "node:assert/strict"
+import { spawn } from "node:child_process"
+import { randomBytes } from "node:crypto"
+import { once } from "node:events"
+import { join } from "node:path"
+import { createInterface } from "node:readline"
+import { atDistance, type Backlog, fill, type Servers, unpackBaseline } from "../../bench/claimsRun.ts"
+import type { Command, Figures } from "../../bench/table.ts"
+import type * as Index from "../../src/index.ts"
+import type * as S3 from "../../src/S3ClaimStore.ts"
+import { adminRequest } from "../../test/servers/s3.ts"
+
+const root = join(import.meta.dirname, "../..")
+
+/** Runs a worker that lists its messages, and checks each against the backlog. `killAt` is the index at which it gets SIGKILL. */
+const work = async ([program, ...args]: Command, { messages }: Backlog, killAt?: number) => {
+  const worker = spawn(program, args, {
+    stdio: ["ignore", "pipe", "inherit"],
+    timeout: 1_800_000,
+    killSignal: "SIGKILL"
+  })
+  const [exit, indexes] = [once(worker, "exit"), [] as Array<number>]
+  let figures: Figures | undefined
+  try {
+    for await (const line of createInterface({ input: worker.stdout })) {
+      if (line.startsWith(`{"`)) figures = JSON.parse(line)
+      else if (!/^\d+ \d+$/.test(line)) console.log(line)
+      else {
+        const [index, checksum] = line.split(" ").map(Number)
+        assert.equal(checksum, messages[index].checksum, `the message ${index} is not whole`)
+        indexes.push(index)
+        if (index === killAt) worker.kill("SIGKILL")
+      }
+    }
+    assert.deepEqual(await exit, killAt === undefined ? [0, null] : [null, "SIGKILL"])
+  } finally {
+    worker.kill("SIGKILL")
+  }
+  return { figures, indexes }
+}
+
+const allOf = ({ messages }: Backlog) => [...messages.keys()]
+
+export const kill = async (servers: Servers) => {
+  using link = await atDistance(servers)
+  const backlog = await fill(servers, [1000, ...Array(30).fill(100e3), ...Array(8).fill(1e6), 20e6], 400)
+  const command = await link.workerOf(backlog, { isListing: true })
+  const handled: Array<number> = []
+  // The workers die with a large object ahead of them, at its turn, and among small ones.
+  for (const killAt of [70, 158, 250, undefined]) handled.push(...(await work(command, backlog, killAt)).indexes)
+  assert.deepEqual([...new Set(handled)], allOf(backlog))
+  console.log(`after 3 kills all 400 files have arrived whole, with ${handled.length - 400} repeats`)
+}
+
+/** 250 KB/s, the least for which the manual needs no other time limits. */
+const megabits = 2
+
+const receiveSlowly = async (servers: Servers, backlog: Backlog, checkout: string) => {
+  using link = await atDistance(servers, megabits)
+  const { indexes } = await work(await link.workerOf(backlog, { isListing: true }, checkout), backlog)
+  assert.deepEqual(indexes, allOf(backlog))
+  return `${(link.counts.bytesDown / backlog.bytes).toFixed(2)} times their bytes`
+}
+
+const sendSlowly = async (servers: Servers, value: Buffer, isStream: boolean, checkout: string) => {
+  using link = await atDistance(servers, megabits)
+  const { ClaimCheck, Codec }: typeof Index = await import(join(checkout, "src/index.ts"))
+  const { layer }: typeof S3 = await import(join(checkout, "src/S3ClaimStore.ts"))
+  const [{ accounts, endpoint }, prefix] = [servers.bucket, `${crypto.randomUUID()}/`]
+  const pieces = Stream.map(Stream.range(0, value.length / 1e5 - 1, 1), (i) => value.subarray(i * 1e5, (i + 1) * 1e5))
+  const send: Effect.Effect<Uint8Array | null, unknown, Index.ClaimCheckStore.ClaimCheckStore> = isStream
+    ? ClaimCheck.putStream(pieces)
+    : ClaimCheck.wrap(Codec.bytes).encode(value)
+  const claim = await send.pipe(
+    Effect.provide(layer({ bucketUrl: link.bucketUrl, prefix, credentials: accounts.service })),
+    Effect.provide(NodeHttpClient.layerNodeHttp),
+    Effect.runPromise
+  )
+  const stored = await adminRequest("GET", `${endpoint}/claims/${prefix}${ClaimCheck.keyOf(claim)}`)
+  assert.ok(value.equals(await stored.bytes()))
+  return `${(link.counts.bytesUp / value.length).toFixed(2)} times its bytes`
+}
+
+export const narrow = async (servers: Servers) => {
+  // The small objects open the window. Side by side, the large ones would all exceed the claim check's timeout.
+  const backlog = await fill(servers, [...Array(20).fill(70e3), ...Array(17).fill(1.2e6), 70e3], 38)
+  const [value, stream] = [randomBytes(12e6), randomBytes(20e6)]
+  const transfers: Record<string, (checkout: string) => Promise<string>> = {
+    "38 messages arrive": (checkout) => receiveSlowly(servers, backlog, checkout),
+    "a value of 12 MB is stored": (checkout) => sendSlowly(servers, value, false, checkout),
+    "a stream of 20 MB is stored": (checkout) => sendSlowly(servers, stream, true, checkout)
+  }
+  const runs = Object.entries({ "0.6.0": unpackBaseline(), "today": root }).flatMap(([version, checkout]) =>
+    Object.entries(transfers).map(async ([title, transfer]) => {
+      const since = performance.now()
+      const bytes = await transfer(checkout)
+      console.log(`${version}: ${title} in ${Math.round((performance.now() - since) / 1000)} s, with ${bytes}`)
+    })
+  )
+  assert.deepEqual((await Promise.allSettled(runs)).filter(({ status }) => status === "rejected"), [])
+}
+
+export const backlog = async (servers: Servers) => {
+  using link = await atDistance(servers)
+  const peaks: Array<number> = []
+  for (const count of [100, 1000]) {
+    const [claims, before] = [await fill(servers, Array(5).fill(20e6), count), link.counts.bytesDown]
+    const { figures, indexes } = await work(await link.workerOf(claims, { isListing: true }), claims)
+    const fetched = (link.counts.bytesDown - before) / claims.bytes
+    console.log(
+      `${count} claims of 20 MB: a peak of ${Math.round(figures!.peak_rss_mb)} MB, ${
+        fetched.toFixed(3)
+      } times their bytes`
+    )
+    assert.deepEqual(indexes, allOf(claims))
+    assert.ok(fetched >= 1, "each claim must be fetched")
+    peaks.push(figures!.peak_rss_mb)
+  }
+  // The collector frees the objects in bursts, so a longer run meets a somewhat higher peak.
+  assert.ok(peaks[1] < peaks[0] + 100)
+}
