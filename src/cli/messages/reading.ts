@@ -179,14 +179,27 @@ type Raw = Delivery<Uint8Array | null>
 const lastOfPartition = Effect.fnUntraced(
   function*(look: Look, end: MessageId.MessageId, count: number, isWanted: (message: Raw) => boolean) {
     let found: Array<Raw> = []
-    for (const start of isEmpty(end) ? [] : startsBefore(end, count)) {
+    const readFrom = (messages: ReturnType<typeof readAll>) => {
       found = []
-      yield* Stream.runForEach(readAll(look, start, true), (message) =>
+      return Stream.runForEach(messages, (message) =>
         Effect.sync(() => {
           const isCounted = message.isComplete && MessageId.compareEntries(message.messageId, end) <= 0
           if (isCounted && isWanted(message) && found.push(message) >= 2 * count) found = found.slice(-count)
         }))
-      if (found.length >= count) break
+    }
+    let firstLedger: bigint | undefined
+    for (const start of isEmpty(end) ? [] : startsBefore(end, count)) {
+      const isFirst = start === "earliest" || (firstLedger !== undefined && start.ledgerId <= firstLedger)
+      yield* readFrom(readAll(look, isFirst ? "earliest" : start, true))
+      if (isFirst || found.length >= count) break
+      if (firstLedger !== undefined || start.entryId > 0n) continue
+      // A search through high ledger ids takes several readers, so find out where it can end. If the last ledger is also the
+      // first, this reader has it all.
+      yield* readFrom(Stream.takeWhile(
+        readAll(look, "earliest", true),
+        ({ messageId }) => (firstLedger ??= messageId.ledgerId) >= end.ledgerId
+      ))
+      if (firstLedger === undefined || firstLedger >= end.ledgerId) break
     }
     return found.slice(-count)
   }

@@ -11,6 +11,8 @@ const manyPartitions = 64
 export const fewPartitions = 8
 /** The most bytes that are read on many partitions at once. Beyond that, the unfinished ones begin again, few at a time. */
 const maxBytes = 64 * 1024 * 1024
+/** Many readers together ask for no more than few do with the default of 64 MiB. */
+const maxReceiveBytes = 8 * 1024 * 1024
 
 /** What the readers of one partition must heed. */
 export interface Share {
@@ -33,7 +35,7 @@ export const sideBySide = Effect.fnUntraced(function*<A, E, R>(
     const onBytes = (bytes: number): void => {
       if ((total += bytes) > maxBytes) isTooMuch.openUnsafe()
     }
-    yield* readLeft(manyPartitions, { maxReceiveBytes: maxBytes / manyPartitions, onBytes }).pipe(
+    yield* readLeft(manyPartitions, { maxReceiveBytes, onBytes }).pipe(
       // The event doesn't say the chunk's size.
       Effect.provideService(
         Telemetry,

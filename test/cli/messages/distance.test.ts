@@ -16,6 +16,8 @@ describe("read of 64 partitions", () => {
   const texts = times(257, String)
   const filled = Effect.tap(distantBroker(), ({ broker }) =>
     Effect.sync(() => {
+      // A cluster that has run for years has high ledger ids, and `--last` searches backwards through them.
+      Object.assign(broker.broker.cluster, { ledgers: 10_000_000 })
       broker.createPartitionedTopic("t", 64)
       texts.forEach((text, i) => broker.publishRaw(`t-partition-${i % 64}`, { publishTime: 1000 + i }, text))
     }))
@@ -35,6 +37,20 @@ describe("read of 64 partitions", () => {
       assert.isAtMost(roundTrips, 60)
     }))
 })
+
+it.live.each([5, 100, 1000])(
+  "read --last %i finds messages in older ledgers, in few round trips",
+  (count) =>
+    Effect.gen(function*() {
+      const { broker, cli } = yield* distantBroker({ maxEntriesPerLedger: 2 })
+      Object.assign(broker.broker.cluster, { ledgers: 10_000_000 })
+      const texts = times(301, String)
+      for (const text of texts) broker.publishRaw("t", {}, text)
+      const { lines, roundTrips } = yield* cli(`read t --last ${count}`)
+      assert.deepStrictEqual(lines, texts.slice(-count))
+      assert.isAtMost(roundTrips, 60)
+    })
+)
 
 describe("read of large messages", () => {
   it.live.each(["read t", "read t --last 1"])(
