@@ -201,6 +201,8 @@ const encoderOf = Effect.fnUntraced(function*({ key, topic }: Input) {
     : encoder
 })
 
+const isOfSend = ({ operation }: PulsarError): boolean => operation === "send" || operation === "registerSchema"
+
 /** Whether a `sendAll` has refused one of its values, and so has sent none of them. */
 const isRefused = ({ reason }: PulsarError): boolean =>
   reason._tag === "MessageTooLargeError"
@@ -217,10 +219,11 @@ const sendNumbered = <A, E, R>(
   send: (values: ReadonlyArray<A>) => Effect.Effect<void, E, R>
 ): Effect.Effect<void, E | Errors.Midway, R> =>
   Effect.catch(send(values), (cause): Effect.Effect<void, E | Errors.Midway, R> => {
-    if (!isPulsarError(cause) || cause.operation !== "send") return Effect.fail(cause)
-    const midway = (done: string) => Effect.fail(new Errors.Midway({ cause, done }))
     const [first, last] = [numbers[0], numbers.at(-1)]
-    if (!isRefused(cause)) {
+    // A producer that can't start says nothing about any line.
+    if (!isPulsarError(cause) || !(isOfSend(cause) || first > 1)) return Effect.fail(cause)
+    const midway = (done: string) => Effect.fail(new Errors.Midway({ cause, done }))
+    if (!isOfSend(cause) || !isRefused(cause)) {
       return midway(
         first > 1
           ? `the lines before line ${first} are sent, and any up to line ${last} may be`

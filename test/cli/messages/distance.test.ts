@@ -149,6 +149,16 @@ describe("produce", () => {
       })
   )
 
+  it.live("sends all lines before one whose schema the topic refuses, and none after it", () =>
+    Effect.gen(function*() {
+      const { broker, cli } = yield* distantBroker()
+      const stdin = texts.slice(0, 300)
+        .map((text, i) => JSON.stringify({ text, schema: { type: i === 200 ? "INT32" : "STRING" } })).join("\n")
+      const { code, stderr } = yield* cli("produce t --json", { stdin })
+      assert.match(stderr, /; that is line 201, and the lines before it are sent\n$/)
+      assert.deepStrictEqual([code, stored(broker)], [1, texts.slice(0, 200)])
+    }))
+
   it.live("names the lines that may be stored when the broker rejects one", () =>
     Effect.gen(function*() {
       const { broker, cli } = yield* distantBroker()
