@@ -63,6 +63,7 @@ export const costly = [
   "test/Codec/unions/KeptKeys.test.ts",
   "test/Consumer/Storm.broker.test.ts",
   "test/applications/applications.test.ts",
+  "test/cli/messages/distance.test.ts",
   "test/guarantees/receivingSlowly.test.ts",
   "test/model/",
   "test/progress/poolsAndSpools.test.ts",
