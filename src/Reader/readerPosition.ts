@@ -29,7 +29,11 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
   readonly cursor = new ReaderCursor("nonDurable")
   /** The last message that the application has got. The cursor is ahead of it, because a Stream takes messages in groups. */
   lastRead: MessageId | undefined
-  private readonly skips = new SkipWatch(this.settings, { ...this.deps, cursor: this.cursor })
+  private readonly skips = new SkipWatch(this.settings, {
+    ...this.deps,
+    cursor: this.cursor,
+    readsCompacted: () => this.readsCompacted
+  })
   private lookBack = LookBack.of(this.settings.start)
 
   onLocated(located: Located): void {

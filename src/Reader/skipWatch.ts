@@ -9,6 +9,9 @@
  *
  * A mark at the start of a later ledger is ambiguous. A broker moves it there when the ledger before is acknowledged, whether by the
  * reader, by a trim or by an expiry (Pulsar 5.0.2 does so at once). So the reader resubscribes then too, once for each ledger.
+ *
+ * Pulsar 5 also skips without moving the mark. If a topic is compacted and wholly trimmed under a compacted read that lags, the read goes on
+ * with the next new message. So such a reader resubscribes at a change of ledger if it was behind just there.
  */
 import type * as Clock from "effect/Clock"
 import type { Last } from "../Client/inquiry/consumerQuestions.ts"
@@ -24,6 +27,7 @@ interface Deps {
   readonly session: Pick<ConsumerSession, "inquiry" | "seeking">
   readonly clock: Clock.Clock
   readonly cursor: ReaderCursor
+  readonly readsCompacted: () => boolean
 }
 
 interface SuspectGap extends Gap {
@@ -53,12 +57,16 @@ export class SkipWatch extends Component<Deps> {
   private hasOwnGaps = false
   /** Whether the broker has lacked permits since `previous` arrived. */
   private wasFull = false
-  /** Whether the last resubscribe had no other reason than an ambiguous mark. Most quiet topics cause that, so it draws no warning. */
+  /** Whether the last resubscribe was only for a doubt at a change of ledger. Healthy topics cause that too, so it draws no warning. */
   private isPrecaution = false
+  /** The topic's last message at the latest answer. */
+  private last: EntryId | undefined
+  /** Whether a gap that awaits its check may hide compacted messages, whatever the mark. */
+  private mayHideCompacted = false
 
   onLocated({ cursor, from, mark }: Located): void {
     if (cursor === "old") return
-    if (cursor === "ahead" && !this.isPrecaution) {
+    if (cursor === "ahead" && (!this.isPrecaution || isEntry(mark!))) {
       this.warn(
         "reader_missed_messages",
         "the broker has deleted messages that the reader may not have read; raise the retention"
@@ -71,7 +79,7 @@ export class SkipWatch extends Component<Deps> {
       : mark
     this.previous = start && { ledgerId: start.ledgerId, entryId: BigInt.asIntN(64, start.entryId) }
     this.next = undefined
-    this.wasFull = this.isPrecaution = false
+    this.wasFull = this.isPrecaution = this.mayHideCompacted = false
   }
 
   onExhausted(): void {
@@ -87,8 +95,12 @@ export class SkipWatch extends Component<Deps> {
     if (!isNext && !isBefore(previous, entry)) return
     this.previous = entry
     this.wasFull = false
-    if (isNext || this.isOwnGap(previous, entry)) return
-    const { cursor } = this.deps
+    if (isNext) return
+    const { deps: { cursor, readsCompacted }, last } = this
+    const wasBehind = wasFull || (last !== undefined && isBefore(previous, last) && isBefore(last, entry))
+    const mayHideCompacted = wasBehind && entry.ledgerId !== previous.ledgerId && readsCompacted()
+    if (this.isOwnGap(previous, entry, mayHideCompacted)) return
+    this.mayHideCompacted ||= mayHideCompacted
     const hadKeptUp = !wasFull && cursor.hasTaken(previous)
     const suspect = { before: cursor.furthest, first: entry, markLimit: previous, hadKeptUp }
     if (cursor.gap === undefined) this.ask(suspect)
@@ -101,6 +113,7 @@ export class SkipWatch extends Component<Deps> {
    */
   onAnswer({ last, mark }: Last): void {
     const { previous } = this
+    this.last = last
     if (previous === undefined || mark === undefined || this.deps.cursor.gap !== undefined) return
     // A wholly trimmed topic has no last message, but the mark-delete position shows where it ended.
     const end = isEntry(last) ? last : mark
@@ -108,14 +121,14 @@ export class SkipWatch extends Component<Deps> {
     this.goBack(previous, end, mark, !isEntry(end) && !this.wasFull)
   }
 
-  private isOwnGap(previous: EntryId, entry: EntryId): boolean {
+  private isOwnGap(previous: EntryId, entry: EntryId, needsCheck = false): boolean {
     const { checked } = this
     if (checked?.gap === nameOf(previous, entry) && monotonicMillis(this.deps.clock) - checked.at < recheckMillis) {
       // Every topic has gaps between its ledgers.
-      this.hasOwnGaps ||= isEntry(entry) && entry.entryId > 0n
+      this.hasOwnGaps ||= entry.ledgerId === previous.ledgerId
       return true
     }
-    return this.hasOwnGaps && this.deps.cursor.hasTaken(previous)
+    return !needsCheck && this.hasOwnGaps && this.deps.cursor.hasTaken(previous)
   }
 
   private ask(suspect: SuspectGap): void {
@@ -131,6 +144,7 @@ export class SkipWatch extends Component<Deps> {
       if (mark === undefined ? !this.hasOwnGaps : isBefore(markLimit, mark)) {
         return this.goBack(markLimit, first, mark, mark !== undefined && !isEntry(mark) && hadKeptUp)
       }
+      if (this.mayHideCompacted) return this.goBack(markLimit, first, undefined, true)
       if (mark === undefined) {
         this.warnOfDoubt(
           "that a gap in the message ids is one of the topic's own",

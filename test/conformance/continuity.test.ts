@@ -15,7 +15,7 @@ let quirky: TestBroker.TestBroker
 
 beforeAll(async () => {
   broker = await Effect.runPromise(Scope.provide(TestBroker.make({ adminPort: 0 }), scope))
-  const quirks = { marksNextLedger: true }
+  const quirks = { marksNextLedger: true, passesCompacted: true }
   quirky = await Effect.runPromise(Scope.provide(TestBroker.make({ adminPort: 0, quirks }), scope))
 })
 afterAll(() => Effect.runPromise(Scope.close(scope, Exit.void)))

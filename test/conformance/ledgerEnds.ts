@@ -40,6 +40,15 @@ export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () =
         ({ subscriptions }) => (subscriptions[reader.subscription]?.consumers[0]?.msgOutCounter ?? 0) > 0
       )
 
+    /** Waits until the broker has had the permit for a second message. */
+    const untilRefilled = (reader: Reader.Reader<unknown>) =>
+      eventually(
+        "a second permit",
+        () => getAdmin().stats(reader.topic),
+        ({ subscriptions }) =>
+          subscriptions[reader.subscription].consumers.some((it) => it.msgOutCounter + it.availablePermits > 1)
+      )
+
     for (const newer of [[], ["new"]]) {
       const how = newer.length === 0 ? "by a refresh" : "when a new message follows"
 
@@ -80,15 +89,20 @@ export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () =
             assert.notInclude(log.codes(), "reader_missed_messages")
           })
         ))
+    }
 
-      test(`a lagging reader of the compacted topic gets every key, with ${newer.length} newer ones`, () =>
+    test("a lagging reader of the compacted topic gets every key when a new message follows the trim", () =>
+      logged((log) =>
         Effect.gen(function*() {
           const { closeLedger, compact, put, topic, trimAll } = yield* keptTable(numbers(10))
           const reader = yield* Reader.make({ topic, start: "earliest", readCompacted: true, receiverQueueSize: 1 })
-          yield* Effect.all([closeLedger(reader), untilFull(reader), compact, trimAll, put(newer)])
-          assert.deepStrictEqual(yield* readAll(reader), [...numbers(10), ...newer])
-        }))
-    }
+          yield* Effect.all([closeLedger(reader), untilFull(reader), compact, trimAll, readN(reader, 1)])
+          yield* Effect.andThen(untilRefilled(reader), put(["new"]))
+          assert.deepStrictEqual(yield* readN(reader, 1), ["1"])
+          assert.deepStrictEqual(yield* readAll(reader), [...numbers(8, 2), "new"])
+          assert.notInclude(log.codes(), "reader_missed_messages")
+        })
+      ))
 
     for (const readCompacted of [false, true]) {
       test(`a reader gets the stored messages that are skipped up to a ledger's end, with readCompacted ${readCompacted}`, () =>

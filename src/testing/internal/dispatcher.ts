@@ -128,6 +128,7 @@ export class SingleActiveDispatcher implements Dispatcher {
   private readonly context: DispatcherContext
   private active: Consumer | undefined
   private readAt: number
+  private hasReadLedgers = false
   private cancelTakeover: (() => void) | undefined
 
   constructor(type: "Exclusive" | "Failover", context: DispatcherContext) {
@@ -162,11 +163,12 @@ export class SingleActiveDispatcher implements Dispatcher {
   }
 
   dispatch(): void {
-    const { log, transactions } = this.context
+    const { log, quirks, transactions } = this.context
     const end = transactions.readableEnd(log.end)
     const active = this.active
     if (active === undefined || this.cancelTakeover !== undefined) return
     while (active.permits > 0) {
+      if (quirks.passesCompacted === true && this.hasReadLedgers && log.first === log.end) this.readAt = log.end
       // One entry is read per permit, whatever its batch size. So permits can go far below zero, as on a real broker.
       let room = Math.min(active.permits, readBatch)
       const before = room
@@ -174,6 +176,7 @@ export class SingleActiveDispatcher implements Dispatcher {
         const index = this.readAt++
         const entry = log.read(index, active.readsCompacted)
         if (entry === undefined || passOver(this.context, index)) continue
+        this.hasReadLedgers ||= index >= (log.compacted?.horizon ?? 0)
         deliver(this.context, active, entry, 0, active.epoch)
         room--
       }

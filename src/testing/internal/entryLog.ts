@@ -146,11 +146,12 @@ export class EntryLog {
 
   /**
    * The ledger and entry id of an index, even if its entry has been dropped. An index before the first entry gives entry
-   * -1 of the first ledger.
+   * -1 of the first ledger, unless the deleted ledgers count.
    */
-  position(index: number): Position {
-    for (let i = this.ledgers.length - 1; i >= 0; i--) {
-      const ledger = this.ledgers[i]
+  position(index: number, inDeleted = false): Position {
+    const ledgers = inDeleted ? [...this.trimmed, ...this.ledgers] : this.ledgers
+    for (let i = ledgers.length - 1; i >= 0; i--) {
+      const ledger = ledgers[i]
       if (index >= ledger.first && index < ledger.first + ledger.count) {
         return { ledgerId: ledger.id, entryId: index - ledger.first }
       }

@@ -18,4 +18,6 @@ export interface Quirks {
   readonly namesMarkers?: boolean
   /** A mark-delete position that moves to the end of a closed ledger goes on to the start of the next one, as on Pulsar 5.0.2. */
   readonly marksNextLedger?: boolean
+  /** A compacted read that has gone on to the topic's own ledgers passes over the compacted entries once those are wholly trimmed, as on Pulsar 5. */
+  readonly passesCompacted?: boolean
 }

@@ -48,7 +48,8 @@ export class Subscription {
   lastAckedAt = 0
   /** The mark-delete position to report at this index, where the log can't name it: in a deleted ledger, or in an empty one. */
   markAlias: { readonly index: number; readonly position: Position } | undefined
-  private readonly firstMark: number
+  /** The mark, its position and the log's first index at the subscription's creation. */
+  private readonly first: { readonly mark: number; readonly position: Position; readonly stored: number }
   private readonly batchIndexAcks: boolean
   private readonly context: DispatcherContext
 
@@ -56,16 +57,20 @@ export class Subscription {
     this.name = options.name
     this.durable = options.durable
     this.cursor = new Cursor(options.mark)
-    this.firstMark = options.mark
+    const { context: { log }, mark } = options
+    this.first = { mark, position: log.position(mark), stored: log.first }
     this.batchIndexAcks = options.batchIndexAcks
     this.acks = makeLog(options.logLimit)
     this.context = { ...options.context, cursor: this.cursor, pendingAcks: new PendingAcks(this.cursor) }
   }
 
   get markPosition(): Position {
-    const { context: { log, quirks }, cursor: { mark }, markAlias } = this
-    const moved = quirks.marksNextLedger === true && mark !== this.firstMark ? log.ledgerStartAfter(mark) : undefined
-    return moved ?? (mark === markAlias?.index ? markAlias.position : log.position(mark))
+    const { context: { log, quirks }, cursor: { mark }, first, markAlias } = this
+    const moved = quirks.marksNextLedger === true && mark !== first.mark ? log.ledgerStartAfter(mark) : undefined
+    if (moved !== undefined || mark === markAlias?.index) return moved ?? markAlias!.position
+    if (mark >= log.first - 1) return log.position(mark)
+    // A trim leaves the cursor of a compacted read behind.
+    return mark >= first.stored ? log.position(mark, true) : first.position
   }
 
   get consumers(): ReadonlyArray<Consumer> {
