@@ -11,7 +11,8 @@ import { withInspection } from "../internal/withInspection.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { CurrentTransaction } from "../Transaction/openTransaction.ts"
-import type { Checked } from "./options.ts"
+import { type Checked, longestClose } from "./options.ts"
+import { awaitedCleanups } from "./pipeline/outerWaits.ts"
 import { makeSender } from "./prepareMessage.ts"
 import type { Producer } from "./producer.ts"
 import { openSessions } from "./sessions.ts"
@@ -42,11 +43,13 @@ export const openProducer = Effect.fnUntraced(function*<A>(settings: Checked, co
   const { loaded = Effect.void } = codec
   yield* Effect.mapError(loaded, (reason) => PulsarError.make("createProducer", reason, settings.topic))
   const traps = new SendTraps(settings, internals, yield* Clock.Clock, yield* Effect.context<never>())
+  // Before the sessions, so that it closes after them: their close fails the last sends.
+  const cleanups = yield* awaitedCleanups(longestClose(settings), internals)
   const { board, segments, sessions } = yield* openSessions(settings, traps, combined)
   yield* traps.onOpened(codec, sessions)
   yield* warnOfCharset(settings.topic, codec, sessions[0])
   yield* settings.spool.checkFolder(settings.topic)
-  const plain = yield* makeSender(codec, settings, sessions, traps, segments)
+  const plain = yield* makeSender(codec, settings, sessions, traps, cleanups, segments)
   const calls = settings.tracing ?? internals.tracing
     ? traceSends(settings.baseTopic, () => internals.clusters.link.cluster.serviceUrl, plain)
     : plain

@@ -229,7 +229,8 @@ export type Options<A, Read = A> = SendingOptions & {
    * because consumers may have given up those chunks. Keep twice this time within their `chunks.expireIncompleteAfter`.
    *
    * Later sends go on when one times out, so its repeat is stored after them. Where the order matters, await each send of a key before
-   * the next, or choose 0. A failed send waits at most this long again for the codec's `onUnsent`, or 30 seconds with 0.
+   * the next, or choose 0. A failed send waits at most this long again for the codec's `onUnsent`, or 30 seconds with 0. If the send is
+   * interrupted or closed, the producer's close waits that long in its place.
    *
    * With low bandwidth, still choose a `maxMessageSize` that takes only a few seconds to send. The system's buffers can
    * hide the progress of some megabytes, and a broker may close a connection on which one entry takes over 30 seconds.

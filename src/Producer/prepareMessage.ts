@@ -41,7 +41,7 @@ import {
 } from "./options.ts"
 import { first, isItem, type Prepared, SendParts, submit, submitOne } from "./partitionFanOut.ts"
 import { changedError, hasChanged, ownOptions, protect } from "./payloadGuard.ts"
-import { untilClosed, withDetachedCleanup } from "./pipeline/outerWaits.ts"
+import { type Cleanups, untilClosed, withDetachedCleanup } from "./pipeline/outerWaits.ts"
 import type { Fields, Item, Resume, SendReceipt } from "./pipeline/pendingSend.ts"
 import type { SendPipeline } from "./pipeline/pipeline.ts"
 import type { Producer } from "./producer.ts"
@@ -83,6 +83,7 @@ export const makeSender = Effect.fnUntraced(
     settings: Checked,
     sessions: ReadonlyArray<ProducerSession>,
     traps: SendTraps,
+    cleanups: Cleanups,
     segments?: Segments
   ) {
     const clock = yield* Clock.Clock
@@ -240,7 +241,7 @@ export const makeSender = Effect.fnUntraced(
     const watcher = CodecRun.watcher(codec, context, unlessCommitted)
     const watched = codec.onUnsent === undefined
       ? watcher
-      : withDetachedCleanup(watcher, longestClose(settings), closed)
+      : withDetachedCleanup(watcher, longestClose(settings), closed, cleanups)
 
     /** Runs one call of `send`, `sendAll` or `sendStream`. */
     const withCall = <B, E, R>(send: (call: Call) => Effect.Effect<B, E, R>) => {

@@ -38,6 +38,8 @@ interface Wait {
   readonly limit?: readonly [number, RegExp]
   /** Whether a close waits up to `sendTimeout` for it. */
   readonly isAwaited?: boolean
+  /** Whether a close then waits up to `sendTimeout` for its cleanup. */
+  readonly cleansUp?: boolean
   readonly warns?: boolean
   readonly hasReceipts?: false
   /** A call that comes just before, and is left alone. */
@@ -71,7 +73,7 @@ const waits: Record<string, Wait> = {
     calls: { sendStream: stream(Stream.make(filled(1000), filled(1000), filled(1000))) },
     limit: [60, /store took more than 1m/]
   },
-  "the store's remove": { codec: claims(failingLast()), calls: { sendAll }, limit: [30, /full/] },
+  "the store's remove": { codec: claims(failingLast()), calls: { sendAll }, limit: [30, /full/], cleansUp: true },
   "a claim check's inner codec": {
     codec: claims(storeWith(), codecWith({ encode: () => hang })),
     calls: { send, sendAll },
@@ -103,7 +105,8 @@ const waits: Record<string, Wait> = {
     calls: { send },
     hasReceipts: false,
     limit: [60, /no receipt/],
-    isAwaited: true
+    isAwaited: true,
+    cleansUp: true
   },
   "a chunk's source": { calls: { sendStream: stream(stalled) }, limit: [30, /gave nothing/], isAwaited: true },
   "a spool's source": { calls: { spooled: spool(stalled) }, warns: true },
@@ -179,7 +182,7 @@ const rows = Object.entries(waits).flatMap(([what, wait]) =>
   )
 )
 
-describe.each(rows)("%s", (_, { isAwaited, limit, warns }, begun) => {
+describe.each(rows)("%s", (_, { cleansUp, isAwaited, limit, warns }, begun) => {
   it(limit === undefined ? "has no time limit" : "ends at its time limit", () =>
     run(Effect.fnUntraced(function*(log) {
       const { fiber } = yield* begun
@@ -199,9 +202,31 @@ describe.each(rows)("%s", (_, { isAwaited, limit, warns }, begun) => {
     (closed) =>
       run(Effect.fnUntraced(function*() {
         const { fiber, scopes } = yield* begun
-        const seconds = yield* secondsOf(Effect.andThen(Scope.close(scopes[closed], Exit.void), Fiber.await(fiber)))
-        assert.isAtMost(seconds, isAwaited === true && closed === "producer" ? 31 : 1)
+        const [ofCall, ofClose] = yield* Effect.all(
+          [secondsOf(Fiber.await(fiber)), secondsOf(Scope.close(scopes[closed], Exit.void))],
+          { concurrency: 2 }
+        )
+        const limit = isAwaited === true && closed === "producer" ? 31 : 1
+        assert.isAtMost(ofCall, limit)
+        assert.isAtMost(ofClose, limit + (cleansUp === true && closed === "producer" ? 30 : 0))
         assert.isTrue(PulsarError.isPulsarError(errorOf(fiber)))
+      }))
+  )
+})
+
+describe("a close waits for the onUnsent that a send has left running", () => {
+  const cases = [false, true].flatMap((isMulti) => ["interrupted", "closed"].map((how) => ({ how, isMulti })))
+  it.each(cases)(
+    "if the send is $how (many topics: $isMulti)",
+    ({ how, isMulti }) =>
+      run(Effect.fnUntraced(function*() {
+        let saved = 0
+        const codec = codecWith({ onUnsent: () => Effect.delay(Effect.sync(() => void saved++), "100 millis") })
+        const wait: Wait = { codec, calls: {}, hasReceipts: false }
+        const { fiber, scopes } = yield* begin(wait, sendAll, isMulti)
+        if (how === "interrupted") yield* Effect.andThen(Effect.sleep("28 seconds"), Fiber.interrupt(fiber))
+        yield* Scope.close(scopes.producer, Exit.void)
+        assert.strictEqual(saved, 40)
       }))
   )
 })

@@ -35,20 +35,33 @@ export const untilClosed = (
     Effect.flatMap(endOf(client), () => PulsarError.alreadyClosed("send", "the client is closed", topic))
   )
 
+/** The calls of a codec's `onUnsent` that are still running. */
+export type Cleanups = Set<Fiber.Fiber<unknown, unknown>>
+
+/** The scope's close waits up to `limit` for the cleanups, because the process may exit right after it. */
+export const awaitedCleanups = (limit: Duration.Duration, { ending }: Internals) =>
+  Effect.acquireRelease(
+    Effect.sync((): Cleanups => new Set()),
+    (running) => running.size === 0 ? Effect.void : ending(Effect.timeoutOption(Fiber.awaitAll([...running]), limit))
+  )
+
 /**
  * Keeps a codec's `onUnsent` from holding a failed send, as a store that hangs would do for each value of a `sendAll`. The send waits
- * for it until `limit`, an interruption or a close. The cleanup then goes on alone.
+ * for it until `limit`, an interruption or a close. The cleanup then goes on among `running`.
  */
-export const withDetachedCleanup = (watched: Watcher, limit: Duration.Duration, closed: Closed): Watcher => (send) =>
-  Effect.uninterruptibleMask(Effect.fnUntraced(function*(restore) {
-    const payloads: Array<Uint8Array | null> = []
-    const exit = yield* Effect.exit(restore(send(payloads)))
-    const reported = watched((kept) => {
-      for (const payload of payloads) kept!.push(payload)
-      return exit
-    })
-    if (exit._tag === "Success") return yield* reported
-    const cleanup = yield* Effect.forkDetach(reported, { startImmediately: true })
-    const givenUp = Effect.andThen(Effect.timeoutOption(Effect.ignore(closed), limit), exit)
-    return yield* cleanup.pollUnsafe() ?? restore(Effect.raceFirst(Fiber.join(cleanup), givenUp))
-  }))
+export const withDetachedCleanup =
+  (watched: Watcher, limit: Duration.Duration, closed: Closed, running: Cleanups): Watcher => (send) =>
+    Effect.uninterruptibleMask(Effect.fnUntraced(function*(restore) {
+      const payloads: Array<Uint8Array | null> = []
+      const exit = yield* Effect.exit(restore(send(payloads)))
+      const reported = watched((kept) => {
+        for (const payload of payloads) kept!.push(payload)
+        return exit
+      })
+      if (exit._tag === "Success") return yield* reported
+      const cleanup = yield* Effect.forkDetach(reported, { startImmediately: true })
+      running.add(cleanup)
+      cleanup.addObserver(() => running.delete(cleanup))
+      const givenUp = Effect.andThen(Effect.timeoutOption(Effect.ignore(closed), limit), exit)
+      return yield* cleanup.pollUnsafe() ?? restore(Effect.raceFirst(Fiber.join(cleanup), givenUp))
+    }))
