@@ -106,9 +106,6 @@ export const s3Store = async (options: S3Options): Promise<BuiltInStore> => {
   const credentials = typeof given === "function" ? fromAsync(() => given()) : given
   // Nothing closes this scope. Idle connections keep no process alive.
   const http = await Effect.runPromise(Layer.buildWithScope(layerWithoutTraces, Scope.makeUnsafe()))
-  return toPlainStore(
-    await Effect.runPromiseWith(Context.merge(http, consoleContext()))(make({ ...options, credentials })).catch(
-      rejection
-    )
-  )
+  const run = Effect.runPromiseWith(Context.merge(http, consoleContext()))
+  return toPlainStore(await run(make({ ...options, credentials })).catch(rejection))
 }

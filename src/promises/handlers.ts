@@ -8,10 +8,12 @@ import { isSpent } from "../Consumer/delivery/delivery.ts"
 import { payloadsOf } from "../Consumer/messages/payloadHead.ts"
 import { retryPause } from "../Consumer/run/retryPause.ts"
 import { LoggedError } from "../internal/errors/loggedError.ts"
+import { withTimeLimit } from "../internal/withTimeLimit.ts"
 import type { Envelope } from "../Message.ts"
 import * as O from "../options/rules.ts"
 import * as PulsarError from "../PulsarError.ts"
-import { logHandlerFailure, logWarning } from "../Warnings/log.ts"
+import { logHandlerFailure } from "../Warnings/log.ts"
+import { overrunWatcher } from "../Warnings/overrunningHandler.ts"
 import { spanOf } from "./tracing.ts"
 import { fromAsync } from "./userCode.ts"
 
@@ -82,22 +84,6 @@ const rules = O.struct<Omit<HandlerOptions, "signal">>()({
   timeout: O.positiveDuration
 })
 
-/** Fails with a `TimeoutError` if the effect takes longer than `limit`. */
-export const within = <A, E>(
-  effect: Effect.Effect<A, E>,
-  limit: Duration.Duration | undefined,
-  { operation, topic }: O.Call,
-  problem: string
-): Effect.Effect<A, E | PulsarError.PulsarError> =>
-  limit === undefined ? effect : Effect.timeoutOrElse(effect, {
-    duration: limit,
-    orElse: () => {
-      const afterMillis = Duration.toMillis(limit)
-      const reason = new PulsarError.TimeoutError({ message: `${problem} within ${afterMillis} ms`, afterMillis })
-      return Effect.fail(PulsarError.make(operation, reason, topic))
-    }
-  })
-
 export const toEffectHandler = Effect.fnUntraced(function*<Input extends Envelope | ReadonlyArray<Envelope>>(
   handler: Handler<Input>,
   options: Omit<HandlerOptions, "signal">,
@@ -111,15 +97,7 @@ export const toEffectHandler = Effect.fnUntraced(function*<Input extends Envelop
   const isWorthRetry = (error: unknown, attempt: number): Effect.Effect<unknown> =>
     retry === undefined || attempt > retry.times ? Effect.void : Effect.promise(async () => retry.when(error))
 
-  const scope = yield* Effect.scope
-  let hasWarned = false
-  const warn = Effect.suspend(() => {
-    if (hasWarned) return Effect.void
-    hasWarned = true
-    const line = `${call.topic}: a handler still runs after twice its timeout of ${Duration.toMillis(timeout!)} ms, ` +
-      "beside later calls, so concurrency and ordering don't hold; pass its signal to what it awaits, or raise timeout"
-    return logWarning("handler_outlives_timeout", call.topic, line)
-  })
+  const watchOverrun = yield* overrunWatcher(call.topic)
 
   const callOnce = (input: Input, attempt: number): Effect.Effect<unknown, unknown> => {
     // Each attempt gets its own array, because the handler may empty it.
@@ -127,11 +105,8 @@ export const toEffectHandler = Effect.fnUntraced(function*<Input extends Envelop
     if (timeout === undefined) return fromAsync(work, attempt)
     let running: Promise<unknown> | undefined
     const once = fromAsync((context) => running = Promise.resolve(work(context)), attempt)
-    return Effect.tapError(within(once, timeout, call, "the handler has not ended"), () => {
-      if (hasWarned) return Effect.void
-      const ended = Effect.promise(() => Promise.allSettled([running]))
-      return Effect.forkIn(Effect.timeoutOrElse(ended, { duration: timeout, orElse: () => warn }), scope)
-    })
+    const limited = withTimeLimit(once, timeout, call.operation, call.topic, "the handler has not ended")
+    return Effect.tapError(limited, () => watchOverrun(running, timeout))
   }
 
   const handle = (input: Input, attempt = 1): Effect.Effect<unknown, unknown> =>

@@ -4,8 +4,8 @@
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type * as ConnectionState from "../ConnectionState.ts"
+import { withTimeLimit } from "../internal/withTimeLimit.ts"
 import * as O from "../options/rules.ts"
-import { within } from "./handlers.ts"
 import type { Lifetime } from "./lifetime.ts"
 
 /** The connection state of a client, or of one of its producers, consumers and readers. */
@@ -29,7 +29,11 @@ const waitRules = O.struct<WaitOptions>()({ timeout: O.timeLeft, signal: O.parse
 export const waitFor = <A>(life: Lifetime, next: Effect.Effect<A, unknown>, call: O.Call, options?: WaitOptions) =>
   options === undefined ? life.call(next) : life.interruptibly(
     call.operation,
-    Effect.flatMap(O.check(waitRules, options, call), ({ timeout }) => within(next, timeout, call, "no message came")),
+    Effect.flatMap(
+      O.check(waitRules, options, call),
+      ({ timeout }) =>
+        timeout === undefined ? next : withTimeLimit(next, timeout, call.operation, call.topic, "no message came")
+    ),
     options?.signal
   )
 
