@@ -36,7 +36,7 @@ describe.skipIf(isSkipped)("a real Pulsar 5", () => {
 
   // These tests mostly wait, and each has its own topics and client.
   describe.concurrent("side by side", () => {
-    wire("frames on Pulsar", () => broker)
+    wire("frames on Pulsar", () => broker, { isMended: true })
     layouts("layouts on Pulsar", () => broker)
     consuming("consuming on Pulsar", () => broker)
     members("members on Pulsar", () => broker)

@@ -1,6 +1,6 @@
 /**
  * What a broker does with scalable topics, frame by frame and without the client. It holds TestBroker to Pulsar 5.0.1, also where that
- * loses messages.
+ * loses messages. Pulsar 5.0.2 has mended two of those faults, and `isMended` expects that.
  */
 import { assert, describe } from "@effect/vitest"
 import { Effect } from "effect"
@@ -10,7 +10,7 @@ import { toNumber } from "../../src/Protocol/uint64.ts"
 import { eventually } from "../support/eventually.ts"
 import { keepingNamespace, type ScalableBroker } from "./broker.ts"
 import { errorIn, rawPeer, segmentOf, segmentsIn } from "./rawPeer.ts"
-import { scalableName, scalableTopic, type Suite, testsOn } from "./support.ts"
+import { scalableName, scalableTopic, testsOn } from "./support.ts"
 
 const [notFound, terminated, busy, notAllowed] = [11, 15, 5, 22]
 const checkpoint = 1
@@ -53,7 +53,7 @@ const inBuckets = (consumerName: string, count = 4) => ({
   }
 })
 
-export const wire: Suite = (title, getBroker) =>
+export const wire = (title: string, getBroker: () => ScalableBroker, { isMended = false } = {}) =>
   describe(title, () => {
     const { slow, test } = testsOn(getBroker)
 
@@ -114,7 +114,8 @@ export const wire: Suite = (title, getBroker) =>
         assert.strictEqual(yield* peer.take(({ error }) => errorIn(error)), terminated)
       }))
 
-    test("only a subscription with a member, or one of the admin API, gets cursors on new segments", (broker) =>
+    const withCursors = isMended ? "every subscription" : "only a subscription with a member, or one of the admin API,"
+    test(`${withCursors} gets cursors on new segments`, (broker) =>
       Effect.gen(function*() {
         const { name, peer, split } = yield* start(broker)
         for (const subscription of ["member", "left", "plain"]) yield* peer.consumer(segmentOf(name), subscription)
@@ -129,7 +130,8 @@ export const wire: Suite = (title, getBroker) =>
         yield* producer.send("after")
         const firsts = yield* Effect.forEach(consumers, ({ values }) =>
           values(1))
-        assert.deepStrictEqual(firsts.flat(), ["before", "before", "after", "after"])
+        const ofOthers = isMended ? "before" : "after"
+        assert.deepStrictEqual(firsts.flat(), ["before", "before", ofOthers, ofOthers])
       }))
 
     test("members get whole segments in the order of their names, then buckets, then nothing", (broker) =>
@@ -156,17 +158,18 @@ export const wire: Suite = (title, getBroker) =>
         assert.isEmpty(yield* peer.others(200))
       }))
 
-    test("a member hears no more when its older connection ends after it has registered on a new one", (broker) =>
+    const hears = isMended ? "still hears" : "hears no more"
+    test(`a member ${hears} when its older connection ends after it has registered on a new one`, (broker) =>
       Effect.gen(function*() {
         const { name, peer, split } = yield* start(broker)
-        yield* Effect.scoped(
-          Effect.flatMap(rawPeer(broker), (older) =>
-            Effect.all([older.member(name, "s", "a"), peer.member(name, "s", "a")]))
-        )
-        const stats = () =>
-          Effect.runPromise(http(broker, "GET", name, "/stats")).then((it) =>
-            it.text()
+        const [, newer] = yield* Effect.scoped(
+          Effect.flatMap(
+            rawPeer(broker),
+            (older) => Effect.all([older.member(name, "s", "a"), peer.member(name, "s", "a")])
           )
+        )
+        if (isMended) return assert.strictEqual(yield* Effect.andThen(split(0), newer.nextShare), "0")
+        const stats = () => Effect.runPromise(http(broker, "GET", name, "/stats")).then((it) => it.text())
         yield* eventually("taken for gone", stats, (it) => it.includes(`"connected":false`))
         yield* split(0)
         assert.isEmpty(yield* peer.others(200))
@@ -471,38 +474,40 @@ export const wire: Suite = (title, getBroker) =>
         }
       }))
 
-    slow("pruning keeps the backlog of a member's subscription, and deletes that of any other", (broker) =>
-      Effect.gen(function*() {
-        const filled = Effect.fnUntraced(function*(hasMember: boolean) {
-          const { name, peer, split } = yield* start(broker, 1, "public/default")
-          if (hasMember) {
-            yield* peer.member(name, "s", "a", checkpoint)
-          }
-          const consumer = yield* peer.consumer(segmentOf(name), "s")
-          yield* (yield* peer.producer(segmentOf(name))).send("unacknowledged")
-          yield* Effect.all([split(0), split(1)])
-          // It reads on while the test waits, because the broker closes a connection that answers no ping.
-          const pruned = Effect.raceFirst(
-            eventually(
-              "pruned",
-              () =>
-                broker.prune(name).then(() => ids()),
-              (it) => it === "2,3,4",
-              200
-            ),
-            peer.take(() => false)
-          )
-          const ids = async () => (await broker.segments(name)).map(({ id }) => id).join()
-          return { name, peer, consumer, ids, pruned }
+    slow(
+      "pruning keeps the backlog of a member's subscription, and deletes that of any other",
+      (broker) =>
+        Effect.gen(function*() {
+          const filled = Effect.fnUntraced(function*(hasMember: boolean) {
+            const { name, peer, split } = yield* start(broker, 1, "public/default")
+            if (hasMember) {
+              yield* peer.member(name, "s", "a", checkpoint)
+            }
+            const consumer = yield* peer.consumer(segmentOf(name), "s")
+            yield* (yield* peer.producer(segmentOf(name))).send("unacknowledged")
+            yield* Effect.all([split(0), split(1)])
+            // It reads on while the test waits, because the broker closes a connection that answers no ping.
+            const pruned = Effect.raceFirst(
+              eventually(
+                "pruned",
+                () => broker.prune(name).then(() => ids()),
+                (it) => it === "2,3,4",
+                200
+              ),
+              peer.take(() => false)
+            )
+            const ids = async () => (await broker.segments(name)).map(({ id }) => id).join()
+            return { name, peer, consumer, ids, pruned }
+          })
+          const [kept, lost] = [yield* filled(true), yield* filled(false)]
+          yield* Effect.raceFirst(lost.pruned, kept.peer.take(() => false))
+          yield* lost.consumer.closed
+          assert.strictEqual((yield* lost.peer.consumer(segmentOf(lost.name), "s")).error, notFound)
+          yield* Effect.promise(() => broker.prune(kept.name))
+          assert.strictEqual(yield* Effect.promise(kept.ids), "0,1,2,3,4")
+          yield* kept.consumer.ack(yield* kept.consumer.receive)
+          yield* kept.pruned
+          assert.strictEqual(toNumber((yield* kept.peer.layout(kept.name)).dag!.epoch), 4)
         })
-        const [kept, lost] = [yield* filled(true), yield* filled(false)]
-        yield* Effect.raceFirst(lost.pruned, kept.peer.take(() => false))
-        yield* lost.consumer.closed
-        assert.strictEqual((yield* lost.peer.consumer(segmentOf(lost.name), "s")).error, notFound)
-        yield* Effect.promise(() => broker.prune(kept.name))
-        assert.strictEqual(yield* Effect.promise(kept.ids), "0,1,2,3,4")
-        yield* kept.consumer.ack(yield* kept.consumer.receive)
-        yield* kept.pruned
-        assert.strictEqual(toNumber((yield* kept.peer.layout(kept.name)).dag!.epoch), 4)
-      }))
+    )
   })
