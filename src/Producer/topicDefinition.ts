@@ -79,7 +79,7 @@ const decide = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>, ju
   const mayAdopt = versions.length === 0 && headersOf(codec.schemaInfo).length > 0
   if (mayAdopt && failure?.isRetryable && failure.reason._tag !== "TimeoutError") versions = yield* read(1)
   const isEqual = equalsLatest(codec, versions)
-  const mayHaveMore = () => failure === undefined && versions.length >= comparedVersions
+  const mayHaveMore = () => failure === undefined && versions.length >= comparedVersions && seen.at(-1)!.version !== 0n
   if (mayHaveMore() && !isEqual && lacksFields(codec, versions)) versions = yield* read(searchedVersions)
 
   const first = judge(versions)

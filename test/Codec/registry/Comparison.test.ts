@@ -231,6 +231,13 @@ describe("a start whose codec equals the latest of 20 versions, which has added 
 })
 
 describe("the cost of a comparison", () => {
+  test("a start that has read down to the first version reads no further", function*(broker) {
+    yield* register(...Array.from({ length: 10 }, (_, i) => recordOf({ [`flag${i}`]: "boolean" }, true)))
+    yield* produce(name, avro(Schema.Date)({}))
+    // The latest two, the search among all ten, and the check of the new version's header.
+    assert.lengthOf(commandsOf(broker, "GET_SCHEMA"), 2 + 10 + 1)
+  })
+
   /** How often the comparison looks at a version. Each look may walk all fields. */
   const looksFor = (conflicts: number, count: number, fieldsOf: (version: number) => Array<number>) => {
     const schemaOf = (indexes: Array<number>, type: unknown, version = 0) =>
