@@ -27,8 +27,13 @@ import type { News } from "./stats.ts"
 /** The property that marks a dead letter with only a part of a chunked message. */
 const incompleteMark = "INCOMPLETE_REASON"
 
-export const overtaken = "a send has timed out while later sends go on, so they can be stored before its repeat; " +
-  "where the order matters, await each send of a key before the next, or set sendTimeout: 0"
+export const warnOfOrder = (once: Once, topic: string): void =>
+  once.warn(
+    "timeout_breaks_order",
+    topic,
+    "a send has timed out while later sends go on, so they can be stored before its repeat; " +
+      "where the order matters, await each send of a key before the next, or set sendTimeout: 0"
+  )
 
 /** True for the producers of a consumer's dead letters and retry messages. */
 export const WritesLetters = Context.Reference("effect-pulsar/Producer/WritesLetters", { defaultValue: () => false })
@@ -38,18 +43,27 @@ export class SendTraps {
   private readonly internals: Internals
   private readonly clock: Clock.Clock
   private readonly once: Once
+  /** A producer for many topics gives one to all its topics, because an outage concerns them all. */
+  private readonly shared: Once
   /** The partition of the first chunked message with a key. */
   private readonly chunksWithKey = Deferred.makeUnsafe<string>()
   private readonly writesLetters: boolean
   private hasKeys = false
   private hasOwnIds = false
 
-  constructor(settings: Checked, internals: Internals, clock: Clock.Clock, context: Context.Context<never>) {
+  constructor(
+    settings: Checked,
+    internals: Internals,
+    clock: Clock.Clock,
+    context: Context.Context<never>,
+    shared?: Once
+  ) {
     this.settings = settings
     this.internals = internals
     this.clock = clock
     this.writesLetters = Context.get(context, WritesLetters)
     this.once = new Once(internals.traps, settings.topic, context)
+    this.shared = shared ?? this.once
   }
 
   onOpened<A>(codec: Codec<A>, sessions: ReadonlyArray<ProducerSession>): Effect.Effect<void, never, Scope.Scope> {
@@ -200,7 +214,7 @@ export class SendTraps {
         )
       case "overtaken":
         // Dead letters have no order, and the application has no say in their sends.
-        return this.writesLetters ? undefined : this.warn("timeout_breaks_order", overtaken)
+        return this.writesLetters ? undefined : warnOfOrder(this.shared, settings.topic)
       case "timeout": {
         const { failoverMillis } = this.internals.clusters
         const timeout = Duration.toMillis(settings.sendTimeout)

@@ -39,3 +39,18 @@ describe.each(Object.entries(producers))("in an outage, %s", (_, open) => {
     )
   }
 })
+
+it.effect.each(["PRODUCER", "SEND"] as const)(
+  "a producer for many topics warns once for all of them, if %s gets no answer",
+  (command) =>
+    program(function*(log, broker) {
+      const { send } = yield* Producer.makeMulti({ codec: Codec.string })
+      broker.on(command, "always", TestBroker.drop)
+      for (const value of "12") {
+        for (const name of "abc") yield* Effect.forkChild(Effect.flip(send(name, value)))
+        yield* TestClock.adjust("10 seconds")
+      }
+      yield* TestClock.adjust("30 seconds")
+      assert.lengthOf(log.codes().filter((code) => code === "timeout_breaks_order"), 1)
+    })()
+)

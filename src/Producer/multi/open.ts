@@ -37,7 +37,7 @@ import { hash } from "../router.ts"
 import { awaitedByCommit } from "../spool/lateSends.ts"
 import { readFirst } from "../spool/sendSpooled.ts"
 import { fittedCodec, sharingReads } from "../topicDefinition.ts"
-import { overtaken } from "../traps.ts"
+import { warnOfOrder } from "../traps.ts"
 import type { MultiOptions, MultiProducer } from "./multiProducer.ts"
 import { ProducerPool, type Slot } from "./producerPool.ts"
 import { chooseTopic, namespaceRule } from "./topicChoice.ts"
@@ -95,12 +95,13 @@ export const openMulti = Effect.fnUntraced(function*<A>(
   const runFork = yield* makeRunFork<PulsarClient>()
   const fork = <B, E>(effect: Effect.Effect<B, E, PulsarClient>) => Fiber.runIn(runFork(effect), work)
 
+  const once = new Once(internals.traps, "many topics", yield* Effect.context<never>())
   const open = Effect.fnUntraced(function*(topic: string) {
     yield* internals.throttle.step
     const fitted = yield* fittedCodec(topic, codec)
     // A topic's producers all route alike, or `routing: "single"` would change its partition at each opening.
     const settings = { ...yield* settingsOn(common, topic, fitted, given), routingStart: seed + hash("murmur3", topic) }
-    return yield* openProducer(settings, fitted, connection)
+    return yield* openProducer(settings, fitted, connection, once)
   }, sharingReads)
   const pool = new ProducerPool<Member<A>>({
     maxOpen,
@@ -121,10 +122,8 @@ export const openMulti = Effect.fnUntraced(function*<A>(
     close: ({ scope }, done) => fork(Effect.uninterruptible(Scope.close(scope, Exit.void))).addObserver(done),
     hasFailed: ({ board }) => board.hasFailed
   })
-  const context = yield* Effect.context<never>()
-  const warnOfOrder = (topic: string) =>
-    new Once(internals.traps, topic, context).warn("timeout_breaks_order", topic, overtaken)
-  fork(Effect.forever(Effect.map(Effect.sleep(sweepMillisOf(common) ?? 1000), () => pool.sweep().forEach(warnOfOrder))))
+  const sweep = () => pool.sweep().forEach((topic) => warnOfOrder(once, topic))
+  fork(Effect.forever(Effect.map(Effect.sleep(sweepMillisOf(common) ?? 1000), sweep)))
 
   /** After a failure or an interruption, messages of the call may still be pending. Closing would have to wait for them. */
   const release = (slot: Slot<Member<A>>, exit: Exit.Exit<unknown, unknown>): void => {
