@@ -1,10 +1,11 @@
 /** A decoding outlives the call that waits for it, and ends with its message. */
-import { assert, describe } from "@effect/vitest"
+import { assert, describe, vi } from "@effect/vitest"
 import { Context, Effect, Exit, Fiber, Option, Scope, Stream } from "effect"
 import { TestClock } from "effect/testing"
-import { deflateSync } from "node:zlib"
+import { syncBuiltinESMExports } from "node:module"
+import nodeZlib, { deflateSync } from "node:zlib"
 import { Codec, Consumer, PulsarError, Reader, Topic } from "../../../src/index.ts"
-import { fork, test } from "../../guarantees/support.ts"
+import { fork, pass, storedOn, test } from "../../guarantees/support.ts"
 import { settle } from "../../support/consuming.ts"
 import { stepUntil } from "../../support/eventually.ts"
 import { logs } from "../../support/logs.ts"
@@ -79,21 +80,18 @@ describe("calls that are shorter than a decoding", () => {
   }
 
   test("a decompression goes on, however long it takes", function*({ broker, consumeAs }) {
-    const bytes = Buffer.alloc(8 << 20, "a")
+    const bytes = Buffer.alloc(1 << 20, "a")
     broker.publishRaw(topicName, { compression: 2, uncompressedSize: bytes.length }, deflateSync(bytes))
     const consumer = yield* consumeAs(Codec.bytes)
-    yield* settle
-    let received: Exit.Exit<{ readonly value: Uint8Array }, unknown> | undefined
-    const call = Effect.gen(function*() {
-      const fiber = yield* fork(consumer.receive)
-      received = fiber.pollUnsafe()
-      yield* Fiber.interrupt(fiber)
-      // No limit of age is ever reached twice in a row by a decompression that keeps starting again.
-      yield* TestClock.adjust(pause *= 2)
-    })
-    let pause = 31_000
-    yield* stepUntil(Effect.suspend(() => pause > 1e12 ? Effect.sync(() => pause = 31_000) : call), () => !!received)
-    assert.isTrue(bytes.equals((yield* received!).value))
+    const { inflate } = nodeZlib
+    const held = vi.spyOn(nodeZlib, "inflate").mockImplementation(() => {})
+    syncBuiltinESMExports()
+    yield* Effect.addFinalizer(() => Effect.sync(() => (held.mockRestore(), syncBuiltinESMExports())))
+    yield* Effect.replicateEffect(waitFor(consumer.receive, 40), 3)
+    const calls = [...held.mock.calls]
+    for (const call of calls) inflate(...call)
+    assert.lengthOf(calls, 1)
+    assert.isTrue(bytes.equals((yield* consumer.receive).value))
   })
 
   test("a group that closes at maxWait leaves its decoding to the next", function*({ consumeAs, plain }) {
@@ -179,6 +177,18 @@ describe("an abandoned decoding", () => {
     assert.lengthOf(runs.callers, 1)
   })
 
+  test("goes on when another topic of its consumer is unloaded", function*({ broker, consumeAs, plain }) {
+    const { codec, runs } = withStep(() => Effect.sleep(2500))
+    plain("a")
+    const topic = [topicName, "other"].map((name) => Topic.make(name, { codec }))
+    const consumer = yield* consumeAs(codec, { topic })
+    yield* waitFor(consumer.receive, 1, "first")
+    broker.unload("other")
+    yield* waitFor(Effect.void, 1)
+    const message = yield* waitFor(consumer.receive, 1, "next")
+    assert.deepStrictEqual([message?.value, runs], ["a", { callers: ["first"], interrupted: 0 }])
+  })
+
   test("ends if its message was acknowledged meanwhile", function*({ consumeAs, plain }) {
     const { codec, runs } = withStep((run) => run === 1 ? Effect.never : Effect.void)
     for (const value of "ab") plain(value)
@@ -233,4 +243,21 @@ describe.each([["abandoned", false], ["awaited", true]])("an %s decoding", (_, i
       assert.deepStrictEqual([yield* waitFor(next, 20), yield* waitFor(consumer.receive, 1)], ["a", undefined])
     })
   }
+})
+
+test("a decoding that fails after a reconnect makes a dead letter on a non-persistent topic", function*(it) {
+  const { codec } = withStep(() => Effect.andThen(Effect.sleep("5 seconds"), broken))
+  const name = "non-persistent://public/default/t"
+  const consumer = yield* it.consumeAs(codec, {
+    topic: Topic.make(name, { codec }),
+    type: "shared",
+    onUndecodable: "deadLetter",
+    deadLetter: { topic: "letters" }
+  })
+  yield* Effect.andThen(fork(consumer.receive), settle)
+  it.broker.publishRaw(name, {}, "a")
+  yield* settle
+  it.broker.dropConnections()
+  yield* pass(6)
+  assert.deepStrictEqual(storedOn(it.broker, "letters"), ["a"])
 })

@@ -271,6 +271,28 @@ describe("the application's code", () => {
     assert.deepStrictEqual(valuesOf(yield* consumer.receiveBatch({ maxWait: 0 })), numbered(20))
   })
 
+  test("with decodeConcurrency, a codec gets no payload that is still encrypted", function*({ consumeAs, plain }) {
+    const encryptionKeys = [{ key: "k", value: new Uint8Array(1) }]
+    for (const value of "abc") plain(value)
+    plain("secret", { encryptionKeys })
+    const seen: Array<string> = []
+    const decode = (bytes: Uint8Array | null) => (seen.push(String(Buffer.from(bytes!))), Codec.string.decode(bytes))
+    const consumer = yield* consumeAs({ ...Codec.string, decode }, { decodeConcurrency: 4 })
+    yield* inTrips(Stream.runDrain(Stream.take(consumer.deliveries, 4)))
+    assert.sameMembers(seen, [..."abc"])
+  })
+
+  test("with decodeConcurrency, a wrapper around our codec sees no failure of a fetch beside others", function*(it) {
+    const { codec, distant, values } = backlog(it, 12)
+    distant.before = () => Effect.suspend(() => distant.running.length > 2 ? refusal : Effect.sleep(40))
+    const seen: Array<unknown> = []
+    const decode = (bytes: Uint8Array | null, context?: Codec.DecodeContext) =>
+      Effect.tapError(codec.decode(bytes, context), (error) => Effect.sync(() => seen.push(error)))
+    const got = yield* inTrips(receive(yield* it.consumeAs({ ...codec, decode }, { decodeConcurrency: 4 }), 12))
+    assert.isAbove(distant.gets.length, 12)
+    assert.deepStrictEqual([valuesOf(got), seen], [values, []])
+  })
+
   test("a codec's own failure fetches nothing again", function*(it) {
     const decode = (bytes: Uint8Array | null) =>
       Effect.filterOrFail(
