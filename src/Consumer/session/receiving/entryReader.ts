@@ -252,9 +252,9 @@ export class EntryReader extends SessionComponent<Deps> {
       received,
       messages.success,
       (i) => position.cursor.isDropped(received.entries, i),
-      // A non-durable consumer drops messages that it delivered before a resubscribe. Don't count those as acknowledged
-      // while the application may still nack them.
-      !position.passesUnsettled || !session.acks.mayRepeat(received) ||
+      // A non-durable subscription drops the messages that were taken before a resubscribe. Don't count those as
+      // acknowledged while they may still be nacked or put back.
+      !position.cursor.isLocal || !session.acks.mayRepeat(received) ||
         position.cursor.acks.covers(received.entries)
     )
     if (batchSize > 1) forbidTransfer(body.success.buffer)
