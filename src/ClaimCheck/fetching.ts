@@ -19,6 +19,7 @@ export const OnTentativeFailure = Context.Reference<(() => void) | undefined>(
   { defaultValue: () => undefined }
 )
 
+/** An object that was fetched ahead. It is a service, so that it reaches the claim check through the codecs around it. */
 const Fetched = Context.Reference<{ store: Store; key: string; object: Uint8Array } | undefined>(
   "effect-pulsar/ClaimCheck/Fetched",
   { defaultValue: () => undefined }

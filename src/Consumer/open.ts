@@ -205,7 +205,7 @@ export const open = Effect.fnUntraced(function*<A>(
     activity.close()
     queue.shut(() => closedError("receive", topic))
   })
-  yield* Effect.addFinalizer(() => shut)
+  yield* Effect.addFinalizer(() => Effect.andThen(shut, messageDelivery.decodings.afterClose))
   if (!isReader) yield* watchProgress(options, { log, messageDelivery, once, queue, runs, sessions, topic })
   const following = yield* Scope.fork(yield* Effect.scope)
   yield* Scope.provide(follow(sessions, options.partitionUpdateInterval), following)

@@ -228,6 +228,8 @@ export interface Options<A> {
    *   length, is fetched at its turn.
    * - A failure before a message's turn, or beside other messages, doesn't count. The message is decoded again at its
    *   turn, alone and with a new time limit, and reading ahead begins anew.
+   * - Use 1 if the store refuses parallel requests, or if the link is too narrow for two objects within the claim check's
+   *   `timeout`. Reading ahead then loses nothing, but it is slower than fetching one object at a time.
    * - Concurrent receiving calls decode side by side, whatever this option says.
    */
   readonly decodeConcurrency?: number | undefined

@@ -8,19 +8,23 @@ import type * as Clock from "effect/Clock"
 import type * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
-import type * as Fiber from "effect/Fiber"
+import * as Fiber from "effect/Fiber"
 import { Completion } from "../../internal/completion.ts"
 import { isEffect } from "../../internal/effectInternals.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
+import { sleepOnEitherClock } from "../../internal/sleepOnEitherClock.ts"
 import type { Delivery, Envelope, Message } from "../../Message.ts"
 import type { Session } from "../messages/deliveredEntry.ts"
 import type { MessageQueue, Undecoded } from "../messages/messageQueue.ts"
 import type { Decoder } from "./decoder.ts"
-import { asEffect, isPacked, prepare, type Prepared } from "./prepareDelivery.ts"
+import { asEffect, isPacked, prepare, prepareAgain, type Prepared } from "./prepareDelivery.ts"
 import { ReadAhead, type Settings } from "./readAhead.ts"
 
 /** A call starts an abandoned decoding again if it is older than this, because a step may hang. The limit doubles each time. */
 const firstMaxAgeMillis = 30_000
+
+/** How long a close waits for the finalizers of interrupted steps, which may need services that close after the consumer. */
+const closingMillis = 1000
 
 type Result<A> = Delivery<A> | undefined
 
@@ -51,6 +55,8 @@ interface Deps<A> {
 
 export class Decodings<A> {
   private readonly all = new Map<Envelope, Decoding<A>>()
+  /** The unfinished fibers of decodings and trials, including those that are interrupted. */
+  private readonly fibers = new Set<Fiber.Fiber<unknown>>()
   private readonly readAhead: ReadAhead<A> | undefined
   private readonly settings: Settings
   private readonly deps: Deps<A>
@@ -58,13 +64,32 @@ export class Decodings<A> {
   constructor(settings: Settings, deps: Deps<A>) {
     this.settings = settings
     this.deps = deps
-    this.readAhead = ReadAhead.ifUseful(settings, { ...deps, isBegun: (message) => this.has(message) })
+    this.readAhead = ReadAhead.ifUseful(settings, { ...deps, fork: this.fork, isBegun: (message) => this.has(message) })
     deps.queue.onCleared = (session) => this.onCleared(session)
   }
 
   has(message: Envelope): boolean {
     return this.all.size > 0 && this.all.has(message)
   }
+
+  /** Whether the codec may have had a message's payload already, for a result that is still to come. */
+  isUnderWay(message: Envelope): boolean {
+    return this.has(message) || this.readAhead?.has(message) === true
+  }
+
+  private readonly fork = <B>(effect: Effect.Effect<B>, context: Context.Context<never>): Fiber.Fiber<B> => {
+    const fiber = Effect.runForkWith(context)(effect)
+    this.fibers.add(fiber)
+    fiber.addObserver(() => this.fibers.delete(fiber))
+    return fiber
+  }
+
+  /** Waits for the decodings that the close of the receiver queue has ended. */
+  readonly afterClose: Effect.Effect<unknown> = Effect.suspend(() =>
+    this.fibers.size === 0
+      ? Effect.void
+      : Effect.raceFirst(Fiber.awaitAll([...this.fibers]), sleepOnEitherClock(closingMillis))
+  )
 
   /** The messages for whose decoding a call is waiting. */
   get awaited(): ReadonlyArray<Envelope> {
@@ -140,7 +165,7 @@ export class Decodings<A> {
     decoding.attempt = attempt
     last?.fiber?.interruptUnsafe()
     const run = last === undefined ? decoding.firstRun : Effect.suspend(() => asEffect(this.prepareAgain(message)))
-    attempt.fiber = Effect.runForkWith(context)(run)
+    attempt.fiber = this.fork(run, context)
     attempt.fiber.addObserver((exit) => {
       if (decoding.attempt !== attempt || !this.has(message)) return
       // A defect goes to the waiting call, and the next one begins anew.
@@ -156,7 +181,7 @@ export class Decodings<A> {
 
   private prepareAgain(message: Message<never>): Prepared<A> {
     const { deps: { decoder }, readAhead, settings } = this
-    return readAhead === undefined ? prepare(message, decoder.decode, settings) : readAhead.prepareAlone(message)
+    return readAhead === undefined ? prepareAgain(message, decoder.decode, settings) : readAhead.prepareAlone(message)
   }
 
   /** Called when the call that waited has put the message back. */

@@ -202,7 +202,7 @@ export class MessageDelivery<A> implements MessageHolder {
     received.session.onTaken(message)
     if (raise(message, Event.take) !== "handOut") return this.unseen.has(message)
     if (received.streamed?.isLost === true || this.deps.letters?.attachIfInFlight(message) === true) return false
-    return !this.redeliverIfSpent(message)
+    return !isSpent(message) || this.decodings.isUnderWay(message) || !this.redeliverIfSpent(message)
   }
 
   /**

@@ -3,10 +3,13 @@
  */
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
+import { isTransferred } from "../../internal/bytes.ts"
 import { immediateExit, isEffect } from "../../internal/effectInternals.ts"
 import type { Delivery, Envelope, Message } from "../../Message.ts"
 import * as Compression from "../../Protocol/compression.ts"
 import { DecodeError } from "../../PulsarError.ts"
+import { raise } from "../messages/deliveredEntry.ts"
+import { Event } from "../messages/messageState.ts"
 import type { Checked } from "../settings.ts"
 import { leavePacked } from "./packedPayload.ts"
 
@@ -49,6 +52,10 @@ export const prepare = <A>(message: Message<never>, decode: Decode<A>, settings:
   return valueOf(message, decode)
 }
 
+/** Prepares a message whose codec has run before. If that has transferred the payload to another thread, the broker must redeliver it. */
+export const prepareAgain = <A>(message: Message<never>, decode: Decode<A>, settings: Settings): Prepared<A> =>
+  isTransferred(message.heldPayload) ? void raise(message, Event.nack) : prepare(message, decode, settings)
+
 const setWhole = <M extends Envelope>(message: M, payload: Uint8Array): M => {
   const { received } = message
   message.payload = payload
@@ -60,7 +67,7 @@ const setWhole = <M extends Envelope>(message: M, payload: Uint8Array): M => {
 /** Whether a queued message would reach its codec. */
 export const canDecodeAhead = (message: Envelope, { maxUncompressedSize }: Settings): boolean => {
   const metadata = message.received.metadata[0]
-  return message._tag === "Message" && metadata.encryptionKeys.length === 0 &&
+  return message._tag === "Message" && metadata.encryptionKeys.length === 0 && !isTransferred(message.heldPayload) &&
     !Compression.isAboveLimit(metadata, maxUncompressedSize)
 }
 
@@ -91,9 +98,7 @@ export const decodeAhead = <A>(
       (plain) => decodeAhead(setWhole(message, plain), decode, settings)
     )
   }
-  const decoded = decode(message)
-  const exit = immediateExit(decoded)
-  return exit === undefined ? Effect.map(decoded, (value) => () => Exit.succeed(value)) : Exit.succeed(() => exit)
+  return Effect.mapEager(decode(message), (value) => () => Exit.succeed(value))
 }
 
 const decompress = <A>(

@@ -22,6 +22,7 @@ import {
   type Decode,
   decodeAhead,
   prepare,
+  prepareAgain,
   type Prepared,
   sizeOnceTaken
 } from "./prepareDelivery.ts"
@@ -35,6 +36,7 @@ interface Deps<A> {
   readonly context: Context.Context<never>
   /** Whether a queued message was taken before, and its decoding goes on. */
   readonly isBegun: (message: Envelope) => boolean
+  readonly fork: (effect: Effect.Effect<void>, context: Context.Context<never>) => unknown
 }
 
 /** The work that can be done for a message before its turn. It gives the function that completes the decoding. */
@@ -90,17 +92,24 @@ export class ReadAhead<A> {
     return isUseful && !streaming ? new ReadAhead(settings, deps) : undefined
   }
 
+  /** Whether a queued message has a trial. */
+  has(message: Envelope): boolean {
+    return this.queued.has(message)
+  }
+
   /** Prepares a message that was just taken, and starts the trials of the next ones. */
   prepare(message: Message<never>): Prepared<A> {
     const { deps: { decoder: { decode } }, settings } = this
     const early = this.dequeue(message)
     if (early?.hasFailed) return this.prepareAlone(message)
     const next = this.choose()
+    // With nothing beside it, the message is decoded in the usual way, and a failure counts.
     if (early === undefined && next.length + this.queued.size === 0) {
       const prepared = prepare(message, decode, settings)
       if (prepared !== message && this.workFor(message) !== undefined) this.alone.add(message)
       return prepared
     }
+    // Otherwise its own work is a trial too, whether that has begun early or begins now.
     if (early !== undefined) this.due.set(message, early)
     const work = early === undefined ? this.workFor(message) : undefined
     const own = work === undefined ? early : this.start(work, this.due)
@@ -121,7 +130,7 @@ export class ReadAhead<A> {
     this.due.delete(message)
     this.closeWindow()
     this.alone.add(message)
-    return prepare(message, this.deps.decoder.decode, this.settings)
+    return prepareAgain(message, this.deps.decoder.decode, this.settings)
   }
 
   /** Called when a message has left the queue for good, or its decoding has a result. */
@@ -148,6 +157,7 @@ export class ReadAhead<A> {
     if (queued.size === 0) {
       const ahead = queue.upcoming(maxWindow * windowsPerSearch)
       const first = ahead.findIndex((message) => this.workFor(message) !== undefined)
+      // The first message with work can be in the window only when at most `maxWindow` - 1 others are before it.
       this.nextSearch = queue.taken + (first < 0 ? ahead.length : first + 1) - maxWindow
       if (first < 0) return none
     }
@@ -202,13 +212,16 @@ export class ReadAhead<A> {
       trial.outcome.resolve(Effect.undefined)
     }
     const services = Context.add(Fiber.getCurrent()!.context, OnTentativeFailure, fail)
-    Effect.runForkWith(services)(Effect.withFiber((fiber) => {
-      trial.fiber = fiber
-      return Effect.matchCause(effect, {
-        onSuccess: (finish) => trial.outcome.resolve(Effect.succeed(finish)),
-        onFailure: fail
-      })
-    }))
+    this.deps.fork(
+      Effect.withFiber((fiber) => {
+        trial.fiber = fiber
+        return Effect.matchCause(effect, {
+          onSuccess: (finish) => trial.outcome.resolve(Effect.succeed(finish)),
+          onFailure: fail
+        })
+      }),
+      services
+    )
     return trial
   }
 

@@ -6,7 +6,7 @@ import { syncBuiltinESMExports } from "node:module"
 import nodeZlib, { deflateSync } from "node:zlib"
 import { Codec, Consumer, PulsarError, Reader, Topic } from "../../../src/index.ts"
 import { fork, pass, storedOn, test } from "../../guarantees/support.ts"
-import { settle } from "../../support/consuming.ts"
+import { settle, valuesOf } from "../../support/consuming.ts"
 import { stepUntil } from "../../support/eventually.ts"
 import { logs } from "../../support/logs.ts"
 import { topicName } from "../../support/memoryClient.ts"
@@ -260,4 +260,62 @@ test("a decoding that fails after a reconnect makes a dead letter on a non-persi
   it.broker.dropConnections()
   yield* pass(6)
   assert.deepStrictEqual(storedOn(it.broker, "letters"), ["a"])
+})
+
+test("a reader keeps a batched message that is put back after a reconnect", function*({ batch, broker }) {
+  const { codec } = withStep((_, value) => Effect.sleep(value === "a" ? 5000 : 0))
+  batch(["a", "b", "c"])
+  const { readNext } = yield* readerOf(codec)
+  yield* fork(Effect.delay(Effect.sync(() => broker.dropConnections()), 500))
+  const waiting = yield* fork(readNext)
+  yield* Effect.andThen(pass(3), Fiber.interrupt(waiting))
+  assert.deepStrictEqual(valuesOf((yield* waitFor(Effect.replicateEffect(readNext, 2), 6))!), ["a", "b"])
+})
+
+for (const [seconds, order] of [[0.5, ["released", "closed"]], [3, ["closed", "released"]]] as const) {
+  test(`a close waits a second for a step's finalizer that takes ${seconds} s`, function*({ consumeAs, plain }) {
+    const events: Array<string> = []
+    const release = Effect.delay(Effect.sync(() => events.push("released")), seconds * 1000)
+    plain("a")
+    yield* fork(Effect.scoped(Effect.gen(function*() {
+      yield* Effect.addFinalizer(() => Effect.sync(() => events.push("closed")))
+      const consumer = yield* consumeAs(withStep(() => Effect.ensuring(Effect.never, release)).codec)
+      yield* Effect.andThen(Effect.forkScoped(consumer.run(() => Effect.void)), Effect.sleep(2000))
+    })))
+    yield* pass(7)
+    assert.deepStrictEqual(events, [...order])
+  })
+}
+
+describe("a codec that transfers its payload's buffer", () => {
+  const transferring = (step: (run: number) => Effect.Effect<unknown, PulsarError.DecodeError>) => {
+    const lengths: Array<number> = []
+    const decode = (bytes: Uint8Array | null) => {
+      const moved = structuredClone(bytes!, { transfer: [bytes!.buffer as ArrayBuffer] })
+      return Effect.as(step(lengths.push(moved.length) - 1), moved.length)
+    }
+    return { codec: { ...Codec.int32, schemaInfo: undefined, decode }, lengths }
+  }
+  const parts = ["a".repeat(100_000), "b".repeat(100_000)]
+  const options = { type: "shared", nackDelay: 100, onUndecodable: "ack" } as const
+
+  for (const decodeConcurrency of [1, 4]) {
+    test(`outlives its call, with decodeConcurrency ${decodeConcurrency}`, function*({ chunk, consumeAs }) {
+      const { codec, lengths } = transferring(() => Effect.sleep(1500))
+      for (const uuid of "uvwx") for (const id of [0, 1]) chunk(uuid, id, parts)
+      const consumer = yield* consumeAs(codec, { ...options, decodeConcurrency })
+      const got = (yield* Effect.replicateEffect(waitFor(consumer.receive, 1), 8)).filter((it) => it !== undefined)
+      assert.deepStrictEqual([got.map((it) => it.redeliveryCount), lengths.length], [[0, 0, 0, 0], 4])
+    })
+  }
+
+  test("gets a redelivery instead of a second try with no bytes", function*({ chunk, consumeAs }) {
+    const { codec, lengths } = transferring((run) =>
+      Effect.andThen(Effect.sleep(1500), run === 0 ? broken : Effect.void)
+    )
+    for (const id of [0, 1]) chunk("u", id, parts)
+    const consumer = yield* consumeAs(codec, options)
+    const got = (yield* Effect.replicateEffect(waitFor(consumer.receive, 1), 6)).filter((it) => it !== undefined)
+    assert.deepStrictEqual([got.map((it) => it.redeliveryCount), lengths], [[1], [200_000, 200_000]])
+  })
 })

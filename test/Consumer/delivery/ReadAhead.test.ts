@@ -293,6 +293,17 @@ describe("the application's code", () => {
     assert.deepStrictEqual([valuesOf(got), seen], [values, []])
   })
 
+  test("with decodeConcurrency, a synchronous failure before a message's turn doesn't count", function*(it) {
+    let handled = 0
+    const early = () => new PulsarError.DecodeError({ message: "too early" })
+    const decode = (bytes: Uint8Array | null) =>
+      Number(Buffer.from(bytes!)) > handled ? Effect.fail(early()) : Codec.string.decode(bytes)
+    for (const value of "01234") it.plain(value)
+    const consumer = yield* it.consumeAs({ ...Codec.string, decode }, { decodeConcurrency: 4, onUndecodable: "ack" })
+    yield* Effect.all([settle, fork(consumer.run(() => Effect.sync(() => handled++))), settle])
+    assert.strictEqual(handled, 5)
+  })
+
   test("a codec's own failure fetches nothing again", function*(it) {
     const decode = (bytes: Uint8Array | null) =>
       Effect.filterOrFail(
