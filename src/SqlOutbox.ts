@@ -14,6 +14,7 @@ import type { SqlClient } from "effect/sql/SqlClient"
 import { isSqlError, type SqlError } from "effect/sql/SqlError"
 import { randomUUID } from "node:crypto"
 import type { Unsent } from "./Codec.ts"
+import { cleanUpWithin } from "./internal/runDetached.ts"
 import * as O from "./options/rules.ts"
 import * as Producer from "./Producer.ts"
 import type { PulsarClient } from "./PulsarClient.ts"
@@ -283,9 +284,12 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
         return PulsarError.notAllowed("send", message, topic)
       }
       const progress: Progress = { payloads: [], insertsBegun: 0 }
-      return Effect.onError(
-        inOrder(level, (turn) => store(progress, turn, values, sendOptions)),
-        (cause) => reportUnsent(progress.payloads, unsentOf(cause, progress, topic))
+      return Effect.uninterruptibleMask((restore) =>
+        Effect.onError(
+          restore(inOrder(level, (turn) => store(progress, turn, values, sendOptions))),
+          (cause) =>
+            cleanUpWithin(reportUnsent(progress.payloads, unsentOf(cause, progress, topic)), "30 seconds", restore)
+        )
       )
     })
 

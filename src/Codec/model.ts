@@ -58,6 +58,9 @@ export interface Codec<A, I = A> {
   /**
    * Called when a payload from `encode` was not sent, or may not have been, also because its transaction has not committed.
    * A codec that stores data outside the message can clean up here.
+   *
+   * A failed call waits for it only for a time, and then leaves it running: a send for `sendTimeout`, a transaction for
+   * `operationTimeout`, and an outbox's send for 30 seconds.
    */
   readonly onUnsent?: ((bytes: Uint8Array, unsent: Unsent) => Effect.Effect<void>) | undefined
   /** @internal False if `onUnsent` does nothing for a payload, so that a transaction needn't keep it in memory. */

@@ -7,6 +7,7 @@ import * as Exit from "effect/Exit"
 import * as Metric from "effect/Metric"
 import { byConvention, counter, gauge, updateMetric } from "../internal/metricNames.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
+import { cleanUpWithin } from "../internal/runDetached.ts"
 import { beginningWith } from "../internal/spanProperties.ts"
 import * as O from "../options/rules.ts"
 import type { Internals } from "../PulsarClient.ts"
@@ -123,7 +124,7 @@ const run = Effect.fnUntraced(function*<A, E, R>(
       )
     }
   }
-  return yield* Effect.onError(exit, () => transaction.reportUnsent())
+  return yield* Effect.onError(exit, () => cleanUpWithin(transaction.reportUnsent(), client.operationTimeout, restore))
 })
 
 export const transact = <A, E, R>(

@@ -7,6 +7,7 @@ import { shown } from "../ClaimCheck/framing.ts"
 import * as Core from "../ClaimCheckStore.ts"
 import { withoutCredentials } from "../internal/errors/errorText.ts"
 import { rejection } from "./callerStack.ts"
+import { consoleContext } from "./logging.ts"
 import { fromAsync } from "./userCode.ts"
 
 /** The last argument of a store's functions. */
@@ -49,10 +50,11 @@ const failedIn = (operation: ClaimStoreError["operation"], key: string) =>
   })
 
 export const toPlainStore = (core: Core.Store): BuiltInStore => {
+  const run = Effect.runPromiseWith(consoleContext())
   const plain: BuiltInStore = {
-    put: (key, bytes) => Effect.runPromise(core.put(key, bytes)).catch(rejection),
-    get: (key) => Effect.runPromise(core.get(key)).catch(rejection),
-    remove: (key) => Effect.runPromise(core.remove(key)).catch(rejection)
+    put: (key, bytes) => run(core.put(key, bytes)).catch(rejection),
+    get: (key) => run(core.get(key)).catch(rejection),
+    remove: (key) => run(core.remove(key)).catch(rejection)
   }
   counterparts.set(plain, core)
   return plain

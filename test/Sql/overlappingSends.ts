@@ -49,6 +49,18 @@ export const overlappingSends = (test: Suite["test"]) => {
     assert.deepStrictEqual(yield* stored, ["slow", "a", "b"])
   })
 
+  test("an interruption ends a failed send whose onUnsent hangs", function*(sql) {
+    const cleaning = yield* Deferred.make<void>()
+    const codec = {
+      ...Codec.string,
+      onUnsent: () => Effect.andThen(Deferred.succeed(cleaning, undefined), Effect.never)
+    }
+    const outbox = yield* SqlOutbox.make({ topic: Topic.make(topicName(), { codec }) })
+    const sending = yield* start(sql.withTransaction(outbox.send("a", { sequenceId: 1 } as never)))
+    yield* Effect.andThen(Deferred.await(cleaning), Fiber.interrupt(sending))
+    assert.deepStrictEqual(yield* stored, [])
+  })
+
   test("an insert waits for no other outbox, transaction or level, and for nothing inside an encoding", function*(sql) {
     const [slow, late] = [yield* Deferred.make<void>(), yield* Deferred.make<void>()]
     let afterwards: Fiber.Fiber<unknown, unknown> | undefined

@@ -3,8 +3,17 @@
  * `test/promises/waits.test.ts` has the same for promises.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Cause, Clock, Effect, Exit, Fiber, Scope, Stream } from "effect"
-import { ClaimCheck, ClaimCheckStore, Codec, Producer, PulsarClient, PulsarError, Topic } from "../../src/index.ts"
+import { Cause, Clock, Effect, Exit, Fiber, Layer, Scope, Stream } from "effect"
+import {
+  ClaimCheck,
+  ClaimCheckStore,
+  Codec,
+  Producer,
+  PulsarClient,
+  PulsarError,
+  Topic,
+  Transaction
+} from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { Transport } from "../../src/Transport.ts"
 import { filled } from "../support/producing.ts"
@@ -229,6 +238,28 @@ describe("a close waits for the onUnsent that a send has left running", () => {
         assert.strictEqual(saved, 40)
       }))
   )
+})
+
+describe("an aborted transaction whose store hangs in remove", () => {
+  const aborted = Effect.gen(function*() {
+    const services = yield* Layer.build(TestBroker.layer())
+    const producer = yield* Effect.provide(Producer.make({ topic: Topic.make("t", { codec: claims() }) }), services)
+    const work = Transaction.withTransaction(Effect.andThen(sendAll(producer), Effect.fail("no")))
+    const fiber = yield* Effect.forkDetach(Effect.flip(Effect.provide(work, services)))
+    return yield* Effect.as(Effect.sleep("1 second"), fiber)
+  })
+
+  it("fails with its own error after the operation timeout", () =>
+    run(Effect.fnUntraced(function*() {
+      const fiber = yield* aborted
+      assert.closeTo(yield* secondsOf(Fiber.await(fiber)), 29, 1)
+      assert.strictEqual(yield* Fiber.join(fiber), "no")
+    })))
+
+  it("ends a second after an interruption", () =>
+    run(Effect.fnUntraced(function*() {
+      assert.strictEqual(yield* secondsOf(Fiber.interrupt(yield* aborted)), 1)
+    })))
 })
 
 describe("a claim check without a producer", () => {

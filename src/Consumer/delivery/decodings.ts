@@ -8,11 +8,11 @@ import type * as Clock from "effect/Clock"
 import type * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
-import * as Fiber from "effect/Fiber"
+import type * as Fiber from "effect/Fiber"
 import { Completion } from "../../internal/completion.ts"
 import { isEffect } from "../../internal/effectInternals.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
-import { sleepOnEitherClock } from "../../internal/sleepOnEitherClock.ts"
+import { awaitBriefly } from "../../internal/runDetached.ts"
 import type { Delivery, Envelope, Message } from "../../Message.ts"
 import type { Session } from "../messages/deliveredEntry.ts"
 import type { MessageQueue, Undecoded } from "../messages/messageQueue.ts"
@@ -22,9 +22,6 @@ import { ReadAhead, type Settings } from "./readAhead.ts"
 
 /** A call starts an abandoned decoding again if it is older than this, because a step may hang. The limit doubles each time. */
 const firstMaxAgeMillis = 30_000
-
-/** How long a close waits for the finalizers of interrupted steps, which may need services that close after the consumer. */
-const closingMillis = 1000
 
 type Result<A> = Delivery<A> | undefined
 
@@ -84,12 +81,8 @@ export class Decodings<A> {
     return fiber
   }
 
-  /** Waits for the decodings that the close of the receiver queue has ended. */
-  readonly afterClose: Effect.Effect<unknown> = Effect.suspend(() =>
-    this.fibers.size === 0
-      ? Effect.void
-      : Effect.raceFirst(Fiber.awaitAll([...this.fibers]), sleepOnEitherClock(closingMillis))
-  )
+  /** Waits for the finalizers of the steps that a close has interrupted, because their services may close next. */
+  readonly afterClose: Effect.Effect<unknown> = Effect.suspend(() => awaitBriefly([...this.fibers]))
 
   /** The messages for whose decoding a call is waiting. */
   get awaited(): ReadonlyArray<Envelope> {
