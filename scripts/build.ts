@@ -40,7 +40,7 @@ const bundles = {
     // The consumer and the claim check both import these, and neither is to load the other.
     "internal/unframedBytes.ts",
     "ClaimCheck/framing.ts",
-    "ClaimCheck/refusals.ts",
+    "ClaimCheck/fetching.ts",
     // So do the consumer and the admin client.
     "Client/adminServices.ts"
   ],
