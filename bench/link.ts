@@ -111,7 +111,7 @@ export const startByteLink = async (target: string, roundTripMillis: number, meg
       else [isPassing, passing] = [true, pass(data, write).then(() => (isPassing = false, flow()))]
       flow()
     })
-    from.on("close", () => void passing.then(() => setTimeout(() => to.destroy(), roundTripMillis)))
+    from.on("close", () => void passing.then(() => setTimeout(() => to.destroySoon(), roundTripMillis)))
   }
 
   const { port, stop } = await startProxy(target, async (client, dial) => {
