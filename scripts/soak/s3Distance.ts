@@ -110,9 +110,7 @@ export const backlog = async (servers: Servers) => {
   const peaks: Array<number> = []
   for (const count of [100, 1000]) {
     const [claims, before] = [await fill(servers, Array(5).fill(20e6), count), link.counts.bytesDown]
-    // By default glibc keeps freed blocks of up to 32 MiB, which adds about 100 MB in the first minute and would hide a leak.
-    const command = ["env", "MALLOC_MMAP_THRESHOLD_=1048576", ...await link.workerOf(claims, { isListing: true })]
-    const { figures, indexes } = await work(command, claims)
+    const { figures, indexes } = await work(await link.workerOf(claims, { isListing: true }), claims)
     const fetched = (link.counts.bytesDown - before) / claims.bytes
     console.log(
       `${count} claims of 20 MB: a peak of ${Math.round(figures!.peak_rss_mb)} MB, ${
