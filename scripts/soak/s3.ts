@@ -28,13 +28,13 @@ import * as ClaimCheck from "../../src/ClaimCheck.ts"
 import { ClaimCheckStore } from "../../src/ClaimCheckStore.ts"
 import * as Codec from "../../src/Codec.ts"
 import * as S3ClaimStore from "../../src/S3ClaimStore.ts"
+import * as Distance from "../../test/ClaimCheck/s3Distance.ts"
 import { startBroker } from "../../test/pulsar/broker.ts"
 import { run } from "../../test/pulsar/cache.ts"
 import { unpack, whyUnavailable } from "../../test/released/history.ts"
 import { minioProgram, noMinio, startMinio } from "../../test/servers/minio.ts"
 import type { S3Server } from "../../test/servers/s3.ts"
 import { startSeaweed } from "../../test/servers/seaweed.ts"
-import * as Distance from "./s3Distance.ts"
 
 const root = join(import.meta.dirname, "../..")
 type Run = (server: S3Server, env: NodeJS.ProcessEnv) => Promise<void>

@@ -13,7 +13,7 @@ import { atDistance, type Backlog, fill, type Servers, unpackBaseline } from "..
 import type { Command, Figures } from "../../bench/table.ts"
 import type * as Index from "../../src/index.ts"
 import type * as S3 from "../../src/S3ClaimStore.ts"
-import { adminRequest } from "../../test/servers/s3.ts"
+import { adminRequest } from "../servers/s3.ts"
 
 const root = join(import.meta.dirname, "../..")
 
