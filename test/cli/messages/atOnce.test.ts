@@ -1,6 +1,7 @@
 /** What bounds the work that the commands do at once, and where `produce` stops at a failure. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Queue, Stream } from "effect"
+import { TestClock } from "effect/testing"
 import { readAhead } from "../../../src/cli/messages/readAhead.ts"
 import { type Share, sideBySide } from "../../../src/cli/messages/sideBySide.ts"
 import type * as TestBroker from "../../../src/testing/TestBroker.ts"
@@ -97,6 +98,26 @@ describe("reading standard input ahead", () => {
       yield* settle
       assert.strictEqual(read, taken + 5)
       assert.lengthOf(yield* pull, 4)
+    }))
+
+  it.effect.each(
+    [
+      ["a fast link", 10_000, [64, 256, 1024, 4096, 4096]],
+      ["a narrow link", 128, [64, 256, 640, 640, 640]],
+      ["a link that needs a while for one piece", 8, [64, 64, 64, 64, 64]]
+    ] as const
+  )("gives no more than %s passes in five seconds", ([, kibPerSecond, expected]) =>
+    Effect.gen(function*() {
+      const piece = new Uint8Array(64 * 1024)
+      const pull = yield* Stream.toPull(readAhead(Stream.fromEffectRepeat(Effect.succeed(piece))))
+      const groups: Array<number> = []
+      while (groups.length < expected.length) {
+        const kib = 64 * (yield* pull).length
+        groups.push(kib)
+        yield* settle
+        yield* TestClock.adjust(1000 * kib / kibPerSecond)
+      }
+      assert.deepStrictEqual(groups, [...expected])
     }))
 
   it.effect("never waits for more input, passes a larger piece, and fails after what it has read", () =>
