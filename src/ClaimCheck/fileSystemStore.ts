@@ -166,8 +166,12 @@ export const make = Effect.fnUntraced(function*(
         yield* fs.makeDirectory(staged)
         // A rename replaces an empty folder, which another put may be about to use.
         yield* fs.makeDirectory(path.join(staged, second))
-        yield* Effect.catch(fs.rename(staged, path.join(root, first)), (error) =>
-          Effect.mapError(makeSecond, () => error))
+        // Another put may have been faster, and some mounted buckets rename only files.
+        yield* Effect.catchIf(
+          fs.rename(staged, path.join(root, first)),
+          (error) => !isMissing(error),
+          () => Effect.andThen(makeFolder(path.join(root, first)), makeSecond)
+        )
       })))
   }
 

@@ -352,6 +352,24 @@ describe("what operators do to a store's folder", () => {
       )
   )
 
+  it.live.each(ways)(
+    "%s works where a folder can't be renamed, as in a mounted bucket",
+    (way) =>
+      inFolder((folder) =>
+        Effect.gen(function*() {
+          const store = yield* storeWith(folder, (fs) => ({
+            rename: (from, to) =>
+              statSync(from).isDirectory()
+                ? refuse("Unknown", "rename", "ENOTSUP: not supported")()
+                : fs.rename(from, to)
+          }))
+          yield* puts[way](store)
+          assert.isTrue(bytes.equals((yield* store.get(key))!))
+          assert.deepStrictEqual(readdirSync(join(folder, ".incoming")), [])
+        })
+      )
+  )
+
   it.live("no call takes an empty or unreadable folder for a missing object", () =>
     inFolder((home) =>
       Effect.gen(function*() {
