@@ -79,7 +79,8 @@ export interface SqlOutbox<A> {
    *
    * Calls that overlap encode side by side, and insert in the order of the calls. An insert waits only for earlier calls of this
    * outbox in the same transaction, where each nested transaction counts as one of its own. A send from inside a codec or
-   * `messageProperties` waits for no other call.
+   * `messageProperties` waits for no other call. But a codec must not await a later send that was begun outside of it: each
+   * would wait for the other.
    *
    * A claim check's `onSendFailed` applies to a failed `send` and to a rollback. While a transaction with an object is open, that
    * costs five queries a second. An object stays without a warning after a rollback to a savepoint, if the process ends first, or
