@@ -71,10 +71,10 @@ const flags = {
 
 type Input = Command.Command.Config.Infer<typeof flags>
 
-const warnOfCompacted = (input: Input) =>
+const warnOfCompacted = (input: Input, width?: number) =>
   input.compacted ?
     Effect.void :
-    Effect.matchEffect(hasCompactedOnly(input), {
+    Effect.matchEffect(hasCompactedOnly(input, width), {
       onFailure: ({ message }) => Effect.logWarning(`cannot tell whether compacted messages are left out: ${message}`),
       onSuccess: (isFound) =>
         isFound
@@ -158,9 +158,9 @@ const deliveriesOf = Effect.fnUntraced(function*(input: Input, exclude: ExcludeE
     return Stream.concat(Stream.fromArray(found), input.follow ? reader.deliveries : Stream.empty)
   }
   const ends = yield* Effect.scoped(Effect.flatMap(openReader(input, "latest"), (reader) => reader.lastMessageIds))
-  const found = yield* lastMessages(input, ends, input.last.value, matcher(input))
+  const { found, width } = yield* lastMessages(input, ends, input.last.value, matcher(input))
   exclude(isBeforeLast(found, input.last.value))
-  if (found.length < input.last.value) yield* warnOfCompacted(input)
+  if (found.length < input.last.value) yield* warnOfCompacted(input, width)
   const last = Stream.fromArray(found)
   if (!input.follow) return yield* Effect.as(warnOfTransaction(input), last)
   const reader = yield* openReader(

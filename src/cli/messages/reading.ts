@@ -123,13 +123,13 @@ export const compactedOnly = (look: Look) =>
   })
 
 /** Whether {@link compactedOnly} has a message. */
-export const hasCompactedOnly = Effect.fnUntraced(function*(look: Look) {
+export const hasCompactedOnly = Effect.fnUntraced(function*(look: Look, width?: number) {
   let isFound = false
   yield* sideBySide(yield* compactable(look.topic), (topic, share) =>
     isFound ? Effect.void : Effect.map(
       Stream.runHead(compactedOnlyOf({ ...look, ...share, topic, receiverQueueSize: 1 })),
       (first) => void (isFound ||= Option.isSome(first))
-    ))
+    ), width)
   return isFound
 })
 
@@ -207,7 +207,7 @@ const lastOfPartition = Effect.fnUntraced(
 
 /**
  * The last messages of a topic up to the given end of each partition, ordered by publish time. Reads only as far back as
- * necessary.
+ * necessary. `width` is that of {@link sideBySide}.
  */
 export const lastMessages = Effect.fnUntraced(function*(
   look: Look,
@@ -216,7 +216,7 @@ export const lastMessages = Effect.fnUntraced(function*(
   isWanted: (message: Raw) => boolean
 ) {
   let found: Timed<Raw> = []
-  yield* sideBySide(
+  const width = yield* sideBySide(
     [...ends.entries()],
     ([index, { messageId, topic }], share) =>
       Effect.map(lastOfPartition({ ...look, ...share, topic }, messageId, count, isWanted), (own) => {
@@ -224,7 +224,7 @@ export const lastMessages = Effect.fnUntraced(function*(
         if (found.length >= 2 * count) found = inOrder(found).slice(-count)
       })
   )
-  return inOrder(found).slice(-count).map(({ item }) => item)
+  return { found: inOrder(found).slice(-count).map(({ item }) => item), width }
 })
 
 /** As `lastMessages`, on a scalable topic. A reader can't start at an id there, so this takes all messages. */

@@ -30,6 +30,33 @@ it.effect("once 64 MiB are read, the unfinished partitions begin again, eight at
     assert.deepStrictEqual([most, done], [{ withShare: 64, without: 8 }, times(100, Number)])
   }))
 
+it.effect.each(
+  [
+    ["small messages, however far away", 100, 3000, 64],
+    ["large messages on a fast link", 250_000, 400, 64],
+    ["large messages on a slower link", 250_000, 2000, 20],
+    ["large messages on a narrow link", 250_000, 8000, 8]
+  ] as const
+)(
+  "the first partitions show how many can be read at once: %s",
+  ([, bytes, millis, expected]) =>
+    Effect.gen(function*() {
+      let [running, most, done] = [0, 0, 0]
+      const reading = yield* Effect.forkChild(sideBySide(
+        times(100, Number),
+        Effect.fnUntraced(function*(_, { onBytes }) {
+          most = Math.max(most, ++running)
+          yield* Effect.sleep(millis)
+          onBytes?.(bytes)
+          running--
+          done++
+        })
+      ))
+      while (reading.pollUnsafe() === undefined) yield* TestClock.adjust(millis)
+      assert.deepStrictEqual([most, done], [expected, 100])
+    })
+)
+
 describe("produce", () => {
   const texts = times(6000, (i) => String(i).padEnd(1000, "."))
   const inputs = {
