@@ -53,6 +53,9 @@ export const hidesMarkers = (serverVersion: string): boolean => !isBefore(server
 /** Whether a subscribe's mark-delete position reliably shows that the requested position was trimmed. */
 export const showsTrimming = (serverVersion: string): boolean => !isBefore(serverVersion, "3.0")
 
+/** Whether a compacted read that lags can pass over compacted messages after a trim. Pulsar 5 does, and 4.0.8 is the last version known not to. */
+export const passesOverCompacted = (serverVersion: string): boolean => !isBefore(serverVersion, "4.0.9")
+
 /** Whether a subscription that begins at the start of a ledger has the entry before that as its mark-delete position. */
 export const movesMarksToEntries = (serverVersion: string): boolean => !isBefore(serverVersion, "3.0")
 

@@ -26,13 +26,15 @@ interface Deps {
 export class ReaderPosition extends Component<Deps> implements ReaderHooks {
   readsCompacted = this.settings.subscribe.readCompacted === true
   readonly isNamed = this.deps.isNamed
+  readonly seeksItself: boolean = false
   readonly cursor = new ReaderCursor("nonDurable")
   /** The last message that the application has got. The cursor is ahead of it, because a Stream takes messages in groups. */
   lastRead: MessageId | undefined
   private readonly skips = new SkipWatch(this.settings, {
     ...this.deps,
     cursor: this.cursor,
-    readsCompacted: () => this.readsCompacted
+    readsCompacted: () => this.readsCompacted,
+    rereads: () => this.seeksItself
   })
   private lookBack = LookBack.of(this.settings.start)
 

@@ -14,6 +14,7 @@
  * with the next new message. So such a reader resubscribes at a change of ledger if it was behind just there.
  */
 import type * as Clock from "effect/Clock"
+import * as BrokerVersion from "../Client/brokerVersion.ts"
 import type { Last } from "../Client/inquiry/consumerQuestions.ts"
 import { Component } from "../Consumer/session/component.ts"
 import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
@@ -28,6 +29,8 @@ interface Deps {
   readonly clock: Clock.Clock
   readonly cursor: ReaderCursor
   readonly readsCompacted: () => boolean
+  /** Whether a trim makes the reader begin again with the compacted topic, as a table view does. */
+  readonly rereads: () => boolean
 }
 
 interface SuspectGap extends Gap {
@@ -63,8 +66,10 @@ export class SkipWatch extends Component<Deps> {
   private last: EntryId | undefined
   /** Whether a gap that awaits its check may hide compacted messages, whatever the mark. */
   private mayHideCompacted = false
+  private brokerPassesOverCompacted = false
 
-  onLocated({ cursor, from, mark }: Located): void {
+  onLocated({ cursor, from, mark, serverVersion }: Located): void {
+    this.brokerPassesOverCompacted = BrokerVersion.passesOverCompacted(serverVersion)
     if (cursor === "old") return
     if (cursor === "ahead" && (!this.isPrecaution || isEntry(mark!))) {
       this.warn(
@@ -98,7 +103,8 @@ export class SkipWatch extends Component<Deps> {
     if (isNext) return
     const { deps: { cursor, readsCompacted }, last } = this
     const wasBehind = wasFull || (last !== undefined && isBefore(previous, last) && isBefore(last, entry))
-    const mayHideCompacted = wasBehind && entry.ledgerId !== previous.ledgerId && readsCompacted()
+    const mayHideCompacted = wasBehind && entry.ledgerId !== previous.ledgerId && readsCompacted() &&
+      this.brokerPassesOverCompacted
     if (this.isOwnGap(previous, entry, mayHideCompacted)) return
     this.mayHideCompacted ||= mayHideCompacted
     const hadKeptUp = !wasFull && cursor.hasTaken(previous)
@@ -112,13 +118,16 @@ export class SkipWatch extends Component<Deps> {
    * which has not arrived.
    */
   onAnswer({ last, mark }: Last): void {
-    const { previous } = this
+    const { deps: { cursor, rereads }, previous } = this
     this.last = last
-    if (previous === undefined || mark === undefined || this.deps.cursor.gap !== undefined) return
+    if (previous === undefined || mark === undefined || cursor.gap !== undefined) return
     // A wholly trimmed topic has no last message, but the mark-delete position shows where it ended.
     const end = isEntry(last) ? last : mark
     if (isEnd(end) || !isBefore(previous, end) || isBefore(mark, end) || this.isOwnGap(previous, end)) return
-    this.goBack(previous, end, mark, !isEntry(end) && !this.wasFull)
+    const hasTakenAll = cursor.hasTaken(previous)
+    // A resubscribe drops the queued messages, and such a topic can't send them again. A later answer shows the same mark.
+    if (!isEntry(end) && !hasTakenAll && !rereads()) return
+    this.goBack(previous, end, mark, !isEntry(end) && !this.wasFull && hasTakenAll)
   }
 
   private isOwnGap(previous: EntryId, entry: EntryId, needsCheck = false): boolean {

@@ -11,7 +11,7 @@ import { logged } from "../Warnings/support.ts"
 import type { Broker } from "./broker.ts"
 import { across, numbers, readAll, readN, viewBecomes } from "./continuity.ts"
 import { asEntries, tableOn } from "./oldTopics.ts"
-import { needs, testOn } from "./support.ts"
+import { isBefore, needs, testOn } from "./support.ts"
 
 export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () => Admin) =>
   describe(name, () => {
@@ -48,6 +48,33 @@ export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () =
         ({ subscriptions }) =>
           subscriptions[reader.subscription].consumers.some((it) => it.msgOutCounter + it.availablePermits > 1)
       )
+
+    /** Waits until the broker has sent this many messages since the reader's last subscribe. */
+    const untilSent = (reader: Reader.Reader<unknown>, count: number) =>
+      eventually(
+        `${count} sent messages`,
+        () => getAdmin().stats(reader.topic),
+        ({ subscriptions }) => subscriptions[reader.subscription]?.consumers[0]?.msgOutCounter === count
+      )
+
+    test("a reader keeps its queued messages when their ledger is trimmed", () =>
+      Effect.gen(function*() {
+        const { closeLedger, topic, trimAll } = yield* keptTable(numbers(3))
+        const reader = yield* Reader.make({ topic, start: "earliest" })
+        yield* Effect.all([closeLedger(reader), untilSent(reader, 3), trimAll, reader.lastMessageIds])
+        assert.deepStrictEqual(yield* Effect.timeout(readN(reader, 3), "10 seconds"), numbers(3))
+      }))
+
+    test("a lagging reader with readCompacted resubscribes at a new ledger only after Pulsar 4.0.8", () =>
+      Effect.gen(function*() {
+        const { closeLedger, put, topic } = yield* keptTable(["old"])
+        const reader = yield* Reader.make({ topic, start: "earliest", readCompacted: true, receiverQueueSize: 1 })
+        yield* Effect.all([closeLedger(reader), untilFull(reader), put(["new"])])
+        assert.deepStrictEqual(yield* readN(reader, 2), ["old", "new"])
+        const { subscriptions } = yield* Effect.promise(() => getAdmin().stats(topic.name))
+        const sinceSubscribe = subscriptions[reader.subscription].consumers[0].msgOutCounter
+        assert.strictEqual(sinceSubscribe, (yield* isBefore("4.0.9")) ? 2 : 1)
+      }))
 
     for (const newer of [[], ["new"]]) {
       const how = newer.length === 0 ? "by a refresh" : "when a new message follows"
