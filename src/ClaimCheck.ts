@@ -26,7 +26,7 @@ import {
   ClaimStoreError,
   type StoreError
 } from "./ClaimCheck/errors.ts"
-import { contentOf, fetchAhead, fetchObject, mismatch } from "./ClaimCheck/fetching.ts"
+import { fetchAhead, fetchObject, mismatch } from "./ClaimCheck/fetching.ts"
 import * as Framing from "./ClaimCheck/framing.ts"
 import * as StoreCalls from "./ClaimCheck/storeCalls.ts"
 import { ClaimCheckStore, type Store } from "./ClaimCheckStore.ts"
@@ -203,6 +203,11 @@ const findStore = (options: { readonly store?: Store | undefined }, key: string,
               "provide a layer of ClaimCheckStore"
           })
         ))
+
+const contentOf = (bytes: Uint8Array): Effect.Effect<Content.Content> => {
+  const content = Content.of(bytes)
+  return content instanceof Promise ? Effect.promise(() => content) : Effect.succeed(content)
+}
 
 const framingError = ({ key, problem }: { readonly key: string; readonly problem: string }) =>
   new ClaimFramingError({

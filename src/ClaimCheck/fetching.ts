@@ -60,10 +60,17 @@ export const mismatch = (key: string, actual: Content.Content): ClaimLengthError
   })
 }
 
-export const contentOf = (bytes: Uint8Array): Effect.Effect<Content.Content> => {
-  const content = Content.of(bytes)
-  return content instanceof Promise ? Effect.promise(() => content) : Effect.succeed(content)
-}
+const bytesPerTurn = 2 * 1024 * 1024
+
+/** Hashes in turns of the event loop. Hashing on another thread would first copy the object, and so double its memory. */
+const contentOf = Effect.fnUntraced(function*(object: Uint8Array) {
+  const meter = new Content.Meter()
+  for (let at = 0; at < object.length; at += bytesPerTurn) {
+    if (at > 0) yield* Effect.yieldNow
+    meter.add(object.subarray(at, at + bytesPerTurn))
+  }
+  return meter.content()
+})
 
 export const fetchObject = Effect.fnUntraced(
   function*(store: Store, key: string, timeout: Duration.Duration): Effect.fn.Return<Uint8Array, ClaimCheckError> {
