@@ -34,6 +34,8 @@ const job: Job = JSON.parse(process.argv[2])
 const { bucketUrl, count, credentials, serviceUrl, subscription, warmUp = 0 } = job
 
 let next = job.isListing ? undefined : 0
+/** The heap and the buffers, including garbage. Unlike the RSS, it leaves out what the allocator keeps of freed memory. */
+let peak_allocated_mb = 0
 let start = { at: performance.now(), cpu: process.cpuUsage() }
 
 /** Checks the order. Returns whether this is the last message. */
@@ -42,13 +44,17 @@ const handle = ({ properties }: Pick<Message.Message<unknown>, "properties">, va
   assert.equal(index, next ?? index)
   next = index + 1
   if (job.isListing) writeSync(1, `${index} ${crc32(value)}\n`)
+  if (job.isListing) {
+    const { external, heapUsed } = process.memoryUsage()
+    peak_allocated_mb = Math.max(peak_allocated_mb, (external + heapUsed) / 2 ** 20)
+  }
   if (next === warmUp) start = { at: performance.now(), cpu: process.cpuUsage() }
   if (next < count) return false
   const { system, user } = process.cpuUsage(start.cpu)
   // `maxRSS` begins at the size of the parent process, which has written the objects.
   const peak_rss_mb = Number(/VmHWM:\s*(\d+)/.exec(readFileSync("/proc/self/status", "utf8"))![1]) / 1024
   const msgs_per_s = (count - warmUp) / (performance.now() - start.at) * 1000
-  console.log(JSON.stringify({ msgs_per_s, cpu_s: (system + user) / 1e6, peak_rss_mb }))
+  console.log(JSON.stringify({ msgs_per_s, cpu_s: (system + user) / 1e6, peak_rss_mb, peak_allocated_mb }))
   return true
 }
 

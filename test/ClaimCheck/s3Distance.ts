@@ -1,5 +1,5 @@
 /**
- * The runs of `s3.ts` that have 40 ms in front of the broker and the bucket.
+ * The runs of `scripts/soak/s3.ts` that have 40 ms in front of the broker and the bucket.
  */
 import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
 import { Effect, Stream } from "effect"
@@ -17,6 +17,8 @@ import { adminRequest } from "../servers/s3.ts"
 
 const root = join(import.meta.dirname, "../..")
 
+type Peaks = Pick<Figures, "peak_rss_mb"> & { readonly peak_allocated_mb: number }
+
 /** Runs a worker that lists its messages, and checks each against the backlog. `killAt` is the index at which it gets SIGKILL. */
 const work = async ([program, ...args]: Command, { messages }: Backlog, killAt?: number) => {
   const worker = spawn(program, args, {
@@ -25,7 +27,7 @@ const work = async ([program, ...args]: Command, { messages }: Backlog, killAt?:
     killSignal: "SIGKILL"
   })
   const [exit, indexes] = [once(worker, "exit"), [] as Array<number>]
-  let figures: Figures | undefined
+  let figures: Peaks | undefined
   try {
     for await (const line of createInterface({ input: worker.stdout })) {
       if (line.startsWith(`{"`)) figures = JSON.parse(line)
@@ -107,20 +109,18 @@ export const narrow = async (servers: Servers) => {
 
 export const backlog = async (servers: Servers) => {
   using link = await atDistance(servers)
-  const peaks: Array<number> = []
+  const peaks: Array<Peaks> = []
   for (const count of [100, 1000]) {
     const [claims, before] = [await fill(servers, Array(5).fill(20e6), count), link.counts.bytesDown]
     const { figures, indexes } = await work(await link.workerOf(claims, { isListing: true }), claims)
-    const fetched = (link.counts.bytesDown - before) / claims.bytes
-    console.log(
-      `${count} claims of 20 MB: a peak of ${Math.round(figures!.peak_rss_mb)} MB, ${
-        fetched.toFixed(3)
-      } times their bytes`
-    )
+    const [allocated, rss] = [figures!.peak_allocated_mb, figures!.peak_rss_mb].map(Math.round)
+    console.log(`${count} claims of 20 MB: peaks of ${allocated} MB in the heap and buffers, and ${rss} MB of RSS`)
     assert.deepEqual(indexes, allOf(claims))
-    assert.ok(fetched >= 1, "each claim must be fetched")
-    peaks.push(figures!.peak_rss_mb)
+    assert.ok(link.counts.bytesDown - before >= claims.bytes, "each claim must be fetched")
+    peaks.push(figures!)
   }
-  // The collector frees the objects in bursts, so a longer run meets a somewhat higher peak.
-  assert.ok(peaks[1] < peaks[0] + 100)
+  // The collector frees the objects in bursts, so a longer run meets a somewhat higher peak. The RSS also includes freed blocks that the
+  // allocator keeps, and levels off only after some hundred claims.
+  assert.ok(peaks[1].peak_allocated_mb < peaks[0].peak_allocated_mb + 80)
+  assert.ok(peaks[1].peak_rss_mb < peaks[0].peak_rss_mb * 1.5)
 }
