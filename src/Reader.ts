@@ -274,8 +274,10 @@ const open = Effect.fnUntraced(function*<A>(
     startPaused: true
   }, {
     name: options.subscription ?? subscriptionPrefix,
-    positionOf: (session, isLate) =>
-      new Position(session.settings, { afterSubscribe, clock, isLate, isNamed, runFork, session }),
+    positionOf: (session, isLate) => {
+      const hasQueued = (): boolean => queue.has(session)
+      return new Position(session.settings, { afterSubscribe, clock, hasQueued, isLate, isNamed, runFork, session })
+    },
     startOf: (partitions) => startsOf(partitions, start, inclusive, clock.currentTimeMillisUnsafe()),
     startOfNew: (partition) => {
       // Read a new partition from its beginning, unless a `start` function returns a position for it. If the function returns

@@ -21,6 +21,7 @@ interface Deps {
   readonly isLate: boolean
   readonly isNamed: boolean
   readonly afterSubscribe: ReadonlySet<() => void>
+  readonly hasQueued: () => boolean
 }
 
 export class ReaderPosition extends Component<Deps> implements ReaderHooks {

@@ -31,6 +31,8 @@ interface Deps {
   readonly readsCompacted: () => boolean
   /** Whether a trim makes the reader begin again with the compacted topic, as a table view does. */
   readonly rereads: () => boolean
+  /** Whether the receiver queue has messages of this session. */
+  readonly hasQueued: () => boolean
 }
 
 interface SuspectGap extends Gap {
@@ -151,9 +153,12 @@ export class SkipWatch extends Component<Deps> {
       if (cursor.gap !== suspect) return
       const { first, hadKeptUp, markLimit } = suspect
       if (mark === undefined ? !this.hasOwnGaps : isBefore(markLimit, mark)) {
-        return this.goBack(markLimit, first, mark, mark !== undefined && !isEntry(mark) && hadKeptUp)
+        return this.atGap(
+          suspect,
+          () => this.goBack(markLimit, first, mark, mark !== undefined && !isEntry(mark) && hadKeptUp)
+        )
       }
-      if (this.mayHideCompacted) return this.goBack(markLimit, first, undefined, true)
+      if (this.mayHideCompacted) return this.atGap(suspect, () => this.goBack(markLimit, first, undefined, true))
       if (mark === undefined) {
         this.warnOfDoubt(
           "that a gap in the message ids is one of the topic's own",
@@ -164,6 +169,14 @@ export class SkipWatch extends Component<Deps> {
       cursor.gap = this.next = undefined
       if (next !== undefined) this.ask(next)
     })
+  }
+
+  /** Acts once the application has reached a gap. A resubscribe drops the queued messages, which the broker may no longer have. */
+  private atGap(gap: Gap, act: () => void): void {
+    const { cursor, hasQueued } = this.deps
+    if (cursor.gap !== gap) return
+    if (!hasQueued()) return act()
+    cursor.afterNextTake = () => this.atGap(gap, act)
   }
 
   /** Resubscribes the reader before the gap, to get the messages that the broker has skipped. */

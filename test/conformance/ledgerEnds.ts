@@ -65,6 +65,22 @@ export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () =
         assert.deepStrictEqual(yield* Effect.timeout(readN(reader, 3), "10 seconds"), numbers(3))
       }))
 
+    for (const readCompacted of [false, true]) {
+      test(`a reader keeps them when a new message follows, with readCompacted ${readCompacted}`, () =>
+        Effect.gen(function*() {
+          const { closeLedger, put, topic, trimAll } = yield* keptTable(numbers(3))
+          const reader = yield* Reader.make({ topic, start: "earliest", readCompacted })
+          yield* Effect.all([closeLedger(reader), untilSent(reader, 3), trimAll, put(["new"])])
+          const sent = ({ subscriptions }: Awaited<ReturnType<Admin["stats"]>>) =>
+            subscriptions[reader.subscription]?.consumers[0]?.msgOutCounter !== 3
+          yield* Effect.all([
+            eventually("the new message", () => getAdmin().stats(topic.name), sent),
+            reader.lastMessageIds
+          ])
+          assert.deepStrictEqual(yield* Effect.timeout(readN(reader, 4), "10 seconds"), [...numbers(3), "new"])
+        }))
+    }
+
     test("a lagging reader with readCompacted resubscribes at a new ledger only after Pulsar 4.0.8", () =>
       Effect.gen(function*() {
         const { closeLedger, put, topic } = yield* keptTable(["old"])

@@ -201,8 +201,10 @@ export class MessageQueue {
   }
 
   has(session: Session): boolean {
-    const aside = this.aside.get(session.settings.topic) ?? []
-    return [...this.returned, ...aside, ...this.messages].some(({ received }) => received.session === session)
+    for (const part of [this.returned, this.aside.get(session.settings.topic) ?? [], this.messages]) {
+      for (const { received } of part) if (received.session === session) return true
+    }
+    return false
   }
 
   /** Takes all of one session's messages out, and leaves the others in their order. */
