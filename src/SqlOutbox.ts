@@ -231,6 +231,18 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
     return reportUnsent(payloads, { error: PulsarError.alreadyClosed("send", message, topic), isCertain })
   }
 
+  let isWatching = false
+  /** Warns of a long wait for a turn, which never ends if the earlier send's codec awaits this one. One warning serves all that wait. */
+  const watchingOne = (turn: Effect.Effect<void>) =>
+    Effect.suspend(() => {
+      if (isWatching) return turn
+      isWatching = true
+      const awaited = "an earlier send of its transaction, whose codec or store may be slow, or may await a later send"
+      return warnOfWaits(subject, (waitsFor) => Effect.andThen(waitsFor(awaited), turn)).pipe(
+        Effect.ensuring(Effect.sync(() => isWatching = false))
+      )
+    })
+
   const store = Effect.fnUntraced(
     function*(
       progress: Progress,
@@ -242,7 +254,7 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
         const message = "the outbox takes no sequenceId, because deduplication would drop later commits; leave it out"
         return yield* PulsarError.invalidConfig("send", message, topic)
       }
-      yield* turn
+      yield* watchingOne(turn)
       // Call `afterCommit` before the insert. It dies if this fiber has outlived its SQL transaction, and no row must be written
       // then.
       yield* sql.afterCommit(wakeRelays(rows))

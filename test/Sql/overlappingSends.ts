@@ -7,7 +7,7 @@ import { SqlClient } from "effect/sql"
 import { ClaimCheck, ClaimCheckStore, Codec, PulsarError, Topic } from "../../src/index.ts"
 import * as SqlOutbox from "../../src/SqlOutbox.ts"
 import { topicName } from "../conformance/support.ts"
-import { until } from "../support/eventually.ts"
+import { eventually, until } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
 import type { Suite } from "./suite.ts"
 
@@ -85,6 +85,17 @@ export const overlappingSends = (test: Suite["test"]) => {
       yield* stored,
       ["inner", "outer", "other outbox", "savepoint", "other transaction", "slow", "afterwards"]
     )
+  })
+
+  test("sends that wait long for an earlier one draw one warning", function*(sql) {
+    const slow = yield* Deferred.make<void>()
+    const outbox = yield* outboxOf((value) => value === "slow" ? Deferred.await(slow) : undefined)
+    const { lines, within } = logs()
+    const sends = Effect.forEach(["slow", "a", "b"], (value) => outbox.send(value), { concurrency: 3 })
+    const sending = yield* start(within(sql.withTransaction(sends)))
+    yield* eventually("a warning", () => lines.length > 0)
+    yield* Effect.andThen(Deferred.succeed(slow, undefined), Fiber.join(sending))
+    assert.deepStrictEqual(lines.map((line) => line.includes("an earlier send of its transaction")), [true])
   })
 
   test("sendAll encodes 16 values at once, and keeps their order", function*(sql) {
