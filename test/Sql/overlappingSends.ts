@@ -92,7 +92,7 @@ export const overlappingSends = (test: Suite["test"]) => {
     const outbox = yield* outboxOf((value) => value === "slow" ? Deferred.await(slow) : undefined)
     const { lines, within } = logs()
     const sends = Effect.forEach(["slow", "a", "b"], (value) => outbox.send(value), { concurrency: 3 })
-    const sending = yield* start(within(sql.withTransaction(sends)))
+    const sending = yield* Effect.forkScoped(within(sql.withTransaction(sends)))
     yield* eventually("a warning", () => lines.length > 0)
     yield* Effect.andThen(Deferred.succeed(slow, undefined), Fiber.join(sending))
     assert.deepStrictEqual(lines.map((line) => line.includes("an earlier send of its transaction")), [true])
