@@ -74,6 +74,7 @@ export interface Consumer<out A> {
    *   once more.
    * - A call that finds an abandoned decoding older than 30 seconds starts it again, and that limit doubles each time. A
    *   decompression is never started again.
+   * - A Stream that fails with unsettled messages ends the decoding of the next one, because all are decoded again in order.
    * - A close waits up to a second for the finalizers of a step.
    */
   readonly receive: Effect.Effect<Message<A>, PulsarError.PulsarError>

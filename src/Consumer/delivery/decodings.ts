@@ -184,6 +184,11 @@ export class Decodings<A> {
     if (decoding.attempt !== undefined) decoding.attempt.hasCallerLeft = true
   }
 
+  /** Ends the steps for which no call waits. Their messages are decoded anew at their turn. */
+  endAbandoned(): void {
+    for (const [message, { isAwaited }] of this.all) if (!isAwaited && !isPacked(message)) this.end(message)
+  }
+
   /** Ends all work for a message that won't be delivered. */
   end(message: Envelope): void {
     const attempt = this.all.get(message)?.attempt

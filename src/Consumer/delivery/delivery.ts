@@ -45,6 +45,8 @@ interface Settings extends DecodingSettings, Pick<Checked, "receiverQueueSize"> 
 interface TakeOptions {
   /** Called with true when a message's asynchronous decoding begins, and with false when it ends. */
   readonly onDecoding?: ((isDecoding: boolean) => void) | undefined
+  /** Called when a failed or interrupted call has put its messages back. */
+  readonly onPutBack?: (() => void) | undefined
   /** Whether a message must be taken from the receiver queue alone, and not together with other messages. */
   readonly isApart?: ((message: Envelope) => boolean) | undefined
   /** Whether an empty receiver queue means the end of the topic, so that the call ends instead of waiting. */
@@ -135,7 +137,7 @@ export class MessageDelivery<A> implements MessageHolder {
   take<B>(
     max: number,
     keep: (deliveries: Array<Delivery<A>>) => B | undefined,
-    { accepts, isApart, isOver, onDecoding }: TakeOptions = {}
+    { accepts, isApart, isOver, onDecoding, onPutBack }: TakeOptions = {}
   ): Taking<B> {
     const { queue } = this.deps
     return Effect.suspend(() => {
@@ -159,7 +161,10 @@ export class MessageDelivery<A> implements MessageHolder {
           return queue.closed ?? finish()
         })
       }
-      return undoOnFailure(Effect.suspend(look), () => this.putBack(taken))
+      return undoOnFailure(Effect.suspend(look), () => {
+        this.putBack(taken)
+        onPutBack?.()
+      })
     })
   }
 

@@ -5,6 +5,7 @@
 import * as Arr from "effect/Array"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
 import * as Scheduler from "effect/Scheduler"
 import * as Stream from "effect/Stream"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
@@ -52,10 +53,20 @@ export const messageStreams =
         queue.wakeTakers()
       })
       const unsettled = new UnsettledMessages()
-      yield* Effect.addFinalizer(() => Effect.sync(() => messageDelivery.onStreamEnded(unsettled, poison)))
+      let hasFailedUnsettled = false
+      // The next Stream decodes the unsettled messages of a failed one again, and the step of a later message must not run beside them.
+      // An operator's fiber may stop pulling before or after the Stream's end.
+      const onPutBack = () => void (hasFailedUnsettled && messageDelivery.decodings.endAbandoned())
+      yield* Effect.addFinalizer((exit) =>
+        Effect.sync(() => {
+          hasFailedUnsettled = (Exit.hasFails(exit) || Exit.hasDies(exit)) && unsettled.all.length > 0
+          messageDelivery.onStreamEnded(unsettled, poison)
+          onPutBack()
+        })
+      )
       messageDelivery.streams.add(unsettled)
       if (sessions.canEnd) yield* Effect.forkScoped(Effect.andThen(untilBacklogIsEmitted(unsettled, deps), end))
-      const options = { isApart, isOver: () => isOver }
+      const options = { isApart, isOver: () => isOver, onPutBack }
       const clock = yield* Clock.Clock
       const turn = new Turn((yield* Scheduler.Scheduler).makeDispatcher())
       let emitted = 0

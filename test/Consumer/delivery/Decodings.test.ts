@@ -189,6 +189,23 @@ describe("an abandoned decoding", () => {
     assert.deepStrictEqual([message?.value, runs], ["a", { callers: ["first"], interrupted: 0 }])
   })
 
+  for (
+    const [how, end, interrupted] of [["fails", Effect.fail("no"), 1], ["is interrupted", Effect.never, 0]] as const
+  ) {
+    test(
+      `${interrupted ? "ends" : "goes on"} if a Stream with an unsettled message ${how}`,
+      function*({ consumeAs, plain }) {
+        const { codec, runs } = withStep((_, value) => Effect.sleep(value === "b" ? 5000 : 0))
+        for (const value of "ab") plain(value)
+        const { messages, receive } = yield* consumeAs(codec)
+        const buffered = Stream.buffer(messages, { capacity: 8 })
+        yield* waitFor(Effect.ignore(Stream.runForEach(buffered, () => Effect.delay(end, 500))), 1)
+        assert.deepStrictEqual(valuesOf((yield* waitFor(Effect.replicateEffect(receive, 2), 6))!), ["a", "b"])
+        assert.strictEqual(runs.interrupted, interrupted)
+      }
+    )
+  }
+
   test("ends if its message was acknowledged meanwhile", function*({ consumeAs, plain }) {
     const { codec, runs } = withStep((run) => run === 1 ? Effect.never : Effect.void)
     for (const value of "ab") plain(value)
