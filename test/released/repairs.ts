@@ -29,6 +29,15 @@ const repairs: ReadonlyArray<Repair> = [
     edits: [[/calls\.interrupted === all\.length/, "calls.interrupted === 1"]]
   },
   {
+    releases: since("fb49be1b"),
+    file: "test/guarantees/receivingWays.ts",
+    // A client with promises gets its test clock by the same internal map as below. The table keeps its other ways.
+    edits: [
+      [/testServices\.set\(/, `usesInternal("testServices"); $&`],
+      [/$/, `for (const name in ways) if (name.startsWith("async")) delete ways[name];`]
+    ]
+  },
+  {
     releases: since("fa492579"),
     file: "test/conformance/takeover.ts",
     // The test routes a client through its proxy by an internal map, which today's package doesn't share.
