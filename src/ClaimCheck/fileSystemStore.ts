@@ -151,29 +151,15 @@ export const make = Effect.fnUntraced(function*(
 
   const putAtOf = (info: FileSystem.File.Info): number => Option.getOrElse(info.mtime, () => new Date(0)).getTime()
 
-  /** A temporary path. What is there is removed when the scope closes. */
+  /** A temporary file path. The file is removed when the scope closes, unless it was renamed. */
   const temporary: Effect.Effect<string, never, Scope.Scope> = Effect.acquireRelease(
     Effect.sync(() => path.join(writing, randomUUID())),
-    (file) => Effect.ignore(fs.remove(file, { force: true, recursive: true }))
+    (file) => Effect.ignore(fs.remove(file, { force: true }))
   )
 
-  /** A new first subfolder is moved out of `.incoming`. That fails after an unmount, where making it in its place would succeed. */
-  const makeShards = ([first, second]: readonly [string, string]) => {
-    const makeSecond = makeFolder(path.join(root, first, second))
-    return Effect.catchIf(makeSecond, isMissing, () =>
-      Effect.scoped(Effect.gen(function*() {
-        const staged = yield* temporary
-        yield* fs.makeDirectory(staged)
-        // A rename replaces an empty folder, which another put may be about to use.
-        yield* fs.makeDirectory(path.join(staged, second))
-        // Another put may have been faster, and some mounted buckets rename only files.
-        yield* Effect.catchIf(
-          fs.rename(staged, path.join(root, first)),
-          (error) => !isMissing(error),
-          () => Effect.andThen(makeFolder(path.join(root, first)), makeSecond)
-        )
-      })))
-  }
+  /** The first subfolder's path leads through `.incoming`. That fails after an unmount, where the direct path would succeed. */
+  const makeShards = ([first, second]: readonly [string, string]) =>
+    Effect.andThen(makeFolder([writing, "..", first].join(path.sep)), makeFolder(path.join(root, first, second)))
 
   /**
    * Whether an object is there and right. Its modification time is then renewed, so that cleanup keeps it. If that fails, it
@@ -336,9 +322,7 @@ export const make = Effect.fnUntraced(function*(
     for (const name of yield* fs.readDirectory(writing)) {
       const file = path.join(writing, name)
       const info = yield* statOf(file)
-      if (Option.isSome(info) && putAtOf(info.value) < before) {
-        yield* Effect.ignore(fs.remove(file, { recursive: true }))
-      }
+      if (Option.isSome(info) && putAtOf(info.value) < before) yield* Effect.ignore(fs.remove(file))
     }
   }).pipe(Effect.ignore)
 
