@@ -18,7 +18,8 @@ const range = (count: number) => Array.from({ length: count }, (_, i) => i)
 describe.skipIf("missing" in given)("a topic for each tenant", () => {
   if ("missing" in given) return
   const api = admin(given.adminUrl)
-  const test = testOn(() => ofPulsar(given.serviceUrl, given.adminUrl), 60_000 + 300 * tenants)
+  // A broker can hold the load of a topic whose namespace it is unloading for a minute, until its own timeout.
+  const test = testOn(() => ofPulsar(given.serviceUrl, given.adminUrl), 120_000 + 300 * tenants)
 
   test(`${tenants} tenants: every confirmed send is stored, in its key's order`, () =>
     Effect.gen(function*() {
