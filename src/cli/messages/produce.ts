@@ -27,7 +27,7 @@ import { type Copy, idOf, makeCopier } from "./copies.ts"
 import * as Files from "./files.ts"
 import { makeLineReader, noTime } from "./jsonLine.ts"
 import { lines } from "./lines.ts"
-import { readAhead } from "./readAhead.ts"
+import { pacedInput } from "./pacedInput.ts"
 
 const flags = {
   topic: Flags.topic,
@@ -137,7 +137,7 @@ const standardInput = Stream.unwrap(Effect.gen(function*() {
   )
 }))
 
-const inputLines = lines(readAhead(standardInput))
+const inputLines = lines(pacedInput(standardInput))
 
 const producerOptionsOf = (input: Input) => ({
   compression: input.compression,

@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Queue, Stream } from "effect"
 import { TestClock } from "effect/testing"
-import { readAhead } from "../../../src/cli/messages/readAhead.ts"
+import { pacedInput } from "../../../src/cli/messages/pacedInput.ts"
 import { type Share, sideBySide } from "../../../src/cli/messages/sideBySide.ts"
 import type * as TestBroker from "../../../src/testing/TestBroker.ts"
 import { distantBroker } from "../roundTrips.ts"
@@ -120,7 +120,7 @@ describe("reading standard input ahead", () => {
     Effect.gen(function*() {
       let read = 0
       const endless = Stream.fromEffectRepeat(Effect.sync(() => (read++, new Uint8Array(MiB))))
-      const pull = yield* Stream.toPull(readAhead(endless))
+      const pull = yield* Stream.toPull(pacedInput(endless))
       const taken = (yield* pull).length
       yield* settle
       assert.strictEqual(read, taken + 5)
@@ -136,7 +136,7 @@ describe("reading standard input ahead", () => {
   )("gives no more than %s passes in five seconds", ([, kibPerSecond, expected]) =>
     Effect.gen(function*() {
       const piece = new Uint8Array(64 * 1024)
-      const pull = yield* Stream.toPull(readAhead(Stream.fromEffectRepeat(Effect.succeed(piece))))
+      const pull = yield* Stream.toPull(pacedInput(Stream.fromEffectRepeat(Effect.succeed(piece))))
       const groups: Array<number> = []
       while (groups.length < expected.length) {
         const kib = 64 * (yield* pull).length
@@ -151,7 +151,7 @@ describe("reading standard input ahead", () => {
     Effect.gen(function*() {
       const input = yield* Queue.unbounded<Uint8Array, string>()
       const pull = Effect.map(
-        yield* Stream.toPull(readAhead(Stream.fromQueue(input))),
+        yield* Stream.toPull(pacedInput(Stream.fromQueue(input))),
         (all) => all.map((it) => it.length)
       )
       for (const size of [1, 5 * MiB]) {

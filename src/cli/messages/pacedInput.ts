@@ -20,7 +20,7 @@ const roomFor = ({ length }: Uint8Array): number => Math.min(length, maxBytes)
  * Each pull gets a group of the pieces that have been read, and waits only if there is none. The pace of one group sets the size of
  * the next, from 64 KiB to 4 MiB.
  */
-export const readAhead = <E, R>(input: Stream.Stream<Uint8Array, E, R>): Stream.Stream<Uint8Array, E, R> =>
+export const pacedInput = <E, R>(input: Stream.Stream<Uint8Array, E, R>): Stream.Stream<Uint8Array, E, R> =>
   Stream.unwrap(Effect.gen(function*() {
     const room = yield* Semaphore.make(maxBytes)
     const pieces = yield* Queue.unbounded<Uint8Array, E | Cause.Done>()
