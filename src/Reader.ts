@@ -262,6 +262,8 @@ const open = Effect.fnUntraced(function*<A>(
   /** One callback per stream that waits for the topic's end. Each checks whether the end has been reached. */
   const endChecks = new Set<() => void>()
   const afterSubscribe = new Set<() => void>()
+  // Nothing arrives before the consumer is open.
+  let holdsMessagesOf: (session: ConsumerSession) => boolean = () => false
   const { consumer, deadline, messageDelivery, queue, segments, sessions, showIncomplete } = yield* openConsumer<A>({
     ...Struct.pick(options, Struct.keys(receivingRules)),
     topic: given.topic,
@@ -275,7 +277,7 @@ const open = Effect.fnUntraced(function*<A>(
   }, {
     name: options.subscription ?? subscriptionPrefix,
     positionOf: (session, isLate) => {
-      const hasQueued = (): boolean => queue.has(session)
+      const hasQueued = () => holdsMessagesOf(session)
       return new Position(session.settings, { afterSubscribe, clock, hasQueued, isLate, isNamed, runFork, session })
     },
     startOf: (partitions) => startsOf(partitions, start, inclusive, clock.currentTimeMillisUnsafe()),
@@ -289,6 +291,8 @@ const open = Effect.fnUntraced(function*<A>(
     },
     onRead: () => endChecks.forEach((checkEnd) => checkEnd())
   })
+  holdsMessagesOf = (session) =>
+    queue.has(session) || messageDelivery.decodings.awaited.some(({ received }) => received.session === session)
   const { connection, topic } = consumer
   const limit = internals.operationTimeout
   const reading: Reading = isScalable ? new ScalableReading(segments, topic, limit) : classicReading(consumer, sessions)
@@ -456,7 +460,7 @@ const open = Effect.fnUntraced(function*<A>(
       let emitted = new WeakMap<ConsumerSession, MessageId.MessageId>()
       const isDone = (): boolean =>
         targets !== undefined && targets.every((end) => {
-          if (Targets.isStale(end)) return false
+          if (Targets.isStale(end) || Targets.isInterim(end)) return false
           const { last, session } = end
           const position = emitted.get(session)
           return (position !== undefined && MessageId.Order(last, position) <= 0 &&
@@ -521,7 +525,7 @@ const open = Effect.fnUntraced(function*<A>(
             return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed([admitted] as const)
           }
           // A cluster switch shows in the first target. A closed topic affects a single partition, so all are checked here.
-          return Effect.flatMap(targets?.some(Targets.isStale) ? updateTargets : more, () => pull)
+          return Effect.flatMap(targets?.some(Targets.isOutdated) ? updateTargets : more, () => pull)
         }
       )
       yield* Effect.addFinalizer(() => Effect.sync(() => messageDelivery.putBack(taken.slice(at))))

@@ -19,8 +19,8 @@ export class ReaderCursor extends Cursor {
    * held back, and a resubscribe starts before the gap.
    */
   gap: Gap | undefined
-  /** Called once, soon after the next message is taken. */
-  afterNextTake: (() => void) | undefined
+  /** Called once, soon after the next message is taken or decoded. */
+  afterProgress: (() => void) | undefined
   /** The entries that awaited redelivery when the reader last subscribed, and that have not arrived since. */
   private outstanding = new Set<string>()
 
@@ -52,8 +52,12 @@ export class ReaderCursor extends Cursor {
 
   override onTaken(id: MessageId): void {
     if (!isUpTo(id, id.batchIndex, this.taken)) super.onTaken(id)
-    if (this.afterNextTake !== undefined) queueMicrotask(this.afterNextTake)
-    this.afterNextTake = undefined
+    this.onProgress()
+  }
+
+  onProgress(): void {
+    if (this.afterProgress !== undefined) queueMicrotask(this.afterProgress)
+    this.afterProgress = undefined
   }
 
   /** An incomplete chunked message is delivered out of order, so don't rewind to it. Mark only its chunks as needed again. */

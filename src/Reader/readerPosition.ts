@@ -27,17 +27,19 @@ interface Deps {
 export class ReaderPosition extends Component<Deps> implements ReaderHooks {
   readsCompacted = this.settings.subscribe.readCompacted === true
   readonly isNamed = this.deps.isNamed
-  readonly seeksItself: boolean = false
   readonly cursor = new ReaderCursor("nonDurable")
   /** The last message that the application has got. The cursor is ahead of it, because a Stream takes messages in groups. */
   lastRead: MessageId | undefined
   private readonly skips = new SkipWatch(this.settings, {
     ...this.deps,
     cursor: this.cursor,
-    readsCompacted: () => this.readsCompacted,
-    rereads: () => this.seeksItself
+    readsCompacted: () => this.readsCompacted
   })
   private lookBack = LookBack.of(this.settings.start)
+
+  get hasUnread(): boolean {
+    return this.skips.hasUnread
+  }
 
   onLocated(located: Located): void {
     this.skips.onLocated(located)
@@ -53,6 +55,10 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
 
   onArrived(entry: EntryId): void {
     this.skips.onArrived(entry)
+  }
+
+  onDecoded(): void {
+    this.cursor.onProgress()
   }
 
   onExhausted(): void {

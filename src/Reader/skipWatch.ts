@@ -25,13 +25,11 @@ import { isBefore, isEnd } from "../MessageId/entryOrder.ts"
 import type { Gap, ReaderCursor } from "./readerCursor.ts"
 
 interface Deps {
-  readonly session: Pick<ConsumerSession, "inquiry" | "seeking">
+  readonly session: Pick<ConsumerSession, "inquiry" | "isDrained" | "seeking">
   readonly clock: Clock.Clock
   readonly cursor: ReaderCursor
   readonly readsCompacted: () => boolean
-  /** Whether a trim makes the reader begin again with the compacted topic, as a table view does. */
-  readonly rereads: () => boolean
-  /** Whether the receiver queue has messages of this session. */
+  /** Whether messages of this session are in the receiver queue, or are being decoded. */
   readonly hasQueued: () => boolean
 }
 
@@ -69,6 +67,11 @@ export class SkipWatch extends Component<Deps> {
   /** Whether a gap that awaits its check may hide compacted messages, whatever the mark. */
   private mayHideCompacted = false
   private brokerPassesOverCompacted = false
+
+  /** Whether a message has arrived that the application has yet to get. A resubscribe would drop it. */
+  get hasUnread(): boolean {
+    return this.deps.hasQueued() || !this.deps.session.isDrained
+  }
 
   onLocated({ cursor, from, mark, serverVersion }: Located): void {
     this.brokerPassesOverCompacted = BrokerVersion.passesOverCompacted(serverVersion)
@@ -120,16 +123,15 @@ export class SkipWatch extends Component<Deps> {
    * which has not arrived.
    */
   onAnswer({ last, mark }: Last): void {
-    const { deps: { cursor, rereads }, previous } = this
+    const { deps: { cursor }, previous } = this
     this.last = last
     if (previous === undefined || mark === undefined || cursor.gap !== undefined) return
     // A wholly trimmed topic has no last message, but the mark-delete position shows where it ended.
     const end = isEntry(last) ? last : mark
     if (isEnd(end) || !isBefore(previous, end) || isBefore(mark, end) || this.isOwnGap(previous, end)) return
-    const hasTakenAll = cursor.hasTaken(previous)
-    // A resubscribe drops the queued messages, and such a topic can't send them again. A later answer shows the same mark.
-    if (!isEntry(end) && !hasTakenAll && !rereads()) return
-    this.goBack(previous, end, mark, !isEntry(end) && !this.wasFull && hasTakenAll)
+    // Such a topic can't send the unread messages again. A later answer shows the same mark.
+    if (!isEntry(end) && this.hasUnread) return
+    this.goBack(previous, end, mark, !isEntry(end) && !this.wasFull && cursor.hasTaken(previous))
   }
 
   private isOwnGap(previous: EntryId, entry: EntryId, needsCheck = false): boolean {
@@ -176,7 +178,7 @@ export class SkipWatch extends Component<Deps> {
     const { cursor, hasQueued } = this.deps
     if (cursor.gap !== gap) return
     if (!hasQueued()) return act()
-    cursor.afterNextTake = () => this.atGap(gap, act)
+    cursor.afterProgress = () => this.atGap(gap, act)
   }
 
   /** Resubscribes the reader before the gap, to get the messages that the broker has skipped. */

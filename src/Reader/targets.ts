@@ -33,14 +33,25 @@ const departuresOf = ({ position, subscription }: ConsumerSession): number =>
 /** Whether this last message id came from a cluster or a closed topic that the session has since left. */
 export const isStale = ({ departures, session }: Target): boolean => departures !== departuresOf(session)
 
-/** Requests the last message id of each partition, and leaves out the empty partitions. */
+/**
+ * Whether the partition is wholly trimmed, so that the target names no message. The reader then delivers those that it still has,
+ * and asks again. That answer shows whether it has missed more.
+ */
+export const isInterim = ({ last }: Target): boolean => !MessageId.isEntry(last)
+
+const hasUnread = ({ session }: Target): boolean => (session.reader as ReaderPosition).hasUnread
+
+/** Whether a reader that has emitted all its taken messages must replace this target. */
+export const isOutdated = (target: Target): boolean => isStale(target) || (isInterim(target) && !hasUnread(target))
+
+/** Requests the last message id of each partition, and leaves out the empty partitions of which nothing is unread. */
 export const askForAll = (
   sessions: ReadonlyArray<ConsumerSession>,
   limit: Duration.Duration
 ): Effect.Effect<ReadonlyArray<Target>, PulsarError> =>
   Effect.map(
     Effect.forEach([...sessions], (session) => askFor(session, limit), { concurrency: "unbounded" }),
-    (targets) => targets.flat().filter(({ last }) => MessageId.isEntry(last))
+    (targets) => targets.flat().filter((target) => !isInterim(target) || hasUnread(target))
   )
 
 const askFor = (session: ConsumerSession, limit: Duration.Duration): Effect.Effect<Array<Target>, PulsarError> =>
@@ -91,11 +102,11 @@ export const remaining = (
 ): ReadonlyArray<Target> => {
   if (awaited.some(isStale)) return now
   const bySession = new Map(now.map((target) => [target.session, target]))
-  return awaited.flatMap(({ last, session }) => {
-    const target = bySession.get(session)
-    return target === undefined
-      ? []
-      : [{ ...target, last: MessageId.Order(target.last, last) < 0 ? target.last : last }]
+  return awaited.flatMap((old) => {
+    const target = bySession.get(old.session)
+    if (target === undefined) return []
+    const isReplaced = isInterim(old) || isInterim(target) || MessageId.Order(target.last, old.last) < 0
+    return [isReplaced ? target : { ...target, last: old.last }]
   })
 }
 

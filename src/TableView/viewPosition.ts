@@ -6,7 +6,7 @@ import type { EntryId } from "../MessageId.ts"
 import { ReaderPosition } from "../Reader/readerPosition.ts"
 
 export class ViewPosition extends ReaderPosition {
-  override readonly seeksItself = true
+  readonly seeksItself = true
   /** Only a load reads the compacted topic. On a partition that is added later, the view must see the tombstones. */
   override readsCompacted = !this.deps.isLate && this.settings.subscribe.readCompacted === true
   /**

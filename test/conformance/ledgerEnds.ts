@@ -3,7 +3,7 @@
  * of the next ledger, as it is for a reader that has missed nothing.
  */
 import { assert, describe } from "@effect/vitest"
-import { Effect, Latch } from "effect"
+import { Effect, Fiber, Latch, Stream } from "effect"
 import { Reader, TableView, Topic } from "../../src/index.ts"
 import type { Admin } from "../pulsar/admin.ts"
 import { eventually } from "../support/eventually.ts"
@@ -57,6 +57,23 @@ export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () =
         ({ subscriptions }) => subscriptions[reader.subscription]?.consumers[0]?.msgOutCounter === count
       )
 
+    /** A view whose codec waits while `gate` is closed, and then opens `reached`. */
+    const gatedView = Effect.fnUntraced(function*(topic: Topic.Topic<string | null>, receiverQueueSize?: number) {
+      const [gate, reached] = [yield* Latch.make(true), yield* Latch.make()]
+      const decode = (bytes: Uint8Array | null) =>
+        Effect.andThen(gate.isOpen() ? Effect.void : reached.open, gate.whenOpen(topic.codec.decode(bytes)))
+      const slow = Topic.make(topic.name, { codec: { ...topic.codec, decode } })
+      return { gate, reached, view: yield* TableView.make({ topic: slow, receiverQueueSize }) }
+    })
+
+    test("messagesToEnd gives the queued messages of a wholly trimmed topic", () =>
+      Effect.gen(function*() {
+        const { closeLedger, topic, trimAll } = yield* keptTable(numbers(3))
+        const reader = yield* Reader.make({ topic, start: "earliest" })
+        yield* Effect.all([closeLedger(reader), untilSent(reader, 3), trimAll])
+        assert.deepStrictEqual(yield* Stream.runCollect(Stream.map(reader.messagesToEnd, (it) => it.value)), numbers(3))
+      }))
+
     test("a reader keeps its queued messages when their ledger is trimmed", () =>
       Effect.gen(function*() {
         const { closeLedger, topic, trimAll } = yield* keptTable(numbers(3))
@@ -98,16 +115,33 @@ export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () =
       test(`a table view that lags while its topic is compacted and wholly trimmed gets every key ${how}`, () =>
         Effect.gen(function*() {
           const { closeLedger, compact, put, topic, trimAll } = yield* keptTable(["a"])
-          const gate = yield* Latch.make(true)
-          const decode = (bytes: Uint8Array | null) => gate.whenOpen(topic.codec.decode(bytes))
-          const slow = Topic.make(topic.name, { codec: { ...topic.codec, decode } })
-          const view = yield* TableView.make({ topic: slow, receiverQueueSize: 2 })
+          const { gate, view } = yield* gatedView(topic, 2)
           yield* Effect.all([gate.close, put(numbers(30)), closeLedger(view), compact, trimAll, gate.open])
           const expected = asEntries(["a", ...numbers(30), ...newer])
           if (newer.length === 0) yield* view.refresh
           else yield* Effect.andThen(put(newer), viewBecomes(view, expected))
           assert.deepStrictEqual(Object.fromEntries(yield* view.entries), expected)
         }))
+
+      for (const count of [1, 5]) {
+        test(`a table view keeps ${count} undecoded messages of a trimmed ledger ${how}`, () =>
+          Effect.gen(function*() {
+            const { closeLedger, put, topic, trimAll } = yield* keptTable(["a"])
+            const { gate, reached, view } = yield* gatedView(topic)
+            // The broker doesn't send the message again that is being decoded.
+            const areSent = ({ subscriptions }: Awaited<ReturnType<Admin["stats"]>>) =>
+              Object.values(subscriptions).some(({ consumers }) => consumers[0]?.msgOutCounter === count - 1)
+            yield* Effect.all([gate.close, put(numbers(count)), reached.await, closeLedger(view)])
+            yield* Effect.all([eventually("a queue", () => getAdmin().stats(topic.name), areSent), trimAll, put(newer)])
+            const refreshing = yield* Effect.forkChild(newer.length === 0 ? view.refresh : Effect.void)
+            // These round trips share the view's connection, so the view has then had its answer.
+            yield* Effect.scoped(Effect.flatMap(Reader.make({ topic, start: "latest" }), (it) => it.lastMessageIds))
+            yield* Effect.all([gate.open, Fiber.join(refreshing)])
+            const expected = asEntries(["a", ...numbers(count), ...newer])
+            if (newer.length > 0) yield* viewBecomes(view, expected)
+            assert.deepStrictEqual(Object.fromEntries(yield* view.entries), expected)
+          }))
+      }
 
       test(`a lagging reader warns of trimmed messages, with ${newer.length} newer ones`, () =>
         logged((log) =>

@@ -156,6 +156,7 @@ export class MessageDelivery<A> implements MessageHolder {
         onDecoding?.(true)
         return this.decodings.wait(pending, (delivery) => {
           onDecoding?.(false)
+          pending.received.session.position.reader?.onDecoded()
           taken.pop()
           if (delivery !== undefined) taken.push(delivery)
           return queue.closed ?? finish()

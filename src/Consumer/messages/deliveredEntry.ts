@@ -95,6 +95,7 @@ export interface Redelivering {
 /** What a delivered entry asks of its session's position. */
 interface Placing {
   readonly history: Omit<ClusterHistory, "onTaken" | "onSwitch">
+  readonly reader?: { onDecoded(): void } | undefined
   /** Whether the broker redelivers the entry without a request. */
   willBeRedelivered(received: DeliveredEntry): boolean
   /** Whether a seek has moved the subscription since the entry was received. */
