@@ -3,7 +3,7 @@ import { Effect, Fiber, Stream } from "effect"
 import { TestClock } from "effect/testing"
 import { Codec, Producer, PulsarAdmin, Reader, Topic } from "../src/index.ts"
 import * as TestBroker from "../src/testing/TestBroker.ts"
-import { pass } from "./support/consuming.ts"
+import { commandsOf, pass } from "./support/consuming.ts"
 
 it.effect(
   "a reader still gets the messages that the broker skips right after a resubscribe",
@@ -52,3 +52,23 @@ it.effect("messagesToEnd ends at an unfinished message that follows an asynchron
     assert.isDefined(reading.pollUnsafe())
     assert.deepStrictEqual((yield* Fiber.join(reading)).map(({ value }) => value), ["whole"])
   }).pipe(Effect.provide(TestBroker.layer())))
+
+// Pulsar 5.0.2 moves the mark-delete position to the next ledger's start, whether the reader has got the whole ledger or not.
+for (const [when, age, subscribes] of [["promptly", 0, 1], ["late", 5000, 2]] as const) {
+  it.effect(`a reader whose messages arrive ${when} subscribes ${subscribes} times across a ledger's end`, () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      const topic = Topic.make("ledgers", { codec: Codec.string })
+      const producer = yield* Producer.make({ topic, batching: false })
+      yield* (yield* PulsarAdmin.PulsarAdmin).subscriptions.create(topic.name, "keeper")
+      yield* producer.send("old")
+      broker.unload(topic.name)
+      yield* TestClock.adjust(age)
+      const reader = yield* Reader.make({ topic, start: "earliest" })
+      assert.strictEqual((yield* reader.readNext).value, "old")
+      yield* pass(1)
+      yield* producer.send("new")
+      assert.strictEqual((yield* reader.readNext).value, "new")
+      assert.lengthOf(commandsOf(broker, "SUBSCRIBE"), subscribes)
+    }).pipe(Effect.provide(TestBroker.layer({ quirks: { marksNextLedger: true } }))))
+}

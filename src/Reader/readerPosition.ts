@@ -10,6 +10,7 @@ import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
 import type { Located, ReaderHooks } from "../Consumer/session/position/readerHooks.ts"
 import type { EntryId, MessageId } from "../MessageId.ts"
 import type { MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
+import * as Uint64 from "../Protocol/uint64.ts"
 import { LookBack } from "./lookBack.ts"
 import { ReaderCursor } from "./readerCursor.ts"
 import { SkipWatch } from "./skipWatch.ts"
@@ -55,6 +56,10 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
 
   onArrived(entry: EntryId): void {
     this.skips.onArrived(entry)
+  }
+
+  onEntry({ publishTime }: MessageMetadata): void {
+    this.skips.onEntry(Uint64.toNumber(publishTime))
   }
 
   onDecoded(): void {

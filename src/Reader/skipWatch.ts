@@ -8,7 +8,8 @@
  * remains after that is natural.
  *
  * A mark at the start of a later ledger is ambiguous. A broker moves it there when the ledger before is acknowledged, whether by the
- * reader, by a trim or by an expiry (Pulsar 5.0.2 does so at once). So the reader resubscribes then too, once for each ledger.
+ * reader, by a trim or by an expiry (Pulsar 5.0.2 does so at once). Only unsent messages can be skipped, so the reader then resubscribes
+ * only if the broker may have been behind. A needless resubscribe can lose messages on a topic without retention.
  *
  * Pulsar 5 also skips without moving the mark. If a topic is compacted and wholly trimmed under a compacted read that lags, the read goes on
  * with the next new message. So such a reader resubscribes at a change of ledger if it was behind just there.
@@ -33,11 +34,13 @@ interface Deps {
   readonly hasQueued: () => boolean
 }
 
+/** Whether the broker had unsent messages. It may have had some for a reader with permits, under a rate limit or on a narrow link. */
+type Lag = "none" | "possible" | "likely"
+
 interface SuspectGap extends Gap {
   /** The furthest mark-delete position that the reader's own acknowledgements can explain. */
   readonly markLimit: EntryId
-  /** Whether the reader had kept up until the gap. */
-  readonly hadKeptUp: boolean
+  readonly lag: Lag
 }
 
 /**
@@ -45,6 +48,9 @@ interface SuspectGap extends Gap {
  * because a broker expires messages at most once a minute.
  */
 const recheckMillis = 30_000
+
+/** An entry that arrives later than this after its publish time may be part of a backlog. A producer's slow clock only costs a resubscribe. */
+const promptMillis = 1000
 
 const nameOf = (previous: EntryId, entry: EntryId): string => `${keyOf(previous)} ${keyOf(entry)}`
 
@@ -60,6 +66,8 @@ export class SkipWatch extends Component<Deps> {
   private hasOwnGaps = false
   /** Whether the broker has lacked permits since `previous` arrived. */
   private wasFull = false
+  /** Whether `previous` arrived promptly, or has been the topic's last message since. Undefined if it is from before the subscribe. */
+  private wasPrompt: boolean | undefined
   /** Whether the last resubscribe was only for a doubt at a change of ledger. Healthy topics cause that too, so it draws no warning. */
   private isPrecaution = false
   /** The topic's last message at the latest answer. */
@@ -88,12 +96,23 @@ export class SkipWatch extends Component<Deps> {
       ? before(from)
       : mark
     this.previous = start && { ledgerId: start.ledgerId, entryId: BigInt.asIntN(64, start.entryId) }
-    this.next = undefined
+    this.next = this.wasPrompt = undefined
     this.wasFull = this.isPrecaution = this.mayHideCompacted = false
   }
 
   onExhausted(): void {
     this.wasFull = true
+  }
+
+  /** Call it after `onArrived`. */
+  onEntry(publishTime: number): void {
+    this.wasPrompt = this.deps.clock.currentTimeMillisUnsafe() - publishTime < promptMillis
+  }
+
+  private lagAfter(previous: EntryId, wasFull: boolean): Lag {
+    const hasTaken = this.deps.cursor.hasTaken(previous)
+    if (wasFull) return "likely"
+    return (this.wasPrompt ?? hasTaken) ? "none" : hasTaken ? "possible" : "likely"
   }
 
   /** Checks whether entry ids are missing between the previous entry and this one. Call it before `Cursor.onArrived`. */
@@ -112,8 +131,12 @@ export class SkipWatch extends Component<Deps> {
       this.brokerPassesOverCompacted
     if (this.isOwnGap(previous, entry, mayHideCompacted)) return
     this.mayHideCompacted ||= mayHideCompacted
-    const hadKeptUp = !wasFull && cursor.hasTaken(previous)
-    const suspect = { before: cursor.furthest, first: entry, markLimit: previous, hadKeptUp }
+    const suspect = {
+      before: cursor.furthest,
+      first: entry,
+      markLimit: previous,
+      lag: this.lagAfter(previous, wasFull)
+    }
     if (cursor.gap === undefined) this.ask(suspect)
     else this.next ??= suspect
   }
@@ -126,12 +149,14 @@ export class SkipWatch extends Component<Deps> {
     const { deps: { cursor }, previous } = this
     this.last = last
     if (previous === undefined || mark === undefined || cursor.gap !== undefined) return
+    if (isEntry(last) && !isBefore(previous, last)) this.wasPrompt = true
     // A wholly trimmed topic has no last message, but the mark-delete position shows where it ended.
     const end = isEntry(last) ? last : mark
     if (isEnd(end) || !isBefore(previous, end) || isBefore(mark, end) || this.isOwnGap(previous, end)) return
+    if (isEntry(end)) return this.goBack(previous, end, mark, false)
+    const lag = this.lagAfter(previous, this.wasFull)
     // Such a topic can't send the unread messages again. A later answer shows the same mark.
-    if (!isEntry(end) && this.hasUnread) return
-    this.goBack(previous, end, mark, !isEntry(end) && !this.wasFull && cursor.hasTaken(previous))
+    if (lag !== "none" && !this.hasUnread) this.goBack(previous, end, mark, lag === "possible")
   }
 
   private isOwnGap(previous: EntryId, entry: EntryId, needsCheck = false): boolean {
@@ -153,12 +178,10 @@ export class SkipWatch extends Component<Deps> {
     }
     session.inquiry.checkMark(onAsked, (mark) => {
       if (cursor.gap !== suspect) return
-      const { first, hadKeptUp, markLimit } = suspect
-      if (mark === undefined ? !this.hasOwnGaps : isBefore(markLimit, mark)) {
-        return this.atGap(
-          suspect,
-          () => this.goBack(markLimit, first, mark, mark !== undefined && !isEntry(mark) && hadKeptUp)
-        )
+      const { first, lag, markLimit } = suspect
+      const isAmbiguous = mark !== undefined && !isEntry(mark)
+      if (mark === undefined ? !this.hasOwnGaps : isBefore(markLimit, mark) && !(isAmbiguous && lag === "none")) {
+        return this.atGap(suspect, () => this.goBack(markLimit, first, mark, isAmbiguous && lag === "possible"))
       }
       if (this.mayHideCompacted) return this.atGap(suspect, () => this.goBack(markLimit, first, undefined, true))
       if (mark === undefined) {

@@ -38,6 +38,8 @@ export interface ReaderHooks {
   onAnswer(answer: Last): void
   /** Called for each entry, before `Cursor.onArrived`. */
   onArrived(entry: EntryId): void
+  /** Called after `onArrived`, unless the entry is skipped or corrupt. */
+  onEntry(metadata: MessageMetadata): void
   /** Called when a call has the result of an asynchronous decoding. */
   onDecoded(): void
   /** Called when the broker has used the last permit, and gets no new one. */

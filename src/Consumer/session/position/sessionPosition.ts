@@ -149,6 +149,7 @@ export class SessionPosition {
 
   onEntry(metadata: MessageMetadata): void {
     if (this.cursor.isLocal) this.resumeTime.onEntry(metadata)
+    this.reader?.onEntry(metadata)
   }
 
   onTaken(message: EntryMessage): void {
