@@ -13,6 +13,7 @@ import * as Fiber from "effect/Fiber"
 import * as Stream from "effect/Stream"
 import type { ByteSource, Codec, DecodeContext, Unsent } from "../Codec.ts"
 import { immediateExit } from "../internal/effectInternals.ts"
+import { OnCleanupStep } from "../internal/runDetached.ts"
 import { unwrapUnknown } from "../internal/unwrapUnknown.ts"
 import { codecEffect } from "../internal/userResult.ts"
 import * as PulsarError from "../PulsarError.ts"
@@ -164,7 +165,11 @@ export const unsentReporter =
   (kept: ReadonlyArray<Uint8Array | null>, unsent: Unsent): Effect.Effect<void> =>
     onUnsent === undefined ? Effect.void : Effect.forEach(
       kept.filter((bytes) => bytes !== null),
-      (bytes) => around(Effect.suspend(() => codecEffect(onUnsent(bytes, unsent))), made),
+      (bytes) =>
+        Effect.andThen(
+          around(Effect.suspend(() => codecEffect(onUnsent(bytes, unsent))), made),
+          OnCleanupStep.useSync((onStep) => onStep())
+        ),
       { discard: true }
     )
 

@@ -60,7 +60,8 @@ export interface Codec<A, I = A> {
    * A codec that stores data outside the message can clean up here.
    *
    * A failed call waits for it only for a time, and then leaves it running: a send for `sendTimeout`, a transaction for
-   * `operationTimeout`, and an outbox's send for 30 seconds.
+   * `operationTimeout`, and an outbox's send for 30 seconds. After an interruption, a send leaves the wait to its producer's close.
+   * The other two then stop waiting after a second in which no call of it has ended.
    */
   readonly onUnsent?: ((bytes: Uint8Array, unsent: Unsent) => Effect.Effect<void>) | undefined
   /** @internal False if `onUnsent` does nothing for a payload, so that a transaction needn't keep it in memory. */

@@ -3,6 +3,7 @@
  *
  * When the caller stops waiting, that fiber is interrupted but not awaited, because it may be uninterruptible.
  */
+import * as Context from "effect/Context"
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
@@ -26,12 +27,29 @@ export const runDetached = <A, E, R>(effect: Effect.Effect<A, E, R>): Effect.Eff
 export const awaitBriefly = (fibers: ReadonlyArray<Fiber.Fiber<unknown, unknown>>): Effect.Effect<unknown> =>
   fibers.length === 0 ? Effect.void : Effect.raceFirst(Fiber.awaitAll(fibers), sleepOnEitherClock("1 second"))
 
-/** Waits for a cleanup until `limit` or shortly after an interruption, and then leaves it running. `restore` allows the interruption. */
-export const cleanUpWithin = (
+/** Is told of each finished step of a cleanup. */
+export const OnCleanupStep = Context.Reference<() => void>("effect-pulsar/OnCleanupStep", {
+  defaultValue: () => () => {}
+})
+
+/**
+ * Waits for a cleanup until `limit`, and then leaves it running. After an interruption, which `restore` allows, the wait also ends
+ * with a second in which no step has finished.
+ */
+export const cleanUpWithin = Effect.fnUntraced(function*(
   cleanup: Effect.Effect<void>,
   limit: Duration.Input,
   restore: <A>(effect: Effect.Effect<A>) => Effect.Effect<A>
-): Effect.Effect<unknown> =>
-  Effect.flatMap(Effect.forkDetach(cleanup, { startImmediately: true }), (fiber) =>
-    fiber.pollUnsafe() ??
-      Effect.onInterrupt(restore(Effect.timeoutOption(Fiber.join(fiber), limit)), () => awaitBriefly([fiber])))
+) {
+  let hasProgressed = false
+  const counted = Effect.provideService(cleanup, OnCleanupStep, () => hasProgressed = true)
+  const fiber = yield* Effect.forkDetach(counted, { startImmediately: true })
+  const whileItProgresses: Effect.Effect<void> = Effect.suspend(() => {
+    hasProgressed = false
+    return Effect.flatMap(awaitBriefly([fiber]), () => hasProgressed ? whileItProgresses : Effect.void)
+  })
+  yield* fiber.pollUnsafe() ?? Effect.onInterrupt(
+    restore(Effect.timeoutOption(Fiber.join(fiber), limit)),
+    () => Effect.timeoutOption(whileItProgresses, limit)
+  )
+})

@@ -262,6 +262,18 @@ describe("an aborted transaction whose store hangs in remove", () => {
     })))
 })
 
+it("an interrupted transaction removes all its objects from a store that is only far away", () =>
+  run(Effect.fnUntraced(function*() {
+    const services = yield* Layer.build(TestBroker.layer())
+    let removed = 0
+    const codec = claims(storeWith({ remove: () => Effect.delay(Effect.sync(() => void removed++), "100 millis") }))
+    const producer = yield* Effect.provide(Producer.make({ topic: Topic.make("t", { codec }) }), services)
+    const work = Transaction.withTransaction(Effect.andThen(sendAll(producer), Effect.never))
+    const fiber = yield* Effect.forkDetach(Effect.provide(work, services))
+    yield* Effect.andThen(Effect.sleep("1 second"), Fiber.interrupt(fiber))
+    assert.strictEqual(removed, 40)
+  })))
+
 describe("a claim check without a producer", () => {
   const claim = Effect.runSync(Effect.scoped(Effect.flatMap(Effect.void, () => claims().encode(value))))!
   const piecewise = storeWith({ getStream: () => Stream.concat(whole, Stream.fromEffect(hang)) })
