@@ -261,7 +261,10 @@ export const makeAvro = (source: Schema.Top | AvroDefinition, options: AvroOptio
       const json = parseDefinition(own.info.data)
       const known = unitsOfVersions(type!, hasTimes(type!) ? [stored, ...versions].flatMap(avroTypesOf) : [])
       const [latest] = versions
-      const added = latest?.type === "AVRO" && hasJsr310(latest) ? [...jsr310Units(type!, known)] : []
+      // A version without times may be that of a writer that couldn't look at the topic, such as an outbox.
+      const followsJsr310 = latest?.type === "AVRO" &&
+        (hasJsr310(latest) || (hasJsr310(stored) && !avroTypesOf(latest).some(hasTimes)))
+      const added = followsJsr310 ? [...jsr310Units(type!, known)] : []
       const changed = definitionInUnits(json, own.parsed, new Map([...known, ...added]))
       const data = changed === json ? own.info.data : new TextEncoder().encode(formatJson(changed))
       const properties = javaProperties({

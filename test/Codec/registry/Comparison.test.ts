@@ -280,6 +280,7 @@ describe("the unit of a time that the latest version lacks", () => {
     ["a new DateTimeUtc follows JSR-310", [java], payment(Schema.DateTimeUtc), "millis millis"],
     ["a new Date follows JSR-310 where no other time changes", [recordOf({ at: micros }, true)], payment(Schema.Date), "micros millis"],
     ["a new Date follows the latest setting", [java, recordOf({ at: millis, b: "int" })], payment(Schema.Date), "millis micros"],
+    ["a new Date follows an earlier setting if the latest version has no times", [java, recordOf({ b: "int" })], payment(Schema.Date), "millis millis"],
     ["a new Date in a pair follows JSR-310", [inPair({ kind: "", schema: java }).schema], Codec.keyValue(Codec.string, Codec.nullable(payment(Schema.Date))), "millis millis"],
     ["a Date of an earlier version keeps microseconds", [both, java], payment(Schema.Date), "millis micros"],
     ["a Date of a far earlier version keeps microseconds", [both, ...fillers], payment(Schema.Date), "millis micros"],
