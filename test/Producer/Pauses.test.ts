@@ -83,6 +83,14 @@ describe.each(Object.entries(wakings))("a partly written message that goes on wi
 })
 
 describe("a pause", () => {
+  it("is named as the cause if the timeout's timer fires first", () => {
+    const { now, outcomes, send, session } = setUp()
+    send(5000)
+    now.millis += 120_000
+    session.pipeline.sweep()
+    assert.match(outcomes[0], /TimeoutError.*stood still for 120000 ms/)
+  })
+
   it("is noticed before a new connection gets the rest, and the next message is written", () => {
     const { connect, connection, now, outcomes, send, session } = setUp()
     connection.room = 1

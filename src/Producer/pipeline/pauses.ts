@@ -20,10 +20,14 @@ export class Pauses {
 
   /** Any progress of the pipeline counts, because the message may wait behind the bytes of others. */
   onProgress(now: number): void {
+    this.look(now)
+    this.progressedAt = now
+  }
+
+  look(now: number): void {
     if (this.partlyWritten === undefined) return
     const millis = now - this.progressedAt
     if (millis > this.longest) this.found ??= { message: this.partlyWritten, millis }
-    this.progressedAt = now
   }
 
   /** Writes a chunk, unless its message has paused. One reading of the clock serves both steps, so that no pause fits between them. */

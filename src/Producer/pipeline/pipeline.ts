@@ -541,8 +541,14 @@ export class SendPipeline {
 
   /** Fails the sends that have timed out. The session's timer calls it periodically, and says whether its bytes flow. */
   sweep(isFlowing = false): void {
-    creditProgress(this.state, isFlowing ? this.deps.now() : -Infinity)
-    if (failLateSends(this.deps, this.state, this.batch) || this.state.pauses.found !== undefined) this.run()
+    const { deps, state } = this
+    creditProgress(state, isFlowing ? deps.now() : -Infinity)
+    // A pause comes first, or the timeout would blame the broker or the stream for it.
+    state.pauses.look(deps.now())
+    const hasPaused = failPaused(deps, state)
+    const wereLate = failLateSends(deps, state, this.batch)
+    if (hasPaused) this.resending.writable()
+    if (hasPaused || wereLate) this.run()
   }
 
   /** Rejects all new sends with this error. Sends that were already accepted continue. */
