@@ -25,6 +25,7 @@ import { producerJudge } from "../Codec/registry/compatibility.ts"
 import { headerConflictOf, headersOf } from "../Codec/registry/registration.ts"
 import { fromWire, identityOf, type SchemaInfo, toWire } from "../Codec/schemaInfo.ts"
 import { immediateExit } from "../internal/effectInternals.ts"
+import { withTimeLimit } from "../internal/withTimeLimit.ts"
 import type { BaseCommand, Schema } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
 
@@ -156,18 +157,25 @@ export class ProducerSchemas {
     const { topic } = this.settings
     const version = versionOf(versionBytes)
     if (version === undefined || headersOf(own).length === 0) return Effect.void
-    return StartReads.use(({ isDemanding }) =>
-      Effect.suspend(() => get(connection, topic, version)).pipe(
-        // A producer needs no permission to read schemas.
-        Effect.catchIf(isWithheld, () => Effect.undefined),
-        // The session repeats the check only after a retryable error.
-        Effect.retry({ times: 1, while: ({ isRetryable }) => !isRetryable }),
+    // A producer needs no permission to read schemas.
+    const read = Effect.catchIf(
+      Effect.suspend(() => get(connection, topic, version)),
+      isWithheld,
+      () => Effect.undefined
+    )
+    return StartReads.use(({ isDemanding, patience }) => {
+      const limit = isDemanding ? undefined : patience
+      // After any other error the session repeats the check.
+      const isOwnError = ({ isRetryable, reason }: PulsarError.PulsarError) =>
+        !isRetryable || (limit !== undefined && reason._tag !== "ConnectionError")
+      return (limit === undefined ? read : withTimeLimit(read, limit, "getSchema", topic)).pipe(
+        Effect.retry({ times: 1, while: isOwnError }),
         Effect.catchIf(
-          ({ isRetryable }) => !isRetryable && !isDemanding,
+          (error) => isOwnError(error) && !isDemanding,
           (error) => Effect.as(warnOfNoComparison(topic, error), undefined)
         )
       )
-    ).pipe(
+    }).pipe(
       Effect.flatMap((stored) => {
         const message = stored && headerConflictOf(own, fromWire(stored.schema))
         return message === undefined

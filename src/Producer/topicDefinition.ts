@@ -6,7 +6,7 @@ import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import { type IsEnough, isWithheld, type Stored } from "../Client/schemas/schemas.ts"
 import { StartReads, warnOfNoComparison, withStartReads } from "../Client/schemas/startReads.ts"
-import { fetchSchemas, listSchemasSoon, tryFetchSchemas } from "../Client/schemas/storedSchemas.ts"
+import { fetchSchemas, listSchemasSoon, patienceOf, tryFetchSchemas } from "../Client/schemas/storedSchemas.ts"
 import type { Codec } from "../Codec.ts"
 import { listOf } from "../Codec/registry/compatibility.ts"
 import { headersOf } from "../Codec/registry/registration.ts"
@@ -140,7 +140,7 @@ export const warnOfCharset = Effect.fnUntraced(
 
 /** Wraps a producer's start, whose comparison and partitions then share the schema versions that they read. */
 export const sharingReads = <A, E, R>(start: Effect.Effect<A, E, R>): Effect.Effect<A, E, R | PulsarClient> =>
-  PulsarClient.use(({ internals }) => withStartReads(start, internals.clusters))
+  PulsarClient.use(({ internals }) => withStartReads(start, internals.clusters, patienceOf(internals)))
 
 /** The codec, adapted to the schema of the topic with this full name. */
 export const fittedCodec = <A>(topic: string, codec: Codec<any, A>) =>

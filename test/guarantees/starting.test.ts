@@ -93,3 +93,17 @@ describe("after a fault at its start, a producer fails or writes what it writes 
       }).pipe(Effect.provide(TestBroker.layer()), logs().within))
   }
 })
+
+describe("while every read of the schemas fails", () => {
+  for (const [kind, action] of faults) {
+    if (kind === "closed") continue
+    it.effect(`with ${kind}, Avro without times starts, and Avro with times doesn't`, () =>
+      Effect.gen(function*() {
+        const broker = yield* TestBroker.TestBroker
+        const fault = () => broker.on("GET_SCHEMA", "always", action)
+        const timeless: Case = ["", [plain.schemaInfo!], plain, { x: "a" }]
+        assert.deepStrictEqual((yield* trial("a", timeless, fault)).written, (yield* trial("b", timeless)).written)
+        assert.isUndefined((yield* trial("c", writing[0], fault)).written)
+      }).pipe(Effect.provide(TestBroker.layer()), logs().within))
+  }
+})

@@ -4,6 +4,7 @@
  * The sharing ends with the start, and with a switch of the cluster, because a version's number may then name another schema.
  */
 import * as Context from "effect/Context"
+import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Semaphore from "effect/Semaphore"
 import type * as PulsarError from "../../PulsarError.ts"
@@ -24,6 +25,8 @@ interface StartReads {
   readonly remember: (versions: ReadonlyArray<Stored>) => void
   /** Whether the codec must not write after a failed read. */
   isDemanding: boolean
+  /** How long any other codec waits for a read. Undefined outside a start. */
+  readonly patience?: Duration.Duration
 }
 
 export const StartReads = Context.Reference<StartReads>("effect-pulsar/Producer/StartReads", {
@@ -32,7 +35,8 @@ export const StartReads = Context.Reference<StartReads>("effect-pulsar/Producer/
 
 export const withStartReads = <A, E, R>(
   start: Effect.Effect<A, E, R>,
-  clusters: { readonly link: object }
+  clusters: { readonly link: object },
+  patience: Duration.Duration
 ): Effect.Effect<A, E, R> =>
   Effect.suspend(() => {
     const known = new Map<bigint | undefined, ReturnType<typeof getSchema>>()
@@ -55,5 +59,8 @@ export const withStartReads = <A, E, R>(
       link = undefined
       known.clear()
     })
-    return Effect.ensuring(Effect.provideService(start, StartReads, { get, remember, isDemanding: false }), end)
+    return Effect.ensuring(
+      Effect.provideService(start, StartReads, { get, remember, isDemanding: false, patience }),
+      end
+    )
   })

@@ -48,8 +48,10 @@ export const tryFetchSchemas = (
 ): Effect.Effect<Result.Result<ReadonlyArray<Stored>, PulsarError>, PulsarError> =>
   askBroker(client, topic, (connection) => Effect.result(listSchemasSoon(client, connection, topic, count, isEnough)))
 
+/** How long a caller that can do without a schema waits for it. */
+export const patienceOf = ({ operationTimeout }: Pick<Client, "operationTimeout">): Duration.Duration =>
+  Duration.millis(Math.min(5000, Duration.toMillis(operationTimeout) / 2))
+
 /** Like `listSchemas`, and fails if the broker is slow. */
-export const listSchemasSoon = (client: Client, ...args: Parameters<typeof listSchemas>) => {
-  const millis = Math.min(5000, Duration.toMillis(client.operationTimeout) / 2)
-  return withTimeLimit(listSchemas(...args), Duration.millis(millis), "getSchema", args[1])
-}
+export const listSchemasSoon = (client: Client, ...args: Parameters<typeof listSchemas>) =>
+  withTimeLimit(listSchemas(...args), patienceOf(client), "getSchema", args[1])
