@@ -43,8 +43,9 @@ const handle = ({ properties }: Pick<Message.Message<unknown>, "properties">, va
   const index = Number(properties["index"])
   assert.equal(index, next ?? index)
   next = index + 1
-  if (job.isListing) writeSync(1, `${index} ${crc32(value)}\n`)
   if (job.isListing) {
+    writeSync(1, `${index} ${crc32(value)}\n`)
+    globalThis.gc?.()
     const { external, heapUsed } = process.memoryUsage()
     peak_allocated_mb = Math.max(peak_allocated_mb, (external + heapUsed) / 2 ** 20)
   }

@@ -11,7 +11,7 @@
  *
  * - `kill` kills three `run` workers in turn. Every file must arrive whole.
  * - `narrow` sends and receives at 250 KB/s, beside 0.6.0, for which it needs git's history. All must arrive with both.
- * - `backlog` receives 100 and 1,000 claims of 20 MB. The peak of the heap and buffers must be the same, within 80 MB.
+ * - `backlog` receives 100 and 1,000 claims of 20 MB. Without garbage, the peak of the heap and buffers must be the same, within 5 MB.
  *
  * It uses the broker of PULSAR_URL and PULSAR_ADMIN_URL, or starts one.
  *

@@ -107,20 +107,40 @@ export const narrow = async (servers: Servers) => {
   assert.deepEqual((await Promise.allSettled(runs)).filter(({ status }) => status === "rejected"), [])
 }
 
-export const backlog = async (servers: Servers) => {
+/**
+ * Keeps garbage out of the figures. The worker collects it at each message, V8's young generation doesn't grow, and glibc returns
+ * the freed objects to the system.
+ */
+const withoutGarbage = ([node, ...args]: Command): Command => [
+  "env",
+  "MALLOC_MMAP_THRESHOLD_=131072",
+  node,
+  "--expose-gc",
+  "--no-concurrent-array-buffer-sweeping",
+  "--max-semi-space-size=16",
+  ...args
+]
+
+const peaksOf = async (servers: Servers, title: string, adapt = (command: Command) => command) => {
   using link = await atDistance(servers)
-  const peaks: Array<Peaks> = []
+  const peaks: Array<{ readonly allocated: number; readonly rss: number }> = []
   for (const count of [100, 1000]) {
     const [claims, before] = [await fill(servers, Array(5).fill(20e6), count), link.counts.bytesDown]
-    const { figures, indexes } = await work(await link.workerOf(claims, { isListing: true }), claims)
+    const { figures, indexes } = await work(adapt(await link.workerOf(claims, { isListing: true })), claims)
     const [allocated, rss] = [figures!.peak_allocated_mb, figures!.peak_rss_mb].map(Math.round)
-    console.log(`${count} claims of 20 MB: peaks of ${allocated} MB in the heap and buffers, and ${rss} MB of RSS`)
+    console.log(`${count} claims, ${title}: peaks of ${allocated} MB in the heap and buffers, and ${rss} MB of RSS`)
     assert.deepEqual(indexes, allOf(claims))
     assert.ok(link.counts.bytesDown - before >= claims.bytes, "each claim must be fetched")
-    peaks.push(figures!)
+    peaks.push({ allocated, rss })
   }
-  // The collector frees the objects in bursts, so a longer run meets a somewhat higher peak. The RSS also includes freed blocks that the
-  // allocator keeps, and levels off only after some hundred claims.
-  assert.ok(peaks[1].peak_allocated_mb < peaks[0].peak_allocated_mb + 80)
-  assert.ok(peaks[1].peak_rss_mb < peaks[0].peak_rss_mb * 1.5)
+  return peaks
+}
+
+export const backlog = async (servers: Servers) => {
+  const [few, many] = await peaksOf(servers, "without garbage", withoutGarbage)
+  assert.ok(many.allocated < few.allocated + 5)
+  assert.ok(many.rss < few.rss + 60)
+  // By default, a longer run meets a higher peak of garbage, and Node keeps more of the memory that is freed.
+  const [short, long] = await peaksOf(servers, "with Node's defaults")
+  assert.ok(long.rss < short.rss * 1.5)
 }
