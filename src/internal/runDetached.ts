@@ -3,10 +3,12 @@
  *
  * When the caller stops waiting, that fiber is interrupted but not awaited, because it may be uninterruptible.
  */
+import * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
-import type * as Duration from "effect/Duration"
+import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
+import { monotonicMillis } from "./monotonicMillis.ts"
 import { sleepOnEitherClock } from "./sleepOnEitherClock.ts"
 
 /** Forks the effect and passes its fiber to `use`. When `use` ends, the fiber is interrupted without waiting. */
@@ -41,6 +43,8 @@ export const cleanUpWithin = Effect.fnUntraced(function*(
   limit: Duration.Input,
   restore: <A>(effect: Effect.Effect<A>) => Effect.Effect<A>
 ) {
+  const clock = yield* Clock.Clock
+  const deadline = monotonicMillis(clock) + Duration.toMillis(limit)
   let hasProgressed = false
   const counted = Effect.provideService(cleanup, OnCleanupStep, () => hasProgressed = true)
   const fiber = yield* Effect.forkDetach(counted, { startImmediately: true })
@@ -50,6 +54,6 @@ export const cleanUpWithin = Effect.fnUntraced(function*(
   })
   yield* fiber.pollUnsafe() ?? Effect.onInterrupt(
     restore(Effect.timeoutOption(Fiber.join(fiber), limit)),
-    () => Effect.timeoutOption(whileItProgresses, limit)
+    () => Effect.timeoutOption(whileItProgresses, Math.max(0, deadline - monotonicMillis(clock)))
   )
 })
