@@ -298,8 +298,14 @@ const open = Effect.fnUntraced(function*<A>(
   const reading: Reading = isScalable ? new ScalableReading(segments, topic, limit) : classicReading(consumer, sessions)
   const { checkpoint, horizon, seek } = reading
 
+  let interimAnswers = 0
   /** Fetches the last message id of each partition that has messages. */
-  const lastIds = Effect.suspend(() => Targets.askForAll(sessions, limit))
+  const lastIdsOf = (some: ReadonlyArray<ConsumerSession>) =>
+    Effect.map(Targets.askForAll(some, limit), (targets) => {
+      if (targets.some(({ isInterim }) => isInterim)) interimAnswers++
+      return targets
+    })
+  const lastIds = Effect.suspend(() => lastIdsOf(sessions))
 
   const confirmEnd = Effect.suspend(() => {
     const oneOfEachTopic = new Map(sessions.map((session) => [session.settings.baseTopic, session])).values()
@@ -460,10 +466,10 @@ const open = Effect.fnUntraced(function*<A>(
       let emitted = new WeakMap<ConsumerSession, MessageId.MessageId>()
       const isDone = (): boolean =>
         targets !== undefined && targets.every((end) => {
-          if (Targets.isStale(end) || Targets.isInterim(end)) return false
+          if (Targets.isStale(end)) return false
           const { last, session } = end
           const position = emitted.get(session)
-          return (position !== undefined && MessageId.Order(last, position) <= 0 &&
+          return (position !== undefined && Targets.isAtLast(end, position) &&
             !session.reader!.cursor.wantsUpTo(last)) ||
             (at === taken.length &&
               Targets.isReached(end, queue.isEmpty && (!showsIncomplete || session.chunks.isIdle)))
@@ -480,7 +486,7 @@ const open = Effect.fnUntraced(function*<A>(
       const findTargets = Effect.gen(function*() {
         if (ahead!.isOutdated()) ahead = yield* horizon
         const ending = ahead!.sessions()
-        targets = ending && (yield* Targets.askForAll(ending, limit))
+        targets = ending && (yield* lastIdsOf(ending))
       })
       if (toEnd) yield* findTargets
 
@@ -525,14 +531,14 @@ const open = Effect.fnUntraced(function*<A>(
             return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed([admitted] as const)
           }
           // A cluster switch shows in the first target. A closed topic affects a single partition, so all are checked here.
-          return Effect.flatMap(targets?.some(Targets.isOutdated) ? updateTargets : more, () => pull)
+          return Effect.flatMap(targets?.some(Targets.isStale) ? updateTargets : more, () => pull)
         }
       )
       yield* Effect.addFinalizer(() => Effect.sync(() => messageDelivery.putBack(taken.slice(at))))
       return Stream.fromPull(Effect.succeed(pull))
     }))
 
-  const forEach: Internals<A>["forEach"] = (use, toEnd) =>
+  const onePass: Internals<A>["forEach"] = (use, toEnd) =>
     Stream.runForEachArray(
       stream((delivery) => {
         const admitted = admitDecoded(delivery, true)
@@ -542,6 +548,13 @@ const open = Effect.fnUntraced(function*<A>(
       }, toEnd),
       (used) => used.length < 100 ? Effect.void : Effect.yieldNow
     )
+
+  /** A view must learn whether it has missed messages, so it asks again after an interim answer. */
+  const forEach: Internals<A>["forEach"] = (use, toEnd) =>
+    Effect.suspend(() => {
+      const before = interimAnswers
+      return Effect.flatMap(onePass(use, toEnd), () => interimAnswers === before ? Effect.void : forEach(use, toEnd))
+    })
 
   const reader = withInspection<Reader<A>>({
     topic,

@@ -72,3 +72,20 @@ for (const [when, age, subscribes] of [["promptly", 0, 1], ["late", 5000, 2]] as
       assert.lengthOf(commandsOf(broker, "SUBSCRIBE"), subscribes)
     }).pipe(Effect.provide(TestBroker.layer({ quirks: { marksNextLedger: true } }))))
 }
+
+it.effect("messagesToEnd of a wholly trimmed topic ends after its queue, although a producer stays ahead", () =>
+  Effect.gen(function*() {
+    const broker = yield* TestBroker.TestBroker
+    const topic = Topic.make("trimmed", { codec: Codec.string })
+    const producer = yield* Producer.make({ topic })
+    const reader = yield* Reader.make({ topic, start: "earliest" })
+    yield* Effect.raceFirst(producer.sendAll(["a", "b", "c"]), Effect.forever(pass(1)))
+    yield* pass(1)
+    for (const stored of broker.broker.cluster.topics.values()) {
+      stored.log.roll(1000)
+      stored.trim()
+    }
+    const publish = Effect.andThen(Effect.sync(() => broker.publishRaw(topic.name, {}, "later")), pass(1))
+    const read = yield* Stream.runCollect(Stream.take(Stream.tap(reader.messagesToEnd, () => publish), 10))
+    assert.deepStrictEqual(read.map(({ value }) => value), ["a", "b", "c"])
+  }).pipe(Effect.provide(TestBroker.layer())))

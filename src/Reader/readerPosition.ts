@@ -38,8 +38,8 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
   })
   private lookBack = LookBack.of(this.settings.start)
 
-  get hasUnread(): boolean {
-    return this.skips.hasUnread
+  get unreadUpTo(): EntryId | undefined {
+    return this.skips.unreadUpTo
   }
 
   onLocated(located: Located): void {

@@ -40,7 +40,6 @@ type Lag = "none" | "possible" | "likely"
 interface SuspectGap extends Gap {
   /** The furthest mark-delete position that the reader's own acknowledgements can explain. */
   readonly markLimit: EntryId
-  readonly lag: Lag
 }
 
 /**
@@ -49,7 +48,7 @@ interface SuspectGap extends Gap {
  */
 const recheckMillis = 30_000
 
-/** An entry that arrives later than this after its publish time may be part of a backlog. A producer's slow clock only costs a resubscribe. */
+/** An entry that arrives later than this after its publish time may be part of a backlog. A producer's clock that is ahead hides as much lag. */
 const promptMillis = 1000
 
 const nameOf = (previous: EntryId, entry: EntryId): string => `${keyOf(previous)} ${keyOf(entry)}`
@@ -66,8 +65,10 @@ export class SkipWatch extends Component<Deps> {
   private hasOwnGaps = false
   /** Whether the broker has lacked permits since `previous` arrived. */
   private wasFull = false
-  /** Whether `previous` arrived promptly, or has been the topic's last message since. Undefined if it is from before the subscribe. */
-  private wasPrompt: boolean | undefined
+  /** Whether `previous` arrived late, and no answer has named it as the topic's last message since. */
+  private wasLate = false
+  /** The worst lag at the gaps that await their check. */
+  private lag: Lag = "none"
   /** Whether the last resubscribe was only for a doubt at a change of ledger. Healthy topics cause that too, so it draws no warning. */
   private isPrecaution = false
   /** The topic's last message at the latest answer. */
@@ -76,9 +77,9 @@ export class SkipWatch extends Component<Deps> {
   private mayHideCompacted = false
   private brokerPassesOverCompacted = false
 
-  /** Whether a message has arrived that the application has yet to get. A resubscribe would drop it. */
-  get hasUnread(): boolean {
-    return this.deps.hasQueued() || !this.deps.session.isDrained
+  /** The last entry that has arrived, if the application has yet to get any message. A resubscribe would drop those. */
+  get unreadUpTo(): EntryId | undefined {
+    return this.deps.hasQueued() || !this.deps.session.isDrained ? this.previous : undefined
   }
 
   onLocated({ cursor, from, mark, serverVersion }: Located): void {
@@ -96,8 +97,12 @@ export class SkipWatch extends Component<Deps> {
       ? before(from)
       : mark
     this.previous = start && { ledgerId: start.ledgerId, entryId: BigInt.asIntN(64, start.entryId) }
-    this.next = this.wasPrompt = undefined
-    this.wasFull = this.isPrecaution = this.mayHideCompacted = false
+    this.next = undefined
+    this.wasFull =
+      this.wasLate =
+      this.isPrecaution =
+      this.mayHideCompacted =
+        false
   }
 
   onExhausted(): void {
@@ -106,13 +111,12 @@ export class SkipWatch extends Component<Deps> {
 
   /** Call it after `onArrived`. */
   onEntry(publishTime: number): void {
-    this.wasPrompt = this.deps.clock.currentTimeMillisUnsafe() - publishTime < promptMillis
+    this.wasLate = this.deps.clock.currentTimeMillisUnsafe() - publishTime > promptMillis
   }
 
   private lagAfter(previous: EntryId, wasFull: boolean): Lag {
-    const hasTaken = this.deps.cursor.hasTaken(previous)
-    if (wasFull) return "likely"
-    return (this.wasPrompt ?? hasTaken) ? "none" : hasTaken ? "possible" : "likely"
+    if (wasFull || !this.deps.cursor.hasTaken(previous)) return "likely"
+    return this.wasLate ? "possible" : "none"
   }
 
   /** Checks whether entry ids are missing between the previous entry and this one. Call it before `Cursor.onArrived`. */
@@ -131,12 +135,9 @@ export class SkipWatch extends Component<Deps> {
       this.brokerPassesOverCompacted
     if (this.isOwnGap(previous, entry, mayHideCompacted)) return
     this.mayHideCompacted ||= mayHideCompacted
-    const suspect = {
-      before: cursor.furthest,
-      first: entry,
-      markLimit: previous,
-      lag: this.lagAfter(previous, wasFull)
-    }
+    const lag = this.lagAfter(previous, wasFull)
+    if (cursor.gap === undefined || this.lag === "none" || lag === "likely") this.lag = lag
+    const suspect = { before: cursor.furthest, first: entry, markLimit: previous }
     if (cursor.gap === undefined) this.ask(suspect)
     else this.next ??= suspect
   }
@@ -149,14 +150,14 @@ export class SkipWatch extends Component<Deps> {
     const { deps: { cursor }, previous } = this
     this.last = last
     if (previous === undefined || mark === undefined || cursor.gap !== undefined) return
-    if (isEntry(last) && !isBefore(previous, last)) this.wasPrompt = true
+    if (isEntry(last) && !isBefore(previous, last)) this.wasLate = false
     // A wholly trimmed topic has no last message, but the mark-delete position shows where it ended.
     const end = isEntry(last) ? last : mark
     if (isEnd(end) || !isBefore(previous, end) || isBefore(mark, end) || this.isOwnGap(previous, end)) return
     if (isEntry(end)) return this.goBack(previous, end, mark, false)
     const lag = this.lagAfter(previous, this.wasFull)
     // Such a topic can't send the unread messages again. A later answer shows the same mark.
-    if (lag !== "none" && !this.hasUnread) this.goBack(previous, end, mark, lag === "possible")
+    if (lag !== "none" && this.unreadUpTo === undefined) this.goBack(previous, end, mark, lag === "possible")
   }
 
   private isOwnGap(previous: EntryId, entry: EntryId, needsCheck = false): boolean {
@@ -178,7 +179,7 @@ export class SkipWatch extends Component<Deps> {
     }
     session.inquiry.checkMark(onAsked, (mark) => {
       if (cursor.gap !== suspect) return
-      const { first, lag, markLimit } = suspect
+      const [{ first, markLimit }, { lag }] = [suspect, this]
       const isAmbiguous = mark !== undefined && !isEntry(mark)
       if (mark === undefined ? !this.hasOwnGaps : isBefore(markLimit, mark) && !(isAmbiguous && lag === "none")) {
         return this.atGap(suspect, () => this.goBack(markLimit, first, mark, isAmbiguous && lag === "possible"))

@@ -25,24 +25,21 @@ export interface Target extends Last {
    * `mark` can't be trusted, because the broker may have skipped entries.
    */
   readonly epoch: number | undefined
+  /**
+   * Whether the partition is wholly trimmed, while the reader still has messages of it. `last` is then the place up to which entries
+   * have arrived. Only a later answer shows whether the reader has missed more.
+   */
+  readonly isInterim: boolean
 }
 
 const departuresOf = ({ position, subscription }: ConsumerSession): number =>
   position.history.switches + subscription.closedTopics
 
+/** A session of a non-persistent topic has no position. */
+const unreadUpTo = ({ reader }: ConsumerSession) => (reader as ReaderPosition | undefined)?.unreadUpTo
+
 /** Whether this last message id came from a cluster or a closed topic that the session has since left. */
 export const isStale = ({ departures, session }: Target): boolean => departures !== departuresOf(session)
-
-/**
- * Whether the partition is wholly trimmed, so that the target names no message. The reader then delivers those that it still has,
- * and asks again. That answer shows whether it has missed more.
- */
-export const isInterim = ({ last }: Target): boolean => !MessageId.isEntry(last)
-
-const hasUnread = ({ session }: Target): boolean => (session.reader as ReaderPosition).hasUnread
-
-/** Whether a reader that has emitted all its taken messages must replace this target. */
-export const isOutdated = (target: Target): boolean => isStale(target) || (isInterim(target) && !hasUnread(target))
 
 /** Requests the last message id of each partition, and leaves out the empty partitions of which nothing is unread. */
 export const askForAll = (
@@ -51,7 +48,7 @@ export const askForAll = (
 ): Effect.Effect<ReadonlyArray<Target>, PulsarError> =>
   Effect.map(
     Effect.forEach([...sessions], (session) => askFor(session, limit), { concurrency: "unbounded" }),
-    (targets) => targets.flat().filter((target) => !isInterim(target) || hasUnread(target))
+    (targets) => targets.flat().filter(({ isInterim, last }) => isInterim || MessageId.isEntry(last))
   )
 
 const askFor = (session: ConsumerSession, limit: Duration.Duration): Effect.Effect<Array<Target>, PulsarError> =>
@@ -63,7 +60,10 @@ const askFor = (session: ConsumerSession, limit: Duration.Duration): Effect.Effe
       // The answer has revealed skipped entries, and the reader is resubscribing for them. Ask again afterwards.
       if (session.state.connection === undefined) return askFor(session, limit)
       const epoch = session.reader?.cursor.gap === undefined ? session.epoch : undefined
-      return Effect.succeed([{ ...answer, session, departures: departuresOf(session), epoch }])
+      const unread = MessageId.isEntry(answer.last) ? undefined : unreadUpTo(session)
+      const last = unread === undefined ? answer.last : new MessageId.MessageId(unread.ledgerId, unread.entryId)
+      const isInterim = unread !== undefined
+      return Effect.succeed([{ ...answer, last, session, departures: departuresOf(session), epoch, isInterim }])
     }
   })
 
@@ -78,6 +78,10 @@ const isAhead = ({ epoch, last, mark, session }: Target): boolean =>
   // ledger.
   (!MessageId.isEntry(mark) && session.reader!.readsCompacted)
 
+/** Whether a delivered message is the partition's last, or a later one. */
+export const isAtLast = ({ isInterim, last }: Target, delivered: MessageId.MessageId): boolean =>
+  isInterim ? isBefore(last, TopicPosition.entryAfter(delivered)) : MessageId.Order(last, delivered) <= 0
+
 /**
  * Whether the reader has delivered everything up to the partition's last message. The mark-delete position alone doesn't
  * prove that, because after a reconnect it may be past queued messages.
@@ -86,6 +90,7 @@ export const isReached = (target: Target, isQueueEmpty: boolean): boolean => {
   const { last, session } = target
   const { cursor, lastRead } = session.reader as ReaderPosition
   if (session.end.isRetired === true && session.end.isReached) return true
+  if (target.isInterim) return unreadUpTo(session) === undefined
   if (cursor.wantsUpTo(last)) return false
   if (lastRead !== undefined && isBefore(last, TopicPosition.entryAfter(lastRead))) return true
   const isIdle = isQueueEmpty && session.isDrained
@@ -102,11 +107,12 @@ export const remaining = (
 ): ReadonlyArray<Target> => {
   if (awaited.some(isStale)) return now
   const bySession = new Map(now.map((target) => [target.session, target]))
-  return awaited.flatMap((old) => {
-    const target = bySession.get(old.session)
+  return awaited.flatMap(({ isInterim, last, session }) => {
+    const target = bySession.get(session)
     if (target === undefined) return []
-    const isReplaced = isInterim(old) || isInterim(target) || MessageId.Order(target.last, old.last) < 0
-    return [isReplaced ? target : { ...target, last: old.last }]
+    return MessageId.Order(target.last, last) < 0
+      ? target
+      : { ...target, last, isInterim: isInterim || target.isInterim }
   })
 }
 
