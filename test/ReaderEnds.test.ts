@@ -73,6 +73,14 @@ for (const [when, age, subscribes] of [["promptly", 0, 1], ["late", 5000, 2]] as
     }).pipe(Effect.provide(TestBroker.layer({ quirks: { marksNextLedger: true } }))))
 }
 
+/** Closes the ledgers and deletes them, while the readers stay connected. */
+const trimAll = ({ broker }: TestBroker.TestBroker) => {
+  for (const topic of broker.cluster.topics.values()) {
+    topic.log.roll(1000)
+    topic.trim()
+  }
+}
+
 it.effect("messagesToEnd of a wholly trimmed topic ends after its queue, although a producer stays ahead", () =>
   Effect.gen(function*() {
     const broker = yield* TestBroker.TestBroker
@@ -81,11 +89,27 @@ it.effect("messagesToEnd of a wholly trimmed topic ends after its queue, althoug
     const reader = yield* Reader.make({ topic, start: "earliest" })
     yield* Effect.raceFirst(producer.sendAll(["a", "b", "c"]), Effect.forever(pass(1)))
     yield* pass(1)
-    for (const stored of broker.broker.cluster.topics.values()) {
-      stored.log.roll(1000)
-      stored.trim()
-    }
+    trimAll(broker)
     const publish = Effect.andThen(Effect.sync(() => broker.publishRaw(topic.name, {}, "later")), pass(1))
     const read = yield* Stream.runCollect(Stream.take(Stream.tap(reader.messagesToEnd, () => publish), 10))
     assert.deepStrictEqual(read.map(({ value }) => value), ["a", "b", "c"])
   }).pipe(Effect.provide(TestBroker.layer())))
+
+for (const [version, goesBack] of [["5.0.2", false], ["4.0.8", true]] as const) {
+  it.effect(`a prompt reader with unread messages ${goesBack ? "goes back" : "reads on"} after a trim on Pulsar ${version}`, () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      const topic = Topic.make("unread", { codec: Codec.string })
+      const reader = yield* Reader.make({ topic, start: "earliest" })
+      broker.publishRaw(topic.name, {}, "old")
+      yield* pass(1)
+      trimAll(broker)
+      broker.publishRaw(topic.name, {}, "new")
+      yield* pass(1)
+      const read = yield* Stream.runCollect(Stream.take(reader.messages, 2))
+      assert.deepStrictEqual(read.map(({ value }) => value), ["old", "new"])
+      assert.strictEqual(commandsOf(broker, "SUBSCRIBE").length > 1, goesBack)
+    }).pipe(
+      Effect.provide(TestBroker.layer({ serverVersion: `Pulsar Server${version}`, quirks: { marksNextLedger: true } }))
+    ))
+}

@@ -56,6 +56,9 @@ export const showsTrimming = (serverVersion: string): boolean => !isBefore(serve
 /** Whether a compacted read that lags can pass over compacted messages after a trim. Pulsar 5 does, and 4.0.8 is the last version known not to. */
 export const passesOverCompacted = (serverVersion: string): boolean => !isBefore(serverVersion, "4.0.9")
 
+/** Whether the mark-delete position moves on to the next ledger's start as soon as a ledger is acknowledged or trimmed. */
+export const marksNextLedger = (serverVersion: string): boolean => !isBefore(serverVersion, "5.0.2")
+
 /** Whether a subscription that begins at the start of a ledger has the entry before that as its mark-delete position. */
 export const movesMarksToEntries = (serverVersion: string): boolean => !isBefore(serverVersion, "3.0")
 

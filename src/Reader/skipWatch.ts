@@ -75,7 +75,7 @@ export class SkipWatch extends Component<Deps> {
   private last: EntryId | undefined
   /** Whether a gap that awaits its check may hide compacted messages, whatever the mark. */
   private mayHideCompacted = false
-  private brokerPassesOverCompacted = false
+  private serverVersion = ""
 
   /** The last entry that has arrived, if the application has yet to get any message. A resubscribe would drop those. */
   get unreadUpTo(): EntryId | undefined {
@@ -83,7 +83,7 @@ export class SkipWatch extends Component<Deps> {
   }
 
   onLocated({ cursor, from, mark, serverVersion }: Located): void {
-    this.brokerPassesOverCompacted = BrokerVersion.passesOverCompacted(serverVersion)
+    this.serverVersion = serverVersion
     if (cursor === "old") return
     if (cursor === "ahead" && (!this.isPrecaution || isEntry(mark!))) {
       this.warn(
@@ -115,8 +115,12 @@ export class SkipWatch extends Component<Deps> {
   }
 
   private lagAfter(previous: EntryId, wasFull: boolean): Lag {
-    if (wasFull || !this.deps.cursor.hasTaken(previous)) return "likely"
-    return this.wasLate ? "possible" : "none"
+    const hasTaken = this.deps.cursor.hasTaken(previous)
+    // Other brokers leave such a mark so rarely that it is worth a resubscribe whenever messages were unread.
+    const mayBePrompt = hasTaken ||
+      (this.deps.cursor.furthest !== undefined && BrokerVersion.marksNextLedger(this.serverVersion))
+    if (!wasFull && !this.wasLate && mayBePrompt) return "none"
+    return hasTaken && !wasFull ? "possible" : "likely"
   }
 
   /** Checks whether entry ids are missing between the previous entry and this one. Call it before `Cursor.onArrived`. */
@@ -132,7 +136,7 @@ export class SkipWatch extends Component<Deps> {
     const { deps: { cursor, readsCompacted }, last } = this
     const wasBehind = wasFull || (last !== undefined && isBefore(previous, last) && isBefore(last, entry))
     const mayHideCompacted = wasBehind && entry.ledgerId !== previous.ledgerId && readsCompacted() &&
-      this.brokerPassesOverCompacted
+      BrokerVersion.passesOverCompacted(this.serverVersion)
     if (this.isOwnGap(previous, entry, mayHideCompacted)) return
     this.mayHideCompacted ||= mayHideCompacted
     const lag = this.lagAfter(previous, wasFull)
