@@ -9,6 +9,7 @@ import * as Exit from "effect/Exit"
 import * as Random from "effect/Random"
 import * as Semaphore from "effect/Semaphore"
 import type { Connection } from "../Client/connection/connection.ts"
+import { isOfEarlierAttempt } from "../Client/connection/serverError.ts"
 import {
   getOrCreateSchema,
   getSchema,
@@ -68,9 +69,11 @@ export class ProducerSchemas {
   create(
     connection: Connection,
     hasSends: () => boolean,
-    request: (schema: Schema | undefined) => Asking<BaseCommand>
+    requestOnce: (schema: Schema | undefined) => Asking<BaseCommand>
   ): Asking<BaseCommand> {
     const { autoProduce, schema, topic } = this.settings
+    const request: typeof requestOnce = (schema) =>
+      Effect.retry(Effect.suspend(() => requestOnce(schema)), { while: isOfEarlierAttempt, times: 3 })
     // If a step after PRODUCER fails, close the producer, which the broker has already created.
     const leaveOnError = <A>(step: Asking<A>) =>
       Effect.tapError(step, () => Effect.sync(() => this.sessionState.leave()))

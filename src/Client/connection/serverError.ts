@@ -225,11 +225,13 @@ export const isAccessFailure = (error: PulsarError.PulsarError): boolean =>
   (error.operation === "connect" || error.reason._tag === "AuthenticationError" || isMissingListener(error))
 
 /**
- * Whether the broker rejected a subscribe only because it still remembers this consumer's earlier, failed subscribe.
+ * Whether the broker rejected a consumer or producer only because it still remembers its earlier, failed attempt.
  * The error code is then that of the earlier failure. The broker forgets it with this response, so a retry can succeed.
  */
 export const isOfEarlierAttempt = ({ reason }: PulsarError.PulsarError): boolean =>
-  reason.message.startsWith("Consumer that failed is already present on the connection")
+  /^(Consumer that failed is already|Producer is already failed to register) present on the connection/.test(
+    reason.message
+  )
 
 /**
  * Whether a producer was fenced by an exclusive producer of the same name. On a reconnect, that is usually this same
