@@ -1,6 +1,6 @@
 /**
  * What a broker does with scalable topics, frame by frame and without the client. It holds TestBroker to Pulsar 5.0.1, also where that
- * loses messages. Pulsar 5.0.2 has mended two of those faults, and `isMended` expects that.
+ * loses messages. Pulsar 5.0.2 has mended three of those faults, and `isMended` expects that.
  */
 import { assert, describe } from "@effect/vitest"
 import { Effect } from "effect"
@@ -475,7 +475,7 @@ export const wire = (title: string, getBroker: () => ScalableBroker, { isMended 
       }))
 
     slow(
-      "pruning keeps the backlog of a member's subscription, and deletes that of any other",
+      `pruning keeps the backlog of a member's subscription, and ${isMended ? "also" : "deletes"} that of any other`,
       (broker) =>
         Effect.gen(function*() {
           const filled = Effect.fnUntraced(function*(hasMember: boolean) {
@@ -499,6 +499,18 @@ export const wire = (title: string, getBroker: () => ScalableBroker, { isMended 
             const ids = async () => (await broker.segments(name)).map(({ id }) => id).join()
             return { name, peer, consumer, ids, pruned }
           })
+          if (isMended) {
+            // Each topic has its own timer, so the first is looked at before the last, whose pruning shows that the time has come.
+            const [other, member, drained] = [yield* filled(false), yield* filled(true), yield* filled(true)]
+            const answering = Effect.raceAll([other, member].map(({ peer }) => peer.take(() => false)))
+            yield* drained.consumer.ack(yield* drained.consumer.receive)
+            yield* Effect.raceFirst(drained.pruned, answering)
+            for (const { consumer, ids } of [other, member]) {
+              assert.strictEqual(yield* Effect.promise(ids), "0,1,2,3,4")
+              yield* consumer.ack(yield* consumer.receive)
+            }
+            return void (yield* Effect.all([other.pruned, member.pruned], { concurrency: 2 }))
+          }
           const [kept, lost] = [yield* filled(true), yield* filled(false)]
           yield* Effect.raceFirst(lost.pruned, kept.peer.take(() => false))
           yield* lost.consumer.closed
