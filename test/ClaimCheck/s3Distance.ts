@@ -142,5 +142,6 @@ export const backlog = async (servers: Servers) => {
   assert.ok(many.rss < few.rss + 60)
   // By default, a longer run meets a higher peak of garbage, and Node keeps more of the memory that is freed.
   const [short, long] = await peaksOf(servers, "with Node's defaults")
+  assert.ok(long.allocated < short.allocated + 80)
   assert.ok(long.rss < short.rss * 1.5)
 }
