@@ -7,6 +7,7 @@ import { join } from "node:path"
 
 /** The oldest release comes first. */
 export const releases = [
+  "5104725",
   "0fbd6d1",
   "ae51ba5",
   "c7c8f2d",
@@ -14,10 +15,15 @@ export const releases = [
   "fa8f3fff",
   "1900dd74",
   "fa492579",
-  "fb49be1b"
+  "fb49be1b",
+  "ba994cd8"
 ] as const
 
 export type Release = typeof releases[number]
+
+export const lastRelease: Release = releases[releases.length - 1]
+
+export const releasesSince = (first: Release): Array<Release> => releases.slice(releases.indexOf(first))
 
 export const parseRelease = (text: string): Release => {
   const release = releases.find((commit) => commit === text)

@@ -32,7 +32,8 @@ export const slowWithoutBroker = [
   "test/examples.test.ts",
   "test/package.test.ts",
   "test/progress/",
-  "test/secrets/secrets.test.ts"
+  "test/secrets/secrets.test.ts",
+  "test/stored/"
 ]
 
 /** Of the files with a real broker, `npm test` has only these. */
