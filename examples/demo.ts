@@ -49,7 +49,7 @@ class ChunkLog extends Context.Service<ChunkLog, { readonly rows: ReadonlyArray<
     const row = (index: number) => rows[index] ??= { size: 0, sent: 0, received: 0 }
     const now = () => Number(clock.currentTimeNanosUnsafe()) / 1e6 - start
 
-    const listen = (event: Telemetry.TelemetryEvent): void => {
+    const listen = (event: Telemetry.Event): void => {
       switch (event._tag) {
         case "ProducerChunkStart":
           start += now()

@@ -40,8 +40,8 @@ import { immediateExit } from "./internal/effectInternals.ts"
 import { runDetached } from "./internal/runDetached.ts"
 import { unframedOf } from "./internal/unframedBytes.ts"
 import { codecEffect } from "./internal/userResult.ts"
-import type { Lenient } from "./options/lenient.ts"
 import * as O from "./options/rules.ts"
+import type { Size } from "./options/size.ts"
 import { DecodeError, EncodeError } from "./PulsarError.ts"
 import { logWarning } from "./Warnings/log.ts"
 
@@ -78,7 +78,7 @@ export type Options =
      * Below 64 KiB, a round trip to the store costs more than sending the value through the broker. Above 2 GiB or the
      * broker's quotas, only a claim check works.
      */
-    readonly threshold?: number | undefined
+    readonly threshold?: Size | undefined
     /**
      * The store to use. Default: the `ClaimCheckStore` service that is provided to the effect that sends or receives, or
      * else the one that was provided when the producer or consumer was created.
@@ -253,7 +253,7 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
   private readonly options: NonNullable<O.Checked<typeof rules>>
   private readonly timeout: Duration.Duration
 
-  constructor(delegate: Codec<A, I>, given: Lenient<Options>) {
+  constructor(delegate: Codec<A, I>, given: Options) {
     const options = O.checkSync(rules, given, "ClaimCheck")
     const { threshold } = options
     this.delegate = delegate
@@ -448,7 +448,7 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
  *
  * @category constructors
  */
-export const wrap = <A, I = A>(codec: Codec<A, I>, options: Lenient<Options> = {}): ClaimCheck<A, I> =>
+export const wrap = <A, I = A>(codec: Codec<A, I>, options: Options = {}): ClaimCheck<A, I> =>
   wrapWithRules(checkCodec("ClaimCheck.wrap", "the codec", codec), (delegate) => new Wrapped(delegate, options))
 
 /**

@@ -35,7 +35,6 @@ import type { DecodeContext, SchemaInfo, SchemaType } from "./Codec/schemaInfo.t
 import { makeStandard, type StandardOptions } from "./Codec/standard/codec.ts"
 import { marked, markOf } from "./Codec/unions/unionCases.ts"
 import { checkedIfAsync } from "./internal/userResult.ts"
-import type { Lenient } from "./options/lenient.ts"
 import { DecodeError, EncodeError, invalidConfig, isPulsarError, type PulsarError } from "./PulsarError.ts"
 
 export type {
@@ -363,7 +362,7 @@ export interface SchemaWithoutServices<_Advice, A, I> extends Schema.Codec<A, I>
  */
 export const json = <A, I>(
   schema: SchemaWithoutServices<"for services use Codec.effectful", A, I>,
-  options: Lenient<JsonOptions> = {}
+  options: JsonOptions = {}
 ): Codec<A> => {
   if (!isEffectSchema(schema)) {
     const hint = isStandardSchema(schema) ? ". Use Codec.standard(schema) for this one" : ""
@@ -459,7 +458,7 @@ export const json = <A, I>(
  */
 export const standard = <I, A>(
   schema: StandardSchemaV1<I, A>,
-  options: Lenient<StandardOptions> = {}
+  options: StandardOptions = {}
 ): Codec<A, I> => {
   if (!isStandardSchema(schema) || typeof schema["~standard"]?.validate !== "function") {
     const hint = isEffectSchema(schema) ? ". Use Codec.json(schema) for this one" : ""
@@ -529,14 +528,14 @@ export const standard = <I, A>(
 export const avro: {
   <A, I>(
     schema: SchemaWithoutServices<"for services use Codec.effectful", A, I>,
-    options?: Lenient<AvroOptions>
+    options?: AvroOptions
   ): Codec<A>
   <A = unknown>(
     // The compiler may explain only why the last overload doesn't fit, so the advice is here too. It doesn't widen the type.
     definition: AvroDefinition | { readonly advice: "for services use Codec.effectful" },
-    options?: Lenient<Pick<AvroOptions, "assumeOwnSchema" | "jsr310" | keyof FormatOptions>>
+    options?: Pick<AvroOptions, "assumeOwnSchema" | "jsr310" | keyof FormatOptions>
   ): Codec<A>
-} = (source: Schema.Codec<unknown, unknown> | AvroDefinition, options: Lenient<AvroOptions> = {}): Codec<any> => {
+} = (source: Schema.Codec<unknown, unknown> | AvroDefinition, options: AvroOptions = {}): Codec<any> => {
   if (source == null || (isStandardSchema(source) && !isEffectSchema(source))) {
     refuse("Codec.avro", "the schema", source, "an Effect Schema or an Avro definition")
   }
@@ -581,7 +580,7 @@ export const avro: {
 export const effectful = <Format extends "json" | "avro", A, I, RD, RE>(
   format: Format,
   schema: Schema.Codec<A, I, RD, RE>,
-  options?: Lenient<Format extends "json" ? JsonOptions : AvroOptions>
+  options?: Format extends "json" ? JsonOptions : AvroOptions
 ): Effect.Effect<Codec<A>, PulsarError, RD | RE> =>
   Effect.context<RD | RE>().pipe(
     Effect.map((services): Codec<A> => {
@@ -616,7 +615,7 @@ export const effectful = <Format extends "json" | "avro", A, I, RD, RE>(
  */
 export const protobufNative = <T extends ProtobufType, A = ProtobufValue<T>>(
   type: T,
-  options: Lenient<FormatOptions> = {}
+  options: FormatOptions = {}
 ): Codec<NoInfer<A>> =>
   construct("Codec.protobufNative", () => make(makeProtobuf<A>("PROTOBUF_NATIVE", type, Rules.checkProtobuf(options))))
 
@@ -628,7 +627,7 @@ export const protobufNative = <T extends ProtobufType, A = ProtobufValue<T>>(
  */
 export const protobuf = <T extends ProtobufType, A = ProtobufValue<T>>(
   type: T,
-  options: Lenient<FormatOptions> = {}
+  options: FormatOptions = {}
 ): Codec<NoInfer<A>> =>
   construct("Codec.protobuf", () => make(makeProtobuf<A>("PROTOBUF", type, Rules.checkProtobuf(options))))
 
@@ -680,7 +679,7 @@ export const asBranch = <A extends object>(name: string, record: A): A => marked
  *
  * @category constructors
  */
-export const autoWith = (options: Lenient<DecodeLimit>): Codec<Auto> =>
+export const autoWith = (options: DecodeLimit): Codec<Auto> =>
   make({
     contentType: "application/octet-stream",
     needsSchema: true,

@@ -12,7 +12,6 @@ import type { Consumer } from "./Consumer/consumer.ts"
 import { open } from "./Consumer/open.ts"
 import type { ByteStream, Options, StreamOptions } from "./Consumer/options.ts"
 import { type Configurable, readConfigs } from "./options/configurable.ts"
-import type { Lenient } from "./options/lenient.ts"
 import type { PulsarClient } from "./PulsarClient.ts"
 import type * as PulsarError from "./PulsarError.ts"
 
@@ -113,7 +112,7 @@ export type {
  * The options of a whole-message or a streaming consumer; `S` is the value of `assembly`. With overloads instead of one
  * signature, the compiler would report errors from the wrong overload.
  */
-type AnyOptions<A, S> = Lenient<Options<A> | StreamOptions> & { readonly assembly?: S | undefined }
+type AnyOptions<A, S> = (Options<A> | StreamOptions) & { readonly assembly?: S | undefined }
 type Made<A, S> = S extends "stream" ? Consumer<ByteStream> : Consumer<A>
 
 /**

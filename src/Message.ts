@@ -34,22 +34,6 @@ const remember = <A>(message: Envelope, field: "source" | "id", value: A): A => 
   return value
 }
 
-interface DeferredPayload {
-  readonly held: Uint8Array | null
-  readonly make: () => Uint8Array
-  made?: Uint8Array | null
-}
-
-const deferredAccess = {
-  get(this: Envelope) {
-    const deferred = this.deferred!()
-    return deferred.made === undefined ? deferred.made = deferred.make() : deferred.made
-  },
-  set(this: Envelope, payload: Uint8Array | null) {
-    this.deferred!().made = payload
-  }
-}
-
 /**
  * The metadata and payload of a received message, without its value. All three kinds of {@link Delivery} extend it.
  *
@@ -64,7 +48,8 @@ export class Envelope {
   /** The message's index in its batch, or -1 if it was not batched. */
   readonly batchIndex: number
   /**
-   * The payload, decrypted and decompressed. It is `null` for a tombstone and for a message whose chunks are streamed.
+   * The payload, decrypted and decompressed. It is `null` for a tombstone. With `assembly: "stream"` read `value`, because a chunked or
+   * large compressed message has `null` here.
    *
    * The array is a view: its `buffer` may hold other bytes from the broker. Copy it with `slice()` before you keep it
    * for long or pass it to a worker thread. Transferring a buffer that is shared, or comes from Snappy, is refused.
@@ -86,8 +71,6 @@ export class Envelope {
   heldBytes = 0
   /** @internal Whether the payload is decompressed. */
   isReady = false
-  /** @internal It is a function, so that freezing the message deeply leaves its result writable. */
-  declare deferred?: () => DeferredPayload
   /** @internal The bytes that a claim check has fetched, or has found inline. */
   declare unframed?: Array<Uint8Array>
 
@@ -108,33 +91,21 @@ export class Envelope {
     this.permits = permits
   }
 
-  /** @internal Makes `payload` only when the application asks for it. */
-  deferPayload(make: DeferredPayload["make"]): void {
-    const deferred = { held: this.heldPayload, make }
-    this.deferred = () => deferred
-    Object.defineProperty(this, "payload", deferredAccess)
-  }
-
-  /** @internal The payload, or the compressed bytes of a deferred one. The client's own code reads this. */
-  get heldPayload(): Uint8Array | null {
-    return this.deferred === undefined ? this.payload : this.deferred().held
-  }
-
-  /** @internal The length of `payload`, without making a deferred one. */
+  /** @internal The length of the payload, also of one that is decompressed as it is read. */
   get payloadSize(): number {
-    return this.deferred === undefined ? this.payload?.length ?? 0 : this.metadata.uncompressedSize
+    return this.payload?.length ?? (this.received.packed === undefined ? 0 : this.metadata.uncompressedSize)
   }
 
   /** @internal Returns a copy of this message that carries a decode error in place of a value. */
   undecodable(error: DecodeError): UndecodableMessage {
-    const { batchIndex, isReady, ownSequenceId, heldPayload: payload, received } = this
+    const { batchIndex, isReady, ownSequenceId, payload, received } = this
     const message = new UndecodableMessage(received, batchIndex, payload, this.source, ownSequenceId, 0)
     return Object.assign(message, { error, isReady }, this.unframed && { unframed: this.unframed })
   }
 
   /** @internal Returns a copy of this message without its decoded value, so that the value can be garbage collected. */
   undecoded(): Message<never> {
-    const { batchIndex, ownSequenceId, heldPayload: payload, received } = this
+    const { batchIndex, ownSequenceId, payload, received } = this
     const message = new Message<never>(received, batchIndex, payload, this.source, ownSequenceId, 0)
     message.isReady = this.isReady
     return message
@@ -142,7 +113,7 @@ export class Envelope {
 
   /** @internal Like `undecoded`, but also copies the payload out of a buffer that it shares with other messages. */
   compacted(): Message<never> {
-    const { batchIndex, ownSequenceId, heldPayload: payload, received, single } = this
+    const { batchIndex, ownSequenceId, payload, received, single } = this
     const bytes = payload === null ? null : standalone(payload)
     const message = new Message<never>(received, batchIndex, bytes, single, ownSequenceId, 0)
     message.isReady = this.isReady
@@ -151,7 +122,7 @@ export class Envelope {
 
   /** @internal The buffer that this message keeps alive, which other messages may share. */
   get buffer(): ArrayBufferLike | undefined {
-    return this.source instanceof BatchView ? this.source.buffer : this.heldPayload?.buffer
+    return this.source instanceof BatchView ? this.source.buffer : this.payload?.buffer
   }
 
   private get single(): SingleMessageMetadata | undefined {
@@ -337,7 +308,7 @@ export class Envelope {
 
   /** Returns the metadata for logs. It omits the value and the payload, which may be large or confidential. */
   toJSON(): object {
-    const { _tag, chunk, eventTime, key, messageId, heldPayload, producerName, properties, replicatedFrom } = this
+    const { _tag, chunk, eventTime, key, messageId, payload, producerName, properties, replicatedFrom } = this
     return {
       _id: "Message",
       _tag,
@@ -351,7 +322,7 @@ export class Envelope {
       ...(replicatedFrom === undefined ? undefined : { replicatedFrom }),
       sequenceId: this.sequenceId,
       redeliveryCount: this.redeliveryCount,
-      ...(heldPayload === null ? undefined : { size: this.payloadSize }),
+      ...(payload === null ? undefined : { size: payload.length }),
       ...(chunk === undefined ? undefined : { chunk })
     }
   }

@@ -9,7 +9,6 @@ import * as Layer from "effect/Layer"
 import type * as Scope from "effect/Scope"
 import * as Supervisor from "./Client/sessions/supervisor.ts"
 import { type Configurable, readConfigs } from "./options/configurable.ts"
-import type { Lenient } from "./options/lenient.ts"
 import type { MultiOptions, MultiProducer } from "./Producer/multi/multiProducer.ts"
 import { openMulti } from "./Producer/multi/open.ts"
 import { openProducer } from "./Producer/open.ts"
@@ -34,7 +33,7 @@ export type { Deduplicated, SendReceipt }
 export type { MessageProperties } from "./options/messageProperties.ts"
 export { type EncodedMessage, type Encoder, type EncoderOptions, makeEncoder } from "./Producer/encoder.ts"
 export type { HashingScheme, Routing } from "./Producer/router.ts"
-export type { HttpServerRequest, StreamOptions, Widened, WrappedOptions } from "./Producer/source/parameters.ts"
+export type { HttpServerRequest, StreamOptions } from "./Producer/source/parameters.ts"
 export type { CompressionType } from "./Protocol/compression.ts"
 
 export type {
@@ -78,13 +77,13 @@ export type { MultiOptions, MultiProducer, Producer }
  * @category constructors
  */
 export const make = <A, Read = A>(
-  options: Lenient<Options<A, Read>>
+  options: Options<A, Read>
 ): Effect.Effect<Producer<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   PulsarClient.use(({ internals }) =>
     Effect.flatMap(internals.throttle.start, () => Supervisor.allOrNothing(makeAll(options)))
   )
 
-const makeAll = Effect.fnUntraced(function*<A>(given: Lenient<Options<A, any>>) {
+const makeAll = Effect.fnUntraced(function*<A>(given: Options<A, any>) {
   const { internals } = yield* PulsarClient
   const options = yield* withTopicDefinition(given)
   const settings = yield* settingsOf(options, internals.longestGathering)
@@ -110,7 +109,7 @@ const makeAll = Effect.fnUntraced(function*<A>(given: Lenient<Options<A, any>>) 
  */
 export const layer = <I, A, Read = A>(
   service: Context.Key<I, Producer<A>>,
-  options: Lenient<Options<A, Read>>
+  options: Options<A, Read>
 ): Layer.Layer<I, PulsarError.PulsarError, PulsarClient> => Layer.effect(service, make(options))
 
 /**
@@ -133,9 +132,9 @@ export const layer = <I, A, Read = A>(
  */
 export const layerConfig = <I, A, Read = A>(
   service: Context.Key<I, Producer<A>>,
-  options: Configurable<Lenient<Options<A, Read>>>
+  options: Configurable<Options<A, Read>>
 ): Layer.Layer<I, PulsarError.PulsarError | Config.ConfigError, PulsarClient> =>
-  Layer.effect(service, Effect.flatMap(readConfigs<Lenient<Options<A, Read>>>(options), (options) => make(options)))
+  Layer.effect(service, Effect.flatMap(readConfigs<Options<A, Read>>(options), (options) => make(options)))
 
 /**
  * Creates a producer that takes the topic with each send, as for a topic for each tenant. A topic's producer opens at its first
@@ -155,7 +154,7 @@ export const layerConfig = <I, A, Read = A>(
  * @category constructors
  */
 export const makeMulti = <A, Read = A>(
-  options: Lenient<MultiOptions<A, Read>>
+  options: MultiOptions<A, Read>
 ): Effect.Effect<MultiProducer<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> => openMulti(options)
 
 /**
@@ -165,5 +164,5 @@ export const makeMulti = <A, Read = A>(
  */
 export const layerMulti = <I, A, Read = A>(
   service: Context.Key<I, MultiProducer<A>>,
-  options: Lenient<MultiOptions<A, Read>>
+  options: MultiOptions<A, Read>
 ): Layer.Layer<I, PulsarError.PulsarError, PulsarClient> => Layer.effect(service, makeMulti(options))

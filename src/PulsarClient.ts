@@ -38,9 +38,9 @@ import { gauge } from "./internal/metricNames.ts"
 import { sleepOnEitherClock } from "./internal/sleepOnEitherClock.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import { type Configurable, readConfigs } from "./options/configurable.ts"
-import type { Lenient } from "./options/lenient.ts"
 import { type MessageProperties, messagePropertiesRule } from "./options/messageProperties.ts"
 import * as O from "./options/rules.ts"
+import type { Size } from "./options/size.ts"
 import * as Compression from "./Protocol/compression.ts"
 import * as PulsarError from "./PulsarError.ts"
 import { emitter } from "./Telemetry.ts"
@@ -49,7 +49,7 @@ import { type TlsOptions, Transport } from "./Transport.ts"
 import { Traps } from "./Warnings/once.ts"
 
 export type { Configurable, WithConfigs } from "./options/configurable.ts"
-export type { Lenient, Size } from "./options/lenient.ts"
+export type { Size } from "./options/size.ts"
 
 /**
  * The options of a client: the cluster's address, credentials, timeouts and limits.
@@ -104,12 +104,15 @@ export interface Options {
   /** How long an unused connection stays open. `Duration.infinity` keeps it open. Default 60 seconds. */
   readonly connectionMaxIdle?: Duration.Input | undefined
   /** The delay between retries, which doubles from `initial` to `max`, with jitter. Default 100 ms to 10 s. */
-  readonly backoff?: { readonly initial: Duration.Input; readonly max: Duration.Input } | undefined
+  readonly backoff?: { readonly initial: Duration.Input; readonly max: Duration.Input } | {
+    readonly min: Duration.Input
+    readonly max: Duration.Input
+  } | undefined
   /**
    * The limit on payload bytes that await receipts, over all producers. 0 means no limit. A message larger than the
    * limit is sent when no other message is pending. Default 64 MiB.
    */
-  readonly memoryLimit?: number | undefined
+  readonly memoryLimit?: Size | undefined
   /** The maximum number of redirects that one lookup follows. Default 20. */
   readonly maxLookupRedirects?: number | undefined
   /**
@@ -129,7 +132,7 @@ export interface Options {
    *
    * `false` spares a broker with many idle partitions. No consumer, reader or view then checks for a closed topic. An idle durable
    * consumer asks nothing after the first minute of a subscribe, unless it has had a chunk on that partition, or has
-   * `chunks.rescueAfter` or `chunks.unloadOnStall`. The checks for a consumer's own unacknowledged messages stay, and so does a
+   * `chunks.unloadOnStall`. The checks for a consumer's own unacknowledged messages stay, and so does a
    * Shared consumer's search for chunks in a backlog, such as one of delayed messages.
    *
    * No message is lost, but some stalls then last until a reconnect or an unload, without a warning. See
@@ -338,7 +341,7 @@ const clientVersion = `effect-pulsar-${manifest.version}`
  * @category constructors
  */
 export const make = Effect.fnUntraced(function*(
-  options: Lenient<Options | ClustersOptions>
+  options: Options | ClustersOptions
 ): Effect.fn.Return<PulsarClient, PulsarError.PulsarError, Scope.Scope | Transport> {
   // Refuse to run on a Node.js version without zstd, about which package managers only warn. Messages compressed with zstd
   // would be discarded as corrupt.
@@ -462,7 +465,7 @@ export const partitions = Effect.fnUntraced(function*(
  * @category layers
  */
 export const layer = (
-  options: Lenient<Options | ClustersOptions>
+  options: Options | ClustersOptions
 ): Layer.Layer<PulsarClient, PulsarError.PulsarError, Transport> => Layer.effect(PulsarClient, make(options))
 
 /**
@@ -479,9 +482,9 @@ export const layer = (
  * @category layers
  */
 export const layerConfig = (
-  options: Configurable<Lenient<Options | ClustersOptions>>
+  options: Configurable<Options | ClustersOptions>
 ): Layer.Layer<PulsarClient, PulsarError.PulsarError | Config.ConfigError, Transport> =>
   Layer.effect(
     PulsarClient,
-    Effect.flatMap(readConfigs<Lenient<Options | ClustersOptions>>(options), make)
+    Effect.flatMap(readConfigs<Options | ClustersOptions>(options), make)
   )

@@ -38,8 +38,8 @@ import { withInspection } from "./internal/withInspection.ts"
 import type { Delivery, Message } from "./Message.ts"
 import * as MessageId from "./MessageId.ts"
 import { type Configurable, readConfigs } from "./options/configurable.ts"
-import type { Lenient } from "./options/lenient.ts"
 import * as O from "./options/rules.ts"
+import type { Size } from "./options/size.ts"
 import { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
 import { ReaderPosition } from "./Reader/readerPosition.ts"
@@ -90,14 +90,14 @@ export interface Options<A> {
   /** The number of messages to prefetch per partition, at most 50,000 over all partitions. Default 1000. */
   readonly receiverQueueSize?: number | undefined
   /** The limit on received but unread bytes, over all partitions. 0 means no limit. Default 64 MiB. */
-  readonly maxReceiveBytes?: number | undefined
+  readonly maxReceiveBytes?: Size | undefined
   /**
    * How many messages may be decoded at once; see the consumer's option. With 1, nothing is read ahead. Default: 16 objects
    * are fetched at once from this package's S3 and file stores.
    */
   readonly decodeConcurrency?: number | undefined
   /** The largest size that a message or batch is decompressed to, in bytes. A larger one is undecodable. Default 2 GiB. */
-  readonly maxUncompressedSize?: number | undefined
+  readonly maxUncompressedSize?: Size | undefined
   /**
    * How to decrypt messages; see the consumer's option. With `onFailure: "fail"`, the default, the reader requests
    * redelivery of an undecryptable message for as long as it is open, and `messagesToEnd` waits for that message.
@@ -205,7 +205,7 @@ export interface Reader<out A> {
  * @category constructors
  */
 export const make = <A>(
-  options: Lenient<Options<A>>
+  options: Options<A>
 ): Effect.Effect<Reader<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   Effect.map(makeWithInternals(options), ({ reader }) => reader)
 
@@ -223,7 +223,7 @@ export interface Internals<out A> {
 
 /** @internal */
 export const makeWithInternals = <A>(
-  options: Lenient<Options<A>>,
+  options: Options<A>,
   Position = ReaderPosition
 ): Effect.Effect<Internals<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   // Close the reader again if it can't seek to its start position.
@@ -244,7 +244,7 @@ const rules = O.struct<Options<unknown>>()({
 })
 
 const open = Effect.fnUntraced(function*<A>(
-  given: Lenient<Options<A>>,
+  given: Options<A>,
   Position: typeof ReaderPosition
 ): Effect.fn.Return<Internals<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient
@@ -598,7 +598,7 @@ const open = Effect.fnUntraced(function*<A>(
  */
 export const layer = <I, A>(
   service: Context.Key<I, Reader<A>>,
-  options: Lenient<Options<A>>
+  options: Options<A>
 ): Layer.Layer<I, PulsarError.PulsarError, PulsarClient> => Layer.effect(service, make(options))
 
 /**
@@ -620,6 +620,6 @@ export const layer = <I, A>(
  */
 export const layerConfig = <I, A>(
   service: Context.Key<I, Reader<A>>,
-  options: Configurable<Lenient<Options<A>>>
+  options: Configurable<Options<A>>
 ): Layer.Layer<I, PulsarError.PulsarError | Config.ConfigError, PulsarClient> =>
-  Layer.effect(service, Effect.flatMap(readConfigs<Lenient<Options<A>>>(options), (options) => make(options)))
+  Layer.effect(service, Effect.flatMap(readConfigs<Options<A>>(options), (options) => make(options)))

@@ -21,7 +21,7 @@ import { createTable, idProperty, openTable, reasonOf, tableRule } from "./Sql/t
 import { poolerAdvice, warnOfWaits } from "./Sql/warnings.ts"
 import { makeEarlyEnd } from "./SqlInbox/earlyEnd.ts"
 import { layout, makeIds, storedForm } from "./SqlInbox/ids.ts"
-import { payloadAtHand, Payloads } from "./SqlInbox/payloads.ts"
+import { Payloads } from "./SqlInbox/payloads.ts"
 import { CurrentTransaction } from "./Transaction/openTransaction.ts"
 import { logWarning } from "./Warnings/log.ts"
 
@@ -199,7 +199,7 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
           const { fresh, transactionId } = yield* record(ids)
           yield* waitsFor(undefined)
           const { first = [], later = [] } = Object.groupBy(all, ({ id }) => fresh.delete(id) ? "first" : "later")
-          for (const { id, message } of first) payloads.remember(id, payloadAtHand(message))
+          for (const { id, message } of first) payloads.remember(id, message.payload)
           const isForeign = (yield* foreignCondition) !== undefined
           if (first.length > 0) {
             yield* Effect.tapCause(Effect.suspend(() => handler(first.map(({ message }) => message))), () => {
@@ -223,7 +223,7 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
       }))
       duplicates += skipped.length
       for (const { id, message } of skipped) {
-        if (payloads.differs(id, payloadAtHand(message))) yield* warnOfReusedId(id, message)
+        if (payloads.differs(id, message.payload)) yield* warnOfReusedId(id, message)
       }
     })
 

@@ -17,7 +17,6 @@ import type * as ConnectionState from "./ConnectionState.ts"
 import { standalone } from "./internal/bytes.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import { type Configurable, readConfigs } from "./options/configurable.ts"
-import type { Lenient } from "./options/lenient.ts"
 import * as O from "./options/rules.ts"
 import type { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
@@ -114,7 +113,7 @@ export interface TableView<out A> {
  * @category constructors
  */
 export const make = Effect.fnUntraced(function*<A>(
-  options: Lenient<Options<A>>
+  options: Options<A>
 ): Effect.fn.Return<TableView<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const topicCheck = O.read(O.topic, options?.topic, "topic")
   if (topicCheck._tag === "Failure") return yield* PulsarError.invalidConfig("createReader", topicCheck.failure)
@@ -182,7 +181,7 @@ export const make = Effect.fnUntraced(function*<A>(
  */
 export const layer = <I, A>(
   service: Context.Key<I, TableView<A>>,
-  options: Lenient<Options<A>>
+  options: Options<A>
 ): Layer.Layer<I, PulsarError.PulsarError, PulsarClient> => Layer.effect(service, make(options))
 
 /**
@@ -192,6 +191,6 @@ export const layer = <I, A>(
  */
 export const layerConfig = <I, A>(
   service: Context.Key<I, TableView<A>>,
-  options: Configurable<Lenient<Options<A>>>
+  options: Configurable<Options<A>>
 ): Layer.Layer<I, PulsarError.PulsarError | Config.ConfigError, PulsarClient> =>
-  Layer.effect(service, Effect.flatMap(readConfigs<Lenient<Options<A>>>(options), (options) => make(options)))
+  Layer.effect(service, Effect.flatMap(readConfigs<Options<A>>(options), (options) => make(options)))

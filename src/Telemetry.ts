@@ -118,30 +118,22 @@ export interface ConsumerPermitsGranted {
 }
 
 /**
- * The events that a plain {@link Telemetry} callback receives. Later versions add no members to this union, unlike {@link
- * Event}.
- *
- * @category models
- */
-export type TelemetryEvent = ChunkEvent | ConnectionEvent | LetterEvent | EncryptionEvent
-
-/**
  * All events. Later versions may add members, so give a `switch` over them a default.
  *
  * @category models
  */
-export type Event = TelemetryEvent | ConsumerPermitsGranted
+export type Event = ChunkEvent | ConnectionEvent | LetterEvent | EncryptionEvent | ConsumerPermitsGranted
 
 /**
  * A plain callback for events. The client calls it synchronously, so keep it quick. If it throws, only that event is
  * lost. If it returns an Effect, that Effect runs as in {@link layer}.
  *
- * Provide it with `Layer.succeed(Telemetry.Telemetry, listener)`. It doesn't get `ConsumerPermitsGranted`.
+ * Provide it with `Layer.succeed(Telemetry.Telemetry, listener)`.
  *
  * @category services
  */
-export const Telemetry: Context.Reference<((event: TelemetryEvent) => void) | undefined> = Context.Reference<
-  ((event: TelemetryEvent) => void) | undefined
+export const Telemetry: Context.Reference<((event: Event) => void) | undefined> = Context.Reference<
+  ((event: Event) => void) | undefined
 >("effect-pulsar/Telemetry", { defaultValue: () => undefined })
 
 /** @internal Publishes a telemetry event. It never throws and never blocks. */
@@ -236,11 +228,10 @@ const bufferOf = (listener: object) =>
     }
   )
 
-const emitToListener = Effect.fnUntraced(function*(listener: (event: TelemetryEvent) => unknown) {
+const emitToListener = Effect.fnUntraced(function*(listener: (event: Event) => unknown) {
   const context = yield* Effect.context<never>()
   const { run } = yield* bufferOf(listener)
   return (event: Event): void => {
-    if (event._tag === "ConsumerPermitsGranted") return
     try {
       const result = listener(event)
       if (Effect.isEffect(result)) run(Effect.setContext(result as Work, context))

@@ -68,11 +68,7 @@ const codecOf = <C>(operation: string, options: { readonly codec: C }): C => {
  *
  * @category constructors
  */
-export const make: {
-  // A `decode` that only fails doesn't tell the type of the messages, so it is that of `encode`.
-  <A>(name: string, options: { readonly codec: Codec.Codec<never, A> }): Topic<A>
-  <A, I = A>(name: string, options: { readonly codec: Codec.Codec<A, I> }): Topic<A, I>
-} = <A, I>(name: string, options: { readonly codec: Codec.Codec<A, I> }): Topic<A, I> => ({
+export const make = <A, I = A>(name: string, options: { readonly codec: Codec.Codec<A, I> }): Topic<A, I> => ({
   name,
   codec: codecOf("Topic.make", options)
 })
@@ -92,10 +88,7 @@ export const make: {
  *
  * @category constructors
  */
-export const matching: {
-  <A>(pattern: string, options: { readonly codec: Codec.Codec<never, A> }): Pattern<A>
-  <A, I = A>(pattern: string, options: { readonly codec: Codec.Codec<A, I> }): Pattern<A>
-} = <A, I>(pattern: string, options: { readonly codec: Codec.Codec<A, I> }): Pattern<A> => ({
+export const matching = <A, I = A>(pattern: string, options: { readonly codec: Codec.Codec<A, I> }): Pattern<A> => ({
   pattern,
   codec: codecOf("Topic.matching", options)
 })

@@ -125,7 +125,6 @@ describe("the inspector's counters", () => {
           assert.strictEqual(attributes?.["unit"] !== undefined, convention === "opentelemetry", id)
         }
         const text = yield* PrometheusMetrics.format()
-        assert.strictEqual(text.includes("_millis"), convention === "compatible")
         assert.match(
           text,
           /handler_duration_seconds_bucket.*le="0.01"} 0\n[^]*handler_duration_seconds_bucket.*le="10"} 1\n/

@@ -124,7 +124,7 @@ describe("Telemetry.layer", () => {
       assert.include(ofStream, "ConsumerPermitsGranted")
       assert.deepStrictEqual(ofStream, yield* allTags)
       assert.deepStrictEqual(ofHandler, ofStream)
-      assert.deepStrictEqual(ofListener, ofStream.filter((tag) => tag !== "ConsumerPermitsGranted"))
+      assert.deepStrictEqual(ofListener, ofStream)
     }))
 
   it.effect("the resources of an event Stream's reader stay open for its last events", () =>

@@ -18,7 +18,7 @@ const name = Config.String("NAME")
 const environment = (more = {}) => ConfigProvider.layer(ConfigProvider.fromUnknown({ NAME: "north", ...more }))
 
 // Effect's own form of such options must compile too.
-PulsarClient.layerConfig satisfies (options: Config.Wrap<PulsarClient.Lenient<PulsarClient.Options>>) => unknown
+PulsarClient.layerConfig satisfies (options: Config.Wrap<PulsarClient.Options>) => unknown
 PulsarClient.layerConfig satisfies (options: Config.Wrap<PulsarClient.Options>) => unknown
 PulsarAdmin.layerConfig satisfies (options: Config.Wrap<PulsarAdmin.Options>) => unknown
 Consumer.layerConfig(

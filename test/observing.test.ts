@@ -26,7 +26,7 @@ describe("docs/observing.md", () => {
   })
 
   it("docs/observing.md lists every event", () => {
-    const members = [...source.matchAll(/export type (?:\w+Event =|Event = TelemetryEvent)([^;]*?)\n\n/g)].flatMap((
+    const members = [...source.matchAll(/export type (?:\w+Event =|Event = ChunkEvent)([^;]*?)\n\n/g)].flatMap((
       [, union]
     ) => union.match(/\w+/g) ?? [])
     assert.deepStrictEqual(rowsOf("Events").sort(), members.filter((name) => !name.endsWith("Event")).sort())

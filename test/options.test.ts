@@ -125,7 +125,7 @@ const tables = [
     messageProperties: [...properties, Effect.succeed({})],
     listenerName: text
   }),
-  table<NonNullable<PulsarClient.Lenient<PulsarClient.Options>["backoff"]>>(
+  table<NonNullable<PulsarClient.Options["backoff"]>>(
     "client",
     (backoff) => client({ backoff }),
     {
@@ -588,16 +588,14 @@ describe("an unknown key", () => {
 })
 
 describe("other spellings", () => {
-  it("alternative spellings compile as arguments, and don't widen the options types", () => {
+  it("alternative spellings compile", () => {
     const made = [
       PulsarClient.make({ serviceUrl, memoryLimit: "64 MiB", backoff: { min: 5, max: 50 } }),
       Producer.make({ topic, sending: "auto", maxMessageSize: "1 MiB", batching: { maxBytes: "64 KiB" } }),
       Consumer.make({ topic, subscription: "s", chunks: { onIncomplete: "nack", maxPendingChunkBytes: "1 GB" } }),
       Reader.make({ topic, start: "latest", maxReceiveBytes: "1 MiB" })
     ]
-    const read = ({ backoff, memoryLimit = 0 }: PulsarClient.Options) =>
-      memoryLimit + (backoff ? Duration.toMillis(backoff.initial) : 0)
-    assert.deepStrictEqual([made.length, read({ serviceUrl, memoryLimit: 1, backoff: { initial: 2, max: 3 } })], [4, 3])
+    assert.lengthOf(made, 4)
   })
 
   it.effect("an option accepts the texts true and false as booleans, even if it also takes a name or an object", () =>

@@ -11,6 +11,7 @@ import * as Result from "effect/Result"
 import type * as Scope from "effect/Scope"
 import { setUnsafe } from "../internal/effectInternals.ts"
 import * as O from "../options/rules.ts"
+import type { Size } from "../options/size.ts"
 import { invalidConfig, type PulsarError } from "../PulsarError.ts"
 import { logError } from "../Warnings/log.ts"
 import {
@@ -46,7 +47,7 @@ export interface SpoolingOptions {
   /** An existing folder for the temporary files. Default: the system's, as `os.tmpdir()` gives it. */
   readonly folder?: string | undefined
   /** The most bytes in those files, for all partitions together. Further chunks are read from the broker again. Default 4 GiB. */
-  readonly maxTotalBytes?: number | undefined
+  readonly maxTotalBytes?: Size | undefined
 }
 
 /**
@@ -80,7 +81,7 @@ export interface ChunkOptions {
    * - During decompression a message is in memory twice.
    * - While the broker refuses temporary subscriptions, each partition may hold one message beyond the limit.
    */
-  readonly maxPendingChunkBytes?: number | undefined
+  readonly maxPendingChunkBytes?: Size | undefined
   /**
    * Keeps parked chunks in temporary files, which is much faster than reading them from the topic again when many large
    * messages overlap. What the disk can't take is still read again. Default false, because a temporary folder may be
@@ -118,17 +119,12 @@ export interface ChunkOptions {
    */
   readonly unloadOnStall?: boolean | undefined
   /**
-   * How long one message may stay the oldest unacknowledged message of a Shared subscription, if this consumer doesn't
-   * hold it. One consumer then rescues that message: it reads the message from the topic and handles it, because the
-   * broker may be keeping it for a consumer that was killed. A rescue needs no admin right. 0 turns it off.
+   * How long a chunked message may stay the oldest unacknowledged message of a Shared subscription while no consumer
+   * holds it. One consumer then rescues that message: it reads the message from the topic and handles it, because Pulsar 3.0
+   * to 5.0.0 keep it for a consumer that was killed. A rescue needs no admin right. Default 2 minutes; 0 turns it off.
    *
-   * Without this option, a consumer rescues after 2 minutes, but only on Pulsar 3.0 to 5.0.0, and only a chunked message
-   * that no consumer of effect-pulsar 0.4.0 or newer holds. Writing `"2 minutes"` is not the same.
-   *
-   * A time of your own works on every broker, and also for messages without chunks. But a message that another consumer
-   * holds for longer is handled twice. So the time must exceed a message's wait in the receiver queue plus the time of
-   * its handler, and `nackDelay` too. A consumer with a full queue rescues only the messages that the default would,
-   * and can take two minutes despite a shorter time.
+   * It takes about 40 seconds to learn that no consumer holds a message, so a shorter time acts as that. A consumer of another
+   * client doesn't show what it holds. Beside one, choose a time above its longest job, or the message is handled twice.
    *
    * A rescue can be late in these cases. Wait for it, or run `effect-pulsar unload`.
    *
@@ -136,7 +132,7 @@ export interface ChunkOptions {
    *   that message is acknowledged.
    * - The other consumers have received no chunk yet, and the subscription has delayed, slow or failing messages. They
    *   then search for chunks less often.
-   * - Several messages are withheld. Each can take another two minutes.
+   * - Several messages are withheld. Each can take the whole time again.
    * - The other consumers are paused or have full queues. Such a consumer rescues only while its handlers keep taking
    *   messages from its queue. That can delay the rescue by the time of three handler calls.
    */
@@ -163,7 +159,7 @@ export interface ChunkOptions {
    * On Shared and Key_Shared, the action waits if the message's next chunk is stored, or while another consumer may
    * hold its earlier chunks. If the broker refuses temporary subscriptions, the time alone decides.
    */
-  readonly onIncomplete?: "redeliver" | "ack" | "deadLetter" | undefined
+  readonly onIncomplete?: "redeliver" | "nack" | "ack" | "deadLetter" | undefined
   /** The most chunks per message. A message that declares more is given up with reason `invalid`. Default 65,536. */
   readonly maxChunks?: number | undefined
   /**
@@ -171,7 +167,7 @@ export interface ChunkOptions {
    * with reason `memory_limit`. Default 1 GiB. With `assembly: "stream"` the default is the protocol's maximum, 2 GiB -
    * 1.
    */
-  readonly maxChunkedMessageSize?: number | undefined
+  readonly maxChunkedMessageSize?: Size | undefined
   /**
    * How many completed or given-up messages are remembered, to recognize late duplicates of their chunks. Default 1000.
    */

@@ -33,11 +33,7 @@ export interface Codec<A, I = A> {
    */
   readonly hasOwnTimeout?: boolean | undefined
   /** Decodes a payload. The bytes may be a view into a larger buffer, so copy any part that you keep for long. */
-  readonly decode: {
-    (bytes: Uint8Array | null, context: DecodeContext | undefined): Effect.Effect<A, DecodeError>
-    // A separate overload, so that `decode` can be passed to `map` and `forEach`.
-    (bytes: Uint8Array | null): Effect.Effect<A, DecodeError>
-  }
+  readonly decode: (bytes: Uint8Array | null, context?: DecodeContext) => Effect.Effect<A, DecodeError>
   /** Whether `decode` needs `context.schema`. A consumer then fetches the writer's schema first. Default `false`. */
   readonly needsSchema?: boolean | undefined
   /**
@@ -51,10 +47,9 @@ export interface Codec<A, I = A> {
   readonly autoProduce?: AutoProduce | undefined
   /**
    * Tells whether this codec decodes the given media type. Case and parameters are ignored. Without a type the result
-   * is `true`, because only decoding can tell. The argument is a string, `null` or `undefined`. It is typed `any` so
-   * that a custom codec may accept strings only.
+   * is `true`, because only decoding can tell.
    */
-  readonly canDecode: (contentType: any) => boolean
+  readonly canDecode: (contentType: string | null | undefined) => boolean
   /**
    * Called when a payload from `encode` was not sent, or may not have been, also because its transaction has not committed.
    * A codec that stores data outside the message can clean up here.

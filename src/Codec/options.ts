@@ -1,6 +1,7 @@
 /**
  * The options that the Avro, JSON and Protobuf codecs have in common.
  */
+import type { Size } from "../options/size.ts"
 import { Doubts } from "./doubts.ts"
 
 /**
@@ -14,7 +15,7 @@ export interface DecodeLimit {
    * above the limit is undecodable. Default: an eighth of the JavaScript heap. In a large heap, a large message may take
    * more: up to 32 times its encoded size.
    */
-  readonly maxDecodedSize?: number | undefined
+  readonly maxDecodedSize?: Size | undefined
 }
 
 /**
@@ -45,3 +46,6 @@ export interface FormatOptions extends DecodeLimit {
 
 export const doubtsOf = (codec: string, { register, strict = register === false }: FormatOptions): Doubts =>
   new Doubts(codec, strict)
+
+/** @internal A codec's options after their check, which turns a size into bytes. */
+export type Checked<Options> = Options & { readonly maxDecodedSize?: number | undefined }

@@ -2,11 +2,9 @@
 import type * as Duration from "effect/Duration"
 import type * as Effect from "effect/Effect"
 import type * as Stream from "effect/Stream"
-import type { Checkpoint } from "../Checkpoint.ts"
 import type * as ConnectionState from "../ConnectionState.ts"
 import type { Delivery, Envelope, Message } from "../Message.ts"
 import type * as MessageId from "../MessageId.ts"
-import type { Lenient } from "../options/lenient.ts"
 import type * as PulsarError from "../PulsarError.ts"
 import type { ActiveState } from "./activeState.ts"
 import type { ReceiveBatchOptions, RunBatchesOptions, RunOptions, RunTransactionsOptions } from "./options.ts"
@@ -94,7 +92,7 @@ export interface Consumer<out A> {
    * })
    * ```
    */
-  readonly receiveBatch: (options?: Lenient<ReceiveBatchOptions>) => Effect.Effect<
+  readonly receiveBatch: (options?: ReceiveBatchOptions) => Effect.Effect<
     ReadonlyArray<Message<A>>,
     PulsarError.PulsarError
   >
@@ -151,7 +149,7 @@ export interface Consumer<out A> {
    */
   readonly runBatches: <E, R>(
     handler: (messages: ReadonlyArray<Message<A>>) => Effect.Effect<unknown, E, R>,
-    options?: Lenient<RunBatchesOptions<A, E>>
+    options?: RunBatchesOptions<A, E>
   ) => Effect.Effect<void, PulsarError.PulsarError, R>
   /**
    * Calls the handler with groups of messages, each group in a transaction. When the handler succeeds, its sends commit
@@ -184,7 +182,7 @@ export interface Consumer<out A> {
    */
   readonly runTransactions: <E, R>(
     handler: (messages: ReadonlyArray<Message<A>>) => Effect.Effect<unknown, E, R>,
-    options?: Lenient<RunTransactionsOptions>
+    options?: RunTransactionsOptions
   ) => Effect.Effect<void, PulsarError.PulsarError, R>
   /**
    * Acknowledges a message, given as itself or by its id. The broker does not redeliver it to this subscription, unless
@@ -309,8 +307,7 @@ export interface Consumer<out A> {
    *
    * Fails with an `InvalidConfigError` for an invalid position, a `TimeoutError`, or the broker's error. The consumer
    * then continues at its old position, except on partitions that have already moved. But after a time-out the broker
-   * may still carry out the seek, so seek again. A `Checkpoint` is an invalid position here. The type allows it so that
-   * the `start` of a reader fits.
+   * may still carry out the seek, so seek again.
    *
    * A seek also fails once the consumer has read a terminated topic to its end. Make a new consumer then.
    *
@@ -325,11 +322,10 @@ export interface Consumer<out A> {
    * })
    * ```
    */
-  seek(
-    // As a method's parameter, this still accepts a fake that takes only a `Destination`.
-    to: Destination | Checkpoint,
+  readonly seek: (
+    to: Destination,
     options?: { readonly inclusive?: boolean | undefined }
-  ): Effect.Effect<void, PulsarError.PulsarError>
+  ) => Effect.Effect<void, PulsarError.PulsarError>
   /**
    * Gets the id of the last message of each topic or partition from the broker. For a chunked message this is the id of
    * its last chunk, which equals the message's id. For an empty topic `entryId` is `2n ** 64n - 1n`.

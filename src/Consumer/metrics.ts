@@ -40,14 +40,9 @@ const letters = counter(
   "pulsar_consumer_letters",
   "Messages written to a dead letter or retry topic, and those that could not be"
 )
-const handlerBoundaries = [1, 2, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000, 30_000, 60_000, 300_000]
 const handlerSeconds = Metric.histogram("pulsar_consumer_handler_duration_seconds", {
   description: "How long handlers took, whatever their outcome",
-  boundaries: handlerBoundaries.map((millis) => millis / 1000)
-})
-const handlerMillis = Metric.histogram("pulsar_consumer_handler_millis", {
-  description: "How long handlers took, whatever their outcome, in milliseconds",
-  boundaries: handlerBoundaries
+  boundaries: [0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300]
 })
 const assembling = gauge("pulsar_consumer_assembling_messages", "Chunked messages that wait for more chunks")
 const assemblingBytes = gauge("pulsar_consumer_assembling_bytes", "Bytes that chunked messages hold while they wait")
@@ -145,7 +140,8 @@ const meterSession = sharedMetering((shared: SharedMeter<Member>) => {
   for (const outcome of ["dead_lettered", "reconsumed_later", "failed"] as const) {
     shared.counter(letters, ({ session }) => session.stats.letters[outcome], { outcome })
   }
-  return { onHandled: shared.meter.duration(handlerSeconds, handlerMillis), onAssembled: meterChunks(shared) }
+  const seconds = shared.meter.histogram(handlerSeconds)
+  return { onHandled: (millis: number) => seconds(millis / 1000), onAssembled: meterChunks(shared) }
 })
 
 /** Registers the metrics of one topic or partition of a consumer, until the scope closes. */

@@ -15,7 +15,6 @@ import * as Supervisor from "../Client/sessions/supervisor.ts"
 import * as ConnectionState from "../ConnectionState.ts"
 import { withInspection } from "../internal/withInspection.ts"
 import { isEnd } from "../MessageId/entryOrder.ts"
-import type { Lenient } from "../options/lenient.ts"
 import * as O from "../options/rules.ts"
 import type { MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
 import { PulsarClient } from "../PulsarClient.ts"
@@ -64,7 +63,7 @@ export interface Opened<A> {
 }
 
 export const open = Effect.fnUntraced(function*<A>(
-  given: Lenient<Options<A> | StreamOptions>,
+  given: Options<A> | StreamOptions,
   reading?: ReaderSettings
 ): Effect.fn.Return<Opened<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient

@@ -8,6 +8,7 @@ import type * as ChunkAssembler from "../Chunking/chunkAssembler.ts"
 import type * as Encryption from "../Encryption.ts"
 import type { Message } from "../Message.ts"
 import type * as MessageId from "../MessageId.ts"
+import type { Size } from "../options/size.ts"
 import type * as PulsarError from "../PulsarError.ts"
 import type * as DeadLetter from "./deadLetter/policy.ts"
 import type { KeySharedOptions } from "./keyShared.ts"
@@ -59,13 +60,12 @@ export interface RedeliveryBackoff {
  *
  * **Compression.** `maxUncompressedSize` applies in each of these cases:
  *
- * - A chunked message with zstd or zlib has only a few chunks in memory, if the consumer has `deadLetter`. Its
- *   `payload` is null.
- * - Any other message with zstd or zlib has its compressed bytes in memory, and up to 8 MiB of output. Asking for its
- *   `payload` decompresses them all at once.
+ * - A chunked message with zstd or zlib has only a few chunks in memory. Its `payload` is null.
+ * - Any other message with zstd or zlib has its compressed bytes in memory, and up to 8 MiB of output. A larger one has no
+ *   `payload`.
  * - A message with LZ4 or Snappy, or of a batch, is wholly in memory and has a `payload`.
  *
- * A message that has a `payload` can be read again, also after you have settled it. A failed read doesn't nack it.
+ * A message without chunks, or with a `payload`, can be read again, also after you have settled it. A failed read doesn't nack it.
  *
  * @category models
  */
@@ -88,7 +88,7 @@ export interface StreamOptions extends
    * Key_Shared, slowly read messages can add `chunks.maxPendingChunkBytes`, so that they hold up no others. An `ack` or
    * `nack` takes effect when the last chunk has arrived. A `nack` redelivers all chunks.
    *
-   * Zstandard and zlib are decompressed as you read, but without `deadLetter` the compressed bytes are assembled first.
+   * Zstandard and zlib are decompressed as you read.
    * A message with LZ4 or Snappy, or one that stays encrypted, is always assembled, within the limits of `chunks`.
    *
    * The topic's codec must be `Codec.bytes`, and the subscription durable. `ackCumulative` and `deliverIncomplete` are
@@ -213,7 +213,7 @@ export interface Options<A> {
    * or this is its last delivery before a dead letter. What it reads ahead can take as many bytes again; see
    * `decodeConcurrency`.
    */
-  readonly maxReceiveBytes?: number | undefined
+  readonly maxReceiveBytes?: Size | undefined
   /**
    * How many messages may be decoded at once, from 1 to 1000: the one whose turn it is, and the next ones in the receiver
    * queue. It applies to every store and codec, whose code then runs before a message's turn, out of order, and in the
@@ -238,7 +238,7 @@ export interface Options<A> {
    * gigabytes. A larger message is undecodable, and no memory is allocated for it. It gets no dead letter. Default 2
    * GiB, the most that the protocol allows.
    */
-  readonly maxUncompressedSize?: number | undefined
+  readonly maxUncompressedSize?: Size | undefined
   /**
    * The most messages that `messages` and `deliveries` emit at once. Emitted messages are yours: neither a seek nor a lost
    * connection takes them back, and their ack timeouts run. Raise it if you handle whole arrays, as with `Stream.runForEachArray`.
@@ -391,7 +391,7 @@ export interface ReceiveBatchOptions {
    * The most payload bytes to return, including the values of claim checks. A single message may be larger. Default 10
    * MiB.
    */
-  readonly maxBytes?: number | undefined
+  readonly maxBytes?: Size | undefined
   /**
    * The longest wait, counted from the call. The call waits longer while a codec is still decoding its first message.
    * Default 100 milliseconds.
@@ -464,7 +464,7 @@ export interface RunBatchesOptions<in A, in E> extends Pick<RunOptions<A, E>, "d
   /** The most messages in one call of the handler. Default 100. */
   readonly maxMessages?: number | undefined
   /** The most bytes of payload in one call. A single message may be larger. Default 10 MiB. */
-  readonly maxBytes?: number | undefined
+  readonly maxBytes?: Size | undefined
   /**
    * How long the first message of a group waits for more messages. Default 100 milliseconds.
    *
@@ -495,7 +495,7 @@ export interface RunTransactionsOptions {
    */
   readonly maxMessages?: number | undefined
   /** The most payload bytes in one transaction. A single message or an unsplit batch may be larger. Default 10 MiB. */
-  readonly maxBytes?: number | undefined
+  readonly maxBytes?: Size | undefined
   /** How long the first message of a transaction waits for more messages. Default 100 milliseconds. */
   readonly maxWait?: Duration.Input | undefined
   /**

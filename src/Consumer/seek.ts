@@ -8,7 +8,6 @@ import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import * as Semaphore from "effect/Semaphore"
-import { isCheckpoint } from "../Checkpoint.ts"
 import { shownNameOf } from "../Client/parts.ts"
 import * as MessageId from "../MessageId.ts"
 import { isEnd } from "../MessageId/entryOrder.ts"
@@ -130,11 +129,6 @@ export const seekCallsOf = Effect.fnUntraced(
           if (hasScalable) {
             const message =
               "a consumer can't seek on a scalable topic; use a reader, or move the subscription with PulsarAdmin"
-            return Effect.fail(PulsarError.invalidConfig("seek", message, topic))
-          }
-          if (isCheckpoint(to)) {
-            const message =
-              "a checkpoint is a position for the reader of a scalable topic; seek to a message id or a time"
             return Effect.fail(PulsarError.invalidConfig("seek", message, topic))
           }
           const now = clock.currentTimeMillisUnsafe()

@@ -20,6 +20,7 @@ import * as KeyShared from "./keyShared.ts"
 import type { CheckedOptions } from "./optionRules.ts"
 import * as TopicPosition from "./position.ts"
 import { unfitOption } from "./segments/plan.ts"
+import { defaultRescueMillis } from "./session/chunks/limits.ts"
 import type * as Topics from "./topics.ts"
 
 /** The delay in milliseconds for a redelivery count. */
@@ -97,10 +98,8 @@ export interface Settings extends Part {
   readonly spareBytes: number
   /** Whether a stalled chunked message may be restarted before `stallTimeout`, because the application has chosen none. */
   readonly restartsEarly: boolean
-  /** The option `chunks.rescueAfter`. */
+  /** The option `chunks.rescueAfter`. Undefined if the rescue is off. */
   readonly rescueMillis: number | undefined
-  /** Whether that option is not given, so that only a chunked message that no consumer shows as its own is rescued. */
-  readonly rescuesByDefault: boolean
   /** How encrypted messages are decrypted. Undefined if the consumer has no keys, so that they stay encrypted. */
   readonly decryption: DecryptionSettings | undefined
   /** The largest payload after decompression, in bytes. */
@@ -230,7 +229,7 @@ export const settingsOf = <A>(
     durable
   })
   if (policy?._tag === "Failure") return invalid(policy.failure)
-  const rescueMillis = Duration.toMillis(options.chunks?.rescueAfter ?? Duration.zero)
+  const rescueMillis = Duration.toMillis(options.chunks?.rescueAfter ?? defaultRescueMillis)
   const subscribe = {
     subscription: options.subscription,
     subType: subTypes[type],
@@ -270,7 +269,6 @@ export const settingsOf = <A>(
     writesIncomplete: options.chunks?.onIncomplete === "deadLetter" && !options.deliverIncomplete,
     restartsEarly: options.chunks?.stallTimeout === undefined,
     rescueMillis: rescueMillis > 0 && rescueMillis < Infinity ? rescueMillis : undefined,
-    rescuesByDefault: options.chunks?.rescueAfter === undefined,
     spareBytes: (options.chunks?.maxPendingChunkBytes ?? ChunkAssembly.defaultConfig.maxPendingChunkBytes) || Infinity,
     decryption: options.encryption,
     decodeConcurrency: options.decodeConcurrency,

@@ -1,16 +1,16 @@
 /** Emits a producer's telemetry events about chunked messages. Without a listener it creates no events. */
 import * as ChunkTelemetry from "../Chunking/chunkTelemetry.ts"
 import { shownNameOf } from "../Client/parts.ts"
-import type { TelemetryEvent } from "../Telemetry.ts"
+import type { Emit } from "../Telemetry.ts"
 import type { Settings } from "./options.ts"
 import type { UnbatchedMessage } from "./unbatchedMessage.ts"
 
 export class ChunkEvents {
   private readonly settings: Settings
   private readonly name: () => string
-  private readonly emit: ((event: TelemetryEvent) => void) | undefined
+  private readonly emit: Emit | undefined
 
-  constructor(settings: Settings, name: () => string, emit: ((event: TelemetryEvent) => void) | undefined) {
+  constructor(settings: Settings, name: () => string, emit: Emit | undefined) {
     this.settings = settings
     this.name = name
     this.emit = emit

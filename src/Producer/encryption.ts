@@ -16,7 +16,7 @@ import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import { makeRunFork } from "../internal/runFork.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { EncryptionError } from "../PulsarError.ts"
-import type { TelemetryEvent } from "../Telemetry.ts"
+import type { Emit } from "../Telemetry.ts"
 import { logWarning } from "../Warnings/log.ts"
 import type { EncryptionSettings } from "./options.ts"
 
@@ -27,7 +27,7 @@ import type { EncryptionSettings } from "./options.ts"
 export const makePayloadEncryption = Effect.fnUntraced(function*(
   { keyNames, keys, onFailure, renewMillis, timeout }: EncryptionSettings,
   topic: string,
-  emit: ((event: TelemetryEvent) => void) | undefined
+  emit: Emit | undefined
 ): Effect.fn.Return<PayloadEncryption, PulsarError.PulsarError, Scope.Scope> {
   const clock = yield* Clock.Clock
   const runFork = yield* makeRunFork()

@@ -48,14 +48,9 @@ const batchMessages = Metric.histogram("pulsar_producer_entry_messages", {
   description: "Messages in an entry that has its receipt",
   boundaries: [1, 2, 5, 10, 25, 50, 100, 250, 500, 1000]
 })
-const sendBoundaries = [1, 2, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000, 30_000]
 const sendSeconds = Metric.histogram("pulsar_producer_send_duration_seconds", {
   description: "From the send of an entry's oldest message to its receipt",
-  boundaries: sendBoundaries.map((millis) => millis / 1000)
-})
-const sendMillis = Metric.histogram("pulsar_producer_send_millis", {
-  description: "From the send of an entry's oldest message to its receipt, in milliseconds",
-  boundaries: sendBoundaries
+  boundaries: [0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30]
 })
 
 /** Registers a producer session with the inspector until the scope closes. */
@@ -91,10 +86,10 @@ const meterSession = sharedMetering((shared: SharedMeter<ProducerSession>) => {
   }
   for (const reason of usualReasons) onNewReason(reason)
   const messages = shared.meter.histogram(batchMessages)
-  const millis = shared.meter.duration(sendSeconds, sendMillis)
-  const onEntry = (count: number, took: number) => {
+  const seconds = shared.meter.histogram(sendSeconds)
+  const onEntry = (count: number, millis: number) => {
     messages(count)
-    millis(took)
+    seconds(millis / 1000)
   }
   return { onEntry, onNewReason }
 })

@@ -11,9 +11,9 @@ import * as SchemaInfo from "../Codec/schemaInfo.ts"
 import type * as Encryption from "../Encryption.ts"
 import { encryptionRules } from "../Encryption/optionRules.ts"
 import { pairsOf } from "../internal/properties.ts"
-import type { Lenient } from "../options/lenient.ts"
 import { type MessageProperties, messagePropertiesRule } from "../options/messageProperties.ts"
 import * as O from "../options/rules.ts"
+import type { Size } from "../options/size.ts"
 import * as Compression from "../Protocol/compression.ts"
 import { pulsar, type Schema } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
@@ -81,7 +81,7 @@ export interface BatchOptions {
   /** The maximum number of messages in a batch. Default 1000. */
   readonly maxMessages?: number | undefined
   /** The maximum payload bytes in a batch, before compression. Default 131072 (128 KiB). */
-  readonly maxBytes?: number | undefined
+  readonly maxBytes?: Size | undefined
   /** The longest time that the first message of a batch waits for more messages. Default 1 millisecond. */
   readonly maxDelay?: Duration.Input | undefined
   /**
@@ -108,13 +108,13 @@ export interface SpoolingOptions {
    */
   readonly folder?: string | undefined
   /** The most bytes of one stream, before compression. A longer one fails with a `MessageTooLargeError`. Default 1 GiB. */
-  readonly maxBytes?: number | undefined
+  readonly maxBytes?: Size | undefined
   /**
    * The most bytes of all streams of this producer. A stream that exceeds it fails with a retryable `EncodeError`. Default 4 GiB.
    *
    * A producer for many topics has one limit for all of them.
    */
-  readonly maxTotalBytes?: number | undefined
+  readonly maxTotalBytes?: Size | undefined
 }
 
 /**
@@ -131,7 +131,7 @@ export type SendingOptions = {
   readonly sending: "chunk"
   readonly batching?: undefined
   /** The maximum payload bytes of a chunk. The broker's limit is both the default and the upper bound. */
-  readonly maxMessageSize?: number | undefined
+  readonly maxMessageSize?: Size | undefined
 } | {
   /** Batches small messages, and splits large ones into chunks. */
   readonly sending: "auto"
@@ -141,7 +141,7 @@ export type SendingOptions = {
    * The payload size in bytes above which a message is chunked, and the maximum size of a chunk. The broker's limit is
    * both the default and the upper bound.
    */
-  readonly maxMessageSize?: number | undefined
+  readonly maxMessageSize?: Size | undefined
 } | {
   // This member comes last, because the compiler reports type errors against a union's last member.
   /** The default: batches messages, and fails a message above the broker's size limit. */
@@ -697,7 +697,7 @@ export const settingsOn = (
 
 /** Validates a producer's options, and fills in the defaults. */
 export const settingsOf = <A>(
-  given: Lenient<Options<A, any>>,
+  given: Options<A, any>,
   longestGathering: Duration.Duration
 ): Effect.Effect<Checked, PulsarError.PulsarError> =>
   O.check(rules, given, { operation, topic: given?.topic?.name }).pipe(

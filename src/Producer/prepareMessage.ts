@@ -49,6 +49,7 @@ import * as Router from "./router.ts"
 import type { Segments } from "./segments/segments.ts"
 import type { ProducerSession } from "./session.ts"
 import { stoppingSink } from "./sink.ts"
+import type { Source } from "./source/parameters.ts"
 import { withWhole } from "./source/whole.ts"
 import { awaitedByCommit } from "./spool/lateSends.ts"
 import { sendSpooled } from "./spool/sendSpooled.ts"
@@ -291,7 +292,7 @@ export const makeSender = Effect.fnUntraced(
       : (value, sendOptions) => withCall((call) => sendOne(value, sendOptions, call))
 
     const sendBytes = <E, R>(
-      stream: Stream.Stream<Uint8Array, E, R>,
+      stream: Source<E, R>,
       sendOptions: SendStreamOptions | SpooledSendOptions,
       encode: typeof encodeStream,
       { added, kept }: Call

@@ -8,7 +8,7 @@ import type * as ConnectionState from "../ConnectionState.ts"
 import type * as PulsarError from "../PulsarError.ts"
 import type { SendOptions } from "./options.ts"
 import type { SendReceipt } from "./pipeline/pendingSend.ts"
-import type { HttpServerRequest, StreamOptions, Widened } from "./source/parameters.ts"
+import type { HttpServerRequest, StreamOptions } from "./source/parameters.ts"
 
 /**
  * A producer that sends values of type `A` to one topic. Many fibers may use it at the same time.
@@ -105,8 +105,8 @@ export interface Producer<A> {
    *   })
    * ```
    */
-  readonly sendStream: <E = never, R = never, View extends "usual" = any>(
-    stream: Widened<Stream.Stream<Uint8Array, E, R>, HttpServerRequest, View>,
+  readonly sendStream: <E = never, R = never>(
+    stream: Stream.Stream<Uint8Array, E, R> | HttpServerRequest,
     options: StreamOptions
   ) => Effect.Effect<SendReceipt, PulsarError.PulsarError | E, R>
   /**

@@ -34,7 +34,7 @@ import {
 } from "../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../Protocol/uint64.ts"
 import * as PulsarError from "../PulsarError.ts"
-import type { TelemetryEvent } from "../Telemetry.ts"
+import type { Emit } from "../Telemetry.ts"
 import { Access } from "./access.ts"
 import { ChunkEvents } from "./chunkEvents.ts"
 import type { PayloadEncryption } from "./encryption.ts"
@@ -68,7 +68,7 @@ interface Deps {
   readonly lookup: Lookup
   readonly throttle?: StartThrottle | undefined
   readonly runFork: RunFork
-  readonly emit: ((event: TelemetryEvent) => void) | undefined
+  readonly emit: Emit | undefined
   readonly encryption?: PayloadEncryption | undefined
   readonly linkShare?: LinkShare | undefined
   /** Called when the session fails for good, before any caller hears of it. */

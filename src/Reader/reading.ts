@@ -28,7 +28,10 @@ export interface Reading {
     inclusive: boolean,
     deadline: Supervisor.Deadline
   ): Effect.Effect<void, PulsarError.PulsarError>
-  readonly seek: Consumer<unknown>["seek"]
+  readonly seek: (
+    to: Destination | Checkpoint,
+    options?: { readonly inclusive?: boolean | undefined }
+  ) => Effect.Effect<void, PulsarError.PulsarError>
   readonly horizon: Effect.Effect<Horizon, PulsarError.PulsarError>
   readonly checkpoint: Effect.Effect<Checkpoint, PulsarError.PulsarError>
   onRead?(message: Envelope): void

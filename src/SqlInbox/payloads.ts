@@ -4,7 +4,6 @@
 import { createHash } from "node:crypto"
 import * as Content from "../ClaimCheck/content.ts"
 import * as Framing from "../ClaimCheck/framing.ts"
-import type { Envelope } from "../Message.ts"
 
 const maxIds = 10_000
 
@@ -32,7 +31,3 @@ export class Payloads {
     return first !== undefined && first !== digestOf(payload)
   }
 }
-
-/** A large streamed message is not compared, because that would load it into memory. */
-export const payloadAtHand = (message: Envelope): Uint8Array | null =>
-  message.deferred === undefined ? message.payload : null

@@ -9,7 +9,6 @@ import { isMessageId } from "../MessageId.ts"
 import * as Producer from "../Producer.ts"
 import { settingsOf } from "../Producer/options.ts"
 import { warnOfOutboxCodec } from "../Producer/topicDefinition.ts"
-import type { Lenient } from "../PulsarClient.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import * as Topic from "../Topic.ts"
 import type { StoredRow } from "./rows.ts"
@@ -20,9 +19,7 @@ import { type BatchLimits, demandOf, endOfWave, larger, noDemand } from "./waves
  *
  * @category models
  */
-export type ProducerOptions = Lenient<
-  Omit<Producer.Options<Codec.Encoded>, "topic" | "name" | "initialSequenceId">
->
+export type ProducerOptions = Omit<Producer.Options<Codec.Encoded>, "topic" | "name" | "initialSequenceId">
 
 const producerOptionsOf = (topic: string, given: ProducerOptions, sendTimeout: Duration.Duration) => {
   const sending = given.sending ?? "auto"

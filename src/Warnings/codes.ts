@@ -22,7 +22,6 @@ export const codes = [
   "ack_timeout",
   "stream_blocked",
   "emitted_before_seek",
-  "stream_assembled",
   "redelivered_without_limit",
   "redeliveries_not_counted",
   "event_loop_blocked",

@@ -73,7 +73,6 @@ export const run = <A, E, R>(command: string, input: Connection & Subject, work:
       // and have no dead letters.
       const byDesign = Warnings.silence(
         "nothing_acknowledged",
-        "stream_assembled",
         "message_not_settled",
         "nobody_receives",
         "closed_inside_batch",

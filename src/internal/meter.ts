@@ -10,7 +10,7 @@ import * as Effect from "effect/Effect"
 import * as Metric from "effect/Metric"
 import type * as Scope from "effect/Scope"
 import { updaterOf } from "./effectInternals.ts"
-import { byConvention, hasMillis } from "./metricNames.ts"
+import { byConvention } from "./metricNames.ts"
 
 export type Attributes = Readonly<Record<string, string>>
 
@@ -162,30 +162,6 @@ export class Meter {
     const update = updaterOf(bound, context)
     // An update after closing would register the series again, and nothing would remove it.
     return (value) => this.isClosed ? undefined : update(value)
-  }
-
-  /**
-   * Returns the function that records a duration in milliseconds. One update serves both the seconds and the
-   * milliseconds histogram.
-   */
-  duration(seconds: Metric.Histogram<number>, millis: Metric.Histogram<number>): (millis: number) => void {
-    if (!hasMillis(this.context)) {
-      const update = this.histogram(seconds)
-      return (value) => update(value / 1000)
-    }
-    const source = Metric.withAttributes(millis, this.attributes)
-    const get = (): Metric.HistogramState => {
-      const { buckets, count, max, min, sum } = source.valueUnsafe(this.context)
-      return {
-        buckets: buckets.map(([bound, n]) => [bound / 1000, n]),
-        count,
-        min: min / 1000,
-        max: max / 1000,
-        sum: sum / 1000
-      }
-    }
-    this.join(seconds, {}, zero, readWith(get))
-    return this.histogram(millis)
   }
 
   close(): void {

@@ -10,10 +10,9 @@ import * as Metric from "effect/Metric"
 /**
  * How metrics are named. Provide it where the client, producers and consumers are made and used.
  *
- * - `"compatible"`, the default: counters have no suffix, and each duration is exported in both seconds and
- *   milliseconds.
- * - `"prometheus"`: counters end in `_total`, and durations are in seconds only.
- * - `"opentelemetry"`: each metric has a unit, and durations are in seconds only.
+ * - `"compatible"`, the default: counters have no suffix.
+ * - `"prometheus"`: counters end in `_total`.
+ * - `"opentelemetry"`: each metric has a unit.
  *
  * @category services
  */
@@ -42,9 +41,6 @@ export const byConvention = <State>(
     : metric
 }
 
-export const hasMillis = (context: Context.Context<never>): boolean =>
-  Context.get(context, MetricConvention) === "compatible"
-
 /** Like `Metric.update`, with the metric named by the application's `MetricConvention`. */
 export const updateMetric = <State>(
   metric: Metric.Metric<number, State>,
@@ -52,7 +48,6 @@ export const updateMetric = <State>(
   attributes?: Readonly<Record<string, string>>
 ): Effect.Effect<void> =>
   Effect.contextWith((context: Context.Context<never>) => {
-    if (metric.id.endsWith("_millis") && !hasMillis(context)) return Effect.void
     const named = byConvention(metric, context)
     return Metric.update(attributes === undefined ? named : Metric.withAttributes(named, attributes), value)
   })

@@ -3,12 +3,10 @@
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import type { Checkpoint } from "../Checkpoint.ts"
 import type * as Core from "../Consumer.ts"
 import { byteStreamOf } from "../Consumer/delivery/decoder.ts"
 import type { Delivery, Envelope, Message } from "../Message.ts"
 import type { MessageId } from "../MessageId.ts"
-import type { Lenient } from "../options/lenient.ts"
 import * as O from "../options/rules.ts"
 import { type Handler, type HandlerOptions, toEffectHandler } from "./handlers.ts"
 import type { Plain } from "./options.ts"
@@ -53,7 +51,7 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
    */
   readonly runBatches = (
     handler: Handler<ReadonlyArray<Message<A>>>,
-    options?: Lenient<Core.RunBatchesOptions<A, unknown>> & HandlerOptions
+    options?: Core.RunBatchesOptions<A, unknown> & HandlerOptions
   ): Promise<void> => this.#loop("runBatches", handler, options, this.core.runBatches)
 
   /**
@@ -62,7 +60,7 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
    */
   runTransactions(
     handler: Handler<ReadonlyArray<Message<A>>>,
-    options?: Lenient<Core.RunTransactionsOptions> & Pick<HandlerOptions, "signal">
+    options?: Core.RunTransactionsOptions & Pick<HandlerOptions, "signal">
   ): Promise<void> {
     const { signal, ...rest } = options ?? {}
     const call = { operation: "runTransactions", topic: this.topic }
@@ -100,7 +98,7 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
     waitFor(this.life, this.core.receive, { operation: "receive", topic: this.topic }, options)
 
   /** Receives messages until `maxMessages`, `maxBytes` or `maxWait` is reached. The result may be empty. */
-  readonly receiveBatch = (options?: Lenient<Core.ReceiveBatchOptions>): Promise<ReadonlyArray<Message<A>>> =>
+  readonly receiveBatch = (options?: Core.ReceiveBatchOptions): Promise<ReadonlyArray<Message<A>>> =>
     this.life.call(this.core.receiveBatch(options))
 
   /** Acknowledges a message. It waits for the broker only with the option `ackReceipt`. */
@@ -140,7 +138,7 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
 
   /** Moves the subscription to `"earliest"`, `"latest"`, a time, or after a message id (with `inclusive`: to it). */
   readonly seek = (
-    to: Core.Destination | Checkpoint,
+    to: Core.Destination,
     options?: { readonly inclusive?: boolean | undefined }
   ): Promise<void> => this.life.call(this.core.seek(to, options))
 

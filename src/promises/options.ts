@@ -3,7 +3,6 @@
  */
 import * as Effect from "effect/Effect"
 import * as Redacted from "effect/Redacted"
-import type { Lenient } from "../options/lenient.ts"
 import { invalidConfig } from "../PulsarError.ts"
 import { logWarning } from "../Warnings/log.ts"
 import type { KeySource, PrivateKeys, PublicKeys } from "./encryption.ts"
@@ -21,7 +20,7 @@ export type Plain<Options> = {
   readonly [K in keyof Options as Exclude<K, "tracing">]: K extends "messageProperties" ? MessageProperties | undefined
     : K extends "encryption" | "deadLetter" ? Plain<Options[K]>
     : K extends "keys" ? (Options[K] extends { readonly publicKey: unknown } ? PublicKeys : PrivateKeys)
-    : Lenient<Options>[K]
+    : Options[K]
 }
 
 interface WithFunctions {

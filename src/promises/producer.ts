@@ -3,7 +3,7 @@
  */
 import * as Effect from "effect/Effect"
 import type * as Core from "../Producer.ts"
-import type { StreamOptions, Widened } from "../Producer/source/parameters.ts"
+import type { StreamOptions } from "../Producer/source/parameters.ts"
 import { withStream } from "./byteSource.ts"
 import type { Plain } from "./options.ts"
 import { Resource } from "./resource.ts"
@@ -11,11 +11,7 @@ import { Resource } from "./resource.ts"
 /** The options of `client.createProducer`. `A` is the type that is sent, and `Read` the type that consumers get. */
 export type ProducerOptions<A, Read = A> = Plain<Core.Options<A, Read>>
 
-type Bytes<View extends "usual"> = Widened<
-  AsyncIterable<Uint8Array>,
-  Blob | ReadableStream<Uint8Array> | Request | Uint8Array,
-  View
->
+type Bytes = AsyncIterable<Uint8Array> | Blob | ReadableStream<Uint8Array> | Request | Uint8Array
 
 type Abortable = {
   /**
@@ -52,8 +48,8 @@ export class Producer<A> extends Resource {
    * `StreamError`. The bytes must be encoded already. A message above the broker's limit needs `sending: "chunk"` or `"auto"`. A Node
    * stream is destroyed afterwards, but the rest of a request or of a form's file is discarded, so that you can answer.
    */
-  readonly sendStream = <View extends "usual" = any>(
-    bytes: Bytes<View>,
+  readonly sendStream = (
+    bytes: Bytes,
     options: StreamOptions & Abortable
   ): Promise<Core.SendReceipt> => this.life.call(withStream(bytes, options, this.core.sendStream))
 
@@ -90,9 +86,9 @@ export class MultiProducer<A> extends Resource<undefined> {
   ): Promise<ReadonlyArray<Core.SendReceipt>> => this.life.call(Effect.suspend(() => this.core.sendAll(topic, ...rest)))
 
   /** Like {@link Producer.sendStream}. */
-  readonly sendStream = <View extends "usual" = any>(
+  readonly sendStream = (
     topic: string,
-    bytes: Bytes<View>,
+    bytes: Bytes,
     options: StreamOptions & Abortable
   ): Promise<Core.SendReceipt> =>
     this.life.call(withStream(bytes, options, (...rest) => this.core.sendStream(topic, ...rest)))

@@ -20,7 +20,6 @@ import type * as Socket from "effect/socket/Socket"
 import type { TestClock } from "effect/testing"
 import { OtherPulse } from "../Client/observing/pulse.ts"
 import { withInspection } from "../internal/withInspection.ts"
-import type { Lenient } from "../options/lenient.ts"
 import * as Frame from "../Protocol/frame.ts"
 import type { BaseCommandInput, MessageMetadataInput } from "../Protocol/PulsarApiGenerated.js"
 import { PulsarAdmin } from "../PulsarAdmin.ts"
@@ -538,7 +537,7 @@ const letTimePass = <A>(wait: Effect.Effect<A>): Effect.Effect<A> =>
 export const layer = (
   options: Omit<Options, "transport" | "tls"> & {
     /** The options of the provided `PulsarClient`. */
-    readonly client?: Lenient<Omit<PulsarClient.Options, "serviceUrl">> | undefined
+    readonly client?: Omit<PulsarClient.Options, "serviceUrl"> | undefined
   } = {}
 ): Layer.Layer<TestBroker | PulsarClient.PulsarClient | PulsarAdmin, PulsarError> =>
   Layer.effectContext(Effect.gen(function*() {

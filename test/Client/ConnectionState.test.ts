@@ -9,7 +9,7 @@ import { combine, next } from "../../src/ConnectionState.ts"
 import * as NodeTransport from "../../src/NodeTransport.ts"
 import * as PulsarClient from "../../src/PulsarClient.ts"
 import * as PulsarError from "../../src/PulsarError.ts"
-import { Telemetry, type TelemetryEvent } from "../../src/Telemetry.ts"
+import { type Event, Telemetry } from "../../src/Telemetry.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import * as Topic from "../../src/Topic.ts"
 import { consumer, producer, start, topic } from "../support/memoryClient.ts"
@@ -92,7 +92,7 @@ describe("connection state", () => {
 
   it.effect("each state change emits ConnectionStateChanged, with the previous state's duration", () =>
     Effect.gen(function*() {
-      const events: Array<TelemetryEvent> = []
+      const events: Array<Event> = []
       const { broker, client } = yield* start()
       yield* Effect.provideService(producer(client), Telemetry, (event) => void events.push(event))
       yield* TestClock.adjust("4 seconds")

@@ -71,8 +71,8 @@ describe("Consumer: metrics", () => {
       assert.strictEqual(yield* numberOf("pulsar_consumer_handlers"), 3)
       yield* TestClock.adjust("1 minute")
       assert.strictEqual(yield* numberOf("pulsar_consumer_handlers"), 1)
-      const [took] = yield* states("pulsar_consumer_handler_millis")
-      assert.deepInclude(took, { topic: topicName, subscription: "s", count: 2, min: 300, max: 300 })
+      const [took] = yield* states("pulsar_consumer_handler_duration_seconds")
+      assert.deepInclude(took, { topic: topicName, subscription: "s", count: 2, min: 0.3, max: 0.3 })
       yield* Deferred.succeed(end, undefined)
       yield* settle
       assert.strictEqual(yield* numberOf("pulsar_consumer_handlers"), 0)

@@ -17,7 +17,7 @@ import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import type { MessageMetadataInput } from "../../src/Protocol/PulsarApiGenerated.js"
 import { PulsarClient } from "../../src/PulsarClient.ts"
 import * as Reader from "../../src/Reader.ts"
-import { Telemetry, type TelemetryEvent } from "../../src/Telemetry.ts"
+import { type Event, Telemetry } from "../../src/Telemetry.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import * as Topic from "../../src/Topic.ts"
 import {
@@ -71,7 +71,7 @@ const moody = (mood: "good" | "bad" | "hangs" | "dies" = "good") => {
 const begin = Effect.fnUntraced(function*() {
   const broker = yield* TestBroker.make({ transport: "memory" })
   const client = yield* clientOf([broker])
-  const events: Array<TelemetryEvent> = []
+  const events: Array<Event> = []
   const put = (
     payload: Uint8Array | string,
     metadata: Partial<MessageMetadataInput> = {},

@@ -14,7 +14,7 @@ import { readBatch } from "../../src/Protocol/batchView.ts"
 import * as Compression from "../../src/Protocol/compression.ts"
 import type { MessageMetadata } from "../../src/Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../src/PulsarError.ts"
-import { Telemetry, type TelemetryEvent } from "../../src/Telemetry.ts"
+import { type Event, Telemetry } from "../../src/Telemetry.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { settle } from "../support/consuming.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
@@ -314,7 +314,7 @@ describe("renewing the data key", () => {
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const { source, state } = moody()
-      const events: Array<TelemetryEvent> = []
+      const events: Array<Event> = []
       const it = yield* Effect.provideService(
         producer({
           topic: bytesTopic,
@@ -417,7 +417,7 @@ describe("renewing the data key", () => {
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const { source, state } = moody()
-      const events: Array<TelemetryEvent> = []
+      const events: Array<Event> = []
       const it = yield* Effect.provideService(
         producer({
           topic: bytesTopic,

@@ -8,7 +8,7 @@ import type { MessageId } from "../../src/MessageId.ts"
 import * as Compression from "../../src/Protocol/compression.ts"
 import { CommandType } from "../../src/Protocol/frame.ts"
 import * as Uint64 from "../../src/Protocol/uint64.ts"
-import { Telemetry, type TelemetryEvent } from "../../src/Telemetry.ts"
+import { type Event, Telemetry } from "../../src/Telemetry.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { bytesTopic, filled, noise, sends, start } from "../support/producing.ts"
 
@@ -17,7 +17,7 @@ const topic = bytesTopic.name
 describe("Producer: chunked sends", () => {
   it.effect("a chunked send emits a start event, one event per chunk, and a completion only if it succeeds", () =>
     Effect.gen(function*() {
-      const events: Array<TelemetryEvent> = []
+      const events: Array<Event> = []
       const { broker, producer } = yield* start()
       const it = yield* Effect.provideService(
         producer({ topic: bytesTopic, sending: "chunk", maxMessageSize: 100, sendTimeout: "1 second" }),

@@ -36,7 +36,7 @@ describe("Producer: metrics", () => {
       yield* Fiber.join(two)
       assert.deepInclude(one(yield* states("pulsar_producer_receipts")), { count: 6 })
       assert.deepInclude(one(yield* states("pulsar_producer_entry_messages")), { count: 3, sum: 6, max: 4, min: 1 })
-      assert.deepInclude(one(yield* states("pulsar_producer_send_millis")), { count: 3 })
+      assert.deepInclude(one(yield* states("pulsar_producer_send_duration_seconds")), { count: 3 })
 
       assert.deepStrictEqual(yield* countedIn("pulsar_producer_failures"), [])
       broker.on("SEND", "always", TestBroker.drop)
@@ -90,7 +90,7 @@ describe("Producer: metrics", () => {
         yield* TestClock.adjust("2 seconds")
         broker.releaseReceipts()
         yield* Fiber.join(sending)
-        assert.deepInclude(one(yield* states("pulsar_producer_send_millis")), { sum: 2000 })
+        assert.deepInclude(one(yield* states("pulsar_producer_send_duration_seconds")), { sum: 2 })
         assert.deepInclude(one(yield* states("pulsar_producer_deduplicated")), { count: 0 })
         yield* it.send(filled(1), { sequenceId: 1 })
         assert.deepInclude(one(yield* states("pulsar_producer_deduplicated")), { count: 1 })

@@ -10,7 +10,7 @@ import { PassThrough } from "node:stream"
 import type { MessageId } from "../../src/MessageId.ts"
 import type * as Producer from "../../src/Producer.ts"
 import type { PulsarError } from "../../src/PulsarError.ts"
-import { Telemetry, type TelemetryEvent } from "../../src/Telemetry.ts"
+import { type Event, Telemetry } from "../../src/Telemetry.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import * as Topic from "../../src/Topic.ts"
 import {
@@ -337,7 +337,7 @@ describe("Producer: sendStream", () => {
 
   it.effect("sendStream emits chunk telemetry events only for a chunked message", () =>
     Effect.gen(function*() {
-      const events: Array<TelemetryEvent> = []
+      const events: Array<Event> = []
       const { producer } = yield* start()
       const it = yield* Effect.provideService(
         producer({ topic: bytesTopic, sending: "chunk", maxMessageSize: 100 }),

@@ -6,7 +6,7 @@ import { type Options, test } from "../Consumer/chunkWorld.ts"
 const keyShared = { type: "keyShared" } as const
 const cases: ReadonlyArray<readonly [version: string, options: Options, cure?: string]> = [
   ["4.0.8", {}, `use the type "keyShared"`],
-  ["4.0.8", { chunks: { rescueAfter: "30 seconds" } }],
+  ["4.0.8", { chunks: { rescueAfter: "30 seconds" } }, `use the type "keyShared"`],
   ["4.0.8", { chunks: { rescueAfter: 0 } }, "leave out chunks.rescueAfter"],
   ["4.0.8", { chunks: { rescueAfter: 0, unloadOnStall: true } }],
   ["3.0.7", {}],

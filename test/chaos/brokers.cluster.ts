@@ -9,7 +9,7 @@ import * as Consumer from "../../src/Consumer.ts"
 import * as NodeTransport from "../../src/NodeTransport.ts"
 import * as Producer from "../../src/Producer.ts"
 import * as PulsarClient from "../../src/PulsarClient.ts"
-import { Telemetry, type TelemetryEvent } from "../../src/Telemetry.ts"
+import { type Event, Telemetry } from "../../src/Telemetry.ts"
 import * as Topic from "../../src/Topic.ts"
 import { admin } from "../pulsar/admin.ts"
 import { type Cluster, startCluster } from "../pulsar/cluster.ts"
@@ -36,7 +36,7 @@ const story = () => {
   const started = Date.now()
   const lines: Array<string> = []
   const note = (line: string) => lines.push(`${((Date.now() - started) / 1000).toFixed(1)} s ${line}`)
-  const listener = (event: TelemetryEvent) => {
+  const listener = (event: Event) => {
     if (event._tag !== "ConnectionStateChanged") return
     const { error, kind, state, topic } = event.attributes
     note(`${state} ${kind} ${topic} ${error ?? ""}`)
@@ -100,7 +100,7 @@ const within = (seconds: number, what: () => string, holds: () => boolean) =>
 const onClient = <A, E>(
   serviceUrl: string,
   effect: Effect.Effect<A, E, PulsarClient.PulsarClient | Scope.Scope>,
-  listener: (event: TelemetryEvent) => void
+  listener: (event: Event) => void
 ) =>
   Effect.scoped(effect).pipe(
     Effect.provide(

@@ -448,7 +448,7 @@ const withBroker = async (
   const quiet = <A, E>(effect: Effect.Effect<A, E>) =>
     Effect.runPromise(Effect.provideService(effect, References.MinimumLogLevel, "None"))
   const elapsed = () => ((Date.now() - started) / 1000).toFixed(1).padStart(6)
-  const events = (event: Telemetry.TelemetryEvent) => {
+  const events = (event: Telemetry.Event) => {
     if (event._tag === "EventLoopBlocked") return log(`${elapsed()} s    blocked ${event.measurements.blocked_ms} ms`)
     if (event._tag !== "ConnectionStateChanged") return
     const { error, kind, state, topic } = event.attributes

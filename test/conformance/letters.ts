@@ -268,7 +268,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
 
     test("a terminated dead letter topic loses nothing, and dead-lettering resumes once it is back", (broker) =>
       Effect.gen(function*() {
-        const events: Array<Telemetry.TelemetryEvent> = []
+        const events: Array<Telemetry.Event> = []
         const topic = textTopic()
         const deadTopic = `${topic.name}-s-DLQ`
         const consumer = yield* Consumer.make({
@@ -276,7 +276,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
           ...shared,
           deadLetter: { maxRedeliverCount: 1, initialSubscription: "dead" }
         }).pipe(Effect.provideService(Telemetry.Telemetry, (event) => void events.push(event)))
-        const ofKind = (tag: Telemetry.TelemetryEvent["_tag"]) => events.filter((event) => event._tag === tag).length
+        const ofKind = (tag: Telemetry.Event["_tag"]) => events.filter((event) => event._tag === tag).length
         const producer = yield* Producer.make({ topic, batching: false })
         const good: Array<string> = []
         yield* Effect.forkScoped(Effect.forever(Effect.flatMap(consumer.receive, (message) => {

@@ -78,7 +78,7 @@ export const members = () => ({
   script: membersOf<TestBroker.ScriptContext>(),
   state: null! as Member<ConnectionState.ConnectionState>,
   action: null! as Member<TestBroker.Action>,
-  event: null! as Member<Telemetry.TelemetryEvent>,
+  event: null! as Member<Telemetry.Event>,
   claimCheck: membersOf<ClaimCheck.ClaimCheck<Order>>(),
   store: membersOf<ClaimCheckStore.Store>(),
   chunks: membersOf<Chunking.ChunkOptions>(),

@@ -18,7 +18,7 @@ export const consumers = [
   Consumer.make({ topic: orders, subscription, type: "key_shared" }),
   // @ts-expect-error Property 'subscription' is missing
   Consumer.make({ topic: files, assembly: "stream" }),
-  // @ts-expect-error 'poolMessages' does not exist in type 'Lenient<StreamOptions
+  // @ts-expect-error 'poolMessages' does not exist in type 'StreamOptions
   Consumer.make({ topic: files, subscription, assembly: "stream", poolMessages: true }),
   // @ts-expect-error Type 'Order' is missing the following properties from type 'Uint8Array
   Consumer.make({ topic: orders, subscription, assembly: "stream" })

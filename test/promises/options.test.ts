@@ -1,5 +1,5 @@
 /** The options and calls that take or give plain values, where the Effect API has Effects, Streams and secrets. */
-import { Effect, Result } from "effect"
+import { Result } from "effect"
 import { AsyncLocalStorage } from "node:async_hooks"
 import { generateKeyPairSync, randomBytes } from "node:crypto"
 import { once } from "node:events"
@@ -13,8 +13,7 @@ import { inspect } from "node:util"
 import { assert, describe, it, onTestFinished } from "vitest"
 import { z } from "zod"
 import { fromBytes } from "../../src/Checkpoint.ts"
-import type { Consumer, Destination } from "../../src/Consumer.ts"
-import { Auth, Client, Codec, Encryption, MessageId, type ReaderOptions, Topic } from "../../src/promises.ts"
+import { Auth, Client, Codec, Encryption, MessageId, Topic } from "../../src/promises.ts"
 import { makeTlsFiles } from "../pulsar/tls.ts"
 import { lacksOpenssl } from "../support/skipping.ts"
 import { collect, gate, input, output, rejectionOf, rejects, setUp, work } from "./support.ts"
@@ -257,12 +256,10 @@ describe("the test broker", () => {
     await rejects(broker.advance("soon" as never), "InvalidConfigError", /duration/)
   })
 
-  it("a consumer's seek takes the start of a reader, and refuses a checkpoint", async () => {
+  it("a consumer's seek refuses a checkpoint", async () => {
     const consumer = await (await setUp()).client.subscribe({ topic: input, subscription: "work" })
-    const seek = (start: ReaderOptions<string>["start"]) => consumer.seek(start)
-    await seek("earliest")
-    void ({ seek: (to: Destination) => Effect.log(to) } satisfies Partial<Consumer<string>>)
-    await rejects(seek(Result.getOrThrow(fromBytes(Uint8Array.of(1)))), "InvalidConfigError", /a checkpoint.*reader/)
+    // @ts-expect-error Only a reader takes one.
+    await rejects(consumer.seek(Result.getOrThrow(fromBytes(Uint8Array.of(1)))), "InvalidConfigError", /message id/)
   })
 })
 

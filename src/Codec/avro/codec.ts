@@ -20,7 +20,7 @@ import { gaveUp } from "../generated/source.ts"
 import { Budget, spendOnDecoding } from "../memory/decodeLimit.ts"
 import { makeEncode } from "../memory/pooledEncoding.ts"
 import { failDecoding, failEncoding, mismatch, tombstone } from "../mismatch.ts"
-import { doubtsOf, type FormatOptions } from "../options.ts"
+import { type Checked, doubtsOf, type FormatOptions } from "../options.ts"
 import { formatJson, type PlainObject } from "../plainData.ts"
 import { encodeNeedsTopic, unlessBroken, withRules } from "../registry/topicRules.ts"
 import { type DecodeContext, hasJsr310, javaProperties, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
@@ -141,7 +141,7 @@ const ownDefinition = (given: AvroDefinition | undefined, schema: AnySchema | un
 }
 
 /** With `services`, the schema runs in the calling fiber, and no code is generated. */
-export const makeAvro = (source: Schema.Top | AvroDefinition, options: AvroOptions, services?: Services) => {
+export const makeAvro = (source: Schema.Top | AvroDefinition, options: Checked<AvroOptions>, services?: Services) => {
   const { envelope } = options
   const inner = Schema.isSchema(source) ? source as AnySchema : undefined
   const schema = inner && envelope !== undefined ? Schema.Struct({ [envelope]: inner }) as AnySchema : inner

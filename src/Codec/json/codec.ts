@@ -35,7 +35,7 @@ import {
   problemOf,
   tombstone
 } from "../mismatch.ts"
-import { doubtsOf, type FormatOptions } from "../options.ts"
+import { type Checked, doubtsOf, type FormatOptions } from "../options.ts"
 import { formatJson, utf8 } from "../plainData.ts"
 import { encodeNeedsTopic, type Finding, pathsOf, withRules } from "../registry/topicRules.ts"
 import { type DecodeContext, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
@@ -157,7 +157,7 @@ const failReading = (thrown: unknown): Effect.Effect<never, DecodeError> => {
 /** With `services`, the schema runs in the calling fiber, and no code is generated. */
 export const makeJson = <A, I>(
   schema: Schema.Codec<A, I, unknown, unknown>,
-  options: JsonOptions,
+  options: Checked<JsonOptions>,
   services?: Services
 ) => {
   const doubts = doubtsOf(services === undefined ? "Codec.json" : "Codec.effectful", options)

@@ -14,7 +14,7 @@ import type { Doubts } from "../doubts.ts"
 import { Budget } from "../memory/decodeLimit.ts"
 import { makeEncode } from "../memory/pooledEncoding.ts"
 import { failDecoding, failEncoding, mismatch, tombstone } from "../mismatch.ts"
-import { doubtsOf, type FormatOptions } from "../options.ts"
+import { type Checked, doubtsOf, type FormatOptions } from "../options.ts"
 import { formatJson, isObject } from "../plainData.ts"
 import { differencesOf } from "../registry/compatibility.ts"
 import { withRules, type Writing } from "../registry/topicRules.ts"
@@ -115,7 +115,7 @@ const partsOf = <A>(
   schemaType: "PROTOBUF" | "PROTOBUF_NATIVE",
   files: ReadonlyArray<FileDescriptor>,
   typeName: string,
-  options: FormatOptions,
+  options: Checked<FormatOptions>,
   serializerOf: (doubts: Doubts) => Serializer
 ) => {
   const doubts = doubtsOf(schemaType === "PROTOBUF" ? "Codec.protobuf" : "Codec.protobufNative", options)
@@ -154,7 +154,7 @@ const partsOf = <A>(
 /** A Protobuf codec always writes by its own descriptors, so it needs topic rules only to tell a producer that it is strict. */
 const withStrictness = <C extends Writing<any> & { readonly schemaInfo: SchemaInfo }>(
   codec: C,
-  options: FormatOptions
+  options: Checked<FormatOptions>
 ): C => {
   const { encode, schemaInfo } = codec
   return options.strict !== true ? codec : withRules(codec, {
@@ -170,7 +170,7 @@ const withStrictness = <C extends Writing<any> & { readonly schemaInfo: SchemaIn
 export const makeProtobuf = <A>(
   schemaType: "PROTOBUF" | "PROTOBUF_NATIVE",
   given: ProtobufType,
-  options: FormatOptions
+  options: Checked<FormatOptions>
 ) => {
   if (!isObject(given) || !("fieldsArray" in given || given.kind === "message")) {
     mismatch(

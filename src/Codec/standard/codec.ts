@@ -17,7 +17,7 @@ import { definedTimeConflictsOf } from "../json/timeConflicts.ts"
 import { Budget, sizes } from "../memory/decodeLimit.ts"
 import { makeEncode } from "../memory/pooledEncoding.ts"
 import { failDecoding, failEncoding, mismatch, problemOf, tombstone } from "../mismatch.ts"
-import type { DecodeLimit } from "../options.ts"
+import type { Checked, DecodeLimit } from "../options.ts"
 import { formatJson } from "../plainData.ts"
 import { encodeNeedsTopic, warningAt, withRules } from "../registry/topicRules.ts"
 import { registerOf, type SchemaInfo } from "../schemaInfo.ts"
@@ -75,7 +75,7 @@ const refuse = (problem: string, { conversions }: Written) => {
   return Effect.fail(new EncodeError({ message: `the value doesn't fit its schema: ${problem}${hint}` }))
 }
 
-export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: StandardOptions) => {
+export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Checked<StandardOptions>) => {
   const validate = makeValidate(schema)
   const doubts = new Doubts("Codec.standard", false)
   const checkConversions = makeConversionCheck(schema, validate, doubts)

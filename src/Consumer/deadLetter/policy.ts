@@ -318,7 +318,7 @@ export const obstacle = (
   message: Envelope,
   kind: LetterReason | "later"
 ): string | undefined => {
-  const { encryption, heldPayload, isReady, received } = message
+  const { encryption, payload, isReady, received } = message
   // The letter of a streamed message waits for its last chunk.
   const isComplete = message.isComplete || received.streamed !== undefined
   if (!isComplete && (kind === "later" || kind === "reconsumed")) {
@@ -326,7 +326,7 @@ export const obstacle = (
       "deadLetter stores them, ack drops them"
   }
   const isCompressed = received.metadata[0].compression !== 0 && received.batchSize === 0 && !isReady &&
-    heldPayload !== null && received.storedPayload === undefined
+    payload !== null
   if (isComplete && isCompressed && encryption?.isEncrypted !== true) {
     return "it is still compressed, because it is larger than maxUncompressedSize or has several compressed streams, " +
       "or its zstd window is too large"

@@ -31,7 +31,7 @@ import * as O from "../../options/rules.ts"
 import * as Producer from "../../Producer.ts"
 import { PulsarClient } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
-import type { LetterReason, TelemetryEvent } from "../../Telemetry.ts"
+import type { Emit, LetterReason } from "../../Telemetry.ts"
 import * as Topic from "../../Topic.ts"
 import * as TopicName from "../../TopicName.ts"
 import * as Transaction from "../../Transaction.ts"
@@ -68,7 +68,7 @@ export interface Deps extends Omit<LetterTopicDeps, "produce" | "scope"> {
   readonly needsSchema: boolean
   /** The schema for a dead letter or retry topic: the schema of its source topics' codecs, if they all have the same. */
   readonly schemaFor: (topic: string) => SchemaInfo | undefined
-  readonly emit: ((event: TelemetryEvent) => void) | undefined
+  readonly emit: Emit | undefined
   readonly runFork: RunFork
   /** Makes a producer on a topic, for the lifetime of the scope. */
   readonly produce: (topic: string, initialSubscription: string | undefined) => LetterTopicDeps["produce"]
@@ -257,7 +257,7 @@ export class LetterWriter {
     if (this.isClosed || streamed?.isLost === true) return false
     if (this.attachIfInFlight(message)) return true
     const addressed = addressOf(message)
-    const size = message.heldPayload?.length ?? 0
+    const size = (message.payload ?? message.received.packed)?.length ?? 0
     if (step(stateOf(message), Event.giveUp).action === "writeLetter") {
       const obstacle = this.obstacleOf(message, addressed) ?? this.whyFull(size)
       if (obstacle !== undefined) {
@@ -527,7 +527,7 @@ const delayed = (effect: Effect.Effect<void>, millis: number) => millis > 0 ? Ef
 /** Rounds a delay up to whole milliseconds. */
 export const wholeMillis = (duration: Duration.Duration): number => Math.max(0, Math.ceil(Duration.toMillis(duration)))
 
-const payloadOf = ({ heldPayload, received }: Envelope) => received.storedPayload ?? heldPayload
+const payloadOf = ({ payload, received }: Envelope) => received.storedPayload ?? payload
 
 const sizeOf = (message: Envelope): number => payloadOf(message)?.length ?? 0
 
@@ -539,7 +539,7 @@ export const openLetterWriter = Effect.fnUntraced(function*(
   policy: DeadLetter.Policy,
   { codecs, hasSeveral }: Topics.Selection<unknown>,
   options: Pick<CheckedOptions, "consumerName" | "dedicatedConnection" | "name">,
-  emit: ((event: TelemetryEvent) => void) | undefined,
+  emit: Emit | undefined,
   isRetryUnsubscribed: () => boolean
 ) {
   const client = yield* PulsarClient

@@ -51,7 +51,7 @@ export const byteStreamOf = <E>(
 /** The bytes that the codec has fetched for a message in addition to its payload, as for a claim check. */
 export const fetchedBytesOf = (message: Message<unknown>): number =>
   message.unframed?.reduce(
-    (sum, bytes) => bytes.buffer === message.heldPayload?.buffer ? sum : sum + bytes.length,
+    (sum, bytes) => bytes.buffer === message.payload?.buffer ? sum : sum + bytes.length,
     0
   ) ?? 0
 

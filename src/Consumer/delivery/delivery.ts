@@ -385,7 +385,7 @@ export class MessageDelivery<A> implements MessageHolder {
 }
 
 /** Whether a payload can't be read again, because it was streamed or its buffer was transferred to another thread. */
-export const isSpent = ({ heldPayload, received }: Envelope): boolean =>
-  received.streamed?.isBegun === true || isTransferred(heldPayload)
+export const isSpent = ({ payload, received }: Envelope): boolean =>
+  received.streamed?.isBegun === true || isTransferred(payload)
 
 const isMessage = <A>(delivery: Delivery<A>): delivery is Message<A> => delivery._tag === "Message"

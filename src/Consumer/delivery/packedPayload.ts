@@ -1,25 +1,22 @@
 /**
  * A streaming consumer's message that stays compressed in memory, because a few kilobytes can expand to gigabytes. Its Stream
- * decompresses piece by piece. Only an application that asks for `payload` pays for the whole.
+ * decompresses piece by piece.
  */
-import * as Result from "effect/Result"
 import * as Stream from "effect/Stream"
 import type { Envelope } from "../../Message.ts"
-import { type CompressionError, decompress, fromWire } from "../../Protocol/compression.ts"
+import { type CompressionError, fromWire } from "../../Protocol/compression.ts"
 import { canStream, decompressStream } from "../../Protocol/streamCompression.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { Event } from "../messages/messageState.ts"
-import { keepingHead } from "../messages/payloadHead.ts"
-import type { Bytes } from "../messages/streamedMessage.ts"
 
 /** A message of up to this size is decompressed before its delivery. */
 const maxUnpackedBytes = 8 * 1024 * 1024
 
-/** Returns the message's Stream, or undefined if the message is small or its format can't stream. */
-export const leavePacked = (message: Envelope, packed: Uint8Array): Bytes | undefined => {
+/** Turns the message's `payload` into its entry's `storedPayload`, unless the message is small or its format can't stream. */
+export const leavePacked = (message: Envelope, packed: Uint8Array): boolean => {
   const { received, received: { metadata: [{ compression, uncompressedSize: length }], session }, topic } = message
   const type = fromWire(compression)
-  if (!canStream(type) || length <= maxUnpackedBytes) return undefined
+  if (!canStream(type) || length <= maxUnpackedBytes) return false
   const onUnreadable = (cause: CompressionError) => {
     if (cause.isUnsupported) received.raise(-1, Event.nack)
     else session.onUnread(received, cause)
@@ -30,9 +27,9 @@ export const leavePacked = (message: Envelope, packed: Uint8Array): Bytes | unde
     return PulsarError.make("receive", reason, topic)
   }
   const bytes = Stream.mapError(decompressStream(type, Stream.succeed(packed), length), onUnreadable)
-  // A message that was put back comes here again.
-  if (received.storedPayload === undefined) session.chunks.onWhole(received, length)
+  session.chunks.onWhole(received, length)
   received.storedPayload = { length, bytes }
-  message.deferPayload(() => Result.getOrThrowWith(decompress(compression, packed, length, length), onUnreadable))
-  return keepingHead(bytes, received)
+  received.packed = packed
+  message.payload = null
+  return true
 }

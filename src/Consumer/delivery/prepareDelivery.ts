@@ -10,6 +10,7 @@ import * as Compression from "../../Protocol/compression.ts"
 import { DecodeError } from "../../PulsarError.ts"
 import { raise } from "../messages/deliveredEntry.ts"
 import { Event } from "../messages/messageState.ts"
+import { keepingHead } from "../messages/payloadHead.ts"
 import type { Checked } from "../settings.ts"
 import { leavePacked } from "./packedPayload.ts"
 
@@ -33,20 +34,20 @@ export const asEffect = <A>(prepared: Prepared<A>): Effect.Effect<Delivery<A> | 
   isEffect(prepared) ? prepared : Effect.succeed(prepared)
 
 /** Whether a message's payload has yet to be decompressed. */
-export const isPacked = ({ heldPayload, isReady, received: { batchSize, metadata } }: Envelope): boolean =>
+export const isPacked = ({ payload, isReady, received: { batchSize, metadata } }: Envelope): boolean =>
   batchSize === 0 && metadata[0].compression !== 0 && metadata[0].encryptionKeys.length === 0 && !isReady &&
-  heldPayload !== null
+  payload !== null
 
 /**
  * The payload size of a message after decompression. Batches are decompressed on arrival, and a streamed message has no
  * payload yet.
  */
 export const sizeOnceTaken = (
-  { heldPayload: payload, received: { batchSize, streamed, metadata } }: Envelope
+  { payload, received: { batchSize, streamed, metadata } }: Envelope
 ): number => Math.max(payload?.length ?? 0, batchSize > 0 || streamed !== undefined ? 0 : metadata[0].uncompressedSize)
 
 export const prepare = <A>(message: Message<never>, decode: Decode<A>, settings: Settings): Prepared<A> => {
-  const { heldPayload: payload, received } = message
+  const { payload, received } = message
   if (isPacked(message)) return decompress(message, payload!, decode, settings)
   if (received.chunk !== undefined && payload !== null && !message.isReady) setWhole(message, payload)
   return valueOf(message, decode)
@@ -54,7 +55,7 @@ export const prepare = <A>(message: Message<never>, decode: Decode<A>, settings:
 
 /** Prepares a message whose codec has run before. If that has transferred the payload to another thread, the broker must redeliver it. */
 export const prepareAgain = <A>(message: Message<never>, decode: Decode<A>, settings: Settings): Prepared<A> =>
-  isTransferred(message.heldPayload) ? void raise(message, Event.nack) : prepare(message, decode, settings)
+  isTransferred(message.payload) ? void raise(message, Event.nack) : prepare(message, decode, settings)
 
 const setWhole = <M extends Envelope>(message: M, payload: Uint8Array): M => {
   const { received } = message
@@ -67,7 +68,7 @@ const setWhole = <M extends Envelope>(message: M, payload: Uint8Array): M => {
 /** Whether a queued message would reach its codec. */
 export const canDecodeAhead = (message: Envelope, { maxUncompressedSize }: Settings): boolean => {
   const metadata = message.received.metadata[0]
-  return message._tag === "Message" && metadata.encryptionKeys.length === 0 && !isTransferred(message.heldPayload) &&
+  return message._tag === "Message" && metadata.encryptionKeys.length === 0 && !isTransferred(message.payload) &&
     !Compression.isAboveLimit(metadata, maxUncompressedSize)
 }
 
@@ -113,8 +114,7 @@ const decompress = <A>(
     const why = `the message has ${uncompressedSize} bytes when it is decompressed, and maxUncompressedSize is ${limit}`
     return message.undecodable(new DecodeError({ message: why }))
   }
-  const bytes = streaming ? leavePacked(message, payload) : undefined
-  if (bytes !== undefined) return withValue(message, bytes as A)
+  if (streaming && leavePacked(message, payload)) return valueOf(message, decode)
   // The application can still recover an unsupported form from the payload.
   const onFailure = (error: Compression.CompressionError) =>
     error.isUnsupported
@@ -131,9 +131,10 @@ const decompress = <A>(
 }
 
 const valueOf = <A>(message: Message<never>, decode: Decode<A>): Prepared<A> => {
-  const { streamed, metadata } = message.received
+  const { received, received: { metadata, packed, storedPayload, streamed } } = message
   // Only a streaming consumer has streamed messages, and its `A` is `ByteStream`.
   if (streamed !== undefined) return withValue(message, streamed.stream as A)
+  if (packed !== undefined) return withValue(message, keepingHead(storedPayload!.bytes, received) as A)
   if (metadata[0].encryptionKeys.length > 0) return message.undecodable(encryptedError(message))
   const decoded = decode(message)
   const exit = immediateExit(decoded)

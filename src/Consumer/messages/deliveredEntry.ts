@@ -182,6 +182,8 @@ export class DeliveredEntry {
   declare storedPayload?: StoredPayload
   /** The first bytes that the application has read of such a payload. */
   declare head?: Uint8Array
+  /** The compressed bytes of such a payload, if they stay in memory. */
+  declare packed?: Uint8Array
   /** The arrival time of the message's first chunk. */
   readonly firstArrival: number
   /** The number of messages in the batch, or 0 if the entry is no batch. */

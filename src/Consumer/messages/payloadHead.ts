@@ -6,8 +6,8 @@ import type { Envelope } from "../../Message.ts"
 import type { DeliveredEntry } from "./deliveredEntry.ts"
 import type { Bytes } from "./streamedMessage.ts"
 
-export const payloadsOf = ({ heldPayload, received, unframed = [] }: Envelope): Payloads =>
-  [received.head ?? heldPayload, ...unframed].filter((bytes) => bytes !== null)
+export const payloadsOf = ({ payload, received, unframed = [] }: Envelope): Payloads =>
+  [received.head ?? payload, ...unframed].filter((bytes) => bytes !== null)
 
 /** As much of a streamed payload as an error's text is compared with. */
 const headBytes = 64 * 1024

@@ -170,7 +170,7 @@ export class ReceiveTraps {
     }
     const rescueAfter = chunks?.rescueAfter
     const isOff = rescueAfter !== undefined && (Duration.isZero(rescueAfter) || !Duration.isFinite(rescueAfter))
-    if (!isOff && (rescueAfter !== undefined || BrokerVersion.stallsOnKeySharedChunks(serverVersion))) return
+    if (!isOff && BrokerVersion.stallsOnKeySharedChunks(serverVersion)) return
     this.deps.once.warn(
       "chunks_on_shared",
       topic,
@@ -178,7 +178,7 @@ export class ReceiveTraps {
         "consumer is killed or cut off in the middle of one, " +
         (isOff
           ? "and the rescue is off; leave out chunks.rescueAfter, or set chunks.unloadOnStall"
-          : "for two minutes or more until the rescue") +
+          : "until the rescue (chunks.rescueAfter)") +
         ". At a broken upload or behind a delayed message, it can stay stopped until an operator acts. From Pulsar 4.0 on, use the type " +
         `"keyShared" (Key_Shared). If you keep Shared for long jobs, set deadLetter.maxRedeliverCount and ` +
         `chunks.onIncomplete: "deadLetter", and silence this warning`

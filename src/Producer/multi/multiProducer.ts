@@ -9,7 +9,7 @@ import type * as ConnectionState from "../../ConnectionState.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { Options, SendingOptions, SendOptions } from "../options.ts"
 import type { SendReceipt } from "../pipeline/pendingSend.ts"
-import type { HttpServerRequest, StreamOptions, Widened } from "../source/parameters.ts"
+import type { HttpServerRequest, StreamOptions } from "../source/parameters.ts"
 
 /**
  * The options of a producer for many topics. Those of `Producer.make` apply to each topic. It has no exclusive access and no
@@ -64,9 +64,9 @@ export interface MultiProducer<A> {
     options?: SendOptions | ((value: A, index: number) => SendOptions)
   ) => Effect.Effect<ReadonlyArray<SendReceipt>, PulsarError>
   /** Like `Producer.sendStream`. */
-  readonly sendStream: <E = never, R = never, View extends "usual" = any>(
+  readonly sendStream: <E = never, R = never>(
     topic: string,
-    stream: Widened<Stream.Stream<Uint8Array, E, R>, HttpServerRequest, View>,
+    stream: Stream.Stream<Uint8Array, E, R> | HttpServerRequest,
     options: StreamOptions
   ) => Effect.Effect<SendReceipt, PulsarError | E, R>
   /** Waits until all earlier sends have completed, on every topic. Fails if one of them fails during the wait. */

@@ -12,7 +12,6 @@ import * as Random from "effect/Random"
 import * as Result from "effect/Result"
 import * as Scheduler from "effect/Scheduler"
 import * as Scope from "effect/Scope"
-import type * as Stream from "effect/Stream"
 import type { Codec } from "../../Codec.ts"
 import { ownIfSmall, ownValue } from "../../Codec/memory/callerBytes.ts"
 import * as ConnectionState from "../../ConnectionState.ts"
@@ -20,7 +19,6 @@ import { Completion } from "../../internal/completion.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import { makeRunFork } from "../../internal/runFork.ts"
 import { withInspection } from "../../internal/withInspection.ts"
-import type { Lenient } from "../../options/lenient.ts"
 import * as O from "../../options/rules.ts"
 import { PulsarClient } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
@@ -34,6 +32,7 @@ import { noSlotError } from "../pipeline/limits.ts"
 import { untilClosed } from "../pipeline/outerWaits.ts"
 import type { Producer } from "../producer.ts"
 import { hash } from "../router.ts"
+import type { Source } from "../source/parameters.ts"
 import { awaitedByCommit } from "../spool/lateSends.ts"
 import { readFirst } from "../spool/sendSpooled.ts"
 import { fittedCodec, sharingReads } from "../topicDefinition.ts"
@@ -78,7 +77,7 @@ const errorOf = (cause: Cause.Cause<PulsarError.PulsarError>, topic: string): Pu
 }
 
 export const openMulti = Effect.fnUntraced(function*<A>(
-  given: Lenient<MultiOptions<A, any>>
+  given: MultiOptions<A, any>
 ): Effect.fn.Return<MultiProducer<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient
   const call = { operation: "createProducer" }
@@ -204,7 +203,7 @@ export const openMulti = Effect.fnUntraced(function*<A>(
   const sendStream: MultiProducer<A>["sendStream"] = (name, stream, given) =>
     Effect.suspend(() => {
       const options = ownOptions(given)
-      const send = <E, R>(bytes: Stream.Stream<Uint8Array, E, R>) =>
+      const send = <E, R>(bytes: Source<E, R>) =>
         sending(name, bytes, identity, (producer) => producer.sendStream(bytes, options))
       const topic = Result.getOrUndefined(chooseTopic(name, namespace))
       const checked = streamOptionsOf(options)

@@ -10,6 +10,7 @@ import * as PulsarError from "../../PulsarError.ts"
 import { currentRequest, RequestListener } from "./currentRequest.ts"
 import { Reading } from "./earlierReadings.ts"
 import { contentLengthOf, hasLostBytes, isBegun, isCancelled, isOneTime, type Origin } from "./origin.ts"
+import type { Source } from "./parameters.ts"
 
 type Bytes<E, R> = Stream.Stream<Uint8Array, E | PulsarError.PulsarError, R>
 
@@ -93,7 +94,7 @@ const isBytes = (piece: Uint8Array): boolean => ArrayBuffer.isView(piece) && pie
 
 /** Gives `send` a stream that fails instead of ending, if its source is known to be short. `given` may also be a request. */
 export const withWhole = <A, E, R, E2, R2>(
-  given: Stream.Stream<Uint8Array, E, R>,
+  given: Source<E, R>,
   length: number | undefined,
   topic: string,
   send: (stream: Bytes<E, R>) => Effect.Effect<A, E2, R2>

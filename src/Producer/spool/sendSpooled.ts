@@ -4,7 +4,6 @@
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import * as Scope from "effect/Scope"
-import type * as Stream from "effect/Stream"
 import { maxTotalSize } from "../../Chunking/chunkSplitter.ts"
 import type { ByteSource } from "../../Codec/model.ts"
 import { canStream } from "../../Protocol/streamCompression.ts"
@@ -12,6 +11,7 @@ import type * as PulsarError from "../../PulsarError.ts"
 import { ByteStreamSource, exactly } from "../byteStream.ts"
 import type { Checked } from "../options.ts"
 import type { SendReceipt } from "../pipeline/pendingSend.ts"
+import type { Source } from "../source/parameters.ts"
 import { withWhole } from "../source/whole.ts"
 import type { Spooled } from "./spool.ts"
 
@@ -33,7 +33,7 @@ const takeOvers = new WeakMap<object, Reading<never, never>>()
 
 /** Gives `send` the step that spools the stream, and checks that it is whole. */
 const withReading = <E, R>(
-  stream: Stream.Stream<Uint8Array, E, R>,
+  stream: Source<E, R>,
   length: number | undefined,
   { spool, topic }: Place,
   send: (reading: Reading<E, R>) => Effect.Effect<SendReceipt, E | PulsarError.PulsarError, R>
@@ -48,7 +48,7 @@ const withReading = <E, R>(
 
 /** Spools a stream before its topic has a producer. `send` gets a stream that `sendSpooled` doesn't copy again. */
 export const readFirst = <E, R>(
-  stream: Stream.Stream<Uint8Array, E, R>,
+  stream: Source<E, R>,
   length: number | undefined,
   place: Place,
   untilClosed: Steps["untilClosed"],
@@ -87,7 +87,7 @@ const prepare = Effect.fnUntraced(function*<E, R>(
 })
 
 export const sendSpooled = <E, R>(
-  stream: Stream.Stream<Uint8Array, E, R>,
+  stream: Source<E, R>,
   length: number | undefined,
   settings: Checked,
   { encode, send, untilClosed }: Steps

@@ -14,7 +14,7 @@ import * as Codec from "../../Codec.ts"
 import * as Consumer from "../../Consumer.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
-import { Telemetry, type TelemetryEvent } from "../../Telemetry.ts"
+import { type Event, Telemetry } from "../../Telemetry.ts"
 import * as Topic from "../../Topic.ts"
 import * as TopicName from "../../TopicName.ts"
 import * as Warnings from "../../Warnings.ts"
@@ -78,7 +78,7 @@ const types = { exclusive: "exclusive", shared: "shared", failover: "failover", 
 /** Updates the progress bar as the chunks of a large message arrive. */
 const follow = (state: Progress.State) => {
   let whole = 0
-  return (event: TelemetryEvent): void => {
+  return (event: Event): void => {
     if (event._tag !== "ConsumerChunkReceived") return
     const { chunk_id, num_chunks } = event.measurements
     const isLast = chunk_id + 1 >= num_chunks

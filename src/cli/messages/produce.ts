@@ -12,7 +12,7 @@ import * as Codec from "../../Codec.ts"
 import * as Producer from "../../Producer.ts"
 import * as Compression from "../../Protocol/compression.ts"
 import { isPulsarError, type PulsarError } from "../../PulsarError.ts"
-import { Telemetry, type TelemetryEvent } from "../../Telemetry.ts"
+import { type Event, Telemetry } from "../../Telemetry.ts"
 import * as Topic from "../../Topic.ts"
 import * as TopicName from "../../TopicName.ts"
 import { flagText } from "../../Warnings/commandText.ts"
@@ -115,7 +115,7 @@ const sendingOf = (input: Input): Producer.SendingOptions => {
 const follow = (state: Progress.State, sizeOf: () => number) => {
   let total = 1
   let sent = 0
-  return (event: TelemetryEvent): void => {
+  return (event: Event): void => {
     if (event._tag === "ProducerChunkStart") {
       total = Math.max(1, event.measurements.total_size)
       sent = 0

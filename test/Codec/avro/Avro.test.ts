@@ -241,7 +241,7 @@ describe("Codec.avro", () => {
     assert.include(Effect.runSync(Effect.flip(Codec.avro(Point).decode(bytes, {}))).message, "no schema version")
     assert.include(Effect.runSync(Effect.flip(Codec.avro(Point).decode(bytes))).message, "decode(bytes, { schema })")
     const trusting = Codec.avro(Point, { assumeOwnSchema: true })
-    assert.deepStrictEqual(Effect.runSync(Effect.forEach([bytes], trusting.decode)), [{ x: 1, y: 2 }])
+    assert.deepStrictEqual(Effect.runSync(trusting.decode(bytes)), { x: 1, y: 2 })
     assert.include(whyNotDecoded(trusting, "0204", Codec.json(Point).schemaInfo), "writer's schema is JSON")
   })
 

@@ -238,9 +238,6 @@ describe("codecs and the client", () => {
     for (const codec of [Codec.string, orders, Codec.int8, Codec.auto, own]) {
       assert.deepStrictEqual([codec.canDecode(null), codec.canDecode(undefined)], [true, true])
     }
-    // A codec that was written by hand, with the narrower parameter, still compiles.
-    const byHand: Codec.Codec<Uint8Array> = { ...Codec.bytes, canDecode: (type) => type.startsWith("a") }
-    assert.isTrue(byHand.canDecode("a"))
   })
 
   it("canDecode compares the media type", () => {

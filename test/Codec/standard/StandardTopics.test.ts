@@ -146,9 +146,3 @@ describe("a topic of a Standard Schema", () => {
       assert.include(yield* TopicSchema.check(owner), { canRead: true, canWrite: true })
     }).pipe(onBroker))
 })
-
-it("a codec whose decode only fails has messages of the type that it encodes", () => {
-  const codec = { ...Codec.string, decode: () => Effect.die("it only writes") }
-  expectTypeOf(Topic.make("t", { codec })).toEqualTypeOf<Topic.Topic<string>>()
-  expectTypeOf(Topic.matching("t.*", { codec })).toEqualTypeOf<Topic.Pattern<string>>()
-})

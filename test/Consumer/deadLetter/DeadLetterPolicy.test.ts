@@ -6,7 +6,7 @@ import { LetterWriter, maxLetterBytes, maxLetters } from "../../../src/Consumer/
 import { DeliveredEntry } from "../../../src/Consumer/messages/deliveredEntry.ts"
 import { IncompleteMessage, Message } from "../../../src/Message.ts"
 import { type MessageMetadataInput, pulsar } from "../../../src/Protocol/PulsarApiGenerated.js"
-import type { TelemetryEvent } from "../../../src/Telemetry.ts"
+import type { Event } from "../../../src/Telemetry.ts"
 import { stage } from "../../support/consuming.ts"
 import { topicName } from "../../support/memoryClient.ts"
 import { recordingSession } from "../../support/recordingSession.ts"
@@ -191,7 +191,7 @@ describe("the properties of dead letters and retry messages", () => {
 describe("dead letters in flight", () => {
   const lettersWith = Effect.fnUntraced(function*(send: Effect.Effect<void>) {
     const scope = yield* Scope.make()
-    const events: Array<TelemetryEvent> = []
+    const events: Array<Event> = []
     const letters = new LetterWriter({
       policy: policyOf({ maxRedeliverCount: 1 }),
       clock: yield* Clock.Clock,

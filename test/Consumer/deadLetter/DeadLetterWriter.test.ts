@@ -7,7 +7,7 @@ import * as Producer from "../../../src/Producer.ts"
 import { pulsar } from "../../../src/Protocol/PulsarApiGenerated.js"
 import * as PulsarClient from "../../../src/PulsarClient.ts"
 import type { PulsarError } from "../../../src/PulsarError.ts"
-import { Telemetry, type TelemetryEvent } from "../../../src/Telemetry.ts"
+import { type Event, Telemetry } from "../../../src/Telemetry.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import * as Topic from "../../../src/Topic.ts"
 import {
@@ -45,7 +45,7 @@ const textsOn = (broker: TestBroker.TestBroker, topic = deadTopic) => lettersOn(
 
 /** Creates a consumer, and collects its dead letter and retry events. */
 const listening = <A, E, R>(effect: Effect.Effect<A, E, R>) => {
-  const events: Array<TelemetryEvent> = []
+  const events: Array<Event> = []
   return Effect.map(
     Effect.provideService(effect, Telemetry, (event) => {
       if (event._tag.includes("Letter") || event._tag.includes("Later")) events.push(event)

@@ -158,7 +158,7 @@ export const warnAgainMillis = 600_000
  */
 export const unloadAfterMillis = 60_000
 
-/** Without `chunks.rescueAfter`. A consumer of another client takes no lock, and this leaves it the time for most messages. */
+/** The default of `chunks.rescueAfter`. A consumer of another client takes no lock, and this leaves it the time for most messages. */
 export const defaultRescueMillis = 120_000
 /** In place of `stalledMillis`, for a consumer without permits that knows of no chunk. It leaves just the time for the default rescue. */
 export const busyStalledMillis = 75_000

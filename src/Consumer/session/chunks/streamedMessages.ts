@@ -43,31 +43,12 @@ export class StreamedMessages extends SessionComponent<Deps> {
   /** The streamed messages that still expect chunks or have unread ones, by the id that the chunk assembler gave them. */
   readonly open = new Map<number, OpenMessage>()
   readonly starving = new StarvingStreams(this.deps, { ...this.deps, open: this.open })
-  private hasWarnedOfAssembly = false
 
-  /**
-   * Whether a chunk's message is read in parts. One above `maxUncompressedSize` is assembled, and then undecodable.
-   *
-   * A program of version 0.2.0 may use a compressed message's `payload`, or read it twice. It can't have dead letters, so only a
-   * consumer with those gets such a message in parts.
-   */
-  canRead({ compression, encryptionKeys, totalChunkMsgSize, uncompressedSize }: MessageMetadata): boolean {
+  /** Whether a chunk's message is read in parts. One above `maxUncompressedSize` is assembled, and then undecodable. */
+  canRead({ compression, encryptionKeys, uncompressedSize }: MessageMetadata): boolean {
     if (encryptionKeys.length > 0) return false
-    if (compression === 0) return true
-    if (!canStream(fromWire(compression)) || uncompressedSize > this.settings.maxUncompressedSize) return false
-    if (this.deps.consumer.letters !== undefined) return true
-    if (totalChunkMsgSize > this.settings.spareBytes) this.warnOfAssembly(totalChunkMsgSize)
-    return false
-  }
-
-  private warnOfAssembly(size: number): void {
-    if (this.hasWarnedOfAssembly) return
-    this.hasWarnedOfAssembly = true
-    this.warn(
-      "stream_assembled",
-      `a message of ${size} compressed bytes is assembled in memory before its stream begins; ` +
-        "to read it chunk by chunk, set the option deadLetter, for which {} is enough"
-    )
+    return compression === 0 ||
+      (canStream(fromWire(compression)) && uncompressedSize <= this.settings.maxUncompressedSize)
   }
 
   /** Reads parked chunks of one message. `why` explains the need for that in the error. */

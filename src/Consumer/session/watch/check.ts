@@ -54,8 +54,8 @@ export interface Watching {
   readonly isQuiet: boolean
   /** Whether a chunk has ever arrived. */
   readonly hasSeenChunk: boolean
-  /** Whether `chunks.rescueAfter` is not given, on a subscription and a broker that can withhold a message. */
-  readonly rescuesByDefault: boolean
+  /** Whether the rescue is on, on a subscription and a broker that can withhold a message. */
+  readonly rescues: boolean
   /** Whether the broker has stopped at its limit of unacknowledged messages. */
   readonly isBlocked: boolean
   /** The uuid of the message whose chunks a rescue is reading. */

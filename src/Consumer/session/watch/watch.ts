@@ -63,14 +63,14 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
     return standstill !== undefined && (standstill.hasLock || standstill.holder.own !== undefined)
   }
 
-  get rescuesByDefault(): boolean {
-    return this.mayWithhold && this.settings.rescuesByDefault
+  get rescues(): boolean {
+    return this.mayWithhold && this.settings.rescueMillis !== undefined
   }
 
   get isQuiet(): boolean {
-    const { deps: { consumer, subscription, timers }, settings: { positionKind, rescueMillis } } = this
+    const { deps: { consumer, subscription, timers }, settings: { positionKind } } = this
     return !consumer.idleChecks && positionKind === "durable" && !this.hasSeenChunk &&
-      (consumer.stallCure ?? rescueMillis) === undefined && timers.now - subscription.subscribedAt >= quietAfterMillis
+      consumer.stallCure === undefined && timers.now - subscription.subscribedAt >= quietAfterMillis
   }
 
   get withheld(): ReadonlyArray<string> {
@@ -82,7 +82,7 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
   }
 
   onSubscribed({ serverVersion }: Connection): void {
-    const { deps: { consumer: { stallCure }, shared }, settings: { isPersistent, lastIdLags, rescueMillis } } = this
+    const { deps: { consumer: { stallCure }, shared }, settings: { isPersistent, lastIdLags } } = this
     this.furthest = undefined
     // A non-persistent topic has no backlog.
     if (!isPersistent) return
@@ -97,8 +97,8 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
     }
     this.closedTopic?.onSubscribed()
     this.mayWithhold = shared !== undefined &&
-      (BrokerVersion.strandsChunks(serverVersion) || rescueMillis !== undefined)
-    if (this.mayWithhold && (stallCure ?? rescueMillis) !== undefined) this.oldestEntry.want()
+      BrokerVersion.strandsChunks(serverVersion)
+    if (this.mayWithhold && stallCure !== undefined) this.oldestEntry.want()
   }
 
   onEntry(entry: EntryId, metadata: MessageMetadata | undefined, isFresh: boolean): void {

@@ -5,7 +5,7 @@ import { TestClock } from "effect/testing"
 import type * as Consumer from "../../../../src/Consumer.ts"
 import * as Compression from "../../../../src/Protocol/compression.ts"
 import { pulsar } from "../../../../src/Protocol/PulsarApiGenerated.js"
-import { Telemetry, type TelemetryEvent } from "../../../../src/Telemetry.ts"
+import { type Event, Telemetry } from "../../../../src/Telemetry.ts"
 import {
   acksOf,
   anewOf,
@@ -132,7 +132,7 @@ describe("a message larger than maxChunkedMessageSize", () => {
     Effect.gen(function*() {
       const { chunk, consume } = yield* stage()
       const warnings: Array<string> = []
-      const events: Array<TelemetryEvent> = []
+      const events: Array<Event> = []
       const logger = Logger.make(({ message }) => void warnings.push(String(message)))
       const watched = <A, E, R>(effect: Effect.Effect<A, E, R>) =>
         effect.pipe(
@@ -244,7 +244,7 @@ describe("telemetry", () => {
   it.effect("a consumer emits received, complete, discarded and expired chunk events with their measurements", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
-      const events: Array<TelemetryEvent> = []
+      const events: Array<Event> = []
       const consumer = yield* consume({
         chunks: { maxPendingChunkedMessages: 1, expireIncompleteAfter: 1000, cleanupInterval: 500 }
       }).pipe(
@@ -309,7 +309,7 @@ describe("telemetry", () => {
         { age_ms: 1300, received_chunks: 1, num_chunks: 3 },
         "expired"
       ])
-      for (const { attributes } of events) {
+      for (const { attributes } of events.filter(({ _tag }) => _tag !== "ConsumerPermitsGranted")) {
         assert.deepInclude(attributes, { topic: topicName, base_topic: topicName, subscription_name: "s" })
       }
     }))
@@ -317,7 +317,7 @@ describe("telemetry", () => {
   it.effect("a message that is put back emits ConsumerChunkComplete only once", () =>
     Effect.gen(function*() {
       const { chunk, consume } = yield* stage()
-      const events: Array<TelemetryEvent> = []
+      const events: Array<Event> = []
       const consumer = yield* consume().pipe(
         Effect.provideService(Telemetry, (event) => {
           if (event._tag !== "ConnectionStateChanged") events.push(event)

@@ -7,7 +7,6 @@ import { compress, toWire } from "../../../../src/Protocol/compression.ts"
 import { decompressStream } from "../../../../src/Protocol/streamCompression.ts"
 import { ZstdFrames } from "../../../../src/Protocol/zstdFrames.ts"
 import { complaintsOf, settle } from "../../../support/consuming.ts"
-import { logs } from "../../../support/logs.ts"
 import { assertSame, bytesTopic as topic, noise, start } from "../../../support/producing.ts"
 
 const plain = noise(1_500_000).fill(7, 900_000)
@@ -30,7 +29,7 @@ describe.each(["zlib", "zstd"] as const)("a streamed message with %s", (type) =>
           )
         )
       const consumer = yield* withClient(
-        Consumer.make({ topic, subscription: "s", deadLetter: {}, ...options, assembly: "stream" })
+        Consumer.make({ topic, subscription: "s", ...options, assembly: "stream" })
       )
       return { broker, consumer, put, withClient }
     }
@@ -50,29 +49,12 @@ describe.each(["zlib", "zstd"] as const)("a streamed message with %s", (type) =>
       })
   )
 
-  it.effect.each([[packed.length, 0], [packed.length - 1, 1]])(
-    "without deadLetter has a payload and can be read again, with maxPendingChunkBytes $0 and $1 warnings",
-    ([maxPendingChunkBytes, warnings]) => {
-      const { lines, within } = logs()
-      return Effect.gen(function*() {
-        const { consumer, put } = yield* setUp({ deadLetter: undefined, chunks: { maxPendingChunkBytes } })
-        put(0, 1, 2)
-        const message = yield* consumer.receive
-        yield* Effect.flip(Stream.runForEach(message.value, () => Effect.fail("disk full")))
-        yield* Effect.andThen(consumer.ack(message), settle)
-        assertSame(yield* bytesOf(message.value), plain)
-        assertSame(message.payload!, plain)
-        assert.lengthOf(lines.filter((line) => line.includes("set the option deadLetter")), warnings)
-      }).pipe(within)
-    }
-  )
-
   describe("in one entry that expands a lot", () => {
     const large = Buffer.alloc(9e6, "a line of a log. ")
     const wire = compress(type, large)
     const metadata = { compression: toWire(type), uncompressedSize: large.length }
 
-    it.effect("comes in pieces, also after it was put back, and has a dead letter and a payload", () =>
+    it.effect("comes in pieces, also after it was put back, and has a dead letter, but no payload", () =>
       Effect.gen(function*() {
         const { broker, consumer, withClient } = yield* setUp({ deadLetter: { topic: "dead" } })
         const letters = yield* withClient(
@@ -85,8 +67,7 @@ describe.each(["zlib", "zstd"] as const)("a streamed message with %s", (type) =>
         assertSame(yield* bytesOf(message.value), large)
         yield* consumer.deadLetter(message)
         assertSame((yield* letters.receive).value, large)
-        assert.isUndefined(message.deferred!().made)
-        assertSame(Object.freeze(message).payload!, large)
+        assert.isNull(message.payload)
       }))
 
     it.effect("is discarded if it is damaged, but not for a second stream", () =>

@@ -28,7 +28,7 @@ describe.each(["exclusive", "failover", "shared", "keyShared"] as const)("%s wit
 it.effect.each<readonly [string, boolean, Partial<Consumer.Options<string>>]>([
   ["a plain consumer", false, {}],
   ["a consumer that has had a chunk", true, {}],
-  ["a consumer with rescueAfter", true, { type: "shared", chunks: { rescueAfter: "1 hour" } }],
+  ["a consumer with rescueAfter", false, { type: "shared", chunks: { rescueAfter: "1 hour" } }],
   ["a non-durable consumer", true, { durable: false }]
 ])(
   "without idle checks, whether lost permits are granted again: %j",

@@ -1,5 +1,5 @@
 /**
- * Pulsar 3.0 to 5.0.0 keep a chunked message for a Shared consumer that has gone (apache/pulsar#26395). The default rescue and the holder's
+ * Pulsar 3.0 to 5.0.0 keep a chunked message for a Shared consumer that has gone (apache/pulsar#26395). The rescue and the holder's
  * lock can go with those versions. The rest stays while a chunk without its first one remains in the backlog, as it does on 5.0.1.
  *
  * This check notices that a subscription's mark-delete position stands still, and carries out all remedies for that.
@@ -31,7 +31,7 @@ type Next = "lookAgain" | "rest"
 
 export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
   standstill: Standstill | undefined
-  /** It has the chunked messages, and with `rescueAfter` the others too. */
+  /** The chunked messages that have arrived. */
   private readonly received = new Received()
   private readonly message = new OldestMessage(this.deps, { ...this.deps, received: this.received })
   private readonly search = new Search(this.deps, { ...this.deps, received: this.received })
@@ -54,8 +54,7 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
   }
 
   onEntry(entry: EntryId, metadata: MessageMetadata): void {
-    const isNoted = this.settings.rescueMillis !== undefined || (metadata.chunkId === 0 && isChunk(metadata))
-    if (isNoted) this.received.add(entry)
+    if (metadata.chunkId === 0 && isChunk(metadata)) this.received.add(entry)
   }
 
   onRedeliveryRequested(entries: ReadonlyArray<EntryId>, isRestart: boolean): void {
@@ -108,7 +107,7 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
   }
 
   look(sight: Sight): Effect.Effect<number | undefined> {
-    const { deps: { chunks, consumer: { stallCure }, position, shared, watch }, settings: { rescueMillis } } = this
+    const { chunks, consumer: { stallCure }, position, shared, watch } = this.deps
     this.isWanted = false
     // Other types than Shared deliver a tail, so an explicit `onIncomplete` decides, and a non-durable cursor leaves no backlog.
     const isNeedless = shared?.isLeaving ??
@@ -116,7 +115,7 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
     if (isNeedless) return Effect.undefined
     // A consumer that may rescue or unload keeps watching for the others.
     const staysOn = shared !== undefined &&
-      ((stallCure ?? rescueMillis) !== undefined || (watch.rescuesByDefault && watch.hasSeenChunk))
+      (stallCure !== undefined || (watch.rescues && watch.hasSeenChunk))
     return Effect.map(
       Effect.orElseSucceed(this.examine(sight), (): Next => "lookAgain"),
       (next) => next === "lookAgain" || staysOn || this.isEager ? this.pace.look : undefined
@@ -155,13 +154,13 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
         view,
         isFull: !isReceiving && isBusy,
         isSilent: !isReceiving && !isBusy && isBehind,
-        sparesHolder: watch.rescuesByDefault || (isBusy && holdersShow && this.settings.rescueMillis !== undefined)
+        rescues: watch.rescues
       }
       const action = Verdicts.judgeLook({
         permits: view.permits,
         isPaused: buffer.permits.accountUnsafe.isPaused,
         isWorking,
-        sparesHolder: scene.sparesHolder,
+        rescues: scene.rescues,
         mayRead: standstill.mayRead
       })
       if (action !== "leave") this.search.onScene(scene)
@@ -191,8 +190,8 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
 
   /** Whether the oldest entry waits for the end of the pause. It doesn't where chunks are expected, or the standstill is unusually long. */
   private leavesUnread({ isRefused, knowsOfChunks, reading, seenMillis }: Standstill): boolean {
-    const { deps: { consumer: { stallCure }, timers: { now }, watch }, settings: { rescueMillis } } = this
-    if (reading.first !== undefined || knowsOfChunks || (stallCure ?? rescueMillis) !== undefined) return false
+    const { consumer: { stallCure }, timers: { now }, watch } = this.deps
+    if (reading.first !== undefined || knowsOfChunks || stallCure !== undefined) return false
     return !watch.pauses.oldest.isOver(now) && (isRefused || seenMillis < 2 * this.longestMillis)
   }
 
@@ -200,12 +199,12 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
 
   private treatOldest(scene: Scene): Answer<Next> {
     return Effect.gen({ self: this }, function*() {
-      const { isSilent, sparesHolder, standstill } = scene
+      const { isSilent, rescues, standstill } = scene
       const isShared = this.deps.shared !== undefined
       if (isShared) yield* standstill.readFirst(scene)
       if (isShared && standstill.reading.isOldestLeftOut) return yield* this.treatBacklog(scene)
-      if (sparesHolder) yield* this.message.askForHolder(scene)
-      const mayBeWithheld = isShared && !(sparesHolder && standstill.holder.isShownByPeer)
+      if (rescues) yield* this.message.askForHolder(scene)
+      const mayBeWithheld = isShared && !(rescues && standstill.holder.isShownByPeer)
       yield* standstill.read(scene, () => {
         const { oldest } = standstill.reading
         return mayBeWithheld && oldest?.kindAt(scene.last) === "unread" &&
@@ -265,8 +264,10 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
       const { connection, standstill } = scene
       const attempt = yield* standstill.takeLock(connection, "rescue")
       // The reading's lock may be the last subscription that the topic allows.
-      if (attempt === "unknown") standstill.unlock()
-      if (attempt === "unknown" && finding.kind !== "small") yield* this.carryOut("stalled", finding, scene)
+      if (attempt === "unknown") {
+        standstill.unlock()
+        yield* this.carryOut("stalled", finding, scene)
+      }
       if (attempt !== "locked") return
       // The lock's last holder may have finished the message since this look began.
       const { mark } = yield* this.deps.subscription.last(connection)

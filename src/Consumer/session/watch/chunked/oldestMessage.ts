@@ -46,9 +46,9 @@ export class OldestMessage extends SessionComponent<CheckDeps & { readonly recei
   }
 
   /** Whether the oldest message is not on its way to a handler of this consumer. */
-  isElsewhere({ found: [first], head }: Trace, { sparesHolder, standstill: { holder }, view }: Scene): boolean {
+  isElsewhere({ found: [first], head }: Trace, { rescues, standstill: { holder }, view }: Scene): boolean {
     const { received, watch } = this.deps
-    if (sparesHolder && holder.isOwn(first.entry)) return false
+    if (rescues && holder.isOwn(first.entry)) return false
     return view.unacknowledged === 0 || !received.has(first.entry) || watch.withheld.includes(head.uuid)
   }
 
@@ -64,7 +64,7 @@ export class OldestMessage extends SessionComponent<CheckDeps & { readonly recei
     })
   }
 
-  findingOf(trace: Trace, { isSilent, last, sparesHolder, standstill, view }: Scene, wallTime: number): Finding {
+  findingOf(trace: Trace, { isSilent, last, standstill, view }: Scene, wallTime: number): Finding {
     const { deps: { chunks: { expiryMillis, onExpiry }, timers }, overdue } = this
     const { found, isCold } = trace
     const [first, end] = [found[0].entry, found.at(-1)!.entry]
@@ -81,7 +81,6 @@ export class OldestMessage extends SessionComponent<CheckDeps & { readonly recei
       waited: Math.min(timers.now - since, trace.sinceDue(wallTime)),
       mayBlockOthers: isSilent && view.backlog > view.unacknowledged + standstill.reading.unfinishedEntries,
       rescueAfter: this.settings.rescueMillis,
-      sparesHolder,
       unlocked: standstill.holder.freeMillis,
       expiry: expiryMillis,
       onExpiry: onExpiry === "settle" && isCold ? "redeliver" : onExpiry

@@ -41,7 +41,7 @@ export class StallReports extends SessionComponent<{ readonly watch: Watching }>
       `allow ${
         2 * Limits.sparePlaces
       } more consumers and subscriptions on the topic, since its rescue needs two temporary subscriptions` :
-      settings.rescuesByDefault || settings.rescueMillis !== undefined
+      settings.rescueMillis !== undefined
       ? "wait for its rescue (chunks.rescueAfter)"
       : "let the consumers take it with chunks.rescueAfter"
     const advice = lacksChunks(finding)

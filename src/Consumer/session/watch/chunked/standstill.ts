@@ -25,8 +25,8 @@ export interface Scene {
   readonly isSilent: boolean
   /** Whether nothing has arrived since then, and the broker has no permits. */
   readonly isFull: boolean
-  /** Whether a rescue spares a message that a consumer shows as its own. */
-  readonly sparesHolder: boolean
+  /** Whether this consumer would rescue a withheld message. */
+  readonly rescues: boolean
 }
 
 /** The time at which a standstill began, and the positions then. */
@@ -46,9 +46,7 @@ export class Standstill extends SessionComponent<CheckDeps & { readonly beginnin
   readonly rescue = new Rescue(this.deps, this.deps)
   /** These keep the other consumers from a rescue of the oldest message, and from a long reading of it. */
   private readonly rescueLock = new Lock(this.deps, {})
-  private readonly readingLock = this.settings.rescueMillis === undefined
-    ? new Lock(this.deps, { yieldsTo: this.deps.stored })
-    : this.rescueLock
+  private readonly readingLock = new Lock(this.deps, { yieldsTo: this.deps.stored })
   readonly holder = new HolderLock(this.deps, { ...this.deps, since: this.since })
   /** The topic's last entry at the beginning, or when the oldest message last grew. */
   topicEnd = { last: this.beginning.last, at: this.since }
@@ -152,10 +150,10 @@ export class Standstill extends SessionComponent<CheckDeps & { readonly beginnin
     }))
   }
 
-  /** No consumer waits for the reading of one that would rescue later, or never. So each kind reads under another name. */
+  /** No consumer waits for the reading of one that would never rescue. So each kind reads under another name. */
   takeLock(connection: Connection, use: "reading" | "rescue"): Effect.Effect<Attempt> {
     const lock = use === "rescue" ? this.rescueLock : this.readingLock
-    const purpose = lock === this.rescueLock ? "rescue" : this.deps.watch.rescuesByDefault ? "stalled" : "probe"
+    const purpose = use === "rescue" ? use : this.deps.watch.rescues ? "stalled" : "probe"
     return this.isOver ? Effect.succeed("busy") : lock.take(connection, lockOf(purpose, keyOf(this.first)))
   }
 

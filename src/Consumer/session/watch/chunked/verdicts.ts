@@ -84,9 +84,11 @@ export interface Pace {
 }
 
 export const judgePace = ({ hasPermits, isEager, knowsOfChunks, rescueAfter = Infinity }: Urgency): Pace => {
-  const look = Math.min(isEager ? Limits.eager.lookMillis : Limits.lookMillis, Math.max(100, rescueAfter / 4))
-  if (!isEager && !knowsOfChunks && !hasPermits) return { look, patience: Limits.busyStalledMillis }
-  return { look, patience: Math.min(isEager ? Limits.eager.lookMillis : Limits.stalledMillis, rescueAfter) }
+  if (isEager) return { look: Limits.eager.lookMillis, patience: Limits.eager.lookMillis }
+  const usual = knowsOfChunks || hasPermits ? Limits.stalledMillis : Limits.busyStalledMillis
+  // A rescue on time needs the search for a holder to begin before it, though not before the second look.
+  const latest = Math.max(Limits.holder.showAfterMillis, rescueAfter - Limits.holder.graceMillis - Limits.lookMillis)
+  return { look: Limits.lookMillis, patience: Math.min(usual, latest) }
 }
 
 /** What is known of this consumer during a standstill. */
@@ -95,16 +97,16 @@ export interface Look {
   readonly isPaused: boolean
   /** Whether entries have arrived since the look before, or the application has taken messages. */
   readonly isWorking: boolean
-  readonly sparesHolder: boolean
+  readonly rescues: boolean
   /** Whether the topic can be read, and no rescue is running. */
   readonly mayRead: boolean
 }
 
 /** What to treat. `"leave"` leaves the standstill to a consumer that would soon handle a message. */
 export const judgeLook = (look: Look): "leave" | "oldest" | "backlog" => {
-  const { isPaused, isWorking, mayRead, permits, sparesHolder } = look
-  // A busy pool hardly ever has permits. But there a rescue by the time alone would repeat the messages that wait in its queues.
-  if (isPaused || (permits <= 0 && !(isWorking && sparesHolder))) return "leave"
+  const { isPaused, isWorking, mayRead, permits, rescues } = look
+  // A busy pool hardly ever has permits, and must rescue all the same.
+  if (isPaused || (permits <= 0 && !(isWorking && rescues))) return "leave"
   return mayRead ? "oldest" : "backlog"
 }
 
@@ -137,8 +139,8 @@ export interface Oldest {
   readonly waited: number
   /** Whether the backlog has other messages while nothing arrives. The broker doesn't say whether other consumers hold them. */
   readonly mayBlockOthers: boolean
+  /** Undefined if the rescue is off. */
   readonly rescueAfter: number | undefined
-  readonly sparesHolder: boolean
   /** For how long no consumer has shown that it holds the message, or 0 if this one has not asked. */
   readonly unlocked: number
   readonly expiry: number
@@ -152,17 +154,14 @@ export type OldestAction = "wait" | "rescue" | "dead" | "expired" | "stalled" | 
 
 /** `"rescue"`, `"dead"` and `"expired"` make this consumer take the message from the topic, and treat it so. */
 export const judgeOldest = (oldest: Oldest): OldestAction => {
-  const { mayBlockOthers, expiry, kind, onExpiry, rescueAfter, sparesHolder, unlocked, waited } = oldest
+  const { mayBlockOthers, expiry, kind, onExpiry, rescueAfter = Infinity, unlocked, waited } = oldest
   if (lacksChunks(oldest)) {
     const isOverdue = Expiry.hasExpiredUnheld(oldest, expiry)
     if (isOverdue && onExpiry === "settle") return "expired"
     if (kind === "dead" && onExpiry === "keep") return isOverdue ? "dead" : "wait"
     return mayBlockOthers && waited >= Limits.stalledMillis ? "stalled" : isOverdue ? "unfinished" : "wait"
   }
-  const mayRescue = sparesHolder || rescueAfter === undefined
-    ? kind === "whole" && unlocked >= Limits.holder.graceMillis
-    : kind !== "unread"
-  if (mayRescue && waited >= (rescueAfter ?? Limits.defaultRescueMillis)) return "rescue"
+  if (kind === "whole" && unlocked >= Limits.holder.graceMillis && waited >= rescueAfter) return "rescue"
   return kind !== "small" && waited >= Limits.stalledMillis ? "stalled" : "wait"
 }
 

@@ -47,7 +47,7 @@ describe("a withheld message", () => {
       world.put("b")
       yield* Effect.sleep("29 seconds")
       assert.deepStrictEqual(calls, [...early])
-      yield* Effect.sleep("20 seconds")
+      yield* Effect.sleep("40 seconds")
       assert.strictEqual(world.backlog(), 0)
       yield* Effect.sleep("5 minutes")
       assert.deepStrictEqual([calls.toSorted(), world.warnings("message_rescued").length], [["a:0", "b:0"], 1])
@@ -56,8 +56,11 @@ describe("a withheld message", () => {
 
   for (const permits of [1000, 2]) {
     test(`ten of a consumer with a queue of ${permits} don't wait one by one`, function*(world) {
-      const calls = yield* Effect.andThen(withhold(world, numbered(10), permits), survivors(world))
-      yield* Effect.sleep("90 seconds")
+      const calls = yield* Effect.andThen(
+        withhold(world, numbered(10), permits),
+        survivors(world, undefined, { chunks: {} })
+      )
+      yield* Effect.sleep("8 minutes")
       assert.sameMembers(calls, numbered(10).map((name) => `${name}:0`))
     })
   }
@@ -283,9 +286,11 @@ describe("a running rescue", () => {
   } as const
 
   /** Withholds a message whose halves need a reading each. `action` meets the second reading, and the result waits for that. */
-  const disturb = Effect.fnUntraced(function*({ broker, put, small, victim }: World, action: TestBroker.Action) {
+  const disturb = Effect.fnUntraced(function*({ broker, open, put, small, victim }: World, action: TestBroker.Action) {
     put("a", 0, 3)
     yield* Effect.flatten(victim())
+    // Otherwise the resubscribe of the only consumer would free the message.
+    yield* open({ startPaused: true })
     small("b")
     put("a", 3)
     const isSecond = ({ command: { subscribe } }: TestBroker.ReceivedCommand) =>
@@ -347,12 +352,12 @@ describe("a running rescue", () => {
 })
 
 describe("a message that is not withheld", () => {
-  for (const [seconds, times] of [[25, 1], [120, 2]]) {
-    test(`is handled ${times === 1 ? "once" : "twice"} if its handler takes ${seconds} s`, function*(world) {
+  for (const seconds of [25, 120]) {
+    test(`is handled once if its handler takes ${seconds} s`, function*(world) {
       const calls = yield* survivors(world, () => Effect.sleep(1000 * seconds))
       world.put("a")
       yield* Effect.sleep("4 minutes")
-      assert.deepStrictEqual([calls.length, world.backlog()], [times, 0])
+      assert.deepStrictEqual([calls.length, world.backlog()], [1, 0])
     })
   }
 
@@ -461,11 +466,11 @@ describe("the default rescue", () => {
     ]])
   })
 
-  test("doesn't keep an explicit rescueAfter from a marked message", function*(world) {
+  test("spares a held message from a peer with a shorter time", function*(world) {
     world.put("a")
     yield* Effect.all([world.open(), survivors(world, undefined, plain), Effect.sleep("3 minutes")])
-    yield* Effect.andThen(world.worker(rescuing), Effect.sleep("1 minute"))
-    assert.deepStrictEqual(world.handled, ["a:0"])
+    yield* Effect.andThen(world.worker(rescuing), Effect.sleep("3 minutes"))
+    assert.isEmpty(world.handled)
   })
 
   test("keeps no lock after a search behind slow handlers", function*(world) {

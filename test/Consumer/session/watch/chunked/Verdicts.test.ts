@@ -35,8 +35,7 @@ it.each(["shared", "keyShared", "singleActive"] as const)("a producer's pause is
 
 const oldest = {
   mayBlockOthers: false,
-  rescueAfter: undefined,
-  sparesHolder: false,
+  rescueAfter: 120_000,
   unlocked: 0,
   expiry: 60_000,
   onExpiry: "keep"
@@ -44,14 +43,12 @@ const oldest = {
 
 it.each<[Partial<Oldest> & Pick<Oldest, "kind">, string]>([
   [{ kind: "small" }, ""],
-  [{ kind: "small", rescueAfter: 20_000 }, "rescue at 20"],
   [{ kind: "whole" }, "stalled at 35"],
-  [{ kind: "whole", rescueAfter: 90_000 }, "stalled at 35, rescue at 90"],
+  [{ kind: "whole", rescueAfter: undefined, unlocked: 30_000 }, "stalled at 35"],
   [{ kind: "whole", unlocked: 20_000 }, "stalled at 35"],
   [{ kind: "whole", unlocked: 30_000 }, "stalled at 35, rescue at 120"],
-  [{ kind: "whole", rescueAfter: 20_000, sparesHolder: true }, "stalled at 35"],
-  [{ kind: "whole", rescueAfter: 300_000, sparesHolder: true, unlocked: 30_000 }, "stalled at 35, rescue at 300"],
-  [{ kind: "small", rescueAfter: 20_000, sparesHolder: true }, ""],
+  [{ kind: "whole", rescueAfter: 20_000 }, "stalled at 35"],
+  [{ kind: "whole", rescueAfter: 300_000, unlocked: 30_000 }, "stalled at 35, rescue at 300"],
   [{ kind: "small", unlocked: 30_000 }, ""],
   [{ kind: "unread", rescueAfter: 20_000 }, "stalled at 35"],
   [{ kind: "unfinished", rescueAfter: 20_000 }, "unfinished at 120"],
