@@ -31,18 +31,17 @@ export interface TopicName {
  * @category parsing
  */
 export const parse = (name: string): Result.Result<TopicName, string> => {
-  const text = textOf(name)
-  if (text === undefined) {
+  if (typeof name !== "string") {
     return Result.fail(
       Array.isArray(name)
         ? "a topic's name must be text, and not a list; make a Topic for each name"
         : "a topic's name must be text"
     )
   }
-  if (segmentName.test(text)) {
-    return Result.fail(`${JSON.stringify(text)} is a segment, which comes and goes; name its topic, ${baseOf(text)}`)
+  if (segmentName.test(name)) {
+    return Result.fail(`${JSON.stringify(name)} is a segment, which comes and goes; name its topic, ${baseOf(name)}`)
   }
-  const match = /^(?:(persistent|non-persistent|topic):\/\/)?(.*)$/s.exec(text)
+  const match = /^(?:(persistent|non-persistent|topic):\/\/)?(.*)$/s.exec(name)
   const parts = match === null ? [] : match[2].split("/")
   const [tenant, namespace, topic] = parts.length === 1 && match?.[1] === undefined
     ? ["public", "default", parts[0]]
@@ -51,15 +50,15 @@ export const parse = (name: string): Result.Result<TopicName, string> => {
     : []
   if (!tenant || !namespace || !topic || /[\s\0]/.test(tenant + namespace) || topic.includes("\0")) {
     return Result.fail(
-      `${JSON.stringify(text)} is not a topic name; write persistent://tenant/namespace/topic, or just topic`
+      `${JSON.stringify(name)} is not a topic name; write persistent://tenant/namespace/topic, or just topic`
     )
   }
-  if (isScalable(text) && partitionSuffix.test(topic)) {
-    return Result.fail(`${JSON.stringify(text)} names a partition, and a scalable topic has none`)
+  if (isScalable(name) && partitionSuffix.test(topic)) {
+    return Result.fail(`${JSON.stringify(name)} names a partition, and a scalable topic has none`)
   }
   return Result.succeed({
     persistent: match?.[1] !== "non-persistent",
-    ...(isScalable(text) ? { scalable: true } : undefined),
+    ...(isScalable(name) ? { scalable: true } : undefined),
     tenant,
     namespace,
     topic,
@@ -134,13 +133,3 @@ export const scalableText = (name: string): string => `this name belongs to ${sc
 /** @internal The error text for a classic topic that has become a scalable one. */
 export const migratedText = (name: string): string =>
   `the topic was migrated, and new messages go to ${scalableNameOf(name)}; ${useScalableName}`
-
-/** @internal A name as JavaScript may give it. A number, a list of one name, and an object with its own text stand for that text. */
-export const textOf = (name: unknown): string | undefined => {
-  if (Array.isArray(name)) return name.length === 1 ? textOf(name[0]) : undefined
-  if (name == null || ["function", "symbol"].includes(typeof name) || typeof name.toString !== "function") {
-    return undefined
-  }
-  const text = String(name)
-  return typeof name === "object" && text.startsWith("[object ") ? undefined : text
-}

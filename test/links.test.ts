@@ -7,8 +7,6 @@ import { existsSync, readdirSync, readFileSync } from "node:fs"
 const root = new URL("../", import.meta.url)
 const docs = readdirSync(new URL("docs", root)).filter((name) => name.endsWith(".md")).map((name) => `docs/${name}`)
 const pages = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", ...docs]
-/** An error of a released version names this page, so it stays to say where its text is. */
-const signpost = "docs/libraries.md"
 
 const proseOf = (page: URL) => readFileSync(page, "utf8").replace(/^```[\s\S]*?^```$/gm, "")
 
@@ -31,7 +29,7 @@ describe("links", () => {
 
   it("the README links to every page", () => {
     const linked = linksOf(new URL("README.md", root)).map(({ pathname }) => pathname)
-    assert.deepStrictEqual(docs.filter((page) => !linked.includes(new URL(page, root).pathname)), [signpost])
+    assert.deepStrictEqual(docs.filter((page) => !linked.includes(new URL(page, root).pathname)), [])
   })
 
   it("every link in the sources resolves", () => {

@@ -24,7 +24,6 @@ import {
   pendingMessages,
   type State,
   step,
-  type Verdict,
   without
 } from "./reducer.ts"
 
@@ -310,7 +309,7 @@ export type OnOutputs<M> = (outputs: ReadonlyArray<Output<M>>) => void
  *
  * @category models
  */
-export type Step<M> = (event: Event<M> | Verdict) => ReadonlyArray<Output<M>>
+export type Step<M> = (event: Event<M>) => ReadonlyArray<Output<M>>
 
 /**
  * Assembles the chunks of all topics and partitions of one consumer. The topics share only the memory limit
@@ -361,7 +360,7 @@ export const make = <M>(options: Resolved): ChunkAssembler<M> => {
   const usual = step(options.config)
   const showing = step({ ...options.config, waitsForRoom: false, keepsExpired: false })
   let shows = 0
-  const run = (event: Event<M> | Verdict) => (shows > 0 ? showing : usual)(Ref.getUnsafe(state), event)
+  const run = (event: Event<M>) => (shows > 0 ? showing : usual)(Ref.getUnsafe(state), event)
   /** For each topic: gives up what was parked before `showIncomplete`. */
   const onShow = new Set<() => void>()
   const topics = new Map<string, OnOutputs<M>>()

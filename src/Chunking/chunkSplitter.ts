@@ -65,7 +65,7 @@ export const uuid = (producerName: string, sequenceId: number, instance: string)
  *
  * The call encodes the metadata, so use it only for a payload that is close to the size limit.
  *
- * @category sizes
+ * @internal
  */
 export const metadataSize = (metadata: MessageMetadataInput): number =>
   encodeMetadata({
@@ -120,7 +120,7 @@ export const chunkSize = (options: {
 /**
  * Computes the number of chunks for `total` bytes. A result of 1 means an ordinary, unchunked message.
  *
- * @category splitting
+ * @internal
  */
 export const chunkCount = (total: number, chunkSize: number): number => Math.max(1, Math.ceil(total / chunkSize))
 
@@ -139,7 +139,7 @@ export interface Range {
 /**
  * Computes the byte range of chunk `index`, counted from 0. All chunks but the last have `chunkSize` bytes.
  *
- * @category splitting
+ * @internal
  */
 export const chunkRange = (index: number, total: number, chunkSize: number): Range => ({
   start: index * chunkSize,
@@ -210,7 +210,7 @@ const identityOf = (metadata: MessageMetadataInput, uuid: string): Partial<Messa
  * The chunks of a message without a key get the uuid as their ordering key. Otherwise Key_Shared would route them by
  * producer name and sequence id, and send the last chunk to another consumer than the rest.
  *
- * On the consumer's side, {@link restore} undoes both changes. `Assembly.chunk` takes the result as it is.
+ * A consumer undoes both changes. `Assembly.chunk` takes the result as it is.
  *
  * @category constructors
  */
@@ -236,7 +236,7 @@ export const chunkMetadata = (
  * Restores the producer name of a received chunk, and removes the ordering key that {@link chunkMetadata} added.
  * Changes the metadata in place.
  *
- * @category constructors
+ * @internal
  */
 export const restore = (metadata: MessageMetadata): void => {
   const { orderingKey, producerName, uuid } = metadata

@@ -62,11 +62,11 @@ export interface Config {
   readonly telemetry: boolean
   /**
    * Whether the pending limits only delay a message. The reducer then parks it (see `Chunk.isStored`), or else requests its
-   * redelivery, also with `onIncomplete: "deadLetter"`. Default false: the message is given up.
+   * redelivery, also with `onIncomplete: "deadLetter"`. With `false` the message is given up.
    */
-  readonly waitsForRoom?: boolean | undefined
-  /** Whether an expired message that lacks only its last chunks is parked, and not given up. Default false. */
-  readonly keepsExpired?: boolean | undefined
+  readonly waitsForRoom: boolean
+  /** Whether an expired message that lacks only its last chunks is parked, and not given up. */
+  readonly keepsExpired: boolean
 }
 
 /**
@@ -267,7 +267,7 @@ export interface Verdict {
  *
  * @category events
  */
-export type Event<M> = Chunk<M> | Sweep | Epoch | Acknowledged | Stalled | Taken | Cut
+export type Event<M> = Chunk<M> | Sweep | Epoch | Acknowledged | Stalled | Taken | Cut | Verdict
 
 /**
  * The received chunks of a message, in the order of their chunk ids. The same index in `payloads`, `entries` and

@@ -41,10 +41,10 @@ import { acknowledged } from "./internal/copies.ts"
 import { allEntriesOf, assembliesOf, keyOf, ofTopic, type State } from "./internal/partialMessage.ts"
 import { fit, giveUpSurplus } from "./internal/room.ts"
 import { cut, epoch, judged, stalled, sweep } from "./internal/setbacks.ts"
-import type { Chunk, Config, Event, Output, Verdict } from "./model.ts"
+import type { Chunk, Config, Event, Output } from "./model.ts"
 import { originOf } from "./origin.ts"
 
-export type { OfTopic, State } from "./internal/partialMessage.ts"
+export type { State } from "./internal/partialMessage.ts"
 export type {
   Acknowledged,
   AckStale,
@@ -72,9 +72,9 @@ export type {
 } from "./model.ts"
 
 /**
- * The reducer's default configuration. Up to 10 messages and 64 MiB may be under assembly, and a message may wait 60
+ * The configuration of a consumer with default options. Up to 10 messages and 64 MiB may be under assembly, and a message may wait 60
  * seconds for its next chunk, with no limit on its total time. A message may have 65,536 chunks and 1 GiB, and 1,000
- * past messages are remembered. Incomplete messages are redelivered, and all boolean options are off.
+ * past messages are remembered. A message beyond the pending limits, or one that has expired, is parked or redelivered.
  *
  * @category constants
  */
@@ -89,7 +89,9 @@ export const defaultConfig: Config = {
   onIncomplete: "redeliver",
   streaming: false,
   gathersCopies: false,
-  telemetry: false
+  telemetry: false,
+  waitsForRoom: true,
+  keepsExpired: true
 }
 
 /**
@@ -182,7 +184,7 @@ export const pendingMessages = <M>(state: State<M>, topic: string): number => {
 /**
  * Whether the reducer holds no chunk of a topic, apart from duplicates of completed messages.
  *
- * @category getters
+ * @internal
  */
 export const isIdle = <M>(state: State<M>, topic: string): boolean => {
   for (const assembly of assembliesOf(ofTopic(state, topic))) if (assembly.state !== "copies") return false
@@ -199,7 +201,7 @@ export const pendingBytes = <M>(state: State<M>): number => state.bytes
 /**
  * The id of the furthest entry on the topic among the chunks that the reducer holds. Undefined if it holds none.
  *
- * @category getters
+ * @internal
  */
 export const furthest = <M>(state: State<M>, topic: string): EntryId | undefined => {
   let last: EntryId | undefined
@@ -213,7 +215,7 @@ export const furthest = <M>(state: State<M>, topic: string): EntryId | undefined
 /**
  * Removes a topic from the state. Its held chunks stay unacknowledged, so the broker redelivers them.
  *
- * @category reducing
+ * @internal
  */
 export const without = (topic: string) => <M>(state: State<M>): State<M> => {
   const emptied = new AssemblyStep(defaultConfig, state, topic, [])
@@ -224,7 +226,7 @@ export const without = (topic: string) => <M>(state: State<M>): State<M> => {
 /**
  * Lists a topic's messages under assembly, each with the id of its earliest received entry.
  *
- * @category getters
+ * @internal
  */
 export const pendingOf = <M>(
   state: State<M>,
@@ -248,7 +250,7 @@ export const pendingOf = <M>(
 export const step = (config: Config) =>
 <M>(
   state: State<M>,
-  event: Event<M> | Verdict
+  event: Event<M>
 ): readonly [State<M>, ReadonlyArray<Output<M>>] => {
   const outputs: Array<Output<M>> = []
   const turn = new AssemblyStep(config, state, event._tag === "Chunk" ? event.source.topic : event.topic, outputs)

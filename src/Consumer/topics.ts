@@ -52,8 +52,8 @@ const noTopic = `the option topic must be Topic.make("orders", { codec }), a lis
 export const resolve = <A>(topics: Topics<A>): Result.Result<Selection<A>, string> => {
   if (isPattern(topics)) {
     const { codec } = topics
-    const name = TopicName.textOf(topics.pattern)
-    if (name === undefined || (topics.pattern as unknown) instanceof RegExp) return Result.fail(noTopic)
+    const name = topics.pattern
+    if (typeof name !== "string") return Result.fail(noTopic)
     return Result.map(
       compile(name),
       (pattern) => ({

@@ -674,7 +674,7 @@ export const settingsOn = (
   given: { readonly [option in keyof typeof notOnSegments]?: unknown }
 ): Effect.Effect<Checked, PulsarError.PulsarError> => {
   const invalid = (message: string) =>
-    Effect.fail(PulsarError.invalidConfig(operation, message, TopicName.textOf(topic)))
+    Effect.fail(PulsarError.invalidConfig(operation, message, typeof topic === "string" ? topic : undefined))
   const name = TopicName.parse(topic ?? "")
   if (name._tag === "Failure") return invalid(name.failure)
   if (common.chunking && !name.success.persistent) {

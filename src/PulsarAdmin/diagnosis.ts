@@ -32,6 +32,8 @@ import {
  * - `noConsumer`: the subscription has a backlog and no consumer.
  * - `blocked`: the limit on unacknowledged messages is reached. In a finding about the whole topic, a backlog quota is full.
  * - `notAcknowledging`: a consumer receives messages and doesn't acknowledge them.
+ * - `redelivering`: the same messages are delivered again and again.
+ * - `openTransaction`: a transaction holds back all later messages.
  * - `noPermits`: the consumers grant no flow permits, because they are paused or nothing receives from them.
  * - `notDelivering`: consumers have permits and get nothing, or a chunked message can't be delivered. In a finding about the whole
  *   topic, it has become a scalable topic.
@@ -42,6 +44,8 @@ export type StallCause =
   | "noConsumer"
   | "blocked"
   | "notAcknowledging"
+  | "redelivering"
+  | "openTransaction"
   | "noPermits"
   | "notDelivering"
   | "delayed"
@@ -166,8 +170,7 @@ const migrationOf = Effect.fnUntraced(
 
 const findingsOf = ({ chunkedMessage, message, partition, state, subscription }: Verdict): ReadonlyArray<Finding> => {
   if (state === "ok" || state === "unknown" || state === "system") return []
-  const cause = state === "redelivering" ? "notAcknowledging" : state === "openTransaction" ? "notDelivering" : state
-  return [{ cause, subscription, partitions: [partition], message, ...(chunkedMessage && { chunkedMessage }) }]
+  return [{ cause: state, subscription, partitions: [partition], message, ...(chunkedMessage && { chunkedMessage }) }]
 }
 
 export const diagnose = Effect.fnUntraced(function*(

@@ -11,8 +11,6 @@ import type { ConsumerStats, CursorStats, PartitionStats, SubscriptionStats } fr
  * - `ok`: the backlog is empty, or acknowledgements arrive.
  * - `unknown`: no acknowledgement arrives, and a healthy consumer could look the same.
  * - `system`: the subscription belongs to the broker.
- * - `redelivering`: the same messages are delivered again and again. Its finding has the cause `notAcknowledging`.
- * - `openTransaction`: a transaction holds back all later messages. Its finding has the cause `notDelivering`.
  */
 export type SubscriptionState =
   | "ok"

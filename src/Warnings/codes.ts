@@ -29,7 +29,6 @@ export const codes = [
   "topic_name_padded",
   "topic_has_two_codecs",
   "hash_ambiguous",
-  "tracing_not_exported",
   "time_in_other_unit",
   // Subscriptions and order
   "own_messages_skipped",

@@ -30,7 +30,7 @@ import type { PooledConnection } from "./postgres/pool.ts"
 import { MultiProducer, type MultiProducerOptions, Producer, type ProducerOptions } from "./producer.ts"
 import { Reader, type ReaderOptions, TableView, type TableViewOptions } from "./reader.ts"
 import type { Connection } from "./resource.ts"
-import { type ClientOptions, type ClientSettings, start } from "./start.ts"
+import { type ClientOptions, start } from "./start.ts"
 import { fromAsync, transactions, UserContext } from "./userCode.ts"
 
 const closedError = (operation: string) => PulsarError.alreadyClosed(operation, "the client is closed")
@@ -61,10 +61,7 @@ export class Client implements AsyncDisposable {
   /** Set once the handlers have ended. Until then they may still create a producer, or begin a transaction. */
   #isShut = false
 
-  /** Takes the options from the application's own settings. */
-  constructor(settings: ClientSettings)
   /** Does no work yet. Invalid options reject the first call with an `InvalidConfigError`. */
-  constructor(options: ClientOptions)
   constructor(options: ClientOptions) {
     this.#options = options
     const state = () => this.#life?.read(this.#core!.connection.state) ?? { _tag: this.#isShut ? "Closed" : "Idle" }

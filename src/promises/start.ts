@@ -12,7 +12,6 @@ import * as O from "../options/rules.ts"
 import * as PulsarClient from "../PulsarClient.ts"
 import * as Telemetry from "../Telemetry.ts"
 import * as Warnings from "../Warnings.ts"
-import { logWarning } from "../Warnings/log.ts"
 import { adminLayer, type AdminOptions } from "./adminLayer.ts"
 import { type Cluster, type ClusterSource, toEffectCluster, toEffectSource } from "./clusters.ts"
 import { loggingContext, type LogOptions, logRules } from "./logging.ts"
@@ -36,12 +35,9 @@ export interface OwnOptions extends LogOptions {
 }
 
 /** The options of a {@link Client}. It needs `serviceUrl` or `clusters`. */
-export type ClientOptions = ClientSettings & OwnOptions
-
-/** The options of a {@link Client} within the application's own settings, whose keys `admin` and `tracing` may have any type. */
-export type ClientSettings =
+export type ClientOptions =
   & Plain<Omit<PulsarClient.Options, "serviceUrl" | "auth" | "tls">>
-  & Omit<OwnOptions, "admin" | "tracing">
+  & OwnOptions
   & ({ readonly clusters: ClusterSource } | Cluster)
 
 /** The transport and the clock of each running test broker, by its service URL. */
@@ -58,43 +54,21 @@ const rules = O.struct<OwnOptions>()({
   onEvent: O.callback<NonNullable<OwnOptions["onEvent"]>>()
 })
 
-const notExported = "tracing: true sends the ids of spans that nobody exports; " +
-  `pass the module of import * as api from "@opentelemetry/api" instead`
-
-/** Whether a value is an attempt at the option `admin`. Released programs pass settings with a key of their own by that name. */
-const isMeantForAdmin = (value: unknown): boolean =>
-  typeof value === "object" && value !== null
-    ? ["adminUrl", "topics", "then", "href"].some((key) => key in value) ||
-      Object.keys(value).some((key) => /^(admin|(web)?service)?_?url$/i.test(key))
-    : typeof value === "string" && /^https?:\/\//.test(value)
-
-const adminIgnored = "the option admin has no adminUrl, so it is unknown and has no effect"
-
 export const start = Effect.fnUntraced(function*(options: ClientOptions) {
   const { admin, clusters, drainTimeout, logger, logLevel, onEvent, silence, tracing, ...rest }:
     & OwnOptions
     & Partial<Cluster>
     & { readonly clusters?: ClusterSource } = options ?? {}
-  const given = {
-    admin: isMeantForAdmin(admin) ? admin : undefined,
-    drainTimeout,
-    logger,
-    logLevel,
-    onEvent,
-    silence,
-    tracing
-  }
+  const given = { admin, drainTimeout, logger, logLevel, onEvent, silence, tracing }
   const own = yield* O.check(rules, given, { operation: "client" })
   const client = Layer.unwrap(Effect.gen(function*() {
-    if (own.tracing === true) yield* logWarning("tracing_not_exported", undefined, notExported)
-    if (admin != null && own.admin === undefined) yield* logWarning("option_unknown", undefined, adminIgnored)
     const source = clusters && (yield* toEffectSource(clusters))
     const cluster = yield* toEffectCluster(rest)
-    return PulsarClient.layer(toEffectOptions({ ...cluster, clusters: source, tracing: Boolean(own.tracing) }))
+    return PulsarClient.layer(toEffectOptions({ ...cluster, clusters: source, tracing: own.tracing !== undefined }))
   }))
   const base = loggingContext(own.logger, own.logLevel).pipe(
     Context.add(UserContext, yield* UserContext),
-    Context.add(Tracer.Tracer, typeof own.tracing === "object" ? tracerOf(own.tracing) : Tracer.nativeTracer),
+    Context.add(Tracer.Tracer, own.tracing === undefined ? Tracer.nativeTracer : tracerOf(own.tracing)),
     withoutTraceHeaders,
     Context.add(Metric.MetricRegistry, new Map()),
     Context.add(Telemetry.MetricConvention, "prometheus"),

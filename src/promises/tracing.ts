@@ -5,7 +5,6 @@ import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
 import type * as Exit from "effect/Exit"
 import type * as Fiber from "effect/Fiber"
-import * as Result from "effect/Result"
 import * as Tracer from "effect/Tracer"
 import { FirstAttributes, ReceivedProperties, SentProperties } from "../internal/spanProperties.ts"
 import * as O from "../options/rules.ts"
@@ -47,13 +46,9 @@ interface Span {
   end(): void
 }
 
-const isApi = (api: {}): api is OpenTelemetry =>
-  ["ROOT_CONTEXT", "context", "propagation", "trace"].every((name) => name in Object(api))
-
-/** A flag is the option of the Effect API, which plain JavaScript may pass. */
-export const tracingRule = O.rule(
+export const tracingRule = O.shaped<OpenTelemetry>(
   `the module of import * as api from "@opentelemetry/api"`,
-  (value) => isApi(value) ? value : Result.getOrUndefined(O.read(O.flag, value, "tracing"))
+  (api) => ["ROOT_CONTEXT", "context", "propagation", "trace"].every((name) => name in Object(api))
 )
 
 /** In the order of OpenTelemetry's numbers. */

@@ -137,7 +137,7 @@ describe("ChunkAssembler", () => {
 describe("the chunks option", () => {
   it("the chunk options default to 10 messages, 64 MiB, 60 seconds and redeliver", () => {
     assert.deepStrictEqual(resolved({}), {
-      config: { ...ChunkAssembly.defaultConfig, waitsForRoom: true, keepsExpired: true },
+      config: ChunkAssembly.defaultConfig,
       cleanupInterval: 30_000,
       stallTimeout: 5_000
     })

@@ -38,7 +38,9 @@ const configOf = (limits: typeof Limits.Type): ChunkAssembly.Config => ({
   expireIncompleteAfter: 100,
   maxChunks: 24,
   maxTotalSize: 1000,
-  telemetry: false
+  telemetry: false,
+  waitsForRoom: false,
+  keepsExpired: false
 })
 
 /** A random operation: its kind, its message (`who`), and three numbers as its parameters. */

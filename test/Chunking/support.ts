@@ -131,7 +131,14 @@ export class Consumer {
   private readonly log: Array<ChunkAssembly.Chunk<string>> = []
 
   constructor(config: Partial<ChunkAssembly.Config> = {}) {
-    this.step = ChunkAssembly.step({ ...ChunkAssembly.defaultConfig, gathersCopies: true, telemetry: true, ...config })
+    this.step = ChunkAssembly.step({
+      ...ChunkAssembly.defaultConfig,
+      waitsForRoom: false,
+      keepsExpired: false,
+      gathersCopies: true,
+      telemetry: true,
+      ...config
+    })
   }
 
   /** Feeds a chunk in a new entry. */

@@ -37,23 +37,23 @@ describe.skipIf("missing" in broker).concurrent("the diagnosis on a real broker"
   const subscription = "s"
 
   for (const type of ["exclusive", "failover", "shared"] as const) {
-    test(`a handler that always fails is diagnosed as notAcknowledging: ${type}`, function*(_, name) {
+    test(`a handler that always fails is diagnosed as redelivering: ${type}`, function*(_, name) {
       const consumer = yield* Consumer.make({ topic: texts(name), subscription, type, nackDelay: "300 millis" })
       yield* Effect.forkScoped(Stream.runForEach(consumer.messages, consumer.nack))
       yield* (yield* Producer.make({ topic: texts(name) })).sendAll(Array(50).fill("x"))
       const { cause, message } = yield* firstFinding(name)
-      assert.strictEqual(cause, "notAcknowledging")
+      assert.strictEqual(cause, "redelivering")
       assert.match(message, /again and again/)
     })
   }
 
   for (const type of ["exclusive", "failover"] as const) {
-    test(`handlers that hang until the ack timeout are diagnosed as notAcknowledging: ${type}`, function*(_, name) {
+    test(`handlers that hang until the ack timeout are diagnosed: ${type}`, function*(_, name) {
       const consumer = yield* Consumer.make({ topic: texts(name), subscription, type, ackTimeout: "1 second" })
       yield* Effect.forkScoped(consumer.run(() => Effect.never, { concurrency: 5, drainTimeout: 0 }))
       yield* send(name, Array(5).fill("x"))
       let previous = yield* look(name)
-      while (previous.findings.every(({ cause }) => cause !== "notAcknowledging")) {
+      while (previous.findings.every(({ cause }) => cause !== "notAcknowledging" && cause !== "redelivering")) {
         assert.notStrictEqual(previous.verdicts[0].state, "ok")
         previous = yield* Effect.delay(look(name, previous), "200 millis")
       }

@@ -280,7 +280,9 @@ describe("a topic's name from JavaScript", () => {
     () => client.createTableView({ topic })
   ]
 
-  it.each([[["a", "b"]], [{}], [undefined], [null], [Promise.resolve("a")], [() => "a"]])(
+  it.each([[7], [["7"]], [{ toString: () => "7" }], [["a", "b"]], [{}], [undefined], [null], [Promise.resolve("a")], [
+    () => "a"
+  ]])(
     "is refused: %o",
     async (name) => {
       const { client } = await setUp()
@@ -296,37 +298,11 @@ describe("a topic's name from JavaScript", () => {
       )
     }
   )
-
-  it.each([[7], [["7"]], [{ toString: () => "7" }]])("stands for its text: %o", async (name) => {
-    const { client } = await setUp()
-    for (const open of openers(client, Topic.make(name as never, { codec }))) {
-      assert.strictEqual((await open()).topic, "persistent://public/default/7")
-    }
-  })
 })
 
 describe("a client's key admin", () => {
-  it("compiles in the application's own settings, and is checked in a literal", async () => {
-    const { serviceUrl } = (await setUp()).broker
-    const settings = { serviceUrl, admin: "ops@example.com", tracing: false, logLevel: "silent" as const }
-    await using client = new Client(settings)
-    await client.createProducer({ topic: input })
-    // @ts-expect-error
-    await using mistaken = new Client({ serviceUrl, admin: { url: "x" } })
-    await rejects(mistaken.createProducer({ topic: input }), "InvalidConfigError")
-  })
-
-  it.each([true, "ops@example.com", { port: 9000 }])(
-    "is ignored with a warning if it is unrelated: %o",
-    async (admin) => {
-      const { codes, fill } = await setUp({ admin: admin as never })
-      await fill("a")
-      assert.deepStrictEqual(codes(), ["option_unknown"])
-    }
-  )
-
-  it.each(["http://127.0.0.1:8080", { url: "x" }, { adminUrl: undefined }, { topics: {} }])(
-    "is refused if it is a mistaken attempt at the option: %o",
+  it.each([true, "http://127.0.0.1:8080", { url: "x" }, { adminUrl: undefined }, { topics: {} }])(
+    "is refused if it is not the options of an admin client: %o",
     async (admin) => {
       await rejects((await setUp({ admin: admin as never })).fill("a"), "InvalidConfigError")
     }

@@ -153,11 +153,10 @@ describe("tracing", () => {
     assert.isEmpty((await broker.messages(input))[0].properties)
   })
 
-  it("true still works and warns, and a tracer is refused", async () => {
-    const { codes, fill } = await setUp({ tracing: true as never })
-    await fill("a")
-    assert.include(codes(), "tracing_not_exported")
-    const { client } = await setUp({ tracing: api.trace.getTracer("a") as never })
-    await rejects(client.createProducer({ topic: output }), "InvalidConfigError", /import \* as api/)
+  it("true and a tracer are refused", async () => {
+    for (const tracing of [true, api.trace.getTracer("a")]) {
+      const { client } = await setUp({ tracing: tracing as never })
+      await rejects(client.createProducer({ topic: output }), "InvalidConfigError", /import \* as api/)
+    }
   })
 })

@@ -28,7 +28,7 @@ export const isOpen = ({ state }: Message): boolean => state !== "late" && state
 export const isParked = ({ state }: Message): boolean => state === "parked" || state === "expired"
 
 export const survivesLackOfRoom = (config: Config, message: Message): boolean =>
-  config.waitsForRoom === true && message.isStored && isOpen(message)
+  config.waitsForRoom && message.isStored && isOpen(message)
 
 export const survivesExpiry = (config: Config, message: Message): boolean =>
-  config.keepsExpired === true && message.isStored && isOpen(message)
+  config.keepsExpired && message.isStored && isOpen(message)

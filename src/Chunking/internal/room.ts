@@ -15,7 +15,7 @@ const maxIdBytes = 64 * 1024 * 1024
 
 /** The messages that count towards the limits. Where those limits give messages up, those are the parked ones too. */
 const countedOf = <M>({ waitsForRoom }: Config, topic: OfTopic<M>): Array<Assembly<M>> =>
-  byProgress(waitsForRoom === true ? HashMap.values(topic.pending) : assembliesOf(topic))
+  byProgress(waitsForRoom ? HashMap.values(topic.pending) : assembliesOf(topic))
     .filter(({ state }) => state !== "copies")
 
 /** A pending limit as the reason marks a healthy message. So one that has already failed keeps the reason for that. */
@@ -26,13 +26,13 @@ const giveUpForRoom = <M>(
   now: number
 ): void => {
   const { key, state } = assembly
-  const earlier = state === "late" && step.config.waitsForRoom === true ? step.recall(key)?.givenUp : undefined
+  const earlier = state === "late" && step.config.waitsForRoom ? step.recall(key)?.givenUp : undefined
   giveUp(step, assembly, state === "expired" ? "expired" : earlier ?? reason, now)
 }
 
 /** A reader would fail at a stored message that it can't park. So it holds more messages, as long as their bytes fit. */
 const exceedsCount = ({ onIncomplete, waitsForRoom }: Config, assembly: Assembly<unknown>): boolean =>
-  waitsForRoom === true && onIncomplete === "handOver" && isOpen(assembly) && isPersistent(assembly.source.topic)
+  waitsForRoom && onIncomplete === "handOver" && isOpen(assembly) && isPersistent(assembly.source.topic)
 
 /** Applies `maxPendingChunkedMessages` to a new assembly. Returns false if that has given up the assembly itself. */
 export const makePlaceFor = <M>(step: AssemblyStep<M>, assembly: Assembly<M>, now: number): boolean => {
@@ -51,7 +51,7 @@ export const makePlaceFor = <M>(step: AssemblyStep<M>, assembly: Assembly<M>, no
 /** Gives up the messages beyond `maxPendingChunkedMessages` that were parked while the configuration had `waitsForRoom`. */
 export const giveUpSurplus = <M>(step: AssemblyStep<M>, now: number): void => {
   const { config, config: { maxPendingChunkedMessages: most } } = step
-  if (most === 0 || config.waitsForRoom === true) return
+  if (most === 0 || config.waitsForRoom) return
   for (const assembly of countedOf(config, step).filter(isOpen).slice(0, -most)) {
     if (isParked(assembly) && !isRead(assembly)) giveUp(step, assembly, "queue_full", now)
   }
@@ -92,7 +92,7 @@ export const fit = <M>(
   outputs: Array<Output<M>>
 ): State<M> => {
   const limit = config.maxPendingChunkBytes || Infinity
-  const waits = config.waitsForRoom === true
+  const waits = config.waitsForRoom
   const isOverLimit = () => state.bytes + (waits ? 0 : state.parkedBytes) > limit
   if (!isOverLimit() && state.reservedBytes <= limit && state.idBytes <= maxIdBytes) return state
 

@@ -102,7 +102,7 @@ type Message = Pick<Chunk<unknown>, "source" | "totalSize">
 const remedyFor = <M>({ config }: AssemblyStep<M>, { totalSize }: Message, reason: IncompleteReason) => {
   const { maxTotalSize, onIncomplete, waitsForRoom } = config
   if (onIncomplete === "redeliver" || onIncomplete === "ack") return onIncomplete
-  const isHealthy = waitsForRoom === true && isForRoom(reason, totalSize, maxTotalSize)
+  const isHealthy = waitsForRoom && isForRoom(reason, totalSize, maxTotalSize)
   return onIncomplete === "deadLetter" && isHealthy ? "redeliver" : undefined
 }
 

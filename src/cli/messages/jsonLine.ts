@@ -105,7 +105,7 @@ const bytesOf = ({ base64, text }: Schema.Struct.Type<typeof content>): Buffer |
 /**
  * Returns a function that parses JSON lines into messages. Lines with equal schemas share one schema object, which a
  * producer recognises by reference. With `hasValues`, a line may have a decoded `value` in place of the payload's bytes.
- * `onIgnored` gets each field that is not sent: an unknown one, or a `deliverAt` that is no time.
+ * `onIgnored` gets each unknown field.
  */
 export const makeLineReader = (
   onIgnored?: (field: string) => void,
@@ -123,10 +123,9 @@ export const makeLineReader = (
       )
     }
     for (const name of Object.keys(json)) if (!knownFields.has(name)) onIgnored?.(name)
-    // An application's own lines may have a deliverAt of any kind, and an earlier version sent them.
     const due = timeIn(line.deliverAt)
     const deliverAt = Number(due) < 0 ? undefined : due
-    if (due === undefined && line.deliverAt != null) onIgnored?.("deliverAt")
+    if (due === undefined && line.deliverAt != null) throw new Error(`deliverAt ${noTime}`)
     const eventTime = timeIn(line.eventTime)
     if (eventTime === undefined && line.eventTime != null) throw new Error(`eventTime ${noTime}`)
     if (Number(eventTime) < 0) {

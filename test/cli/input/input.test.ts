@@ -172,16 +172,20 @@ describe("the command", () => {
       assert.deepStrictEqual([code, `${stdout}`], [0, "x\n"])
     }))
 
-  it.live("sends a line whose deliverAt is no time at once, with one warning", () =>
+  it.live("stops at a line whose deliverAt is no time", () =>
     Effect.gen(function*() {
-      const broker = yield* TestBroker.make()
-      const url = ["--url", broker.serviceUrl]
-      const times = ["next week", "", -1, 1e300, true, { day: 1 }, [], null, "2062-12-25T00:00:00.000Z"]
-      const stdin = times.map((deliverAt) => JSON.stringify({ text: "a", deliverAt })).join("\n")
-      const { code, stderr } = yield* run(["produce", "t", "--json", ...url], { stdin })
-      assert.match(stderr, /^effect-pulsar: warn: a deliverAt is not a time like .*\n$/)
+      const url = ["--url", (yield* TestBroker.make()).serviceUrl]
+      const linesOf = (...times: ReadonlyArray<unknown>) =>
+        times.map((deliverAt) => JSON.stringify({ text: "a", deliverAt })).join("\n")
+      for (const wrong of ["next week", "", -1, 1e300, true, { day: 1 }, []]) {
+        const { code, stderr } = yield* run(["produce", "t", "--json", ...url], { stdin: linesOf(wrong) })
+        assert.strictEqual(code, 1)
+        assert.match(stderr, /line 1.*deliverAt is not a time like/)
+      }
+      const time = "2062-12-25T00:00:00.000Z"
+      yield* runOk(["produce", "t", "--json", ...url], { stdin: linesOf(null, time) })
       const sent = jsonLines(yield* runOk(["read", "t", "--json", ...url])).map(({ deliverAt }) => deliverAt)
-      assert.deepStrictEqual([code, sent], [0, [...Array(8).fill(undefined), times[8]]])
+      assert.deepStrictEqual(sent, [undefined, time])
     }))
 
   it.live("skips blank lines, warns of unknown fields and carriage returns, and names a wrong line", () =>

@@ -181,7 +181,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     else if (state !== undefined && this.reader?.endsDeliveredMessage(chunk) === true) this.cutInRead(chunk)
   }
 
-  private step(event: ChunkAssembly.Event<MessageMetadata> | ChunkAssembly.Verdict): void {
+  private step(event: ChunkAssembly.Event<MessageMetadata>): void {
     this.onOutputs(this.stepUnsafe(event))
   }
 
@@ -189,7 +189,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
    * Passes an event to the chunk assembler, and queues the resulting messages at once. Usually the end of a socket read
    * queues them, but this event doesn't come from one.
    */
-  stepOutsideRead(event: ChunkAssembly.Event<MessageMetadata> | ChunkAssembly.Verdict): void {
+  stepOutsideRead(event: ChunkAssembly.Event<MessageMetadata>): void {
     this.step(event)
     this.deps.buffer.onReadEnd()
   }
