@@ -20,7 +20,6 @@ import * as KeyShared from "./keyShared.ts"
 import type { CheckedOptions } from "./optionRules.ts"
 import * as TopicPosition from "./position.ts"
 import { unfitOption } from "./segments/plan.ts"
-import { defaultRescueMillis } from "./session/chunks/limits.ts"
 import type * as Topics from "./topics.ts"
 
 /** The delay in milliseconds for a redelivery count. */
@@ -229,7 +228,7 @@ export const settingsOf = <A>(
     durable
   })
   if (policy?._tag === "Failure") return invalid(policy.failure)
-  const rescueMillis = Duration.toMillis(options.chunks?.rescueAfter ?? defaultRescueMillis)
+  const rescueMillis = Duration.toMillis(options.chunks?.rescueAfter ?? defaultRescueAfter)
   const subscribe = {
     subscription: options.subscription,
     subType: subTypes[type],
@@ -275,6 +274,9 @@ export const settingsOf = <A>(
     maxUncompressedSize: Math.min(options.maxUncompressedSize ?? Infinity, largestUncompressedSize)
   })
 }
+
+/** A consumer of another client takes no lock, and this leaves it the time for most messages. */
+const defaultRescueAfter = "2 minutes"
 
 /**
  * The default consumer name: the host name and the process id. On Deno "deno" replaces the host name, because reading that

@@ -158,8 +158,6 @@ export const warnAgainMillis = 600_000
  */
 export const unloadAfterMillis = 60_000
 
-/** The default of `chunks.rescueAfter`. A consumer of another client takes no lock, and this leaves it the time for most messages. */
-export const defaultRescueMillis = 120_000
 /** In place of `stalledMillis`, for a consumer without permits that knows of no chunk. It leaves just the time for the default rescue. */
 export const busyStalledMillis = 75_000
 /** The lock by which a consumer shows that it holds the oldest message. */
