@@ -23,7 +23,7 @@ const billing = await pulsar.subscribe({
   initialPosition: "earliest",
   deadLetter: { maxRedeliverCount: 3, initialSubscription: "review" }
 })
-const orders = await pulsar.createProducer({ topic, batching: { byKey: true } })
+const orders = await pulsar.createProducer({ topic })
 
 app.post("/orders", async (request, reply) => {
   const order = Order.safeParse(request.body)

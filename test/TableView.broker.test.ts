@@ -22,7 +22,7 @@ describe.skipIf("missing" in given)("a table view on a real broker", () => {
       const topic = Topic.make(`persistent://public/default/table-${randomUUID()}`, {
         codec: Codec.nullable(Codec.string)
       })
-      const producer = yield* Producer.make({ topic })
+      const producer = yield* Producer.make({ topic, batching: { mixKeys: true } })
       const keys = Array.from({ length: 100 }, (_, i) => `key-${i}`)
       for (const round of ["old", "new"]) yield* producer.sendAll(keys.map(() => round), (_, i) => ({ key: keys[i] }))
       yield* producer.send(null, { key: "key-0" })

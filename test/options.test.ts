@@ -194,7 +194,8 @@ const tables = [
     maxMessages: positiveCount,
     maxBytes: positiveSize,
     maxDelay: time,
-    byKey: flag
+    byKey: flag,
+    mixKeys: flag
   }, "batching."),
   table<Producer.SpoolingOptions>("producer", (spooling) => producer({ spooling }), {
     folder: name,

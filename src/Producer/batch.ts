@@ -97,6 +97,13 @@ const keyOf = (fields: Fields | undefined): string =>
     ? `${fields.partitionKeyB64Encoded ? "b" : "k"}${fields.partitionKey}`
     : ""
 
+/** Whether two messages have the same batch key. It gives the result of comparing `keyOf`, without making texts. */
+export const haveSameKey = (a: Fields | undefined, b: Fields | undefined): boolean =>
+  a?.orderingKey === undefined || b?.orderingKey === undefined
+    ? a?.orderingKey === b?.orderingKey && a?.partitionKey === b?.partitionKey &&
+      (a?.partitionKeyB64Encoded === true) === (b?.partitionKeyB64Encoded === true)
+    : Buffer.compare(a.orderingKey, b.orderingKey) === 0
+
 /** The limits at which a batch is full. */
 export interface BatchLimits {
   readonly maxMessages: number

@@ -47,6 +47,8 @@ export interface Settings extends Part {
     readonly maxDelay: Duration.Duration
     /** Whether each key gets its own batch. */
     readonly byKey: boolean
+    /** Whether a batch goes on where the key changes. */
+    readonly mixKeys: boolean
   } | undefined
   /** The limit on messages that await receipts. 0 means no limit. */
   readonly maxPendingMessages: number
@@ -69,6 +71,10 @@ export interface Settings extends Part {
 /**
  * The limits at which a batch is sent.
  *
+ * A batch holds one key, because a Key_Shared subscription gives a whole batch to one consumer. By default it ends where the
+ * key changes, so a partition keeps the order of the sends. A message's ordering key counts in place of its key. Messages
+ * without either share batches.
+ *
  * A batch is also sent at `flush`, and when a sender waits for capacity. It can leave earlier, together with another
  * batch. Each of its messages has its own `MessageId`.
  *
@@ -85,13 +91,17 @@ export interface BatchOptions {
   /** The longest time that the first message of a batch waits for more messages. Default 1 millisecond. */
   readonly maxDelay?: Duration.Input | undefined
   /**
-   * Whether each key gets its own batch. Use it for Key_Shared subscriptions, which dispatch a whole batch by the key
-   * of its first message. The limits on messages and bytes then apply to all open batches together, and messages with
-   * different keys may be reordered. Default `false`: messages share a batch in the order of the sends.
-   *
-   * A message with an ordering key is batched by that key instead.
+   * Keeps a batch open for each key, which makes larger batches where a few keys take turns. The limits on messages and
+   * bytes then apply to all open batches together, and messages with different keys may be reordered. Default `false`.
    */
   readonly byKey?: boolean | undefined
+  /**
+   * Lets messages with different keys share a batch, which is faster and compresses better. **Set it only for a topic without
+   * Key_Shared subscriptions**, which would give one key to several consumers. Default `false`.
+   *
+   * It has no effect on a scalable topic, where the keys of one bucket always share batches.
+   */
+  readonly mixKeys?: boolean | undefined
 }
 
 /**
@@ -307,7 +317,10 @@ export interface SendOptions {
    * codec sets the mark itself, so you need this only to forward such a message as raw bytes. Default false.
    */
   readonly nullKey?: boolean | undefined
-  /** Selects the consumer of a Key_Shared subscription, in place of `key`. */
+  /**
+   * Selects the consumer of a Key_Shared subscription, in place of `key`. Without a `key` it also selects the partition,
+   * unless `routing` is a function. The bytes of an ASCII text go to the partition of that text as a `key`.
+   */
   readonly orderingKey?: Uint8Array | undefined
   /** The message's properties: text values by name, which consumers read from `message.properties`. */
   readonly properties?: Readonly<Record<string, string>> | undefined
@@ -566,7 +579,8 @@ const batchRules = O.struct<BatchOptions>()({
   maxMessages: O.withDefault(O.integer(1), 1000),
   maxBytes: O.withDefault(O.byteSize(1), "128 KiB"),
   maxDelay: O.withDefault(O.duration, 1),
-  byKey: O.withDefault(O.flag, false)
+  byKey: O.withDefault(O.flag, false),
+  mixKeys: O.withDefault(O.flag, false)
 })
 const defaultBatching = O.defaultsOf(batchRules)
 
@@ -630,15 +644,17 @@ export const commonSettingsOf = (
   longestGathering: Duration.Duration,
   topic?: string
 ): Effect.Effect<Common, PulsarError.PulsarError> => {
+  const batch = typeof batching === "object" ? batching : defaultBatching
   const fault = sending === "chunk" && batching
     ? `sending is "chunk" and batching is set; choose sending: "auto" to have both`
+    : batch.byKey && batch.mixKeys
+    ? "batching.byKey gives each key its own batch, and batching.mixKeys lets keys share one; leave out one of them"
     : sending === "batch" && options.maxMessageSize !== undefined
     ? `maxMessageSize is the size of chunks; choose sending: "chunk" or "auto"`
     : options.lazyPartitions && options.accessMode !== "shared"
     ? `lazyPartitions would leave the unopened partitions to other producers; choose accessMode: "shared"`
     : Compression.missing(options.compression)
   if (fault !== undefined) return Effect.fail(PulsarError.invalidConfig(operation, fault, topic))
-  const batch = typeof batching === "object" ? batching : defaultBatching
   return Effect.succeed({
     ...options,
     initialSequenceId: options.initialSequenceId,

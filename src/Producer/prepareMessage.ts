@@ -120,7 +120,7 @@ export const makeSender = Effect.fnUntraced(
         return segments.sessionOf(fields) ?? route(undefined) as ProducerSession
       }
       if (fields !== undefined) traps.onFields(fields)
-      const session = route(fields?.partitionKey)
+      const session = route(fields?.partitionKey, fields?.orderingKey)
       return typeof session === "string" ? invalid(session) : session
     }
 

@@ -2,6 +2,7 @@
  * Chooses a message's partition. The hash functions match other clients' bit for bit, so that they all send a key to
  * the same partition. The caller supplies the time and the random start.
  */
+import { asBuffer } from "../internal/bytes.ts"
 import { boostHash, utf8StringHash } from "./addonHashes.ts"
 
 export const hashingSchemes = ["javaStringHash", "murmur3", "boostHash", "utf8StringHash"] as const
@@ -75,8 +76,8 @@ export const hash = (scheme: HashingScheme, key: string): number => hashes[schem
 
 /**
  * How a producer chooses partitions. `"roundRobin"` spreads keyless messages evenly. `"single"` sends them all to one
- * randomly chosen partition. With both, a message with a key goes to the partition of its hash. A function chooses the
- * partition of every message.
+ * randomly chosen partition. With both, a message goes to the partition of its key's hash, or else of its ordering key's. A
+ * function chooses the partition of every message.
  */
 export type Routing =
   | "roundRobin"
@@ -96,14 +97,14 @@ export interface Options {
 }
 
 /**
- * Creates a router over a list of parts, which may grow. It takes a key in its wire form, and gives the message's part, or the
+ * Creates a router over a list of parts, which may grow. It takes the keys in their wire form, and gives the message's part, or the
  * error text for a routing function that throws or names no partition. `now` is the time in milliseconds.
  */
 export const make = <Part extends object>(
   { hashingScheme, routing, start, switchMillis }: Options,
   parts: ReadonlyArray<Part>,
   now: () => number
-): (key: string | undefined) => Part | string => {
+): (key: string | undefined, orderingKey?: Uint8Array) => Part | string => {
   if (typeof routing === "function") {
     return (key) => {
       let index: number
@@ -116,8 +117,10 @@ export const make = <Part extends object>(
     }
   }
   let counter = start
-  return (key) => {
+  return (given, orderingKey) => {
     if (parts.length === 1) return parts[0]
+    // Latin-1 loses no byte, and leaves an ASCII text as it is.
+    const key = given ?? (orderingKey && asBuffer(orderingKey).toString("latin1"))
     if (key !== undefined) return parts[hash(hashingScheme, key) % parts.length]
     // Read the clock only where it decides, because that is slow.
     const turn = routing === "single" ? start : switchMillis > 0 ? Math.floor(now() / switchMillis) + start : counter++

@@ -124,7 +124,7 @@ export class SendTraps {
   }
 
   /** Called for each message that has send options or a key. */
-  onFields({ deliverAtTime, eventTime, partitionKey, properties, sequenceId }: Fields): void {
+  onFields({ deliverAtTime, eventTime, orderingKey, partitionKey, properties, sequenceId }: Fields): void {
     if (!this.writesLetters && properties?.some(({ key }) => key === incompleteMark) === true) {
       this.warn(
         "incomplete_letter_sent",
@@ -132,7 +132,7 @@ export class SendTraps {
           "the whole; don't resend a dead letter whose letterInfo has isIncomplete"
       )
     }
-    if (partitionKey !== undefined) this.hasKeys = true
+    if ((partitionKey ?? orderingKey) !== undefined) this.hasKeys = true
     if (eventTime !== undefined && isInOtherUnit(eventTime)) this.onOddTime("eventTime", eventTime)
     if (deliverAtTime !== undefined) this.onDeliveryTime(deliverAtTime)
     if (deliverAtTime !== undefined && !this.settings.isPersistent) {
@@ -147,7 +147,7 @@ export class SendTraps {
     this.warn(
       "sequence_ids_by_key",
       "a send has its own sequenceId, and batches by key leave out of order. After a crash, deduplication can drop " +
-        "messages that were never stored; use batching: false, or batches without byKey"
+        "messages that were never stored; leave out batching.byKey"
     )
   }
 

@@ -28,7 +28,9 @@ const producerOptionsOf = (topic: string, given: ProducerOptions, sendTimeout: D
     ...given,
     topic: Topic.make(topic, { codec: Codec.encodedAs("message") }),
     sending,
-    batching: typeof batching === "object" ? { ...batching, byKey: Reflect.get(batching, "byKey") ?? true } : batching,
+    batching: typeof batching === "object"
+      ? { ...batching, byKey: Reflect.get(batching, "byKey") ?? Reflect.get(batching, "mixKeys") !== true }
+      : batching,
     sendTimeout
   } as Producer.Options<Codec.Encoded>
 }
@@ -38,8 +40,8 @@ const batchLimitsOf = (options: Producer.Options<Codec.Encoded>) =>
     // `Producer.make` has logged the same warnings.
     Effect.provideService(settingsOf(options, Duration.infinity), References.MinimumLogLevel, "None"),
     ({ batching, encryptionSettings, maxMessageSize = Infinity, maxPendingMessages }): BatchLimits =>
-      // Encrypted messages with keys are batched only by key.
-      batching === undefined || (encryptionSettings !== undefined && !batching.byKey)
+      // A key's rows share an entry only in batches by key or mixed ones, and encrypted rows only in the former.
+      batching === undefined || !(batching.byKey || (batching.mixKeys && encryptionSettings === undefined))
         ? { maxMessages: 0, maxBytes: 0, maxMessageSize }
         : { ...batching, maxMessages: Math.min(batching.maxMessages, maxPendingMessages || Infinity), maxMessageSize }
   )

@@ -245,7 +245,7 @@ describe("memory that a view keeps", () => {
     onSockets((broker) =>
       Effect.gen(function*() {
         broker.createSubscription(topic.name, "other", "earliest")
-        const producer = yield* Producer.make({ topic })
+        const producer = yield* Producer.make({ topic, batching: { mixKeys: true } })
         for (let i = 0; i < 200; i++) {
           yield* producer.sendAll(
             [new Uint8Array(1000), filler],

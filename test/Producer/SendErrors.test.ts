@@ -119,7 +119,13 @@ describe("Producer: errors and receipts by id", () => {
 
   it("a message fails if it gets a ChecksumError and its resend is then deduplicated", () => {
     for (
-      const batching of [undefined, { maxMessages: 1, maxBytes: 1000, maxDelay: Duration.millis(1), byKey: false }]
+      const batching of [undefined, {
+        maxMessages: 1,
+        maxBytes: 1000,
+        maxDelay: Duration.millis(1),
+        byKey: false,
+        mixKeys: false
+      }]
     ) {
       const { connect, errors, heard, send } = outcomes(batching)
       const connection = connect(5000)
@@ -137,7 +143,8 @@ describe("Producer: errors and receipts by id", () => {
     maxMessages,
     maxBytes: 131_072,
     maxDelay: Duration.millis(1),
-    byKey: false
+    byKey: false,
+    mixKeys: false
   })
 
   it.each([undefined, batchesOf(1)])(

@@ -155,7 +155,7 @@ const histories = (
     if (hasJoined) callers.push(caller)
     else send([item(size)])
   }
-  // Set a key only for key-based batching. Otherwise it would just make the entries larger.
+  // Set a key only for key-based batching. Otherwise it would end most batches.
   const fieldsOf = (size: number): Fields | undefined =>
     settings?.batching?.byKey !== true ? undefined : {
       partitionKey: `${size % 3}`,
@@ -357,7 +357,10 @@ describe("ProducerSession: random event sequences", () => {
     "slot and memory accounting holds, and each caller is resumed once, with key-based batching",
     { steps },
     ({ steps }) =>
-      histories({ batching: { maxMessages: 5, maxBytes: 4000, maxDelay: Duration.zero, byKey: true } }, 12_000)(steps),
+      histories(
+        { batching: { maxMessages: 5, maxBytes: 4000, maxDelay: Duration.zero, byKey: true, mixKeys: false } },
+        12_000
+      )(steps),
     { arbitrary: { runs: 300 } }
   )
 

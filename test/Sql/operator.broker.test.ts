@@ -70,6 +70,18 @@ besidePostgres("operating an outbox and an inbox", ({ api, test }) => {
       })
     }
 
+    for (const batching of [{ byKey: false }, { mixKeys: true }]) {
+      test(`is not overtaken across another key's row with ${JSON.stringify(batching)}`, function*(sql) {
+        const topic = yield* limitedTopic(api, 100_000)
+        const [consumer, outbox, log] = [yield* subscribe(topic), yield* SqlOutbox.make({ topic }), logs()]
+        const values = ["x".repeat(110_000), "other", "later"]
+        yield* sql.withTransaction(outbox.sendAll(values, (value) => ({ key: value === "other" ? value : "k" })))
+        yield* Effect.forkScoped(log.within(outbox.relay({ producer: { batching } })))
+        yield* logged(log, /held up at row 1,/)
+        assert.notInclude(yield* published(topic, consumer), "later")
+      })
+    }
+
     test("is not overtaken after a larger row was accepted in chunks", function*(sql) {
       const topic = yield* limitedTopic(api, 100_000)
       const [consumer, outbox, log] = [yield* subscribe(topic), yield* SqlOutbox.make({ topic }), logs()]

@@ -57,7 +57,7 @@ const run = Effect.fnUntraced(function*(target: Target, options: Options) {
   log(`${input.name} -> ${output.name}`)
   yield* Effect.promise(() => target.createPartitionedTopic(input.name, 3))
   yield* Effect.scoped(Consumer.make({ topic: [input, output], subscription: "s" }))
-  const source = yield* Producer.make({ topic: input, batching: { maxMessages: 20 } })
+  const source = yield* Producer.make({ topic: input, batching: { maxMessages: 20, mixKeys: true } })
   const proxy = yield* Effect.acquireRelease(
     Effect.promise(() => ChaosProxy.start(Number(new URL(target.serviceUrl).port))),
     (proxy) => Effect.promise(() => proxy.stop())

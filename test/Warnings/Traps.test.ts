@@ -205,10 +205,10 @@ describe("no false alarm", () => {
 })
 
 describe("traps of a consumer", () => {
-  trap("batch_mixes_keys", "default batches on Key_Shared, on several partitions", function*(isWrong, broker) {
+  trap("batch_mixes_keys", "mixed batches on Key_Shared, on several partitions", function*(isWrong, broker) {
     broker.createPartitionedTopic(topicName, 3)
     yield* Consumer.make({ topic, subscription, type: "keyShared" })
-    const producer = yield* Producer.make({ topic, batching: { byKey: !isWrong } })
+    const producer = yield* Producer.make({ topic, batching: { mixKeys: isWrong } })
     yield* producer.sendAll(numbered(60), (_, i) => ({ key: `secret${i % 20}` }))
   })
 

@@ -132,7 +132,12 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
       yield* topics.create(name, { partitions: 2 })
       yield* subscriptions.create(name, "keep")
       const first = `${name}-partition-0`
-      const producer = yield* Producer.make({ topic: texts(first), sending: "auto", maxMessageSize: 1000 })
+      const producer = yield* Producer.make({
+        topic: texts(first),
+        sending: "auto",
+        batching: { mixKeys: true },
+        maxMessageSize: 1000
+      })
       const [, b] = yield* producer.sendAll(["a", "b", "c"], (key) => ({ key, properties: { kind: "early" } }))
       yield* topics.unload(name)
       const time = new Date()

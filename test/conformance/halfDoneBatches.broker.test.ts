@@ -16,7 +16,7 @@ describe.skipIf(missing)("Java 4.2.4 as the next consumer", () => {
       const topic = newTopic("rest")
       yield* Effect.scoped(Effect.gen(function*() {
         const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared" })
-        const producer = yield* Producer.make({ topic, batching: { maxDelay: "10 seconds" } })
+        const producer = yield* Producer.make({ topic, batching: { maxDelay: "10 seconds", mixKeys: true } })
         yield* producer.sendAll(Array.from({ length: 1000 }, () => Uint8Array.of(1)), (_, i) => ({ key: `${i}` }))
         yield* consumer.ackAll(yield* receiveN(consumer, 900))
       }))

@@ -100,7 +100,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
               deadLetter: { maxRedeliverCount: 2 }
             })
             const dead = yield* Consumer.make({ topic: textOf(`${topic.name}-s-DLQ`), subscription: "dead" })
-            const producer = yield* Producer.make({ topic })
+            const producer = yield* Producer.make({ topic, batching: { mixKeys: true } })
             const receipts = yield* producer.sendAll(["a", "b", "c"], (value) => ({ key: value }))
             const seen: Array<string> = []
             while (seen.filter((value) => value === "b").length < 3) {

@@ -189,7 +189,7 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
       Effect.gen(function*() {
         yield* needs("3.0", "the broker can't read its last compacted entry if that is a compressed batch")
         const { compact, topic } = yield* table([])
-        const producer = yield* Producer.make({ topic, compression: "lz4" })
+        const producer = yield* Producer.make({ topic, batching: { mixKeys: true }, compression: "lz4" })
         const keys = ["a", "b", "a", undefined, "c", "c", "d", "d"]
         yield* producer.sendAll(["a1", "b1", "a2", "no key", "c1", null, "d1", ""], (_, i) => ({ key: keys[i] }))
         const read = Effect.flatMap(Reader.make({ topic, start: "earliest", readCompacted: true }), readAll)

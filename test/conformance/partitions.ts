@@ -139,8 +139,9 @@ export const partitions = (name: string, getBroker: () => Broker) =>
 
     // ---- keys ------------------------------------------------------------------------------------------------------
 
-    for (const batching of [false, { byKey: true }] as const) {
-      test(`keyShared, ${batching === false ? "no batches" : "batches by key"}: three consumers split the keys, in order`, () =>
+    const ways = [["no batches", false], ["batches by key", { byKey: true }], ["default batches", undefined]] as const
+    for (const [way, batching] of ways) {
+      test(`keyShared, ${way}: three consumers split the keys, in order`, () =>
         Effect.gen(function*() {
           const topic = textTopic()
           const options = { topic, subscription: "s", type: "keyShared" } as const
@@ -151,10 +152,11 @@ export const partitions = (name: string, getBroker: () => Broker) =>
           const keyOf = (value: string) => value.split(":")[0]
           yield* producer.sendAll(sent, (value) => ({ key: keyOf(value) }))
           const seen: Array<readonly [consumer: number, value: string]> = []
-          yield* Effect.forEach(consumers, (consumer, i) =>
-            Effect.forkScoped(consumer.run((message) =>
-              Effect.sync(() => seen.push([i, message.value]))
-            )))
+          yield* Effect.forEach(
+            consumers,
+            (consumer, i) =>
+              Effect.forkScoped(consumer.run((message) => Effect.sync(() => seen.push([i, message.value]))))
+          )
           yield* eventually("messages", async () => seen.length, (n) => n >= 1000)
           assert.deepStrictEqual(seen.map(([, value]) => value).sort(), [...sent].sort())
           const byKey = new Map<string, Array<readonly [consumer: number, value: string]>>()
@@ -221,8 +223,7 @@ export const partitions = (name: string, getBroker: () => Broker) =>
             })
           )))
         const producer = yield* Producer.make({ topic, batching: false })
-        const keys = Array.from({ length: 500 }, (_, i) =>
-          `k${i % 150}`)
+        const keys = Array.from({ length: 500 }, (_, i) => `k${i % 150}`)
         // A first round shows which consumer owns each key.
         yield* producer.sendAll(keys.slice(0, 150), (key) => ({ key }))
         yield* eventually("each key", async () =>

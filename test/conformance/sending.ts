@@ -96,7 +96,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
           const topic = textTopic()
           if (partitions > 0) yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, partitions))
           const consumer = yield* Consumer.make({ topic, subscription: "s" })
-          for (const batching of [false, { maxMessages: 4 }] as const) {
+          for (const batching of [false, {}, { maxMessages: 4, mixKeys: true }] as const) {
             const producer = yield* Producer.make({ topic, batching })
             const keys = (value: string) => ({ key: value })
             const receipts = yield* producer.sendAll(numbers(10), keys)

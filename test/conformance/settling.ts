@@ -231,8 +231,8 @@ export const settling = (name: string, getBroker: () => Broker) =>
     for (
       const [shape, options, size, moves] of [
         ["small messages", { batching: false }, 100, false],
-        ["a batch", {}, 10_000, false],
-        ["a compressed batch", { compression: "zstd" }, 10_000, false],
+        ["a batch", { batching: { mixKeys: true } }, 10_000, false],
+        ["a compressed batch", { batching: { mixKeys: true }, compression: "zstd" }, 10_000, false],
         ["large messages", { batching: false }, 10_000, true],
         ["compressed messages", { batching: false, compression: "zlib" }, 10_000, true],
         ["chunked messages", { sending: "chunk", maxMessageSize: 3000 }, 10_000, true]

@@ -98,7 +98,7 @@ export const startOurs = async (library: Library, serviceUrl: string, pair: KeyP
           encryption: isEncrypted ? { keys, keyNames: [keyName] } : undefined,
           ...(shape === "chunked"
             ? { sending: "chunk", maxMessageSize: chunkSize } as const
-            : { batching: shape === "batched" ? {} : false } as const)
+            : { batching: shape === "batched" ? { mixKeys: true } : false } as const)
         })
         const receipts = yield* producer.sendAll(messages.map(({ value }) => value), (_, i) => ({
           key: messages[i].key ?? undefined,

@@ -201,9 +201,9 @@ describe("deduplication", () => {
             topic,
             name: "p",
             sendTimeout: "1 second",
-            batching: { byKey, maxMessages: byKey ? 3 : 2 }
+            batching: { byKey }
           })
-          yield* producer.sendAll(abc, (_, sequenceId) => ({ key: "xyx"[sequenceId], sequenceId }))
+          yield* producer.sendAll(abc, (_, sequenceId) => ({ key: (byKey ? "xyx" : "xxy")[sequenceId], sequenceId }))
         }))
         const relent = on.broker.on("SEND", 2, TestBroker.drop)
         const crashing = yield* fork(reasonOf(copy))

@@ -171,7 +171,9 @@ describe.skipIf(missing)("topics shared with Java", () => {
           JSON.parse(readFileSync(`${fixtures}/key-value-wire.json`, "utf8"))[encoding.toUpperCase()]
         const pairs = wire.map(({ value }) => value)
         const topic = Topic.make(topicName(), { codec: pairsOf(encoding) })
-        for (const batching of [false, {}] as const) yield* (yield* Producer.make({ topic, batching })).sendAll(pairs)
+        for (const batching of [false, { mixKeys: true }] as const) {
+          yield* (yield* Producer.make({ topic, batching })).sendAll(pairs)
+        }
         for (const batched of [false, true]) {
           yield* java("send", `pair-${encoding}`, topic.name, batched, ...pairs.map(forJava))
         }

@@ -92,7 +92,7 @@ describe.skipIf(missing)("interop", () => {
           const peer = yield* Effect.promise(get)
           const topic = newTopic("batches")
           const consumer = yield* Consumer.make({ topic, subscription: "ours" })
-          const producer = yield* Producer.make({ topic, compression: "lz4" })
+          const producer = yield* Producer.make({ topic, batching: { mixKeys: true }, compression: "lz4" })
           const values = Array.from({ length: 50 }, (_, i) => Buffer.from(`value ${i}`.repeat(i)))
           const receipts = yield* producer.sendAll(values, (_, i) => ({ key: `k${i}`, properties: { i: String(i) } }))
           const lines = yield* Effect.promise(() =>

@@ -260,7 +260,7 @@ export const makeSession = (
       compression: "none",
       chunking: true,
       maxMessageSize: undefined,
-      batching: { maxMessages: 5, maxBytes: 4000, maxDelay: Duration.zero, byKey: false },
+      batching: { maxMessages: 5, maxBytes: 4000, maxDelay: Duration.zero, byKey: false, mixKeys: false },
       maxPendingMessages: 10,
       onQueueFull: "wait",
       sendTimeout: Duration.seconds(30),

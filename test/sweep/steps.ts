@@ -9,7 +9,7 @@ import type { Step, World } from "./program.ts"
 type SendOptions = Partial<Producer.Options<string>>
 
 export const five = "a1 a2 a3 a4 a5"
-export const batched = { batching: { maxMessages: 3 } } satisfies SendOptions
+export const batched = { batching: { maxMessages: 3, mixKeys: true } } satisfies SendOptions
 export const chunked = { sending: "chunk", maxMessageSize: 500 } satisfies SendOptions
 
 /** Sends values under their first letters. A letter alone is a tombstone. */

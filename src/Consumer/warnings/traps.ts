@@ -158,7 +158,7 @@ export class ReceiveTraps {
       "batch_mixes_keys",
       topic,
       `a batch has messages of several keys, so Key_Shared subscription ${this.options.subscription} can give one key to ` +
-        "two consumers at once; give its producer batching: { byKey: true }, or in Java BatcherBuilder.KEY_BASED"
+        "two consumers at once; give a Java producer BatcherBuilder.KEY_BASED, and upgrade one of this client or leave out its batching.mixKeys"
     )
   }
 

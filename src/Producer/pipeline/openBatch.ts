@@ -4,10 +4,17 @@
 import type { DataKey } from "../../Encryption/dataKey.ts"
 import type * as PulsarError from "../../PulsarError.ts"
 import type { OpenTransaction } from "../../Transaction/openTransaction.ts"
-import { type BatchCollector, BatchContainer, KeyedBatches, type TakenBatch } from "../batch.ts"
+import { type BatchCollector, BatchContainer, haveSameKey, KeyedBatches, type TakenBatch } from "../batch.ts"
 import { encodedSize } from "../entryWriter.ts"
-import type { Registered } from "../schemas.ts"
-import { type Item, payloadOf, type Resume, type SendGroup, type SendReceipt, SingleSends } from "./pendingSend.ts"
+import {
+  type Fields,
+  type Item,
+  payloadOf,
+  type Resume,
+  type SendGroup,
+  type SendReceipt,
+  SingleSends
+} from "./pendingSend.ts"
 import type { Deps, SendState } from "./state.ts"
 
 /** The part of the pipeline that its open batch needs. */
@@ -26,8 +33,10 @@ export class OpenBatch {
    */
   transaction: OpenTransaction | undefined
   private dataKey: DataKey | undefined
-  /** The schema of all messages in the batch, because an entry carries one schema version. */
-  private schema: Registered | undefined
+  /** The metadata of the batch's first message. All others have its schema, because an entry carries one schema version. */
+  private first: Fields | undefined
+  /** False if keys may mix, or if the container keeps them apart. */
+  private readonly endsAtNewKey: boolean
   private singles: SingleSends | undefined
   private lingering = false
   /** Flushes from outside the pipeline's own steps: from a timer, or for a producer that waits for memory. */
@@ -41,6 +50,7 @@ export class OpenBatch {
     this.state = state
     this.pipeline = pipeline
     this.container = containerFor(deps.settings)
+    this.endsAtNewKey = this.container instanceof BatchContainer && deps.settings.batching?.mixKeys !== true
   }
 
   /** Flushes the open batch unless this message can join it. */
@@ -48,13 +58,14 @@ export class OpenBatch {
     const { allowance, dataKey, maxMessageSize } = this.deps.entries
     const { fields } = item
     if (
-      dataKey === this.dataKey && transaction === this.transaction && fields?.schema === this.schema &&
+      dataKey === this.dataKey && transaction === this.transaction && fields?.schema === this.first?.schema &&
+      (!this.endsAtNewKey || haveSameKey(fields, this.first)) &&
       this.container.hasRoomFor(payloadOf(item).length, encodedSize(fields), maxMessageSize - allowance, fields)
     ) return
     this.flush()
     this.dataKey = dataKey
     this.transaction = transaction
-    this.schema = fields?.schema
+    this.first = fields
   }
 
   /** Adds the next message of a send group to the batch. The message's memory must already be reserved. */

@@ -145,14 +145,10 @@ const producerOptionsOf = (input: Input) => ({
   sendTimeout: Client.sendTimeoutOf(input)
 })
 
-/**
- * The sending options for copies: unbatched, unless --sending asks for batches. A Key_Shared subscription gives a whole
- * batch to the consumer of one key. Batching by key avoids that, but changes the order between keys.
- */
+/** The sending options for copies: each is an entry of its own, unless --sending asks for batches. */
 const copyingOf = (input: Input): Producer.SendingOptions => {
   const options = sendingOf(input)
-  if (options.sending === "chunk") return options
-  if (Option.isSome(input.sending)) return { ...options, batching: { byKey: true } }
+  if (Option.isSome(input.sending)) return options
   return options.sending === "auto" ? { sending: "chunk", maxMessageSize: options.maxMessageSize } : { batching: false }
 }
 

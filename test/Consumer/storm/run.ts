@@ -188,7 +188,7 @@ export const run = async (options: Options): Promise<Report> => {
         const producer = yield* Producer.make({
           topic: Topic.make(topic, { codec: Codec.bytes }),
           sending: "auto",
-          batching: { byKey: type === "keyShared", maxMessages: 10 },
+          batching: { mixKeys: type !== "keyShared", maxMessages: 10 },
           maxMessageSize: chunkSize
         })
         const send = (numbers: ReadonlyArray<number>, concurrency: number) =>
