@@ -54,7 +54,7 @@ export const compareServices = async ({ clients, only, rounds, scale }: Settings
 
 const streamWorkloads = [
   { name: "Stream of 10,000 keys", count: 50_000, fill: "produce-by-key" },
-  { name: "Stream of 16 keys", count: 200_000, fill: "produce-few-by-key" }
+  { name: "Stream of 16 keys", count: 200_000, fill: "produce-few-grouped-by-key" }
 ]
 
 /** One message after the other on Key_Shared. All clients read the same topic. */

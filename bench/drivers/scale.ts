@@ -22,6 +22,8 @@ const topicOf = (name: string) => Topic.make(name, { codec })
 const note = "n".repeat(800)
 const orders = range(10_000).map((i) => orderOf(i, note))
 const sends = 40_000
+/** As Java's default. */
+const batching = { mixKeys: true }
 const all = { concurrency: "unbounded" } as const
 const phase = (...it: Parameters<typeof endPhase>) => Effect.promise(() => endPhase(...it))
 const live = Effect.promise(liveKb)
@@ -84,7 +86,7 @@ const scenarios: Record<string, () => Effect.Effect<unknown, unknown, PulsarClie
         (producer) => producer.sendAll(orders.slice(0, 1000))
       ))),
   seedView: Effect.fnUntraced(function*() {
-    const producer = yield* Producer.make({ topic: topicOf(`keys${n}`) })
+    const producer = yield* Producer.make({ topic: topicOf(`keys${n}`), batching })
     yield* repeat(
       n / 1000,
       2,
@@ -93,7 +95,11 @@ const scenarios: Record<string, () => Effect.Effect<unknown, unknown, PulsarClie
   }),
   producers: Effect.fnUntraced(function*() {
     const scope = yield* Scope.make("parallel")
-    const open = Effect.forEach(range(n), (i) => Producer.make({ topic: topicOf(`public/t${n}/t-${i}`) }), all)
+    const open = Effect.forEach(
+      range(n),
+      (i) => Producer.make({ topic: topicOf(`public/t${n}/t-${i}`), batching }),
+      all
+    )
     const producers = yield* opened("open", scope, open)
     yield* sending(sends, (order, i) => producers[i % n].send(order, { key: order.customer }))
     yield* phase("page", { kb: (yield* format()).length / 1000 })
@@ -102,7 +108,7 @@ const scenarios: Record<string, () => Effect.Effect<unknown, unknown, PulsarClie
     yield* timed("close", Scope.close(scope, Exit.void))
   }),
   multi: Effect.fnUntraced(function*() {
-    const multi = yield* Producer.makeMulti({ codec, namespace: `public/t${n}`, maxOpen: n })
+    const multi = yield* Producer.makeMulti({ codec, namespace: `public/t${n}`, maxOpen: n, batching })
     yield* sending(sends, (order, i) => multi.send(`t-${i % n}`, order, { key: order.customer }))
   }),
   partitions: Effect.fnUntraced(function*() {

@@ -4,24 +4,24 @@
 import { Effect, Latch, Layer, Stream } from "effect"
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic, Warnings } from "effect-pulsar"
 import { readFileSync } from "node:fs"
-import { makeHandler, Order, orders } from "./orders.js"
+import { makeHandler, optionsOf, Order, orders } from "./orders.js"
 import { startRound } from "./round.js"
 
 const [serviceUrl, name, mode, format, countText, caFile] = process.argv.slice(2)
 const count = Number(countText)
-const byKey = mode.endsWith("by-key")
+const { batching, run: runOptions, sendOptions, type } = optionsOf(mode)
 const keys = mode.includes("few") ? 16 : orders.length
 const topic = Topic.make(name, { codec: format === "avro" ? Codec.avro(Order) : Codec.json(Order) })
 
 const produce = Effect.gen(function*() {
-  const producer = yield* Producer.make({ topic, batching: { byKey }, compression: "lz4", maxPendingMessages: 1000 })
+  const producer = yield* Producer.make({ topic, batching, compression: "lz4", maxPendingMessages: 1000 })
   let next = 0
   const sendUntil = (end: number) =>
     Effect.replicateEffect(
       Effect.gen(function*() {
         while (next < end) {
           const order = orders[next++ % keys]
-          yield* producer.send(order, { key: order.customer, properties: { tenant: "north", source: "shop" } })
+          yield* producer.send(order, sendOptions(order))
         }
       }),
       1000,
@@ -37,15 +37,15 @@ const consume = Effect.gen(function*() {
   const consumer = yield* Consumer.make({
     topic,
     subscription: `s${process.pid}`,
-    type: byKey ? "keyShared" : "shared",
+    type,
     initialPosition: "earliest",
-    deadLetter: { maxRedeliverCount: 5 },
+    deadLetter: type === "exclusive" ? undefined : { maxRedeliverCount: 5 },
     ...mode.includes("arrays") && { maxMessagesPerPull: 500 }
   })
   const done = yield* Latch.make()
   const handler = makeHandler(count, done.open, mode.endsWith("gen") ? "gen" : "fn")
   const oneByOne = Stream.runForEach(consumer.messages, (one) => Effect.andThen(handler(one), consumer.ack(one)))
-  const run = consumer.run(handler, { concurrency: 64, ordering: "none" })
+  const run = consumer.run(handler, runOptions)
   yield* Effect.forkScoped(mode.includes("stream") ? oneByOne : run)
   yield* done.await
 })

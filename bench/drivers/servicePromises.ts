@@ -3,12 +3,12 @@
  */
 import { Client, Codec, Topic } from "effect-pulsar/promises"
 import { readFileSync } from "node:fs"
-import { Order, type OrderMessage, orders } from "./orders.js"
+import { optionsOf, Order, type OrderMessage, orders } from "./orders.js"
 import { startRound } from "./round.js"
 
 const [serviceUrl, name, mode, format, countText, caFile] = process.argv.slice(2)
 const count = Number(countText)
-const byKey = mode.endsWith("by-key")
+const { batching, run, sendOptions, type } = optionsOf(mode)
 const topic = Topic.make(name, { codec: format === "avro" ? Codec.avro(Order) : Codec.json(Order) })
 
 const client = new Client({
@@ -21,7 +21,7 @@ const client = new Client({
 const produce = async () => {
   const producer = await client.createProducer({
     topic,
-    batching: { byKey },
+    batching,
     compression: "lz4",
     maxPendingMessages: 1000
   })
@@ -30,7 +30,7 @@ const produce = async () => {
     Promise.all(Array.from({ length: 1000 }, async () => {
       while (next < end) {
         const order = orders[next++ % orders.length]
-        await producer.send(order, { key: order.customer, properties: { tenant: "north", source: "shop" } })
+        await producer.send(order, sendOptions(order))
       }
     }))
   await sendUntil(count)
@@ -43,9 +43,9 @@ const consume = async () => {
   const consumer = await client.subscribe({
     topic,
     subscription: `s${process.pid}`,
-    type: byKey ? "keyShared" : "shared",
+    type,
     initialPosition: "earliest",
-    deadLetter: { maxRedeliverCount: 5 }
+    deadLetter: type === "exclusive" ? undefined : { maxRedeliverCount: 5 }
   })
   let seen = 0
   let endRound = () => {}
@@ -57,7 +57,7 @@ const consume = async () => {
     endRound()
     void consumer.close()
   }
-  if (!mode.includes("stream")) return consumer.run(handle, { concurrency: 64, ordering: "none" })
+  if (!mode.includes("stream")) return consumer.run(handle, run)
   for await (const message of consumer) {
     await handle(message)
     await consumer.ack(message)

@@ -49,9 +49,12 @@ describe.skipIf(missing)("Java 4.2.4 on Key_Shared", () => {
         yield* eventually("all messages", () => consumers.flat().length, (count) => count >= 2 * keys * bursts, 60)
         const got = consumers.map((lines) => lines.splice(0))
         assert.isTrue(got.every(({ length }) => length > 0))
-        return Array.from({ length: keys }, (_, k) =>
-          got.map((lines) => lines.filter(({ key }) => key === `key-${k}`).map((it) => Number(it.properties["n"])))
-            .filter(({ length }) => length > 0))
+        return Array.from(
+          { length: keys },
+          (_, k) =>
+            got.map((lines) => lines.filter(({ key }) => key === `key-${k}`).map((it) => Number(it.properties["n"])))
+              .filter(({ length }) => length > 0)
+        )
       })
 
       const inOrder = Array.from({ length: 2 * bursts }, (_, n) => n)
