@@ -7,38 +7,20 @@
 import { assert, beforeEach, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { spawnSync } from "node:child_process"
-import { globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
-import { createRequire } from "node:module"
+import { mkdirSync, rmSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { fileURLToPath } from "node:url"
 import * as TestBroker from "../src/testing/TestBroker.ts"
 import { annotation, Recent } from "../src/Warnings/log.ts"
 import { start } from "./install/shell.ts"
+import { blocksIn, typeErrors } from "./support/codeBlocks.ts"
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..")
 const folder = join(root, ".cache/docs")
-const pages = [
-  "README.md",
-  "AGENTS.md",
-  ...readdirSync(join(root, "docs")).filter((name) => name.endsWith(".md")).map((name) => `docs/${name}`),
-  ...globSync("src/**/*.ts", { cwd: root })
-]
-
-/** Reads a page. From a source file it takes the lines of the doc comments, without their stars. */
-const textOf = (page: string) => {
-  const text = readFileSync(join(root, page), "utf8")
-  return page.endsWith(".md") ? text : Array.from(text.matchAll(/^ +\* ?(.*)$/gm), ([, line]) => line).join("\n")
-}
-
-const blocks = pages.flatMap((page) => {
-  return [...textOf(page).matchAll(/^```ts(?: (run|test))?\n([\s\S]*?)^```$/gm)].map((match, i) => ({
-    name: `${page.replace(/\W/g, "_")}_${i}.ts`,
-    kind: match[1],
-    code: match[2].replace(/"effect-pulsar(?:\/([\w/]+))?"/g, (_, path?: string) =>
-      `"../../src/${path ?? "index"}.ts"`) +
-      "\nexport {}\n"
-  }))
-})
+const blocks = blocksIn(root).map((block) => ({
+  ...block,
+  code: block.code.replace(/"effect-pulsar(?:\/([\w/]+))?"/g, (_, path = "index") => `"../../src/${path}.ts"`)
+}))
 
 rmSync(folder, { recursive: true, force: true })
 mkdirSync(folder, { recursive: true })
@@ -52,23 +34,8 @@ describe("the documentation", () => {
   })
 
   it("the documentation's examples compile under the strictest settings", { timeout: 60_000 }, () => {
-    writeFileSync(
-      join(folder, "tsconfig.json"),
-      JSON.stringify({
-        extends: "../../tsconfig.json",
-        compilerOptions: { noUnusedLocals: false, noUnusedParameters: false, noUncheckedIndexedAccess: true },
-        include: ["*.ts", "../../examples/service"]
-      })
-    )
-    const tsc = join(dirname(createRequire(import.meta.url).resolve("typescript/package.json")), "bin/tsc")
-    const run = spawnSync(process.execPath, [tsc, "-p", folder, "--checkers", "1"], { cwd: root, encoding: "utf8" })
-    // The sources don't use `noUncheckedIndexedAccess`. Users compile against their declarations only.
-    assert.deepStrictEqual(
-      run.stdout.split(/\n(?=\S)/).filter((error) => error !== "" && !error.startsWith("src/")),
-      []
-    )
-    assert.strictEqual(run.stderr, "")
-    assert.isNotNull(run.status)
+    const errors = typeErrors(folder, ["*.ts", "../../examples/service"], { noUncheckedIndexedAccess: true })
+    assert.deepStrictEqual(errors, [])
   })
 
   it.each(blocks.filter(({ kind }) => kind === "run"))("runs the example $name", { timeout: 30_000 }, ({ name }) => {

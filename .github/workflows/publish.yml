@@ -12,7 +12,7 @@ jobs:
   verify:
     uses: ./.github/workflows/verify.yml
     with:
-      suites: --release older-releases
+      suites: --release
 
   pack:
     runs-on: ubuntu-24.04

@@ -7,7 +7,7 @@
  * - `failover`: the same, but the primary dies for good. Its address leads to the synchronous standby, which is promoted later.
  * - `pgbouncer`: that failover behind PgBouncer in transaction mode.
  * - `burst`: what 10,000 and 100,000 rows cost the database.
- * - `released`: tables shared with release ae51ba5, which needs git's history.
+ * - `released`: tables shared with the last release, which needs git's history.
  *
  * With PULSAR_URL and PULSAR_ADMIN_URL it uses that broker, and unloads the topic in place of killing the broker.
  *

@@ -4,7 +4,7 @@
  *     npm run verify -- s3 -- [memory] [release] [faults] [kill] [narrow] [backlog]
  *
  * - `memory` sends streams of 200 MB and 1 GB there and back. The client's memory must grow by less than 200 MiB.
- * - `release` reads the objects of the first released store with today's, and the reverse. It needs git's history.
+ * - `release` reads the objects of the last release's store with today's, and the reverse. It needs git's history.
  * - `faults` runs the store's tests, with every fault at every step of a transfer.
  *
  * Three more have 40 ms in front of the broker and of SeaweedFS:
@@ -31,7 +31,7 @@ import * as S3ClaimStore from "../../src/S3ClaimStore.ts"
 import * as Distance from "../../test/ClaimCheck/s3Distance.ts"
 import { startBroker } from "../../test/pulsar/broker.ts"
 import { run } from "../../test/pulsar/cache.ts"
-import { unpack, whyUnavailable } from "../../test/released/history.ts"
+import { lastRelease, unpack, whyUnavailable } from "../../test/released/history.ts"
 import { minioProgram, noMinio, startMinio } from "../../test/servers/minio.ts"
 import type { S3Server } from "../../test/servers/s3.ts"
 import { startSeaweed } from "../../test/servers/seaweed.ts"
@@ -50,7 +50,7 @@ const memory: Run = async (server, env) => {
 }
 
 const release: Run = async ({ accounts, endpoint }) => {
-  const [commit, folder] = ["ae51ba5", join(root, ".cache/released/s3")] as const
+  const [commit, folder] = [lastRelease, join(root, ".cache/released/s3")] as const
   assert.equal(whyUnavailable(root, commit), undefined)
   unpack(root, commit, folder)
   const today = { ClaimCheck, Codec, S3ClaimStore }

@@ -2,7 +2,6 @@
  * The suites of `npm run verify`, in their order.
  */
 import { pulsarVersions } from "../../test/pulsar/versions.ts"
-import { releases } from "../../test/released/history.ts"
 
 export interface Suite {
   /** A program and its arguments. */
@@ -19,9 +18,8 @@ const soak = (name: string, ...args: Words): Suite => ({
   command: [process.execPath, `scripts/soak/${name}.ts`, ...args]
 })
 const soaks = (...names: Words): Suites => Object.fromEntries(names.map((name) => [name, soak(name)]))
-const testsOf = (commits: Words) => soak("released", ...commits.flatMap((commit) => ["--release", commit]))
 
-/** The release check. It already takes 65 to 85 minutes on two cores, so a new suite belongs to the nightly ones. */
+/** The release check. It already takes about an hour on two cores, so a new suite belongs to the nightly ones. */
 export const releaseSuites: Suites = {
   "test": npm("test"),
   "slow": npm("test:slow"),
@@ -30,8 +28,7 @@ export const releaseSuites: Suites = {
   "package": npm("check:package"),
   "install": { ...vitest("--project", "install"), env: { FULL_SIZE: "1" } },
   ...Object.fromEntries(pulsarVersions.map((version) => [`pulsar-${version}`, soak("brokers", "--version", version)])),
-  ...soaks("oldest-effect"),
-  "newest-release": testsOf(releases.slice(-1))
+  ...soaks("oldest-effect")
 }
 
 export const nightlySuites: Suites = {
@@ -64,16 +61,13 @@ export const nightlySuites: Suites = {
   ...soaks("histories")
 }
 
-/** Each takes an hour or more, and runs only by name. The workflows run `older-releases` before a release, and `frames` weekly. */
-export const rareSuites: Suites = {
-  "older-releases": testsOf(releases.slice(0, -1)),
-  ...soaks("frames")
-}
+/** It takes about an hour, and runs only by name. The workflows run it weekly. */
+export const rareSuites: Suites = soaks("frames")
 
-/** The last three run only by name, because the suites above include them. */
+/** The last two run only by name, because the suites above include them. */
 export const suites: Suites = {
   ...releaseSuites,
   ...nightlySuites,
   ...rareSuites,
-  ...soaks("brokers", "released", "sweep")
+  ...soaks("brokers", "sweep")
 }

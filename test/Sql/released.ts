@@ -1,5 +1,5 @@
 /**
- * The outbox and the inbox of release ae51ba5, from git's history, beside today's.
+ * The outbox and the inbox of the last release, from git's history, beside today's.
  */
 import { Effect, Layer } from "effect"
 import { SqlClient } from "effect/sql"
@@ -10,17 +10,17 @@ import { join } from "node:path"
 import * as Today from "../../src/index.ts"
 import * as SqlInbox from "../../src/SqlInbox.ts"
 import * as SqlOutbox from "../../src/SqlOutbox.ts"
-import { unpack } from "../released/history.ts"
+import { lastRelease, unpack } from "../released/history.ts"
 import { until } from "../support/eventually.ts"
 import { receiveSamples, sampleTopic, sendSamples, storedSamples } from "./samples.ts"
 import { count, database, newDatabase } from "./support.ts"
 
 const root = join(import.meta.dirname, "../..")
 
-/** Its modules are typed as today's, which have all that it has. */
+/** Its modules are typed as today's. */
 const loadReleased = Effect.fnUntraced(function*(serviceUrl: string) {
-  const folder = join(root, ".cache/outbox-ae51ba5")
-  unpack(root, "ae51ba5", folder)
+  const folder = join(root, ".cache/released/outbox")
+  unpack(root, lastRelease, folder)
   const load = <A>(name: string) => Effect.promise((): Promise<A> => import(join(folder, `src/${name}.ts`)))
   const index = yield* load<typeof Today>("index")
   const modules = {

@@ -8,9 +8,10 @@ import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { API, type Checker, SignatureKind, type Symbol, SymbolFlags, type Type } from "typescript/unstable/sync"
 import { exportedFiles } from "../../scripts/build/exports.ts"
-import { sourceOf } from "../released/api.ts"
 
 const root = join(import.meta.dirname, "../..")
+
+const sourceOf = (built: string): string => built.replace("./dist/", "src/").replace(/\.js$/, ".ts")
 
 const secretName = /secret|passw|passphrase|(?<!set)token$|(private|api|cert).?keys?$|^credentials?$|^(auth|tls)$/i
 

@@ -64,7 +64,7 @@ const definition = {
 }
 const payment = { id: "é", note: null, state: "PAID", parts: [1, -2], at: new Date(1_700_000_000_123) }
 
-/** `test/docs.test.ts` checks the types of these modules. */
+/** `test/released/docs.test.ts` checks the types of these modules. */
 const generated = (since: Release, ...flags: ReadonlyArray<string>) =>
   format({
     since,
