@@ -35,6 +35,8 @@ const ConsumerStats = Schema.Struct({
   /** The delivered but unacknowledged messages. Brokers count them on Shared and Key_Shared subscriptions only. */
   unackedMessages: number,
   blockedConsumerOnUnackedMsgs: flag,
+  /** On Key_Shared from Pulsar 4.0 on, the key hashes that have moved to others, and wait for this consumer's acknowledgements. */
+  drainingHashesCount: number,
   /** The average number of messages in the entries (batches) that the consumer received recently. */
   avgMessagesPerEntry: number,
   msgOutCounter: number,

@@ -35,8 +35,8 @@ import {
  * - `redelivering`: the same messages are delivered again and again.
  * - `openTransaction`: a transaction holds back all later messages.
  * - `noPermits`: the consumers grant no flow permits, because they are paused or nothing receives from them.
- * - `notDelivering`: consumers have permits and get nothing, or a chunked message can't be delivered. In a finding about the whole
- *   topic, it has become a scalable topic.
+ * - `notDelivering`: consumers have permits and get nothing, as behind keys that have moved on Key_Shared, or a chunked message can't be
+ *   delivered. In a finding about the whole topic, it has become a scalable topic.
  * - `delayed`: all messages of the backlog wait for their delivery time.
  */
 export type StallCause =

@@ -146,10 +146,28 @@ const judgeMoving = (evidence: Evidence, quietSince: number): Judgement => {
   return judgements.find(({ state }) => state !== "unknown") ?? judgements.at(0) ?? ok
 }
 
+/** By default, a broker reads no further on Key_Shared once it withholds this many entries. */
+const lookAheadLimit = ({ consumers }: SubscriptionStats): number => Math.min(2000 * consumers.length, 20_000)
+
+/** Judges a Key_Shared subscription whose consumers could all take more, if keys that have moved use up the broker's look-ahead. */
+const judgeMovedKeys = (subscription: SubscriptionStats): Judgement | undefined => {
+  const { consumers, msgInReplay } = subscription
+  const holders = consumers.filter(({ drainingHashesCount }) => drainingHashesCount > 0)
+  const haveRoom = consumers.every(({ availablePermits }) => availablePermits > 0)
+  return holders.length === 0 || !haveRoom || msgInReplay < lookAheadLimit(subscription) ? undefined : {
+    state: "notDelivering",
+    message: `the broker has stopped all keys, because it withholds ${msgInReplay} entries of keys that have moved ` +
+      `to another consumer; they wait for unacknowledged messages of ${holders.map(nameOf).join(" and ")}; mend or ` +
+      `skip those messages, or stop ${holders.length === 1 ? "that consumer" : "those consumers"} without a replacement`
+  }
+}
+
 const judgeStill = (evidence: Evidence, quietSince: number): Judgement => {
   const { consumedSince, cursor, partition, subscription } = evidence
   const { consumers } = subscription
   if (subscription.earliestMsgPublishTimeInBacklog > quietSince) return unknown("the backlog is too young to judge")
+  const movedKeys = judgeMovedKeys(subscription)
+  if (movedKeys !== undefined) return movedKeys
 
   const active = consumers.find(({ consumerName }) => consumerName === subscription.activeConsumerName) ?? consumers[0]
   const hasRead = (cursor?.numberOfEntriesSinceFirstNotAckedMessage ?? Infinity) > 1
