@@ -11,7 +11,7 @@ import type { Client, Command } from "./table.ts"
 const root = join(import.meta.dirname, "..")
 export const buildFolder = join(root, ".cache/bench")
 
-type Driver = "bytes" | "service" | "scale" | "worker" | "overlap" | "replicas" | "latency"
+type Driver = "bytes" | "service" | "scale" | "worker" | "overlap" | "replicas" | "latency" | "isolation"
 
 const javaClasses: Record<Driver, string> = {
   bytes: "Bytes",
@@ -20,7 +20,8 @@ const javaClasses: Record<Driver, string> = {
   latency: "Latency",
   worker: "Worker",
   overlap: "Overlap",
-  replicas: "Replicas"
+  replicas: "Replicas",
+  isolation: "Isolation"
 }
 
 export interface Clients {

@@ -1,0 +1,39 @@
+import java.util.HashMap;
+import java.util.Map;
+import java.util.concurrent.*;
+import org.apache.pulsar.client.api.*;
+import org.apache.pulsar.client.impl.MultiplierRedeliveryBackoff;
+
+/** The Java client as a consumer of bench/isolation.ts. isolation.ts in the folder above describes its arguments and lines. */
+public class Isolation {
+  public static void main(String[] args) throws Exception {
+    ExecutorService workers = Executors.newFixedThreadPool(16);
+    Map<String, CompletableFuture<Void>> lastOfKey = new HashMap<>();
+    // One listener thread serves all partitions of a consumer, so the map needs no lock.
+    PulsarClient.builder().serviceUrl(args[0]).listenerThreads(1).build()
+        .newConsumer(Schema.STRING).topic(args[1]).subscriptionName("s").subscriptionType(SubscriptionType.Key_Shared)
+        .negativeAckRedeliveryBackoff(MultiplierRedeliveryBackoff.builder().minDelayMs(1000).maxDelayMs(60_000).build())
+        .messageListener((consumer, message) -> lastOfKey.compute(message.getKey(), (key, last) ->
+            (last == null ? CompletableFuture.<Void>completedFuture(null) : last)
+                .thenRunAsync(() -> handle(consumer, message, Long.parseLong(args[2])), workers)))
+        .subscribe();
+    System.out.println("ready");
+    System.in.readAllBytes();
+    System.exit(0);
+  }
+
+  static void handle(Consumer<String> consumer, Message<String> message, long handlerMillis) {
+    String[] words = message.getValue().split(" ");
+    try {
+      Thread.sleep(handlerMillis);
+    } catch (InterruptedException error) {
+      throw new RuntimeException(error);
+    }
+    if (System.currentTimeMillis() < Long.parseLong(words[1])) {
+      consumer.negativeAcknowledge(message);
+    } else {
+      System.out.println(words[0] + " " + System.currentTimeMillis());
+      consumer.acknowledgeAsync(message);
+    }
+  }
+}
