@@ -164,8 +164,8 @@ export interface OAuth2Options {
    */
   readonly tokenEndpoint?: string | undefined
   /**
-   * Whether the client secret may be sent over `http://` to another machine. By default {@link oauth2} sends it and
-   * warns once, and {@link oauth2KeyFile} fails with an `InvalidConfigError`.
+   * Whether the client secret may be sent over `http://` to another machine. Default `false`: such an issuer, or such
+   * a token endpoint in its configuration, is an `InvalidConfigError`.
    */
   readonly allowInsecure?: boolean | undefined
 }
@@ -243,10 +243,7 @@ export const oauth2KeyFile = Effect.fnUntraced(function*(
   given?: OAuth2KeyFileOptions
 ): Effect.fn.Return<Auth, never, HttpClient.HttpClient | FileSystem.FileSystem> {
   const options = yield* Effect.orDie(O.check(keyFileRules, given, { operation: "Auth.oauth2KeyFile" }))
-  const fetchToken = yield* makeLazyIssuer({
-    ...options,
-    allowInsecure: options.allowInsecure ?? false
-  })
+  const fetchToken = yield* makeLazyIssuer(options)
   const credentials = readKeyFile(yield* FileSystem.FileSystem, file, options.issuerUrl || options.tokenEndpoint)
   return { method: "token", ...makeTokenCache(Effect.flatMap(credentials, fetchToken)) }
 })

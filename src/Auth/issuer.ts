@@ -16,8 +16,6 @@ import { advice } from "../internal/advice.ts"
 import { unquote } from "../internal/credentialText.ts"
 import { isLoopback } from "../internal/loopback.ts"
 import * as PulsarError from "../PulsarError.ts"
-import type { Code } from "../Warnings/codes.ts"
-import { logWarning } from "../Warnings/log.ts"
 import { temporarilyUnavailable, unavailable } from "./errors.ts"
 import { secretText } from "./secretText.ts"
 import { executeWithoutRedirects } from "./singleRequest.ts"
@@ -42,10 +40,7 @@ export interface IssuerOptions {
   readonly scope?: string | undefined
   readonly wellKnownPath?: string | undefined
   readonly tokenEndpoint?: string | undefined
-  /**
-   * Whether the issuer may be reached by plain `http://` on another machine. If undefined, that is allowed with one
-   * warning.
-   */
+  /** Whether the issuer may be reached by plain `http://` on another machine. */
   readonly allowInsecure?: boolean | undefined
   /** Whether the HTTP client shows a certificate, which replaces the secret (RFC 8705). */
   readonly hasCertificate?: boolean | undefined
@@ -121,13 +116,6 @@ export const makeIssuer = (
   options: IssuerOptions
 ): (credentials: ClientCredentials) => Effect.Effect<IssuedToken, PulsarError.PulsarError> => {
   let known: { readonly issuerUrl: string; readonly endpoint: Endpoint } | undefined
-  const warned = new Set<string>()
-
-  const warnOnce = (code: Code, message: string): Effect.Effect<void> => {
-    if (warned.has(message)) return Effect.void
-    warned.add(message)
-    return logWarning(code, undefined, message)
-  }
 
   const checkEncrypted = (url: URL): Effect.Effect<void, PulsarError.PulsarError> => {
     if (options.hasCertificate && url.protocol !== "https:") {
@@ -137,9 +125,7 @@ export const makeIssuer = (
     if (url.protocol === "https:" || isLoopback(url.hostname) || options.allowInsecure === true) return Effect.void
     const message = `the OAuth 2 issuer ${url.origin} has no TLS, so others can read the client secret; ` +
       advice.useTlsForIssuer
-    return options.allowInsecure === false
-      ? Effect.fail(PulsarError.invalidConfig("connect", message))
-      : warnOnce("oauth2_without_tls", message)
+    return Effect.fail(PulsarError.invalidConfig("connect", message))
   }
 
   const execute = (request: HttpClientRequest.HttpClientRequest) =>
@@ -229,19 +215,9 @@ export const makeIssuer = (
     }
     if (options.tokenEndpoint) return { url: given, takesSecretInBody: true }
 
-    const wellKnownPath = options.wellKnownPath || openIdPath
-    const location = configurationUrl(given, wellKnownPath)
+    const location = configurationUrl(given, options.wellKnownPath || openIdPath)
     const configuration = yield* ask("its configuration", HttpClientRequest.get(location.href))
-    const { issuer, token_endpoint, token_endpoint_auth_methods_supported: methods } = configuration
-    const named = httpUrl(issuer)
-    // The discovered configuration may name another issuer than the one asked. RFC 8414 forbids using it then, but
-    // issuers behind a gateway or with many tenants do this, so only warn.
-    if (named !== undefined && shown(configurationUrl(named, wellKnownPath)) !== shown(location)) {
-      yield* warnOnce(
-        "oauth2_other_issuer",
-        `the OAuth 2 configuration at ${shown(location)} belongs to the issuer ${quoted(shown(named))}; check issuerUrl`
-      )
-    }
+    const { token_endpoint, token_endpoint_auth_methods_supported: methods } = configuration
     // An issuer may ask for certificates at another address only, so that browsers at the usual one aren't asked.
     const aliases = options.hasCertificate ? configuration["mtls_endpoint_aliases"] : undefined
     const url = httpUrl(Predicate.isObject(aliases) && aliases["token_endpoint"]) ?? httpUrl(token_endpoint) ??
@@ -271,16 +247,9 @@ export const makeIssuer = (
       }
     )
     const secrets = [basic, secret, encodeURIComponent(secret), formEncoded(secret)]
-    const { access_token, expires_in, token_type } = yield* ask("a token", request, secrets)
+    const { access_token, expires_in } = yield* ask("a token", request, secrets)
     if (typeof access_token !== "string" || access_token === "") {
       return yield* unavailable(`the answer of the OAuth 2 issuer ${url.origin} holds no token`)
-    }
-    if (typeof token_type === "string" && token_type.toLowerCase() !== "bearer") {
-      yield* warnOnce(
-        "oauth2_token_type",
-        `the OAuth 2 issuer ${url.origin} gives tokens of the type ${quoted(token_type, secrets)}, ` +
-          "and Pulsar takes bearer tokens; change the client's settings at the issuer"
-      )
     }
     known = { issuerUrl, endpoint }
     return {

@@ -3,7 +3,7 @@
  */
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Fiber, FileSystem, Logger, Redacted, Result, type Scope } from "effect"
+import { Effect, Fiber, FileSystem, Redacted, Result, type Scope } from "effect"
 import { FetchHttpClient, HttpClient, HttpClientResponse } from "effect/http"
 import { TestClock } from "effect/testing"
 import { generateKeyPairSync } from "node:crypto"
@@ -16,6 +16,7 @@ import { pathToFileURL } from "node:url"
 import { inspect } from "node:util"
 import * as KeyWrap from "../../../src/Encryption/keyWrap.ts"
 import { Auth, Encryption } from "../../../src/index.ts"
+import { logs } from "../../support/logs.ts"
 import { producer, start } from "../../support/memoryClient.ts"
 import { pemForms, savedForms } from "../../support/savedForms.ts"
 
@@ -262,9 +263,14 @@ describe("OAuth 2", () => {
     }
   )
 
-  test("a remote issuer without TLS fails Auth.oauth2KeyFile, and makes Auth.oauth2 warn once", function*() {
+  test("a remote issuer or token endpoint without TLS gets no secret, unless allowInsecure is set", function*() {
     const methods: Array<string> = []
-    const answer = { token_endpoint: "http://issuer.invalid/token", access_token: "t" }
+    const answer = {
+      issuer: "https://gateway.invalid",
+      token_endpoint: "http://issuer.invalid/token",
+      access_token: "t",
+      token_type: "jwt"
+    }
     const inProcess = Effect.provideService(
       HttpClient.HttpClient,
       HttpClient.make((request) => {
@@ -272,19 +278,22 @@ describe("OAuth 2", () => {
         return Effect.succeed(HttpClientResponse.fromWeb(request, Response.json(answer)))
       })
     )
-    const issuerUrl = "http://issuer.invalid"
-    for (const issuer_url of [issuerUrl, "https://issuer.invalid"]) {
-      yield* failureOf(yield* inProcess(Auth.oauth2KeyFile(keyFile({ issuer_url }))), "InvalidConfigError")
+    const both = (issuerUrl: string, allowInsecure?: boolean) =>
+      inProcess(Effect.all([
+        Auth.oauth2({ issuerUrl, allowInsecure, clientId: "me", clientSecret: Redacted.make(secret) }),
+        Auth.oauth2KeyFile(keyFile({}), { issuerUrl, allowInsecure })
+      ]))
+    for (const issuerUrl of ["http://issuer.invalid", "https://issuer.invalid"]) {
+      for (const auth of yield* both(issuerUrl)) {
+        assert.include(yield* failureOf(auth, "InvalidConfigError"), "write https://, or set allowInsecure")
+      }
     }
     assert.notInclude(methods, "POST")
-    const allowed = yield* inProcess(Auth.oauth2KeyFile(keyFile({}), { issuerUrl, allowInsecure: true }))
-    const warned = yield* inProcess(Auth.oauth2({ issuerUrl, clientId: "me", clientSecret: Redacted.make(secret) }))
-    const lines: Array<unknown> = []
-    yield* Effect.provide(
-      Effect.forEach([allowed, warned, warned], tokenOf),
-      Logger.layer([Logger.make(({ message }) => lines.push(message))])
-    )
-    assert.lengthOf(lines, 1)
-    assert.include(String(lines[0]), "has no TLS")
+    const { lines, within } = logs()
+    const allowed = yield* both("http://issuer.invalid", true)
+    assert.deepStrictEqual(yield* within(Effect.forEach(allowed, tokenOf)), ["t", "t"])
+    answer.token_endpoint = "https://issuer.invalid/token"
+    assert.deepStrictEqual(yield* within(Effect.forEach(yield* both("https://issuer.invalid"), tokenOf)), ["t", "t"])
+    assert.deepStrictEqual(lines, [])
   })
 })
