@@ -7,13 +7,16 @@
  * nothing.
  */
 import * as Cause from "effect/Cause"
+import * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
-import * as Option from "effect/Option"
+import * as Exit from "effect/Exit"
+import * as References from "effect/References"
 import * as Result from "effect/Result"
 import * as Tracer from "effect/Tracer"
 import * as ServiceUrl from "./Client/lookup/serviceUrl.ts"
-import { beginningWith, SentProperties } from "./internal/spanProperties.ts"
+import { cleanCause } from "./internal/errors/loggedError.ts"
+import { beginningWith, inheritedBy, ReceivedPayloads, SentProperties } from "./internal/spanProperties.ts"
 import { unwrapUnknown } from "./internal/unwrapUnknown.ts"
 import { isPulsarError, isTransactionError } from "./PulsarError.ts"
 
@@ -57,22 +60,13 @@ export const parentOf = (
   })
 }
 
-const stateOf = (span: Tracer.AnySpan): string | undefined => {
-  for (let at: Tracer.AnySpan | undefined = span; at !== undefined;) {
-    const state = Context.getOrUndefined(at.annotations, TraceState)
-    if (state !== undefined) return state
-    at = at._tag === "Span" ? Option.getOrUndefined(at.parent) : undefined
-  }
-  return undefined
-}
-
 /** @internal The message properties that carry this span's context. Undefined if propagation is disabled. */
 export const propertiesOf = (span: Tracer.AnySpan): Readonly<Record<string, string>> | undefined => {
   if (Context.get(span.annotations, Tracer.DisablePropagation)) return undefined
   const own = Context.getOrUndefined(span.annotations, SentProperties)
   if (own !== undefined) return own
   const traceparent = `00-${span.traceId.padStart(32, "0")}-${span.spanId}-${span.sampled ? "01" : "00"}`
-  const state = stateOf(span)
+  const state = inheritedBy(span, TraceState)
   return state === undefined ? { traceparent } : { traceparent, [stateProperty]: state }
 }
 
@@ -116,12 +110,25 @@ const typeOf = (error: unknown): string => {
   return "_OTHER"
 }
 
-/** @internal Fails with the cause, and sets `error.type` on the span unless that is an interruption. */
-export const failWithErrorType = <E>(cause: Cause.Cause<E>, span: Tracer.Span): Effect.Effect<never, E> => {
-  if (!Cause.hasInterruptsOnly(cause)) span.attribute("error.type", typeOf(unwrapUnknown(Cause.squash(cause))))
-  return Effect.failCause(cause)
-}
+/** @internal The cause as a span may show it: the log's cleaned copy. */
+export const shownIn = (span: Tracer.Span, cause: Cause.Cause<unknown>): Cause.Cause<unknown> =>
+  cleanCause(cause, inheritedBy(span, ReceivedPayloads)?.() ?? [])
 
-/** @internal Sets `error.type` on the span if the effect fails or dies. */
-export const withErrorType = <A, E, R>(effect: Effect.Effect<A, E, R>, span: Tracer.Span): Effect.Effect<A, E, R> =>
-  Effect.catchCause(effect, (cause) => failWithErrorType(cause, span))
+/**
+ * @internal Every span of the package is made here. After a failure it ends with `error.type` and a cleaned copy of the error, and the
+ * caller gets the original.
+ */
+export const inSpan = <A, E, R>(
+  name: string,
+  options: Tracer.SpanOptionsNoTrace,
+  work: (span: Tracer.Span) => Effect.Effect<A, E, R>
+): Effect.Effect<A, E, R> =>
+  Effect.useSpan(name, options, (span) =>
+    Effect.onError(work(span), (cause) =>
+      Effect.withFiber((fiber) => {
+        if (Cause.hasInterruptsOnly(cause)) return Effect.void
+        span.attribute("error.type", typeOf(unwrapUnknown(Cause.squash(cause))))
+        const isTimed = fiber.getRef(References.TracerTimingEnabled)
+        span.end(isTimed ? fiber.getRef(Clock.Clock).currentTimeNanosUnsafe() : 0n, Exit.failCause(shownIn(span, cause)))
+        return Effect.void
+      })))

@@ -7,10 +7,11 @@ import * as Effect from "effect/Effect"
 import * as Record from "effect/Record"
 import * as Tracer from "effect/Tracer"
 import { BoundedMap } from "../internal/boundedMap.ts"
-import { FirstAttributes, ReceivedProperties } from "../internal/spanProperties.ts"
+import { FirstAttributes, ReceivedPayloads, ReceivedProperties } from "../internal/spanProperties.ts"
 import type { Envelope } from "../Message.ts"
 import * as TopicName from "../TopicName.ts"
-import { attributesOf, countAttribute, failWithErrorType, parentOf } from "../Tracing.ts"
+import { attributesOf, countAttribute, inSpan, parentOf } from "../Tracing.ts"
+import { payloadsOf } from "./messages/payloadHead.ts"
 
 /** The consumer's attributes for its spans. */
 export interface TraceContext {
@@ -62,24 +63,32 @@ export const inFailedSpan = <A>(message: Envelope, effect: Effect.Effect<A>): Ef
   return span === undefined ? effect : Effect.provideService(effect, Tracer.ParentSpan, span)
 }
 
-const inSpan = <A, E, R>(
+const inHandlerSpan = <A, E, R>(
   messages: ReadonlyArray<Envelope>,
   name: string,
   options: Tracer.SpanOptionsNoTrace,
   work: Effect.Effect<A, E, R>
 ): Effect.Effect<A, E, R> =>
-  Effect.useSpan(
+  inSpan(
     name,
     options,
     (span) =>
       Effect.catchCause(Effect.provideService(work, Tracer.ParentSpan, span), (cause) => {
         for (const message of messages) failedSpans.set(message, span)
-        return failWithErrorType(cause, span)
+        return Effect.failCause(cause)
       })
   )
 
-const annotationsOf = (attributes: Record<string, unknown>, properties: Envelope["properties"]) =>
-  Context.add(Context.add(Context.empty(), ReceivedProperties, properties), FirstAttributes, attributes)
+const annotationsOf = (
+  messages: ReadonlyArray<Envelope>,
+  attributes: Record<string, unknown>,
+  properties: Envelope["properties"]
+) =>
+  Context.add(
+    Context.add(Context.make(ReceivedProperties, properties), FirstAttributes, attributes),
+    ReceivedPayloads,
+    () => messages.flatMap(payloadsOf)
+  )
 
 /** Runs a message's handler in a child of the producer's span. */
 export const traceHandler = <A, E, R>(
@@ -92,9 +101,10 @@ export const traceHandler = <A, E, R>(
   const attributes = { ...ofMessage }
   attributes[idAttribute] = messageId.toString()
   const parent = parentOf({ properties })
-  const annotations = annotationsOf(attributes, properties)
-  return inSpan(
-    [message],
+  const messages = [message]
+  const annotations = annotationsOf(messages, attributes, properties)
+  return inHandlerSpan(
+    messages,
     name,
     { annotations, attributes, kind: "consumer", parent, root: parent === undefined },
     handler
@@ -118,6 +128,6 @@ export const traceGroup = <A, E, R>(
     messages[0].properties,
     (value, name) => messages.every((it) => it.properties[name] === value)
   )
-  const annotations = annotationsOf(attributes, common)
-  return inSpan(messages, name, { annotations, attributes, kind: "consumer", links, root: true }, work)
+  const annotations = annotationsOf(messages, attributes, common)
+  return inHandlerSpan(messages, name, { annotations, attributes, kind: "consumer", links, root: true }, work)
 }

@@ -5,7 +5,7 @@ import * as Effect from "effect/Effect"
 import type * as Tracer from "effect/Tracer"
 import { recordOf } from "../internal/properties.ts"
 import { isMessageId } from "../MessageId.ts"
-import { failWithErrorType, parentOf, parentProperty, propertiesOf, sendSpanOf } from "../Tracing.ts"
+import { inSpan, parentOf, parentProperty, propertiesOf, sendSpanOf } from "../Tracing.ts"
 import type { SendOptions } from "./options.ts"
 import type { Producer } from "./producer.ts"
 
@@ -49,24 +49,21 @@ export const traceSends = <A>(
     if (single?.url !== url) single = { url, options: sendSpanOf(topic, url, undefined) }
     return single.options
   }
-  const inSpan = <B, E, R>(call: (carry: Carry) => Effect.Effect<B, E, R>, count?: number) =>
-    Effect.useSpan(name, optionsOf(count), (span) =>
-      Effect.matchCauseEffect(call(carrierOf(span)), {
-        onFailure: (cause) => failWithErrorType(cause, span),
-        onSuccess: (receipt) => {
-          if (isMessageId(receipt)) span.attribute("messaging.message.id", receipt.toString())
-          return Effect.succeed(receipt)
-        }
+  const traced = <B, E, R>(call: (carry: Carry) => Effect.Effect<B, E, R>, count?: number) =>
+    inSpan(name, optionsOf(count), (span) =>
+      Effect.map(call(carrierOf(span)), (receipt) => {
+        if (isMessageId(receipt)) span.attribute("messaging.message.id", receipt.toString())
+        return receipt
       }))
   return {
-    send: (value, options) => inSpan((carry) => send(value, carry(options))),
+    send: (value, options) => traced((carry) => send(value, carry(options))),
     // One span covers all values: they are one call, and usually one SEND command.
     sendAll: (values, options) =>
-      inSpan(
+      traced(
         (carry) =>
           sendAll(values, typeof options === "function" ? (value, i) => carry(options(value, i)) : carry(options)),
         values.length
       ),
-    sendStream: (stream, options) => inSpan((carry) => sendStream(stream, carry(options)))
+    sendStream: (stream, options) => traced((carry) => sendStream(stream, carry(options)))
   }
 }

@@ -12,6 +12,7 @@ import { beginningWith } from "../internal/spanProperties.ts"
 import * as O from "../options/rules.ts"
 import type { Internals } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
+import { inSpan } from "../Tracing.ts"
 import { logError } from "../Warnings/log.ts"
 import { begin } from "./commands.ts"
 import { CurrentTransaction, type Failure, OpenTransaction } from "./openTransaction.ts"
@@ -133,5 +134,7 @@ export const transact = <A, E, R>(
   settings: Settings
 ): Effect.Effect<A, E | Failure, R> => {
   const all = Effect.uninterruptibleMask((restore) => run(work, client, settings, restore))
-  return client.tracing ? Effect.withSpan(all, "transaction", beginningWith({ "messaging.system": "pulsar" })) : all
+  if (!client.tracing) return all
+  const options = beginningWith({ "messaging.system": "pulsar" })
+  return inSpan("transaction", options, (span) => Effect.withParentSpan(all, span, { captureStackTrace: false }))
 }

@@ -8,7 +8,7 @@ import type * as Fiber from "effect/Fiber"
 import * as Tracer from "effect/Tracer"
 import { FirstAttributes, ReceivedProperties, SentProperties } from "../internal/spanProperties.ts"
 import * as O from "../options/rules.ts"
-import { countAttribute, propertiesOf } from "../Tracing.ts"
+import { countAttribute, propertiesOf, shownIn } from "../Tracing.ts"
 
 /**
  * What the client uses of `import * as api from "@opentelemetry/api"`.
@@ -96,8 +96,9 @@ class BridgedSpan extends Tracer.NativeSpan {
     return this.#api.context.with(this.#context, work) as A
   }
 
+  /** Records a failed attempt that doesn't end the span. */
   noteFailure(error: unknown): void {
-    this.#span.recordException(error)
+    this.#span.recordException(Cause.squash(shownIn(this, Cause.fail(error))))
   }
 
   override attribute(name: string, value: unknown): void {
@@ -112,7 +113,7 @@ class BridgedSpan extends Tracer.NativeSpan {
     super.end(time, exit)
     if (exit._tag === "Failure" && !Cause.hasInterruptsOnly(exit.cause)) {
       const error = Cause.squash(exit.cause)
-      this.noteFailure(error)
+      this.#span.recordException(error)
       this.#span.setStatus({ code: errorStatus, message: error instanceof Error ? error.message : undefined })
     }
     this.#span.end()

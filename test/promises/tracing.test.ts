@@ -38,6 +38,19 @@ describe("tracing", () => {
     }
   )
 
+  it("the events and the status of a span don't quote the payload", async () => {
+    const { spans } = startSdk()
+    const { client, fill } = await setUp({ tracing: api })
+    await fill("pay DE02120300000000202051")
+    void (await client.subscribe(work)).run(({ value }) => {
+      throw new Error(`cannot ${value}`)
+    }, { retry: { times: 1, min: 1 } })
+    await vi.waitUntil(() => spans("process").length === 1, 30_000)
+    const [{ events, status }] = spans("process")
+    assert.deepStrictEqual([events.length, status.message], [2, "cannot …"])
+    assert.notInclude(JSON.stringify(events), "DE0212")
+  })
+
   it("retries in place, a redelivery and the retry topic stay in the trace, and each failure is an event", async () => {
     const { pathsTo, spans } = startSdk()
     const { client, fill } = await setUp({ tracing: api })

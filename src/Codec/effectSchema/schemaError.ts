@@ -1,5 +1,5 @@
 /**
- * Makes a `SchemaError` whose text has a bounded length.
+ * Makes a `SchemaError` whose text has a bounded length, and `*` for the key of a record, which is data.
  *
  * Effect's text has a line for each member of each union on the way to a wrong value, and each line has the whole path. For
  * nested unions it doubles with each level.
@@ -26,23 +26,32 @@ const shortened = (path: Path): Path => {
 const partsOf = (issue: SchemaIssue.Issue): ReadonlyArray<SchemaIssue.Issue> =>
   issue._tag === "Pointer" || issue._tag === "Encoding" ? [issue.issue] : "issues" in issue ? issue.issues : []
 
+/** Whether a part of an issue points at a key that the schema doesn't declare. */
+const isAtData = (issue: SchemaIssue.Issue, part: SchemaIssue.Issue): part is SchemaIssue.Pointer =>
+  issue._tag === "Composite" && issue.ast._tag === "Objects" && part._tag === "Pointer" &&
+  !issue.ast.propertySignatures.some(({ name }) => String(name) === String(part.path[0]))
+
 /** The error keeps a small issue as it is. Of a large issue it has the first problems. */
 export const schemaErrorOf = (root: SchemaIssue.Issue): Schema.SchemaError => {
   const problems: Array<SchemaIssue.Issue> = []
-  let isShortened = false
+  let isChanged = false
   // The issue may be nested too deeply for a recursive function.
   const pending: Array<readonly [SchemaIssue.Issue, Path]> = [[root, []]]
   while (pending.length > 0 && problems.length < maxProblems) {
     const [issue, outer] = pending.pop()!
     const whole = issue._tag === "Pointer" ? [...outer, ...issue.path] : outer
     const path = shortened(whole)
-    isShortened ||= path !== whole
+    isChanged ||= path !== whole
     const parts = partsOf(issue)
     if (parts.length === 0) problems.push(new SchemaIssue.Pointer(path, issue))
-    for (const part of parts.toReversed()) pending.push([part, path])
+    for (const part of parts.toReversed()) {
+      const isHidden = isAtData(issue, part)
+      isChanged ||= isHidden
+      pending.push([isHidden ? new SchemaIssue.Pointer(["*", ...part.path.slice(1)], part.issue) : part, path])
+    }
   }
   if (pending.length > 0) problems.push(new SchemaIssue.InvalidValue({ message: "and further problems" }))
-  else if (!isShortened) return new Schema.SchemaError(root)
+  else if (!isChanged) return new Schema.SchemaError(root)
   return new Schema.SchemaError(new SchemaIssue.Composite(SchemaAST.unknown, [problems[0], ...problems.slice(1)]))
 }
 

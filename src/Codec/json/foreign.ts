@@ -162,7 +162,7 @@ export class ForeignReader {
         }
       }
     } catch (thrown) {
-      throw inField(key, thrown)
+      throw inField(member !== undefined && propertiesOf(member).has(key) ? key : Forms.shownKey(type, key), thrown)
     }
   }
 }
@@ -219,7 +219,7 @@ export const toJavaForms = (json: unknown, ast: SchemaAST.AST | undefined, decla
       mismatch("the field is absent, and the definition has no default for it")
     }
   } catch (thrown) {
-    throw inField(key, thrown)
+    throw inField(Forms.shownKey(type, key), thrown)
   }
   return copy
 }

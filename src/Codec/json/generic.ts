@@ -10,7 +10,7 @@ import type { Doubts } from "../doubts.ts"
 import { type Budget, sizes } from "../memory/decodeLimit.ts"
 import { inField } from "../mismatch.ts"
 import { exactNumber, isObject, isWholeNumber, setOwn } from "../plainData.ts"
-import { bytesOfBase64, dateOf, decimalOfText, onlyBranchOf, readTime, typeAt } from "./javaForms.ts"
+import { bytesOfBase64, dateOf, decimalOfText, onlyBranchOf, readTime, shownKey, typeAt } from "./javaForms.ts"
 import { digitsOf, JsonNumber, jsonText, parseExactly, spendOnJson } from "./text.ts"
 
 const numberOf = (json: number | JsonNumber, type: Type | undefined): unknown => {
@@ -49,7 +49,7 @@ const convert = (json: unknown, declared: Type | undefined, budget: Budget): unk
       try {
         setOwn(json, key, convert(json[key], typeAt(type, key), budget))
       } catch (thrown) {
-        throw inField(key, thrown)
+        throw inField(shownKey(type, key), thrown)
       }
     }
   }

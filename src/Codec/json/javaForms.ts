@@ -37,6 +37,9 @@ export const fieldAt = (type: Type | undefined, key: string): Field | undefined 
   return fieldsByName.get(type)!.get(key)
 }
 
+/** A key for an error's path. Only a field's name is shown, because the key of a map is data. */
+export const shownKey = (type: Type | undefined, key: string): string => fieldAt(type, key) === undefined ? "*" : key
+
 export const typeAt = (type: Type | undefined, key: string): Type | undefined =>
   type?.kind === "map" ? type.values : fieldAt(type, key)?.type
 

@@ -11,7 +11,7 @@ import { PulsarClient } from "../../PulsarClient.ts"
 import { invalidConfig } from "../../PulsarError.ts"
 import * as Core from "../../SqlOutbox.ts"
 import { type Call, ForeignLevel, OuterCall } from "../../SqlOutbox/callOrder.ts"
-import { sendSpanOf, withErrorType } from "../../Tracing.ts"
+import { inSpan, sendSpanOf } from "../../Tracing.ts"
 import type { HandlerOptions } from "../handlers.ts"
 import type { Lifetime } from "../lifetime.ts"
 import { type InMillis, inMillis } from "../millis.ts"
@@ -38,10 +38,10 @@ export const openOutbox = <A, Read>(options: OutboxOptions<A, Read>) => {
 
 const traced = <A>(topic: string, count: number, store: Effect.Effect<A, unknown>) =>
   Effect.flatMap(PulsarClient, ({ internals, serviceUrl }) =>
-    !internals.tracing ? store : Effect.useSpan(
+    !internals.tracing ? store : inSpan(
       `send ${topic}`,
       sendSpanOf(topic, serviceUrl, count === 1 ? undefined : count),
-      (span) => Effect.provideService(withErrorType(store, span), Tracer.ParentSpan, span)
+      (span) => Effect.provideService(store, Tracer.ParentSpan, span)
     ))
 
 /** The outbox doesn't see the application's commit. So after a send its relay looks for rows after each of these pauses. */
