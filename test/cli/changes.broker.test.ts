@@ -405,7 +405,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
         topic: texts(name),
         subscription: "billing",
         type: "shared",
-        deadLetter: { maxRedeliverCount: 1, retryTopic: true, initialSubscription: "keep" }
+        deadLetter: { retryTopic: true, initialSubscription: "keep" }
       })
       yield* send(name, ["a"])
       const giveUp = Effect.tap(consumer.receive, (message) => consumer.deadLetter(message))
@@ -413,17 +413,23 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
         Effect.orElseSucceed(admin.subscriptions.backlog(dlq, "keep"), () => 0),
         (n) => n === 1
       )
-      yield* Effect.andThen(giveUp, isWaiting)
-      assert.match(
-        `${yield* cli("letters", "resend", dlq, "--dry-run")}`,
-        /for billing, shipping; for shipping they may/
-      )
+      const original = yield* Effect.tap(giveUp, isWaiting)
+      const refused = yield* attempt("letters", "resend", dlq, "-y")
+      assert.strictEqual(refused.code, 1)
+      assert.match(refused.stderr, /shipping on .* again; .*retryTopic: true.*--to-retry, or pass --all-subscriptions/)
       yield* cli("letters", "resend", dlq, "--to-retry", "-y")
       assert.strictEqual((yield* giveUp).value, "a")
       yield* isWaiting
-      const letter = yield* (yield* Consumer.make({ topic: raw(dlq), subscription: "keep" })).receive
+      const letter = yield* Effect.scoped(
+        Effect.flatMap(Consumer.make({ topic: raw(dlq), subscription: "keep" }), (it) => it.receive)
+      )
       assert.include(Consumer.letterInfo(letter), { topic: name, subscription: "billing", retries: 0 })
       assert.strictEqual(yield* admin.subscriptions.backlog(name, "shipping"), 1)
+
+      yield* cli("letters", "resend", dlq, "--all-subscriptions", "-y")
+      const shipping = yield* Consumer.make({ topic: texts(name), subscription: "shipping" })
+      const ids = (yield* Effect.replicateEffect(shipping.receive, 2)).map((it) => Consumer.letterInfo(it).messageId)
+      assert.deepStrictEqual(ids, [undefined, String(original.messageId)])
     }
   )
 

@@ -56,7 +56,8 @@ export interface DeadLetterOptions {
   readonly topic?: string | undefined
   /**
    * The topic for `reconsumeLater`, to which the consumer also subscribes. `true` means `<topic>-<subscription>-RETRY`,
-   * named after the consumer's first topic. Needs `maxRedeliverCount` and a durable subscription. Default: none.
+   * named after the consumer's first topic. Needs a durable subscription. Without `maxRedeliverCount` the retries have no
+   * limit. Default: none.
    *
    * A consumer with a pattern must give a name, which must not match the pattern. An Exclusive or Failover consumer
    * reads the retry topic as Shared, so you can't acknowledge retries cumulatively. `seek` and `lastMessageIds` refer
@@ -247,9 +248,6 @@ export const sentWith = (message: Envelope): Letter => ({
 export const resolve = (options: DeadLetterOptions, source: Source): Result.Result<Policy, string> => {
   const { initialSubscription, maxRedeliverCount, retryTopic } = options
   const { subscription, topics } = source
-  if (maxRedeliverCount === undefined && retryTopic !== undefined) {
-    return Result.fail("deadLetter.retryTopic needs deadLetter.maxRedeliverCount, which ends the retries")
-  }
   if (maxRedeliverCount !== undefined && retryTopic === undefined && !source.isCounted) {
     return Result.fail(
       "deadLetter.maxRedeliverCount needs a shared or keyShared subscription: brokers count redeliveries on no other; " +

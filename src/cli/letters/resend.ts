@@ -32,6 +32,10 @@ const resendFlags = {
     "to-retry",
     "Send to the retry topic of the subscription that failed, so that no other subscription gets a copy"
   ),
+  allSubscriptions: Flags.toggle(
+    "all-subscriptions",
+    "Also send to a topic with other subscriptions, which then handle the message again"
+  ),
   wholeBatches: Flags.toggle("whole-batches", "Also send the dead letters that share a batch with a chosen one"),
   force: Flags.toggle("force", "Also send to a topic where no subscription and no retention keeps the copy"),
   hashingScheme: Flags.hashingScheme,
@@ -42,21 +46,19 @@ const resendFlags = {
 
 type ResendInput = Command.Command.Config.Infer<typeof resendFlags>
 
+const idProperties: ReadonlyArray<string> = [property.originMessageId, property.oldOriginMessageId]
+const originProperties = [...idProperties, property.realTopic, property.realSubscription]
+
 /**
- * Copies a dead letter for the retry topic. The copy keeps the properties that name the original topic, or a later dead
+ * Copies a dead letter, with its original's id. A copy for the retry topic also names the original topic, or a later dead
  * letter would name the retry topic as its origin. The Go client keeps those properties only if the message also has a
  * retry count.
  */
-const retryCopyOf = (letter: Envelope) =>
+const resentCopyOf = (letter: Envelope, isRetry: boolean) =>
   Effect.map(copyOf(letter), (copy) => {
-    const names: ReadonlyArray<string> = [
-      property.realTopic,
-      property.realSubscription,
-      property.originMessageId,
-      property.oldOriginMessageId
-    ]
+    const names = isRetry ? originProperties : idProperties
     const origin = Object.fromEntries(Object.entries(letter.properties).filter(([name]) => names.includes(name)))
-    const properties = { ...copy.fields.properties, ...origin, [property.reconsumeTimes]: "0" }
+    const properties = { ...copy.fields.properties, ...origin, ...(isRetry && { [property.reconsumeTimes]: "0" }) }
     return { ...copy, fields: { ...copy.fields, properties } }
   })
 
@@ -79,7 +81,7 @@ const sendBack = Effect.fnUntraced(function*(input: ResendInput, subscription: s
   }).pipe(Effect.provideService(Telemetry, ({ _tag }) => void (_tag === "ConsumerChunkReceived" && chunkEvents++)))
   const resend = Effect.fnUntraced(function*(topic: string, letters: ReadonlyArray<Envelope>) {
     const isRetry = input.toRetry || TopicName.baseOf(topic).endsWith("-RETRY")
-    const copyIds = yield* sendCopies(topic, yield* Effect.forEach(letters, isRetry ? retryCopyOf : copyOf))
+    const copyIds = yield* sendCopies(topic, yield* Effect.forEach(letters, (it) => resentCopyOf(it, isRetry)))
     yield* consumer.ackAll(letters)
     for (const { messageId } of letters) targets.delete(String(messageId))
     if (input.json) {
@@ -172,9 +174,11 @@ export const resend = Command.make(
     Command.withShortDescription("Send dead letters back to their topics"),
     Command.withDescription(withNotes(
       "Send the dead letters that the same flags of list show back to their topics, with key, properties, event time and schema. " +
-        "A dead letter is acknowledged when its copy has a receipt. Every subscription of the topic gets the copy, " +
-        "unless you pass --to-retry.",
+        "A dead letter is acknowledged when its copy has a receipt. The copy has its original's id in the property " +
+        "ORIGIN_MESSAGE_ID.",
       [
+        "A dead letter stays if its topic has other subscriptions, because they would handle the message again. " +
+        "Pass --to-retry or --all-subscriptions.",
         "A large copy travels in chunks, and a claim check keeps its key. The plan names the subscriptions that get " +
         "the copies.",
         "--to-retry sends to TOPIC-SUBSCRIPTION-RETRY, or to --to. It also works for dead letters of the Java and Go " +
@@ -187,7 +191,7 @@ export const resend = Command.make(
         "acknowledgement of such a part. The Go client writes dead letters in batches. Pass --whole-batches.",
         "A dead letter stays if it names no original topic, or that topic is deleted. Name a topic with --to.",
         "A dead letter stays if the retry topic lacks the subscription that failed, or has other subscriptions too. " +
-        "Pass --to without --to-retry.",
+        "Name its own retry topic with --to.",
         "A dead letter stays if it is encrypted, or a part of a chunked message. Remove it with letters drop."
       ]
     ))

@@ -18,6 +18,7 @@ export interface Route {
   readonly topic: string
   readonly to: string | undefined
   readonly toRetry: boolean
+  readonly allSubscriptions: boolean
   readonly force: boolean
 }
 
@@ -80,6 +81,14 @@ export const candidatesOf = ({ originSubscription, originTopic }: Waiting, route
   return [...new Set(names.flatMap((name) => name && TopicName.parse(name)._tag === "Success" ? [fullName(name)] : []))]
 }
 
+/** The subscriptions of a topic that have had the original, and haven't failed on it. A letter may not name the one that has. */
+const bystandersOf = (topic: string, { subscriptions }: Target, { originSubscription, originTopic }: Waiting) => {
+  const isOrigin = originTopic !== null && TopicName.parse(originTopic)._tag === "Success" &&
+    TopicName.baseOf(fullName(originTopic)) === TopicName.baseOf(topic)
+  if (!isOrigin || (!originSubscription && subscriptions.length === 1)) return []
+  return subscriptions.filter((name) => name !== originSubscription)
+}
+
 const obstacleAt = (topic: string, target: Target | string, letter: Waiting, route: Route): string | undefined => {
   if (typeof target === "string") return target
   const { everywhere, hasRetention, isCompacted, subscriptions } = target
@@ -89,6 +98,11 @@ const obstacleAt = (topic: string, target: Target | string, letter: Waiting, rou
     return subscriptions.length > 1
       ? `${shortName(topic)} has the subscriptions ${subscriptions.join(", ")}`
       : undefined
+  }
+  const bystanders = route.allSubscriptions ? [] : bystandersOf(topic, target, letter)
+  if (bystanders.length > 0) {
+    return `${bystanders.join(", ")} on ${shortName(topic)} would handle it again; give the consumer that failed ` +
+      "deadLetter: { retryTopic: true } and pass --to-retry, or pass --all-subscriptions"
   }
   return route.force || everywhere.length > 0 || hasRetention || (isCompacted && letter.key !== null)
     ? undefined
@@ -105,7 +119,7 @@ const decide = (letter: Waiting, route: Route, targets: Targets): Decision => {
   const obstacles = candidates.map((topic) => obstacleAt(topic, targets.get(topic)!, letter, route))
   if (obstacles.includes(undefined)) return { letter, topic: candidates[obstacles.indexOf(undefined)] }
   const hint = route.toRetry
-    ? "; name the failed subscription's own retry topic with --to, or leave out --to-retry"
+    ? "; name the failed subscription's own retry topic with --to, or replace --to-retry with --all-subscriptions"
     : ""
   return { letter, obstacle: obstacles[0] + hint }
 }
@@ -149,10 +163,8 @@ export const planResend = (letters: ReadonlyArray<Waiting>, route: Route, target
     /** The lines of the plan that name the subscriptions that get the resent messages, one line per topic. */
     deliveries: Array.from(Map.groupBy(going, ({ topic }) => topic), ([topic, same]) => {
       const receivers = receiversOf(topic)
-      const others = receivers.filter((name) => same.some(({ letter }) => (letter.originSubscription ?? name) !== name))
       return `${shortName(topic)} gets ${counted(same.length, "copy", "copies")}, for ` +
-        (receivers.length === 0 ? "no subscription" : receivers.join(", ")) +
-        (others.length > 0 ? `; for ${others.join(", ")} they may be duplicates, which --to-retry avoids` : "")
+        (receivers.length === 0 ? "no subscription" : receivers.join(", "))
     }),
     /** Why some dead letters are not resent, one line per reason. */
     refusals: Array.from(

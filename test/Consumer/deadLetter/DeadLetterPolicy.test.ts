@@ -61,7 +61,6 @@ describe("the deadLetter option", () => {
   })
 
   const wrong: ReadonlyArray<readonly [DeadLetter.DeadLetterOptions, Partial<DeadLetter.Source>, string]> = [
-    [{ retryTopic: true }, {}, "needs deadLetter.maxRedeliverCount"],
     [{ maxRedeliverCount: 1 }, { isCounted: false }, "needs a shared or keyShared subscription"],
     [{ maxRedeliverCount: 1, retryTopic: true }, { durable: false }, "needs a durable subscription"],
     [{ topic: "a/b" }, {}, "is not a topic name"],

@@ -66,7 +66,7 @@ describe("the plan of a resend", () => {
   const plan = (letters: Array<Waiting>, targets: Record<string, Target>, route?: Partial<Route>) =>
     planResend(
       letters,
-      { topic: "orders-billing-DLQ", to: undefined, toRetry: false, force: false, ...route },
+      { topic: "orders-billing-DLQ", to: undefined, toRetry: false, allSubscriptions: false, force: false, ...route },
       { get: (name: string) => targets[name.replace(full(""), "")] ?? "missing" } as never
     )
 
@@ -81,10 +81,21 @@ describe("the plan of a resend", () => {
     assert.isTrue(goes(target([]), null, true))
   })
 
-  it("names the subscriptions that get a duplicate", () =>
-    assert.deepStrictEqual(plan([letter()], { orders: target(["billing", "shipping"]) }).deliveries, [
-      "orders gets 1 copy, for billing, shipping; for shipping they may be duplicates, which --to-retry avoids"
-    ]))
+  it("resends to other subscriptions of the original topic only with --all-subscriptions", () => {
+    const targets = { orders: target(["billing", "shipping"]), other: target(["a", "b"]) }
+    for (const origin of [{}, { originSubscription: null }, { originTopic: full("orders-partition-1") }]) {
+      for (const to of [undefined, "orders"]) {
+        const all = { ...targets, "orders-partition-1": targets.orders }
+        assert.match(plan([letter(origin)], all, { to }).refusals[0], /shipping on .* again.*--all-subscriptions/)
+        assert.lengthOf(plan([letter(origin)], all, { to, allSubscriptions: true }).going, 1)
+      }
+      assert.lengthOf(plan([letter(origin)], targets, { to: "other" }).going, 1)
+      assert.lengthOf(plan([letter(origin)], { orders: target(["billing"]) }, { to: "orders" }).going, 1)
+    }
+    assert.deepStrictEqual(plan([letter()], targets, { allSubscriptions: true }).deliveries, [
+      "orders gets 1 copy, for billing, shipping"
+    ])
+  })
 
   it("finds the retry topic for the letters of each client", () => {
     for (
