@@ -129,6 +129,9 @@ export const inSpan = <A, E, R>(
         if (Cause.hasInterruptsOnly(cause)) return Effect.void
         span.attribute("error.type", typeOf(unwrapUnknown(Cause.squash(cause))))
         const isTimed = fiber.getRef(References.TracerTimingEnabled)
-        span.end(isTimed ? fiber.getRef(Clock.Clock).currentTimeNanosUnsafe() : 0n, Exit.failCause(shownIn(span, cause)))
+        span.end(
+          isTimed ? fiber.getRef(Clock.Clock).currentTimeNanosUnsafe() : 0n,
+          Exit.failCause(shownIn(span, cause))
+        )
         return Effect.void
       })))

@@ -74,10 +74,7 @@ export const codes = [
   "send_timeout_before_failover",
   // Security
   "password_without_tls",
-  "oauth2_without_tls",
   "oauth2_not_renewed",
-  "oauth2_other_issuer",
-  "oauth2_token_type",
   "decryption_failed",
   "data_key_not_renewed",
   // Values and schemas
