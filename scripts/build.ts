@@ -3,7 +3,7 @@
  *
  * Node spends more time on finding and linking small modules than on running them. So the code that the index imports goes
  * into three files, and each public module exports its part of them. Code behind an `import()` gets files of its own.
- * Of the dependencies, only `uuid` is bundled. Types are not checked here, because npm runs this script for every install from the
+ * Of the dependencies, only `uuid` and `@exodus/bytes` are bundled. Types are not checked here, because npm runs this script for every install from the
  * sources.
  */
 import { spawnSync } from "node:child_process"
@@ -56,8 +56,8 @@ await build({
     ...Object.fromEntries(entries.map((file) => [file.replace(/\.ts$/, ""), join(sources, file)])),
     "cli/main": join(sources, "cli/launcher.ts")
   },
-  // The one function of `uuid` that the client calls would load twenty files. Its licence is in commonjs/LICENSES.txt.
-  external: (name) => !name.startsWith(".") && !isAbsolute(name) && name !== "uuid",
+  // The one function that the client calls of each would load many files. Their licences are in commonjs/LICENSES.txt.
+  external: (name) => !name.startsWith(".") && !isAbsolute(name) && !/^(uuid|@exodus\/bytes)(\/|$)/.test(name),
   platform: "node",
   // package.json says that no module has side effects, but the command line consists of one.
   treeshake: { moduleSideEffects: (file) => nameOf(file) === "cli/main.ts" || undefined },

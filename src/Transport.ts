@@ -43,7 +43,7 @@ export interface TlsOptions {
 /**
  * TLS settings with the names of files in place of their contents.
  *
- * Each name is a path or a `file://` URL. A file is UTF-8 or UTF-16, and a certificate's file may also be DER.
+ * Each name is a path or a `file://` URL. A file is UTF-8, or UTF-16 with a byte order mark, and a certificate's file may also be DER.
  *
  * @category models
  */

@@ -5,15 +5,15 @@
  * ordinary build, so that a program has one Effect. The other modules have no such build, because their users import Effect.
  */
 import { readFileSync, writeFileSync } from "node:fs"
-import { createRequire } from "node:module"
+import { findPackageJSON } from "node:module"
 import { dirname, isAbsolute, join, relative } from "node:path"
 import { build } from "rolldown"
 
 /** The dependencies that exist only as ES modules. */
-const isBundled = (name: string) => /^(effect|uuid|@effect\/[^/]+)(\/|$)/.test(name)
+const isBundled = (name: string) => /^(effect|uuid|@exodus\/bytes|@effect\/[^/]+)(\/|$)/.test(name)
 
 const licenceOf = (name: string, file: string): string => {
-  const folder = dirname(createRequire(import.meta.url).resolve(`${name}/package.json`))
+  const folder = dirname(findPackageJSON(name, import.meta.url)!)
   return `# ${name}\n\n${readFileSync(join(folder, file), "utf8")}`
 }
 
@@ -39,6 +39,9 @@ export const buildCommonJs = async (sources: string, dist: string, modules: Read
     const file = join(dir, `${name}.d.cts`)
     writeFileSync(file, `export * from "${relative(dirname(file), join(dist, name)).replaceAll("\\", "/")}.js"\n`)
   }
-  const licences = [["effect", "LICENSE"], ["@effect/platform-node", "LICENSE"], ["uuid", "LICENSE.md"]]
+  const licences = [["effect", "LICENSE"], ["@effect/platform-node", "LICENSE"], ["uuid", "LICENSE.md"], [
+    "@exodus/bytes",
+    "LICENSE"
+  ]]
   writeFileSync(join(dir, "LICENSES.txt"), licences.map(([name, file]) => licenceOf(name, file)).join("\n"))
 }

@@ -11,7 +11,7 @@ import { Buffer } from "node:buffer"
 import { unescape } from "node:querystring"
 import { advice } from "../internal/advice.ts"
 import { readCredentialFile, shownName } from "../internal/credentialFile.ts"
-import { decodeText, unquote } from "../internal/credentialText.ts"
+import { decodeText, isMisread, misread, unquote } from "../internal/credentialText.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import { unavailable } from "./errors.ts"
 import type { ClientCredentials } from "./issuer.ts"
@@ -42,11 +42,12 @@ export const readKeyFile = Effect.fnUntraced(function*(
   // The JSON parser's error is dropped, because it quotes the text and so the secret.
   const json = yield* Effect.try({
     try: (): unknown => JSON.parse(text),
-    catch: () => failure(`${name} is not JSON; ${expected}`)
+    catch: () => failure(isMisread(text) ? `${name} ${misread}` : `${name} is not JSON; ${expected}`)
   })
   const optional = (key: string) => Predicate.isObject(json) && Predicate.isString(json[key]) ? json[key] : undefined
   const field = (key: string, hint = "") => {
     const value = optional(key)
+    if (isMisread(value ?? "")) return Effect.fail(failure(`${name}: its field ${key} ${misread}`))
     return value
       ? Effect.succeed(value)
       : Effect.fail(failure(`${name} has no text in the field ${key}${hint}`))

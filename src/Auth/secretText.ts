@@ -1,5 +1,6 @@
 import * as Effect from "effect/Effect"
 import * as Redacted from "effect/Redacted"
+import { isMisread, misread } from "../internal/credentialText.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import { unavailable } from "./errors.ts"
 
@@ -10,6 +11,7 @@ import { unavailable } from "./errors.ts"
 export const secretText = (name: string, secret: unknown): Effect.Effect<string, PulsarError> =>
   Effect.suspend(() => {
     const text = Redacted.isRedacted(secret) ? Redacted.value(secret) : secret
+    if (typeof text === "string" && isMisread(text)) return Effect.fail(unavailable(`${name} ${misread}`))
     return typeof text === "string" ? Effect.succeed(text) : Effect.fail(
       unavailable(
         `${name} is ${

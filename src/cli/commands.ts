@@ -51,7 +51,7 @@ For all commands:`,
       "A message id is 12:3:-1 (ledger, entry and partition), or with a batch index 12:3:-1:7. The id of a chunked " +
       "message names its first and last chunk: 12:1:-1..12:3:-1. You can write ; for the two dots, as JSON output " +
       "and logs do. The Node addon's form '(12,3,-1,7)' works too.",
-      "Credential files may be UTF-8 or UTF-16. For an OAuth 2 issuer with a private certificate authority, set " +
+      "Credential files are UTF-8, or UTF-16 with a byte order mark. For an OAuth 2 issuer with a private certificate authority, set " +
       "NODE_EXTRA_CA_CERTS, or --oauth2-ca with --oauth2-cert.",
       "PULSAR_CONTEXT and PULSAR_CLIENT_CONF choose a configuration file only if no flag or variable gives an " +
       "address.",

@@ -2,20 +2,23 @@
  * Normalises tokens, certificates and keys that editors, shells or web consoles have altered, so that brokers and
  * OpenSSL can read them. Pure. No failure quotes its input, because the input may be a secret.
  */
+import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js"
 import * as Result from "effect/Result"
 import { Buffer } from "node:buffer"
 
-/** The text of a file in UTF-8 or UTF-16, with or without a byte order mark. Without one, it must begin with ASCII. */
-export const decodeText = (bytes: Uint8Array, options?: { readonly fatal: boolean }): string => {
-  const [first, second] = bytes
-  const isBigEndian = first === 0 || (first === 0xfe && second === 0xff)
-  const isLittleEndian = second === 0 || (first === 0xff && second === 0xfe)
-  return new TextDecoder(isBigEndian ? "utf-16be" : isLittleEndian ? "utf-16le" : "utf-8", options).decode(bytes)
-}
+/** The text of a file in UTF-8, or in UTF-16 with a byte order mark. */
+export const decodeText = (bytes: Uint8Array, options?: { readonly fatal: boolean }): string =>
+  new TextDecoder(getBOMEncoding(bytes) ?? "utf-8", options).decode(bytes)
 
-/** Strips white space and quotes around a value, and the artefacts of a UTF-16 file that was read as UTF-8. */
+/** Whether a credential was decoded from another encoding than its own. */
+export const isMisread = (text: string): boolean => text.includes("\0") || text.includes("\ufffd")
+
+/** Continues a sentence that begins with the name of such a credential. */
+export const misread = "has a NUL or U+FFFD, so it was not read in its own encoding; save it as UTF-8"
+
+/** Strips white space and quotes around a value. */
 export const unquote = (text: string): string => {
-  const trimmed = text.replaceAll("\0", "").replace(/^\ufffd\ufffd/, "").trim()
+  const trimmed = text.trim()
   return /^(".*"|'.*'|“.*”|‘.*’)$/s.test(trimmed) ? trimmed.slice(1, -1).trim() : trimmed
 }
 
@@ -46,6 +49,7 @@ export const decodePemFile = (bytes: Uint8Array): string =>
 
 const whyNoPem = (text: string): string => {
   if (text === "") return "is empty"
+  if (isMisread(text)) return misread
   return /^(?:file:|[.~]*[/\\]|[a-z]:\\).*$|^.*\.(?:pem|crt|cer|key)$/i.test(text)
     ? "looks like the name of a file; it must be the file's contents"
     : "is not in PEM form: it has no line -----BEGIN ...-----"

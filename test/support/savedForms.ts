@@ -8,7 +8,6 @@ export const savedForms = (text: string): ReadonlyArray<Buffer> => {
   return [
     Buffer.from(text),
     Buffer.from(`\ufeff${windows}`),
-    utf16(windows),
     utf16(`\ufeff${windows}`),
     utf16(`\ufeff${windows}`).swap16()
   ]

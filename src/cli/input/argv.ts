@@ -15,15 +15,11 @@ export const normalize = (argv: ReadonlyArray<string>): ReadonlyArray<string> =>
   const words: Array<string> = []
   const moved: Array<string> = []
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
-    if (word === "--token" && /^bearer$/i.test(rest[0])) rest.shift()
     const takesNext = !word.includes("=") && (connection.test(word) || choice.test(`${word}=`))
     if (takesNext && rest.length > 0 && !rest[0].startsWith("--")) word = `${word}=${rest.shift()}`
-    // -token is a mistyped --token, and not -t with the value "oken".
-    if (connection.test(`-${word}`)) {
-      rest.unshift(`-${word}`)
-      continue
-    }
-    word = word.replace(joined, "$1=$2").replace(
+    // As -t with a value, -token=SECRET would show the secret in an error.
+    if (!connection.test(`-${word}`)) word = word.replace(joined, "$1=$2")
+    word = word.replace(
       choice,
       (_, flag: string, value: string) => `${flag}=${value.toLowerCase().replace(/^key-?shared$/, "key_shared")}`
     )

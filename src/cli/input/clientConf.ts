@@ -2,7 +2,7 @@
  * Pulsar's own `client.conf`, translated into the command line's variables. Pure.
  */
 import * as Result from "effect/Result"
-import { unquote } from "../../internal/credentialText.ts"
+import { isMisread, misread, unquote } from "../../internal/credentialText.ts"
 
 export type Variables = Readonly<Record<string, string | undefined>>
 
@@ -93,7 +93,13 @@ export const variablesOf = (text: string): Result.Result<Variables, string> =>
   Result.try({
     try: () => {
       const properties = parseProperties(text)
-      const get = (key: string) => unquote(properties.get(key) ?? "")
+      if (text.includes("\0")) throw new Error(`it ${misread}`)
+      // A comment may be in any encoding.
+      const get = (key: string) => {
+        const value = unquote(properties.get(key) ?? "")
+        if (isMisread(value)) throw new Error(`${key} ${misread}`)
+        return value
+      }
       const isOn = (key: string) => get(key).toLowerCase() === "true"
       if (isOn("useKeyStoreTls")) {
         throw new Error("Java's key stores are not supported; name PEM files in tlsTrustCertsFilePath")

@@ -6,6 +6,7 @@ import * as Flag from "effect/cli/Flag"
 import * as GlobalFlag from "effect/cli/GlobalFlag"
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
+import * as Redacted from "effect/Redacted"
 import { choiceOf } from "../../options/rules.ts"
 import { hashingSchemes } from "../../Producer/router.ts"
 import * as Values from "./values.ts"
@@ -168,6 +169,8 @@ export const connection = {
       "Default: PULSAR_URL"
   ),
   token: Flag.Redacted("token").pipe(
+    // The token itself would be the next argument, such as the topic.
+    Flag.filter((token) => !/^bearer$/i.test(Redacted.value(token)), () => "leave out the word Bearer"),
     Flag.withMetavar("TOKEN"),
     Flag.withDescription(
       "The authentication token. Prefer PULSAR_TOKEN, which the process list doesn't show"

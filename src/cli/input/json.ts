@@ -3,8 +3,11 @@ import * as Result from "effect/Result"
 import { parseJson } from "../../Codec/plainData.ts"
 import { decodeText } from "../../internal/credentialText.ts"
 
+const notUtf8 = "it is neither UTF-8 nor UTF-16 with a byte order mark; save it as UTF-8"
+
 const whyNoJson = (text: string, thrown: unknown): string => {
   if (text.trim() === "") return "it is not JSON: it is empty"
+  if (text.includes("\0")) return notUtf8
   const hint = /^\s*["[{]/.test(text) ? "" : `; a text needs its quotes, like '"hello"'`
   return `it is not JSON: ${thrown instanceof Error ? thrown.message : thrown}${hint}`
 }
@@ -16,7 +19,7 @@ export const readJson = (
   Result.flatMap(
     Result.try({
       try: () => decodeText(bytes, { fatal: true }),
-      catch: () => "it is neither UTF-8 nor UTF-16; save it as UTF-8"
+      catch: () => notUtf8
     }),
     (text) => Result.try({ try: () => ({ text, value: parseJson(text) }), catch: (thrown) => whyNoJson(text, thrown) })
   )

@@ -4,12 +4,12 @@
  * The traces of an editor are dropped: a byte order mark, carriage returns before line feeds, and blank lines at the end.
  * UTF-16 with a byte order mark becomes UTF-8. All other bytes stay as they are.
  */
+import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js"
 import * as Stream from "effect/Stream"
 
 const lineFeed = 0x0a
 const carriageReturn = 0x0d
 const empty = Buffer.alloc(0)
-const marks = [["efbbbf", undefined], ["fffe", "utf-16le"], ["feff", "utf-16be"]] as const
 
 class LineCutter {
   /** The first bytes of the input, held back until it is clear whether they are a byte order mark. */
@@ -21,11 +21,11 @@ class LineCutter {
   private decode(bytes: Uint8Array, isLast: boolean): Uint8Array {
     if (this.head !== undefined) {
       this.head = Buffer.concat([this.head, bytes])
-      const start = this.head.toString("hex", 0, 3)
-      if (!isLast && marks.some(([mark]) => mark !== start && mark.startsWith(start))) return empty
-      const [mark, encoding] = marks.find(([mark]) => start.startsWith(mark)) ?? [""]
-      this.decoder = encoding && new TextDecoder(encoding)
-      bytes = this.head.subarray(mark.length / 2)
+      // No mark has a line feed, so a short first line needn't wait.
+      if (!isLast && this.head.length < 3 && !this.head.includes(lineFeed)) return empty
+      const encoding = getBOMEncoding(this.head)
+      if (encoding !== null && encoding !== "utf-8") this.decoder = new TextDecoder(encoding)
+      bytes = this.head.subarray(encoding === "utf-8" ? 3 : 0)
       this.head = undefined
     }
     return this.decoder === undefined ? bytes : Buffer.from(this.decoder.decode(bytes, { stream: !isLast }))

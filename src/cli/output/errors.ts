@@ -312,7 +312,7 @@ export const hideSecrets = (text: string): string =>
     .replace(/\S+/g, hideLogin)
 
 /**
- * The messages for usage errors. An unknown flag hides the other errors, which might quote a secret that follows it. A stray
+ * The messages for usage errors. An unknown flag or a refused token hides the other errors, which might quote a secret that follows it. A stray
  * argument may be the second word of a secret, as in `--basic-auth USER PASSWORD`.
  */
 export const usageMessages = (
@@ -324,8 +324,10 @@ export const usageMessages = (
     error._tag === "UnexpectedArgument" && secretFlag !== undefined
       ? `an argument is not expected here, and is not shown because it may be a part of ${secretFlag}`
       : usageMessage(error)
-  const unknown = errors.find(({ _tag }) => _tag === "UnrecognizedOption")
-  return (unknown === undefined ? errors : [unknown]).map(messageOf).join("; ")
+  const hiding = errors.find((it) =>
+    it._tag === "UnrecognizedOption" || (it._tag === "InvalidValue" && it.option === "token")
+  )
+  return (hiding === undefined ? errors : [hiding]).map(messageOf).join("; ")
 }
 
 /** What is wrong with a command line, without the command's help. */

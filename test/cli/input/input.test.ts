@@ -62,7 +62,6 @@ describe("values", () => {
     ["consume t -n1 -sme -t Shared --position Earliest", "consume t -n=1 -s=me -t=shared --position=earliest"],
     ["consume t --type=KeyShared", "consume t --type=key_shared"],
     ["--token SECRET produce t -- -n1", "produce t --token=SECRET -- -n1"],
-    ["produce t -token Bearer SECRET", "produce t --token=SECRET"],
     ["produce t -m Shared --key=-n1", "produce t -m Shared --key=-n1"],
     ["letters --json dlq", "letters list --json dlq"],
     ["letters drop", "letters list drop"],
@@ -207,6 +206,15 @@ describe("the command", () => {
       const { serviceUrl } = yield* TestBroker.make({ token: "SECRET" })
       yield* runOk(["--token", "SECRET", "produce", "t", "-mx", "--url", serviceUrl, "--timeout", "15s"])
       assertFailure(yield* run(["--tokn", "SECRET", "produce", "t"]), 2, /^(?!.*SECRET).*no flag --tokn/)
+      for (const command of ["produce t", "produce -mx", "read", "consume t -ss", "stats"]) {
+        for (
+          const typed of ["--token Bearer SECRET/x", "-token SECRET", "-token=SECRET", "-oauth2-client-secret=SECRET"]
+        ) {
+          for (const line of [`${command} ${typed}`, `${typed} ${command}`]) {
+            assertFailure(yield* run(line.split(" ")), 2, /^(?!.*SECRET).*(word Bearer|no flag)/)
+          }
+        }
+      }
     }))
 
   it.live("does not use the environment's admin API for another --url", () =>
