@@ -42,7 +42,7 @@ export const readKeyFile = Effect.fnUntraced(function*(
   // The JSON parser's error is dropped, because it quotes the text and so the secret.
   const json = yield* Effect.try({
     try: (): unknown => JSON.parse(text),
-    catch: () => failure(isMisread(text) ? `${name} ${misread}` : `${name} is not JSON; ${expected}`)
+    catch: () => failure(`${name} is not JSON; ${expected}`)
   })
   const optional = (key: string) => Predicate.isObject(json) && Predicate.isString(json[key]) ? json[key] : undefined
   const field = (key: string, hint = "") => {

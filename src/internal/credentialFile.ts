@@ -4,7 +4,7 @@
 import * as Effect from "effect/Effect"
 import type * as FileSystem from "effect/FileSystem"
 import { fileURLToPath } from "node:url"
-import { unquote } from "./credentialText.ts"
+import { decodeText, misread, unquote } from "./credentialText.ts"
 
 /**
  * The file name to show in an error. Users sometimes pass the secret itself as the name, and it must not be printed.
@@ -38,6 +38,13 @@ export const readCredentialFile = <E>(
       catch: (cause) => failure("write file:///path with three slashes, or a plain path", cause)
     }),
     (path) =>
-      Effect.mapError(files.readFile(path), (cause) => failure(reasons[cause.reason._tag] ?? cause.reason._tag, cause))
+      files.readFile(path).pipe(
+        Effect.mapError((cause) => failure(reasons[cause.reason._tag] ?? cause.reason._tag, cause)),
+        // Of all credential files only DER, which begins with 0x30 0x8_, is no text.
+        Effect.filterOrFail(
+          (bytes) => (bytes[0] === 0x30 && bytes[1] > 0x80) || !decodeText(bytes).includes("\0"),
+          () => onFailure(`${shown} ${misread}`, undefined)
+        )
+      )
   )
 }

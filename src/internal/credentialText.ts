@@ -49,7 +49,7 @@ export const decodePemFile = (bytes: Uint8Array): string =>
 
 const whyNoPem = (text: string): string => {
   if (text === "") return "is empty"
-  if (isMisread(text)) return misread
+  if (isMisread(text) && text.replaceAll("\0", "").includes("-----BEGIN ")) return misread
   return /^(?:file:|[.~]*[/\\]|[a-z]:\\).*$|^.*\.(?:pem|crt|cer|key)$/i.test(text)
     ? "looks like the name of a file; it must be the file's contents"
     : "is not in PEM form: it has no line -----BEGIN ...-----"

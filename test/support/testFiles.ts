@@ -75,6 +75,7 @@ export const costly = [
   "test/Sql/databases.broker.test.ts",
   "test/cli/cli.broker.test.ts",
   "test/install/",
+  "test/large/compressed.broker.test.ts",
   "test/large/memory.broker.test.ts",
   "test/scalable/TestBroker.test.ts",
   // It builds the site, and searches it in a browser.

@@ -93,7 +93,6 @@ export const variablesOf = (text: string): Result.Result<Variables, string> =>
   Result.try({
     try: () => {
       const properties = parseProperties(text)
-      if (text.includes("\0")) throw new Error(`it ${misread}`)
       // A comment may be in any encoding.
       const get = (key: string) => {
         const value = unquote(properties.get(key) ?? "")

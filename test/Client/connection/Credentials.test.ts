@@ -68,9 +68,18 @@ describe("tokens and keys", () => {
     for (const bytes of forms.flatMap(savedForms)) {
       writeFileSync(path, bytes)
       assert.strictEqual(yield* tokenOf(yield* Auth.tokenFile(path)), jwt)
-      assert.strictEqual(yield* tokenOf(Auth.token(Redacted.make(String(bytes)))), jwt)
+      const asUtf8 = Auth.token(Redacted.make(String(bytes)))
+      if (bytes.includes(0)) assert.include(yield* failureOf(asUtf8), "the token has a NUL or U+FFFD")
+      else assert.strictEqual(yield* tokenOf(asUtf8), jwt)
     }
     assert.strictEqual(yield* tokenOf(Auth.token(Redacted.make("Bearers \"own\" kind"))), "Bearers \"own\" kind")
+  })
+
+  test("a file in UTF-16 without a byte order mark, or a secret in Latin-1, is refused by name", function*(path) {
+    writeFileSync(path, "S3CRET", "utf16le")
+    assert.include(yield* failureOf(yield* Auth.tokenFile(path)), `${path} has a NUL`)
+    writeFileSync(path, JSON.stringify({ client_id: "me", client_secret: "S3CRETé" }), "latin1")
+    assert.include(yield* failureOf(yield* Auth.oauth2KeyFile(path)), "client_secret has a NUL or U+FFFD")
   })
 
   test("Auth.tokenFile doesn't print a token that was passed in place of a path", function*() {
@@ -93,7 +102,7 @@ describe("tokens and keys", () => {
       assert.isTrue(Result.getOrThrow(read).equals(privateKey))
     }
     for (const bytes of pemForms(String(publicKey.export({ type: "spki", format: "pem" })))) {
-      assert.isTrue(Result.getOrThrow(KeyWrap.publicKey(String(bytes))).equals(publicKey))
+      if (!bytes.includes(0)) assert.isTrue(Result.getOrThrow(KeyWrap.publicKey(String(bytes))).equals(publicKey))
     }
   })
 })
@@ -224,7 +233,7 @@ describe("OAuth 2", () => {
       yield* ask(keyFile({ issuer_url: "the option wins" }), url)
       assert.deepStrictEqual(
         forms,
-        Array.from({ length: 13 }, () => ({ grant_type: "client_credentials", client_id: "me", client_secret: secret }))
+        Array.from({ length: 11 }, () => ({ grant_type: "client_credentials", client_id: "me", client_secret: secret }))
       )
     }
   )
