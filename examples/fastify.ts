@@ -42,7 +42,7 @@ const charging = billing.run(async ({ value: order }, { signal }) => {
   app.log.info(`charging order ${order.id}`)
   await setTimeout(300, undefined, { signal }) // Stands for the call of a payment service.
   app.log.info(`charged order ${order.id}`)
-}, { concurrency: 16, ordering: "key", timeout: "30 seconds", retry: { times: 5 } })
+}, { concurrency: 16, timeout: "30 seconds", retry: { times: 5 } })
 
 // If the consumer fails for good, the process ends with its error.
 await Promise.all([charging, app.listen({ host: "127.0.0.1", port: Number(process.env.HTTP_PORT ?? 3000) })])

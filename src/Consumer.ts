@@ -18,6 +18,7 @@ import type * as PulsarError from "./PulsarError.ts"
 export type { ActiveState } from "./Consumer/activeState.ts"
 export type { PermitAccount } from "./Consumer/consumer.ts"
 export type { RunBatchesOptions, RunTransactionsOptions } from "./Consumer/options.ts"
+export type { HeldKey } from "./Consumer/order/heldKeys.ts"
 
 export type {
   /**

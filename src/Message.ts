@@ -7,7 +7,7 @@ import * as Equal from "effect/Equal"
 import * as Formatter from "effect/Formatter"
 import * as Hash from "effect/Hash"
 import { NodeInspectSymbol } from "effect/Inspectable"
-import { Buffer } from "node:buffer"
+import { Buffer, isUtf8 } from "node:buffer"
 import type { ChunkInfo } from "./Chunking/chunkInfo.ts"
 import type { IncompleteReason } from "./Chunking/reducer.ts"
 import { shownNameOf } from "./Client/parts.ts"
@@ -15,8 +15,8 @@ import type { SchemaInfo } from "./Codec.ts"
 import type { DeliveredEntry } from "./Consumer/messages/deliveredEntry.ts"
 import type { EncryptionContext } from "./Encryption.ts"
 import { contextOf } from "./Encryption/encryptionContext.ts"
-import { standalone } from "./internal/bytes.ts"
-import { fromPairs } from "./internal/properties.ts"
+import { asBuffer, standalone } from "./internal/bytes.ts"
+import { fromPairs, propertyBytes } from "./internal/properties.ts"
 import { MessageId } from "./MessageId.ts"
 import { BatchView } from "./Protocol/batchView.ts"
 import type { MessageMetadata, SingleMessageMetadata } from "./Protocol/PulsarApiGenerated.js"
@@ -53,9 +53,9 @@ export class Envelope {
    *
    * The array is a view: its `buffer` may hold other bytes from the broker. Copy it with `slice()` before you keep it
    * for long or pass it to a worker thread. Transferring a buffer that is shared, or comes from Snappy, is refused.
-   * After a transfer the payload is empty, so writing its dead letter fails and the message is redelivered.
+   * After a transfer the payload is empty, so a dead letter or the next attempt reads it from the topic again.
    *
-   * Don't change the bytes, because a dead letter or retry message is written from them.
+   * Don't change the bytes, because an ordered loop's next attempt, a dead letter and a retry message use them.
    */
   payload: Uint8Array | null
   /**
@@ -65,6 +65,8 @@ export class Envelope {
   private readonly source: SingleMessageMetadata | BatchView | undefined
   private readonly ownSequenceId: number
   private readonly id: MessageId | undefined
+  /** The consumer's own count of the message's earlier attempts. */
+  private readonly attempts: number
   /** @internal The flow permits to return to the broker when this message is delivered to the application. */
   permits: number
   /** @internal The bytes that this message counts against the receive queue's limit; 0 once it is delivered. */
@@ -89,6 +91,7 @@ export class Envelope {
     this.source = source
     this.ownSequenceId = ownSequenceId
     this.permits = permits
+    this.attempts = received.counts === undefined ? 0 : received.countOf(batchIndex)
   }
 
   /** @internal The length of the payload, also of one that is decompressed as it is read. */
@@ -123,6 +126,13 @@ export class Envelope {
   /** @internal The buffer that this message keeps alive, which other messages may share. */
   get buffer(): ArrayBufferLike | undefined {
     return this.source instanceof BatchView ? this.source.buffer : this.payload?.buffer
+  }
+
+  /** @internal The bytes that this message keeps alive: its buffers and its properties. */
+  get keptBytes(): number {
+    const { properties } = this.single ?? this.metadata
+    const bytes = (this.buffer?.byteLength ?? 0) + (this.received.packed?.buffer.byteLength ?? 0)
+    return properties.reduce((sum, { key, value }) => sum + propertyBytes + key.length + value.length, bytes)
   }
 
   private get single(): SingleMessageMetadata | undefined {
@@ -194,6 +204,15 @@ export class Envelope {
     return source !== undefined && Object.hasOwn(source, "orderingKey") ? source.orderingKey : undefined
   }
 
+  /** @internal The ordering key, or else the key, as text. Key_Shared takes an ordering key for the key with the same bytes too. */
+  get spreadingKey(): string | undefined {
+    const { source } = this
+    const bytes = source instanceof BatchView && !source.mayHaveOrderingKeyAt(this.batchIndex)
+      ? undefined
+      : this.orderingKey
+    return bytes === undefined ? this.key : asBuffer(bytes).toString(isUtf8(bytes) ? "utf8" : "base64")
+  }
+
   /** The properties that the producer set. */
   get properties(): Readonly<Record<string, string>> {
     if (this.source instanceof BatchView) return this.source.propertiesAt(this.batchIndex)
@@ -247,10 +266,12 @@ export class Envelope {
   }
 
   /**
-   * The broker's count of earlier deliveries of this message. For a chunked message, the count of its last chunk.
+   * How many earlier attempts this message has had. On Shared and Key_Shared the broker counts its redeliveries, for a chunked
+   * message those of its last chunk. The consumer counts the rest: each attempt of an ordered loop, and each `nack`, ack timeout and
+   * `redeliverUnacknowledged` on Exclusive and Failover. Its count begins anew after a lost connection, a takeover or a seek.
    */
   get redeliveryCount(): number {
-    return this.received.redeliveryCount
+    return Math.max(this.received.redeliveryCount, this.attempts)
   }
 
   /**
@@ -258,7 +279,7 @@ export class Envelope {
    * end a stall. For a message without chunks the two are equal.
    */
   get highestRedeliveryCount(): number {
-    return this.received.highestRedeliveryCount ?? this.received.redeliveryCount
+    return Math.max(this.received.highestRedeliveryCount ?? 0, this.redeliveryCount)
   }
 
   /** Details of a chunked message's chunks. `undefined` if the message was not chunked. */

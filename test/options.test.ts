@@ -310,7 +310,7 @@ const tables = [
   table<Consumer.RunBatchesOptions<string, never>>(
     "runBatches",
     onConsumer((it, options) => it.runBatches(idle, options)),
-    { ...group, ...loop }
+    { ...group, ...loop, ordering: choice }
   ),
   table<Consumer.RunTransactionsOptions>(
     "runTransactions",
@@ -318,6 +318,7 @@ const tables = [
     {
       ...group,
       concurrency: positiveCount,
+      ordering: choice,
       timeout: transactionTime
     }
   ),

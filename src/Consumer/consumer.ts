@@ -8,6 +8,7 @@ import type * as MessageId from "../MessageId.ts"
 import type * as PulsarError from "../PulsarError.ts"
 import type { ActiveState } from "./activeState.ts"
 import type { ReceiveBatchOptions, RunBatchesOptions, RunOptions, RunTransactionsOptions } from "./options.ts"
+import type { HeldKey } from "./order/heldKeys.ts"
 import type { Destination, TopicMessageId } from "./position.ts"
 
 /**
@@ -100,6 +101,8 @@ export interface Consumer<out A> {
    * Calls the handler for every message. A success acknowledges the message, without waiting for the broker's
    * confirmation. A failure nacks it, unless `onFailure` chooses another action. A defect always nacks it.
    *
+   * A key's messages are handled in order, and other keys go on while one fails. `RunOptions.ordering` has the details.
+   *
    * Failures are counted in `pulsar_consumer_handler_failures`, and logged: as info if `onFailure` is set, otherwise as
    * a warning. A defect is logged as an error.
    *
@@ -120,7 +123,7 @@ export interface Consumer<out A> {
    * import type { Consumer } from "effect-pulsar"
    *
    * const charge = (orders: Consumer.Consumer<string>) =>
-   *   orders.run((message) => Effect.log(`charging ${message.value}`), { concurrency: 16, ordering: "key" })
+   *   orders.run((message) => Effect.log(`charging ${message.value}`), { concurrency: 16 })
    * ```
    */
   readonly run: <E, R>(
@@ -138,6 +141,9 @@ export interface Consumer<out A> {
    * The halves leave out the messages that the handler has settled itself. The ack timeout restarts with each call of
    * the handler.
    *
+   * With an ordering, a key is in one running group at a time, and the messages behind a failed one leave their group and wait. If
+   * the handler nacks a message and then succeeds, the later messages of that key are handled again after it.
+   *
    * @example Insert messages in bulk
    * ```ts
    * import type { Effect } from "effect"
@@ -153,14 +159,14 @@ export interface Consumer<out A> {
   ) => Effect.Effect<void, PulsarError.PulsarError, R>
   /**
    * Calls the handler with groups of messages, each group in a transaction. When the handler succeeds, its sends commit
-   * together with the acknowledgements of the group. Otherwise the transaction aborts, and the messages are redelivered
-   * after `nackDelay`. So the effect on Pulsar topics happens exactly once, but the handler may run more than once for
+   * together with the acknowledgements of the group. Otherwise the transaction aborts, and the messages are tried again
+   * after a pause, as in `run`. So the effect on Pulsar topics happens exactly once, but the handler may run more than once for
    * a message.
    *
    * Runs until it is interrupted, the consumer closes, or the topic ends. Fails with a `NotAllowedError` on a cluster
    * without transactions.
    *
-   * When a failed group is redelivered, each of its entries gets a transaction of its own. With `batchIndexAck`, a
+   * When a failed group is tried again, each of its entries gets a transaction of its own. With `batchIndexAck`, a
    * batch that fails again is halved. If the failed messages have reached `maxRedeliverCount`, the loop finds the bad
    * ones by calling the handler with parts of the group, in transactions that it aborts.
    *
@@ -217,7 +223,7 @@ export interface Consumer<out A> {
    *
    * For a message in the middle of a batch, it acknowledges only up to the previous entry, unless `batchIndexAck` is
    * on. It doesn't acknowledge chunked messages that are unfinished or end after the given message, nor undecodable or
-   * incomplete messages that the consumer has skipped. With an id from `MessageId.fromBytes`, it can't make these
+   * incomplete messages that the consumer has skipped, nor those that fail or wait in an ordered loop. With an id from `MessageId.fromBytes`, it can't make these
    * exceptions for messages that an earlier process received.
    */
   readonly ackCumulative: (
@@ -227,6 +233,8 @@ export interface Consumer<out A> {
    * Requests redelivery of a message after `nackDelay` or `nackBackoff`. An `ack` before then cancels the request. The
    * broker redelivers all chunks of a message, and the whole of a batch. On Exclusive and Failover it redelivers all
    * unacknowledged messages. Accepts an id, like `ack`.
+   *
+   * In the handler of a loop with an ordering, it asks the broker for nothing: the loop tries the message again, and its key waits.
    *
    * The first `nack` in a batch sets the time for the whole batch. With `durable: false` only the nacked messages are
    * redelivered.
@@ -283,7 +291,7 @@ export interface Consumer<out A> {
   readonly redeliverUnacknowledged: Effect.Effect<void, PulsarError.PulsarError>
   /**
    * Stops asking the broker for more messages, until `resume`. Messages that were already requested still arrive, and
-   * queued messages can still be received. On Shared, the rest of a chunked message arrives too.
+   * queued messages can still be received. An ordered loop tries no failed message again until `resume`. On Shared, the rest of a chunked message arrives too.
    *
    * A message that is delivered during a pause and fails doesn't become a dead letter by `maxRedeliverCount`, so one
    * long pause makes no dead letter. If a pause begins during a message's last attempt, the message gets only one more
@@ -331,6 +339,11 @@ export interface Consumer<out A> {
    * its last chunk, which equals the message's id. For an empty topic `entryId` is `2n ** 64n - 1n`.
    */
   readonly lastMessageIds: Effect.Effect<ReadonlyArray<TopicMessageId>, PulsarError.PulsarError>
+  /**
+   * The keys whose later messages wait for a failed one, the oldest first. To skip such a message, pass its `HeldKey` to `ack`.
+   * Messages without a key hold up nothing, and are not listed.
+   */
+  readonly heldKeys: Effect.Effect<ReadonlyArray<HeldKey>>
   /** The bytes in the receiver queue, metadata included. */
   readonly queuedBytes: Effect.Effect<number>
   /** The flow control state of each partition, and of the retry topic. */

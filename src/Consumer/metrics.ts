@@ -9,6 +9,7 @@ import { type Activity, type ConsumerView, showView } from "../Client/observing/
 import type { MetricScope } from "../Client/observing/metricScope.ts"
 import { counter, gauge } from "../internal/metricNames.ts"
 import { type SharedMeter, sharedMetering } from "../internal/sharedMeter.ts"
+import type { HeldKey } from "./order/heldKeys.ts"
 import type { ConsumerSession } from "./session/interfaces.ts"
 import type { ReceiveStats } from "./stats.ts"
 
@@ -31,6 +32,11 @@ const handlers = gauge("pulsar_consumer_handlers", "Messages whose handler is ru
 const oldestUnsettled = gauge(
   "pulsar_consumer_oldest_unsettled_age_seconds",
   "How long the application has had its oldest unsettled message"
+)
+const heldKeys = gauge("pulsar_consumer_held_keys", "Keys whose later messages wait for a failed one")
+const oldestHeld = gauge(
+  "pulsar_consumer_oldest_held_age_seconds",
+  "The time since the first failure of the oldest held key"
 )
 const handlerFailures = counter(
   "pulsar_consumer_handler_failures",
@@ -91,6 +97,7 @@ interface Member {
 /** What the application does with one session's messages. */
 export interface Work {
   readonly countHandlers: () => number
+  readonly heldKeys: () => ReadonlyArray<HeldKey>
   readonly oldestUnsettled: () => ConsumerView["oldestUnsettled"]
 }
 
@@ -134,6 +141,8 @@ const meterSession = sharedMetering((shared: SharedMeter<Member>) => {
   shared.gauge(disconnected, ({ session }) => session.state.connection === undefined ? 1 : 0)
   shared.gauge(handlers, ({ work }) => work.countHandlers())
   shared.gauge(oldestUnsettled, ({ work }) => (work.oldestUnsettled()?.ageMillis ?? 0) / 1000, Math.max)
+  shared.gauge(heldKeys, ({ work }) => work.heldKeys().length)
+  shared.gauge(oldestHeld, ({ work }) => (work.heldKeys().at(0)?.ageMillis ?? 0) / 1000, Math.max)
   for (const kind of ["error", "defect", "interrupted"] as const) {
     shared.counter(handlerFailures, ({ session }) => session.stats.handlerFailures[kind], { kind })
   }

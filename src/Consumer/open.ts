@@ -36,6 +36,7 @@ import { MessageQueue } from "./messages/messageQueue.ts"
 import { type ReaderSettings, sessionOpener } from "./openSession.ts"
 import { consumerRules, receiveBatchRules, unsubscribeRules } from "./optionRules.ts"
 import type { Options, StreamOptions } from "./options.ts"
+import type { Holds } from "./order/holds.ts"
 import { Runs } from "./run/activeRuns.ts"
 import { seekCallsOf } from "./seek.ts"
 import { consumeScalable } from "./segments/open.ts"
@@ -147,9 +148,7 @@ export const open = Effect.fnUntraced(function*<A>(
     internals,
     letters,
     queue,
-    traps,
-    context,
-    maxReceiveBytes: settings.maxReceiveBytes
+    context
   })
   const activity = new Activity()
   const openSession = yield* sessionOpener(options, reading, {
@@ -158,6 +157,7 @@ export const open = Effect.fnUntraced(function*<A>(
     board,
     deadline,
     emit,
+    holds: messageDelivery.holds,
     isOfRetry,
     letters,
     log,
@@ -202,6 +202,7 @@ export const open = Effect.fnUntraced(function*<A>(
   const shut = Effect.sync(() => {
     sessions.isClosed = true
     activity.close()
+    messageDelivery.holds.close()
     queue.shut(() => closedError("receive", topic))
   })
   yield* Effect.addFinalizer(() => Effect.andThen(shut, messageDelivery.decodings.afterClose))
@@ -239,7 +240,10 @@ export const open = Effect.fnUntraced(function*<A>(
         O.check(receiveBatchRules, batchOptions, { operation: "receiveBatch", topic, warned: internals.warned }),
         (checked) => {
           const rules = { ...limitsOf(checked), waitsForFirst: false }
-          return failAtEnd("receiveBatch", gather(messageDelivery, queue, rules, messageDelivery.deliverWhole))
+          return failAtEnd(
+            "receiveBatch",
+            gather(messageDelivery, messageDelivery.plain, rules, messageDelivery.deliverWhole)
+          )
         }
       ),
     run: runs.run,
@@ -255,6 +259,7 @@ export const open = Effect.fnUntraced(function*<A>(
     ...sessionCallsOf(
       sessions,
       letters,
+      messageDelivery.holds,
       yield* makeUnsubscribe({ board, following, isOfRetry, scalable, sessions, shut, topic }),
       topic
     )
@@ -289,6 +294,7 @@ const unfitForParts = (
 const sessionCallsOf = (
   sessions: Sessions,
   letters: LetterWriter | undefined,
+  holds: Holds,
   unsubscribe: Unsubscribe,
   topic: string
 ) => ({
@@ -296,17 +302,20 @@ const sessionCallsOf = (
     if (sessions.isClosed) return Effect.fail(closedError("redeliverUnacknowledged", topic))
     // Dead-letter the messages at `maxRedeliverCount` first, or they would be delivered once more.
     return Effect.map(letters?.deadLetterAllDelivered ?? Effect.void, () => {
-      for (const session of sessions.all) session.settling.redeliverAll()
+      for (const session of sessions.all) session.settling.redeliverAll(true)
     })
   }),
   pause: Effect.sync(() => {
     letters?.pauses.onPause()
+    holds.setPaused(true)
     sessions.pause()
   }),
   resume: Effect.sync(() => {
     letters?.pauses.onResume()
+    holds.setPaused(false)
     sessions.resume()
   }),
+  heldKeys: Effect.sync(() => holds.heldKeys()),
   queuedBytes: Effect.sync(() => sessions.all.reduce((sum, session) => sum + session.permits.queuedBytes, 0)),
   permits: Effect.suspend(() => Effect.forEach(sessions.all, ({ flow }) => flow.permits.account)),
   flushAcks: Effect.sync(() => {

@@ -29,6 +29,7 @@ import { MessageQueue } from "./messages/messageQueue.ts"
 import { SchemaCache } from "./messages/schemaCache.ts"
 import * as Metrics from "./metrics.ts"
 import type { CheckedOptions } from "./optionRules.ts"
+import type { Holds } from "./order/holds.ts"
 import * as TopicPosition from "./position.ts"
 import type { Runs } from "./run/activeRuns.ts"
 import type { ConsumerSession } from "./session/interfaces.ts"
@@ -73,6 +74,7 @@ interface Shared {
   readonly board: ConnectionState.Board
   readonly emit: Emit | undefined
   readonly queue: MessageQueue
+  readonly holds: Holds
   readonly letters: LetterWriter | undefined
   readonly runs: Pick<Runs<unknown>, "countHandlers" | "oldestHandled">
   readonly log: DeliveryLog
@@ -177,6 +179,7 @@ const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.
     runFork,
     schemas: { cache, isNeeded, backoff: internals.backoff, operationTimeout: internals.operationTimeout },
     queue,
+    holds: shared.holds,
     memory,
     log: shared.log,
     traps: shared.traps,
@@ -221,6 +224,7 @@ const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.
   const name = reading?.name ?? options.subscription
   const work: Metrics.Work = {
     countHandlers: () => runs.countHandlers(session),
+    heldKeys: () => shared.holds.heldKeys(session),
     oldestUnsettled: () => {
       const oldest = oldestOf([runs.oldestHandled(session), session.delivered.oldest])
       return oldest === undefined

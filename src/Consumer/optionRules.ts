@@ -119,13 +119,14 @@ const groupRules = (maxMessages: number) => ({
 
 const concurrency = O.withDefault(O.integer(1), 1)
 const drainTimeout = O.withDefault(O.timeLeft, "10 seconds")
+const ordering = O.oneOf(["key", "partition", "none"])
 const onFailure = O.callback<unknown>()
 
 export const receiveBatchRules = O.struct<ReceiveBatchOptions>()(groupRules(100))
 
 export const runRules = O.struct<RunOptions<never, never>>()({
   concurrency,
-  ordering: O.oneOf(["key", "partition", "none"]),
+  ordering,
   onFailure,
   drainTimeout
 })
@@ -133,6 +134,7 @@ export const runRules = O.struct<RunOptions<never, never>>()({
 export const runBatchesRules = O.struct<RunBatchesOptions<never, never>>()({
   ...groupRules(100),
   concurrency,
+  ordering,
   onFailure,
   drainTimeout
 })
@@ -140,6 +142,7 @@ export const runBatchesRules = O.struct<RunBatchesOptions<never, never>>()({
 export const runTransactionsRules = O.struct<RunTransactionsOptions>()({
   ...groupRules(500),
   concurrency,
+  ordering,
   timeout: timeoutRule
 })
 

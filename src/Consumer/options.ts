@@ -94,8 +94,8 @@ export interface StreamOptions extends
    * The topic's codec must be `Codec.bytes`, and the subscription durable. `ackCumulative` and `deliverIncomplete` are
    * unavailable.
    *
-   * A handler waits for a slow producer, and for a broken upload until it expires. With `ordering: "key"`, later
-   * messages of the same key wait too.
+   * A handler waits for a slow producer, and for a broken upload until it expires. With an ordering, later
+   * messages of the same key wait too, and each further attempt reads the message from the topic again.
    *
    * On Exclusive and Failover, a redelivery first waits for the running streams. A stream that is idle for a minute, or
    * begins during this wait, may fail and is delivered again.
@@ -209,9 +209,9 @@ export interface Options<A> {
    * The consumer estimates the bytes from recent messages. If messages suddenly grow, only `receiverQueueSize` bounds
    * the excess.
    *
-   * Outside its queue, the consumer keeps a message in memory in only two cases: the message is unsettled in a Stream,
-   * or this is its last delivery before a dead letter. What it reads ahead can take as many bytes again; see
-   * `decodeConcurrency`.
+   * The messages that fail or wait in an ordered loop can take as many bytes again, and so can those that are read ahead; see
+   * `RunOptions.ordering` and `decodeConcurrency`. Otherwise the consumer keeps a message outside its queue only if it is unsettled
+   * in a Stream, or this is its last delivery before a dead letter.
    */
   readonly maxReceiveBytes?: Size | undefined
   /**
@@ -285,11 +285,13 @@ export interface Options<A> {
    * failed acknowledgement always logs a warning.
    */
   readonly ackReceipt?: boolean | undefined
-  /** The delay between a `nack` and the redelivery request. Default 1 minute. */
+  /**
+   * The delay between a `nack` and the redelivery request, and the pause before an ordered loop tries a failed message again. Default
+   * 1 minute. That loop's default pause doubles from a second to a minute, unless there is a `deadLetter.maxRedeliverCount`.
+   */
   readonly nackDelay?: Duration.Input | undefined
   /**
-   * Replaces `nackDelay` with a delay that grows with the message's `redeliveryCount`. Brokers count redeliveries only
-   * on Shared and Key_Shared; on the other types the delay stays at `min`. Default: none.
+   * Replaces `nackDelay` with a delay that grows with the message's `redeliveryCount`. Default: none.
    */
   readonly nackBackoff?: RedeliveryBackoff | undefined
   /**
@@ -300,7 +302,11 @@ export interface Options<A> {
    * or for an earlier message of its key. It doesn't stop a handler, and a late `ack` still counts.
    *
    * A batch has one timeout, which starts when you get the latest of its messages. That timeout is suspended while
-   * another message of the batch waits for its key, for a dead letter to be written, or for a transaction.
+   * another message of the batch waits for a handler, for a dead letter to be written, or for a transaction.
+   *
+   * In an ordered loop it is never suspended, and counts as a failure of the message alone. After the pause, a free worker tries
+   * the message again beside the late handler. Once one of them has succeeded, or the message is a dead letter, the other is
+   * interrupted, so that the key's next message can start.
    */
   readonly ackTimeout?: Duration.Input | undefined
   /** A delay that is added to `ackTimeout` and grows with the message's `redeliveryCount`. Default: none. */
@@ -402,7 +408,7 @@ export interface ReceiveBatchOptions {
 /**
  * What to do with a message whose handler has failed:
  *
- * - `"nack"` requests redelivery after `nackDelay` or `nackBackoff`.
+ * - `"nack"` brings the message again after a pause: from memory in a loop with an ordering, and otherwise from the broker.
  * - `"ack"` acknowledges the message.
  * - `"deadLetter"` writes it to the dead letter topic.
  * - `{ reconsumeLater }` writes it to the retry topic, to be delivered after that delay.
@@ -423,15 +429,21 @@ export interface RunOptions<in A, in E> {
   /** The most handlers that run at the same time. Default 1. */
   readonly concurrency?: number | undefined
   /**
-   * Which messages are handled one at a time, in order, when `concurrency` is above 1. `"key"` orders the messages with
-   * the same `orderingKey`, or else `key`; messages without a key have no order. `"partition"` orders those of a
-   * partition. Default `"none"`.
+   * Which messages are handled one at a time, in order. `"key"` orders a topic's messages with the same `orderingKey`, or else `key`;
+   * messages without a key have no order. `"partition"` orders those of a partition. Default `"key"`, but `"none"` on Shared and with
+   * `keyShared.allowOutOfOrder`.
    *
-   * A nacked message is redelivered after the messages that followed it.
+   * With an ordering, a failed message keeps its place. The consumer tries it again from memory after the pause of `nackDelay`, and
+   * the later messages of its key or partition wait. That covers a failure, a defect, the handler's own `nack`, an ack timeout, an
+   * undecodable message, a failed fetch, and a dead letter that wasn't written. A non-persistent topic holds no failed message.
    *
-   * With `"key"`, a slow key holds up other keys only when the waiting messages reach half of `receiverQueueSize`, or
-   * `maxReceiveBytes`. They count towards `maxReceiveBytes`, and so do the objects of their claim checks. With
-   * `"partition"`, a slow partition holds up no other, unless its chunked messages fill `maxReceiveBytes`.
+   * - An acknowledgement, a dead letter or `reconsumeLater` ends the hold. So do a seek, and a lost connection or a takeover after
+   *   which the broker redelivers the message. A loop that stops returns its messages to the receiver queue, in order.
+   * - Failed and waiting messages free their permits. The consumer keeps at most 9,000 of them, and `maxReceiveBytes`, with 1 KiB
+   *   for the objects of each. Then it takes no more, and logs `consumer_held_up`.
+   * - With `"partition"`, a busy partition's messages stay in the receiver queue. So it holds up no other, unless its chunked
+   *   messages fill `maxReceiveBytes`.
+   * - A handler that waits for a later message of its key waits for ever, so it needs `"none"`.
    */
   readonly ordering?: "key" | "partition" | "none" | undefined
   /**
@@ -441,10 +453,10 @@ export interface RunOptions<in A, in E> {
   readonly onFailure?: ((error: E, message: Message<A>) => FailureAction) | undefined
   /**
    * How long running handlers may continue after `run` is interrupted or the consumer closes. After that they are
-   * interrupted, and their messages are redelivered. Default 10 seconds.
+   * interrupted, and their messages come again. Default 10 seconds.
    *
    * A new loop that keeps an order first waits for the consumer's loops that are already stopping. A loop keeps an
-   * order if it has `ordering`, or a `concurrency` of 1 on a subscription that is not Shared. It waits at most for
+   * order if it has an ordering, or a `concurrency` of 1 on a subscription that is not Shared. It waits at most for
    * their `drainTimeout` and one more second. For a stopping `runTransactions`, it waits at most for that loop's
    * `timeout`.
    *
@@ -460,7 +472,7 @@ export interface RunOptions<in A, in E> {
  *
  * @category models
  */
-export interface RunBatchesOptions<in A, in E> extends Pick<RunOptions<A, E>, "drainTimeout"> {
+export interface RunBatchesOptions<in A, in E> extends Pick<RunOptions<A, E>, "drainTimeout" | "ordering"> {
   /** The most messages in one call of the handler. Default 100. */
   readonly maxMessages?: number | undefined
   /** The most bytes of payload in one call. A single message may be larger. Default 10 MiB. */
@@ -468,11 +480,11 @@ export interface RunBatchesOptions<in A, in E> extends Pick<RunOptions<A, E>, "d
   /**
    * How long the first message of a group waits for more messages. Default 100 milliseconds.
    *
-   * On Failover, keep it below `nackDelay`. Otherwise each redelivery of an undecodable message drops the group before
+   * On Failover with `ordering: "none"`, keep it below `nackDelay`. Otherwise each redelivery of an undecodable message drops the group before
    * the handler gets it.
    */
   readonly maxWait?: Duration.Input | undefined
-  /** The most handler calls at the same time. Above 1, groups are handled in no particular order. Default 1. */
+  /** The most handler calls at the same time. With an ordering, a key is in only one of their groups. Default 1. */
   readonly concurrency?: number | undefined
   /**
    * Chooses the action for a failed message, as in `run`. Default `"nack"`.
@@ -499,10 +511,14 @@ export interface RunTransactionsOptions {
   /** How long the first message of a transaction waits for more messages. Default 100 milliseconds. */
   readonly maxWait?: Duration.Input | undefined
   /**
-   * The most transactions at the same time. Above 1, the messages that the handlers send are published in no particular
-   * order. Default 1.
+   * The most transactions at the same time. With an ordering, a key is in only one of them. Default 1.
    */
   readonly concurrency?: number | undefined
+  /**
+   * Which messages are handled in order, as in `run`. Without `batchIndexAck` a batch stays whole, so it waits for all its keys, and
+   * its failure holds them all.
+   */
+  readonly ordering?: RunOptions<never, never>["ordering"]
   /**
    * How long each transaction, including its handler call, may take before it aborts. Default 1 minute. It must suffice
    * for a whole batch. `ackTimeout` doesn't apply.

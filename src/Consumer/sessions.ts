@@ -172,7 +172,7 @@ export class Sessions implements Parts.Listener {
       const scope = this.scopes.get(session)!
       this.scopes.delete(session)
       // Messages can arrive until the session has closed.
-      session.flow.setAside()
+      session.flow.dropQueue()
       this.share()
       return Scope.close(scope, Exit.void)
     })

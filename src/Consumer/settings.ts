@@ -41,6 +41,8 @@ export const resolveBackoff = (option: string, { max, min, multiplier }: Backoff
 
 const fixed = (delay: Duration.Duration): Backoff => ({ min: delay, max: delay, multiplier: 1 })
 
+const growingPause: DelayOf = (count) => Math.min(60_000, 1000 * 2 ** count)
+
 /** Who keeps a session's position: the broker, the session, or nobody, because the topic stores no messages. */
 export type PositionKind = "durable" | "nonDurable" | "none"
 
@@ -71,6 +73,8 @@ export interface Settings extends Part {
   readonly subscribe: Omit<CommandSubscribeInput, "topic" | "consumerId" | "requestId">
   readonly schema?: Schema | undefined
   readonly nackDelayOf: DelayOf
+  /** The pause before an ordered loop tries a message again. */
+  readonly retryDelayOf: DelayOf
   /** The ack timeout for a redelivery count. Undefined without `ackTimeout`. */
   readonly ackTimeoutOf: DelayOf | undefined
   /** Whether messages of a batch are acknowledged one by one. */
@@ -185,6 +189,8 @@ export const settingsOf = <A>(
     options.nackBackoff ?? fixed(options.nackDelay ?? Duration.minutes(1))
   )
   if (nackDelayOf._tag === "Failure") return invalid(nackDelayOf.failure)
+  // A limit of attempts counts on the long default: with short pauses, a short outage would make dead letters.
+  const hasOwnPause = (options.nackBackoff ?? options.nackDelay ?? options.deadLetter?.maxRedeliverCount) !== undefined
   const ackTimeoutOf = timeoutOf(options)
   if (typeof ackTimeoutOf === "string") return invalid(ackTimeoutOf)
   if (!durable && options.replicateSubscription) {
@@ -224,7 +230,6 @@ export const settingsOf = <A>(
     topics: baseTopics,
     isConsumed: (topic) => pattern?.matches(topic) ?? baseTopics.includes(topic),
     subscription: options.subscription,
-    isCounted: !singleActive,
     durable
   })
   if (policy?._tag === "Failure") return invalid(policy.failure)
@@ -261,6 +266,7 @@ export const settingsOf = <A>(
     start: options.startAfter === undefined ? undefined : TopicPosition.ofMessage(options.startAfter, false),
     subscribe,
     nackDelayOf: nackDelayOf.success,
+    retryDelayOf: hasOwnPause ? nackDelayOf.success : growingPause,
     ackTimeoutOf,
     batchIndexAck: options.batchIndexAck,
     ackGroupMillis: Math.max(0, Duration.toMillis(Duration.min(ackGrouping.maxDelay, longestGathering))),

@@ -21,7 +21,8 @@ const hasMetadata = 1
 const isNull = 2
 const isCompactedOut = 4
 const isUnusual = 8
-const oneProperty = 16
+const hasOrderingKey = 16
+const oneProperty = 32
 
 const decodeMetadata = (bytes: Uint8Array, start: number): SingleMessageMetadata =>
   pulsar.proto.SingleMessageMetadata.decode(new OwningReader(bytes, start + 4), readU32(bytes, start))
@@ -99,6 +100,10 @@ export class BatchView {
     if (fields !== undefined) return fields.readKey()
     const metadata = this.metadataAt(index)
     return metadata !== undefined && Object.hasOwn(metadata, "partitionKey") ? metadata.partitionKey : undefined
+  }
+
+  mayHaveOrderingKeyAt(index: number): boolean {
+    return (this.traits[index] & (hasOrderingKey | isUnusual)) !== 0
   }
 
   /** Reads the properties without the rest of the metadata. */
@@ -212,6 +217,7 @@ class MetadataScanner {
         this.at === fieldEnd && this.traits < maxProperties * oneProperty
     }
     this.at = fieldEnd
+    if (tag === tags.orderingKey) this.traits |= hasOrderingKey
     return tag === tags.partitionKey || tag === tags.orderingKey
   }
 

@@ -23,7 +23,6 @@ export const codes = [
   "stream_blocked",
   "emitted_before_seek",
   "redelivered_without_limit",
-  "redeliveries_not_counted",
   "event_loop_blocked",
   "option_unknown",
   "topic_name_padded",
@@ -33,8 +32,7 @@ export const codes = [
   // Subscriptions and order
   "own_messages_skipped",
   "batch_mixes_keys",
-  "keys_handled_concurrently",
-  "failure_breaks_order",
+  "consumer_held_up",
   "settled_too_late",
   "closed_inside_batch",
   "keys_moved",

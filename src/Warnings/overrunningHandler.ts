@@ -11,7 +11,7 @@ export const overrunWatcher = (topic: string | undefined) =>
       if (hasWarned) return Effect.void
       hasWarned = true
       const line = `${topic}: a handler still runs after twice its timeout of ${Duration.toMillis(timeout)} ms, ` +
-        "beside later calls, so concurrency and ordering don't hold; pass its signal to what it awaits, or raise timeout"
+        "beside the loop's concurrency, and with an ordering it holds up its key; pass its signal to what it awaits, or raise timeout"
       return logWarning("handler_outlives_timeout", topic, line)
     }
     return (call: Promise<unknown> | undefined, timeout: Duration.Duration): Effect.Effect<unknown> => {

@@ -28,3 +28,6 @@ export const fromPairs = (pairs: ReadonlyArray<{ readonly key: string; readonly 
   for (const { key, value } of pairs) setProperty(properties, key, value)
   return properties
 }
+
+/** The estimated memory overhead of one message property, in bytes, in addition to its key and value. */
+export const propertyBytes = 64

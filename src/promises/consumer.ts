@@ -35,7 +35,7 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
 
   /**
    * Calls the handler for every message. When it resolves, the message is acknowledged. When it rejects, the error is logged
-   * and the message is redelivered after `nackDelay`, unless `onFailure` chooses another action.
+   * and the message is tried again after a pause, unless `onFailure` chooses another action. Later messages of its key wait meanwhile.
    *
    * Resolves when the consumer is closed, `signal` has stopped it, or a terminated topic is read to its end. Rejects when
    * the consumer fails permanently, so await the result.
@@ -164,6 +164,11 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
   /** The partitions on which the consumer is active now. */
   get activeState(): Core.ActiveState {
     return this.life.read(this.core.activeState)
+  }
+
+  /** The keys whose later messages wait for a failed one, the oldest first. */
+  get heldKeys(): ReadonlyArray<Core.HeldKey> {
+    return this.life.read(this.core.heldKeys)
   }
 
   /** The bytes in the receiver queue. */

@@ -21,7 +21,7 @@ import { fromAsync } from "./userCode.ts"
 export interface HandlerContext {
   /** Aborts when the client stops waiting for this call: after `timeout`, or after `drainTimeout` at a close. */
   readonly signal: AbortSignal
-  /** 1 at first, and one more for each retry in place. A redelivery begins at 1 again. */
+  /** 1 at first, and one more for each retry of the option `retry`. After a failure that counts, it begins at 1 again. */
   readonly attempt: number
 }
 
@@ -29,17 +29,22 @@ export interface HandlerContext {
 export type Handler<Input> = (input: Input, context: HandlerContext) => unknown
 
 /**
- * How a failed handler is called again, while the later messages of its key or partition wait.
+ * How a failed handler is called again before its failure counts. A retry calls no `onFailure`, and doesn't raise `redeliveryCount`.
+ *
+ * With an ordering, which is the default except on Shared, the pause takes no worker, and the later messages of the key wait. No ack
+ * timeout runs in it, and a close doesn't wait for it. A group is collected anew for each retry, and its `attempt` is the highest
+ * among its messages.
  *
  * The retries end when the consumer has lost the message: after a seek, a takeover on Failover, a lost connection or an unsubscribe. That is no
  * failure, so `onFailure` is not called. A redelivery begins with attempt 1, and so does the rest of a group. The retries go on if nothing
  * would redeliver the message, as after a reconnect of a non-durable consumer.
  *
- * They also go on after a redelivery that this consumer has requested, by a nack, an ack timeout or `redeliverUnacknowledged`. Otherwise a
- * bad message might never reach `onFailure`. Another consumer can then handle the message at the same time.
+ * Without an ordering, and on a non-persistent topic, the handler keeps its worker during the pause:
  *
- * A payload that can't be read again gets no retry, and fails with the handler's error. That is a chunked message whose stream has begun,
- * or a buffer that was transferred to another thread.
+ * - Its retries go on after a redelivery that this consumer has requested, by a nack, an ack timeout or `redeliverUnacknowledged`.
+ *   Otherwise a bad message might never reach `onFailure`. Another consumer can then handle the message at the same time.
+ * - A payload that can't be read again gets no retry, and fails with the handler's error. That is a chunked message whose stream has
+ *   begun, or a buffer that was transferred to another thread.
  */
 export interface RetryOptions {
   /** The most retries after the first call, or `Infinity`. After them the message has failed. */
@@ -56,13 +61,13 @@ export interface RetryOptions {
 
 /** The options that `run` and `runBatches` have beside those of the Effect API. */
 export interface HandlerOptions {
-  /** Calls a failed handler again before it counts as failed, which keeps the order. Default: no retry. */
+  /** Calls a failed handler again before it counts as failed. Default: no retry. */
   readonly retry?: RetryOptions | undefined
   /**
    * How long one call may take. Then its signal aborts, and it fails with a `TimeoutError`. Default: no limit.
    *
-   * A handler that ignores its signal runs on beside later calls, so `concurrency` and `ordering` no longer hold. The loop warns once
-   * if one still runs a further `timeout` later.
+   * A handler that ignores its signal frees its worker, and runs on beside the `concurrency`. With an ordering, its key is held until
+   * its promise settles. The loop warns once if one still runs a further `timeout` later.
    */
   readonly timeout?: Duration.Input | undefined
   /** Stops this loop as a close does, and leaves the consumer open. */
@@ -102,20 +107,23 @@ export const toEffectHandler = Effect.fnUntraced(function*<Input extends Envelop
   const callOnce = (input: Input, attempt: number): Effect.Effect<unknown, unknown> => {
     // Each attempt gets its own array, because the handler may empty it.
     const work = (context: HandlerContext) => handler(Array.isArray(input) ? [...input] as never : input, context)
-    if (timeout === undefined) return fromAsync(work, attempt)
+    const holdKeys = (running: Promise<unknown>) => {
+      for (const message of messagesOf(input)) message.received.session.holds.holdUntil(message, running)
+    }
+    if (timeout === undefined) return fromAsync(work, attempt, holdKeys)
     let running: Promise<unknown> | undefined
-    const once = fromAsync((context) => running = Promise.resolve(work(context)), attempt)
+    const once = fromAsync((context) => running = Promise.resolve(work(context)), attempt, holdKeys)
     const limited = withTimeLimit(once, timeout, call.operation, call.topic, "the handler has not ended")
     return Effect.tapError(limited, () => watchOverrun(running, timeout))
   }
 
-  const handle = (input: Input, attempt = 1): Effect.Effect<unknown, unknown> =>
+  const handle = (input: Input, attempt: number): Effect.Effect<unknown, unknown> =>
     Effect.catch(
       callOnce(input, attempt),
       (error) =>
         Effect.flatMap(isWorthRetry(error, attempt), (isWorth) => {
-          const messages = [input].flat() as ReadonlyArray<Envelope>
-          if (retry === undefined || !isWorth || messages.some(isSpent)) return Effect.fail(error)
+          const messages = messagesOf(input)
+          if (retry === undefined || !isWorth || messages.some(isUnreadable)) return Effect.fail(error)
           spanOf(Fiber.getCurrent()!)?.noteFailure(error)
           const growing = Duration.toMillis(retry.min) * retry.multiplier ** (attempt - 1)
           const longest = retry.max ?? Duration.max(retry.min, defaultMax)
@@ -130,5 +138,14 @@ export const toEffectHandler = Effect.fnUntraced(function*<Input extends Envelop
           )
         })
     )
-  return (input: Input) => handle(input)
+  // An ordered loop calls the handler anew for each retry.
+  const retriesOf = (most: number, message: Envelope) =>
+    Math.max(most, message.received.session.holds.retriesOf(message))
+  return (input: Input) => handle(input, retry === undefined ? 1 : 1 + messagesOf(input).reduce(retriesOf, 0))
 })
+
+const messagesOf = (input: Envelope | ReadonlyArray<Envelope>) => [input].flat()
+
+/** An ordered loop reads a spent payload from the topic again. */
+const isUnreadable = (message: Envelope): boolean =>
+  isSpent(message) && !message.received.isRetriedHere(message.batchIndex)

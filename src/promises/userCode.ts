@@ -45,9 +45,17 @@ export class Call {
   }
 }
 
-/** Fails with whatever `work` throws or rejects with. An interruption aborts the signal, and doesn't wait for `work`. */
-export const fromAsync = <A>(work: (call: Call) => A | PromiseLike<A>, attempt = 1): Effect.Effect<A, unknown> =>
+/**
+ * Fails with whatever `work` throws or rejects with. An interruption aborts the signal, and doesn't wait for `work`. It passes the
+ * promise that runs on to `onAbandoned`.
+ */
+export const fromAsync = <A>(
+  work: (call: Call) => A | PromiseLike<A>,
+  attempt = 1,
+  onAbandoned?: (running: Promise<A>) => void
+): Effect.Effect<A, unknown> =>
   Effect.callback<A, unknown>((resume) => {
+    let running: Promise<A> | undefined
     const call = new Call(attempt)
     const fail = (error: unknown) => {
       keepAsItIs(error)
@@ -56,9 +64,13 @@ export const fromAsync = <A>(work: (call: Call) => A | PromiseLike<A>, attempt =
     try {
       const fiber = Fiber.getCurrent()!
       const result = inContextOf(fiber, () => transactions.run(fiber.getRef(CurrentTransaction), work, call))
-      Promise.resolve(result).then((value) => resume(Effect.succeed(value)), fail)
+      running = Promise.resolve(result)
+      running.then((value) => resume(Effect.succeed(value)), fail)
     } catch (error) {
       fail(error)
     }
-    return Effect.sync(() => call.abort())
+    return Effect.sync(() => {
+      if (running !== undefined) onAbandoned?.(running)
+      call.abort()
+    })
   })

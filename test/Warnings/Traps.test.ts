@@ -192,16 +192,6 @@ describe("no false alarm", () => {
       assert.deepStrictEqual(log.codes(), [])
     })
   )
-
-  it.effect(
-    "redeliveries_not_counted: not for a backoff that never grows",
-    program(function*(log) {
-      const consumer = yield* Consumer.make({ topic, subscription, nackBackoff: { min: "1 minute", max: "1 minute" } })
-      yield* (yield* Producer.make({ topic })).send("a")
-      yield* consumer.nack(yield* consumer.receive)
-      assert.deepStrictEqual(log.codes(), [])
-    })
-  )
 })
 
 describe("traps of a consumer", () => {
@@ -210,46 +200,6 @@ describe("traps of a consumer", () => {
     yield* Consumer.make({ topic, subscription, type: "keyShared" })
     const producer = yield* Producer.make({ topic, batching: { mixKeys: isWrong } })
     yield* producer.sendAll(numbered(60), (_, i) => ({ key: `secret${i % 20}` }))
-  })
-
-  trap("keys_handled_concurrently", "run with a concurrency on Key_Shared", function*(isWrong) {
-    const consumer = yield* Consumer.make({ topic, subscription, type: "keyShared" })
-    yield* Effect.forkScoped(
-      consumer.run(() => Effect.void, { concurrency: 8, ordering: isWrong ? undefined : "none" })
-    )
-  })
-
-  trap("failure_breaks_order", "a failing handler with ordering by key", function*(isWrong) {
-    const consumer = yield* Consumer.make({ topic, subscription, type: "shared" })
-    yield* (yield* Producer.make({ topic })).sendAll(["a", "b"], { key: "secret" })
-    yield* Effect.forkScoped(
-      consumer.run(() => Effect.fail("no"), { ordering: "key", onFailure: () => isWrong ? "nack" : "ack" })
-    )
-  })
-
-  trap("failure_breaks_order", "a retry topic with ordering by key", function*(isWrong) {
-    const deadLetter = { retryTopic: true, maxRedeliverCount: 3, initialSubscription: "d" } as const
-    const consumer = yield* Consumer.make({ topic, subscription, type: "shared", deadLetter })
-    yield* (yield* Producer.make({ topic })).sendAll(["a", "b"], { key: "secret" })
-    yield* Effect.forkScoped(consumer.run(() => Effect.fail("no"), {
-      ordering: "key",
-      onFailure: () => isWrong ? { reconsumeLater: "1 hour" } : "deadLetter"
-    }))
-  })
-
-  trap("redeliveries_not_counted", "nackBackoff with the default type", function*(isWrong) {
-    const nackBackoff = { min: "1 minute", max: "1 hour" } as const
-    const consumer = yield* Consumer.make({ topic, subscription, type: isWrong ? undefined : "shared", nackBackoff })
-    yield* (yield* Producer.make({ topic })).send("secret")
-    yield* consumer.nack(yield* consumer.receive)
-  })
-
-  trap("redeliveries_not_counted", "a nack where only the retry topic counts", function*(isWrong) {
-    const deadLetter = { retryTopic: true, maxRedeliverCount: 3, initialSubscription: "d" } as const
-    const consumer = yield* Consumer.make({ topic, subscription, deadLetter })
-    yield* (yield* Producer.make({ topic })).send("secret")
-    const message = yield* consumer.receive
-    yield* isWrong ? consumer.nack(message) : consumer.reconsumeLater(message, "1 hour")
   })
 
   const stopInsideBatch = (type: "exclusive" | "keyShared", batchIndexAck: boolean) =>
@@ -328,11 +278,6 @@ describe("traps of a consumer", () => {
       yield* minutes(1)
     }
   )
-
-  trap("keys_handled_concurrently", "runBatches with a concurrency", function*(isWrong) {
-    const consumer = yield* Consumer.make({ topic, subscription, type: "keyShared" })
-    yield* Effect.forkScoped(consumer.runBatches(() => Effect.void, { concurrency: isWrong ? 2 : 1 }))
-  })
 
   trap("view_without_keys", "a topic without keys", function*(isWrong) {
     yield* (yield* Producer.make({ topic })).sendAll(

@@ -287,7 +287,7 @@ describe("dead letters and retries", () => {
     assertAllAcked(broker)
   })
 
-  test("a message whose payload was transferred is redelivered whole, and gets no dead letter", function*(on) {
+  test("a message whose payload was transferred is read from the topic again for its dead letter", function*(on) {
     const consumer = yield* on.consumeAs(Codec.bytes, { ...shared, deadLetter: {} })
     for (const id of [0, 1]) on.chunk("u", id, ["a".repeat(5000), "b".repeat(5000)])
     const lengths: Array<number> = []
@@ -297,7 +297,7 @@ describe("dead letters and retries", () => {
       return Effect.fail("bad")
     }, { onFailure: () => "deadLetter" }))
     yield* pass(3)
-    assert.deepStrictEqual([lengths, storedOn(on.broker, "t-s-DLQ")], [[10_000, 10_000], []])
+    assert.deepStrictEqual([lengths, storedOn(on.broker, "t-s-DLQ")], [[10_000], ["a".repeat(5000) + "b".repeat(5000)]])
   })
 
   const retrying = { ...shared, deadLetter: { maxRedeliverCount: 5, retryTopic: true } } as const

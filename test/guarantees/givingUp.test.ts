@@ -277,6 +277,7 @@ describe("an unsubscribe", () => {
 type Handler<A> = Promises.Handler<Message<A>>
 type LoopOptions = Promises.HandlerOptions & {
   readonly concurrency?: number
+  readonly ordering?: "key" | "none"
   readonly onFailure?: (error: unknown) => "ack" | "nack"
 }
 
@@ -315,8 +316,8 @@ const incidents: Record<string, Incident> = {
     cause: ({ broker }) => broker.deleteTopic("t"),
     attempts: []
   },
+  "an acknowledgement during the pause": { cause: ({ consumer, message }) => consumer.ack(message), attempts: [] },
   // Nothing would bring these messages back.
-  "an early acknowledgement": { cause: ({ consumer, message }) => consumer.ack(message), attempts: [2] },
   "a reconnect of a non-durable consumer": { options: { durable: false }, cause: reconnect, attempts: [2] },
   "a reconnect on a non-persistent topic": {
     options: { topic: texts("non-persistent://public/default/t") },
@@ -383,7 +384,7 @@ describe.each(Object.entries(loops))("retry in %s", (_, loop) => {
   for (const type of ["exclusive", "shared", "failover", "keyShared"] as const) {
     test(`on ${type}, calls no handler during an outage, and keeps the order after it`, function*({ broker, plain }) {
       const consumer = yield* subscribe(broker, { type })
-      for (const value of ["a", "b"]) plain(value)
+      for (const value of ["a", "b"]) plain(value, { partitionKey: "k" })
       const calls: Array<string> = []
       yield* fork(attempt(() =>
         loop(consumer, ({ value }, context) => {
@@ -396,6 +397,20 @@ describe.each(Object.entries(loops))("retry in %s", (_, loop) => {
       assert.deepStrictEqual([calls, broker.backlog("t", "s")], [["a1", "a1", "b1"], 0])
     })
   }
+
+  test("goes on after the handler's own early acknowledgement", function*({ broker, plain }) {
+    const consumer = yield* subscribe(broker)
+    plain("a")
+    const attempts: Array<number> = []
+    yield* fork(attempt(() =>
+      loop(consumer, async (message, context) => {
+        await consumer.ack(message)
+        if (attempts.push(context.attempt) === 1) throw new Error("down")
+      }, { retry: { times: 1 } })
+    ))
+    yield* pass(2)
+    assert.deepStrictEqual(attempts, [1, 2])
+  })
 
   test("ends after a takeover of a non-durable subscription", function*({ broker, consume }) {
     broker.createPartitionedTopic("t", 1)
@@ -434,21 +449,28 @@ describe.each(Object.entries(loops))("retry in %s", (_, loop) => {
     assert.deepStrictEqual(attempts, [2])
   })
 
-  test("ends with the handler's error once a chunked stream has begun", function*({ broker, chunk }) {
-    const client = yield* promiseClient(broker)
-    const topic = Topic.make("t", { codec: Codec.bytes })
-    const consumer = yield* attempt(() => client.subscribe({ ...common, topic, assembly: "stream" }))
-    for (const id of [0, 1]) chunk("u", id, ["a", "b"])
-    const failures: Array<string> = []
-    yield* fork(attempt(() =>
-      loop(consumer, async (message, context) => {
-        if (context.attempt > 1) await collect(consumer.bytesOf(message))
-        throw new Error(`attempt ${context.attempt}`)
-      }, { retry: { times: 3 }, onFailure: (error) => (failures.push(String(error)), "ack") })
-    ))
-    yield* pass(5)
-    assert.deepStrictEqual(failures, ["Error: attempt 2"])
-  })
+  for (const [ordering, last] of [["none", 2], ["key", 4]] as const) {
+    test(
+      `with ordering ${ordering}, makes ${last} attempts at a chunked stream that the second begins to read`,
+      function*({ broker, chunk }) {
+        const client = yield* promiseClient(broker)
+        const topic = Topic.make("t", { codec: Codec.bytes })
+        const consumer = yield* attempt(() => client.subscribe({ ...common, topic, assembly: "stream" }))
+        for (const id of [0, 1]) chunk("u", id, ["a", "b"])
+        const failures: Array<string> = []
+        yield* fork(attempt(() =>
+          loop(consumer, async (message, context) => {
+            if (context.attempt > 1) {
+              assert.strictEqual(String(Buffer.concat(await collect(consumer.bytesOf(message)))), "ab")
+            }
+            throw new Error(`attempt ${context.attempt}`)
+          }, { ordering, retry: { times: 3 }, onFailure: (error) => (failures.push(String(error)), "ack") })
+        ))
+        yield* pass(5)
+        assert.deepStrictEqual(failures, [`Error: attempt ${last}`])
+      }
+    )
+  }
 })
 
 test("retry handles the rest of a group of which a seek has skipped a part", function*({ broker }) {

@@ -40,7 +40,13 @@ export const recordingSession = (topic = "persistent://public/default/t") => {
       isCoveredCumulatively: isCovered,
       mayRepeat: () => session.epoch > 0
     },
-    redelivery: { nack: record("nack"), startAckTimeout: record("timer"), timeOut: () => {}, isDeclined: () => false },
+    redelivery: {
+      attempts: { count: () => {}, find: () => undefined },
+      nack: record("nack"),
+      startAckTimeout: record("timer"),
+      timeOut: () => {},
+      isDeclined: () => false
+    },
     delivered: new DeliveryList({
       log: new DeliveryLog({ seconds: 0 }),
       part: partOf(topic),
@@ -57,7 +63,10 @@ export const recordingSession = (topic = "persistent://public/default/t") => {
     chunks: { onWhole: () => {} },
     onUnread: () => {},
     onTaken: () => {},
-    onWaiting: () => {}
+    holds: { keeps: () => false } as never,
+    flow: { isSeeking: false },
+    canReadAgain: false,
+    resubscribe: () => {}
   }
   return { calls, session }
 }

@@ -32,6 +32,7 @@ export const slowWithoutBroker = [
   "test/examples.test.ts",
   "test/package.test.ts",
   "test/progress/",
+  "test/released/",
   "test/secrets/secrets.test.ts",
   "test/stored/"
 ]

@@ -44,8 +44,7 @@ import { writerSchemaProperty } from "../messages/schemaCache.ts"
 export interface DeadLetterOptions {
   /**
    * The most redeliveries of a message, at least 1. After that a `nack`, an ack timeout or `redeliverUnacknowledged`
-   * writes the message to the dead letter topic, and acknowledges it. Brokers count redeliveries only on Shared and
-   * Key_Shared; the other types need `retryTopic`. Default: no limit.
+   * writes the message to the dead letter topic, and acknowledges it. In an ordered loop this also frees its key. Default: no limit.
    */
   readonly maxRedeliverCount?: number | undefined
   /**
@@ -104,8 +103,6 @@ export interface Source {
   readonly topics: ReadonlyArray<string>
   readonly isConsumed: (topic: string) => boolean
   readonly subscription: string
-  /** Whether the broker counts deliveries: on Shared and Key_Shared subscriptions only. */
-  readonly isCounted: boolean
   readonly durable: boolean
 }
 
@@ -248,12 +245,6 @@ export const sentWith = (message: Envelope): Letter => ({
 export const resolve = (options: DeadLetterOptions, source: Source): Result.Result<Policy, string> => {
   const { initialSubscription, maxRedeliverCount, retryTopic } = options
   const { subscription, topics } = source
-  if (maxRedeliverCount !== undefined && retryTopic === undefined && !source.isCounted) {
-    return Result.fail(
-      "deadLetter.maxRedeliverCount needs a shared or keyShared subscription: brokers count redeliveries on no other; " +
-        "or set deadLetter.retryTopic and use reconsumeLater, which counts by itself"
-    )
-  }
   if (retryTopic !== undefined && !source.durable) {
     return Result.fail(
       "deadLetter.retryTopic needs a durable subscription; without one, what waits there would be lost"

@@ -23,6 +23,7 @@ import * as Scope from "effect/Scope"
 import { randomUUID } from "node:crypto"
 import type * as Codec from "../../Codec.ts"
 import type { SchemaInfo } from "../../Codec/schemaInfo.ts"
+import { isTransferred } from "../../internal/bytes.ts"
 import { Completion } from "../../internal/completion.ts"
 import type { Properties } from "../../internal/properties.ts"
 import { makeRunFork, type RunFork } from "../../internal/runFork.ts"
@@ -41,6 +42,7 @@ import { type DeliveredEntry, raise, type Receipt, stateOf } from "../messages/d
 import { copiesKeyOf } from "../messages/messageIndex.ts"
 import { Event, State, step } from "../messages/messageState.ts"
 import type { CheckedOptions } from "../optionRules.ts"
+import type { ConsumerSession } from "../session/interfaces.ts"
 import * as Topics from "../topics.ts"
 import { keptOf, LastDeliveries } from "./lastDeliveries.ts"
 import { LetterTopic, type LetterTopicDeps, type OutgoingLetter } from "./letterTopic.ts"
@@ -429,8 +431,13 @@ export class LetterWriter {
   ): Effect.Effect<void, PulsarError.PulsarError> {
     const { kind, target } = addressed
     const letter = { ...addressed.letter, properties: { ...why, ...addressed.letter.properties } }
+    const renewing = isTransferred(message.payload)
+      ? (message.received.session as ConsumerSession).renew(message.undecoded())
+      : undefined
+    const send = (whole = message) =>
+      target.send(payloadOf(whole), letter, schemaOfLetter(message, target.topic, this.deps))
     return Effect.matchEffect(
-      target.send(payloadOf(message), letter, schemaOfLetter(message, target.topic, this.deps)),
+      renewing === undefined ? send() : Effect.flatMap(renewing, send),
       {
         onSuccess: () =>
           Effect.suspend(() => {

@@ -14,6 +14,7 @@ import { isRefusedAlone } from "../../ClaimCheck/refusals.ts"
 import { isUnfinishedStep } from "../../Codec/mismatch.ts"
 import { isTransferred } from "../../internal/bytes.ts"
 import { decodeErrorText } from "../../internal/errors/loggedError.ts"
+import type { RunFork } from "../../internal/runFork.ts"
 import { undoOnFailure } from "../../internal/undoOnFailure.ts"
 import type { Delivery, Envelope, Message } from "../../Message.ts"
 import type * as PulsarError from "../../PulsarError.ts"
@@ -21,14 +22,16 @@ import { logWarning } from "../../Warnings/log.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
 import { raise, stateOf } from "../messages/deliveredEntry.ts"
 import { type MessageHolder, MessageIndex } from "../messages/messageIndex.ts"
-import type { MessageQueue, Undecoded } from "../messages/messageQueue.ts"
+import type { MessageQueue, Source, Undecoded } from "../messages/messageQueue.ts"
 import { Event, State } from "../messages/messageState.ts"
 import { payloadsOf } from "../messages/payloadHead.ts"
 import type { Options } from "../options.ts"
+import { Holds } from "../order/holds.ts"
 import type { ConsumerSession } from "../session/interfaces.ts"
 import type { Checked } from "../settings.ts"
 import type { Decoder } from "./decoder.ts"
 import { Decodings } from "./decodings.ts"
+import { PlainSource } from "./plainSource.ts"
 import type { PoisonMessages } from "./poisonMessages.ts"
 import { sizeOnceTaken } from "./prepareDelivery.ts"
 import type { Settings as DecodingSettings } from "./readAhead.ts"
@@ -37,12 +40,13 @@ import type { Overflow, UnsettledMessages } from "./unsettledMessages.ts"
 /** An effect that takes from the receiver queue. It fails with `Done` at the end of the topic. */
 export type Taking<A> = Effect.Effect<A, PulsarError.PulsarError | Cause.Done>
 
-interface Settings extends DecodingSettings, Pick<Checked, "receiverQueueSize"> {
+interface Settings extends DecodingSettings, Pick<Checked, "receiverQueueSize" | "retryDelayOf" | "subscribe"> {
   readonly onUndecodable: Options<never>["onUndecodable"]
   readonly onIncomplete: NonNullable<Options<never>["chunks"]>["onIncomplete"]
 }
 
 interface TakeOptions {
+  readonly source?: Source | undefined
   /** Called with true when a message's asynchronous decoding begins, and with false when it ends. */
   readonly onDecoding?: ((isDecoding: boolean) => void) | undefined
   /** Called when a failed or interrupted call has put its messages back. */
@@ -62,7 +66,7 @@ interface Deps<out A> {
   readonly decoder: Decoder<A>
   readonly clock: Clock.Clock
   readonly context: Context.Context<never>
-  readonly runFork: (effect: Effect.Effect<void>) => unknown
+  readonly runFork: RunFork
 }
 
 /** The methods of `MessageDelivery` that acknowledging and nacking need. */
@@ -74,8 +78,8 @@ const maxTakenBytes = 8 * 1024 * 1024
 export class MessageDelivery<A> implements MessageHolder {
   /** The most messages to take at once: half the receiver queue, so that the broker can refill it while they are handled. */
   readonly most: number
-  /** Takes the next decoded message from the receiver queue, without starting its ack timeout. */
-  readonly next: Taking<Message<A>>
+  readonly plain: Source
+  readonly holds: Holds
   /** Takes the next decoded message from the receiver queue, and marks it as delivered, which starts its ack timeout. */
   readonly receive: Taking<Message<A>>
   /** The unsettled messages of each running Stream. */
@@ -102,29 +106,37 @@ export class MessageDelivery<A> implements MessageHolder {
     this.deps = deps
     this.decodings = new Decodings(settings, deps)
     this.most = Math.max(1, settings.receiverQueueSize >> 1)
-    this.next = this.take(1, (deliveries) => this.wholeOnly(deliveries)[0])
+    this.holds = new Holds(settings, {
+      ...deps,
+      requeue: (messages) => this.putBackInQueue(messages),
+      endDecoding: (message, mayGoOn) => this.endDecoding(message, mayGoOn)
+    })
+    this.plain = new PlainSource(deps.queue, (message) => this.onTaken(message), (message) => this.putBack([message]))
     this.receive = this.take(1, (deliveries) => this.deliverWhole(deliveries)[0])
   }
 
   // ---- taking from the receiver queue ------------------------------------------------------------------------------
 
+  /** Takes the next decoded message, without starting its ack timeout. */
+  next(source: Source): Taking<Message<A>> {
+    return this.take(1, (deliveries) => this.wholeOnly(deliveries)[0], { source })
+  }
+
   /** Takes the next message if it is already queued and decodes synchronously. Leaves it queued if `accepts` returns false. */
-  poll(accepts?: (message: Envelope) => boolean): Message<A> | undefined {
+  poll(source: Source, accepts?: (message: Envelope) => boolean): Message<A> | undefined {
     while (true) {
-      const delivery = this.pollAny(accepts)
+      const delivery = this.pollAny(source, accepts)
       if (delivery === undefined || delivery._tag === "Message") return delivery
       this.skip(delivery)
     }
   }
 
   /** Like `poll`, but also returns an undecodable or incomplete message. */
-  pollAny(accepts?: (message: Envelope) => boolean): Delivery<A> | undefined {
-    const { queue } = this.deps
-    while (!queue.isEmpty && this.overflows.length === 0 && accepts?.(queue.peek()!) !== false) {
-      const message = queue.peek()!
-      if (this.decodings.has(message)) return undefined
-      const delivery = this.takeOne(queue.shift()!)
-      if (delivery === "pending") return void this.putBack([message])
+  pollAny(source = this.plain, accepts?: (message: Envelope) => boolean): Delivery<A> | undefined {
+    for (let message; this.overflows.length === 0 && (message = source.peek()) !== undefined;) {
+      if (accepts?.(message) === false || this.decodings.has(message)) return undefined
+      const delivery = this.takeOne(message, source)
+      if (delivery === "pending") return void source.unshift(message)
       if (delivery !== undefined) return delivery
     }
     return undefined
@@ -137,7 +149,7 @@ export class MessageDelivery<A> implements MessageHolder {
   take<B>(
     max: number,
     keep: (deliveries: Array<Delivery<A>>) => B | undefined,
-    { accepts, isApart, isOver, onDecoding, onPutBack }: TakeOptions = {}
+    { accepts, isApart, isOver, onDecoding, onPutBack, source = this.plain }: TakeOptions = {}
   ): Taking<B> {
     const { queue } = this.deps
     return Effect.suspend(() => {
@@ -149,8 +161,10 @@ export class MessageDelivery<A> implements MessageHolder {
       const look = (): Taking<B> => {
         if (this.overflows.length > 0) this.redeliverOverflows()
         taken = []
-        if (queue.isEmpty) return queue.ending ?? (isOver?.() === true ? Cause.done() : this.afterChange(look))
-        const pending = this.takeInto(taken, max, isApart)
+        if (source.peek() === undefined) {
+          return source.ending ?? (isOver?.() === true ? Cause.done() : this.afterChange(source, look))
+        }
+        const pending = this.takeInto(taken, source, max, isApart)
         if (pending === undefined) return finish()
         if (accepts?.(pending) === false) return Cause.done()
         onDecoding?.(true)
@@ -158,7 +172,9 @@ export class MessageDelivery<A> implements MessageHolder {
           onDecoding?.(false)
           pending.received.session.position.reader?.onDecoded()
           taken.pop()
-          if (delivery !== undefined) taken.push(delivery)
+          if (delivery === undefined) this.holds.release(pending)
+          else taken.push(delivery)
+          taken = taken.filter((one) => !this.putBackIfSeeking(one))
           return queue.closed ?? finish()
         })
       }
@@ -175,16 +191,15 @@ export class MessageDelivery<A> implements MessageHolder {
    */
   private takeInto(
     taken: Array<Delivery<A>>,
+    source: Source,
     max: number,
     isApart: TakeOptions["isApart"]
   ): Message<never> | undefined {
-    const { queue } = this.deps
     let bytes = 0
-    while (taken.length < max && !queue.isEmpty) {
-      const message = queue.peek()!
+    for (let message; taken.length < max && (message = source.peek()) !== undefined;) {
       bytes += sizeOnceTaken(message)
       if (taken.length > 0 && (bytes > maxTakenBytes || isApart?.(taken[0]) || isApart?.(message))) break
-      const delivery = this.takeOne(queue.shift()!)
+      const delivery = this.takeOne(message, source)
       if (delivery === "pending") {
         taken.push(message)
         return message as Message<never>
@@ -194,9 +209,12 @@ export class MessageDelivery<A> implements MessageHolder {
     return undefined
   }
 
-  /** Decodes a message that has left the queue. Returns undefined if it must not be delivered. */
-  private takeOne(message: Undecoded): Delivery<A> | "pending" | undefined {
-    return this.onTaken(message) ? this.decodings.prepare(message) : void this.decodings.end(message)
+  /** Takes and decodes the message that the source has just shown. Returns undefined if it must not be delivered. */
+  private takeOne(message: Undecoded, source: Source): Delivery<A> | "pending" | undefined {
+    if (!source.shift()) return undefined
+    const delivery = this.isDeliverable(message) ? this.decodings.prepare(message) : void this.decodings.end(message)
+    if (delivery === undefined) this.holds.release(message)
+    return delivery
   }
 
   /** Records that a message has left the queue. Returns false if it must not be delivered. */
@@ -206,17 +224,24 @@ export class MessageDelivery<A> implements MessageHolder {
     if (!this.returned.isEmpty && !this.returned.delete(message)) this.returned.clear()
     received.takenAs ||= ++this.takenEntries
     received.session.onTaken(message)
-    if (raise(message, Event.take) !== "handOut") return this.unseen.has(message)
-    if (received.streamed?.isLost === true || this.deps.letters?.attachIfInFlight(message) === true) return false
-    return !isSpent(message) || this.decodings.isUnderWay(message) || !this.redeliverIfSpent(message)
+    if (raise(message, Event.take) === "handOut" || this.unseen.has(message)) return true
+    this.decodings.end(message)
+    return false
+  }
+
+  private isDeliverable(message: Undecoded): boolean {
+    if (message.received.streamed?.isLost === true || this.deps.letters?.attachIfInFlight(message) === true) {
+      return false
+    }
+    return !isSpent(message) || this.decodings.isUnderWay(message) || this.unseen.has(message) ||
+      !this.redeliverIfSpent(message)
   }
 
   /**
    * Waits until the receiver queue has a message or has ended. With `receiverQueueSize` 0, each waiting call grants one
    * permit.
    */
-  private afterChange<B>(look: () => Taking<B>): Taking<B> {
-    const { changed } = this.deps.queue
+  private afterChange<B>({ changed }: Source, look: () => Taking<B>): Taking<B> {
     if (this.settings.receiverQueueSize > 0) return Effect.flatMap(changed, look)
     return Effect.suspend(() => {
       let isWaiting = true
@@ -244,8 +269,16 @@ export class MessageDelivery<A> implements MessageHolder {
    */
   readonly deliver = (message: Envelope): boolean => {
     const { letters } = this.deps
+    if (this.putBackIfSeeking(message as Delivery<A>)) return false
     if (letters?.attachIfInFlight(message) === true || raise(message, Event.deliver) === undefined) return false
     letters?.onDelivered(message)
+    return true
+  }
+
+  /** From the call of a seek on, no message of the old position reaches the application, unless the seek fails. */
+  private putBackIfSeeking(message: Delivery<A>): boolean {
+    if (!message.received.session.flow.isSeeking) return false
+    this.putBack([message])
     return true
   }
 
@@ -295,6 +328,7 @@ export class MessageDelivery<A> implements MessageHolder {
     const isDead = stateOf(delivery) === State.deadLetteringDetached
     const fate = isDead ? "sent to the dead letter topic" : choice === "ack" || !isPersistent ? "dropped" : "nacked"
     const basis = !isOverruled ? `option ${option}` : isOfStore ? "its store has failed" : "the message may be valid"
+    this.holds.release(delivery)
     runFork(
       logWarning(
         "message_skipped",
@@ -308,6 +342,7 @@ export class MessageDelivery<A> implements MessageHolder {
 
   /** Requests the redelivery of a message, or dead-letters it if it has reached `maxRedeliverCount`. */
   readonly nack = (message: Envelope): void => {
+    if (this.holds.isPast(message)) return
     if (this.deps.letters?.deadLetterIfExhausted(message) !== true) raise(message, Event.nack)
   }
 
@@ -319,21 +354,31 @@ export class MessageDelivery<A> implements MessageHolder {
   }
 
   /**
-   * Puts the unsettled ones of these messages at the front of the queue, in the order in which they were first taken.
+   * Puts the unsettled ones of these messages at the front of the queue, in the order in which they were first taken. Those of an
+   * ordered loop go back to their lanes.
    */
   putBack(messages: ReadonlyArray<Delivery<unknown>>): void {
-    const { decodings } = this
+    this.putBackInQueue(messages.filter((message) => !this.holds.release(message)))
+  }
+
+  private putBackInQueue(messages: ReadonlyArray<Delivery<unknown>>): void {
     this.requeue(messages.flatMap((message) => {
       const isQueued = raise(message, Event.putBack) === "requeue" || this.isUnseen(message)
-      const isDecoding = decodings.has(message)
-      if (isDecoding && isQueued) decodings.onAbandoned(message)
-      else if (isDecoding) decodings.end(message)
+      const isDecoding = this.decodings.has(message) && this.endDecoding(message, isQueued)
       if (!isQueued) return []
       // Queue a new message object, because the application may have kept or frozen the one that it received.
       return isDecoding || message._tag === "Incomplete" || this.unseen.has(message)
         ? message as Undecoded
         : message.undecoded()
     }))
+  }
+
+  /** Ends the work on a message's value. With `mayGoOn`, a decoding that has begun is left to the next call, and the result is true. */
+  private endDecoding(message: Envelope, mayGoOn: boolean): boolean {
+    const goesOn = mayGoOn && this.decodings.has(message)
+    if (goesOn) this.decodings.onAbandoned(message)
+    else this.decodings.end(message)
+    return goesOn
   }
 
   /** Puts a message back into the receiver queue although a reader has already acknowledged it. */
@@ -352,7 +397,14 @@ export class MessageDelivery<A> implements MessageHolder {
       message.received.session.position.onPutBack(message)
       this.returned.add(message)
     }
-    this.deps.queue.putBack(messages)
+    const { aside = [], queued = [] } = Object.groupBy(
+      messages,
+      ({ received }) => received.session.flow.isSeeking ? "aside" : "queued"
+    )
+    for (const [{ flow }, own] of Map.groupBy(aside, ({ received }) => received.session as ConsumerSession)) {
+      flow.setAsideAgain(own)
+    }
+    this.deps.queue.putBack(queued)
   }
 
   /** Puts the unsettled messages of an ended Stream back into the receiver queue, for the next Stream or `receive`. */
@@ -378,9 +430,9 @@ export class MessageDelivery<A> implements MessageHolder {
     for (const session of this.deps.sessions()) if (needed.has(session)) session.settling.redeliverAll()
   }
 
-  /** Finds the messages with this `idKeyOf` key among those that a Stream has emitted, or that were put back into the queue. */
+  /** Finds the messages with this `idKeyOf` key among those that a Stream has emitted, that wait in a lane, or that were put back. */
   find(key: string): ReadonlyArray<Envelope> {
-    return [this.returned, ...this.streams].flatMap((holder) => holder.find(key))
+    return [this.returned, this.holds, ...this.streams].flatMap((holder) => holder.find(key))
   }
 }
 

@@ -13,7 +13,7 @@ import type * as Semaphore from "effect/Semaphore"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import { undoOnFailure } from "../../internal/undoOnFailure.ts"
 import type { Envelope, Message } from "../../Message.ts"
-import type { MessageQueue } from "../messages/messageQueue.ts"
+import type { Source } from "../messages/messageQueue.ts"
 import { fetchedBytesOf } from "./decoder.ts"
 import type { Decodings } from "./decodings.ts"
 import type { MessageDelivery, Taking } from "./delivery.ts"
@@ -81,12 +81,12 @@ class Group<A> {
 }
 
 /**
- * Collects a group of messages from the receiver queue, and returns what `finish` makes of it. At the end of a terminated
+ * Collects a group of messages from a source, and returns what `finish` makes of it. At the end of a terminated
  * topic the remaining messages are returned first, and the next call reports the end.
  */
 export const gather = <A, B>(
   from: MessageDelivery<A>,
-  queue: MessageQueue,
+  source: Source,
   rules: Rules,
   finish: (messages: Array<Message<A>>) => B
 ): Taking<B> =>
@@ -106,7 +106,7 @@ export const gather = <A, B>(
       if (!group.add(message, fetchedBytes)) from.putBack([message])
     }
     const takeOne = (isOver?: () => boolean) =>
-      Effect.map(from.take(1, from.wholeOnly, { accepts: group.accepts, isOver }), ([message]) =>
+      Effect.map(from.take(1, from.wholeOnly, { accepts: group.accepts, isOver, source }), ([message]) =>
         message && add(message, fetchedBytesOf(message)))
     // Decode the first message without a time limit. Otherwise a slow codec would leave every group empty.
     const takeQueued = Effect.catchIf(
@@ -118,8 +118,8 @@ export const gather = <A, B>(
     )
 
     const more = (): Taking<unknown> => {
-      for (let message; (message = from.poll(group.accepts)) !== undefined;) add(message, 0)
-      const next = queue.peek()
+      for (let message; (message = from.poll(source, group.accepts)) !== undefined;) add(message, 0)
+      const next = source.peek()
       if (!group.accepts(next)) return Effect.void
       if (until === undefined) return Effect.flatMap(takeOne(), more)
       const left = until - monotonicMillis(clock)

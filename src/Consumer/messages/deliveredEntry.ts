@@ -84,12 +84,30 @@ export interface Acknowledging {
 
 /** What a delivered entry asks of its session's redelivery. */
 export interface Redelivering {
-  nack(received: DeliveredEntry): void
+  readonly attempts: {
+    count(received: DeliveredEntry, batchIndex: number): void
+    find(entry: EntryId): DeliveredEntry["counts"]
+  }
+  /** `redeliveryCount` chooses the delay. */
+  nack(received: DeliveredEntry, redeliveryCount?: number): void
   startAckTimeout(received: DeliveredEntry): void
   /** Ends the ack timeout: dead-letters the messages that have reached `maxRedeliverCount`, and redelivers the others. */
   timeOut(entries: ReadonlyArray<DeliveredEntry>): void
   /** Whether the application has nacked a message by this id object. */
   isDeclined(id: MessageId): boolean
+}
+
+/** Is told when the state of a message changes that an ordered loop keeps. */
+export interface Keeper {
+  onChanged(): void
+}
+
+/** What a message asks of its consumer's ordered loops. `Holds` describes each member. */
+export interface Holding {
+  keeps(received: DeliveredEntry, batchIndex: number): boolean
+  retriesOf(message: EntryMessage): number
+  pauseAfterRelease(message: EntryMessage, millis: number): void
+  holdUntil(message: EntryMessage, running: PromiseLike<unknown>): void
 }
 
 /** What a delivered entry asks of its session's position. */
@@ -124,7 +142,7 @@ export interface Session {
   /** Grows whenever `isVoid`, `isCovered`, `willBeRedelivered` or `mayRepeat` may have a new answer for some entry. */
   readonly revision: number
   /** Whether the subscription is deleted, or the broker has taken the entry away from this consumer. */
-  hasLost(received: DeliveredEntry): boolean
+  hasLost(received: Pick<DeliveredEntry, "epoch">): boolean
   /** Called when a handler's retries end for a message that is given up. */
   onGivenUp(received: DeliveredEntry): void
   readonly stats: ReceiveStats
@@ -139,8 +157,13 @@ export interface Session {
   onUnread(received: DeliveredEntry, error: CompressionError): void
   /** Called when a message has left the receiver queue. */
   onTaken(message: EntryMessage): void
-  /** Called with a message's bytes when it begins to wait behind its key, and with their negative when it stops. */
-  onWaiting(received: DeliveredEntry, bytes: number): void
+  readonly holds: Holding
+  /** `isSeeking` is true from the call of a seek until messages may be delivered again. */
+  readonly flow: { readonly isSeeking: boolean }
+  /** Whether the broker lets the session read entries again by their ids, as far as it knows. */
+  readonly canReadAgain: boolean
+  /** Gets all unacknowledged messages again, in their order. */
+  resubscribe(): void
 }
 
 export const halfKnown = "it names only the first and the last chunk of its message"
@@ -172,7 +195,10 @@ export class DeliveredEntry {
   readonly brokerEntryMetadata: BrokerEntryMetadata | undefined
   /** The schema version with which the producer wrote the entry. Undefined until it is first needed. */
   schemaSource: SchemaSource | undefined
+  /** The broker's count. */
   redeliveryCount: number
+  /** The consumer's own count for each message that has failed. All deliveries of the entry share it. */
+  counts: Map<number, number> | undefined
   /** Only a chunked message has it. */
   declare highestRedeliveryCount?: number | undefined
   chunk: ChunkInfo | undefined
@@ -229,6 +255,8 @@ export class DeliveredEntry {
    */
   private upToDateAt = -1
   private kept: Map<number, EntryMessage> | undefined
+  /** By batch index, or at 0 for an unbatched message. */
+  private keepers: Array<Keeper | undefined> | undefined
   /** The messages that the application has declined. Their state doesn't tell: a dead letter ends as acknowledged. */
   private declined: Set<number> | undefined
 
@@ -251,6 +279,7 @@ export class DeliveredEntry {
     this.firstArrival = fields.firstArrival ?? 0
     this.batchSize = fields.batchSize
     this.ackGuard = session.acks.ackGuard
+    this.counts = session.redelivery.attempts.find(fields.entries[0])
     if (fields.batchSize > 1) this.states = noStates
   }
 
@@ -285,6 +314,29 @@ export class DeliveredEntry {
     return this.session.position.history.isForeign(this.epoch)
   }
 
+  /** The redelivery count of a message's next delivery or attempt. */
+  countOf(batchIndex: number): number {
+    return Math.max(this.redeliveryCount, this.counts?.get(Math.max(0, batchIndex)) ?? 0)
+  }
+
+  /** The highest `countOf` among the entry's messages. */
+  get highestCount(): number {
+    return this.counts === undefined ? this.redeliveryCount : Math.max(this.redeliveryCount, ...this.counts.values())
+  }
+
+  keeperOf(batchIndex: number): Keeper | undefined {
+    return this.keepers?.[Math.max(0, batchIndex)]
+  }
+
+  setKeeper(batchIndex: number, keeper: Keeper | undefined): void {
+    ;(this.keepers ??= [])[Math.max(0, batchIndex)] = keeper
+  }
+
+  /** Whether an ordered loop tries the message again after a failure, so that the broker must not be asked for it. */
+  isRetriedHere(batchIndex: number): boolean {
+    return this.session.holds.keeps(this, batchIndex)
+  }
+
   // ---- states and events ---------------------------------------------------------------------------------------
 
   /** The state of a message, after applying any seek, reconnect or cumulative acknowledgement since the last call. */
@@ -303,7 +355,7 @@ export class DeliveredEntry {
   raise(batchIndex: number, event: Exclude<Event, AckEvent>): Action | undefined {
     const action = this.transition(batchIndex, event)
     if (action === "startAckTimeout") this.session.redelivery.startAckTimeout(this)
-    else if (action === "redeliverLater") this.requestRedelivery()
+    else if (action === "redeliverLater") this.requestRedelivery(batchIndex)
     else if (action === "writeLetter" && event !== Event.deadLetterInTransaction) this.hasLetter = true
     return action
   }
@@ -366,11 +418,17 @@ export class DeliveredEntry {
     return state === State.void || (state !== State.acknowledged && this.session.hasLost(this))
   }
 
-  /** Applies an expired ack timeout. Returns true if the entry must be redelivered. */
-  timeOut(): boolean {
-    const isLate = this.indexes.map((index) => this.transition(index, Event.timeout)).includes("redeliverNow")
-    if (isLate) this.onRedelivered()
-    return isLate
+  /** The indexes of the messages that the application has, and has not settled. */
+  get deliveredIndexes(): ReadonlyArray<number> {
+    return this.indexes.filter((index) => this.stateOf(index) === State.delivered)
+  }
+
+  /** Applies an expired ack timeout. Says who brings the late messages again, if there are any. */
+  timeOut(): "broker" | "loop" | undefined {
+    const late = this.indexes.filter((index) => this.transition(index, Event.timeout) === "redeliverNow")
+    if (late.every((index) => this.isRetriedHere(index))) return late.length === 0 ? undefined : "loop"
+    this.onRedelivered()
+    return "broker"
   }
 
   /** Records that the broker redelivers the whole entry, as after an ack timeout or an aborted transaction. */
@@ -381,10 +439,11 @@ export class DeliveredEntry {
 
   /**
    * Whether the ack timeout must wait, because a message of the entry is with the client and not the application. It may
-   * wait for a handler, a transaction or a dead letter write.
+   * wait for a handler, a transaction or a dead letter write. An ordered loop repeats single messages, so it needs no such wait.
    */
   get isTimeoutSuspended(): boolean {
-    return this.indexes.some((index) => this.stateOf(index) === State.held || isClaimed(this.stateOf(index)))
+    return this.indexes.some((index) => this.stateOf(index) === State.held || isClaimed(this.stateOf(index))) &&
+      !this.deliveredIndexes.every((index) => this.isRetriedHere(index))
   }
 
   private get indexes(): ReadonlyArray<number> {
@@ -425,17 +484,24 @@ export class DeliveredEntry {
     if (this.reuseBuffer !== undefined && (isClaimed(next) || (state === State.delivered && !isFinal(next)))) {
       this.reuseBuffer = undefined
     }
-    if (next === State.queued) this.declined?.delete(batchIndex)
+    if (next === State.queued || (next === State.held && isFailed(state))) this.declined?.delete(batchIndex)
+    if (isFailed(next) && !isFailed(state) && state !== State.queued) {
+      this.session.redelivery.attempts.count(this, batchIndex)
+    }
+    if (this.keepers !== undefined && next !== State.held) this.keeperOf(batchIndex)?.onChanged()
     if (next === State.queued || !isUnsettled(next)) this.kept?.delete(batchIndex)
     if (isUnsettled(state) !== isUnsettled(next)) this.countUnsettled(isUnsettled(next) ? 1 : -1)
     return next
   }
 
-  private requestRedelivery(): void {
+  private requestRedelivery(batchIndex: number): void {
+    if (this.isRetriedHere(batchIndex)) return void this.session.stats.nacked++
     if (this.isRedeliveryRequested) return
     this.isRedeliveryRequested = true
     this.session.stats.nacked++
-    this.session.redelivery.nack(this)
+    // The failure is counted already, if the consumer counts at all.
+    const own = this.counts?.get(Math.max(0, batchIndex)) ?? 0
+    this.session.redelivery.nack(this, Math.max(this.redeliveryCount, own - 1))
   }
 
   /**
@@ -508,6 +574,8 @@ export class DeliveredEntry {
     return this.kept
   }
 }
+
+const isFailed = (state: State): boolean => state === State.nacked || state === State.redelivering
 
 type AckEvent = typeof Event.ack | typeof Event.handled
 

@@ -172,6 +172,15 @@ export class DeliveryList {
     while (this.ends.next !== this.ends) this.forget(this.ends.next)
   }
 
+  /** Calls back with the first entry and the batch index of each listed message. */
+  forEach(visit: (entry: EntryId, batchIndex: number) => void): void {
+    for (let { next: link } = this.ends; link !== this.ends; link = link.next) {
+      const [entry] = link.entries
+      if (link.states === undefined) visit(entry, 0)
+      else link.states.forEach((state, index) => state === State.delivered && visit(entry, index))
+    }
+  }
+
   get oldest(): Unsettled | undefined {
     this.forgetCovered()
     if (this.ends.next === this.ends) return undefined

@@ -23,10 +23,25 @@ export type Queued = Undecoded | QueuedBatch
 export const unpack = (queued: ReadonlyArray<Queued>): Array<Undecoded> =>
   queued.flatMap<Undecoded>((it) => it._tag === "Batch" ? it.shiftAll() : it)
 
+/** Where a receiving call gets its messages: the receiver queue itself, or an ordered loop's choice. */
+export interface Source {
+  peek(): Undecoded | undefined
+  /** Takes the message that `peek` has just given. Returns false if it is settled, or is being redelivered. */
+  shift(): boolean
+  /** Makes a message that was just taken the next one again. */
+  unshift(message: Undecoded): void
+  /** What a call gets if `peek` gives nothing, and never will. */
+  readonly ending: MessageQueue["ending"]
+  /** Waits until `peek` or `ending` may have changed. */
+  readonly changed: Effect.Effect<void>
+}
+
 /** A rescued message is put back without having been taken. It follows the others, because `delivery.ts` expects those first. */
 const turnOf = ({ received }: Undecoded): number => received.takenAs || Number.MAX_SAFE_INTEGER
 
 const laterFirst = (a: Undecoded, b: Undecoded): number => turnOf(b) - turnOf(a) || b.batchIndex - a.batchIndex
+
+const done = Cause.done()
 
 export class MessageQueue {
   /** What a receive gets from the empty queue once the topic has ended or the consumer has failed. Undefined until then. */
@@ -49,8 +64,10 @@ export class MessageQueue {
   private readonly aside = new Map<string, Fifo<Queued>>()
   /** The partition that `skipTo` has chosen. */
   private chosen = ""
-  /** Called after messages have arrived, whether or not the queue was empty. */
-  readonly onArrival = new Set<() => void>()
+  /** Set by an ordered loop, which takes the messages in another order. */
+  preview: ((count: number, queued: ReadonlyArray<Undecoded>) => Array<Undecoded>) | undefined
+  /** The ordered loops that wait. Unlike `takers`, they may wait although the queue has messages. */
+  private readonly watchers = new Set<() => void>()
   private readonly takers = new Set<() => void>()
   private isWakeScheduled = false
 
@@ -64,7 +81,16 @@ export class MessageQueue {
 
   /** Whether the application waits for a message. */
   get isAwaited(): boolean {
-    return this.takers.size > 0
+    return this.takers.size + this.watchers.size > 0
+  }
+
+  get isWatched(): boolean {
+    return this.watchers.size > 0
+  }
+
+  /** Whether the topic has ended without an error. */
+  get isOver(): boolean {
+    return this.ending === done
   }
 
   offer(messages: ReadonlyArray<Queued>): void {
@@ -108,6 +134,11 @@ export class MessageQueue {
 
   /** Up to `count` messages, in the order in which they will probably leave. They stay queued. */
   upcoming(count: number): Array<Undecoded> {
+    const queued = this.first(count)
+    return this.preview?.(count, queued) ?? queued
+  }
+
+  private first(count: number): Array<Undecoded> {
     const next = this.sortedReturned.slice(Math.max(0, this.returned.length - count)).reverse()
     for (
       const part of this.aside.size === 0
@@ -157,11 +188,11 @@ export class MessageQueue {
    * of a socket read.
    */
   private scheduleWake(): void {
-    if (this.isWakeScheduled || this.takers.size + this.onArrival.size === 0) return
+    if (this.isWakeScheduled || !this.isAwaited) return
     this.isWakeScheduled = true
     this.dispatcher.scheduleTask(() => {
       this.isWakeScheduled = false
-      for (const listener of this.onArrival) listener()
+      this.wakeWatchers()
       for (const wake of this.takers) {
         if (this.isEmpty) return
         this.takers.delete(wake)
@@ -170,16 +201,28 @@ export class MessageQueue {
     }, 0)
   }
 
+  /** Calls back once, when messages have arrived or `wakeWatchers` is called. Returns the function that cancels this. */
+  watch(wake: () => void): () => void {
+    this.watchers.add(wake)
+    return () => void this.watchers.delete(wake)
+  }
+
+  wakeWatchers(): void {
+    if (this.watchers.size === 0) return
+    for (const wake of Array.from(this.watchers)) if (this.watchers.delete(wake)) callUserCode(wake)
+  }
+
   /** Makes every fiber that waits for a message check the queue again. */
   wakeTakers(): void {
     const takers = [...this.takers]
     this.takers.clear()
     for (const wake of takers) callUserCode(wake)
+    this.wakeWatchers()
   }
 
   /** Ends the queue, because all messages of the terminated topic have arrived. */
   end(): void {
-    this.ending ??= Cause.done()
+    this.ending ??= done
     this.wakeTakers()
   }
 

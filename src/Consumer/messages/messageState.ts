@@ -11,7 +11,7 @@ export const State = {
   queued: 0,
   /**
    * Taken from the receiver queue, and not yet delivered. The message waits to be decoded, for earlier messages of its
-   * key, or for its group to fill. No ack timeout runs.
+   * key, for its group to fill, or for its next attempt. No ack timeout runs.
    */
   held: 1,
   /** Delivered to the application, and not yet settled. */
@@ -35,7 +35,7 @@ export const State = {
    * redelivered.
    */
   deadLetteringDetached: 7,
-  /** Nacked, so the broker redelivers it. An explicit `ack` still acknowledges it, but a handler's success doesn't. */
+  /** Nacked, so the broker redelivers it, or an ordered loop retries it. An explicit `ack` still acknowledges it, but a handler's success doesn't. */
   nacked: 8,
   /**
    * The broker redelivers the message, after an ack timeout or an aborted transaction. If its handler still succeeds, the
@@ -84,7 +84,9 @@ export const Event = {
   letterFailed: 15,
   /** The session has subscribed again, or has requested the redelivery of everything. */
   newEpoch: 16,
-  seek: 17
+  seek: 17,
+  /** An ordered loop keeps a message for another attempt, in place of the broker's redelivery. */
+  retry: 18
 } as const
 export type Event = typeof Event[keyof typeof Event]
 
@@ -155,6 +157,7 @@ const rows: Record<StateName, Row> = {
   delivered: {
     ...unsettled,
     hold: ["held"],
+    retry: ["held"],
     putBack: ["queued", "requeue"],
     timeout: ["redelivering", "redeliverNow"],
     deadLetterInTransaction: ["delivered", "writeLetter"]
@@ -196,6 +199,7 @@ const rows: Record<StateName, Row> = {
   },
   nacked: {
     ...unfinished,
+    retry: ["held"],
     ackInTransaction: ["inTransactionNacked"],
     deadLetterInTransaction: ["nacked", "writeLetter"]
   },
@@ -204,6 +208,7 @@ const rows: Record<StateName, Row> = {
     handled: ["acknowledged", "acknowledge"],
     nack: ["nacked"],
     giveUp: ["nacked"],
+    retry: ["held"],
     ackInTransaction: ["inTransaction"],
     deadLetterInTransaction: ["redelivering", "writeLetter"]
   },

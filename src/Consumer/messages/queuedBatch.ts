@@ -2,12 +2,10 @@
  * The queued messages of one batch. Each message object is created only when it is taken. So a long queue costs little
  * more than its bytes, and most objects die before the next garbage collection.
  */
+import { propertyBytes } from "../../internal/properties.ts"
 import { Message } from "../../Message.ts"
 import type { BatchView } from "../../Protocol/batchView.ts"
 import type { DeliveredEntry } from "./deliveredEntry.ts"
-
-/** The estimated memory overhead of one message property, in bytes, in addition to its key and value. */
-const propertyBytes = 64
 
 /**
  * The bytes that an entry or a batched message counts against `maxReceiveBytes`: its wire size, plus the overhead of

@@ -61,6 +61,8 @@ export interface StreamEvents {
   onAbandoned(): void
   /** Turns the bytes of the chunks into what the application reads. */
   toValue(bytes: Bytes): Bytes
+  /** What the application reads of a message whose chunks are all known, and are read from the topic. */
+  fromTopic(): Bytes
 }
 
 export class StreamedMessage {
@@ -77,6 +79,7 @@ export class StreamedMessage {
   private readonly ended = new Completion<void, PulsarError.PulsarError>()
   private isRead = false
   private isSkipped = false
+  private isOnTopic = false
   private isWhole = false
   private error: PulsarError.PulsarError | undefined
   private wake: (() => void) | undefined
@@ -98,9 +101,9 @@ export class StreamedMessage {
     return this.isWhole
   }
 
-  /** Whether reading has begun. A payload can be read only once. */
+  /** Whether reading has begun. The chunks in memory can be read only once. */
   get isBegun(): boolean {
-    return this.isRead
+    return this.isRead && !this.isOnTopic
   }
 
   /** Whether the message failed before its last chunk arrived. */
@@ -188,6 +191,12 @@ export class StreamedMessage {
     this.isSkipped = true
     this.drop()
     this.wakeReader()
+  }
+
+  /** Drops the chunks like `skip`, and makes each later `stream` read them from the topic. */
+  readAgain(): void {
+    this.isOnTopic = true
+    this.skip()
   }
 
   private get settledError(): PulsarError.PulsarError {
@@ -295,10 +304,12 @@ export class StreamedMessage {
     Effect.yieldNow
   )
 
-  /**
-   * The payload, which can be read once. Stopping early drops the rest, and leaves the message to be settled.
-   */
-  readonly stream: Bytes = Stream.unwrap(Effect.suspend(() => {
+  /** The payload for one attempt. Stopping early drops the rest, and leaves the message to be settled. */
+  get stream(): Bytes {
+    return this.isOnTopic ? Stream.unwrap(Effect.map(this.skipToEnd, () => this.events.fromTopic())) : this.arriving
+  }
+
+  private readonly arriving: Bytes = Stream.unwrap(Effect.suspend(() => {
     if (this.isRead) {
       return Effect.fail(
         PulsarError.notAllowed("receive", "the bytes of a message that comes as a stream can be read once", this.topic)

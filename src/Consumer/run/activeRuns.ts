@@ -25,14 +25,15 @@ import { closedError } from "../errors.ts"
 import { oldestOf, type Unsettled, unsettledOf } from "../messages/deliveryLog.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import { type CheckedOptions, runBatchesRules, runRules, runTransactionsRules } from "../optionRules.ts"
+import type { Ordering } from "../order/laneName.ts"
+import { OrderedSource } from "../order/orderedSource.ts"
 import type { ConsumerSession } from "../session/interfaces.ts"
 import type { Settlement } from "../settlement.ts"
 import type { Selection } from "../topics.ts"
-import type { ReceiveTraps } from "../warnings/traps.ts"
 import { batchJobs } from "./batchLoop.ts"
 import type { GroupDeps } from "./groupLoop.ts"
 import { InHandler, isInHandler } from "./inHandler.ts"
-import { messageJobs, type Ordering } from "./messageLoop.ts"
+import { messageJobs } from "./messageLoop.ts"
 import { RunningMessages } from "./runningMessages.ts"
 import { transactionJobs } from "./transactionLoop.ts"
 import { type Jobs, type Loop, type PoolSettings, type Work, WorkerPool } from "./workerPool.ts"
@@ -50,13 +51,18 @@ interface Deps<A> {
   readonly queue: MessageQueue
   readonly internals: Internals
   readonly letters: LetterWriter | undefined
-  readonly traps: ReceiveTraps
-  readonly maxReceiveBytes: number
   /** The services that the consumer was made with. */
   readonly context: Context.Context<never>
 }
 
 interface LoopSettings extends Pick<PoolSettings, "concurrency" | "drainMillis" | "graceMillis" | "handOverMillis"> {
+  readonly ordering: Ordering
+  readonly keepsBatches?: boolean
+}
+
+interface PoolOptions {
+  readonly concurrency: number
+  readonly drainTimeout: Duration.Duration
   readonly ordering?: Ordering | undefined
 }
 
@@ -67,17 +73,22 @@ export class Runs<A> {
   private readonly isPersistent: boolean
   /** The names of the topics, or the pattern. */
   private readonly names: ReadonlyArray<string>
+  private readonly hasSeveralTopics: boolean
+  /** Only where the broker keeps a key's order is there one to keep. */
+  private readonly defaultOrdering: Ordering
   private readonly deps: Deps<A>
   /** The running loops, each with the name of its call. */
   private readonly loops = new Map<Loop, string>()
   private readonly gathering = Semaphore.makeUnsafe(1)
   private isClosing = false
 
-  constructor(options: CheckedOptions, { codecs, isPersistent, name }: Selection<unknown>, deps: Deps<A>) {
+  constructor(options: CheckedOptions, { codecs, hasSeveral, isPersistent, name }: Selection<unknown>, deps: Deps<A>) {
     this.options = options
     this.topic = name
     this.isPersistent = isPersistent
     this.names = [...codecs.keys()]
+    this.hasSeveralTopics = hasSeveral || deps.letters?.retryTopic !== undefined
+    this.defaultOrdering = options.type === "shared" || options.keyShared?.allowOutOfOrder === true ? "none" : "key"
     this.deps = deps
   }
 
@@ -116,19 +127,17 @@ export class Runs<A> {
   readonly run: Consumer<A>["run"] = (handler, given) =>
     Effect.flatMap(
       this.check("run", handler, runRules, given),
-      ({ ordering, ...options }) => {
-        const { traps } = this.deps
-        if (ordering === undefined && options.concurrency > 1) traps.onUnorderedRun("run")
-        return this.start("run", { ...poolOf(options), ordering }, (deps) =>
-          messageJobs({ ...deps, traps }, handler, ordering ?? "none", given?.onFailure))
-      }
+      (options) => this.start("run", this.poolOf(options), (deps) => messageJobs(deps, handler, given?.onFailure))
     )
 
   readonly runBatches: Consumer<A>["runBatches"] = (handler, given) =>
     Effect.flatMap(this.check("runBatches", handler, runBatchesRules, given), (options) => {
       const limits = this.limitsOf(options)
-      if (options.concurrency > 1) this.deps.traps.onUnorderedRun("runBatches")
-      return this.start("runBatches", poolOf(options), (deps) => batchJobs(deps, handler, limits, given?.onFailure))
+      return this.start(
+        "runBatches",
+        this.poolOf(options),
+        (deps) => batchJobs(deps, handler, limits, given?.onFailure)
+      )
     })
 
   readonly runTransactions = (settlement: Settlement): Consumer<A>["runTransactions"] => (handler, given) =>
@@ -141,11 +150,11 @@ export class Runs<A> {
       const kinds = new Set(names.map((name) => TopicName.isScalable(name.replace(/^\^/, ""))))
       if (kinds.size > 1) return this.invalid("runTransactions", bothKinds)
       const limits = this.limitsOf(options)
-      if (options.concurrency > 1) this.deps.traps.onUnorderedRun("runTransactions")
+      const { concurrency, ordering = this.defaultOrdering } = options
       const own = {
         batchIndexAck,
         internals,
-        keepsOrder: options.concurrency === 1,
+        keepsOrder: concurrency === 1 || ordering !== "none",
         scalable: kinds.has(true),
         settlement,
         timeoutMillis: Duration.toMillis(options.timeout),
@@ -154,7 +163,14 @@ export class Runs<A> {
       return this.start(
         "runTransactions",
         // A shutdown aborts open transactions at once, but waits for a commit that has begun.
-        { concurrency: options.concurrency, drainMillis: 0, graceMillis: Infinity, handOverMillis: own.timeoutMillis },
+        {
+          concurrency,
+          ordering,
+          keepsBatches: !batchIndexAck,
+          drainMillis: 0,
+          graceMillis: Infinity,
+          handOverMillis: own.timeoutMillis
+        },
         (deps) => transactionJobs({ ...deps, ...own }, handler, limits)
       )
     })
@@ -167,6 +183,10 @@ export class Runs<A> {
       return this.invalid(operation, message)
     }
     return O.check(rules, given, { operation, topic: this.topic, warned: this.deps.internals.warned })
+  }
+
+  private poolOf({ concurrency, drainTimeout, ordering = this.defaultOrdering }: PoolOptions): LoopSettings {
+    return { concurrency, ordering, drainMillis: Math.max(0, Duration.toMillis(drainTimeout)), graceMillis }
   }
 
   private limitsOf(options: Parameters<typeof limitsOf>[0]): Limits {
@@ -188,10 +208,17 @@ export class Runs<A> {
 
   private start<J, R>(
     operation: string,
-    { ordering = "none", ...pool }: LoopSettings,
+    { keepsBatches = false, ordering, ...pool }: LoopSettings,
     jobsOf: (deps: GroupDeps<A>) => Jobs<J, R>
   ): Work<R> {
-    const { deps, deps: { clock, internals, messageDelivery }, options, running, topic } = this
+    const {
+      deps,
+      deps: { clock, internals, messageDelivery: { holds, plain }, queue },
+      hasSeveralTopics,
+      options,
+      running,
+      topic
+    } = this
     return Effect.withFiber((fiber) => {
       if (fiber.getRef(CurrentTransaction) !== undefined) {
         return Effect.fail(
@@ -199,8 +226,12 @@ export class Runs<A> {
         )
       }
       const turn = new Turn(fiber.getRef(Scheduler.Scheduler).makeDispatcher())
+      const order = ordering === "none"
+        ? undefined
+        : new OrderedSource({ hasSeveralTopics, keepsBatches, ordering }, { holds, plain, queue })
       const jobs = jobsOf({
         ...deps,
+        order,
         tracing: options.tracing ?? internals.tracing
           ? { subscription: options.subscription, serviceUrl: () => internals.clusters.link.cluster.serviceUrl }
           : undefined,
@@ -209,13 +240,7 @@ export class Runs<A> {
         gathering: this.gathering,
         turn
       })
-      const loop = new WorkerPool(jobs, {
-        ...pool,
-        maxWaiting: messageDelivery.most,
-        maxWaitingBytes: deps.maxReceiveBytes || Infinity,
-        ending: internals.ending,
-        turn
-      })
+      const loop = new WorkerPool(jobs, { ...pool, ending: internals.ending, order, turn })
       const keepsOrder = ordering !== "none" || (pool.concurrency === 1 && options.type !== "shared")
       // A handler that waits for its new loop would otherwise wait for itself.
       const waits = keepsOrder && !isInHandler(fiber)
@@ -236,7 +261,3 @@ export class Runs<A> {
     })
   }
 }
-
-const poolOf = (
-  { concurrency, drainTimeout }: { readonly concurrency: number; readonly drainTimeout: Duration.Duration }
-): LoopSettings => ({ concurrency, drainMillis: Math.max(0, Duration.toMillis(drainTimeout)), graceMillis })

@@ -12,11 +12,11 @@ import * as Result from "effect/Result"
 import type { Envelope, Message } from "../../Message.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import type { Limits } from "../delivery/gather.ts"
-import { raise } from "../messages/deliveredEntry.ts"
-import { Event } from "../messages/messageState.ts"
+import { raise, stateOf } from "../messages/deliveredEntry.ts"
+import { Event, State } from "../messages/messageState.ts"
 import type { RunOptions } from "../options.ts"
 import { inFailedSpan } from "../tracing.ts"
-import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold } from "./groupLoop.ts"
+import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold, inTurn } from "./groupLoop.ts"
 import { failedOn, HandlerCalls, loggable } from "./handlerCalls.ts"
 import { Suspects } from "./suspects.ts"
 import type { Jobs } from "./workerPool.ts"
@@ -27,7 +27,7 @@ export const batchJobs = <A, E, R>(
   limits: Limits,
   onFailure: RunOptions<A, E>["onFailure"]
 ): Jobs<GroupJob<A>, R> => {
-  const { letters, messageDelivery } = deps
+  const { letters, messageDelivery, messageDelivery: { holds } } = deps
   const calls = new HandlerCalls(deps, onFailure)
   const suspects = new Suspects()
   // At `maxRedeliverCount`, any failure of a message's group would dead-letter it, even an outage or an ack timeout.
@@ -36,11 +36,17 @@ export const batchJobs = <A, E, R>(
   /** Calls the handler once with a group of messages. If it fails, returns the messages that must be retried in two halves. */
   const attempt = Effect.fnUntraced(function*(held: Group<A>): Effect.fn.Return<Group<A>, never, R> {
     yield* calls.pause
-    const messages = hold(deps, held).filter(messageDelivery.deliver)
+    const messages = inTurn(deps, hold(deps, held)).filter(messageDelivery.deliver)
     if (messages.length === 0) return []
     const exit = yield* Effect.exit(calls.traced(messages, calls.call(handler, messages)))
     if (Exit.isSuccess(exit)) {
-      for (const { batchIndex, received } of messages) received.ack(batchIndex, Event.handled)
+      const late = messages.filter((message) => holds.isPast(message))
+      // The messages behind one that the handler has nacked are handled again after it.
+      const isCurrent = (message: Envelope) => stateOf(message) !== State.nacked && !holds.isPast(message)
+      const handled = messages.every(isCurrent)
+        ? messages
+        : [...inTurn(deps, messages.filter(isCurrent)), ...late]
+      for (const { batchIndex, received } of handled) received.ack(batchIndex, Event.handled)
       return []
     }
     const { cause } = exit
@@ -49,7 +55,7 @@ export const batchJobs = <A, E, R>(
     const open = new Set(hold(deps, messages))
     // Nack the messages that the failed handler left in an open transaction or a dead letter write. If that transaction or
     // write fails too, nothing else would redeliver them.
-    for (const message of messages) if (!open.has(message)) raise(message, Event.nack)
+    for (const message of messages) if (!open.has(message) && !holds.isPast(message)) raise(message, Event.nack)
     if (open.size === 0) {
       const line = logWarning("handler_failed", messages[0].topic, failedOn(messages), loggable(cause, messages))
       yield* calls.report(messages, cause, line)

@@ -7,15 +7,13 @@ import type * as Semaphore from "effect/Semaphore"
 import type { Message } from "../../Message.ts"
 import { gather, type Rules } from "../delivery/gather.ts"
 import { raise, stateOf } from "../messages/deliveredEntry.ts"
-import type { MessageQueue } from "../messages/messageQueue.ts"
 import { Event, State } from "../messages/messageState.ts"
-import { HandlerCalls, type LoopDeps } from "./handlerCalls.ts"
+import { HandlerCalls, type LoopDeps, start } from "./handlerCalls.ts"
 import type { Jobs, Work } from "./workerPool.ts"
 
 export type Group<A> = ReadonlyArray<Message<A>>
 
 export interface GroupDeps<A> extends LoopDeps<A> {
-  readonly queue: MessageQueue
   /** Lets only one `runTransactions` call collect messages at a time, so that two calls don't each get a part of one batch. */
   readonly gathering: Semaphore.Semaphore
 }
@@ -38,26 +36,39 @@ export const groupJobs = <A, R>(
   rules: Omit<Rules, "waitsForFirst">,
   handle: (messages: Group<A>) => Work<R>
 ): Jobs<GroupJob<A>, R> => {
-  const { queue, messageDelivery, running } = deps
+  const { gathering, messageDelivery, messageDelivery: { holds }, order, running } = deps
+  const gathered = gather(
+    messageDelivery,
+    order ?? messageDelivery.plain,
+    { ...rules, waitsForFirst: true, lock: rules.keepsBatches === true ? gathering : undefined },
+    // Messages that have waited take turns with new ones.
+    (messages): GroupJob<A> => ({
+      gathered: holds.size === 0 ? messages : messages.sort(byArrival),
+      started: undefined
+    })
+  )
   return {
-    next: gather(
-      messageDelivery,
-      queue,
-      { ...rules, waitsForFirst: true, lock: rules.keepsBatches === true ? deps.gathering : undefined },
-      (gathered) => ({ gathered, started: undefined })
-    ),
+    next: order === undefined ? gathered : Effect.suspend(() => {
+      order.beginGroup()
+      return Effect.ensuring(gathered, Effect.sync(() => order.endGroup()))
+    }),
     poll: () => undefined,
-    laneOf: () => undefined,
     messagesOf: ({ gathered }) => gathered,
     handler: (goOn) => (job) => {
       // Leave out messages that were received before a reconnect, because the broker redelivers them. The redelivered message
       // would have to wait for this handler call, and later messages would overtake it.
-      job.started = hold(deps, job.gathered).filter((message) => running.start(message))
+      job.started = hold(deps, job.gathered).filter((message) => start(deps, message))
       return Effect.flatMap(handle(job.started), goOn)
     },
-    end: ({ started = [] }) => messageDelivery.putBack(started.flatMap((message) => running.end(message) ?? [])),
+    end: ({ gathered, started = [] }) => {
+      const copies = started.flatMap((message) => running.end(message) ?? [])
+      if (order !== undefined) { for (const message of gathered) holds.release(message) }
+      messageDelivery.putBack(copies)
+    },
     onInterrupted: ({ started = [] }) => {
-      for (const message of started) if (stateOf(message) === State.delivered) raise(message, Event.nack)
+      if (order === undefined) {
+        for (const message of started) if (stateOf(message) === State.delivered) raise(message, Event.nack)
+      }
       messageDelivery.putBack(started)
     },
     onCrashed: ({ gathered, started = [] }, cause) => {
@@ -68,9 +79,17 @@ export const groupJobs = <A, R>(
   }
 }
 
+const byArrival = (a: Message<unknown>, b: Message<unknown>): number =>
+  a.received.takenAs - b.received.takenAs || a.batchIndex - b.batchIndex
+
+/** Those of these messages that no earlier message of their key holds up. The others leave the group, and wait. */
+export const inTurn = <A>({ messageDelivery, order }: LoopDeps<A>, messages: Group<A>): Group<A> =>
+  order === undefined ? messages : messageDelivery.holds.inTurn(messages)
+
 /** Suspends the ack timeout of messages that wait for another handler call. Returns those that still have to be handled. */
 export const hold = <A>({ messageDelivery }: LoopDeps<A>, messages: Group<A>): Group<A> =>
   messages.filter((message) => {
+    if (messageDelivery.holds.isPast(message)) return false
     raise(message, Event.hold)
     return stateOf(message) === State.held && !messageDelivery.redeliverIfSpent(message)
   })

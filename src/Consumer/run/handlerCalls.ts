@@ -20,12 +20,15 @@ import { stateOf } from "../messages/deliveredEntry.ts"
 import { Event, State } from "../messages/messageState.ts"
 import { payloadsOf } from "../messages/payloadHead.ts"
 import type { FailureAction, RunOptions } from "../options.ts"
+import type { OrderedSource } from "../order/orderedSource.ts"
 import { inFailedSpan, type TraceContext, traceGroup } from "../tracing.ts"
 import type { RunningMessages } from "./runningMessages.ts"
 
 /** The parts of a consumer that `run`, `runBatches` and `runTransactions` use. */
 export interface LoopDeps<A> {
   readonly messageDelivery: MessageDelivery<A>
+  /** Undefined for `ordering: "none"`. */
+  readonly order: OrderedSource | undefined
   readonly running: RunningMessages<A>
   readonly letters: LetterWriter | undefined
   /** The attributes for handler spans. Undefined without tracing. */
@@ -33,6 +36,13 @@ export interface LoopDeps<A> {
   /** The monotonic time in milliseconds. */
   readonly now: () => number
   readonly turn: Turn
+}
+
+/** Registers a message as running. Returns false for a redelivered copy that waits for the handler of an earlier delivery. */
+export const start = <A>({ messageDelivery, running }: LoopDeps<A>, message: Message<A>): boolean => {
+  if (running.start(message)) return true
+  messageDelivery.holds.forget(message)
+  return false
 }
 
 /** The action that `onFailure` has chosen, or the defect that kept it from choosing. */
@@ -104,13 +114,6 @@ export class HandlerCalls<A, E> {
     return this.unfit(action) === undefined && letters!.isFinal(message, action)
   }
 
-  /** Whether a failed message, once settled, comes again: by a redelivery or from the retry topic. */
-  isRetried(message: Envelope, choice: Choice): boolean {
-    const state = stateOf(message)
-    return (state === State.nacked && message.received.session.settings.isPersistent) ||
-      (state === State.deadLetteringDetached && isForRetryTopic(message, actionOf(choice), this.deps.letters))
-  }
-
   /** Settles a message whose handler has failed, and reports it. */
   fail(message: Message<A>, cause: Cause.Cause<E>): Effect.Effect<void> {
     return this.failAll([[message, this.choose(message, cause)]], cause)
@@ -130,7 +133,7 @@ export class HandlerCalls<A, E> {
       return this.reportBug(messages, bug.failure, isBypassed ? bypassText : "")
     }
     const wrong = wrongs.find((it) => it !== undefined)
-    const fate = describeOutcome(choices[0][0], actionOf(choices[0][1]), this.deps.letters)
+    const fate = describeOutcome(choices[0][0], actionOf(choices[0][1]), this.deps)
     const isExpected = this.onFailure !== undefined && wrong === undefined
     const line = Effect.suspend(() => {
       const error = new LoggedError(Cause.squash(cause), messages.flatMap(payloadsOf))
@@ -220,7 +223,11 @@ const isForRetryTopic = (message: Envelope, action: FailureAction, letters: Lett
   typeof action === "object" && letters?.unfit(action) === undefined && !letters!.isFinal(message, action)
 
 /** Describes, for the log, what has happened to a failed message. */
-const describeOutcome = (message: Envelope, action: FailureAction, letters: LetterWriter | undefined): string => {
+const describeOutcome = <A>(
+  message: Envelope,
+  action: FailureAction,
+  { letters, messageDelivery }: LoopDeps<A>
+): string => {
   switch (stateOf(message)) {
     case State.void:
       return message.received.isOfEarlierCluster
@@ -233,6 +240,11 @@ const describeOutcome = (message: Envelope, action: FailureAction, letters: Lett
     default:
       // A nack does nothing to an incomplete message. Whether it comes again depends on why its stream has failed.
       if (message.received.streamed?.isLost === true) return "its stream has broken off"
+      if (message.received.isRetriedHere(message.batchIndex) && !message.received.isGivenUp(message.batchIndex)) {
+        return `it will be tried again${
+          messageDelivery.holds.holdsUp(message) ? ", and later messages wait for it" : ""
+        }`
+      }
       return `it ${fateOn(message.received.session.settings)}`
   }
 }

@@ -1,6 +1,6 @@
 /**
- * A handler's pause before its next attempt. A shutdown doesn't wait for one that would outlast it, and no attempt follows for
- * a message that the consumer has given up.
+ * A handler's pause before its next attempt. In an ordered loop the handler ends, and the loop calls it again. Otherwise the handler
+ * sleeps: a shutdown doesn't wait for a pause that would outlast it, and no attempt follows for a message that the consumer has given up.
  */
 import * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
@@ -23,12 +23,21 @@ const lookMillis = 1000
 
 const isGivenUp = ({ batchIndex, received }: Envelope): boolean => received.isGivenUp(batchIndex)
 
+/** A message that its handler has settled, or that the broker redelivers, has no next attempt in its lane. */
+const canWaitInLane = (message: Envelope): boolean =>
+  message.received.isRetriedHere(message.batchIndex) &&
+  (stateOf(message) === State.delivered || stateOf(message) === State.held)
+
 /**
  * Succeeds if the next attempt may follow. Otherwise it ends the handler without a failure, because `onFailure` could drop or dead-letter a
  * message that has retries left. The rest of a group goes back to the receiver queue.
  */
 export const retryPause = Effect.fnUntraced(function*(millis: number, messages: ReadonlyArray<Envelope>) {
   const { drainEnd, giveUp } = yield* CurrentWorker
+  if (messages.every(canWaitInLane)) {
+    for (const message of messages) message.received.session.holds.pauseAfterRelease(message, millis)
+    return yield* giveUp
+  }
   const end = monotonicMillis(yield* Clock.Clock) + millis
   yield* Effect.raceAllFirst([
     Effect.sleep(millis),

@@ -42,7 +42,9 @@ export class RunningMessages<A> implements MessageHolder {
   }
 
   private twinOf(message: Envelope): Envelope | undefined {
-    const twin = this.find(messageKeyOf(message)).findLast((other) => stateOf(other) !== State.void)
+    // An attempt from memory has the entry of the attempt that has timed out.
+    const twin = this.find(messageKeyOf(message))
+      .findLast((other) => stateOf(other) !== State.void && other.received !== message.received)
     return twin === undefined || isLate(twin) || isLate(this.parked.get(twin)) ? undefined : twin
   }
 }

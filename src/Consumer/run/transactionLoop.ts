@@ -17,7 +17,7 @@ import { type DeliveredEntry, raise, stateOf } from "../messages/deliveredEntry.
 import { Event, State } from "../messages/messageState.ts"
 import type { Settlement } from "../settlement.ts"
 import { inFailedSpan } from "../tracing.ts"
-import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold } from "./groupLoop.ts"
+import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold, inTurn } from "./groupLoop.ts"
 import { HandlerCalls, loggable, reportError } from "./handlerCalls.ts"
 import { InputOrder } from "./inputOrder.ts"
 import { Suspects } from "./suspects.ts"
@@ -26,7 +26,7 @@ import type { Jobs } from "./workerPool.ts"
 export interface Deps<A> extends GroupDeps<A>, Settings {
   readonly topic: string
   readonly batchIndexAck: boolean
-  /** Whether one handler runs at a time, so that the output has the input's order. */
+  /** Whether the output must have the input's order, for all messages or for each key. */
   readonly keepsOrder: boolean
   readonly settlement: Settlement
   readonly internals: Internals
@@ -153,7 +153,12 @@ class TransactionLoop<A, R> {
       const setback = yield* this.attempt(
         tried.filter((message) => !badOnes.has(message)),
         tried.filter((message) => badOnes.has(message)),
-        Effect.suspend(() => this.deps.settlement.ackAll(tried.filter((message) => stateOf(message) !== State.nacked)))
+        Effect.suspend((): Effect.Effect<void, unknown> => {
+          const open = tried.filter((message) => stateOf(message) !== State.nacked)
+          // The work for a message behind one that the handler has nacked must not commit.
+          const isInTurn = open.length === tried.length || inTurn(this.deps, open).length === open.length
+          return isInTurn ? this.deps.settlement.ackAll(open) : Effect.fail(noLongerHeld)
+        })
       )
       if (setback === undefined) return undefined
       const { cause, step } = setback
@@ -247,7 +252,10 @@ class TransactionLoop<A, R> {
   ) {
     const { batchIndexAck, letters, topic } = this.deps
     if (letters !== undefined) yield* letters.awaitNeighbours(group)
-    const messages = hold(this.deps, group).filter((message) => letters?.attachIfInFlight(message) !== true)
+    const messages = inTurn(
+      this.deps,
+      hold(this.deps, group).filter((message) => letters?.attachIfInFlight(message) !== true)
+    )
     if (batchIndexAck) return messages
     const stranded = [...Map.groupBy(messages, ({ received }) => received)]
       .flatMap(([received, own]) => own.length < countUnacknowledged(received) ? own : [])
@@ -261,7 +269,7 @@ class TransactionLoop<A, R> {
       } on will be redelivered with another message of ` +
         "their batch, because a transaction acknowledges a whole batch; batchIndexAck lets them commit alone"
     )
-    return hold(this.deps, messages)
+    return inTurn(this.deps, hold(this.deps, messages))
   })
 
   /** Nacks messages whose handler has failed, and never dead-letters them. */
@@ -296,7 +304,7 @@ class TransactionLoop<A, R> {
 }
 
 const trialPassed = "the trial has passed"
-const noLongerHeld = "a message was settled or outdated before the handler began"
+const noLongerHeld = "a message was settled, outdated or held up before the commit"
 
 const countUnacknowledged = (received: DeliveredEntry): number => {
   let count = 0

@@ -2,8 +2,8 @@
  * The one loop under `run`, `runBatches` and `runTransactions`: workers that take a job, handle it, and take the next.
  * A job is a message or a group of messages. There are as many workers as handlers may run, and no fiber per job.
  *
- * One worker at a time takes, so jobs are taken in the consumer's order, and `HandlerOrder` says which may start. At
- * shutdown nothing more is taken, running handlers get time to finish, and the other jobs go back to the queue.
+ * One worker at a time takes, so jobs start in the order in which their source gives them. At shutdown nothing more is
+ * taken, running handlers get time to finish, and the other messages go back to the queue.
  *
  * A handler is the application's code, and may do what its type forbids. A worker that it takes down is replaced.
  */
@@ -20,8 +20,7 @@ import type { Envelope } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { Taking } from "../delivery/delivery.ts"
 import type { Turn } from "../delivery/turn.ts"
-import type { MessageQueue } from "../messages/messageQueue.ts"
-import { HandlerOrder, type Scale } from "./handlerOrder.ts"
+import type { OrderedSource } from "../order/orderedSource.ts"
 import { CurrentWorker } from "./retryPause.ts"
 
 /**
@@ -35,10 +34,6 @@ export interface Jobs<J, R> {
   readonly next: Taking<J>
   /** Returns the next message or group of messages to handle, if one is available without waiting. */
   readonly poll: () => J | undefined
-  readonly laneOf: (job: J) => string | undefined
-  readonly scale?: Scale<J> | undefined
-  /** Set if the lanes are partitions. Idle workers then skip the queued messages of busy partitions, however many they are. */
-  readonly partitions?: Pick<MessageQueue, "onArrival" | "skipTo"> | undefined
   readonly messagesOf: (job: J) => ReadonlyArray<Envelope>
   /**
    * Builds the function with which a worker handles and settles a job. That function must end by calling `goOn`, which
@@ -56,9 +51,8 @@ export interface Jobs<J, R> {
 
 export interface PoolSettings {
   readonly concurrency: number
-  /** The most jobs that may wait for an earlier job of their key or partition. */
-  readonly maxWaiting: number
-  readonly maxWaitingBytes?: number | undefined
+  /** Undefined for `ordering: "none"`. */
+  readonly order: OrderedSource | undefined
   /** How long running handlers may continue at shutdown before they are interrupted. */
   readonly drainMillis: number
   /** How long a closing consumer waits for the handlers after it has interrupted them. */
@@ -83,14 +77,14 @@ export interface Loop {
 /** Holds the job that a worker is handling, so that the job can still be settled if the worker's fiber crashes. */
 interface Slot<J> {
   job: J | undefined
-  /** Whether the handler has ended the worker's fiber with `giveUp`. */
+  /** Whether the worker's fiber is interrupted only to end this job. */
   hasGivenUp: boolean
+  fiber?: Fiber.Fiber<unknown, unknown>
 }
 
 export class WorkerPool<J, R> implements Loop {
   private readonly jobs: Jobs<J, R>
   private readonly settings: PoolSettings
-  private readonly order: HandlerOrder<J>
   private readonly slots: Array<Slot<J>> = []
   private readonly idle = new Fifo<Completion>()
   private readonly stopped = new Completion()
@@ -99,13 +93,15 @@ export class WorkerPool<J, R> implements Loop {
   /** Why the pool has stopped taking jobs. Undefined while it runs. */
   private end: Exit.Exit<void, PulsarError> | undefined
   private taker: Fiber.Fiber<unknown, unknown> | undefined
+  /** The job that was taken, until a worker starts it. */
+  private ready: J | undefined
+  private leaveOrder: (() => void) | undefined
   private hasBegun = false
   private isWakeScheduled = false
 
   constructor(jobs: Jobs<J, R>, settings: PoolSettings) {
     this.jobs = jobs
     this.settings = settings
-    this.order = new HandlerOrder(jobs.laneOf, settings.maxWaiting, jobs.scale, settings.maxWaitingBytes)
     this.take = Effect.matchCause(jobs.next, {
       onSuccess: (job) => this.admit(job),
       onFailure: (cause) => {
@@ -128,13 +124,11 @@ export class WorkerPool<J, R> implements Loop {
   private readonly take: Effect.Effect<void>
 
   private get mayTake(): boolean {
-    const { jobs, order } = this
-    if (this.end !== undefined || this.taker !== undefined || order.hasReady) return false
-    return order.wantsMore || jobs.partitions?.skipTo(order.isFree) === true
+    return this.end === undefined && this.taker === undefined && this.ready === undefined
   }
 
   private admit(job: J): void {
-    if (this.end === undefined) this.order.add(job)
+    if (this.end === undefined) this.ready = job
     else this.jobs.putBack([job])
   }
 
@@ -150,8 +144,10 @@ export class WorkerPool<J, R> implements Loop {
 
   private stopTaking(): void {
     this.end ??= Exit.void
-    this.jobs.partitions?.onArrival.delete(this.scheduleWake)
-    this.jobs.putBack(this.order.clear())
+    const { leaveOrder, ready } = this
+    this.leaveOrder = this.ready = undefined
+    leaveOrder?.()
+    if (ready !== undefined) this.jobs.putBack([ready])
     this.wakeAll()
     this.taker?.interruptUnsafe()
     this.stopped.resolve(Effect.void)
@@ -176,7 +172,7 @@ export class WorkerPool<J, R> implements Loop {
   }
 
   private get hasWork(): boolean {
-    return this.order.hasReady || this.mayTake
+    return this.ready !== undefined || this.mayTake
   }
 
   private readonly wakeWhileWork = (): void => {
@@ -200,7 +196,6 @@ export class WorkerPool<J, R> implements Loop {
 
   private release(slot: Slot<J>): void {
     this.jobs.end(slot.job!)
-    this.order.done(slot.job!)
     slot.job = undefined
     this.scheduleWake()
   }
@@ -210,15 +205,16 @@ export class WorkerPool<J, R> implements Loop {
    * set in one synchronous step.
    */
   private work(slot: Slot<J>): Work<R> {
-    const { jobs, order, settings: { turn } } = this
+    const { jobs, settings: { turn } } = this
     return Effect.withFiber((fiber) => {
+      slot.fiber = fiber
       const handle = jobs.handler(() => {
         this.release(slot)
         return next()
       })
       const next = (): Work<R> => {
         if (turn.isOver) return Effect.flatMap(Effect.yieldNow, next)
-        while (this.mayTake) {
+        if (this.mayTake) {
           const job = jobs.poll()
           if (job === undefined) {
             this.taker = fiber
@@ -226,12 +222,11 @@ export class WorkerPool<J, R> implements Loop {
           }
           this.admit(job)
         }
-        const job = slot.job = order.start()
+        const job = slot.job = this.ready
         if (job === undefined) {
-          const { end } = this
-          const mayGetWork = end === undefined || (Exit.isSuccess(end) && !order.isIdle)
-          return mayGetWork ? Effect.flatMap(this.waitForWork(), next) : Effect.sync(() => this.wakeAll())
+          return this.end === undefined ? Effect.flatMap(this.waitForWork(), next) : Effect.sync(() => this.wakeAll())
         }
+        this.ready = undefined
         this.scheduleWake()
         return handle(job)
       }
@@ -254,6 +249,14 @@ export class WorkerPool<J, R> implements Loop {
           })
       )
     })
+  }
+
+  private readonly stopHandlers = (isNeedless: (messages: ReadonlyArray<Envelope>) => boolean): void => {
+    for (const slot of this.slots) {
+      if (slot.job === undefined || !isNeedless(this.jobs.messagesOf(slot.job))) continue
+      slot.hasGivenUp = true
+      slot.fiber!.interruptUnsafe()
+    }
   }
 
   /**
@@ -287,7 +290,7 @@ export class WorkerPool<J, R> implements Loop {
     Effect.gen({ self: this }, function*() {
       const { concurrency, drainMillis, ending, graceMillis } = this.settings
       this.hasBegun = true
-      this.jobs.partitions?.onArrival.add(this.scheduleWake)
+      this.leaveOrder = this.settings.order?.join(this.stopHandlers)
       const workers: Array<Fiber.Fiber<void>> = []
       for (let i = 0; i < concurrency; i++) {
         this.slots.push({ job: undefined, hasGivenUp: false })

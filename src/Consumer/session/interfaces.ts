@@ -9,13 +9,14 @@ import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
 import type { Asker } from "../../Client/inquiry/temporarySubscription.ts"
 import type { ConsumerView } from "../../Client/observing/inspectorViews.ts"
 import type { SessionState } from "../../Client/sessions/sessionState.ts"
-import type { Delivery, Envelope } from "../../Message.ts"
+import type { Delivery, Envelope, Message } from "../../Message.ts"
 import type { EntryId, MessageId } from "../../MessageId.ts"
 import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { OpenTransaction } from "../../Transaction/openTransaction.ts"
 import type { PermitAccount } from "../consumer.ts"
 import type { DeliveredEntry, Receipt, Session } from "../messages/deliveredEntry.ts"
+import type { Undecoded } from "../messages/messageQueue.ts"
 import type { PublishTime, TopicPosition } from "../position.ts"
 import type { Settings } from "../settings.ts"
 import type { ReaderHooks } from "./position/readerHooks.ts"
@@ -29,6 +30,11 @@ export interface ConsumerSession extends Omit<Session, "chunks">, Lifetime, Obse
   readonly end: TopicEnd
   /** A reader's own part of the position. A consumer has none, and neither has a non-persistent topic. */
   readonly reader: ReaderHooks | undefined
+  /**
+   * Gets from the broker what another attempt at a message lacks: a transferred payload, or a schema that was unavailable. Undefined
+   * if nothing is lacking. The effect gives undefined if the payload can't be read.
+   */
+  renew(message: Message<never>): Effect.Effect<Message<never> | undefined> | undefined
 }
 
 /** For the code that opens, supervises and closes a session. */
@@ -77,7 +83,8 @@ export interface Settling {
   declineId(id: MessageId): void
   acknowledgeIn(transaction: OpenTransaction, message: Envelope | MessageId, returns: AbortedMessages): AckWait | void
   flushAcks(): void
-  redeliverAll(): void
+  /** With `isAttempt`, it raises the redelivery count of the messages that the application has. */
+  redeliverAll(isAttempt?: boolean): void
   redeliverAfter(millis: number): void
 }
 
@@ -95,6 +102,7 @@ export type Share = Pick<Settings, "receiverQueueSize" | "maxReceiveBytes">
 
 /** Controls how many messages the broker sends, and whether they enter the receiver queue. `SessionBuffer` describes each member. */
 export interface Flow {
+  readonly isSeeking: boolean
   readonly permits: {
     raise(
       event: { readonly _tag: "Paused" | "Resumed" } | { readonly _tag: "Receivers"; readonly change: 1 | -1 }
@@ -106,6 +114,8 @@ export interface Flow {
   readonly isEmpty: boolean
   readonly countWithheld: number
   setAside(): void
+  setAsideAgain(messages: ReadonlyArray<Undecoded>): void
+  dropQueue(): void
   withhold(): void
   restoreSetAside(): void
 }

@@ -7,20 +7,24 @@ import type * as Scope from "effect/Scope"
 import { progressOf } from "../../Chunking/progress.ts"
 import type { ConsumerView } from "../../Client/observing/inspectorViews.ts"
 import { SessionState } from "../../Client/sessions/sessionState.ts"
+import { isTransferred } from "../../internal/bytes.ts"
 import type { RunFork } from "../../internal/runFork.ts"
+import type { Message } from "../../Message.ts"
 import type { CompressionError } from "../../Protocol/compression.ts"
 import { CommandType } from "../../Protocol/frame.ts"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
 import type { PermitAccount } from "../consumer.ts"
 import { closedError } from "../errors.ts"
-import { allOf, type DeliveredEntry, type EntryMessage } from "../messages/deliveredEntry.ts"
+import { allOf, type DeliveredEntry, type EntryMessage, type Holding } from "../messages/deliveredEntry.ts"
 import { DeliveryList, type DeliveryLog } from "../messages/deliveryLog.ts"
 import type { Settings } from "../settings.ts"
 import { ReceiveStats } from "../stats.ts"
+import { Timers } from "../timers.ts"
 import { AckSender } from "./acknowledging/ackSender.ts"
 import { BrokerEvents } from "./brokerEvents.ts"
 import { ChunkReceiver } from "./chunks/chunkReceiver.ts"
+import { readAgain } from "./chunks/readAgain.ts"
 import { SharedChunks } from "./chunks/sharedChunks.ts"
 import { SlowMessages } from "./chunks/slowMessages.ts"
 import { StoredChunks } from "./chunks/storedChunks.ts"
@@ -42,7 +46,6 @@ import { Acknowledgements } from "./settling/acknowledgements.ts"
 import { TransactionAcks } from "./settling/transactionAcks.ts"
 import { Subscribing } from "./subscribing.ts"
 import { Subscription } from "./subscription.ts"
-import { Timers } from "./timers.ts"
 import type { SessionWatch } from "./watch/interface.ts"
 import { Watch } from "./watch/watch.ts"
 
@@ -72,6 +75,7 @@ class WiredSession implements ConsumerSession {
   readonly schemas: WriterSchemas
   readonly flow: SessionBuffer
   readonly delivered: DeliveryList
+  readonly holds: Holding
   readonly redelivery: Redelivery
   readonly chunks: ChunkReceiver
   readonly acks: Acknowledgements
@@ -86,10 +90,12 @@ class WiredSession implements ConsumerSession {
   private readonly shared: SharedChunks | undefined
   private readonly entryReader: EntryReader
   private readonly epochs: Epochs
+  private readonly stored: StoredChunks
 
   // Each component gets the earlier ones that it uses, and a function for each call to a later one.
   constructor(settings: Settings, deps: Deps) {
     const { clock, log, nextConsumerId, queue, runFork } = this.consumer = deps
+    this.holds = deps.holds
     const { consumerId } = this.settings = settings
     const timers = this.timers = new Timers(clock, runFork)
     const reader = this.reader = deps.readerOf(this)
@@ -132,9 +138,10 @@ class WiredSession implements ConsumerSession {
       noteRunningStreams: () => this.chunks.streamed?.noteRunning(),
       resubscribeBetweenMessages: () => this.epochs.resubscribeBetweenMessages(),
       onRedelivery,
+      session: this,
       onRequested: (entries, isRestart) => watch.onRedeliveryRequested(entries, isRestart)
     })
-    const stored = new StoredChunks(core, {
+    const stored = this.stored = new StoredChunks(core, {
       decrypt: (entry) => this.entryReader.decryption.decryptApart(entry)
     })
     this.chunks = new ChunkReceiver(core, {
@@ -220,7 +227,10 @@ class WiredSession implements ConsumerSession {
         return "received" in message ? own.noteMessage(message) : own.noteId(message)
       },
       flushAcks: ackSender.flush,
-      redeliverAll: () => epochs.redeliverAll(),
+      redeliverAll: (isAttempt) => {
+        if (isAttempt === true) redelivery.countDelivered()
+        epochs.redeliverAll()
+      },
       redeliverAfter: (millis) => epochs.redeliverAfter(millis)
     }
   }
@@ -272,11 +282,18 @@ class WiredSession implements ConsumerSession {
     this.flow.permits.giveBack(permits, heldBytes)
   }
 
-  onWaiting(received: DeliveredEntry, bytes: number): void {
-    this.flow.permits.countWaiting(bytes)
-    if (received.chunk === undefined) return
-    if (bytes > 0) this.consumer.memory.hold(received, bytes)
-    else this.consumer.memory.free(received)
+  get canReadAgain(): boolean {
+    return this.stored.isAvailable
+  }
+
+  renew(message: Message<never>): Effect.Effect<Message<never> | undefined> | undefined {
+    const payload = isTransferred(message.payload) ? readAgain(message, this.stored, this.settings) : undefined
+    const schema = this.schemas.askAgain(message.received)
+    return schema === undefined ? payload : Effect.andThen(schema, payload ?? Effect.succeed(message))
+  }
+
+  resubscribe(): void {
+    this.epochs.redeliverAfter(0)
   }
 
   onUnread(received: DeliveredEntry, error: CompressionError): void {

@@ -15,13 +15,14 @@ import type { Emit } from "../../Telemetry.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
 import type { ChunkMemory } from "../messages/chunkMemory.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
+import type { Holds } from "../order/holds.ts"
 import type { Settings } from "../settings.ts"
 import type { ReceiveStats } from "../stats.ts"
+import type { Timers } from "../timers.ts"
 import type { ReceiveTraps } from "../warnings/traps.ts"
 import { Component } from "./component.ts"
 import type { SessionPosition } from "./position/sessionPosition.ts"
 import type { Subscription } from "./subscription.ts"
-import type { Timers } from "./timers.ts"
 
 /** What a consumer gives each of its sessions. */
 export interface ConsumerDeps {
@@ -29,6 +30,7 @@ export interface ConsumerDeps {
   readonly lookup: Lookup
   readonly assembler: ChunkAssembler<MessageMetadata>
   readonly queue: MessageQueue
+  readonly holds: Holds
   readonly memory: ChunkMemory
   readonly traps: ReceiveTraps
   readonly stallCure: StallCure | undefined

@@ -24,9 +24,9 @@ import { type CommandMessage, type MessageIdDataInput, pulsar, type Schema } fro
 import * as Uint64 from "../../Protocol/uint64.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import * as TopicPosition from "../position.ts"
+import type { Timers } from "../timers.ts"
 import { Component } from "./component.ts"
 import type { SessionPosition } from "./position/sessionPosition.ts"
-import type { Timers } from "./timers.ts"
 
 /**
  * Upper bounds in bytes, for fitting a command into a frame: of a message id, a 64-bit word of its ack set, and the rest

@@ -72,8 +72,8 @@ export const watchProgress = Effect.fnUntraced(function*(options: CheckedOptions
     const [next, stall] = Stalls.step(memory, {
       now,
       isPaused: sessions.isPaused,
-      // Without a queue, one message may wait there after an interrupted `receive`.
-      hasQueued: !queue.isEmpty && options.receiverQueueSize > 0,
+      // Without a queue, one message may wait there after an interrupted `receive`. An ordered loop may wait beside a full one.
+      hasQueued: !queue.isEmpty && !queue.isWatched && options.receiverQueueSize > 0,
       hasHandlers: runs.hasHandlers,
       handled: runs.oldestHandled(),
       decoded: oldestOf(messageDelivery.decodings.awaited.map((message) => unsettledOf([message]))),

@@ -11,7 +11,7 @@ import type { BatchView } from "../../Protocol/batchView.ts"
 import * as Uint64 from "../../Protocol/uint64.ts"
 import type { Once, Traps } from "../../Warnings/once.ts"
 import { timeUnitText } from "../../Warnings/timeUnit.ts"
-import type { DeliveredEntry, Session } from "../messages/deliveredEntry.ts"
+import type { DeliveredEntry } from "../messages/deliveredEntry.ts"
 import type { CheckedOptions } from "../optionRules.ts"
 import type { Selection } from "../topics.ts"
 
@@ -37,8 +37,6 @@ export class ReceiveTraps {
   private batches = 0
   /** The broker's version at the latest chunk, which need not be parsed again. */
   private checkedVersion = ""
-  /** For each session: in how many epochs in a row there was a nack, while the mark-delete position stood still. */
-  private readonly rounds = new WeakMap<Session, { epoch: number; mark: EntryId; count: number }>()
 
   constructor(options: CheckedOptions, deps: Deps) {
     this.options = options
@@ -121,30 +119,15 @@ export class ReceiveTraps {
     )
   }
 
-  onRedelivered({ redeliveryCount, topic }: DeliveredEntry): void {
-    if (redeliveryCount < manyRedeliveries || this.options.deadLetter?.maxRedeliverCount !== undefined) return
-    this.onEndless(topic, redeliveryCount, "set deadLetter: { maxRedeliverCount }")
-  }
-
-  /** Exclusive and Failover count no redeliveries. But each one is a new epoch that begins at the same mark. */
-  private countRound({ epoch, session, topic }: DeliveredEntry, mark: EntryId): void {
-    const before = this.rounds.get(session)
-    if (before?.epoch === epoch) return
-    const count = before !== undefined && comparePositions(before.mark, mark) === 0 ? before.count + 1 : 0
-    this.rounds.set(session, { epoch, mark, count })
-    if (count < manyRedeliveries) return
-    this.onEndless(topic, count, `acknowledge it, give it to deadLetter, or use type: "shared" with maxRedeliverCount`)
-  }
-
-  private onEndless(topic: string, redeliveries: number, cure: string): void {
-    if (this.deps.once.isDone("redelivered_without_limit")) return
-    this.deps.once.warn(
+  onRedelivered(topic: string, redeliveryCount: number): void {
+    const { deps: { isReader, once }, options: { deadLetter, subscription } } = this
+    if (redeliveryCount < manyRedeliveries || deadLetter?.maxRedeliverCount !== undefined || isReader) return
+    if (once.isDone("redelivered_without_limit")) return
+    once.warn(
       "redelivered_without_limit",
       topic,
-      `subscription ${this.options.subscription} has got a message ${
-        redeliveries + 1
-      } times, and its redelivery has no ` +
-        `end; ${cure}`
+      `subscription ${subscription} has tried a message ${redeliveryCount} times, and its attempts have no end; ` +
+        "set deadLetter: { maxRedeliverCount }"
     )
   }
 
@@ -202,23 +185,17 @@ export class ReceiveTraps {
   }
 
   /** `mark` is the subscription's mark-delete position at the last subscribe. */
-  onNack(received: DeliveredEntry, mark: EntryId | undefined, isSingleActive: boolean): void {
-    const { chunk, entries, session, topic } = received
+  onNack(received: DeliveredEntry, mark: EntryId | undefined): void {
+    const { entries, session, topic } = received
     const { isReader, once } = this.deps
     if (isReader) return
     if (!session.settings.isPersistent) return this.onNotStored(topic, "a nack")
-    if (mark === undefined) return
-    // An incomplete chunked message has its own warning.
-    if (isSingleActive && chunk?.complete !== false) {
-      this.onUncountedNack(topic)
-      this.countRound(received, mark)
-    }
-    if (!this.options.readCompacted || comparePositions(entries[0], mark) > 0) return
+    if (mark === undefined || !this.options.readCompacted || comparePositions(entries[0], mark) > 0) return
     once.warn(
       "compacted_not_redelivered",
       topic,
       `subscription ${this.options.subscription} has nacked a message that only the compacted topic has, which the broker ` +
-        "may not redeliver; retry inside the handler, or use a dead letter"
+        "may not redeliver; use run with its default ordering, which retries from memory"
     )
   }
 
@@ -232,22 +209,6 @@ export class ReceiveTraps {
     )
   }
 
-  private onUncountedNack(topic: string): void {
-    const { deadLetter, nackBackoff, subscription, type } = this.options
-    const hasRetryTopic = deadLetter?.retryTopic !== undefined
-    const grows = nackBackoff !== undefined && !Duration.equals(nackBackoff.min, nackBackoff.max)
-    if ((!hasRetryTopic && !grows) || this.deps.once.isDone("redeliveries_not_counted")) return
-    this.deps.once.warn(
-      "redeliveries_not_counted",
-      topic,
-      `subscription ${subscription} has nacked a message, and the type "${type}" counts no redeliveries, so ` +
-        (hasRetryTopic
-          ? "its nacks never reach maxRedeliverCount; use reconsumeLater, which onFailure of run can choose, and for " +
-            `undecodable messages onUndecodable: "deadLetter"`
-          : `nackBackoff stays at its min; set type: "shared" or "keyShared", or use nackDelay`)
-    )
-  }
-
   /** Called when a consumer without `batchIndexAck` closes inside a batch. `isReported`: it has told the broker what is done. */
   onCloseInsideBatch(topic: string, serverVersion: string, isReported: boolean): void {
     if (isReported && BrokerVersion.acknowledgesPartsByDefault(serverVersion)) return
@@ -257,30 +218,6 @@ export class ReceiveTraps {
       `subscription ${this.options.subscription} has a consumer that closes inside a batch, so its acknowledged messages ` +
         "may be redelivered too; set batchIndexAck if the broker has " +
         "acknowledgmentAtBatchIndexLevelEnabled, or send smaller batches"
-    )
-  }
-
-  /** Called when a loop begins with a concurrency above 1, and without the option `ordering`. */
-  onUnorderedRun(call: "run" | "runBatches" | "runTransactions"): void {
-    if (this.options.type !== "keyShared") return
-    this.deps.once.warn(
-      "keys_handled_concurrently",
-      this.deps.selection.name,
-      `subscription ${this.options.subscription} is Key_Shared, but ${call} handles messages of one key at the same time; ` +
-        (call === "run"
-          ? `give run ordering: "key", or "none" if their order doesn't matter`
-          : "leave its concurrency at 1, and add consumers instead")
-    )
-  }
-
-  /** Called when `run` has nacked a failed message or sent it to the retry topic, and `ordering` names its key or partition. */
-  onOrderedRetry(topic: string, ordering: string): void {
-    this.deps.once.warn(
-      "failure_breaks_order",
-      topic,
-      `subscription ${this.options.subscription} handles later messages of a ${ordering} before a failed one is ` +
-        "redelivered; to keep the order, use Effect.retry in the handler (with promises, the option retry), and then " +
-        `onFailure: () => "deadLetter"`
     )
   }
 

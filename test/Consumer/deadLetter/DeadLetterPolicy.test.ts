@@ -15,7 +15,6 @@ const source: DeadLetter.Source = {
   topics: [topicName],
   isConsumed: (topic) => topic === topicName,
   subscription: "s",
-  isCounted: true,
   durable: true
 }
 
@@ -61,7 +60,6 @@ describe("the deadLetter option", () => {
   })
 
   const wrong: ReadonlyArray<readonly [DeadLetter.DeadLetterOptions, Partial<DeadLetter.Source>, string]> = [
-    [{ maxRedeliverCount: 1 }, { isCounted: false }, "needs a shared or keyShared subscription"],
     [{ maxRedeliverCount: 1, retryTopic: true }, { durable: false }, "needs a durable subscription"],
     [{ topic: "a/b" }, {}, "is not a topic name"],
     [{ topic: "non-persistent://a/b/c" }, {}, "must be a persistent topic"],
@@ -71,7 +69,7 @@ describe("the deadLetter option", () => {
     [{ maxRedeliverCount: 1, topic: "x", retryTopic: "x" }, {}, "are the same"]
   ]
   for (const [options, of, text] of wrong) {
-    it(`deadLetter refuses ${JSON.stringify(options)}${of.isCounted === false ? " on Exclusive" : ""}: ${text}`, () => {
+    it(`deadLetter refuses ${JSON.stringify(options)}: ${text}`, () => {
       const policy = DeadLetter.resolve(options, { ...source, ...of })
       assert.include(policy._tag === "Failure" ? policy.failure : "", text)
     })
@@ -82,7 +80,6 @@ describe("the deadLetter option", () => {
       const { consume } = yield* stage()
       for (
         const [options, text] of [
-          [{ deadLetter: { maxRedeliverCount: 1 } }, "shared or keyShared"],
           [{ onUndecodable: "deadLetter" }, "onUndecodable is \"deadLetter\", which needs the option deadLetter"],
           [{ chunks: { onIncomplete: "deadLetter" } }, "chunks.onIncomplete is \"deadLetter\", which needs"],
           [

@@ -15,10 +15,10 @@ const loops = {
 } satisfies Record<string, (consumer: Consumer<string>, work: Work) => unknown>
 
 /** The work on the first of three messages waits for the gate, whatever interrupts it. */
-const setUpOn = (type: "keyShared" | "shared") =>
+const setUpOn = (type: "keyShared" | "shared", keyOf: (value: string) => string = () => "k") =>
   Effect.gen(function*() {
     const { consume, plain } = yield* stage()
-    for (const value of ["1", "2", "3"]) plain(value, { partitionKey: "k" })
+    for (const value of ["1", "2", "3"]) plain(value, { partitionKey: keyOf(value) })
     const scope = yield* Scope.fork(yield* Effect.scope)
     const consumer = yield* Scope.provide(consume({ type }), scope)
     const gate = yield* Latch.make()
@@ -31,6 +31,7 @@ const setUpOn = (type: "keyShared" | "shared") =>
     return { consumer, done, open: Effect.andThen(gate.open, settle), restart, scope, work }
   })
 const setUp = setUpOn("keyShared")
+const withThreeKeys = setUpOn("keyShared", (value) => value)
 
 describe("a restarted loop", () => {
   it.effect.each(["run", "byKey", "runBatches"] as const)(
@@ -48,7 +49,7 @@ describe("a restarted loop", () => {
     "%s waits only so long for a handler that hangs",
     (name) =>
       Effect.gen(function*() {
-        const { consumer, done, restart, work } = yield* setUp
+        const { consumer, done, restart, work } = yield* withThreeKeys
         for (let i = 0; i < 2; i++) yield* restart(loops[name](consumer, work))
         yield* pass(2)
         assert.deepStrictEqual(done, [])
@@ -56,6 +57,16 @@ describe("a restarted loop", () => {
         assert.deepStrictEqual(done, ["2", "3"])
       })
   )
+
+  it.effect("holds the key of a handler that hangs, for as long as that runs", () =>
+    Effect.gen(function*() {
+      const { consumer, done, open, restart, work } = yield* setUp
+      for (let i = 0; i < 2; i++) yield* restart(loops.run(consumer, work))
+      yield* pass(5)
+      assert.deepStrictEqual(done, [])
+      yield* open
+      assert.deepStrictEqual(done, ["1", "1", "2", "3"])
+    }))
 
   it.effect("doesn't wait if it keeps no order", () =>
     Effect.gen(function*() {
@@ -77,7 +88,7 @@ describe("a restarted loop", () => {
 
   it.effect("doesn't wait for a loop that goes on", () =>
     Effect.gen(function*() {
-      const { consumer, done, restart, work } = yield* setUp
+      const { consumer, done, restart, work } = yield* withThreeKeys
       yield* restart(loops.run(consumer, work))
       yield* Effect.andThen(Effect.forkScoped(loops.run(consumer, work)), settle)
       assert.deepStrictEqual(done, ["2", "3"])
@@ -85,7 +96,7 @@ describe("a restarted loop", () => {
 
   it.effect("doesn't wait for the handler that has started it", () =>
     Effect.gen(function*() {
-      const { consumer, done, open, restart, work } = yield* setUp
+      const { consumer, done, open, restart, work } = yield* withThreeKeys
       yield* restart(
         consumer.run(({ value }) => Effect.andThen(work(value), loops.run(consumer, work)), { drainTimeout })
       )

@@ -293,23 +293,6 @@ describe("order", () => {
       }
     }))
 
-  it.effect("a slow key makes at most half the receiver queue wait", () =>
-    Effect.gen(function*() {
-      const { broker, consume, plain } = yield* stage()
-      const consumer = yield* consume({ type: "keyShared", receiverQueueSize: 10 })
-      for (const value of numbers(100)) plain(value, { partitionKey: "k" })
-      const { handler, log } = slow()
-      yield* Effect.forkChild(consumer.run(handler, { concurrency: 4, ordering: "key" }))
-      yield* settle
-      const [{ permits }] = broker.stats(topicName).subscriptions["s"].consumers
-      // One running message, five waiting for their key, and a full receiver queue.
-      assert.isAtMost(permits.spent, 1 + 5 + 10)
-      for (let i = 0; i < 100; i++) yield* TestClock.adjust("1 second")
-      assert.deepStrictEqual(log, numbers(100).flatMap((value) => [`+${value}`, `-${value}`]))
-      yield* TestClock.adjust("1 second")
-      assertAllAcked(broker)
-    }))
-
   it.effect("the ack timeout of a message that waits for its key starts with its handler", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()

@@ -285,7 +285,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     this.onWhole(received, size)
     const state = received.stateOf(-1)
     if (state === State.acknowledged) session.acks.acknowledge(received)
-    else if (state === State.nacked) session.redelivery.nack(received)
+    else if (state === State.nacked && !received.isRetriedHere(-1)) session.redelivery.nack(received)
     else if (state === State.delivered) session.redelivery.startAckTimeout(received)
   }
 

@@ -143,6 +143,21 @@ export class OpenMessage implements StreamEvents {
     return keepingHead(payload, this.received)
   }
 
+  fromTopic(): Bytes {
+    const { received, received: { session } } = this
+    const pieces = Stream.map(received.storedPayload!.bytes, (piece) => {
+      this.onRead()
+      if (received.stateOf(-1) === State.delivered) session.redelivery.startAckTimeout(received)
+      return this.deps.settings.reuseBuffers ? piece : new Uint8Array(piece)
+    })
+    // The nack comes before the handler's failure, which could make a dead letter. Without a reading, only a resubscribe helps.
+    const onFailure = Effect.sync(() => {
+      received.raise(-1, Event.nack)
+      if (!session.canReadAgain && received.epoch === session.epoch) session.resubscribe()
+    })
+    return keepingHead(Stream.tapError(pieces, () => onFailure), received)
+  }
+
   private decompress(bytes: Bytes): Bytes {
     if (this.compression === undefined) return bytes
     return decompressStream(this.compression, bytes, this.length).pipe(

@@ -71,14 +71,18 @@ export class StoredChunks extends SessionComponent<Deps> {
     const runs = runsOf(chunks)
     const bytesEach = chunks.reduce((sum, { size }) => sum + size, 1) / runs.length
     const concurrency = Math.min(maxSubscriptions, Math.max(2, Math.floor(runBytes / bytesEach)))
-    return this.read(chunks, concurrency, (chunk, { content }) => {
-      const isOpened = content.metadata.encryptionKeys.length > 0 && chunk.metadata.encryptionKeys.length === 0
-      return Effect.map(isOpened ? this.deps.decrypt(content) : Effect.succeed(content.payload), (payload) => {
+    return this.read(chunks, concurrency, (chunk, found) =>
+      Effect.map(this.payloadOf(chunk, found), (payload) => {
         if (payload?.length !== chunk.size) return false
         use(chunk, payload)
         return true
-      })
-    })
+      }))
+  }
+
+  /** The payload of an entry that was found again. It is decrypted if it was so the first time. */
+  payloadOf({ metadata }: StoredChunk, { content }: Found): Effect.Effect<Uint8Array | undefined> {
+    const isOpened = content.metadata.encryptionKeys.length > 0 && metadata.encryptionKeys.length === 0
+    return isOpened ? this.deps.decrypt(content) : Effect.succeed(content.payload)
   }
 
   /** Reads entries by their ids, through reconnects. Succeeds with whether all were found, and `use` has accepted them. */

@@ -27,8 +27,6 @@ export class FlowControl extends SessionComponent<Deps> {
   private returnsUntilGrant = 0
   /** The bytes that parked messages and chunks will have. */
   private parkedBytes = 0
-  /** The bytes of the messages that have left the queue, and wait for an earlier one of their key. */
-  private waitingBytes = 0
   /** The permits that are left of each grant, the oldest first. The broker may have been without permits between two grants. */
   private grants: Array<number> = []
 
@@ -66,7 +64,7 @@ export class FlowControl extends SessionComponent<Deps> {
    * event has granted to the broker.
    */
   raise(event: Exclude<Permits.Event, { _tag: "Spent" | "Returned" | "Tied" }>): number {
-    if (Ref.getUnsafe(this.state).outsideBytes !== this.parkedBytes + this.waitingBytes) this.refill()
+    if (Ref.getUnsafe(this.state).outsideBytes !== this.parkedBytes) this.refill()
     if (event._tag === "Opened" || event._tag === "Closed") {
       this.returned = this.returnedBytes = 0
       this.grants = []
@@ -97,11 +95,6 @@ export class FlowControl extends SessionComponent<Deps> {
     this.parkedBytes += change
   }
 
-  countWaiting(change: number): void {
-    this.waitingBytes += change
-    if (change < 0) this.giveBack(0)
-  }
-
   /** Frees the permits and bytes of messages that were taken or dropped, so that the broker may send more. */
   giveBack(permits: number, bytes = 0): void {
     this.returned += permits
@@ -113,7 +106,7 @@ export class FlowControl extends SessionComponent<Deps> {
   refill(): void {
     const { returned: permits, returnedBytes: bytes } = this
     this.returned = this.returnedBytes = 0
-    this.step({ _tag: "Returned", permits, bytes, outsideBytes: this.parkedBytes + this.waitingBytes })
+    this.step({ _tag: "Returned", permits, bytes, outsideBytes: this.parkedBytes })
   }
 
   resize(share: Share): void {
@@ -131,7 +124,7 @@ export class FlowControl extends SessionComponent<Deps> {
       partition: this.settings.partition,
       available: this.deps.subscription.connection === undefined ? 0 : available,
       queued: queued - this.returned,
-      queuedBytes: queuedBytes - this.returnedBytes + this.waitingBytes,
+      queuedBytes: queuedBytes - this.returnedBytes,
       receiverQueueSize: limits.queueSize,
       isPaused
     }

@@ -92,7 +92,7 @@ export interface Account {
   /** The permits that the broker has used for messages which the application has not yet taken from the receiver queue. */
   readonly queued: number
   readonly queuedBytes: number
-  /** The bytes of parked messages, and of messages that wait behind a key. They stop usual grants, but not those for missing chunks. */
+  /** The bytes of parked messages. They stop usual grants, but not those for missing chunks. */
   readonly outsideBytes: number
   /** The average size of recent messages or chunks, which estimates how many permits fit into the byte limit. */
   readonly bytesEach: number | undefined

@@ -58,6 +58,8 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   private readonly heldKeys = new HeldKeys(this.permits, slotsFor(this.settings.subscribe.keySharedMeta))
   /** The messages set aside during a seek. They are delivered if the seek fails, and dropped if it succeeds. */
   private aside: Array<Queued> | undefined
+  /** Whether `aside` is that of a seek. */
+  private isForSeek = false
   private holdsFirstPermits = false
 
   // ---- messages ------------------------------------------------------------------------------------------------
@@ -108,7 +110,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     queued.received.countUnsettled(count)
     if (queued.received.redeliveryCount > 0) {
       stats.redelivered += count
-      this.deps.consumer.traps.onRedelivered(queued.received)
+      this.deps.consumer.traps.onRedelivered(queued.received.topic, queued.received.redeliveryCount)
     }
     this.permits.hold(queued.heldBytes)
     if (!this.holdIfEarly(queued) && !this.heldKeys.add(queued)) this.gather(queued)
@@ -190,6 +192,9 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
 
   /** Removes and returns all of the session's undelivered messages, also from the receiver queue. */
   clear(): ReadonlyArray<Undecoded> {
+    const { consumer: { holds }, position, session } = this.deps
+    // A non-durable subscription doesn't redeliver what the consumer has taken, so its holds go on.
+    holds.putBackAll(session, (received) => position.willBeRedelivered(received) || session.hasLost(received))
     const held = this.early.splice(0).map(({ message }) => message).concat(this.heldKeys.takeAll())
     const all = unpack([
       ...this.deps.consumer.queue.clear(this.deps.session),
@@ -251,12 +256,31 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
 
   /** Holds back all messages during a seek, until the session resubscribes or {@link restoreSetAside} is called. */
   setAside(): void {
-    this.aside ??= [...this.deps.consumer.queue.clear(this.deps.session)]
+    this.dropQueue()
+    this.isForSeek = true
+  }
+
+  /** Holds back all messages for good, because the session is closing. */
+  dropQueue(): void {
+    const { consumer: { holds, queue }, session } = this.deps
+    this.isForSeek = false
+    holds.putBackAll(session)
+    this.aside = [...queue.clear(session), ...this.aside ?? []]
+  }
+
+  get isSeeking(): boolean {
+    return this.isForSeek && this.aside !== undefined
+  }
+
+  /** Holds back messages that were taken before a seek's call, and have not reached the application. */
+  setAsideAgain(messages: ReadonlyArray<Undecoded>): void {
+    this.aside = [...messages, ...this.aside!]
   }
 
   /** Like {@link setAside}, but the application gets the rest of each batch that it has begun, so that it can settle the whole. */
   withhold(): void {
     const queued = this.deps.consumer.queue.clear(this.deps.session)
+    this.isForSeek = false
     this.aside = queued.filter(({ received }) => received.takenAs === 0)
     this.deps.consumer.queue.offer(queued.filter(({ received }) => received.takenAs > 0))
   }
@@ -277,7 +301,13 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     const { aside } = this
     this.aside = undefined
     this.hasMoved = false
-    if (aside !== undefined && aside.length > 0) this.deps.consumer.queue.offer(aside)
+    if (aside === undefined || aside.length === 0) return
+    const { fresh = [], taken = [] } = Object.groupBy(
+      aside,
+      ({ _tag, received }) => _tag !== "Batch" && received.takenAs > 0 ? "taken" : "fresh"
+    )
+    this.deps.consumer.queue.putBack(unpack(taken))
+    this.deps.consumer.queue.offer(fresh)
   }
 
   /** Drops the messages of the old position after a successful seek, including those that still arrive. */

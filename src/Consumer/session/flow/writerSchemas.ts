@@ -149,6 +149,16 @@ export class WriterSchemas extends SessionComponent<SchemaSettings> implements S
     })
   }
 
+  /** Requests an entry's schema again if it was unavailable, as a redelivery would. Undefined if there is nothing to ask. */
+  askAgain(entry: DeliveredEntry): Effect.Effect<void> | undefined {
+    const { connection } = this.sessionState
+    if (entry.schemaSource?.answer?.error === undefined || connection === undefined) return undefined
+    const source = this.findSource(entry.metadata[0])
+    if (source === entry.schemaSource || !(source instanceof SchemaVersion)) return undefined
+    const asked = source.answer === undefined ? source.ask(connection) : Effect.void
+    return Effect.ignore(Effect.andThen(asked, Effect.sync(() => entry.schemaSource = source)))
+  }
+
   /** Cancels the schema request, because the buffer has dropped the waiting messages. */
   stopWaiting(): void {
     this.waiting?.interruptUnsafe()

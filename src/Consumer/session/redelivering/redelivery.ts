@@ -4,13 +4,15 @@
  */
 import { type EntryId, lastOf, type MessageId } from "../../../MessageId.ts"
 import { fateOn } from "../../errors.ts"
+import { Attempts } from "../../messages/attempts.ts"
 import {
   allOf,
   type DeliveredEntry,
   entriesOf,
   halfKnown,
   isHalfKnown,
-  type Redelivering
+  type Redelivering,
+  type Session
 } from "../../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../../messages/deliveryLog.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
@@ -32,9 +34,17 @@ interface Deps {
   /** Called after a request for single entries. */
   readonly onRequested: (entries: ReadonlyArray<EntryId>, isRestart: boolean) => void
   readonly delivered: DeliveryList
+  readonly session: Pick<Session, "hasLost">
 }
 
 export class Redelivery extends SessionComponent<Deps> implements Redelivering {
+  readonly attempts = new Attempts({
+    isCountedByBroker: !this.settings.singleActive,
+    isValid: (epoch) =>
+      this.settings.isPersistent && epoch >= this.deps.position.movedAt && !this.deps.session.hasLost({ epoch }),
+    mayRepeat: (entry) => this.deps.ackSender.duplicates.mayRepeat(entry),
+    onCounted: (count) => this.deps.consumer.traps.onRedelivered(this.settings.topic, count)
+  })
   private readonly nacks = new NackedEntries(this.settings.nackDelayOf)
   private readonly incompleteBackoff = new IncompleteBackoff({
     isCounted: !this.settings.singleActive,
@@ -53,9 +63,9 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
 
   // ---- nacks ---------------------------------------------------------------------------------------------------
 
-  nack(received: DeliveredEntry): void {
+  nack(received: DeliveredEntry, redeliveryCount = received.redeliveryCount): void {
     const { consumer: { traps }, position, subscription } = this.deps
-    traps.onNack(received, subscription.markAtStart, this.settings.singleActive)
+    traps.onNack(received, subscription.markAtStart)
     if (position.willBeRedelivered(received)) return
     received.streamed?.skip()
     // Nack a streamed message only when its last chunk has arrived. If redelivery is requested sooner, the broker of a Shared
@@ -65,27 +75,32 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     this.stopAckTimeout(received.entries)
     position.cursor.want(received.entries)
     if (received.chunk?.complete === false) this.scheduleIncomplete(allOf(received), received.redeliveryCount)
-    else this.scheduleRedelivery(allOf(received), received.redeliveryCount)
+    else this.scheduleRedelivery(allOf(received), redeliveryCount)
   }
 
   unfitForNack(id: MessageId): string | undefined {
     return isHalfKnown(id) ? `${id} was deserialized: ${halfKnown}; nack the message itself` : undefined
   }
 
-  /** Nacks a message of which only the id is known. Its redelivery count is unknown, so the delay is that of a first nack. */
-  nackId(id: MessageId): void {
+  /** Nacks a message of which only the id is known. Without its redelivery count, the delay is that of a first nack. */
+  nackId(id: MessageId, redeliveryCount = 0): void {
     this.deps.stats.countById("nacked")
     this.deps.onRedelivery()
     this.stopAckTimeout(id.chunks ?? [id])
     this.deps.position.cursor.want(entriesOf(id))
-    this.scheduleRedelivery(entriesOf(id), 0)
+    this.scheduleRedelivery(entriesOf(id), redeliveryCount)
   }
 
   /** Like `nackId`, for a nack by the application. */
   declineId(id: MessageId): void {
     this.declined.add(id)
     this.deps.delivered.onSettledById()
-    this.nackId(id)
+    this.nackId(id, this.attempts.countById(id.firstChunk ?? id, id.batchIndex, this.deps.position.epoch))
+  }
+
+  /** Counts an attempt for each message that the application has, before it asks for all of them again. */
+  countDelivered(): void {
+    this.deps.delivered.forEach((entry, index) => this.attempts.countById(entry, index, this.deps.position.epoch))
   }
 
   isDeclined(id: MessageId): boolean {
@@ -125,7 +140,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
 
   private restartAckTimeout(received: DeliveredEntry): void {
     const { timers } = this.deps
-    const timeout = this.settings.ackTimeoutOf!(received.redeliveryCount)
+    const timeout = this.settings.ackTimeoutOf!(received.highestCount)
     timers.setAt(this.redeliverLate, this.unacked.add(received.entries, timers.now, timeout, received))
   }
 
@@ -144,13 +159,19 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   }
 
   timeOut(entries: ReadonlyArray<DeliveredEntry>): void {
-    const { consumer: { letters }, stats } = this.deps
+    const { consumer: { holds, letters }, stats } = this.deps
+    const redelivered: Array<EntryId> = []
     const late = entries.filter((received) => {
+      for (const index of received.deliveredIndexes) {
+        if (received.isRetriedHere(index)) holds.onAckTimeout(received, index)
+      }
       letters?.deadLetterDelivered(received, {
         _tag: "AckTimeout",
         message: "the message was not acknowledged in time"
       })
-      return received.timeOut()
+      const by = received.timeOut()
+      if (by === "broker") { for (const entry of allOf(received)) redelivered.push(entry) }
+      return by !== undefined
     })
     if (late.length === 0) return
     for (const { streamed } of late) streamed?.skip()
@@ -158,8 +179,8 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     stats.onIncident?.("messages reached the ack timeout")
     const fate = this.settings.isPersistent ? "and to be redelivered" : `which ${fateOn(this.settings)}`
     this.warn("ack_timeout", `messages not acknowledged within the ack timeout, ${fate}: ${late.length}`)
-    this.deps.onRedelivery()
-    this.redeliver(late.flatMap(allOf))
+    if (redelivered.length > 0) this.deps.onRedelivery()
+    this.redeliver(redelivered)
   }
 
   // ---- requests ------------------------------------------------------------------------------------------------

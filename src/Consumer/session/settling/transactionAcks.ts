@@ -296,7 +296,13 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
     for (const note of answered) {
       // After a conflict, nack the entry: the conflict may concern only a part of a batch, and the rest must be redelivered.
       // The broker ignores the nack if the entry is acknowledged or in an open transaction.
-      if (note.answer === "conflict") this.deps.redelivery.nackId(note.id)
+      if (note.answer === "conflict") {
+        // An attempt from memory would meet the same conflict.
+        for (const named of note.messages.values()) {
+          if (!MessageId.isMessageId(named)) this.deps.consumer.holds.forget(named)
+        }
+        this.deps.redelivery.nackId(note.id)
+      }
       // A message that still lacks chunks takes the redelivered ones for its own, so it needs a nack after its last chunk.
       if (note.readAhead === undefined || this.settings.singleActive) note.received?.onRedelivered()
       else note.received!.raise(-1, Event.nack)

@@ -101,7 +101,7 @@ describe("ack timeout", () => {
         assert.deepStrictEqual(commands, type === "shared" ? [[0, 1, 2, 3, 4]] : [])
         const again = yield* consumer.receive
         assert.strictEqual(again.value, "abc")
-        assert.strictEqual(again.redeliveryCount, type === "shared" ? 1 : 0)
+        assert.strictEqual(again.redeliveryCount, 1)
         yield* consumer.ack(again)
         yield* TestClock.adjust("1 minute")
         assertAllAcked(broker, type)

@@ -1,12 +1,12 @@
 /**
- * The timers of a consumer session. Each is one fiber that sleeps until the earliest time it was set to, however many messages wait
+ * The timers of a consumer or of one of its sessions. Each is one fiber that sleeps until the earliest time it was set to, however many messages wait
  * for it. Chunks expire by the sweep of the assembler, which a consumer's sessions share.
  */
 import type * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import type * as Fiber from "effect/Fiber"
-import { monotonicMillis } from "../../internal/monotonicMillis.ts"
-import type { RunFork } from "../../internal/runFork.ts"
+import { monotonicMillis } from "../internal/monotonicMillis.ts"
+import type { RunFork } from "../internal/runFork.ts"
 
 /** A timer is known by the function that it calls, so pass the same one each time. */
 type Timer = (now: number) => void

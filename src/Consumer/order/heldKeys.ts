@@ -1,0 +1,43 @@
+/** What an operator sees of the keys that failed messages hold up. */
+import type { MessageId } from "../../MessageId.ts"
+import { type Budget, maxWaitingMessages } from "./budget.ts"
+import type { Ticket } from "./ticket.ts"
+
+/**
+ * A key whose later messages wait, because an earlier one has failed. With `ordering: "partition"` it stands for a partition.
+ *
+ * @category models
+ */
+export interface HeldKey {
+  /** The failed message's ordering key, or else its key. Bytes that are no UTF-8 are given in base64. */
+  readonly key: string | undefined
+  /** The failed message's topic, as `message.topic` names it. */
+  readonly topic: string
+  /** The id of the failed message. Acknowledging it with this `topic` frees the key, and so skips the message. */
+  readonly messageId: MessageId
+  /** How many attempts have failed since the hold began. */
+  readonly attempts: number
+  /** The time since the first failure. */
+  readonly ageMillis: number
+  /** How many later messages wait in the consumer's memory. */
+  readonly waiting: number
+}
+
+export const heldKeyOf = ({ failures, heldSince = 0, lane, message }: Ticket, now: number): HeldKey => ({
+  key: message.spreadingKey,
+  topic: message.topic,
+  messageId: message.messageId,
+  attempts: failures,
+  ageMillis: Math.round(now - heldSince),
+  waiting: (lane?.size ?? 1) - 1
+})
+
+/** The text for a consumer that takes no more messages. It names no key, because a key can be personal data. */
+export const heldUpText = (
+  { attempts, messageId, topic, waiting }: HeldKey,
+  { bytes, maxBytes, messages }: Budget,
+  subscription: string
+): string =>
+  `${topic}: subscription ${subscription} takes no more messages, because ${messages} with ${bytes} bytes wait for failed ones, ` +
+  `and the limits are ${maxWaitingMessages} and maxReceiveBytes (${maxBytes}). Message ${messageId} has failed ${attempts} times, and ` +
+  `holds up ${waiting}; mend the cause, or end its attempts with deadLetter: { maxRedeliverCount } or onFailure`

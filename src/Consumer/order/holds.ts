@@ -1,0 +1,502 @@
+/**
+ * Keeps the messages of a consumer's ordered loops until they are settled for good. A message that fails stays in its lane, and is
+ * tried again from memory, so the later messages of its key wait and the broker is asked for nothing.
+ *
+ * The state of the message decides: whenever a worker is done with it, or that state changes afterwards, `review` looks at it. So
+ * it doesn't matter who has acknowledged, nacked or dead-lettered the message. `orderedSource.ts` chooses the next message.
+ */
+import type * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import type { RunFork } from "../../internal/runFork.ts"
+import type { Envelope, Message } from "../../Message.ts"
+import { logWarning } from "../../Warnings/log.ts"
+import {
+  type DeliveredEntry,
+  type EntryMessage,
+  type Holding,
+  raise,
+  type Session,
+  stateOf
+} from "../messages/deliveredEntry.ts"
+import { type MessageHolder, MessageIndex } from "../messages/messageIndex.ts"
+import type { MessageQueue, Undecoded } from "../messages/messageQueue.ts"
+import { Event, isClaimed, isFinal, State } from "../messages/messageState.ts"
+import type { ConsumerSession } from "../session/interfaces.ts"
+import type { Checked } from "../settings.ts"
+import { Timers } from "../timers.ts"
+import { Budget, bytesOfObjects } from "./budget.ts"
+import { type HeldKey, heldKeyOf, heldUpText } from "./heldKeys.ts"
+import { Lanes, startOf } from "./lanes.ts"
+import { Pauses } from "./pauses.ts"
+import { inTurnAmong, type Owner, type Taker, Ticket } from "./ticket.ts"
+import { Unplaced } from "./unplaced.ts"
+
+interface Deps {
+  readonly clock: Clock.Clock
+  readonly runFork: RunFork
+  readonly queue: MessageQueue
+  /** Puts messages back into the receiver queue. */
+  readonly requeue: (messages: ReadonlyArray<Message<unknown>>) => void
+  /** Ends the decoding or the fetch of a message. With `mayGoOn` a decoding that has begun is kept, and the result is true. */
+  readonly endDecoding: (message: Envelope, mayGoOn: boolean) => boolean
+}
+
+export class Holds implements Holding, MessageHolder, Owner {
+  readonly lanes = new Lanes<Ticket>()
+  readonly budget: Budget
+  /** How many tickets there are, and how many of them workers have. */
+  size = 0
+  taken = 0
+  isPaused = false
+  readonly unplaced = new Unplaced()
+  /** The tickets that no worker has. */
+  private readonly kept = new Set<Ticket>()
+  private readonly index = new MessageIndex()
+  /** The tickets that have failed, the oldest first. */
+  private readonly held = new Set<Ticket>()
+  /** The message objects of attempts that are over. */
+  private readonly past = new WeakSet<Envelope>()
+  /** Those whose handlers still run after an ack timeout, and those whose message another attempt has settled. */
+  private readonly lateAttempts = new Map<EntryMessage, Ticket>()
+  private readonly needless = new WeakSet<Envelope>()
+  private readonly changed = new Set<Ticket>()
+  private readonly pauses: Pauses<Ticket>
+  private readonly timers: Timers
+  private loops = 0
+  private isWakeScheduled = false
+  private reported: Ticket | undefined
+  private readonly settings: Pick<Checked, "maxReceiveBytes" | "retryDelayOf" | "streaming" | "subscribe">
+  private readonly deps: Deps
+
+  constructor(settings: Holds["settings"], deps: Deps) {
+    this.settings = settings
+    this.deps = deps
+    this.budget = new Budget(settings.maxReceiveBytes)
+    this.timers = new Timers(deps.clock, deps.runFork)
+    this.pauses = new Pauses(this.timers, (ticket, dueAt) => this.endPause(ticket, dueAt))
+  }
+
+  // ---- taking --------------------------------------------------------------------------------------------------
+
+  /** Whether the next message of the receiver queue may start without a look at its key. */
+  isClearFor({ group }: Taker): boolean {
+    if (this.unplaced.count > 0 && (group === undefined || group !== this.unplaced.group)) this.place()
+    return this.size === 0
+  }
+
+  private place(): void {
+    const { unplaced, unplaced: { group, taker } } = this
+    while (unplaced.count > 0) {
+      const message = unplaced.shift()
+      this.add(message, taker!.laneOf(message), taker!).group = group
+    }
+  }
+
+  /** Gives a message that has just left the receiver queue the last place of its lane. It counts as taken. */
+  add(message: Message<unknown>, lane: string | undefined, taker: Taker): Ticket {
+    const ticket = new Ticket(message, this)
+    ticket.taker = taker
+    ticket.group = taker.group
+    message.received.setKeeper(message.batchIndex, ticket)
+    this.lanes.add(ticket, lane)
+    this.size++
+    this.taken++
+    return ticket
+  }
+
+  /** Lets a message wait that has just got its place. */
+  wait(ticket: Ticket): void {
+    this.leaveWorker(ticket)
+    this.keep(ticket)
+    if (this.held.has(ticket.lane!.first)) this.dropChunks(ticket)
+  }
+
+  /** Like `wait`, for the messages of an entry that must stay together. Returns the first if they may join the group. */
+  waitTogether(siblings: ReadonlyArray<Ticket>, group: object): Ticket | undefined {
+    for (const ticket of siblings) {
+      ticket.siblings = siblings
+      this.leaveWorker(ticket)
+    }
+    const first = siblings.length === 0 ? undefined : startOf(siblings[0], group)
+    for (const ticket of siblings) this.keep(ticket, first !== undefined)
+    // The group may have no room for them.
+    if (first !== undefined) this.offer(first, this.lanes.returned)
+    return first
+  }
+
+  /** Gives a waiting message to a worker. */
+  take(ticket: Ticket, taker: Taker): void {
+    this.unkeep(ticket)
+    ticket.status = "taken"
+    ticket.taker = taker
+    ticket.group = taker.group
+    this.taken++
+    // The budget has room again, for which another loop may wait.
+    if (this.loops > 1) this.wake()
+  }
+
+  /** Whether a queued message would have to wait behind others that already do. */
+  wouldWait(name: string | undefined): boolean {
+    const lane = this.lanes.get(name)
+    return lane !== undefined && (lane.last.status !== "taken" || lane.first.failures > 0)
+  }
+
+  // ---- the end of an attempt -----------------------------------------------------------------------------------
+
+  private ticketOf(received: DeliveredEntry, batchIndex: number): Ticket | undefined {
+    this.place()
+    return received.keeperOf(batchIndex) as Ticket | undefined
+  }
+
+  /** Whether an ordered loop tries this message again after a failure. */
+  keeps(received: DeliveredEntry, batchIndex: number): boolean {
+    return received.session.settings.isPersistent && this.ticketOf(received, batchIndex)?.isOver === false
+  }
+
+  /** Whether later messages wait for this one. */
+  holdsUp({ batchIndex, received }: Envelope): boolean {
+    return this.ticketOf(received, batchIndex)?.lane !== undefined
+  }
+
+  /** Whether this object belongs to an attempt that is over, so that its failure or return changes nothing. */
+  isPast(message: Envelope): boolean {
+    return this.past.has(message)
+  }
+
+  /** Takes a message back from a worker, whatever has become of it. Returns false if no ordered loop has taken it. */
+  release(message: Envelope): boolean {
+    if (this.unplaced.isFirst(message) && stateOf(message) === State.acknowledged) {
+      this.unplaced.shift()
+      if (this.deps.queue.ending !== undefined) this.wake()
+      return true
+    }
+    const late = this.lateAttempts.size === 0 ? undefined : this.lateAttempts.get(message)
+    const ticket = late ?? this.ticketOf(message.received, message.batchIndex)
+    if (ticket === undefined) return this.past.has(message)
+    if (late !== undefined) {
+      this.lateAttempts.delete(message)
+      late.late = late.late!.filter((other) => other !== message)
+      if (late.isOver) this.finish(late)
+    } else if (ticket.status === "taken" && (ticket.message === message || message._tag === "Undecodable")) {
+      this.leaveWorker(ticket)
+      this.review(ticket, this.lanes.returned)
+    }
+    this.stopOtherAttempts(ticket)
+    return true
+  }
+
+  /** After an ack timeout a message can have several handlers. Once it is settled, the next message shouldn't wait for the others. */
+  private stopOtherAttempts({ taker, lane, late, message }: Ticket): void {
+    if (late === undefined || stateOf(message) !== State.acknowledged) return
+    if (lane !== undefined) { for (const attempt of [...late, message]) this.needless.add(attempt) }
+    queueMicrotask(() => taker?.stopNeedlessHandlers())
+  }
+
+  /** Whether a handler that has these messages only holds up later ones. */
+  isNeedless(messages: ReadonlyArray<Envelope>): boolean {
+    return messages.some((it) => this.needless.has(it)) && messages.every((it) => isFinal(stateOf(it)))
+  }
+
+  private leaveWorker(ticket: Ticket): void {
+    ticket.status = "waiting"
+    ticket.group = undefined
+    this.taken--
+  }
+
+  /**
+   * Returns those messages of a group that may be handled together now. The others go back to wait, because an earlier message of
+   * their key has failed, or is not among them.
+   */
+  inTurn<M extends Envelope>(messages: ReadonlyArray<M>): ReadonlyArray<M> {
+    if (this.size === 0 && messages.length === this.unplaced.count) return messages
+    const tickets = new Map(messages.map((message) => [message, this.ticketOf(message.received, message.batchIndex)]))
+    const passed = inTurnAmong([...tickets.values()].filter((ticket) => ticket !== undefined))
+    return messages.filter((message) => {
+      const ticket = tickets.get(message)
+      if (ticket === undefined || passed.has(ticket)) return true
+      this.release(message)
+      this.past.add(message)
+      return false
+    })
+  }
+
+  /** Leaves a message to the broker's redelivery. */
+  forget({ batchIndex, received }: Envelope): void {
+    const ticket = this.ticketOf(received, batchIndex)
+    if (ticket !== undefined) this.end(ticket)
+  }
+
+  onAckTimeout(received: DeliveredEntry, batchIndex: number): void {
+    const ticket = this.ticketOf(received, batchIndex)!
+    if (ticket.status !== "taken") return
+    const { message } = ticket
+    ticket.late = [...ticket.late ?? [], message]
+    this.lateAttempts.set(message, ticket)
+    this.past.add(message)
+    ticket.pauseMillis = this.settings.retryDelayOf(message.redeliveryCount)
+    this.leaveWorker(ticket)
+    this.onChanged(ticket)
+  }
+
+  // ---- for handlers with promises --------------------------------------------------------------------------------
+
+  /** How many retries a message has had since its last failure that counted. */
+  retriesOf({ batchIndex, received }: EntryMessage): number {
+    return (received.keeperOf(batchIndex) as Ticket | undefined)?.retries ?? 0
+  }
+
+  /** Makes a message pause when its handler has ended, without counting a failure. */
+  pauseAfterRelease(message: EntryMessage, millis: number): void {
+    const ticket = this.ticketOf(message.received, message.batchIndex)
+    if (ticket?.status !== "taken" || ticket.message !== message) return
+    ticket.pauseMillis = millis
+    ticket.retries++
+  }
+
+  /** Holds a message's key until a promise settles, whatever becomes of the message. */
+  holdUntil(message: EntryMessage, running: PromiseLike<unknown>): void {
+    const ticket = this.lateAttempts.get(message) ?? this.ticketOf(message.received, message.batchIndex)
+    if (ticket?.lane === undefined) return
+    ticket.overruns++
+    const onEnd = () => {
+      ticket.overruns--
+      if (ticket.isOver) this.finish(ticket)
+      else this.offer(ticket)
+    }
+    running.then(onEnd, onEnd)
+  }
+
+  // ---- deciding ------------------------------------------------------------------------------------------------
+
+  /** The review waits, because the code that has changed the state is not finished. */
+  onChanged(ticket: Ticket): void {
+    if (ticket.status === "taken") return
+    if (this.changed.size === 0) queueMicrotask(this.reviewChanged)
+    this.changed.add(ticket)
+  }
+
+  private readonly reviewChanged = (): void => {
+    for (const ticket of this.changed) {
+      const { status } = ticket
+      if (status !== "taken" && status !== "over") this.review(ticket)
+      if (status === "settling") this.stopOtherAttempts(ticket)
+      this.changed.delete(ticket)
+    }
+  }
+
+  /** Decides what becomes of a message that no worker has. */
+  private review(ticket: Ticket, list = this.lanes.ready): void {
+    const { message, message: { batchIndex, received, received: { session } } } = ticket
+    const state = stateOf(message)
+    if (state === State.acknowledged || received.streamed?.isLost === true) return this.end(ticket)
+    if (isClaimed(state)) {
+      ticket.status = "settling"
+      return this.keep(ticket)
+    }
+    if (state !== State.held && !session.settings.isPersistent) {
+      return state === State.delivered ? this.putBack([ticket]) : this.end(ticket)
+    }
+    raise(message, Event.retry)
+    if (stateOf(message) !== State.held) return this.end(ticket)
+    const pause = state === State.nacked && ticket.pauseMillis === undefined
+      ? this.settings.retryDelayOf(Math.max(0, received.countOf(batchIndex) - 1))
+      : ticket.pauseMillis
+    ticket.pauseMillis = undefined
+    if (state !== State.held) this.past.add(message)
+    if (state === State.nacked || state === State.redelivering) ticket.retries = 0
+    // A Stream can be read only once, so the next attempt reads the topic.
+    if (received.streamed?.isBegun === true) received.streamed.readAgain()
+    if (pause !== undefined && this.endIfLost(ticket)) return
+    if (this.loops === 0 || session.flow.isSeeking) return this.putBack([ticket])
+    this.keep(ticket)
+    if (pause !== undefined) return this.pause(ticket, pause)
+    if (ticket.status === "settling") ticket.status = "waiting"
+    this.offer(ticket, list)
+  }
+
+  /** Ends a failed message that the consumer no longer holds, with the queued messages that would overtake it. */
+  private endIfLost(ticket: Ticket): boolean {
+    const { message, message: { batchIndex, received } } = ticket
+    if (!received.isGivenUp(batchIndex)) return false
+    this.end(ticket)
+    received.session.onGivenUp(received)
+    // A non-durable subscription redelivers it only on request.
+    if (stateOf(message) === State.held) raise(message, Event.nack)
+    return true
+  }
+
+  /** Counts a message against the budget. Unless it starts next, it gives up its value and the buffers that it shares. */
+  private keep(ticket: Ticket, isBrief = false): void {
+    const { batchIndex, received } = ticket.message
+    this.unkeep(ticket)
+    // Only a message that starts next may go on with its decoding.
+    const isNext = ticket.status === "waiting" && ticket.previous === undefined && !this.past.has(ticket.message)
+    if (!isBrief && !this.deps.endDecoding(ticket.message, isNext)) ticket.message = ticket.message.compacted()
+    received.ackGuard?.spare(received, batchIndex)
+    this.budget.add(ticket.bytes = (isBrief ? ticket.message.payloadSize : ticket.message.keptBytes) + bytesOfObjects)
+    this.index.add(ticket.message)
+    this.kept.add(ticket)
+  }
+
+  private unkeep(ticket: Ticket): void {
+    if (!this.kept.delete(ticket)) return
+    this.budget.remove(ticket.bytes)
+    this.index.delete(ticket.message)
+  }
+
+  private end(ticket: Ticket, mayDecodeOn = false): void {
+    const { message, status } = ticket
+    if (status === "over") return
+    if (status === "taken") this.leaveWorker(ticket)
+    ticket.status = "over"
+    this.unkeep(ticket)
+    this.deps.endDecoding(message, mayDecodeOn)
+    message.received.setKeeper(message.batchIndex, undefined)
+    if (ticket.overruns > 0) this.noteHeld(ticket)
+    this.finish(ticket)
+  }
+
+  private finish(ticket: Ticket): void {
+    if (ticket.overruns > 0 || (ticket.late?.length ?? 0) > 0) return
+    if (this.held.size > 0) this.held.delete(ticket)
+    if (this.reported === ticket) this.reported = undefined
+    this.lanes.remove(ticket)
+    this.size--
+    this.wake()
+  }
+
+  // ---- pauses --------------------------------------------------------------------------------------------------
+
+  private noteHeld(ticket: Ticket): void {
+    ticket.heldSince ??= this.timers.now
+    this.held.add(ticket)
+  }
+
+  private pause(ticket: Ticket, millis: number): void {
+    ticket.status = "paused"
+    if (ticket.failures++ === 0 && this.settings.streaming) {
+      for (let one: Ticket | undefined = ticket; one !== undefined; one = one.next) this.dropChunks(one)
+    }
+    this.noteHeld(ticket)
+    ticket.dueAt = this.pauses.add(ticket, millis)
+    // A full budget is reported by the loop that finds nothing to take.
+    this.wake()
+  }
+
+  /** The unread chunks of a stream keep their permits, so they would stop all other keys for as long as the hold lasts. */
+  private dropChunks({ message: { received }, status }: Ticket): void {
+    if (status !== "taken" && received.session.canReadAgain) received.streamed?.readAgain()
+  }
+
+  private endPause(ticket: Ticket, dueAt: number): void {
+    if (ticket.status !== "paused" || ticket.dueAt !== dueAt) return
+    const { message } = ticket
+    const session = message.received.session as ConsumerSession
+    const goOn = (renewed: Message<unknown> | undefined) => {
+      if (ticket.status !== "paused" || ticket.message !== message) return
+      if (renewed === undefined) {
+        // Only a resubscribe gets the payload again, and keeps the order.
+        this.putBackAll(session)
+        return session.resubscribe()
+      }
+      ticket.status = "waiting"
+      if (renewed !== message) {
+        this.unkeep(ticket)
+        ticket.message = renewed
+        this.keep(ticket)
+      }
+      this.offer(ticket)
+    }
+    const renewing = session.renew(message as Message<never>)
+    if (renewing === undefined) goOn(message)
+    else this.timers.runUntilStopped(Effect.map(renewing, goOn))
+  }
+
+  /** Whether a waiting message may have its next attempt. Otherwise it is gone. */
+  confirm(ticket: Ticket): boolean {
+    if (stateOf(ticket.message) !== State.held) this.review(ticket)
+    else if (ticket.failures > 0) this.endIfLost(ticket)
+    return ticket.status === "waiting"
+  }
+
+  /** Called when the application pauses or resumes the consumer. */
+  setPaused(isPaused: boolean): void {
+    this.isPaused = isPaused
+    if (!isPaused) { for (const ticket of this.held) this.offer(ticket) }
+  }
+
+  offer(ticket: Ticket, list = this.lanes.ready): void {
+    this.lanes.offer(ticket, list)
+    this.wake()
+  }
+
+  /** Wakes the waiting loops once the current code has finished, so that no handler starts inside it. */
+  private wake(): void {
+    const { queue } = this.deps
+    if (this.isWakeScheduled || !queue.isWatched) return
+    if (this.lanes.ready.length + this.lanes.returned.length === 0 && queue.isEmpty && queue.ending === undefined) {
+      return
+    }
+    this.isWakeScheduled = true
+    queueMicrotask(() => {
+      this.isWakeScheduled = false
+      queue.wakeWatchers()
+    })
+  }
+
+  // ---- giving back ---------------------------------------------------------------------------------------------
+
+  /** Counts a loop until the result is called. When the last one stops, its messages go back to the receiver queue. */
+  join(): () => void {
+    this.loops++
+    return () => {
+      if (--this.loops === 0) this.putBackAll()
+    }
+  }
+
+  putBackAll(session?: Session, isWanted: (received: DeliveredEntry) => boolean = () => true): void {
+    this.putBack(
+      [...this.kept].filter(({ message: { received }, status }) =>
+        status !== "settling" && (session === undefined || received.session === session) && isWanted(received)
+      )
+    )
+  }
+
+  private putBack(tickets: ReadonlyArray<Ticket>): void {
+    for (const ticket of tickets) this.end(ticket, true)
+    this.deps.requeue(tickets.map(({ message }) => message))
+  }
+
+  close(): void {
+    this.timers.stop()
+  }
+
+  // ---- observing -----------------------------------------------------------------------------------------------
+
+  find(key: string): ReadonlyArray<Envelope> {
+    return this.index.find(key)
+  }
+
+  /** The held keys of a session or of all, the oldest first. */
+  heldKeys(session?: Session): Array<HeldKey> {
+    const { now } = this.timers
+    return [...this.held].flatMap((ticket) => {
+      const { lane, message: { received } } = ticket
+      const isShown = lane?.first === ticket && (session === undefined || received.session === session)
+      return isShown && (ticket.overruns > 0 || !received.session.hasLost(received)) ? heldKeyOf(ticket, now) : []
+    })
+  }
+
+  /** Called when a free worker finds the budget full. While handlers run, the consumer still makes progress. */
+  onFull(): void {
+    if (this.taken > 0 || this.reported !== undefined || this.held.size === 0) return
+    const sizeOf = ({ lane }: Ticket) => lane?.size ?? 1
+    const worst = this.reported = [...this.held].reduce((worst, one) => sizeOf(one) > sizeOf(worst) ? one : worst)
+    const text = heldUpText(heldKeyOf(worst, this.timers.now), this.budget, this.settings.subscribe.subscription)
+    this.deps.runFork(logWarning("consumer_held_up", worst.message.topic, text))
+  }
+}
+
+/** Whether a message can keep its place. An attempt from memory would neither complete nor decrypt it. */
+export const canHold = (message: Undecoded): message is Message<never> =>
+  message._tag === "Message" && message.received.metadata[0].encryptionKeys.length === 0

@@ -1,0 +1,204 @@
+/**
+ * Chooses the next message for one ordered loop: a waiting one whose turn has come, or the next of the receiver queue whose key is
+ * free. The two kinds take turns, so keys that catch up don't hold up the others.
+ *
+ * Queued messages of busy keys move into their lanes, which frees their permits. That happens only while a worker looks for a
+ * message, and within the budget.
+ */
+import * as Effect from "effect/Effect"
+import { Fifo } from "../../internal/fifo.ts"
+import type { Envelope, Message } from "../../Message.ts"
+import type { MessageQueue, Source, Undecoded } from "../messages/messageQueue.ts"
+import { canHold, type Holds } from "./holds.ts"
+import { type LaneName, laneNameOf, laneOfPartition, type Ordering } from "./laneName.ts"
+import { startOf } from "./lanes.ts"
+import type { Taker, Ticket } from "./ticket.ts"
+
+export interface Settings {
+  readonly ordering: Exclude<Ordering, "none">
+  readonly hasSeveralTopics: boolean
+  /** Whether the messages of an entry must be in one group. They then wait for the keys of all. */
+  readonly keepsBatches: boolean
+}
+
+interface Deps {
+  readonly queue: MessageQueue
+  readonly holds: Holds
+  /** The receiver queue as a source, which frees the permits of what it gives. */
+  readonly plain: Source
+}
+
+export class OrderedSource implements Source, Taker {
+  readonly laneOf: LaneName
+  /** The group that is being collected. */
+  group: Fifo<Ticket> | undefined
+  private readonly settings: Settings
+  private readonly deps: Deps
+  /** A taken message whose decoding has to be awaited. */
+  private pending: Undecoded | undefined
+  /** The other messages of the entry that the group has begun. */
+  private readonly rest = new Fifo<Ticket>()
+  /** What `peek` has found: a ticket with its list, or else the front of the receiver queue with its lane. */
+  private ticket: Ticket | undefined
+  private list: Fifo<Ticket> | undefined
+  private lane: string | undefined
+  private isClear = false
+  private prefersNew = false
+  private stopHandlers: ((isNeedless: (messages: ReadonlyArray<Envelope>) => boolean) => void) | undefined
+
+  constructor(settings: Settings, deps: Deps) {
+    this.settings = settings
+    this.deps = deps
+    this.laneOf = laneNameOf(settings.ordering, settings.hasSeveralTopics)
+  }
+
+  /** Called when the loop begins. Call the result when it takes no more messages. */
+  join(stopHandlers: NonNullable<OrderedSource["stopHandlers"]>): () => void {
+    const { holds, queue } = this.deps
+    const leave = holds.join()
+    this.stopHandlers = stopHandlers
+    queue.preview = this.upcoming
+    return () => {
+      if (queue.preview === this.upcoming) queue.preview = undefined
+      this.endGroup()
+      leave()
+    }
+  }
+
+  stopNeedlessHandlers(): void {
+    this.stopHandlers?.((messages) => this.deps.holds.isNeedless(messages))
+  }
+
+  /** Lets the next messages follow each other into one group. The group lists the waiting messages that can follow. */
+  beginGroup(): void {
+    this.group = new Fifo()
+  }
+
+  /** Gives back what was set aside for the loop's next call. */
+  endGroup(): void {
+    const { deps: { holds }, pending } = this
+    this.pending = this.group = undefined
+    if (pending !== undefined) this.deps.plain.unshift(pending)
+    for (const ticket of this.rest.clear()) holds.offer(ticket, holds.lanes.returned)
+  }
+
+  peek(): Undecoded | undefined {
+    const { holds, queue } = this.deps
+    if (this.pending !== undefined) return this.pending
+    this.ticket = undefined
+    this.isClear = holds.isClearFor(this) && !this.settings.keepsBatches
+    if (this.isClear) return queue.peek()
+    const { lanes } = holds
+    while (this.rest.length > 0 && this.rest.peek()!.status !== "waiting") this.rest.shift()
+    if (this.rest.length > 0) return this.choose(this.rest.peek()!, this.rest)
+    return this.firstOf(lanes.returned) ?? (this.prefersNew ? this.peekNew() : undefined) ??
+      (this.group && this.firstOf(this.group)) ?? this.firstOf(lanes.ready) ??
+      (this.prefersNew ? undefined : this.peekNew())
+  }
+
+  private choose(ticket: Ticket, list: Fifo<Ticket> | undefined): Undecoded {
+    this.ticket = ticket
+    this.list = list
+    return ticket.message as Message<never>
+  }
+
+  private firstOf(list: Fifo<Ticket>): Undecoded | undefined {
+    const { holds } = this.deps
+    for (let ticket; (ticket = holds.lanes.firstOf(list, this.group)) !== undefined;) {
+      if (holds.confirm(ticket)) return this.choose(ticket, list)
+    }
+    return undefined
+  }
+
+  /** A busy partition's messages stay queued, so its backlog needs no budget. */
+  private readonly isFreePartition = (topic: string): boolean => this.isFree(laneOfPartition(topic))
+
+  private isFree(name: string | undefined): boolean {
+    const last = this.deps.holds.lanes.get(name)?.last
+    return last === undefined || (this.group !== undefined && last.group === this.group)
+  }
+
+  private peekNew(): Undecoded | undefined {
+    const { deps: { holds, plain, queue }, settings: { keepsBatches, ordering } } = this
+    while (!queue.isEmpty) {
+      if (holds.budget.isFull && holds.size > 0) return void holds.onFull()
+      if (ordering === "partition" && !queue.skipTo(this.isFreePartition)) return undefined
+      const message = queue.peek()!
+      if (!canHold(message)) return message
+      if (keepsBatches && message.received.batchSize > 1) {
+        const first = this.takeEntry(message)
+        if (first !== undefined) return this.firstOf(this.group!)
+      } else if (this.isFree(this.lane = this.laneOf(message))) return message
+      else if (plain.shift()) holds.wait(holds.add(message, this.lane, this))
+    }
+    return undefined
+  }
+
+  /** Gives all queued messages of an entry their places. Returns the first if they may join the group. */
+  private takeEntry({ received }: Envelope): Ticket | undefined {
+    const { holds, plain, queue } = this.deps
+    const siblings: Array<Ticket> = []
+    for (let next; (next = queue.peek())?.received === received;) {
+      if (plain.shift()) siblings.push(holds.add(next as Message<never>, this.laneOf(next!), this))
+    }
+    const first = holds.waitTogether(siblings, this.group!)
+    if (first !== undefined) this.group!.push(first)
+    return first
+  }
+
+  shift(): boolean {
+    const { deps: { holds, plain, queue }, list, ticket } = this
+    if (this.pending !== undefined) {
+      this.pending = undefined
+      return true
+    }
+    if (ticket === undefined) {
+      const message = queue.peek()!
+      if (!plain.shift()) return false
+      if (!canHold(message)) return true
+      if (this.isClear) holds.unplaced.add(message, this)
+      else holds.add(message, this.lane, this)
+      this.prefersNew = false
+      return true
+    }
+    holds.lanes.shift(list!)
+    holds.take(ticket, this)
+    if (list !== holds.lanes.returned) this.prefersNew = true
+    if (this.group === undefined) return true
+    if (ticket.next !== undefined) this.group.push(ticket.next)
+    if (list !== this.rest) { for (const sibling of ticket.siblings ?? []) this.rest.push(sibling) }
+    return true
+  }
+
+  unshift(message: Undecoded): void {
+    this.pending = message
+  }
+
+  /** At the end of the topic a message that is being handled may still fail, and need a worker. */
+  get ending(): MessageQueue["ending"] {
+    const { holds, queue, queue: { ending } } = this.deps
+    return ending === undefined || !queue.isOver || (holds.isClearFor(this) && queue.isEmpty) ? ending : undefined
+  }
+
+  get changed(): Effect.Effect<void> {
+    return Effect.callback((resume) => {
+      if (this.peek() !== undefined || this.ending !== undefined) return resume(Effect.void)
+      return Effect.sync(this.deps.queue.watch(() => resume(Effect.void)))
+    })
+  }
+
+  /** The messages that will probably be decoded next. Those that wait are left out, so that their claims are not fetched. */
+  private readonly upcoming = (count: number, queued: ReadonlyArray<Undecoded>): Array<Undecoded> => {
+    const { holds, holds: { lanes } } = this.deps
+    if (holds.size === 0) return [...queued]
+    const next: Array<Undecoded> = []
+    for (const list of [this.rest, lanes.ready]) {
+      for (const ticket of list) {
+        if (next.length === count) break
+        if (list === this.rest ? ticket.isDue : startOf(ticket) === ticket) next.push(ticket.message as Message<never>)
+      }
+    }
+    const fresh = holds.budget.isFull ? [] : queued.filter((message) => !holds.wouldWait(this.laneOf(message)))
+    return [...next, ...fresh].slice(0, count)
+  }
+}

@@ -1,0 +1,37 @@
+/** Ends the pauses of a consumer's failed messages, with one timer for all. */
+import type { Timers } from "../timers.ts"
+
+/** The most by which a pause is rounded up, so that the messages of a failed group are due together. */
+const roundingMillis = 100
+
+export class Pauses<A> {
+  private readonly byDueTime = new Map<number, Array<A>>()
+  private readonly timers: Timers
+  private readonly onDue: (item: A, dueAt: number) => void
+
+  constructor(timers: Timers, onDue: Pauses<A>["onDue"]) {
+    this.timers = timers
+    this.onDue = onDue
+  }
+
+  /** Returns the due time. A pause can't be cancelled, so `onDue` must check that it is still the item's. */
+  add(item: A, millis: number): number {
+    const step = Math.max(1, Math.min(roundingMillis, Math.floor(millis / 10)))
+    const dueAt = millis === 0 ? 0 : Math.ceil((this.timers.now + millis) / step) * step
+    const others = this.byDueTime.get(dueAt)
+    if (others === undefined) this.byDueTime.set(dueAt, [item])
+    else others.push(item)
+    this.timers.setAt(this.endDue, dueAt)
+    return dueAt
+  }
+
+  private readonly endDue = (now: number): void => {
+    const times = [...this.byDueTime.keys()].sort((a, b) => a - b)
+    for (const dueAt of times.filter((time) => time <= now)) {
+      const items = this.byDueTime.get(dueAt)!
+      this.byDueTime.delete(dueAt)
+      for (const item of items) this.onDue(item, dueAt)
+    }
+    this.timers.setAt(this.endDue, times.find((time) => time > now))
+  }
+}

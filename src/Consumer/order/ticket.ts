@@ -1,0 +1,95 @@
+/** A message that an ordered loop has taken from the receiver queue, until the message is settled for good. */
+import type { Envelope, Message } from "../../Message.ts"
+import { type Keeper, stateOf } from "../messages/deliveredEntry.ts"
+import { isFinal, State } from "../messages/messageState.ts"
+import type { LaneName } from "./laneName.ts"
+import { Place } from "./lanes.ts"
+
+export type Status =
+  /** A worker decodes or handles it. */
+  | "taken"
+  /** It waits for earlier messages, or for a worker. */
+  | "waiting"
+  /** It has failed, and waits for the time of its next attempt. */
+  | "paused"
+  /** A dead letter or a transaction decides whether it needs another attempt. */
+  | "settling"
+  /** It is settled or lost, and keeps its place only while one of its handlers still runs. */
+  | "over"
+
+/** The loop that takes a message. */
+export interface Taker {
+  readonly laneOf: LaneName
+  /** The group that it is collecting. */
+  readonly group: object | undefined
+  /** Interrupts the handlers whose messages have all been settled by other attempts. */
+  stopNeedlessHandlers(): void
+}
+
+export interface Owner {
+  readonly isPaused: boolean
+  onChanged(ticket: Ticket): void
+}
+
+export class Ticket extends Place implements Keeper {
+  status: Status = "taken"
+  /** The object that a worker has, or that the next attempt gets. Each attempt has its own. */
+  message: Message<unknown>
+  taker: Taker | undefined
+  /** What it counts against the budget while no worker has it. */
+  bytes = 0
+  /** The pause that the present attempt has earned, by an ack timeout or by asking for it. */
+  pauseMillis: number | undefined
+  /** The time of its next attempt, while it is paused. */
+  dueAt = 0
+  /** The time of its first failure. */
+  heldSince: number | undefined
+  /** How many attempts have failed, and how many of those in a row a handler's option `retry` has repeated. */
+  failures = 0
+  retries = 0
+  /** The attempts whose handlers run on after their ack timeout. The next attempt doesn't wait for them, but the next message does. */
+  late: Array<Envelope> | undefined
+  /** How many promises run on although their calls were given up. The next attempt waits for them too. */
+  overruns = 0
+  private readonly owner: Owner
+
+  constructor(message: Message<unknown>, owner: Owner) {
+    super()
+    this.message = message
+    this.owner = owner
+  }
+
+  get isDue(): boolean {
+    return this.status === "waiting" && this.overruns === 0 && !(this.owner.isPaused && this.failures > 0)
+  }
+
+  get isOver(): boolean {
+    return this.status === "over"
+  }
+
+  onChanged(): void {
+    this.owner.onChanged(this)
+  }
+}
+
+/** Whether a taken message needs no handler any more. */
+const isDone = ({ message, status }: Ticket): boolean =>
+  status === "taken" && (isFinal(stateOf(message)) || stateOf(message) === State.outdated)
+
+/**
+ * Those of a group's tickets, given in the order of their arrival, whose earlier messages are all done or among them. The messages
+ * of an entry that must stay together pass together or not at all.
+ */
+export const inTurnAmong = (tickets: ReadonlyArray<Ticket>): ReadonlySet<Ticket> => {
+  const passed = new Set<Ticket>()
+  const follows = ({ previous, siblings }: Ticket) => {
+    for (; previous !== undefined && !passed.has(previous); previous = previous.previous) {
+      if (!isDone(previous) && (siblings === undefined || previous.siblings !== siblings)) return false
+    }
+    return true
+  }
+  for (const entry of Map.groupBy(tickets, (ticket) => ticket.siblings ?? ticket).values()) {
+    if (entry.every(follows)) { for (const ticket of entry) passed.add(ticket) }
+  }
+  return passed
+}

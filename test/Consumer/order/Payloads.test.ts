@@ -1,0 +1,140 @@
+/** What an ordered loop keeps of the messages that fail or wait, and where it gets what it hasn't kept. */
+import { assert, describe, it } from "@effect/vitest"
+import { Effect, Stream } from "effect"
+import * as Codec from "../../../src/Codec.ts"
+import * as Consumer from "../../../src/Consumer.ts"
+import { maxWaitingMessages } from "../../../src/Consumer/order/budget.ts"
+import * as PulsarClient from "../../../src/PulsarClient.ts"
+import * as TestBroker from "../../../src/testing/TestBroker.ts"
+import * as Topic from "../../../src/Topic.ts"
+import { anewOf, assertAllAcked, redeliveriesOf, settle } from "../../support/consuming.ts"
+import { logs } from "../../support/logs.ts"
+import { clientOf, topicName } from "../../support/memoryClient.ts"
+import { after, heldOf, keyed, script } from "./support.ts"
+
+const same = assert.deepStrictEqual
+const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes)
+
+describe("the budget", () => {
+  it.effect("ends at 9,000 messages, and the log then names the cause and no key", () => {
+    const log = logs()
+    return log.within(Effect.gen(function*() {
+      const { batch, consume, send } = yield* keyed()
+      const consumer = yield* consume({ nackDelay: "20 seconds", stalledAfter: "2 seconds" })
+      const { calls, handler } = script({ bad: 1 })
+      batch(["bad"], {}, () => ({ partitionKey: "secret" }))
+      for (let i = 0; i < 10; i++) batch(new Array(1000).fill("later"), {}, () => ({ partitionKey: "secret" }))
+      send("b1")
+      yield* Effect.forkScoped(consumer.run(handler))
+      yield* after(15_000, 15)
+      same([calls, yield* heldOf(consumer)], [["bad!"], [{
+        attempts: 1,
+        key: "secret",
+        waiting: maxWaitingMessages - 1
+      }]])
+      same(log.lines.length, 2)
+      assert.match(log.lines[1], /takes no more messages.* Message \d+:0\S* has failed 1 times, and holds up 8999/)
+      assert.notInclude(log.lines.join(), "secret")
+      yield* Effect.repeat(after(6000), { until: () => calls.length === 10_003, times: 100 })
+      assert.lengthOf(calls, 10_003)
+    }))
+  })
+
+  it.effect("has all of maxReceiveBytes for one partition's key, and counts failed messages without a key", () =>
+    Effect.gen(function*() {
+      const { broker, consume } = yield* keyed()
+      broker.createPartitionedTopic(topicName, 4)
+      const consumer = yield* consume({ maxReceiveBytes: 400_000, nackDelay: "1 hour" })
+      const calls: Array<string> = []
+      const send = (key: string | undefined, size: number) =>
+        broker.publishRaw(`${topicName}-partition-0`, key === undefined ? {} : { partitionKey: key }, "x".repeat(size))
+      yield* Effect.forkScoped(
+        consumer.run(({ key = "none" }) => (calls.push(key), key === "b" ? Effect.void : Effect.fail("no")))
+      )
+      for (const [key, size] of [["a", 1], ["a", 300_000], ["b", 1], [undefined, 100_000], ["b", 1]] as const) {
+        send(key, size)
+      }
+      yield* after(1000, 4)
+      same(calls, ["a", "b", "none"])
+    }))
+
+  it.effect("keeps no buffer of a mixed batch alive", () =>
+    Effect.gen(function*() {
+      const { consume, sendBatch } = yield* keyed()
+      const consumer = yield* consume()
+      const sizes: Array<number> = []
+      sendBatch("a1", "a2", "b".repeat(50_000))
+      yield* Effect.forkScoped(consumer.run(({ payload, redeliveryCount, value }) => {
+        if (value === "a1" && redeliveryCount === 0) return Effect.fail("no")
+        return Effect.succeed(value[0] === "a" && sizes.push(payload!.buffer.byteLength))
+      }))
+      yield* after(2000, 2)
+      same(sizes, [2, 2])
+    }))
+})
+
+describe.each(["exclusive", "keyShared"] as const)("on %s, the topic", (type) => {
+  const streaming = Effect.fnUntraced(function*() {
+    const staged = yield* keyed()
+    const consumer = yield* Consumer.make({
+      topic: Topic.make(topicName, { codec: Codec.bytes }),
+      subscription: "s",
+      type,
+      assembly: "stream",
+      receiverQueueSize: 2
+    }).pipe(Effect.provideService(PulsarClient.PulsarClient, yield* clientOf([staged.broker])))
+    const upload = (name: string) => {
+      const parts = [name, ..."-12345"]
+      for (const at of parts.keys()) staged.chunk(name, at, parts, { partitionKey: name[0] })
+    }
+    const read: Array<string> = []
+    let failures = 2
+    yield* Effect.forkScoped(consumer.run(Effect.fnUntraced(function*({ key, value }) {
+      const fails = key === "a" && failures-- > 0
+      const pieces = yield* Stream.runCollect(fails ? Stream.take(value, 1) : value)
+      read.push(pieces.map(text).join(""))
+      if (fails) yield* Effect.fail("down")
+    })))
+    return { ...staged, read, upload }
+  })
+
+  it.effect("gives a failed stream again, and one that waits holds no permits", () =>
+    Effect.gen(function*() {
+      const { broker, read, upload } = yield* streaming()
+      for (const name of ["a1", "a2", "b1"]) upload(name)
+      yield* after(500, 5)
+      same(read, ["a1", "b1-12345"])
+      yield* after(5000, 10)
+      same([read, redeliveriesOf(broker), anewOf(broker)], [["a1", "b1-12345", "a1", "a1-12345", "a2-12345"], [], []])
+      assertAllAcked(broker)
+    }))
+
+  it.effect("is replaced by a resubscribe if the broker refuses to read it", () =>
+    Effect.gen(function*() {
+      const { broker, read, upload } = yield* streaming()
+      broker.on("SUBSCRIBE", "always", TestBroker.replyError("AuthorizationError"), {
+        where: ({ command }) => !command.subscribe!.durable
+      })
+      for (const name of ["a1", "a2"]) upload(name)
+      yield* after(120_000, 40)
+      same(read, ["a1", "a1-12345", "a2-12345"])
+      assertAllAcked(broker)
+    }))
+
+  it.effect("gives a transferred payload again", () =>
+    Effect.gen(function*() {
+      const { broker, chunk, consumeAs, send } = yield* keyed()
+      const parts = ["a".repeat(5000), "b".repeat(5000)]
+      for (const at of [0, 1]) chunk("u", at, parts, { partitionKey: "a" })
+      send("a2")
+      const read: Array<string> = []
+      const consumer = yield* consumeAs(Codec.bytes, { type })
+      yield* Effect.forkScoped(consumer.run(({ value }) => {
+        if (read.push(text(value)) > 2) return Effect.void
+        structuredClone(value, { transfer: [value.buffer as ArrayBuffer] })
+        return Effect.fail("the worker has died")
+      }))
+      yield* Effect.all([settle, after(5000, 10)])
+      same([read, redeliveriesOf(broker), anewOf(broker)], [[...new Array(3).fill(parts.join("")), "a2"], [], []])
+    }))
+})
