@@ -34,6 +34,7 @@ import type { ByteSource, Codec, DecodeContext, Unsent } from "./Codec.ts"
 import { checkCodec } from "./Codec/arguments.ts"
 import { type FindClaim, withClaimFinder } from "./Codec/claimFinder.ts"
 import { guardedEncodeStream, needsNoCopy, ownIfSmall, valueFor } from "./Codec/memory/callerBytes.ts"
+import { hold } from "./Codec/memory/heldBytes.ts"
 import { wrapWithRules } from "./Codec/registry/topicRules.ts"
 import { asPlain } from "./internal/bytes.ts"
 import { immediateExit } from "./internal/effectInternals.ts"
@@ -85,9 +86,14 @@ export type Options =
      */
     readonly store?: Store | undefined
     /**
-     * The time limit for the store to put or get one object. A value that is sent as a stream gets this limit for each
-     * piece. After its last piece, the store has this long per 64 MiB of the value to finish. The limit also applies to
-     * encoding, if the wrapped codec has no timeout of its own. Default 1 minute.
+     * How long the store may be silent. Default 1 minute. The limit also applies to encoding, if the wrapped codec has no timeout of
+     * its own.
+     *
+     * - With the S3 and file stores, a call fails when neither it nor an earlier one has moved a byte for this long. Socket buffers hide
+     *   an upload's end, so that gets up to twice as long.
+     * - A store of your own has this long for each call, from the call's turn on, and for each piece of a stream. If a call times out
+     *   and no other has ended meanwhile, the waiting calls fail with it.
+     * - To finish a stream, or any object in our stores, the store has this long again for each 64 MiB.
      *
      * A stream's source has no time limit, and neither has the wrapped codec's `encodeStream`, which may read it.
      *
@@ -204,11 +210,6 @@ const findStore = (options: { readonly store?: Store | undefined }, key: string,
           })
         ))
 
-const contentOf = (bytes: Uint8Array): Effect.Effect<Content.Content> => {
-  const content = Content.of(bytes)
-  return content instanceof Promise ? Effect.promise(() => content) : Effect.succeed(content)
-}
-
 const framingError = ({ key, problem }: { readonly key: string; readonly problem: string }) =>
   new ClaimFramingError({
     key,
@@ -313,6 +314,7 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
     if (bytes.length < this.threshold) return Exit.succeed(remember(Framing.inline(bytes)))
     // The store reads the bytes later. Meanwhile the wrapped codec may reuse its buffer, and the caller a small one.
     const stored = isCallers ? ownIfSmall(bytes) : new Uint8Array(bytes)
+    hold(stored.length)
     return Effect.mapBoth(this.store(stored), {
       onFailure: notStored,
       onSuccess: (key) => remember(Framing.claim(key))
@@ -337,15 +339,16 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
   private readonly keyOf = (content: Content.Content): string =>
     Content.keyOf(content, this.options.keys === "unique" ? randomUUID() : undefined)
 
-  private call<A, E>(operation: "put" | "remove", key: string, work: () => Effect.Effect<A, E>) {
-    return StoreCalls.once({ operation, key, timeout: this.timeout }, work)
+  private call(operation: "put" | "remove", store: Store, key: string, bytes?: Uint8Array) {
+    const work = () => operation === "put" ? store.put(key, bytes!) : store.remove(key)
+    return StoreCalls.once({ operation, key, timeout: this.timeout }, store, bytes?.length ?? 0, work)
   }
 
   private store(bytes: Uint8Array): Effect.Effect<string, StoreError | ClaimNoStoreError> {
-    return Effect.flatMap(contentOf(bytes), (content) => {
+    return Effect.flatMap(Content.of(bytes), (content) => {
       const key = this.keyOf(content)
       return findStore(this.options, key, `a value of ${bytes.length} bytes is to be stored as`).pipe(
-        Effect.flatMap((store) => this.call("put", key, () => store.put(key, bytes))),
+        Effect.flatMap((store) => this.call("put", store, key, bytes)),
         Effect.as(key)
       )
     })
@@ -395,8 +398,9 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
     )
     if (!(this.options.onSendFailed === "remove" && this.options.keys === "unique" && isCertain)) return keep
     return findStore(this.options, key, "to be removed is").pipe(
-      Effect.flatMap((store) => this.call("remove", key, () => store.remove(key))),
-      Effect.catch((error) => Effect.andThen(keep, logWarning("claim_not_removed", undefined, error.message)))
+      Effect.flatMap((store) => this.call("remove", store, key)),
+      Effect.catch((error) => Effect.andThen(keep, logWarning("claim_not_removed", undefined, error.message))),
+      Effect.onInterrupt(() => keep)
     )
   }
 
@@ -425,10 +429,10 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
  *
  * Throws a `TypeError` for invalid options.
  *
- * `sendAll` stores 16 values at once. With `keys: "content"`, sending a value again restores its missing or damaged
- * object.
+ * All users of a store share one queue for each direction, which runs as many requests as the store keeps up with. With
+ * `keys: "content"`, sending a value again restores its missing or damaged object.
  *
- * Consumers, readers and table views fetch up to 16 objects at once from the S3 and file stores. Their option
+ * Consumers, readers and table views fetch up to 64 objects at once from the S3 and file stores. Their option
  * `decodeConcurrency` has the details.
  *
  * During an outage of the store, `deliveries` emits the message as `Undecodable`, and goes on. {@link ClaimStoreError}
@@ -457,10 +461,7 @@ export const wrap = <A, I = A>(codec: Codec<A, I>, options: Options = {}): Claim
  * @category models
  */
 export interface StreamOptions {
-  /**
-   * The store's time limit for each piece of the stream. After the last piece of a put, the store has this long per 64 MiB
-   * of the object to finish. Default 1 minute.
-   */
+  /** How long the store may be silent, as in the option `timeout` of {@link wrap}. Default 1 minute. */
   readonly timeout?: Duration.Input | undefined
 }
 

@@ -15,7 +15,6 @@ import * as Stream from "effect/Stream"
 import { Buffer } from "node:buffer"
 import * as Content from "./ClaimCheck/content.ts"
 import { ClaimNotFoundError, ClaimStoreError } from "./ClaimCheck/errors.ts"
-import { asBuiltIn } from "./ClaimCheck/fetching.ts"
 import * as FileSystemStore from "./ClaimCheck/fileSystemStore.ts"
 import { shown } from "./ClaimCheck/framing.ts"
 import type { Store } from "./ClaimCheck/store.ts"
@@ -68,8 +67,7 @@ export const make = (
   putStream: (stream, keyOf) =>
     Effect.gen(function*() {
       const bytes = Buffer.concat(yield* Stream.runCollect(ownPieces(stream)))
-      const content = Content.of(bytes)
-      const key = keyOf(content instanceof Promise ? yield* Effect.promise(() => content) : content)
+      const key = keyOf(yield* Content.of(bytes))
       yield* functions.put(key, bytes)
       return key
     }),
@@ -144,7 +142,7 @@ export const layerMemory: Layer.Layer<ClaimCheckStore> = Layer.effect(ClaimCheck
 export const layerFileSystem = (options: {
   readonly folder: string
 }): Layer.Layer<ClaimCheckStore, PlatformError.PlatformError, FileSystem.FileSystem | Path.Path> =>
-  Layer.effect(ClaimCheckStore, Effect.map(FileSystemStore.make(options), (functions) => asBuiltIn(make(functions))))
+  Layer.effect(ClaimCheckStore, FileSystemStore.make(options))
 
 /**
  * Refers to Effect's `KeyValueStore` by its key, because importing its module would load Effect's SQL client at

@@ -381,7 +381,7 @@ export const make = Effect.fnUntraced(function*(
   yield* EventLoop.watch(() => clusters.link.pool, keepAliveInterval, pulse, activity.recording(yield* emitter))
   yield* metered(
     { service_url: clusters.link.cluster.serviceUrl },
-    (meter) => meter.gauge(memoryGauge, () => budget.used)
+    (meter) => meter.gauge(memoryGauge, () => budget.used + budget.held)
   )
   const warned = new Set<string>()
   let producerId = 0

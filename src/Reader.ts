@@ -92,7 +92,7 @@ export interface Options<A> {
   /** The limit on received but unread bytes, over all partitions. 0 means no limit. Default 64 MiB. */
   readonly maxReceiveBytes?: Size | undefined
   /**
-   * How many messages may be decoded at once; see the consumer's option. With 1, nothing is read ahead. Default: 16 objects
+   * How many messages may be decoded at once; see the consumer's option. With 1, nothing is read ahead. Default: 64 objects
    * are fetched at once from this package's S3 and file stores.
    */
   readonly decodeConcurrency?: number | undefined

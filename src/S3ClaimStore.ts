@@ -5,10 +5,8 @@
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import type { HttpClient } from "effect/http/HttpClient"
 import * as Layer from "effect/Layer"
 import type * as Redacted from "effect/Redacted"
-import { asBuiltIn } from "./ClaimCheck/fetching.ts"
 import { ClaimCheckStore, type Store } from "./ClaimCheckStore.ts"
 import * as O from "./options/rules.ts"
 import type { PulsarError } from "./PulsarError.ts"
@@ -62,12 +60,10 @@ export interface Options {
    */
   readonly headers?: Readonly<Record<string, Redacted.Redacted | string | undefined>> | undefined
   /**
-   * How long the bucket may be silent before a request is repeated. An upload gets as long again for each 3 MiB that the
-   * store is sending and for each other part under way, and a copy for each 64 MiB. The limit doubles with each repeat. Raise it on a slow link, together
-   * with the claim check's `timeout`. Default 10 seconds.
+   * How long the bucket may be silent before a request is repeated, with a warning. An upload gets as long again for each 2 MiB of
+   * its body, because socket buffers hide its end, and a copy for each 64 MiB. The limit doubles with each repeat. Default 10 seconds.
    *
-   * The store warns of each request that exceeds the limit. The default is too short below 250 KB/s. The claim check's
-   * `timeout` ends all repeats.
+   * The claim check's `timeout` ends all repeats. A direct call of the store has a minute instead, or six times this limit if that is longer.
    */
   readonly requestTimeout?: Duration.Input | undefined
 }
@@ -103,6 +99,15 @@ const rules = O.struct<Options>()({
   requestTimeout: O.withDefault(O.positiveDuration, "10 seconds")
 })
 
+const open = Effect.fnUntraced(function*(options: Options) {
+  const { credentials, ...settings } = yield* O.check(rules, options, { operation: "S3ClaimStore" })
+  const bucket = yield* makeBucket({
+    ...settings,
+    credentials: Effect.isEffect(credentials) ? credentials : Effect.succeed(credentials)
+  })
+  return { store: makeStore(bucket, settings, s3Limits), close: bucket.close }
+})
+
 /**
  * Makes a store. It sends no request before its first use. Fails with an `InvalidConfigError` for wrong options.
  *
@@ -110,24 +115,19 @@ const rules = O.struct<Options>()({
  *
  * @category constructors
  */
-export const make = Effect.fnUntraced(function*(options: Options): Effect.fn.Return<Store, PulsarError, HttpClient> {
-  const { credentials, ...settings } = yield* O.check(rules, options, { operation: "S3ClaimStore" })
-  const bucket = yield* makeBucket({
-    ...settings,
-    credentials: Effect.isEffect(credentials) ? credentials : Effect.succeed(credentials)
-  })
-  return asBuiltIn(makeStore(bucket, settings, s3Limits))
-})
+export const make = (options: Options): Effect.Effect<Store, PulsarError> =>
+  Effect.map(open(options), ({ store }) => store)
 
 /**
  * Provides the `ClaimCheckStore` in a bucket.
  *
  * - A key may have only lower-case letters, digits, `.`, `-` and `_`.
  * - An object has at most 10,000 parts of 8 MiB, and a longer stream fails.
- * - A value in memory is sent four parts at a time. A stream holds two parts in memory, and sends both at once. It sends
- *   its first part alone, and goes on one at a time while a part takes longer than `requestTimeout`.
- * - The store uses your `HttpClient` as it is. Give it one that keeps its connections, as in the example, or `fetch`. With
- *   plain `NodeHttpClient.layerNodeHttp`, each request opens a connection.
+ * - Up to 128 requests run at once in each direction, as far as the bucket and the link keep up. A stream holds two parts in memory.
+ * - The store keeps its own connections, with undici, or on Bun with `fetch`. With `NODE_USE_ENV_PROXY=1` it follows `HTTP_PROXY`,
+ *   `HTTPS_PROXY` and `NO_PROXY`.
+ * - If you provide an `HttpClient`, the store uses that as it is. There, and on Bun, an upload shows its progress only at the end of each
+ *   part, so the claim check's `timeout` must suffice for 8 MiB.
  * - A stream of several parts goes to `<prefix>.incoming/`, and is copied to its key from there.
  * - The store retries a temporary failure, and resumes a broken download.
  * - If a server sends neither an ETag nor a request id, `has` and `size` download the object, and a key without a
@@ -153,14 +153,8 @@ export const make = Effect.fnUntraced(function*(options: Options): Effect.fn.Ret
  *
  * @example
  * ```ts
- * import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
- * import { Config, Layer } from "effect"
+ * import { Config } from "effect"
  * import * as S3ClaimStore from "effect-pulsar/S3ClaimStore"
- *
- * // An idle connection closes after 4 seconds, before most servers would close it.
- * const http = NodeHttpClient.layerNodeHttpNoAgent.pipe(
- *   Layer.provide(NodeHttpClient.layerAgentOptions({ keepAlive: true, timeout: 4000 }))
- * )
  *
  * const store = S3ClaimStore.layer({
  *   bucketUrl: "https://claims.s3.eu-central-1.amazonaws.com",
@@ -169,10 +163,13 @@ export const make = Effect.fnUntraced(function*(options: Options): Effect.fn.Ret
  *     accessKeyId: Config.String("AWS_ACCESS_KEY_ID"),
  *     secretAccessKey: Config.Redacted("AWS_SECRET_ACCESS_KEY")
  *   })
- * }).pipe(Layer.provide(http))
+ * })
  * ```
  *
  * @category layers
  */
-export const layer = (options: Options): Layer.Layer<ClaimCheckStore, PulsarError, HttpClient> =>
-  Layer.effect(ClaimCheckStore, make(options))
+export const layer = (options: Options): Layer.Layer<ClaimCheckStore, PulsarError> =>
+  Layer.effect(
+    ClaimCheckStore,
+    Effect.map(Effect.acquireRelease(open(options), ({ close }) => close), ({ store }) => store)
+  )

@@ -23,6 +23,7 @@ import { createTable, idProperty, openTable, reasonOf, sqlStateOf, tableRule } f
 import { poolerAdvice, warnOfWaits } from "./Sql/warnings.ts"
 import { type Backlog, backlog, monitor, type MonitorOptions } from "./SqlOutbox/backlog.ts"
 import { makeCallOrder } from "./SqlOutbox/callOrder.ts"
+import { briefAfterClose, untilClosed } from "./SqlOutbox/closing.ts"
 import { relay, type RelayOptions } from "./SqlOutbox/relay.ts"
 import { watchRollbacks } from "./SqlOutbox/rollbacks.ts"
 import { layout, metadataProblem, rowOf } from "./SqlOutbox/row.ts"
@@ -249,7 +250,7 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
       turn: Effect.Effect<void>,
       ...[values, sendOptions]: Parameters<SqlOutbox<A>["sendAll"]>
     ) {
-      const messages = yield* encodeKeeping(progress.payloads, values, sendOptions)
+      const messages = yield* untilClosed(encodeKeeping(progress.payloads, values, sendOptions), topic)
       if (messages.some(({ options }) => options.sequenceId !== undefined)) {
         const message = "the outbox takes no sequenceId, because deduplication would drop later commits; leave it out"
         return yield* PulsarError.invalidConfig("send", message, topic)
@@ -301,7 +302,11 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
         Effect.onError(
           restore(inOrder(level, (turn) => store(progress, turn, values, sendOptions))),
           (cause) =>
-            cleanUpWithin(reportUnsent(progress.payloads, unsentOf(cause, progress, topic)), "30 seconds", restore)
+            cleanUpWithin(
+              briefAfterClose(reportUnsent(progress.payloads, unsentOf(cause, progress, topic))),
+              "30 seconds",
+              restore
+            )
         )
       )
     })

@@ -5,7 +5,8 @@
  *     sha256-<64 hex digits>-<length>            one object for equal bytes
  *     sha256-<64 hex digits>-<length>-<uuid>     an object of its own
  */
-import { createHash, webcrypto } from "node:crypto"
+import * as Effect from "effect/Effect"
+import { createHash } from "node:crypto"
 
 export interface Content {
   /** The SHA-256 digest of the object, in lower-case hex. */
@@ -14,9 +15,6 @@ export interface Content {
 }
 
 const pattern = /^sha256-([0-9a-f]{64})-(0|[1-9]\d{0,14})(?:-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})?$/
-
-/** From this size on, the digest is computed on another thread. */
-const asyncDigestBytes = 256 * 1024
 
 export const keyOf = ({ length, sha256 }: Content, uuid?: string): string =>
   `sha256-${sha256}-${length}${uuid === undefined ? "" : `-${uuid}`}`
@@ -27,14 +25,17 @@ export const parse = (key: string): Content | undefined => {
   return match === null ? undefined : { sha256: match[1], length: Number(match[2]) }
 }
 
-/** Computes the digest and length of the bytes: synchronously for small inputs, as a promise for large ones. */
-export const of = (bytes: Uint8Array): Content | Promise<Content> =>
-  bytes.length < asyncDigestBytes
-    ? { sha256: createHash("sha256").update(bytes).digest("hex"), length: bytes.length }
-    : webcrypto.subtle.digest("SHA-256", bytes as Uint8Array<ArrayBuffer>).then((digest) => ({
-      sha256: Buffer.from(digest).toString("hex"),
-      length: bytes.length
-    }))
+const bytesPerTurn = 2 * 1024 * 1024
+
+/** Hashes in turns of the event loop. Node's thread pool would first copy the bytes, and a hung mount can block all its threads. */
+export const of = Effect.fnUntraced(function*(bytes: Uint8Array) {
+  const meter = new Meter()
+  for (let at = 0; at < bytes.length; at += bytesPerTurn) {
+    if (at > 0) yield* Effect.yieldNow
+    meter.add(bytes.subarray(at, at + bytesPerTurn))
+  }
+  return meter.content()
+})
 
 /** Computes the length and digest of a stream, piece by piece. */
 export class Meter {

@@ -8,6 +8,7 @@
  * of its object. So no call may leave anything in an empty folder.
  */
 import * as Clock from "effect/Clock"
+import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as FileSystem from "effect/FileSystem"
 import * as Option from "effect/Option"
@@ -16,16 +17,28 @@ import { PlatformError } from "effect/PlatformError"
 import * as Predicate from "effect/Predicate"
 import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
+import { Buffer } from "node:buffer"
 import { createHash, randomUUID } from "node:crypto"
 import * as Content from "./content.ts"
 import { ClaimKeyError, ClaimNotFoundError, ClaimStoreError, type StoreError } from "./errors.ts"
 import { shown } from "./framing.ts"
 import type { Store } from "./store.ts"
+import { withQueues } from "./storeCalls.ts"
 import { syncFolder } from "./syncFolder.ts"
+import { finishing, moved, request } from "./transfers.ts"
 
 const incoming = ".incoming"
 const leftoverMillis = 24 * 60 * 60 * 1000
 const safeKey = /^[a-z0-9](?:[a-z0-9._-]{0,198}[a-z0-9])?$/
+/** A file is read and written in pieces of this size, so that a slow mount shows its progress. */
+const pieceBytes = 512 * 1024
+const queues = {
+  maxRequests: 16,
+  maxBytes: Infinity,
+  firstRequests: 1,
+  timeout: Duration.minutes(1),
+  isBuffered: false
+}
 const shardName = /^[0-9a-f]{2}$/
 
 /** The subfolder that every file store makes, by which a folder is recognized as a store. */
@@ -196,9 +209,31 @@ export const make = Effect.fnUntraced(function*(
     }
   })
 
+  const piecesOf = (file: string) => Stream.tap(fs.stream(file), () => moved)
+
+  const write = Effect.fnUntraced(function*(handle: FileSystem.File, bytes: Uint8Array) {
+    for (let at = 0; at < bytes.length; at += pieceBytes) {
+      yield* Effect.andThen(handle.writeAll(bytes.subarray(at, at + pieceBytes)), moved)
+    }
+  })
+
+  const read = Effect.fnUntraced(function*(key: string, file: string) {
+    if ((Content.parse(key)?.length ?? Infinity) <= pieceBytes) return yield* fs.readFile(file)
+    const handle = yield* fs.open(file)
+    const size = Number((yield* handle.stat).size)
+    // Node refuses a file that is too large to read at once.
+    if (size <= pieceBytes || size >= 2 ** 31) return yield* fs.readFile(file)
+    const bytes = Buffer.allocUnsafeSlow(size)
+    let at = 0
+    for (let count = 1; count > 0 && at < size; at += count) {
+      count = Number(yield* Effect.tap(handle.read(bytes.subarray(at, at + pieceBytes)), moved))
+    }
+    return bytes.subarray(0, at)
+  }, Effect.scoped)
+
   const hasDigest = (file: string, sha256: string): Effect.Effect<boolean, PlatformError> =>
     Effect.map(
-      Stream.runFold(fs.stream(file), () => createHash("sha256"), (hash, piece) => hash.update(piece)),
+      Stream.runFold(piecesOf(file), () => createHash("sha256"), (hash, piece) => hash.update(piece)),
       (hash) => hash.digest("hex") === sha256
     )
 
@@ -207,7 +242,7 @@ export const make = Effect.fnUntraced(function*(
       Option.isNone(info) || Number(info.value.size) !== bytes.length
         ? Effect.succeed(false)
         : Effect.map(
-          Stream.runFold(fs.stream(file), () => ({ at: 0, same: true }), (state, piece) => {
+          Stream.runFold(piecesOf(file), () => ({ at: 0, same: true }), (state, piece) => {
             const here = Buffer.from(bytes.buffer, bytes.byteOffset + state.at, piece.length)
             return { at: state.at + piece.length, same: state.same && here.equals(piece) }
           }),
@@ -216,16 +251,16 @@ export const make = Effect.fnUntraced(function*(
 
   const put = (key: string, bytes: Uint8Array) =>
     at(key, (target, shards) =>
-      Effect.scoped(Effect.gen(function*() {
+      request(Effect.scoped(Effect.gen(function*() {
         const isRight = isSame(target, bytes)
         if (yield* keep(target, isRight)) return
         const file = yield* temporary
         yield* Effect.scoped(Effect.flatMap(
           withIncoming(key, "put", fs.open(file, { flag: "wx" })),
-          (handle) => named(key, "put")(Effect.andThen(handle.writeAll(bytes), handle.sync))
+          (handle) => named(key, "put")(Effect.all([write(handle, bytes), finishing(bytes.length), handle.sync]))
         ))
         yield* named(key, "put")(publish(file, target, shards, isRight))
-      })))
+      }))))
 
   const putStream = <E, R>(
     stream: Stream.Stream<Uint8Array, E, R>,
@@ -236,17 +271,17 @@ export const make = Effect.fnUntraced(function*(
       const file = yield* temporary
       const meter = new Content.Meter()
       yield* Effect.scoped(Effect.gen(function*() {
-        const handle = yield* withIncoming("", "put", fs.open(file, { flag: "wx" }))
+        const handle = yield* request(withIncoming("", "put", fs.open(file, { flag: "wx" })))
         yield* Stream.runForEach(stream, (bytes) => {
           meter.add(bytes)
-          return broken(handle.writeAll(bytes))
+          return request(broken(write(handle, bytes)))
         })
-        yield* broken(handle.sync)
+        yield* Effect.andThen(finishing(meter.length), request(broken(handle.sync)))
       }))
       const content = meter.content()
       const key = keyOf(content)
       yield* at(key, (target, shards) =>
-        named(key, "put")(publish(file, target, shards, hasDigest(target, content.sha256))))
+        request(named(key, "put")(publish(file, target, shards, hasDigest(target, content.sha256)))))
       return key
     }))
 
@@ -254,8 +289,8 @@ export const make = Effect.fnUntraced(function*(
     at(
       key,
       (file) =>
-        Effect.catch(fs.readFile(file), (error) =>
-          isMissing(error) ? checkFolder(key, "get") : Effect.fail(failed(key, "get")(error)))
+        request(Effect.catch(read(key, file), (error) =>
+          isMissing(error) ? checkFolder(key, "get") : Effect.fail(failed(key, "get")(error))))
     )
 
   const getStream = (key: string): Stream.Stream<Uint8Array, StoreError> =>
@@ -265,20 +300,20 @@ export const make = Effect.fnUntraced(function*(
           if (!isMissing(error)) return Stream.fail(failed(key, "get")(error))
           const missing = new ClaimNotFoundError({ key, message: `${root} has no object ${shown(key)}` })
           return Stream.fromEffect(Effect.andThen(checkFolder(key, "get"), Effect.fail(missing)))
-        })
+        }).pipe((pieces) => Stream.transformPull(pieces, (pull) => Effect.succeed(request(pull))))
       )))
 
   const size = (key: string) =>
     at(key, (file) =>
       Effect.flatMap(
-        Effect.mapError(statOf(file), failed(key, "has")),
+        request(Effect.mapError(statOf(file), failed(key, "has"))),
         (info) => Option.isNone(info) ? checkFolder(key, "has") : Effect.succeed(Number(info.value.size))
       ))
 
   const has = (key: string) => Effect.map(size(key), (bytes) => bytes !== undefined)
 
   const remove = (key: string) =>
-    at(key, (file) => Effect.mapError(fs.remove(file, { force: true }), failed(key, "remove")))
+    at(key, (file) => request(Effect.mapError(fs.remove(file, { force: true }), failed(key, "remove"))))
 
   /**
    * Removes an object that was last put before `putBefore`. It moves the file aside, checks its time again, and restores
@@ -326,5 +361,5 @@ export const make = Effect.fnUntraced(function*(
     }
   }).pipe(Effect.ignore)
 
-  return { put, get, has, remove, size, putStream, getStream, list, removeUnused }
+  return withQueues({ put, get, has, remove, size, putStream, getStream, list, removeUnused }, queues)
 })

@@ -60,9 +60,9 @@ class Answers {
   /** For each key: how many of its refusals count, and the value of `served` at the last one. */
   private readonly refused = new BoundedMap<string, { times: number; served: number }>(maxRemembered)
 
-  fetch(key: string, get: Get, isTentative: boolean): ReturnType<Get> {
+  fetch(key: string, get: Get, isAhead: boolean): ReturnType<Get> {
     const fetch = this.noting(key, get)
-    return isTentative ? fetch : Effect.catchIf(fetch, isRefusal, (error) => this.judge(key, error, get))
+    return isAhead ? fetch : Effect.catchIf(fetch, isRefusal, (error) => this.judge(key, error, get))
   }
 
   private noting(key: string, get: Get): ReturnType<Get> {
@@ -99,8 +99,8 @@ class Answers {
 
 const answers = new WeakMap<Store, Answers>()
 
-/** Fetches an object with `get`. The error has `servesOthers` once the store's answers show that. A tentative fetch's refusal is no evidence. */
-export const fetchJudged = (store: Store, key: string, get: Get, isTentative = false): ReturnType<Get> => {
+/** Fetches an object with `get`. The error has `servesOthers` once the store's answers show that. The refusal of a fetch ahead is no evidence, because it is repeated. */
+export const fetchJudged = (store: Store, key: string, get: Get, isAhead: boolean): ReturnType<Get> => {
   if (!answers.has(store)) answers.set(store, new Answers())
-  return answers.get(store)!.fetch(key, get, isTentative)
+  return answers.get(store)!.fetch(key, get, isAhead)
 }

@@ -19,6 +19,8 @@ export class MemoryBudget {
   /** The budget in bytes. 0 means no limit. */
   readonly limit: number
   private taken = 0
+  /** The bytes that claim checks hold for sends. `Producer/pipeline/holding.ts` says whom they stop. */
+  held = 0
   private readonly queue: Array<{ readonly waiter: Waiter; bytes: number }> = []
   /**
    * Callbacks of producers that hold memory in an unfilled batch. They are called when a sender waits for memory, and
@@ -38,6 +40,11 @@ export class MemoryBudget {
   /** The number of senders that wait for memory. */
   get waiting(): number {
     return this.queue.length
+  }
+
+  /** Whether a sender that can wait should begin no further send. */
+  get isFull(): boolean {
+    return this.queue.length > 0 || (this.limit > 0 && this.taken + this.held >= this.limit)
   }
 
   private fits(bytes: number): boolean {

@@ -159,15 +159,17 @@ const isRefused = ({ reason }: PulsarError.PulsarError, count: number): boolean 
   }
 }
 
-/** Calls the codec's `onUnsent` for each payload. */
+type Limit = (cleanup: Effect.Effect<void>) => Effect.Effect<void>
+
+/** Calls the codec's `onUnsent` for each payload, each within `limit`. */
 export const unsentReporter =
-  <A>({ onUnsent }: Codec<unknown, A>, made: Services) =>
+  <A>({ onUnsent }: Codec<unknown, A>, made: Services, limit: Limit = (cleanup) => cleanup) =>
   (kept: ReadonlyArray<Uint8Array | null>, unsent: Unsent): Effect.Effect<void> =>
     onUnsent === undefined ? Effect.void : Effect.forEach(
       kept.filter((bytes) => bytes !== null),
       (bytes) =>
         Effect.andThen(
-          around(Effect.suspend(() => codecEffect(onUnsent(bytes, unsent))), made),
+          limit(around(Effect.suspend(() => codecEffect(onUnsent(bytes, unsent))), made)),
           OnCleanupStep.useSync((onStep) => onStep())
         ),
       { discard: true }
@@ -180,9 +182,10 @@ export const unsentReporter =
 export const watcher = <A>(
   codec: Codec<unknown, A>,
   made: Services,
-  unlessCommitted?: (report: (unsent: Unsent) => Effect.Effect<void>) => Effect.Effect<void>
+  unlessCommitted?: (report: (unsent: Unsent) => Effect.Effect<void>) => Effect.Effect<void>,
+  limit?: Limit
 ) => {
-  const report = unsentReporter(codec, made)
+  const report = unsentReporter(codec, made, limit)
   const afterSuccess = (watched: ReadonlyArray<Uint8Array | null>) =>
     watched.length > 0 && unlessCommitted ? unlessCommitted((unsent) => report(watched, unsent)) : Effect.void
   return <B, E, R>(

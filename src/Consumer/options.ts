@@ -219,17 +219,15 @@ export interface Options<A> {
    * queue. It applies to every store and codec, whose code then runs before a message's turn, out of order, and in the
    * context of an earlier receiving call. With 1, nothing is read ahead.
    *
-   * By default, 16 objects of a claim check are fetched at once, but only from this package's S3 and file stores. Each codec
+   * By default, up to 64 objects of a claim check are fetched at once, but only from this package's S3 and file stores. Each codec
    * then still runs at its message's turn. A store or codec of your own is not read ahead, nor is your wrapper around ours.
    *
    * - Messages keep their order, and an ack timeout begins only with the delivery.
    * - Nothing is read ahead at first, or after a seek or a reconnect. Each delivered message then allows one more.
    * - What is read ahead may take `maxReceiveBytes`, or 64 MiB if that is 0. A claim that doesn't fit, or whose key has no
    *   length, is fetched at its turn.
-   * - A failure before a message's turn, or beside other messages, doesn't count. The message is decoded again at its
-   *   turn, alone and with a new time limit, and reading ahead begins anew.
-   * - Use 1 if the store refuses parallel requests, or if the link is too narrow for two objects within the claim check's
-   *   `timeout`. Reading ahead then loses nothing, but it is slower than fetching one object at a time.
+   * - If work that began before a message's turn fails, it is done again at the turn, and reading ahead begins anew.
+   * - A claim check's store may run fewer requests at once, if it throttles or its link is narrow.
    * - Concurrent receiving calls decode side by side, whatever this option says.
    */
   readonly decodeConcurrency?: number | undefined

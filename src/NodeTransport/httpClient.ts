@@ -45,21 +45,3 @@ export const withTls = (tls: Tls): HttpClient.HttpClient =>
 
 export const layer = (tls: Tls | undefined): Layer.Layer<HttpClient.HttpClient> =>
   tls === undefined ? NodeHttpClient.layerNodeHttp : Layer.succeed(HttpClient.HttpClient, withTls(tls))
-
-/**
- * Keeps connections for the next requests. An idle one keeps no process alive, and closes after `timeout`, before most servers
- * would close it under a request. Node applies that limit to no connection in use.
- */
-const layerKeepingAlive = Layer.provide(
-  NodeHttpClient.layerNodeHttpNoAgent,
-  NodeHttpClient.layerAgentOptions({ keepAlive: true, timeout: 4000 })
-)
-
-/** For a program without a tracer of Effect's. Its requests would carry the ids of spans that nobody exports. */
-export const layerWithoutTraces: Layer.Layer<HttpClient.HttpClient> = Layer.effect(
-  HttpClient.HttpClient,
-  Effect.map(
-    HttpClient.HttpClient,
-    (client) => HttpClient.transformResponse(client, Effect.provideService(HttpClient.TracerPropagationEnabled, false))
-  )
-).pipe(Layer.provide(layerKeepingAlive))

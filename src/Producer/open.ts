@@ -69,7 +69,7 @@ export const openProducer = Effect.fnUntraced(function*<A>(
     // With `onQueueFull: "fail"` the sink sends one array at a time, so that it doesn't fill the queue by itself.
     sink: settings.onQueueFull === "fail"
       ? Sink.forEachArray((values) => calls.sendAll(values))
-      : SendSink.make(calls.sendAll, settings.maxPendingMessages || sinkMessages),
+      : SendSink.make(calls.sendAll, settings.maxPendingMessages || sinkMessages, internals.budget),
     flush: Effect.flatMap(waitingSends, () => firstFailure(sessions.map(({ pipeline }) => pipeline.flush))),
     lastSequenceId: Effect.sync(() => {
       traps.onLastSequenceId(sessions)

@@ -7,10 +7,11 @@
  * hangs.
  */
 import * as Cause from "effect/Cause"
-import type * as Context from "effect/Context"
+import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type * as Fiber from "effect/Fiber"
+import { CurrentHolder } from "../Codec/memory/heldBytes.ts"
 import { immediateExit, isEffect } from "../internal/effectInternals.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { OpenTransaction } from "../Transaction/openTransaction.ts"
@@ -22,6 +23,8 @@ type Receipts = Effect.Effect<ReadonlyArray<SendReceipt>, PulsarError.PulsarErro
 
 /** How many values of one `sendAll` an asynchronous codec encodes concurrently. */
 export const encodedAtOnce = 16
+/** The same for values that are encoded already, and only wait for a claim check's store. Its queue decides how many are stored at once. */
+const storedAtOnce = 128
 
 /** A message that is ready for its pipeline, or the effect that prepares it. */
 export type Prepared = Item | Effect.Effect<Item, PulsarError.PulsarError>
@@ -40,6 +43,8 @@ export class SendParts {
   readonly transaction: OpenTransaction | undefined
   /** On a scalable topic: the metadata of each message, which is known before its encoding. */
   fields: Array<Fields | undefined> | undefined
+  /** Whether all progress of the pipeline restarts the send timeout. */
+  isPatient = false
 
   constructor(
     size: number,
@@ -96,11 +101,15 @@ class SendCall {
   private isOver = false
   private encoding: Fiber.Fiber<void> | undefined
 
-  constructor({ items, hasOwnTimeout, pipelines, transaction }: SendParts, resume: (receipts: Receipts) => void) {
+  constructor(
+    { items, hasOwnTimeout, isPatient, pipelines, transaction }: SendParts,
+    resume: (receipts: Receipts) => void
+  ) {
     this.resume = resume
     if (!Array.isArray(pipelines)) {
       const pipeline = pipelines as SendPipeline
       const group = pipeline.enter(items.length, (receipts) => this.end(receipts), hasOwnTimeout, transaction)
+      group.isPatient = isPatient
       this.parts.push({ pipeline, group, indexes: undefined })
       return
     }
@@ -126,6 +135,7 @@ class SendCall {
         hasOwnTimeout,
         transaction
       )
+      group.isPatient = isPatient
       this.parts.push({ pipeline, group, indexes: own })
       if (this.isOver) return
     }
@@ -179,7 +189,8 @@ class SendCall {
       Effect.map(one, () => {
         if (encoding.length > 1) { for (const { group, pipeline } of this.parts) pipeline.moved(group) }
       })
-    const all = Effect.forEach(encoding, each, { concurrency: encodedAtOnce, discard: true })
+    const concurrency = (Context.get(context, CurrentHolder)?.bytes ?? 0) > 0 ? storedAtOnce : encodedAtOnce
+    const all = Effect.forEach(encoding, each, { concurrency, discard: true })
     this.encoding = Effect.runForkWith(context)(Effect.matchCause(all, {
       onSuccess: () => this.ready(items),
       onFailure: (cause) => {
@@ -201,9 +212,10 @@ export const submitOne = (pipeline: SendPipeline, item: Item): Effect.Effect<Sen
   Effect.map(enterPipeline(pipeline, [item]), first)
 
 /** The fast path of a call: one partition, all values encoded, and no transaction. */
-const enterPipeline = (pipeline: SendPipeline, items: Array<Item>): Receipts =>
+const enterPipeline = (pipeline: SendPipeline, items: Array<Item>, isPatient = false): Receipts =>
   Effect.callback((resume) => {
     const group = pipeline.enter(items.length, resume)
+    group.isPatient = isPatient
     pipeline.ready(group, items)
     return Effect.sync(() => pipeline.abandon(group))
   })
@@ -214,7 +226,7 @@ export const first = (receipts: ReadonlyArray<SendReceipt>): SendReceipt => rece
 export const submit = (parts: SendParts): Receipts => {
   const { encoding, items, pipelines, transaction } = parts
   const waits = transaction !== undefined || encoding.length > 0
-  if (!waits && !Array.isArray(pipelines)) return enterPipeline(pipelines as SendPipeline, items)
+  if (!waits && !Array.isArray(pipelines)) return enterPipeline(pipelines as SendPipeline, items, parts.isPatient)
   // These messages wait for their encoding or their transaction before they reach a pipeline. Protect their payloads
   // now, in case the caller reuses its buffers. The pipeline does that for all other messages.
   if (waits) items.forEach(protect)

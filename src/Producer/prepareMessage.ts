@@ -22,6 +22,7 @@ import { asBuffer, isTransferred } from "../internal/bytes.ts"
 import { Completion } from "../internal/completion.ts"
 import { immediateExit } from "../internal/effectInternals.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
+import { briefAfter } from "../internal/runDetached.ts"
 import * as Compression from "../Protocol/compression.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
@@ -41,14 +42,15 @@ import {
 } from "./options.ts"
 import { first, isItem, type Prepared, SendParts, submit, submitOne } from "./partitionFanOut.ts"
 import { changedError, hasChanged, ownOptions, protect } from "./payloadGuard.ts"
-import { type Cleanups, untilClosed, withDetachedCleanup } from "./pipeline/outerWaits.ts"
+import { holding } from "./pipeline/holding.ts"
+import { type Cleanups, endOf, untilClosed, withDetachedCleanup } from "./pipeline/outerWaits.ts"
 import type { Fields, Item, Resume, SendReceipt } from "./pipeline/pendingSend.ts"
 import type { SendPipeline } from "./pipeline/pipeline.ts"
 import type { Producer } from "./producer.ts"
 import * as Router from "./router.ts"
 import type { Segments } from "./segments/segments.ts"
 import type { ProducerSession } from "./session.ts"
-import { stoppingSink } from "./sink.ts"
+import { CurrentSinkCall, type SinkCall } from "./sink.ts"
 import type { Source } from "./source/parameters.ts"
 import { withWhole } from "./source/whole.ts"
 import { awaitedByCommit } from "./spool/lateSends.ts"
@@ -239,14 +241,18 @@ export const makeSender = Effect.fnUntraced(
       )
     )
     const closed = untilClosed(closing, internals, settings.topic)
-    const watcher = CodecRun.watcher(codec, context, unlessCommitted)
-    const watched = codec.onUnsent === undefined
-      ? watcher
-      : withDetachedCleanup(watcher, longestClose(settings), closed, cleanups)
+    const watcher = CodecRun.watcher(codec, context, unlessCommitted, briefAfter(endOf(internals)))
+    const detached = withDetachedCleanup(watcher, longestClose(settings), closed, cleanups)
+    const held = holding(internals.budget, settings)
 
     /** Runs one call of `send`, `sendAll` or `sendStream`. */
     const withCall = <B, E, R>(send: (call: Call) => Effect.Effect<B, E, R>) => {
-      const begin = (added?: AddedProperties) => Effect.suspend(() => watched((kept) => send({ kept, added })))
+      const begin = (added?: AddedProperties) =>
+        Effect.suspend(() =>
+          codec.onUnsent === undefined
+            ? send({ kept: undefined, added })
+            : detached((kept) => held(Effect.suspend(() => send({ kept, added }))))
+        )
       return withAdded?.(begin) ?? begin()
     }
 
@@ -374,10 +380,12 @@ export const makeSender = Effect.fnUntraced(
       values: ReadonlyArray<A>,
       sendOptions: SendOptions | ((value: A, index: number) => SendOptions) | undefined,
       { added, kept }: Call,
-      transaction: OpenTransaction | undefined
+      transaction: OpenTransaction | undefined,
+      sinkCall: SinkCall | undefined
     ): SendParts | Exit.Exit<never, PulsarError.PulsarError> => {
       const pipelines: Array<SendPipeline> | undefined = sessions.length === 1 ? undefined : new Array(values.length)
       const parts = new SendParts(values.length, pipelines ?? sessions[0].pipeline, hasOwnTimeout, transaction)
+      parts.isPatient = sinkCall !== undefined
       if (segments !== undefined) parts.fields = new Array(values.length)
       const common = typeof sendOptions === "function" ? undefined : fieldsOfSend(sendOptions)
       const encodeEach = values.length === 1 ? encode : encodeOneOfMany
@@ -389,7 +397,8 @@ export const makeSender = Effect.fnUntraced(
         if (session instanceof PulsarError.PulsarError) return Exit.fail(session)
         if (pipelines !== undefined) pipelines[i] = session.pipeline
         if (parts.fields !== undefined) parts.fields[i] = fields
-        const failure = parts.put(i, itemOf(session, values[i], fields, encodeEach(values[i], kept), added))
+        const encoded = encodeEach(values[i], kept)
+        const failure = parts.put(i, itemOf(session, values[i], fields, sinkCall?.counting(encoded) ?? encoded, added))
         if (failure !== undefined) return failure
       }
       if (mayReuseBuffer && values.length === 1) parts.items.forEach(protect)
@@ -398,9 +407,11 @@ export const makeSender = Effect.fnUntraced(
 
     const sendAll: Producer<A>["sendAll"] = (values, sendOptions) =>
       values.length === 0 ? Effect.succeed([]) : withCall((call) => {
-        const parts = partsOf(values, sendOptions, call, Fiber.getCurrent()!.getRef(CurrentTransaction))
+        const fiber = Fiber.getCurrent()!
+        const sinkCall = fiber.getRef(CurrentSinkCall)
+        const parts = partsOf(values, sendOptions, call, fiber.getRef(CurrentTransaction), sinkCall)
         const sent = parts instanceof SendParts ? submit(parts) : parts
-        return call.kept === undefined ? sent : stoppingSink(sent)
+        return call.kept === undefined || sinkCall === undefined ? sent : sinkCall.stopping(sent)
       })
 
     const sendStream: Producer<A>["sendStream"] = (stream, sendOptions) =>

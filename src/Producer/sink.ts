@@ -9,49 +9,121 @@ import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import * as FiberSet from "effect/FiberSet"
-import * as Semaphore from "effect/Semaphore"
+import * as Latch from "effect/Latch"
 import * as Sink from "effect/Sink"
 import * as Stream from "effect/Stream"
+import type { MemoryBudget } from "../Client/memoryBudget.ts"
+import { immediateExit } from "../internal/effectInternals.ts"
 import type { PulsarError } from "../PulsarError.ts"
 
-const StopSink = Context.Reference<Effect.Effect<void>>("effect-pulsar/Producer/StopSink", {
-  defaultValue: () => Effect.void
+/** Until a sink knows a value's size, so many may be encoded at once. */
+const unknownValues = 16
+
+/** What one sink has in flight. */
+class Flight {
+  messages = 0
+  bytes = 0
+  /** The values whose size is still unknown. */
+  encoding = 0
+  /** The size of the larger ones among the latest values. */
+  usualSize: number | undefined
+  hasFailed = false
+  readonly changed = Latch.makeUnsafe()
+
+  /** Whether the sink should take no more input. It always may have one send, so that other producers can't starve it. */
+  isFull({ isFull, limit }: MemoryBudget): boolean {
+    const expected = this.bytes + this.encoding * (this.usualSize ?? limit / unknownValues)
+    return this.messages > 0 && limit > 0 && (isFull || expected >= limit)
+  }
+
+  until(isReady: () => boolean): Effect.Effect<void> {
+    return Effect.suspend(() => {
+      if (isReady()) return Effect.void
+      this.changed.closeUnsafe()
+      return Effect.andThen(this.changed.await, this.until(isReady))
+    })
+  }
+}
+
+/** One `sendAll` of a sink. */
+export class SinkCall {
+  bytes = 0
+  private readonly flight: Flight
+
+  constructor(flight: Flight) {
+    this.flight = flight
+  }
+
+  onSize(bytes: number): void {
+    this.flight.usualSize = Math.max(bytes, (this.flight.usualSize ?? 0) * 0.9)
+  }
+
+  /** Counts the bytes of a value's encoding. */
+  counting<E>(encoded: Effect.Effect<Uint8Array | null, E>): Effect.Effect<Uint8Array | null, E> {
+    const exit = immediateExit(encoded)
+    if (exit?._tag === "Success") this.count(exit.value)
+    if (exit !== undefined) return encoded
+    this.flight.encoding++
+    return Effect.map(encoded, (payload) => {
+      this.flight.encoding--
+      this.count(payload)
+      this.flight.changed.openUnsafe()
+      return payload
+    })
+  }
+
+  private count(payload: Uint8Array | null): void {
+    const bytes = payload?.length ?? 0
+    this.bytes += bytes
+    this.flight.bytes += bytes
+    this.onSize(bytes)
+  }
+
+  /** Stops the sink as soon as `send` fails. The error itself arrives only after the codec's `onUnsent`, which may wait. */
+  stopping<A, E>(send: Effect.Effect<A, E>): Effect.Effect<A, E> {
+    return Effect.onError(send, () => Effect.sync(() => this.flight.hasFailed = true))
+  }
+}
+
+export const CurrentSinkCall = Context.Reference<SinkCall | undefined>("effect-pulsar/Producer/CurrentSinkCall", {
+  defaultValue: () => undefined
 })
 
-/** Stops the calling sink as soon as `send` fails. The error itself arrives only after the codec's `onUnsent`, which may wait. */
-export const stoppingSink = <A, E>(send: Effect.Effect<A, E>): Effect.Effect<A, E> =>
-  Effect.onError(send, () => Effect.flatten(StopSink))
-
-/** Creates a Sink with at most `atOnce` messages in flight. It fails with the first failed send. */
+/** Creates a Sink with at most `atOnce` messages in flight, which stops pulling at the memory limit. It fails with the first failed send. */
 export const make = <A>(
   sendAll: (values: ReadonlyArray<A>) => Effect.Effect<unknown, PulsarError>,
-  atOnce: number
+  atOnce: number,
+  budget: MemoryBudget
 ): Sink.Sink<void, A, never, PulsarError> =>
   Sink.make<A>()((values: Stream.Stream<A>) =>
     Effect.scoped(Effect.gen(function*() {
-      const room = yield* Semaphore.make(atOnce)
+      const flight = new Flight()
       const sending = yield* FiberSet.make<unknown, PulsarError>()
       // Withdrawing a send that waits for capacity would let a later, smaller one through.
       yield* Effect.addFinalizer(() => Fiber.interruptAll([...sending].reverse()))
-      let hasFailed = false
-      const stop = Effect.sync(() => void (hasFailed = true))
       const begin = (some: ReadonlyArray<A>) =>
-        // Only a successful send releases its semaphore permits. After a failure, the final wait for all permits then
-        // can't finish first and make the Sink succeed.
-        Effect.suspend(() =>
-          hasFailed
-            ? Effect.void
-            : Effect.onExit(sendAll(some), (exit) =>
-              exit._tag === "Success" ? Effect.asVoid(room.release(some.length)) : stop)
-        )
+        Effect.suspend(() => {
+          // Only a successful send leaves the flight. After a failure, the final wait then can't end first and make the Sink succeed.
+          flight.messages += some.length
+          if (flight.hasFailed) return Effect.void
+          const call = new SinkCall(flight)
+          return Effect.map(call.stopping(Effect.provideService(sendAll(some), CurrentSinkCall, call)), () => {
+            flight.messages -= some.length
+            flight.bytes -= call.bytes
+            flight.changed.openUnsafe()
+          })
+        })
       const send = (some: ReadonlyArray<A>) =>
-        Effect.andThen(room.take(some.length), FiberSet.run(sending, begin(some)))
+        flight.until(() => flight.messages + some.length <= atOnce).pipe(
+          Effect.andThen(FiberSet.run(sending, begin(some))),
+          Effect.andThen(flight.until(() => !flight.isFull(budget)))
+        )
       // Send at most half the limit at once, so that one half is in flight while the other gets its receipts.
       const half = Math.ceil(atOnce / 2)
       const all = Stream.runForEachArray(
         values,
         (array) => Effect.forEach(Arr.chunksOf(array, half), send, { discard: true })
-      ).pipe(Effect.provideService(StopSink, stop))
-      yield* Effect.raceFirst(Effect.andThen(all, room.take(atOnce)), FiberSet.join(sending))
+      )
+      yield* Effect.raceFirst(Effect.andThen(all, flight.until(() => flight.messages === 0)), FiberSet.join(sending))
     }))
   )

@@ -1,16 +1,19 @@
 /**
  * Requests to one bucket, within their time limits. A status of 200 proves nothing, so each caller says what it expects.
  */
+import * as Cause from "effect/Cause"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as FetchHttpClient from "effect/http/FetchHttpClient"
 import * as HttpClient from "effect/http/HttpClient"
+import * as HttpClientRequest from "effect/http/HttpClientRequest"
 import * as Option from "effect/Option"
-import * as Schedule from "effect/Schedule"
 import * as Stream from "effect/Stream"
 import { Buffer } from "node:buffer"
+import * as Transfers from "../ClaimCheck/transfers.ts"
 import { logWarning } from "../Warnings/log.ts"
-import { extension, lostConnection, refusal, repeats, S3Failure, unexpected } from "./failure.ts"
+import { makeConnections } from "./connections.ts"
+import { lostConnection, refusal, S3Failure, unexpected } from "./failure.ts"
 import type { Headers, Request } from "./request.ts"
 import { type Credentials, keysOf, sign } from "./signing.ts"
 
@@ -23,11 +26,25 @@ export interface Answer {
 /** Takes a value from an answer, or gives undefined if it is not the expected answer. */
 export type Reader<A> = (answer: Answer) => A | undefined
 
-/** An HttpClient doesn't report an upload's progress. So a body gets one more `requestTimeout` for each so many bytes. */
-const bytesPerTimeout = 3 * 1024 * 1024
+/** Socket buffers hide a body's last bytes, so it gets one more `requestTimeout` for each so many. */
+const bytesPerTimeout = 2 * 1024 * 1024
 
-/** S3 sends blanks while it completes or copies an object. These limits end an answer that would go on for ever. */
-const maxAnswer = { timeouts: 60, bytes: 16 * 1024 * 1024 }
+const maxAnswerBytes = 16 * 1024 * 1024
+
+/** The limit doubles after each of so many stalls, because the request may only have been slow. */
+const maxDoublings = 3
+
+const pieceBytes = 128 * 1024
+
+/** Replaces a request's body with a Stream that tells the attempt how much the socket has taken. */
+const inPieces = (signed: HttpClientRequest.HttpClientRequest, body: Uint8Array, attempt: Transfers.Attempt) => {
+  const pieces = Stream.map(Stream.range(0, Math.ceil(body.length / pieceBytes) - 1, 1), (index) => {
+    attempt.sent(index * pieceBytes)
+    return body.subarray(index * pieceBytes, (index + 1) * pieceBytes)
+  })
+  const contentType = signed.headers["content-type"]
+  return HttpClientRequest.bodyStream(signed, pieces, { contentLength: body.length, contentType })
+}
 
 /** Whether these headers describe a stored object. A web page may have an ETag too, and a gateway may remove one. */
 export const isObject = (headers: Answer["headers"]): boolean =>
@@ -46,81 +63,70 @@ export const makeBucket = Effect.fnUntraced(function*(settings: {
   readonly headers: Headers
   readonly requestTimeout: Duration.Duration
 }) {
-  const http = HttpClient.withScope(yield* HttpClient.HttpClient)
+  const connections = yield* makeConnections
   const fetchOptions = Option.getOrUndefined(yield* Effect.serviceOption(FetchHttpClient.RequestInit))
-  /** The bytes of all bodies that are being sent, and the allowances of their parts. They share one link. */
-  let sendingBytes = 0
 
-  /** Waits for `millis`, asks for `moreMillis` and waits for those too, and then fails. */
-  const stall = Effect.fnUntraced(function*(what: string, millis: number, moreMillis = () => 0) {
-    yield* Effect.sleep(millis)
-    const more = moreMillis()
-    if (more > 0) yield* Effect.sleep(more)
-    const message = `${what} within ${Duration.format(Duration.millis(Math.round(millis + more)))}`
-    yield* logWarning(
-      "s3_stalled",
-      undefined,
-      `a request to the bucket stalled: ${settings.bucketUrl}: ${message}. If it is only slow, raise requestTimeout`
-    )
-    return yield* new S3Failure({ message, transient: "stall", isInDoubt: true })
-  })
+  const patienceFor = ({ body, timeouts = 1 }: Request) =>
+    Duration.toMillis(settings.requestTimeout) * (timeouts + (body?.length ?? 0) / bytesPerTimeout)
 
-  const limitOf = ({ timeouts = 1 }: Request) =>
-    Effect.map(
-      Schedule.CurrentMetadata,
-      (attempt) => Duration.toMillis(settings.requestTimeout) * timeouts * extension(attempt)
-    )
+  /** The attempts that wait for the option `credentials`. */
+  const unsigned = new WeakSet<Transfers.Attempt>()
 
-  const readText = (body: Stream.Stream<Uint8Array, S3Failure>, limit: number) =>
+  /** Fails a request's `work` when the bucket has been silent for too long. */
+  const watch = <A, E, R>(request: Request, work: Effect.Effect<A, E, R>) =>
+    Transfers.CurrentAttempt.use((attempt) => {
+      const limit = patienceFor(request) * 2 ** Math.min(attempt.request.stalls, maxDoublings)
+      attempt.heard()
+      return Transfers.watched(work, () => limit - attempt.silence, () => {
+        const isInDoubt = !unsigned.has(attempt)
+        const what = isInDoubt ? `no answer to ${request.operation}` : "the option credentials gave no result"
+        const message = `${what} within ${Duration.format(Duration.millis(Math.round(limit)))}`
+        const warning =
+          `a request to the bucket stalled: ${settings.bucketUrl}: ${message}. If it is only slow, raise requestTimeout`
+        return Effect.andThen(
+          logWarning("s3_stalled", undefined, warning),
+          new S3Failure({ message, transient: "stall", isInDoubt })
+        )
+      })
+    })
+
+  const readText = (body: Stream.Stream<Uint8Array, S3Failure>) =>
     Effect.suspend(() => {
       let bytes = 0
-      return Stream.runCollect(Stream.takeWhile(body, (piece) => (bytes += piece.length) <= maxAnswer.bytes)).pipe(
-        Effect.map((pieces) => Buffer.concat(pieces).toString()),
-        Effect.raceFirst(stall("the answer did not end", limit * maxAnswer.timeouts))
+      return Effect.map(
+        Stream.runCollect(Stream.takeWhile(body, (piece) => (bytes += piece.length) <= maxAnswerBytes)),
+        (pieces) => Buffer.concat(pieces).toString()
       )
     })
 
-  /** Sends a request once. The response stays open until the scope closes. */
+  /** Sends a request once, under `watch`. The response stays open until the scope closes. */
   const open = Effect.fnUntraced(function*(request: Request) {
-    const limit = yield* limitOf(request)
-    const keys = yield* Effect.raceFirst(
-      keysOf(settings.credentials),
-      Effect.mapError(
-        stall("the option credentials gave no result", limit),
-        ({ message, transient }) => new S3Failure({ message, transient })
-      )
-    )
+    const attempt = yield* Transfers.CurrentAttempt
+    unsigned.add(attempt)
+    const keys = yield* keysOf(settings.credentials)
+    unsigned.delete(attempt)
     const signed = yield* sign(request, keys, settings)
-    const bytes = request.body?.length ?? 0
-    // Parts side by side get as much time together as one after the other, where each has a `requestTimeout` of its own.
-    const allowance = request.operation === "UploadPart" ? bytesPerTimeout : 0
-    const moreMillis = () => bytes && limit * (sendingBytes - allowance) / bytesPerTimeout
-    const response = yield* Effect.acquireUseRelease(
-      Effect.sync(() => sendingBytes += bytes + allowance),
-      () =>
-        http.execute(signed).pipe(
-          Effect.provideService(FetchHttpClient.RequestInit, { ...fetchOptions, redirect: "manual" }),
-          Effect.provideService(HttpClient.TracerHeaderFilter, () => false),
-          Effect.mapError(lostConnection),
-          Effect.raceFirst(
-            stall(`no answer to ${request.operation}`, limit, moreMillis)
-          )
-        ),
-      () => Effect.sync(() => sendingBytes -= bytes + allowance)
+    const isWatched = connections.takesStreams && (request.body?.length ?? 0) > pieceBytes
+    const response = yield* HttpClient.withScope(connections.client()).execute(
+      isWatched ? inPieces(signed, request.body!, attempt) : signed
+    ).pipe(
+      Effect.provideService(FetchHttpClient.RequestInit, { ...fetchOptions, redirect: "manual" }),
+      Effect.provideService(HttpClient.TracerHeaderFilter, () => false),
+      Effect.mapError(lostConnection)
     )
-    const silence = stall(`no more of the answer to ${request.operation}`, limit)
-    const body = response.stream.pipe(
-      Stream.catch((error) =>
-        error.reason._tag === "EmptyBodyError" ? Stream.empty : Stream.fail(lostConnection(error))
-      ),
-      // Only a pull is timed, so a slow reader is no stall.
-      (pieces) => Stream.transformPull(pieces, (pull) => Effect.succeed(Effect.raceFirst(pull, silence)))
-    )
+    attempt.heard()
+    const body = Stream.transformPull(response.stream, (pull) =>
+      Effect.succeed(Effect.matchEffect(pull, {
+        // A stream's pieces are pulled by later attempts.
+        onSuccess: (pieces) => Transfers.CurrentAttempt.useSync((current) => (current.heard(), pieces)),
+        onFailure: (error): Effect.Effect<never, S3Failure | Cause.Done> =>
+          Cause.isDone(error) || error.reason._tag === "EmptyBodyError" ? Cause.done() : lostConnection(error)
+      })))
     const { headers, status } = response
     const secrets = [...Object.values(settings.headers), keys.secretAccessKey, keys.sessionToken || []].flat()
     // S3 can fail a copy or the completion of an upload after it has sent the status 200.
     const xml = Effect.filterOrFail(
-      readText(body, limit),
+      readText(body),
       (xml) => status < 300 && !/<Error[ >]/.test(xml),
       (xml) => refusal(status, xml, secrets)
     )
@@ -130,14 +136,35 @@ export const makeBucket = Effect.fnUntraced(function*(settings: {
 
   /** Sends a request once, and reads its whole answer. */
   const ask = <A>(request: Request, read: Reader<A>): Effect.Effect<A, S3Failure> =>
-    Effect.scoped(Effect.gen(function*() {
-      const { headers, status, xml } = yield* open(request)
-      return read({ status, headers, xml: yield* xml }) ?? (yield* unexpected(`result of ${request.operation}`))
-    }))
+    watch(
+      request,
+      Effect.scoped(Effect.gen(function*() {
+        const { headers, status, xml } = yield* open(request)
+        return read({ status, headers, xml: yield* xml }) ?? (yield* unexpected(`result of ${request.operation}`))
+      }))
+    )
 
-  /** Sends a request, and repeats it if that may help. */
+  /**
+   * Runs the attempts of a request in the store's queue. A request with its own `timeouts` is a clean-up or a long silence of the store.
+   * It moves no bytes, so it needs no place.
+   */
+  const queued = <A, R>(
+    request: Request,
+    attempt: Effect.Effect<A, S3Failure, R>,
+    options?: Pick<Transfers.Request<S3Failure>, "bytes" | "isUnderWay">
+  ) =>
+    Transfers.request(attempt, {
+      bytes: () => request.timeouts === undefined ? request.body?.length ?? 0 : undefined,
+      patience: patienceFor(request),
+      transientOf: ({ transient }) => transient,
+      // The other connections may be forgotten too, or lead to the same sick node.
+      onTrouble: connections.renew,
+      ...options
+    })
+
+  /** Sends a request at its turn, and repeats it if that may help. */
   const send = <A>(request: Request, read: Reader<A>, isUnderWay = false): Effect.Effect<A, S3Failure> =>
-    Effect.retry(ask(request, read), repeats(() => isUnderWay))
+    queued(request, ask(request, read), { isUnderWay: () => isUnderWay })
 
-  return { open, ask, send, settings }
+  return { open, watch, ask, queued, send, settings, close: Effect.sync(connections.renew) }
 })

@@ -1,14 +1,11 @@
 /**
- * Why a request failed, and whether and when to repeat it.
+ * Why a request failed, and whether a repeat may help.
  *
  * A failure keeps only S3's code and message. The request and the rest of S3's answer contain the signature and other secrets.
  */
-import * as Cause from "effect/Cause"
 import * as Data from "effect/Data"
-import * as Duration from "effect/Duration"
-import * as Effect from "effect/Effect"
 import type { HttpClientError } from "effect/http/HttpClientError"
-import * as Schedule from "effect/Schedule"
+import type { Transient } from "../ClaimCheck/transfers.ts"
 import { textOf } from "./xml.ts"
 
 export class S3Failure extends Data.TaggedError("S3Failure")<{
@@ -18,7 +15,7 @@ export class S3Failure extends Data.TaggedError("S3Failure")<{
   /** S3's code, such as `NoSuchKey`. */
   readonly code?: string | undefined
   /** Why a repeat may succeed. Undefined if it can't. */
-  readonly transient?: "busy" | "fault" | "stall" | undefined
+  readonly transient?: Transient | undefined
   /** Whether the store may have carried out the request. */
   readonly isInDoubt?: boolean | undefined
 }> {}
@@ -81,26 +78,3 @@ export const refusal = (status: number, xml: string, secrets: ReadonlyArray<stri
   const isInDoubt = transient !== undefined && (status < 400 || status >= 500) && code !== "SlowDown"
   return new S3Failure({ message: `status ${status}${words}${hint}`, status, code, transient, isInDoubt })
 }
-
-const fewRepeats = 3
-const patienceMillis = 30_000
-
-/**
- * When to repeat a request. A wrong address should fail soon, so a request gets three repeats. They go on for 30 seconds if
- * the store is busy, or if giving up would waste a transfer that is under way.
- */
-export const repeats = (isUnderWay: () => boolean) =>
-  Schedule.jittered(Schedule.fromStepWithMetadata(Effect.succeed(
-    ({ attempt, elapsed, input: { transient } }: Schedule.InputMetadata<S3Failure>) => {
-      const isPatient = (transient === "busy" || isUnderWay()) && elapsed < patienceMillis
-      return transient !== undefined && (attempt <= fewRepeats || isPatient)
-        ? Effect.succeed(
-          [attempt, Duration.millis(Math.min(200 * 3 ** (attempt - 1), 4000))] as [number, Duration.Duration]
-        )
-        : Cause.done(attempt)
-    }
-  )))
-
-/** The factor for an attempt's time limit. It doubles after a stall, because the request may only have been slow. */
-export const extension = ({ attempt, input }: Schedule.Metadata): number =>
-  input instanceof S3Failure && input.transient === "stall" ? 2 ** Math.min(attempt, fewRepeats) : 1

@@ -2,15 +2,17 @@
  * The functions of a claim check store on a bucket. Only S3's code `NoSuchKey` means that an object is absent, because a missing
  * bucket has the status 404 too.
  */
+import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as Stream from "effect/Stream"
 import { ClaimKeyError, ClaimNotFoundError, ClaimStoreError } from "../ClaimCheck.ts"
 import * as Content from "../ClaimCheck/content.ts"
+import { withQueues } from "../ClaimCheck/storeCalls.ts"
 import * as ClaimCheckStore from "../ClaimCheckStore.ts"
 import { type Bucket, confirmsDeletion, isObject, type Reader } from "./bucket.ts"
-import { collect, download, lengthIn } from "./download.ts"
-import { repeats, S3Failure, unexpected } from "./failure.ts"
+import { download, downloadWhole, lengthIn } from "./download.ts"
+import { S3Failure, unexpected } from "./failure.ts"
 import { type Limits, makeUploads } from "./upload.ts"
 import { elementsOf, textOf } from "./xml.ts"
 
@@ -70,7 +72,7 @@ export const makeStore = (
           Effect.scoped,
           Effect.map(({ headers }) => isObject(headers) ? lengthIn(headers) : content),
           Effect.filterOrFail((size) => size !== undefined, () => unexpected(`result of ${operation}`)),
-          Effect.retry(repeats(() => false))
+          (attempt) => bucket.queued({ operation, name }, bucket.watch({ operation, name }, attempt))
         )
       const headOrGet = Effect.catchIf(ask("HeadObject"), isRefusal, () => ask("GetObject"))
       const proven = Effect.flatMap(headOrGet, (found) =>
@@ -98,7 +100,7 @@ export const makeStore = (
 
   // Leave out `removeUnused`, whose default removes nothing. It can't be safe here, because S3 has no DELETE that spares an
   // object which was just put again with equal bytes.
-  return ClaimCheckStore.make({
+  const store = ClaimCheckStore.make({
     put: (key, bytes) => onObject("put", key, (name) => uploads.put(name, bytes)),
     putStream: (stream, keyOf) =>
       Effect.suspend(() => {
@@ -114,7 +116,7 @@ export const makeStore = (
       onObject("get", key, (name): Effect.Effect<Uint8Array | undefined, S3Failure> => {
         const content = Content.parse(key)
         return Effect.catchIf(
-          collect(download(bucket, name, content), content?.length),
+          downloadWhole(bucket, name, content),
           isAbsent,
           () => Effect.undefined
         )
@@ -141,5 +143,14 @@ export const makeStore = (
           )
       ),
     list: Stream.mapError(Stream.paginate(undefined as string | undefined, listPage), failed("list", ""))
+  })
+  // A direct call has as many repeats of a stalled request as a claim check's with the default limits.
+  const timeout = Duration.max(Duration.minutes(1), Duration.times(bucket.settings.requestTimeout, 6))
+  return withQueues(store, {
+    maxRequests: 128,
+    maxBytes: 64 * 1024 * 1024,
+    firstRequests: 1,
+    timeout,
+    isBuffered: true
   })
 }

@@ -3,7 +3,6 @@
  *
  * A stream's name is known only at its end. So a stream of several parts goes to a temporary name, and S3 copies it from there.
  */
-import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import * as Scope from "effect/Scope"
@@ -29,9 +28,6 @@ export const s3Limits: Limits = { partBytes: 8 * 1024 * 1024, maxParts: 10_000, 
 /** The folder for temporary objects, below the prefix. No key begins with a dot, so none can collide with it. */
 const temporaryFolder = ".incoming/"
 
-/** How many parts of a value in memory are sent at once. */
-const partsAtOnce = 4
-
 export const makeUploads = (bucket: Bucket, prefix: string, { copyBytes, maxParts, partBytes }: Limits) => {
   const writes = makeWrites(bucket)
   const { forget, join } = makeSharedPut()
@@ -45,7 +41,7 @@ export const makeUploads = (bucket: Bucket, prefix: string, { copyBytes, maxPart
 
   const inParts = Effect.fnUntraced(function*(target: Target, parts: ReadonlyArray<Part>, isCopy: boolean) {
     const upload = yield* writes.begin(target, isCopy)
-    yield* Effect.forEach(parts, upload.addPart, { concurrency: isCopy ? 1 : partsAtOnce, discard: true })
+    yield* Effect.forEach(parts, upload.addPart, { concurrency: isCopy ? 1 : "unbounded", discard: true })
     yield* upload.complete
   }, Effect.scoped)
 
@@ -83,8 +79,7 @@ export const makeUploads = (bucket: Bucket, prefix: string, { copyBytes, maxPart
   })
 
   /**
-   * Uploads a stream with two parts in memory. Both are sent at once, if the latest part has shown that the link is fast.
-   * `nameOf` is called once, at the stream's end.
+   * Uploads a stream with two parts in memory. `nameOf` is called once, at the stream's end.
    */
   const putStream = <E, R, E2>(
     stream: Stream.Stream<Uint8Array, E, R>,
@@ -95,19 +90,14 @@ export const makeUploads = (bucket: Bucket, prefix: string, { copyBytes, maxPart
       const temporary = { name: `${prefix}${temporaryFolder}${mark}`, mark, isTemporary: true }
       const hash = createHash("sha256")
       let [filling, spare] = [Buffer.allocUnsafeSlow(partBytes), Buffer.allocUnsafeSlow(partBytes)]
-      let [filled, length, index, isFast] = [0, 0, 0, false]
+      let [filled, length, index] = [0, 0, 0]
       let upload: Effect.Success<ReturnType<typeof writes.begin>> | undefined
       let sending: Effect.Effect<void, S3Failure> = Effect.void
 
       /** Starts the part in `filling`, and waits for the one before it. */
       const sendPart = Effect.gen(function*() {
         upload ??= yield* Scope.provide(writes.begin(temporary, false), scope)
-        // While two parts share a slow link, the stream stands still for twice as long, and the claim check limits that time.
-        if (!isFast) yield* sending
-        const part = yield* Effect.timed(upload.addPart({ body: filling.subarray(0, filled) }, index++)).pipe(
-          Effect.map(([time]) => void (isFast = Duration.isLessThan(time, bucket.settings.requestTimeout))),
-          Effect.forkIn(scope)
-        )
+        const part = yield* Effect.forkIn(upload.addPart({ body: filling.subarray(0, filled) }, index++), scope)
         yield* Effect.raceFirst(sending, Effect.andThen(Fiber.join(part), sending))
         sending = Fiber.join(part)
         ;[filling, spare, filled] = [spare, filling, 0]

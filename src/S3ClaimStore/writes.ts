@@ -5,10 +5,11 @@
  */
 import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
+import { finishing } from "../ClaimCheck/transfers.ts"
 import { type Bucket, isObject, type Reader } from "./bucket.ts"
 import { makeCleanUp } from "./cleanUp.ts"
 import { lengthIn } from "./download.ts"
-import { repeats, S3Failure } from "./failure.ts"
+import { S3Failure } from "./failure.ts"
 import { encodeName, markHeader, type Request } from "./request.ts"
 import { escape, textOf } from "./xml.ts"
 
@@ -67,26 +68,26 @@ export const makeWrites = (bucket: Bucket) => {
         lengthIn(headers) === length && ((isTemporary && isObject(headers)) || Object.values(headers).includes(mark))
     ).pipe(Effect.orElseSucceed(() => false))
 
-  const confirmed = (target: Target, length: number, attempt: Effect.Effect<unknown, S3Failure>, isUnderWay: boolean) =>
-    attempt.pipe(
-      Effect.catchIf(
-        ({ isInDoubt }) => isInDoubt === true,
-        (failure) => Effect.filterOrFail(isWritten(target, length), (isThere) => isThere, () => failure)
-      ),
-      Effect.retry(repeats(() => isUnderWay)),
-      Effect.asVoid
+  const confirmed = (target: Target, length: number, request: Request, attempt: Effect.Effect<unknown, S3Failure>) => {
+    const checked = Effect.catchIf(
+      attempt,
+      ({ isInDoubt }) => isInDoubt === true,
+      (failure) => Effect.filterOrFail(isWritten(target, length), (isThere) => isThere, () => failure)
     )
+    const isUnderWay = () => request.operation !== "PutObject"
+    return Effect.andThen(finishing(length), Effect.asVoid(bucket.queued(request, checked, { isUnderWay })))
+  }
 
   const put = (target: Target, body: Uint8Array) => {
     const request: Request = { operation: "PutObject", name: target.name, headers: { [markHeader]: target.mark }, body }
-    return confirmed(target, body.length, bucket.ask(request, strongEtag), false)
+    return confirmed(target, body.length, request, bucket.ask(request, strongEtag))
   }
 
   /** The copy keeps the source's metadata, so `target` must have the source's mark. */
   const copy = (target: Target, source: string, length: number) => {
     const headers = { "x-amz-copy-source": source }
     const request: Request = { operation: "CopyObject", name: target.name, headers, timeouts: timeoutsFor(length) }
-    return confirmed(target, length, bucket.ask(request, etagInXml), true)
+    return confirmed(target, length, request, bucket.ask(request, etagInXml))
   }
 
   /** Starts a multipart upload. When the scope closes, it is aborted unless it is complete, and a temporary object is removed. */
@@ -100,14 +101,10 @@ export const makeWrites = (bucket: Bucket) => {
       if (mayExist && isTemporary) yield* cleanUp.temporaryObject(name, openId === undefined)
     }))
 
+    const headers = { [markHeader]: mark }
+    const start: Request = { operation: "CreateMultipartUpload", name, query: { uploads: "" }, headers, isTemporary }
     const { source, uploadId } = yield* bucket.ask(
-      {
-        operation: "CreateMultipartUpload",
-        name,
-        query: { uploads: "" },
-        headers: { [markHeader]: mark },
-        isTemporary
-      },
+      start,
       ({ xml }) => {
         // Take the bucket's name from the answer, because it can't be derived reliably from the URL.
         const [uploadId, bucketName, key] = ["UploadId", "Bucket", "Key"].map((element) => textOf(xml, element))
@@ -120,7 +117,7 @@ export const makeWrites = (bucket: Bucket) => {
       Effect.tapError(({ isInDoubt }) => Effect.sync(() => hasUnknownId ||= isInDoubt === true)),
       // Only the answer has the id with which the upload can be aborted.
       Effect.uninterruptible,
-      Effect.retry(repeats(() => isUnderWay))
+      (attempt) => bucket.queued(start, attempt, { isUnderWay: () => isUnderWay })
     )
 
     const parts: Array<string> = []
@@ -130,20 +127,16 @@ export const makeWrites = (bucket: Bucket) => {
     const addPart = Effect.fnUntraced(function*(part: Part, index: number) {
       const query = { partNumber: String(index + 1), uploadId }
       const bytes = "body" in part ? part.body.length : part.end - part.start
-      const attempt = "body" in part
-        ? askInUpload({ operation: "UploadPart", name, query, body: part.body }, etagInHeader)
-        : askInUpload({
-          operation: "UploadPartCopy",
-          name,
-          query,
-          headers: {
-            "x-amz-copy-source": part.source,
-            "x-amz-copy-source-range": `bytes=${part.start}-${part.end - 1}`
-          },
-          timeouts: timeoutsFor(bytes)
-        }, etagInXml)
-      const etag = yield* attempt.pipe(
-        Effect.retry(repeats(() => true)),
+      const request: Request = "body" in part ? { operation: "UploadPart", name, query, body: part.body } : {
+        operation: "UploadPartCopy",
+        name,
+        query,
+        headers: { "x-amz-copy-source": part.source, "x-amz-copy-source-range": `bytes=${part.start}-${part.end - 1}` },
+        timeouts: timeoutsFor(bytes)
+      }
+      if (!("body" in part)) yield* finishing(bytes)
+      const attempt = askInUpload(request, "body" in part ? etagInHeader : etagInXml)
+      const etag = yield* bucket.queued(request, attempt, { isUnderWay: () => true }).pipe(
         // If the store doesn't know the id before any part has arrived, the id was damaged.
         Effect.tapError(({ code }) => Effect.sync(() => hasUnknownId ||= code === "NoSuchUpload" && parts.length === 0))
       )
@@ -153,8 +146,10 @@ export const makeWrites = (bucket: Bucket) => {
 
     const complete = Effect.gen(function*() {
       const body = Buffer.from(`<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`)
+      const timeouts = timeoutsFor(length)
+      const request: Request = { operation: "CompleteMultipartUpload", name, query: { uploadId }, body, timeouts }
       const attempt = askInUpload(
-        { operation: "CompleteMultipartUpload", name, query: { uploadId }, body, timeouts: timeoutsFor(length) },
+        request,
         (answer) => (textOf(answer.xml, "Key") ?? name).endsWith(name) ? etagInXml(answer) : undefined
       ).pipe(
         // An earlier attempt may have ended the upload, and its object may not be visible yet.
@@ -165,7 +160,7 @@ export const makeWrites = (bucket: Bucket) => {
         )
       )
       mayExist = true
-      yield* confirmed(target, length, attempt, true)
+      yield* confirmed(target, length, request, attempt)
       openId = undefined
     })
 

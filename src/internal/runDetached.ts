@@ -29,6 +29,19 @@ export const runDetached = <A, E, R>(effect: Effect.Effect<A, E, R>): Effect.Eff
 export const awaitBriefly = (fibers: ReadonlyArray<Fiber.Fiber<unknown, unknown>>): Effect.Effect<unknown> =>
   fibers.length === 0 ? Effect.void : Effect.raceFirst(Fiber.awaitAll(fibers), sleepOnEitherClock("1 second"))
 
+/**
+ * Limits cleanups from `closed` on, so that they keep no process alive. Each then gets a second. Once one has used that up, later
+ * ones get no time to wait.
+ */
+export const briefAfter = (closed: Effect.Effect<void>) => {
+  let hasHung = false
+  const grace = Effect.suspend(() =>
+    hasHung ? Effect.void : Effect.map(sleepOnEitherClock("1 second"), () => void (hasHung = true))
+  )
+  return (cleanup: Effect.Effect<void>): Effect.Effect<void> =>
+    Effect.raceFirst(runDetached(cleanup), Effect.andThen(closed, grace))
+}
+
 /** Is told of each finished step of a cleanup. */
 export const OnCleanupStep = Context.Reference<() => void>("effect-pulsar/OnCleanupStep", {
   defaultValue: () => () => {}

@@ -1,10 +1,7 @@
 /**
  * Claim checks with promises: a large value is written to a store, and the message carries only its key.
  */
-import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
-import * as Layer from "effect/Layer"
-import * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import * as Core from "../ClaimCheck.ts"
 import { ClaimCheckStore, layerFileSystem } from "../ClaimCheckStore.ts"
@@ -49,15 +46,19 @@ export const wrap = <A, I = A>(codec: Codec<A, I>, options: Options): Core.Claim
 }
 
 /** Reads the value behind a message's payload piece by piece. It is complete and unchanged only if the loop doesn't throw. */
-export async function* getStream(
+export const getStream = (
   payload: Uint8Array,
   { store, ...options }: Pick<Options, "store" | "timeout">
-): AsyncIterable<Uint8Array> {
-  const pieces = Stream.provideService(Core.getStream(payload, options), ClaimCheckStore, toEffectStore(store))
-  try {
-    yield* Stream.toAsyncIterableWith(pieces, consoleContext())
-  } catch (error) {
-    await rejection(error)
+): AsyncIterable<Uint8Array> => {
+  const pieces = Stream.suspend(() =>
+    Stream.provideService(Core.getStream(payload, options), ClaimCheckStore, toEffectStore(store))
+  )
+  return {
+    // A generator's `return` would wait for the piece that a silent store owes.
+    [Symbol.asyncIterator]: () => {
+      const source = Stream.toAsyncIterableWith(pieces, consoleContext())[Symbol.asyncIterator]()
+      return { ...source, next: () => source.next().catch(rejection) }
+    }
   }
 }
 
@@ -98,14 +99,9 @@ export interface S3Options extends Omit<S3.Options, "credentials" | "headers"> {
  * `S3ClaimStore.layer` lists the limits, and the permissions for KMS, versioning and Object Lock.
  */
 export const s3Store = async (options: S3Options): Promise<BuiltInStore> => {
-  const [{ make }, { layerWithoutTraces }] = await Promise.all([
-    import("../S3ClaimStore.ts"),
-    import("../NodeTransport/httpClient.ts")
-  ])
+  const { make } = await import("../S3ClaimStore.ts")
   const given = options?.credentials
   const credentials = typeof given === "function" ? fromAsync(() => given()) : given
-  // Nothing closes this scope. Idle connections keep no process alive.
-  const http = await Effect.runPromise(Layer.buildWithScope(layerWithoutTraces, Scope.makeUnsafe()))
-  const run = Effect.runPromiseWith(Context.merge(http, consoleContext()))
+  const run = Effect.runPromiseWith(consoleContext())
   return toPlainStore(await run(make({ ...options, credentials })).catch(rejection))
 }

@@ -1,5 +1,5 @@
 /**
- * The parts of an upload go side by side. The test decides when each is answered, and a part has four bytes.
+ * The parts of an upload go side by side. The test decides when each is answered, and a part usually has four bytes.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Deferred, Duration, Effect, Fiber, Queue, Stream } from "effect"
@@ -8,7 +8,6 @@ import { TestClock } from "effect/testing"
 import { makeBucket } from "../../src/S3ClaimStore/bucket.ts"
 import { makeStore } from "../../src/S3ClaimStore/store.ts"
 import { s3Limits } from "../../src/S3ClaimStore/upload.ts"
-import { logs } from "../support/logs.ts"
 
 const xmlOf = (inner: string) => new Response(`<Result>${inner}</Result>`, { headers: { "x-amz-request-id": "1" } })
 const turn = Effect.promise(() => new Promise(setImmediate))
@@ -69,35 +68,33 @@ const setUp = Effect.fnUntraced(function*(partBytes = 4) {
 describe("the parts of an upload", () => {
   const value = Buffer.from("aaaabbbbccccddddeeeef")
 
-  it.effect("a value has four parts under way, and keeps their order whichever ends first", () =>
+  it.effect("a value has its parts under way together, and keeps their order whichever ends first", () =>
     Effect.gen(function*() {
       const { answer, arrive, put, seen } = yield* setUp()
       const upload = yield* put(value)
-      yield* arrive(1, 2, 3, 4)
-      yield* Effect.all([answer(3), arrive(5), answer(5), arrive(6)])
-      for (const number of [6, 4, 2, 1]) yield* answer(number)
+      yield* arrive(1, 2, 3, 4, 5, 6)
+      for (const number of [3, 5, 6, 4, 2, 1]) yield* answer(number)
       yield* Fiber.join(upload)
-      assert.deepStrictEqual(seen, { most: 4, object: "1aaaa2bbbb3cccc4dddd5eeee6f" })
+      assert.deepStrictEqual(seen, { most: 6, object: "1aaaa2bbbb3cccc4dddd5eeee6f" })
     }))
 
-  it.effect("after its first part a stream has two under way, and fills no part that is being sent", () =>
+  it.effect("a stream has two parts under way, and fills no part that is being sent", () =>
     Effect.gen(function*() {
       const { answer, arrive, putStream, seen } = yield* setUp()
       const upload = yield* putStream(value)
-      yield* Effect.all([arrive(1), answer(1), arrive(2, 3), answer(3), answer(2), arrive(4, 5), answer(4), arrive(6)])
+      yield* Effect.all([arrive(1, 2), answer(1), arrive(3), answer(3), answer(2), arrive(4, 5), answer(4), arrive(6)])
       yield* Effect.all([answer(6), answer(5)])
       yield* Fiber.join(upload)
       assert.deepStrictEqual(seen, { most: 2, object: "1aaaa2bbbb3cccc4dddd5eeee6f" })
     }))
 
-  for (const [call, parts] of [["put", [1, 2, 3, 4]], ["putStream", [2, 3]]] as const) {
-    for (const failing of [2, 3, undefined]) {
+  for (const [call, parts] of [["put", [1, 2, 3, 4, 5, 6]], ["putStream", [1, 2]]] as const) {
+    for (const failing of [1, 2, undefined]) {
       const title = failing === undefined ? "an interruption" : `a refusal of part ${failing}`
       it.effect(`${title} cancels the other parts of a ${call}, and then aborts the upload`, () =>
         Effect.gen(function*() {
           const { answer, arrive, events, ...calls } = yield* setUp()
           const upload: Fiber.Fiber<unknown, Error> = yield* calls[call](value)
-          if (call === "putStream") yield* Effect.all([arrive(1), answer(1)])
           yield* arrive(...parts)
           if (failing === undefined) yield* Fiber.interrupt(upload)
           else {
@@ -110,23 +107,15 @@ describe("the parts of an upload", () => {
     }
   }
 
-  it.effect("on a slow link a stream sends one part at a time", () =>
-    Effect.gen(function*() {
-      const { answer, arrive, putStream, seen } = yield* setUp()
-      const upload = yield* putStream(value)
-      for (const number of [1, 2, 3, 4, 5, 6]) {
-        yield* Effect.all([arrive(number), TestClock.adjust("10 seconds"), answer(number)])
-      }
-      yield* Fiber.join(upload)
-      assert.deepStrictEqual(seen, { most: 1, object: "1aaaa2bbbb3cccc4dddd5eeee6f" })
-    }))
-
-  it.effect("four parts get as much time as they would get one after the other", () =>
-    Effect.gen(function*() {
-      const [{ arrive, put }, log] = [yield* setUp(3 * 2 ** 18), logs()]
-      yield* log.within(put(Buffer.alloc(3 * 2 ** 20)))
-      yield* arrive(1, 2, 3, 4)
-      yield* TestClock.adjust("50 seconds")
-      assert.include(log.lines[0], "no answer to UploadPart within 50s")
-    }))
+  for (const call of ["put", "putStream"] as const) {
+    it.effect(`large parts of a ${call} go one at a time until one is quick`, () =>
+      Effect.gen(function*() {
+        const { answer, arrive, seen, ...calls } = yield* setUp(2 ** 19)
+        const upload: Fiber.Fiber<unknown, Error> = yield* calls[call](Buffer.alloc(5 * 2 ** 19, "a"))
+        for (const number of [1, 2]) yield* Effect.all([arrive(number), TestClock.adjust("10 seconds"), answer(number)])
+        yield* arrive(3)
+        assert.strictEqual(seen.most, 1)
+        yield* Effect.all([answer(3), arrive(4, 5), answer(4), answer(5), Fiber.join(upload)])
+      }))
+  }
 })

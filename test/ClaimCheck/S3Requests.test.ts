@@ -4,7 +4,7 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { AwsV4Signer } from "aws4fetch"
-import { Config, Effect, Fiber, Redacted, Stream, Tracer } from "effect"
+import { Config, Effect, Fiber, Redacted, Semaphore, Stream, Tracer } from "effect"
 import { HttpClient, type HttpClientRequest, HttpClientResponse } from "effect/http"
 import { TestClock } from "effect/testing"
 import { inspect } from "node:util"
@@ -154,7 +154,7 @@ describe("the S3 store's headers", () => {
 })
 
 describe("the S3 store's time limits", () => {
-  /** The limits that a call runs into at a store that never answers. */
+  /** The limits that a call runs into before its timeout, at a store that never answers. */
   const limitsOf = Effect.fnUntraced(function*(
     call: (store: Effect.Success<ReturnType<typeof storeWith>>) => Effect.Effect<unknown, unknown>
   ) {
@@ -166,21 +166,22 @@ describe("the S3 store's time limits", () => {
 
   it.effect("a stalled request is repeated with twice the time, and a body has more", () =>
     Effect.gen(function*() {
-      assert.deepStrictEqual(yield* limitsOf((store) => store.get("a")), ["10s", "20s", "40s", "1m 20s"])
-      const body = new Uint8Array(3 * 2 ** 20)
-      assert.deepStrictEqual(yield* limitsOf((store) => store.put("a", body)), ["20s", "40s", "1m 20s", "2m 40s"])
+      assert.deepStrictEqual(yield* limitsOf((store) => store.get("a")), ["10s", "20s"])
+      const body = new Uint8Array(2 ** 20)
+      assert.deepStrictEqual(yield* limitsOf((store) => store.put("a", body)), ["15s", "30s"])
     }))
 
   it.effect("uploads that share a slow link don't count as stalled", () =>
     Effect.gen(function*() {
       let requests = 0
+      const link = Semaphore.makeUnsafe(1)
       const store = yield* storeWith(() =>
-        Effect.suspend(() => (requests++, Effect.delay(Effect.sync(stored), "45 seconds")))
+        Effect.suspend(() => (requests++, link.withPermit(Effect.delay(Effect.sync(stored), "12 seconds"))))
       )
       const puts = Effect.forEach(["a", "b", "c", "d"], (key) => store.put(key, new Uint8Array(3 * 2 ** 20)), {
         concurrency: 4
       })
-      yield* inSteps(puts, () => requests >= 4)
+      yield* inSteps(puts, () => requests > 0)
       assert.strictEqual(requests, 4)
     }))
 
@@ -198,18 +199,19 @@ describe("the S3 store's time limits", () => {
   it.effect("credentials that fail or hang are asked again, and the error has their cause", () =>
     Effect.gen(function*() {
       const failing = Effect.tryPromise(() => Promise.reject(new Error("the vault is sealed")))
-      const cases = [[failing, "the vault is sealed"], [
+      const cases = [[failing, "the vault is sealed", 4], [
         Effect.uninterruptible(Effect.never),
-        "credentials gave no result"
+        "credentials gave no result",
+        3
       ]] as const
-      for (const [given, words] of cases) {
+      for (const [given, words, times] of cases) {
         let asked = 0
         const store = yield* storeWith(() => Effect.sync(stored), {
           credentials: Effect.suspend(() => (asked++, given))
         })
         const error = yield* inSteps(logs().within(Effect.flip(store.put("a", Buffer.from("a")))), () => true)
         assert.include(error.message, words)
-        assert.strictEqual(asked, 4)
+        assert.strictEqual(asked, times)
       }
     }))
 })
@@ -235,7 +237,7 @@ describe("a bucket that sends neither an ETag nor a request id", () => {
     it.effect(`gives only the ${length} bytes that a key proves, ${statesLength ? "with" : "without"} a length`, () =>
       Effect.gen(function*() {
         const [object, page] = [Buffer.alloc(length, "a"), Buffer.from("hello")]
-        const key = Content.keyOf(yield* Effect.promise(async () => Content.of(object)))
+        const key = Content.keyOf(yield* Content.of(object))
         /** The last body is repeated. */
         const serving = (...bodies: Array<Buffer<ArrayBuffer>>) =>
           storeWith(() =>

@@ -2,11 +2,12 @@
  * Buckets with versions, locks and policies, and the rules of the stores that don't run here.
  */
 import { assert } from "@effect/vitest"
-import { Deferred, Effect, Exit, Fiber, Redacted, Stream } from "effect"
+import { Deferred, Duration, Effect, Exit, Fiber, Redacted, Stream } from "effect"
 import { createHash, randomBytes } from "node:crypto"
 import { isStoreOutage } from "../../src/ClaimCheck/errors.ts"
 import type { ClaimCheckStore } from "../../src/index.ts"
 import { adminRequest } from "../servers/s3.ts"
+import { until } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
 import { keyFor } from "./contract.ts"
 import { proxy, s3Error, skippingClock, webPage } from "./s3Proxy.ts"
@@ -175,14 +176,14 @@ export const buckets = () => {
   })
 
   test("the S3 store takes no older object for the one that it has failed to write", function*(prefix) {
-    const direct = yield* storeOf({ prefix })
-    const bucketUrl = yield* proxy(
-      urlOf("claims"),
-      ({ forward, operation, outgoing, url }) =>
-        /^(PutObject|CopyObject|Complete)/.test(operation) && !url.pathname.includes(".incoming")
-          ? void outgoing.destroy()
-          : forward()
-    )
+    const [direct, clock] = [yield* storeOf({ prefix }), skippingClock()]
+    let writes = 0
+    const bucketUrl = yield* proxy(urlOf("claims"), ({ forward, operation, outgoing, url }) => {
+      if (!/^(PutObject|CopyObject|Complete)/.test(operation) || url.pathname.includes(".incoming")) return forward()
+      // A write that is under way is repeated until its timeout.
+      if (++writes > 5) clock.jump(Duration.hours(7))
+      return void outgoing.destroy()
+    })
     const store = yield* storeOf({ bucketUrl, prefix })
     yield* roundTrip(direct)
     for (
@@ -192,9 +193,13 @@ export const buckets = () => {
         store.putStream(Stream.make(streamed), keyOf)
       ]
     ) {
-      assert.include((yield* skippingClock().within(Effect.flip(write))).message, "the connection failed")
+      writes = 0
+      assert.match((yield* clock.within(Effect.flip(write))).message, /the connection failed|no answer to/)
     }
-    assert.deepStrictEqual([...yield* temporaries(prefix, "claims"), ...yield* names(prefix, "uploads")], [])
+    yield* until(
+      Effect.all([temporaries(prefix, "claims"), names(prefix, "uploads")]),
+      (left) => left.flat().length === 0
+    )
   })
 
   test("the S3 store works behind a gateway that removes ETags from objects, and ignores ranges", function*(prefix) {

@@ -1,7 +1,7 @@
 /**
  * Each fault at each step of each transfer. A run without faults finds the steps.
  *
- * The suite `costly` gives most transfers one fault of each kind, with Node's HTTP client and a versioned bucket. `npm run verify -- s3` has
+ * The suite `costly` gives most transfers one fault of each kind, with the store's own HTTP client and a versioned bucket. `npm run verify -- s3` has
  * all.
  */
 import { assert } from "@effect/vitest"
@@ -165,7 +165,7 @@ const attempt = Effect.fnUntraced(function*(
   return steps
 }, Effect.scoped)
 
-const runs = [["versioned", "node"], ...isFull ? [["claims", "fetch"] as const] : []] as const
+const runs = [["versioned", "own"], ...isFull ? [["claims", "fetch"] as const] : []] as const
 
 /** Each attempt of an upload in parts hashes megabytes, so the suite `costly` tries only some faults on those. */
 const faultsOf = (transfer: string): ReadonlyArray<string> =>

@@ -118,6 +118,11 @@ export const skippingClock = () => {
   return {
     now: () => now,
     within: <A, E, R>(effect: Effect.Effect<A, E, R>) => Effect.provideService(effect, Clock.Clock, clock),
+    /** Lets so much time pass at once, and the limits within it expire. */
+    jump: (time: Duration.Duration) => {
+      now += Duration.toMillis(time)
+      for (const limit of limits) if (limit.at <= now) limit.expire()
+    },
     /** Lets the limits expire in their order, until `isEnough`. */
     expireUntil: async (isEnough: () => boolean) => {
       for (;;) {

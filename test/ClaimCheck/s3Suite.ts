@@ -4,7 +4,7 @@
 import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
 import { it } from "@effect/vitest"
 import { Duration, Effect, Layer, type Scope } from "effect"
-import { FetchHttpClient, type HttpClient } from "effect/http"
+import { FetchHttpClient } from "effect/http"
 import { randomUUID } from "node:crypto"
 import * as S3ClaimStore from "../../src/S3ClaimStore.ts"
 import { makeBucket } from "../../src/S3ClaimStore/bucket.ts"
@@ -14,8 +14,9 @@ import { adminRequest, namesIn, type S3Server } from "../servers/s3.ts"
 
 export const MiB = 2 ** 20
 export const keyOf = ({ length, sha256 }: { length: number; sha256: string }) => `sha256-${sha256}-${length}`
-/** Node's client is that of the manual. */
+/** With `own`, the store makes its own client. */
 export const clients = {
+  own: Layer.empty,
   node: Layer.provide(
     NodeHttpClient.layerNodeHttpNoAgent,
     NodeHttpClient.layerAgentOptions({ keepAlive: true, timeout: 4000 })
@@ -37,8 +38,8 @@ export const test = (
   title: string,
   body: (
     prefix: string
-  ) => Generator<Effect.Effect<unknown, unknown, HttpClient.HttpClient | Scope.Scope>, void, never>,
-  http = clients.node
+  ) => Generator<Effect.Effect<unknown, unknown, Scope.Scope>, void, never>,
+  http: Layer.Layer<never> = clients.own
 ) =>
   it.live(
     title,

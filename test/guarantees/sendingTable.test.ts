@@ -5,6 +5,7 @@ import { ClaimCheck, Codec, Producer, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { topicName } from "../conformance/support.ts"
 import { claimsInMemory, setUp } from "../promises/support.ts"
+import { settle } from "../support/consuming.ts"
 import {
   keepsBytes,
   sinkLeavesNoHole,
@@ -249,9 +250,8 @@ test("a stopped sink has stored a beginning of each partition's share", function
   const { flush, sink } = yield* Producer.make({ topic, batching: false, routing: () => routed++ % 2 })
   const values = upTo(12).map((n) => textOf(n, n === 2 || n === 3 ? 600 : 20))
   broker.withholdReceipts()
-  yield* Effect.flip(
-    Stream.run(Stream.concat(Stream.rechunk(Stream.fromArray(values), 2), Stream.fail("broken")), sink)
-  )
+  const sending = yield* fork(Stream.run(Stream.rechunk(Stream.fromArray(values), 2), sink))
+  yield* Effect.andThen(settle, Fiber.interrupt(sending))
   broker.releaseReceipts()
   yield* flush
   assert.deepStrictEqual([0, 1].map((i) => storedOn(broker, `t-partition-${i}`).map((it) => parseInt(it))), [[0, 2], [

@@ -8,6 +8,7 @@ import { CamelCasePlugin, Kysely, ParseJSONResultsPlugin, PostgresDialect, sql }
 import { Pool, type PoolConfig } from "pg"
 import { assert, describe, expect, it, onTestFinished, vi } from "vitest"
 import {
+  ClaimCheck,
   Client,
   type ClientOptions,
   Codec,
@@ -95,6 +96,21 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
       count: async (table: string) => (await pool.query(`SELECT FROM ${table}`)).rowCount
     }
   }
+
+  it("a close ends a send that waits for a hanging store, and aborts the store's call", async () => {
+    const { client, pool, topic } = await setUp()
+    const asked = gate<AbortSignal>()
+    const store: ClaimCheck.Store = {
+      put: (_key, _bytes, { signal }) => (asked.resolve(signal), gate().promise),
+      get: () => undefined
+    }
+    const codec = ClaimCheck.wrap(Codec.string, { store, threshold: 0, timeout: "1 hour" })
+    const outbox = await client.createOutbox({ pool, topic: Topic.make(topic.name, { codec }) })
+    const failed = rejects(libraries["pg"](pool).transact((tx) => outbox.send(tx, "a")), "AlreadyClosedError")
+    const signal = await asked.promise
+    await Promise.all([client.close(), failed])
+    assert.isTrue(signal.aborted)
+  })
 
   describe.each(Object.keys(libraries))("%s", (name) => {
     it("a commit publishes in order, and a rollback nothing", async () => {

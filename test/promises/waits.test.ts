@@ -1,9 +1,10 @@
 /** The waits of `test/guarantees/waits.test.ts` with promises, and what a call keeps or says while it waits. */
 import { Effect, Stream } from "effect"
+import { once } from "node:events"
 import { mkdtemp, readdir, rm } from "node:fs/promises"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { PassThrough } from "node:stream"
+import { PassThrough, Readable } from "node:stream"
 import { setImmediate as turn } from "node:timers/promises"
 import { assert, describe, it, onTestFinished, vi } from "vitest"
 import { ClaimCheckStore } from "../../src/index.ts"
@@ -140,6 +141,43 @@ it("a close removes the temporary file of a claim check's stalled stream", async
   const failed = rejects(sendStream(stalled["a Node stream"](), { length }), "AlreadyClosedError")
   await hasFiles(1)
   await Promise.all([client.close(), failed, hasFiles(0)])
+})
+
+it("a stream over ClaimCheck.getStream closes while the store is silent, and aborts its call", async () => {
+  const asked = gate<AbortSignal>()
+  const store: ClaimCheck.Store = { put: () => {}, get: (_, { signal }) => (asked.resolve(signal), never()) }
+  const payload = await Effect.runPromise(ClaimCheck.wrap(Codec.bytes, { store, threshold: 0 }).encode(value))
+  const stream = Readable.from(ClaimCheck.getStream(payload!, { store })).resume()
+  const signal = await asked.promise
+  await once(stream.destroy(), "close")
+  assert.isTrue(signal.aborted)
+})
+
+it.each(["an aborted transaction", "a refused send"])("a close ends a hanging remove after %s", async (cause) => {
+  const { broker, client, codes } = await setUp()
+  const asked = gate<AbortSignal>()
+  const store: ClaimCheck.Store = {
+    put: () => {},
+    get: never,
+    remove: (_, { signal }) => (asked.resolve(signal), never())
+  }
+  const codec = ClaimCheck.wrap(Codec.bytes, {
+    store,
+    threshold: 0,
+    keys: "unique",
+    onSendFailed: "remove",
+    timeout: "1 hour"
+  })
+  const producer = await client.createProducer({ topic: Topic.make("files", { codec }), batching: false })
+  const failed = rejectionOf(
+    cause === "a refused send"
+      ? producer.send(value, { properties: { huge: "x".repeat(6e6) } })
+      : client.withTransaction(() => producer.send(value).then(() => Promise.reject(new Error("no"))))
+  )
+  const signal = await asked.promise
+  await Promise.all([client.close(), broker.advance("2 minutes")])
+  await failed
+  await vi.waitUntil(() => signal.aborted && codes().includes("claim_not_sent"), 5000)
 })
 
 describe("a message has the options of its call", () => {

@@ -1,8 +1,9 @@
 /** A claim check store in memory whose answers take time on the TestClock, and which records what it was asked. */
-import { Effect } from "effect"
+import { Duration, Effect } from "effect"
 import * as Content from "../../src/ClaimCheck/content.ts"
-import { asBuiltIn } from "../../src/ClaimCheck/fetching.ts"
 import * as Framing from "../../src/ClaimCheck/framing.ts"
+import { withQueues } from "../../src/ClaimCheck/storeCalls.ts"
+import { request } from "../../src/ClaimCheck/transfers.ts"
 import * as ClaimCheckStore from "../../src/ClaimCheckStore.ts"
 
 export class DistantStore {
@@ -18,18 +19,21 @@ export class DistantStore {
   private readonly objects = new Map<string, Uint8Array>()
 
   constructor() {
-    this.store = asBuiltIn(ClaimCheckStore.make({
-      put: (key, bytes) => Effect.sync(() => void this.objects.set(key, new Uint8Array(bytes))),
-      get: (key) => Effect.suspend(() => this.get(this.objects.get(key)!)),
-      has: (key) => Effect.sync(() => this.objects.has(key)),
-      remove: (key) => Effect.sync(() => void this.objects.delete(key))
-    }))
+    this.store = withQueues(
+      ClaimCheckStore.make({
+        put: (key, bytes) => Effect.sync(() => void this.objects.set(key, new Uint8Array(bytes))),
+        get: (key) => request(Effect.suspend(() => this.get(this.objects.get(key)!))),
+        has: (key) => Effect.sync(() => this.objects.has(key)),
+        remove: (key) => Effect.sync(() => void this.objects.delete(key))
+      }),
+      { maxRequests: 128, maxBytes: Infinity, firstRequests: 1, timeout: Duration.minutes(1), isBuffered: false }
+    )
   }
 
   /** Stores a value, and returns the payload that refers to it. */
   claim(value: string, key?: string): Uint8Array {
     const bytes = Buffer.from(value)
-    key ??= Content.keyOf(Content.of(bytes) as Content.Content)
+    key ??= Content.keyOf(Effect.runSync(Content.of(bytes)))
     this.objects.set(key, bytes)
     return Framing.claim(key)
   }

@@ -52,7 +52,7 @@ interface Deps<A> {
 
 export class Decodings<A> {
   private readonly all = new Map<Envelope, Decoding<A>>()
-  /** The unfinished fibers of decodings and trials, including those that are interrupted. */
+  /** The unfinished fibers of decodings and of reading ahead, including those that are interrupted. */
   private readonly fibers = new Set<Fiber.Fiber<unknown>>()
   private readonly readAhead: ReadAhead<A> | undefined
   private readonly settings: Settings
@@ -132,7 +132,7 @@ export class Decodings<A> {
         const { attempt } = decoding
         const now = monotonicMillis(this.deps.clock)
         const isStale = attempt?.outcome.isDone === false && now - attempt.beganAt > decoding.maxAgeMillis &&
-          !isPacked(message)
+          !isPacked(message) && !this.isFetching(message)
         if (isStale) decoding.maxAgeMillis *= 2
         if (attempt === undefined) message.received.session.delivered.onProgress(message.received)
         const { outcome } = attempt === undefined || isStale || isRetry
@@ -173,8 +173,13 @@ export class Decodings<A> {
   }
 
   private prepareAgain(message: Message<never>): Prepared<A> {
-    const { deps: { decoder }, readAhead, settings } = this
-    return readAhead === undefined ? prepareAgain(message, decoder.decode, settings) : readAhead.prepareAlone(message)
+    this.readAhead?.onEnded(message, false)
+    return prepareAgain(message, this.deps.decoder.decode, this.settings)
+  }
+
+  /** Whether a claim check waits for the message's object. Its own time limit ends that if it hangs. */
+  private isFetching(message: Message<never>): boolean {
+    return this.deps.decoder.claimOf?.(message) !== undefined && (message.unframed?.length ?? 0) === 0
   }
 
   /** Called when the call that waited has put the message back. */

@@ -2,15 +2,14 @@
  * Fetches or decodes the next messages of the receiver queue before their turn. They stay queued, and free no permit.
  *
  * By default it only fetches the objects of claims from this package's stores, and the codec runs at the message's turn. With
- * `decodeConcurrency` it runs the whole codec. Either work is a *trial*: its failure decides nothing, because it may be due to the
- * others on a narrow link. The message is then decoded alone at its turn.
+ * `decodeConcurrency` it runs the whole codec. The window only says what is wanted: the store's queue decides how many requests run.
+ * Work that has begun early and fails is done again at its message's turn.
  */
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
-import { OnTentativeFailure } from "../../ClaimCheck/fetching.ts"
 import { Completion } from "../../internal/completion.ts"
-import { immediateExit } from "../../internal/effectInternals.ts"
+import { immediateExit, isEffect } from "../../internal/effectInternals.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import type { Session } from "../messages/deliveredEntry.ts"
 import type { MessageQueue, Undecoded } from "../messages/messageQueue.ts"
@@ -36,7 +35,7 @@ interface Deps<A> {
   readonly context: Context.Context<never>
   /** Whether a queued message was taken before, and its decoding goes on. */
   readonly isBegun: (message: Envelope) => boolean
-  readonly fork: (effect: Effect.Effect<void>, context: Context.Context<never>) => unknown
+  readonly fork: (effect: Effect.Effect<void>, context: Context.Context<never>) => Fiber.Fiber<unknown>
 }
 
 /** The work that can be done for a message before its turn. It gives the function that completes the decoding. */
@@ -47,18 +46,18 @@ interface Work<A> {
   readonly run: () => Effect.Effect<Decode<A>, unknown>
 }
 
-interface Trial<A> {
+/** Work that has begun. */
+interface Early<A> {
   /** Undefined after a failure. */
   readonly outcome: Completion<Decode<A> | undefined>
-  bytes: number
-  fiber?: Fiber.Fiber<unknown, unknown>
+  readonly bytes: number
+  fiber?: Fiber.Fiber<unknown>
   /** The outcome of a codec that didn't have to wait. */
   immediate?: Decode<A>
-  hasFailed?: true
 }
 
-/** The most fetches at once, including that of the message whose turn it is. */
-const defaultConcurrency = 16
+/** The most objects that are wanted at once, including that of the message whose turn it is. */
+const defaultConcurrency = 64
 /** The limit for the bytes that are read ahead, if `maxReceiveBytes` sets none. */
 const defaultMaxBytes = 64 * 1024 * 1024
 /** How many windows are searched at once, so that a topic of inline values isn't searched at each message. */
@@ -67,13 +66,11 @@ const windowsPerSearch = 4
 export class ReadAhead<A> {
   /** How many of the next queued messages may be read ahead. */
   private window = 0
-  /** The bytes of the trials in `queued`. */
+  /** The bytes of the work in `queued`. */
   private bytes = 0
-  private readonly queued = new Map<Envelope, Trial<A>>()
-  /** The trials of taken messages. */
-  private readonly due = new Map<Envelope, Trial<A>>()
-  /** The taken messages whose failure counts. No trial starts beside them. */
-  private readonly alone = new Set<Envelope>()
+  private readonly queued = new Map<Envelope, Early<A>>()
+  /** The early work of taken messages. */
+  private readonly due = new Map<Envelope, Early<A>>()
   /** The value of `queue.taken` before which nothing to read ahead enters the window. */
   private nextSearch = 0
   private readonly maxWindow: number
@@ -92,55 +89,36 @@ export class ReadAhead<A> {
     return isUseful && !streaming ? new ReadAhead(settings, deps) : undefined
   }
 
-  /** Whether a queued message has a trial. */
+  /** Whether a queued message is being read ahead. */
   has(message: Envelope): boolean {
     return this.queued.has(message)
   }
 
-  /** Prepares a message that was just taken, and starts the trials of the next ones. */
+  /** Prepares a message that was just taken, and starts the work for the next ones. */
   prepare(message: Message<never>): Prepared<A> {
     const { deps: { decoder: { decode } }, settings } = this
     const early = this.dequeue(message)
-    if (early?.hasFailed) return this.prepareAlone(message)
-    const next = this.choose()
-    // With nothing beside it, the message is decoded in the usual way, and a failure counts.
-    if (early === undefined && next.length + this.queued.size === 0) {
-      const prepared = prepare(message, decode, settings)
-      if (prepared !== message && this.workFor(message) !== undefined) this.alone.add(message)
-      return prepared
-    }
-    // Otherwise its own work is a trial too, whether that has begun early or begins now.
     if (early !== undefined) this.due.set(message, early)
-    const work = early === undefined ? this.workFor(message) : undefined
-    const own = work === undefined ? early : this.start(work, this.due)
-    for (const work of next) {
-      // A trial can fail at once, which closes the window.
-      if (this.window > 0 && this.alone.size === 0) this.start(work, this.queued)
-    }
-    if (own === undefined || own.immediate) return prepare(message, own?.immediate ?? decode, settings)
-    return Effect.flatMap(
-      own.outcome.await,
-      (finish) => asEffect(finish === undefined ? this.prepareAlone(message) : prepare(message, finish, settings))
-    )
+    const prepared = early === undefined || early.immediate
+      ? prepare(message, early?.immediate ?? decode, settings)
+      : Effect.flatMap(
+        early.outcome.await,
+        (finish) =>
+          asEffect(finish === undefined ? prepareAgain(message, decode, settings) : prepare(message, finish, settings))
+      )
+    // The message's own fetch begins when its call waits, and should be the first in the store's queue.
+    const mustYield = early === undefined && isEffect(prepared)
+    for (const work of this.choose()) this.start(work, mustYield)
+    return prepared
   }
 
-  /** Prepares a taken message with nothing read ahead beside it. */
-  prepareAlone(message: Message<never>): Prepared<A> {
-    this.due.get(message)?.fiber?.interruptUnsafe()
-    this.due.delete(message)
-    this.closeWindow()
-    this.alone.add(message)
-    return prepareAgain(message, this.deps.decoder.decode, this.settings)
-  }
-
-  /** Called when a message has left the queue for good, or its decoding has a result. */
+  /** Called when a message has left the queue for good, or its decoding has a result or begins anew. */
   onEnded(message: Envelope, isDecoded: boolean): void {
     if (isDecoded && this.window < this.maxWindow) this.window++
-    if (this.queued.size + this.due.size + this.alone.size === 0) return
-    const trial = this.dequeue(message) ?? this.due.get(message)
+    if (this.queued.size + this.due.size === 0) return
+    const early = this.dequeue(message) ?? this.due.get(message)
     this.due.delete(message)
-    this.alone.delete(message)
-    if (trial?.outcome.isDone === false) queueMicrotask(() => trial.fiber?.interruptUnsafe())
+    if (early?.outcome.isDone === false) queueMicrotask(() => early.fiber?.interruptUnsafe())
   }
 
   onCleared(session: Session | undefined): void {
@@ -150,7 +128,7 @@ export class ReadAhead<A> {
     }
   }
 
-  /** The work for the messages in the window that have no trial, as far as their bytes fit. */
+  /** The work for the messages in the window that has not begun, as far as their bytes fit. */
   private choose(): ReadonlyArray<Work<A>> {
     const { deps: { queue }, maxWindow, queued, window } = this
     if (queued.size >= window || queue.taken < this.nextSearch) return none
@@ -164,10 +142,8 @@ export class ReadAhead<A> {
     const chosen: Array<Work<A>> = []
     let room = (this.settings.maxReceiveBytes || defaultMaxBytes) - this.bytes
     for (const message of queue.upcoming(window)) {
-      const trial = queued.get(message)
-      // Trials beyond a failed one would only be cancelled at its turn.
-      if (trial?.hasFailed || queued.size + chosen.length === window) break
-      const work = trial === undefined ? this.workFor(message) : undefined
+      if (queued.size + chosen.length === window) break
+      const work = queued.has(message) ? undefined : this.workFor(message)
       if (work?.bytes === undefined || work.bytes > room) continue
       room -= work.bytes
       chosen.push(work)
@@ -193,55 +169,33 @@ export class ReadAhead<A> {
     }
   }
 
-  private start({ bytes = 0, message, run }: Work<A>, trials: Map<Envelope, Trial<A>>): Trial<A> {
-    const trial: Trial<A> = { outcome: new Completion(), bytes: trials === this.queued ? bytes : 0 }
-    trials.set(message, trial)
-    this.bytes += trial.bytes
+  private start({ bytes = 0, message, run }: Work<A>, mustYield: boolean): void {
+    const early: Early<A> = { outcome: new Completion(), bytes }
+    this.queued.set(message, early)
+    this.bytes += bytes
     const effect = run()
     const exit = immediateExit(effect)
-    if (exit?._tag === "Success") {
-      trial.outcome.resolve(Effect.succeed(trial.immediate = exit.value))
-      return trial
-    }
-    const fail = () => {
-      if ((this.queued.get(message) ?? this.due.get(message)) !== trial || trial.outcome.isDone) return
-      trial.hasFailed = true
-      this.closeWindow(trial)
-      // A codec around the claim check must not see the error, because it may take it for the answer.
-      trial.fiber?.interruptUnsafe()
-      trial.outcome.resolve(Effect.undefined)
-    }
-    const services = Context.add(Fiber.getCurrent()!.context, OnTentativeFailure, fail)
-    this.deps.fork(
-      Effect.withFiber((fiber) => {
-        trial.fiber = fiber
-        return Effect.matchCause(effect, {
-          onSuccess: (finish) => trial.outcome.resolve(Effect.succeed(finish)),
-          onFailure: fail
-        })
-      }),
-      services
+    if (exit?._tag === "Success") return early.outcome.resolve(Effect.succeed(early.immediate = exit.value))
+    const settle = Effect.matchCause(effect, {
+      onSuccess: (finish) => early.outcome.resolve(Effect.succeed(finish)),
+      onFailure: () => {
+        // During an outage, each object would be asked for twice.
+        this.window = this.nextSearch = 0
+        early.outcome.resolve(Effect.undefined)
+      }
+    })
+    early.fiber = this.deps.fork(
+      mustYield ? Effect.andThen(Effect.yieldNow, settle) : settle,
+      Fiber.getCurrent()!.context
     )
-    return trial
   }
 
-  /** Cancels the unfinished trials of queued messages. */
-  private closeWindow(except?: Trial<A>): void {
-    this.window = this.nextSearch = 0
-    for (const [message, trial] of this.queued) {
-      if (trial === except || trial.outcome.isDone) continue
-      this.dequeue(message)
-      trial.fiber?.interruptUnsafe()
-      message.unframed?.splice(0)
-    }
-  }
-
-  private dequeue(message: Envelope): Trial<A> | undefined {
-    const trial = this.queued.size === 0 ? undefined : this.queued.get(message)
-    if (trial === undefined) return undefined
+  private dequeue(message: Envelope): Early<A> | undefined {
+    const early = this.queued.size === 0 ? undefined : this.queued.get(message)
+    if (early === undefined) return undefined
     this.queued.delete(message)
-    this.bytes -= trial.bytes
-    return trial
+    this.bytes -= early.bytes
+    return early
   }
 }
 

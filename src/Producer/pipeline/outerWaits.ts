@@ -14,7 +14,7 @@ type Watcher = ReturnType<typeof CodecRun.watcher>
 /** All sends of a client share one subscription to its states, because each new subscription wakes all others. */
 const clientEnds = new WeakMap<Internals["board"], Completion>()
 
-const endOf = ({ board }: Internals): Effect.Effect<void> =>
+export const endOf = ({ board }: Internals): Effect.Effect<void> =>
   Effect.suspend(() => {
     if (!clientEnds.has(board)) {
       const end = new Completion()

@@ -123,6 +123,8 @@ export abstract class SendGroup {
   next = 0
   /** Whether the caller has been resumed or was interrupted. */
   settled = false
+  /** Whether all progress of the pipeline restarts the send timeout, as for a sink, whose sends wait only for each other. */
+  isPatient = false
   /** The transaction in which these messages are sent, if any. */
   transaction: OpenTransaction | undefined = undefined
   /**

@@ -9,7 +9,7 @@ import type { Deps, SendState } from "./state.ts"
 
 /**
  * Restarts the timeouts that depend on more than a send's own receipts. Flowing bytes are progress for a chunked or streamed message.
- * All progress of the pipeline counts for a spooled message, and for the sends behind it.
+ * All progress of the pipeline counts for a spooled message or a sink's send, and for the sends behind it.
  */
 export const creditProgress = (state: SendState, flowedAt: number): void => {
   if (flowedAt > -Infinity) {
@@ -22,7 +22,7 @@ export const creditProgress = (state: SendState, flowedAt: number): void => {
   }
   let isPatient = false
   for (const group of state.sends.all) {
-    isPatient ||= group.items?.[0]?.source?.isSpooled === true
+    isPatient ||= group.isPatient || group.items?.[0]?.source?.isSpooled === true
     // A codec that hangs must still time out.
     if (isPatient && group.items !== undefined) {
       group.progressedAt = Math.max(group.progressedAt, state.progressedAt, flowedAt)

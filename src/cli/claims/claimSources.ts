@@ -3,11 +3,12 @@
  */
 import type * as Command from "effect/cli/Command"
 import * as Config from "effect/Config"
+import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as FileSystem from "effect/FileSystem"
+import { HttpClient } from "effect/http/HttpClient"
 import * as Option from "effect/Option"
 import * as FileSystemStore from "../../ClaimCheck/fileSystemStore.ts"
-import * as ClaimCheckStore from "../../ClaimCheckStore.ts"
 import { decodeText } from "../../internal/credentialText.ts"
 import type { Delivery } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
@@ -59,11 +60,10 @@ const openBucket = Effect.fnUntraced(function*({ store: bucketUrl, storeHeaders,
   const credentials = { accessKeyId, secretAccessKey, sessionToken: yield* variable("AWS_SESSION_TOKEN") }
   const headers = Option.isSome(storeHeaders) ? yield* readHeaders(storeHeaders.value) : undefined
   const [prefix, region] = [Option.getOrUndefined(storePrefix), yield* variable("AWS_REGION")]
-  const [S3ClaimStore, FetchHttpClient] = yield* Effect.promise(() =>
-    Promise.all([import("../../S3ClaimStore.ts"), import("effect/http/FetchHttpClient")])
-  )
+  const S3ClaimStore = yield* Effect.promise(() => import("../../S3ClaimStore.ts"))
   return yield* S3ClaimStore.make({ bucketUrl, prefix, credentials, region, headers }).pipe(
-    Effect.provide(FetchHttpClient.layer),
+    // The HTTP client for the admin API has the broker's TLS options.
+    Effect.updateContext(Context.omit(HttpClient)<never>),
     Effect.mapError(({ reason }) => Errors.usage(`--store: ${reason.message}`))
   )
 })
@@ -76,7 +76,7 @@ const openFolder = Effect.fnUntraced(function*(folder: string) {
   if (!(yield* FileSystemStore.isStore(fs, folder))) {
     return yield* Errors.failure(`${folder} is not a claim store; check --store`)
   }
-  return ClaimCheckStore.make(yield* FileSystemStore.make({ folder }))
+  return yield* FileSystemStore.make({ folder })
 })
 
 export const openStore = Effect.fnUntraced(function*(input: StoreInput) {

@@ -11,6 +11,7 @@ import { PulsarClient } from "../../PulsarClient.ts"
 import { invalidConfig } from "../../PulsarError.ts"
 import * as Core from "../../SqlOutbox.ts"
 import { type Call, ForeignLevel, OuterCall } from "../../SqlOutbox/callOrder.ts"
+import { OutboxClosed } from "../../SqlOutbox/closing.ts"
 import { inSpan, sendSpanOf } from "../../Tracing.ts"
 import type { HandlerOptions } from "../handlers.ts"
 import type { Lifetime } from "../lifetime.ts"
@@ -58,6 +59,7 @@ export class Outbox<A> implements AsyncDisposable {
   readonly #sql: OnPool<unknown>["sql"]
   readonly #life: Lifetime
   readonly #woken = Latch.makeUnsafe()
+  readonly #closed = Latch.makeUnsafe()
   #nextLook: { readonly step: number; readonly timer: NodeJS.Timeout } | undefined
 
   /** @internal */
@@ -66,6 +68,7 @@ export class Outbox<A> implements AsyncDisposable {
     this.#core = core
     this.#sql = sql
     this.#life = life
+    void life.closed.then(() => this.#closed.openUnsafe())
   }
 
   /**
@@ -87,6 +90,7 @@ export class Outbox<A> implements AsyncDisposable {
     }
     const store = joining("send", this.#sql, transaction, this.#core.sendAll([...values], options)).pipe(
       Effect.provideService(ForeignLevel, transaction),
+      Effect.provideService(OutboxClosed, this.#closed.await),
       Effect.provideService(OuterCall, calls.getStore())
     )
     const call = { isOver: false }
@@ -139,7 +143,7 @@ export class Outbox<A> implements AsyncDisposable {
     return inMillis(await this.#life.interruptibly(operation, withPlainErrors(operation, work)))
   }
 
-  /** Stops its relay and its monitor, and leaves the pool open. Rows that are not sent yet wait for the next relay. */
+  /** Stops its relay and its monitor, and leaves the pool open. Rows that are not sent yet wait for the next relay. A send that waits for its codec rejects. */
   readonly close = (): Promise<void> => this.#life.close();
 
   /** Closes it at the end of an `await using` block. */

@@ -48,13 +48,13 @@ const inTrips = Effect.fnUntraced(function*<A, E, R>(effect: Effect.Effect<A, E,
 
 const refusal = Effect.die(Object.assign(new Error("no"), { code: "AccessDenied" }))
 
-describe("sixteen objects at once, each once, in order", () => {
+describe("64 objects at once, each once, in order", () => {
   const check = (distant: DistantStore, got: ReadonlyArray<unknown>, values: ReadonlyArray<string>) =>
-    assert.deepStrictEqual([got, distant.gets, distant.mostAtOnce], [values, values, 16])
+    assert.deepStrictEqual([got, distant.gets, distant.mostAtOnce], [values, values, 64])
 
   for (const [name, way] of Object.entries(ways)) {
     test(name, function*(it) {
-      const { distant, topic, values } = backlog(it, 60)
+      const { distant, topic, values } = backlog(it, 140)
       const got: Array<string> = []
       yield* way(it.broker, { topic, subscription: "s", initialPosition: "earliest" }, (it) => got.push(it.value))
       yield* stepUntil(Effect.andThen(Effect.yieldNow, TestClock.adjust(20)), () => got.length >= values.length)
@@ -63,14 +63,14 @@ describe("sixteen objects at once, each once, in order", () => {
   }
 
   test("a reader", function*(it) {
-    const { distant, topic, values } = backlog(it, 60)
+    const { distant, topic, values } = backlog(it, 140)
     const reader = yield* Reader.make({ topic, start: "earliest" })
     check(distant, valuesOf(yield* inTrips(Stream.runCollect(reader.messagesToEnd))), values)
   })
 
   for (const onUndecodable of ["skip", "fail"] as const) {
     test(`a table view with "${onUndecodable}"`, function*(it) {
-      const { distant, topic, values } = backlog(it, 60)
+      const { distant, topic, values } = backlog(it, 140)
       const view = yield* inTrips(TableView.make({ topic, onUndecodable }))
       check(distant, [...(yield* view.entries).values()], values)
     })
@@ -87,7 +87,7 @@ describe("sixteen objects at once, each once, in order", () => {
   ]
   for (const [name, wrap, options, toValue = (value: string) => value] of forms) {
     test(name, function*({ consumeAs }) {
-      const [distant, values] = [new DistantStore(), numbered(60)]
+      const [distant, values] = [new DistantStore(), numbered(140)]
       const codec = wrap(ClaimCheck.wrap(Codec.string, { threshold: 0 }))
       const provided = Effect.provideService(ClaimCheckStore.ClaimCheckStore, distant.store)
       const producer = yield* provided(Producer.make({ ...options, topic: Topic.make(topicName, { codec }) }))
@@ -102,9 +102,9 @@ describe("sixteen objects at once, each once, in order", () => {
     const isClaim = (value: string) => Number(value) % 100 >= 90
     for (const value of values) broker.publishRaw(topicName, {}, isClaim(value) ? distant.claim(value) : value)
     const consumer = yield* consumeAs(ClaimCheck.wrap(Codec.string, { store: distant.store }))
-    yield* inTrips(receive(consumer, 76))
+    yield* inTrips(receive(consumer, 46))
     assert.deepStrictEqual(numbersOf(distant.gets), [90])
-    yield* inTrips(receive(consumer, 124))
+    yield* inTrips(receive(consumer, 154))
     assert.deepStrictEqual([distant.gets, distant.mostAtOnce], [values.filter(isClaim), 10])
   })
 
@@ -138,7 +138,7 @@ describe("the window", () => {
         Effect.map(inTrips(consumer.receive), () => distant.gets.length),
         17
       )
-      assert.deepStrictEqual(fetched, [...range(0, 15).map((i) => 2 * i + 1), 32])
+      assert.deepStrictEqual(fetched, range(0, 16).map((i) => 2 * i + 1))
       distant.before = () => Effect.never
       yield* inTrips(consumer.receive)
       yield* finish(consumer.seek("earliest"))
@@ -153,7 +153,7 @@ describe("the window", () => {
     const consumer = yield* it.consumeAs(codec, { receiverQueueSize: 40, type: "shared", ackTimeout: "5 seconds" })
     yield* consumer.ackAll(yield* inTrips(receive(consumer, 19)))
     yield* Effect.andThen(TestClock.adjust("1 minute"), settle)
-    assert.deepStrictEqual([distant.gets.length, flowsOf(it.broker)], [19 + 15, [40]])
+    assert.deepStrictEqual([distant.gets.length, flowsOf(it.broker)], [19 + 18, [40]])
     assert.deepStrictEqual((yield* inTrips(receive(consumer, 20))).map((it) => it.redeliveryCount), Array(20).fill(0))
   })
 
@@ -282,17 +282,6 @@ describe("the application's code", () => {
     assert.sameMembers(seen, [..."abc"])
   })
 
-  test("with decodeConcurrency, a wrapper around our codec sees no failure of a fetch beside others", function*(it) {
-    const { codec, distant, values } = backlog(it, 12)
-    distant.before = () => Effect.suspend(() => distant.running.length > 2 ? refusal : Effect.sleep(40))
-    const seen: Array<unknown> = []
-    const decode = (bytes: Uint8Array | null, context?: Codec.DecodeContext) =>
-      Effect.tapError(codec.decode(bytes, context), (error) => Effect.sync(() => seen.push(error)))
-    const got = yield* inTrips(receive(yield* it.consumeAs({ ...codec, decode }, { decodeConcurrency: 4 }), 12))
-    assert.isAbove(distant.gets.length, 12)
-    assert.deepStrictEqual([valuesOf(got), seen], [values, []])
-  })
-
   test("with decodeConcurrency, a synchronous failure before a message's turn doesn't count", function*(it) {
     let handled = 0
     const early = () => new PulsarError.DecodeError({ message: "too early" })
@@ -320,31 +309,24 @@ describe("the application's code", () => {
 describe.each([undefined, 16])("a failed fetch, with decodeConcurrency %s,", (decodeConcurrency) => {
   const options = { decodeConcurrency, onUndecodable: "deadLetter", type: "shared", deadLetter: {} } as const
 
-  test("cancels the others, is repeated alone at its turn, and begins the window anew", function*(it) {
+  test("is repeated at its turn, lets the others go on, and begins the window anew", function*(it) {
     const { codec, distant, values } = backlog(it, 40)
-    const beside: Array<ReadonlyArray<string>> = []
-    let hasFailed = false
+    const timesOf = (value: string) => distant.gets.filter((it) => it === value).length
     distant.before = (value) =>
-      Number(value) < 12 || hasFailed
-        ? Effect.map(Effect.sleep(40), () => Number(value) === 14 && beside.push([...distant.running]))
-        : Number(value) === 14
-        ? Effect.andThen(Effect.sleep("1 minute"), Effect.suspend(() => (hasFailed = true, refusal)))
-        : Effect.never
-    const consumer = yield* it.consumeAs(
-      ClaimCheck.wrap(codec.delegate, { store: distant.store, timeout: "1 hour" }),
-      options
-    )
-    yield* inTrips(receive(consumer, 12))
-    assert.deepStrictEqual(numbersOf(distant.running), range(12, 22))
-    yield* TestClock.adjust("1 minute")
-    assert.isEmpty(distant.running)
-    distant.gets.length = 0
-    assert.deepStrictEqual(valuesOf(yield* inTrips(receive(consumer, 4))), values.slice(12, 16))
-    assert.deepStrictEqual([numbersOf(distant.gets), beside], [range(12, 16), [[values[14]]]])
+      Effect.andThen(Effect.sleep(40), value === values[14] && timesOf(value) === 1 ? refusal : Effect.void)
+    const consumer = yield* it.consumeAs(codec, options)
+    assert.deepStrictEqual(valuesOf(yield* inTrips(receive(consumer, 12))), values.slice(0, 12))
+    yield* TestClock.adjust("1 second")
+    const begun = distant.gets.length
+    assert.deepStrictEqual(valuesOf(yield* inTrips(receive(consumer, 3))), values.slice(12, 15))
+    assert.deepStrictEqual(distant.gets.slice(begun), [values[14]])
+    assert.deepStrictEqual(valuesOf(yield* inTrips(receive(consumer, 25))), values.slice(15))
+    assert.lengthOf(distant.gets, 41)
   })
 
-  test("on a link that is too narrow for two, loses and redelivers nothing", function*(it) {
-    const { codec, distant, values } = backlog(it, 8)
+  test("doesn't happen to an application's store whose link is too narrow for two", function*(it) {
+    const { distant, values } = backlog(it, 8)
+    const codec = ClaimCheck.wrap(Codec.string, { store: { ...distant.store, get: (key) => distant.store.get(key) } })
     // Each object needs the link for 40 of the 60 seconds that the claim check allows.
     const share = (left: number): Effect.Effect<void> =>
       left <= 0 ? Effect.void : Effect.flatMap(Effect.sleep(4000), () => share(left - 4 / distant.running.length))
@@ -355,7 +337,7 @@ describe.each([undefined, 16])("a failed fetch, with decodeConcurrency %s,", (de
     assert.deepStrictEqual(got.map((it) => [it.value, it.redeliveryCount]), values.map((value) => [value, 0]))
   })
 
-  test("that is refused only beside others is no evidence against its object", function*(it) {
+  test("blames its object after three refusals", function*(it) {
     const { distant, topic, values } = backlog(it, 30)
     let isDown = false
     distant.before = (value) =>
@@ -363,19 +345,14 @@ describe.each([undefined, 16])("a failed fetch, with decodeConcurrency %s,", (de
     const reader = yield* Reader.make({ topic, start: "earliest", decodeConcurrency })
     yield* inTrips(Effect.replicateEffect(reader.readNext, 9))
     const errors = yield* inTrips(Effect.replicateEffect(Effect.flip(reader.readNext), 3))
-    assert.deepStrictEqual(errors.map(({ message }) => message.includes("serves other objects")), [false, false, true])
+    // Only the codec that runs ahead can't know that its fetch will be repeated.
+    const blamed = [false, decodeConcurrency !== undefined, true]
+    assert.deepStrictEqual(errors.map(({ message }) => message.includes("serves other objects")), blamed)
     isDown = true
     assert.deepStrictEqual(valuesOf(yield* inTrips(Stream.runCollect(reader.messagesToEnd))), values.slice(9))
   })
 
-  test("leaves no key of a table view waiting", function*(it) {
-    const { distant, topic, values } = backlog(it, 30)
-    distant.before = () => Effect.suspend(() => distant.running.length > 2 ? refusal : Effect.sleep(40))
-    const view = yield* inTrips(TableView.make({ topic, decodeConcurrency }))
-    assert.deepStrictEqual([...(yield* view.entries).values()], values)
-  })
-
-  test("counts when it fails alone", function*(it) {
+  test("counts when it fails at its turn", function*(it) {
     const { codec, distant } = backlog(it, 12)
     const missing = Effect.die(Object.assign(new Error("no"), { code: "NoSuchKey" }))
     distant.before = (value) => Effect.andThen(Effect.sleep(40), [0, 6].includes(Number(value)) ? missing : Effect.void)

@@ -77,8 +77,9 @@ const play = (
         if (running.slice(1).join("").length > maxReceiveBytes + Math.max(...sizes) * Number(!isCalm)) {
           problems.push(`${running.map(Number)} are fetched at once`)
         }
-        // Only a fetch beside others fails, which must change nothing.
-        const fails = failures > 0 && running.length > 1 && failures-- > 0
+        // Only a first fetch before its turn fails, which must change nothing.
+        const isEarly = Number(value) > Number(running[0]) && distant.gets.indexOf(value) === distant.gets.length - 1
+        const fails = failures > 0 && isEarly && failures-- > 0
         return Effect.andThen(Effect.sleep(delayOf.get(value)!), fails ? Effect.die("reset") : Effect.void)
       }
       const decode = (bytes: Uint8Array | null) =>
@@ -151,7 +152,7 @@ const play = (
         assert.deepStrictEqual(got.map(Number), sent.map(Number))
         assert.sameMembers(distant.gets.map(Number), sent.filter((it) => it.length > 10).map(Number))
       }
-      assert.isAtMost(distant.mostAtOnce, decodeConcurrency === "default" ? 16 : decodeConcurrency)
+      assert.isAtMost(distant.mostAtOnce, decodeConcurrency === "default" ? 64 : decodeConcurrency)
     }))
 
 it.effect.prop(
@@ -162,7 +163,7 @@ it.effect.prop(
 )
 
 it.effect.prop(
-  "interruptions, seeks, pauses, closes and failed trials keep the order, the limit of bytes and progress",
+  "interruptions, seeks, pauses, closes and failures ahead keep the order, the limit of bytes and progress",
   { setup: Setup, steps: stepsOf([...calm, ...events]) },
   ({ setup, steps }) => play(setup, steps),
   { arbitrary: { runs: Number(process.env["HISTORIES"] ?? 60) } }
