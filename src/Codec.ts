@@ -23,12 +23,13 @@ import { type JsonOptions, makeJson } from "./Codec/json/codec.ts"
 import { isPairKey, type KeyValue, type KeyValueOptions, makeKeyValue, saysSeparated } from "./Codec/keyValue.ts"
 import { needsNoCopy, passingTo } from "./Codec/memory/callerBytes.ts"
 import { makeEncode } from "./Codec/memory/pooledEncoding.ts"
-import { construct, tombstone } from "./Codec/mismatch.ts"
+import { construct, failDecoding, tombstone } from "./Codec/mismatch.ts"
 import type { ByteSource, Codec, MakeOptions, Unsent } from "./Codec/model.ts"
 import * as Rules from "./Codec/optionRules.ts"
 import type { DecodeLimit, FormatOptions } from "./Codec/options.ts"
 import * as Primitives from "./Codec/primitives.ts"
 import { makeProtobuf, type ProtobufType, type ProtobufValue } from "./Codec/protobuf/codec.ts"
+import { lenientCheckOf } from "./Codec/registry/definitionCheck.ts"
 import { faultOf } from "./Codec/registry/registration.ts"
 import { wrapWithRules } from "./Codec/registry/topicRules.ts"
 import type { DecodeContext, SchemaInfo, SchemaType } from "./Codec/schemaInfo.ts"
@@ -335,10 +336,7 @@ export interface SchemaWithoutServices<_Advice, A, I> extends Schema.Codec<A, I>
  * `"2024"` stays a string and a `Date` stays a `Date`. If several members would, it prefers a literal, then a `Date`, and
  * then the others in their order.
  *
- * If an object fits two members of a union, even a strict codec takes the first in two cases:
- *
- * - The union lies inside a plain object that you pass in place of a class's instance.
- * - Refusing both members would give the value to another member, which drops some of its keys.
+ * A send fails if its value would arrive as another class, or is a plain object that fits two classes.
  *
  * Decoding nested unions without tags takes time in proportion to the message's size, and an error lists the first 12
  * problems. In a recursive union without tags, let `Schema.suspend` return one constant schema. With
@@ -346,8 +344,7 @@ export interface SchemaWithoutServices<_Advice, A, I> extends Schema.Codec<A, I>
  * try two members. Such a schema has two limits:
  *
  * - The codec refuses a value after it has tried about 2,000 such unions.
- * - If a member drops keys of a value with more than about six levels, the codec stops looking for nested members that
- *   keep them, and warns once.
+ * - It refuses a value with more than about six levels if a member drops some of its keys.
  *
  * @example A codec from a class
  * ```ts
@@ -384,7 +381,7 @@ export const json = <A, I>(
  * as after a transform that renames a key or makes an instance of a class.
  *
  * A send also fails if a fallback, such as `z.date().catch(x)`, would replace a valid value. It warns once if the schema
- * keeps the text of a `Date` or `bigint`, or if a default varies and can't be stored.
+ * keeps the text of a `Date` or `bigint`.
  *
  * An error names the field and the failed check, and never a value. A key that the schema doesn't declare is shown as `*`.
  *
@@ -403,7 +400,8 @@ export const json = <A, I>(
  * | gives the same output as for the value | `z.coerce.date()` | works |
  * | accepts the text, but not the original value | `z.iso.datetime()`, also within a `catch` | works |
  * | keeps the text | `z.union([z.date(), z.string()])`, `z.unknown()` | works, and warns once for each field |
- * | gives another output, without a fallback | `z.union([z.bigint(), z.coerce.number()])` | works, and warns once for each field |
+ * | gives something else than that `Date` or `bigint` | `z.union([z.bigint(), z.coerce.number()])` | fails with an `EncodeError` |
+ * | makes another label of it | ``transform((it) => `at ${it}`)`` | works, and warns once for each field |
  * | gives another output, within a `catch` or `fallback` | `z.date().catch(fallback)` | fails with an `EncodeError` |
  * | refuses it | `z.date()` | fails with an `EncodeError` |
  *
@@ -416,7 +414,7 @@ export const json = <A, I>(
  *
  * You can use a default that varies, such as a random id: it is stored, so all consumers get the same one. The schema has
  * to read it back unchanged, so write `z.coerce.date().default(() => new Date())`. With `z.date()` that default can't be
- * stored, and the codec warns once.
+ * stored, and the send fails.
  *
  * **Memory for invalid messages**
  *
@@ -487,10 +485,10 @@ export const standard = <I, A>(
  * - The option `definition` must have every field of the Effect Schema, except literal fields.
  *
  * A union's default belongs to the first branch that it fits. A malformed logical type, such as a decimal with
- * `"precision": "10"`, is ignored with a warning, so the field has its underlying bytes or number.
+ * `"precision": "10"`, is read as its underlying bytes or number. A codec that would register it can't write.
  *
- * If the codec's own definition gives a `DateFromMillis` field no unit, the codec converts from the writer's unit. Without
- * `strict`, it refuses a timestamp in a finer unit that would fall in early 1970, because that number is probably
+ * If the codec's own definition gives a `DateFromMillis` field no unit, the codec converts from the writer's unit. Unless it
+ * has `register: false`, it refuses a timestamp in a finer unit that would fall in early 1970, because that number is probably
  * unconverted milliseconds.
  *
  * **Unions**
@@ -510,7 +508,8 @@ export const standard = <I, A>(
  *
  * A codec without an Effect Schema remembers from which branch of a union it has read a record, and writes that object as
  * the same branch. `Codec.branchOf(record)` gets that branch, and `Codec.asBranch(name, record)` sets it. Any other plain
- * value takes the first branch that would read it back as the same kind of value, or else the first branch that fits.
+ * value takes the first branch that would read it back as the same kind of value, or else the first branch that fits. An
+ * object that fits two records is refused.
  *
  * To decode in a test, call `codec.decode(bytes, { schema: codec.schemaInfo })`.
  *
@@ -725,7 +724,13 @@ const encodedAsTopic: Codec<Uint8Array> = {
     // way.
     check: (value, schema) =>
       value instanceof Uint8Array
-        ? auto.decode(value, { schema, key: saysSeparated(schema) ? null : undefined })
+        ? Effect.flatMapEager(auto.decode(value, { schema, key: saysSeparated(schema) ? null : undefined }), (read) => {
+          try {
+            return Effect.succeed(lenientCheckOf(schema)(read.value))
+          } catch (thrown) {
+            return failDecoding("Java would misread the value", thrown)
+          }
+        })
         : Effect.void
   }
 }
@@ -792,8 +797,8 @@ const withTombstones = <A, I>(codec: Codec<A, I>): Codec<A | null, I | null> => 
  * topic that must stay without a schema, or whose schema differs from the codec's although the codec can read its
  * messages.
  *
- * Don't send Avro this way: Java decodes such bytes with its own definition and gets wrong values. Use the option
- * `register: false` instead.
+ * Its producer is refused on a topic of another format. So is that of Avro on a topic with any schema, because Java would decode
+ * the bytes with its own definition. Use the option `register: false` instead.
  *
  * @category combinators
  */

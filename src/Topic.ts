@@ -1,10 +1,8 @@
 /**
  * Typed topics: a topic name with its codec, shared by producers and consumers.
  */
-import * as Effect from "effect/Effect"
 import type * as Codec from "./Codec.ts"
-import { aCodec, checkCodec, problemWith } from "./Codec/arguments.ts"
-import { logWarning } from "./Warnings/log.ts"
+import { checkCodec } from "./Codec/arguments.ts"
 
 /**
  * A topic whose messages have values of type `A`. `I` is the type that is sent, if it differs. {@link make} creates it.
@@ -43,19 +41,13 @@ export interface Pattern<out A> {
   readonly codec: Readable<A>["codec"]
 }
 
-const codecOf = <C>(operation: string, options: { readonly codec: C }): C => {
-  if (options == null || options.codec != null) return checkCodec(operation, "the option codec", options?.codec)
-  // Such a topic is still of use for its name.
-  Effect.runSync(
-    logWarning("codec_missing", undefined, `${operation}: ${problemWith("the option codec", options.codec, aCodec)}`)
-  )
-  return options.codec
-}
+const codecOf = <C>(operation: string, options: { readonly codec: C }): C =>
+  checkCodec(operation, "the option codec", options?.codec)
 
 /**
  * Defines a topic by its name and codec. The name is validated when a producer or consumer is created.
  *
- * Throws a `PulsarError` with an `InvalidConfigError` for something that is no codec, such as a schema.
+ * Throws a `PulsarError` with an `InvalidConfigError` without a codec, or for something else in its place, such as a schema.
  *
  * @example A topic of JSON orders
  * ```ts

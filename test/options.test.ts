@@ -99,7 +99,11 @@ const sealing = {
   timeout: positiveTime
 }
 const issuer = { audience: text, scope: text, wellKnownPath: text, tokenEndpoint: text, allowInsecure: flag }
-const format = { maxDecodedSize: positiveSize.filter((value) => value !== Infinity), register: flag, strict: flag }
+const format = {
+  maxDecodedSize: positiveSize.filter((value) => value !== Infinity),
+  register: flag,
+  strict: [...flag, false]
+}
 const naming = { name: text, namespace: text, definition: [5, true] }
 const Order = Schema.Struct({ id: Schema.String })
 const transactionTime = [...positiveTime, Infinity]

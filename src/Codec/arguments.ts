@@ -25,14 +25,14 @@ const kindOf = (value: unknown): string =>
     ? "another object"
     : `a ${typeof value}`
 
-export const problemWith = (name: string, value: unknown, allowed: string): string =>
+const problemWith = (name: string, value: unknown, allowed: string): string =>
   `${name} is ${kindOf(value)}; it must be ${allowed}`
 
 export const refuse = (operation: string, name: string, value: unknown, allowed: string): never => {
   throw invalidConfig(operation, problemWith(name, value, allowed))
 }
 
-export const aCodec = "a codec, such as Codec.string or Codec.json(schema) with an Effect Schema, " +
+const aCodec = "a codec, such as Codec.string or Codec.json(schema) with an Effect Schema, " +
   "or Codec.standard(schema) with one of zod, valibot or ArkType"
 
 /** A program that only reads or only writes may leave out the other parts. A zod schema also has `encode` and `decode`. */

@@ -72,7 +72,7 @@ const makeRead = (schema: SchemaInfo, doubts: Doubts): (bytes: Uint8Array, budge
 }
 
 const readerOf = perSchema((schema) => {
-  const doubts = new Doubts("Codec.auto", true)
+  const doubts = new Doubts("Codec.auto")
   const read = makeRead(schema, doubts)
   return (bytes: Uint8Array, budget: Budget) => doubts.logBefore(Effect.succeed(read(bytes, budget)))
 })

@@ -1,13 +1,12 @@
 /**
  * Handles a "doubt": a schema or value that is probably a mistake, but is correct in some programs.
  *
- * A strict codec fails. Any other continues, and logs each doubt once. Codecs are created outside any Effect, so a
+ * A doubt never refuses, and is logged once. Codecs are created outside any Effect, so a
  * warning is logged with the next result of `encode` or `decode`.
  */
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import { logWarning } from "../Warnings/log.ts"
-import { Mismatch } from "./mismatch.ts"
 
 /** The most warnings per codec. A warning may name a key of a value, and there can be any number of keys. */
 const maxWarnings = 100
@@ -22,23 +21,16 @@ export const onTopic = (services: Context.Context<never>, topic: string): Contex
   Context.add(services, CodecTopic, topic)
 
 export class Doubts {
-  readonly isStrict: boolean
   private readonly codec: string
   private readonly known = new Set<string>()
   private pending: Array<string> = []
 
-  constructor(codec: string, isStrict: boolean) {
+  constructor(codec: string) {
     this.codec = codec
-    this.isStrict = isStrict
   }
 
-  /**
-   * Reports a probable mistake: a strict codec throws, and any other logs a warning. `path` is only for the warning,
-   * because a thrown `Mismatch` collects its path as it propagates.
-   */
-  raise(path: string, problem: string): void {
-    if (this.isStrict) throw new Mismatch(problem)
-    this.warn(`${path === "" ? "" : `${path}: `}${problem} (the option strict makes this an error)`)
+  warnAt(path: string, problem: string): void {
+    this.warn(path === "" ? problem : `${path}: ${problem}`)
   }
 
   wouldWarn(text: string): boolean {

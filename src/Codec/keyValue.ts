@@ -18,7 +18,6 @@ import type { Codec, MakeOptions, Unsent } from "./model.ts"
 import { isObject } from "./plainData.ts"
 import {
   type Finding,
-  hasAvroTimes,
   inPart,
   readFindingsOf,
   rulesOf,
@@ -182,36 +181,37 @@ const pairRules = <K, V>(key: Codec<K>, value: Codec<V>, options: KeyValueOption
       forPart(part, () => find(codecs[part], splitSchema(stored)[part]))
         .map((finding) => inPart(part, finding))
     )
-  const writing = (part: keyof Parts, stored: SchemaInfo): Codec<any> =>
+  const partsIn = (part: keyof Parts, versions: Versions | undefined) =>
+    versions?.map((it) => it && Result.getOrUndefined(Result.try(() => splitSchema(it)[part])))
+  const writing = (part: keyof Parts, stored: SchemaInfo, readers?: Versions): Codec<any> =>
     forPart(part, () => {
       const [codec, schema] = [codecs[part], splitSchema(stored)[part]]
       const own = rulesOf(codec)
-      if (own !== undefined && schema !== undefined) return { ...codec, ...own.writeBy(schema) }
+      if (own !== undefined && schema !== undefined) return { ...codec, ...own.writeBy(schema, partsIn(part, readers)) }
       return own === undefined && codec.schemaInfo?.type === schema?.type
         ? codec
         : mismatch(`the topic's schema is ${schema?.type ?? "BYTES"}`)
     })
-  const inUnitsOf = (part: keyof Parts, stored: SchemaInfo, versions: Versions | undefined): Codec<any> => {
+  const inUnitsOf = (part: keyof Parts, stored: SchemaInfo, versions?: Versions, readers?: Versions): Codec<any> => {
     const [codec, schema] = [codecs[part], splitSchema(stored)[part]]
-    const parts = versions?.map((it) => it && Result.getOrUndefined(Result.try(() => splitSchema(it)[part])))
-    return { ...codec, ...schema && rulesOf(codec)?.inUnitsOf?.(schema, parts) }
+    const fitted = schema && rulesOf(codec)?.inUnitsOf?.(schema, partsIn(part, versions), partsIn(part, readers))
+    return { ...codec, ...fitted }
   }
   return {
-    inUnitsOf: (stored, versions) => {
+    inUnitsOf: (...topic) => {
       const { encode, encodeKey, schemaInfo } = makeKeyValue(
-        inUnitsOf("key", stored, versions),
-        inUnitsOf("value", stored, versions),
+        inUnitsOf("key", ...topic),
+        inUnitsOf("value", ...topic),
         options
       )
       return { encode, encodeKey, schemaInfo }
     },
     takesDefinition: rules.some((it) => it?.takesDefinition),
-    hasAvroTimes: hasAvroTimes(key) || hasAvroTimes(value),
-    isStrict: rules.some((it) => it?.isStrict),
-    refusesMisreadings: rules.some((it) => it?.refusesMisreadings),
+    writeFaults: () =>
+      (["key", "value"] as const).flatMap((part, i) => rules[i]?.writeFaults?.().map((it) => inPart(part, it)) ?? []),
     readFindings: (writer) => ofParts(writer, readFindingsOf),
-    writeBy: (stored) => {
-      const pair = makeKeyValue(writing("key", stored), writing("value", stored), options)
+    writeBy: (stored, readers) => {
+      const pair = makeKeyValue(writing("key", stored, readers), writing("value", stored, readers), options)
       return saysSeparated(stored) === (options.encoding === "separated")
         ? pair
         : mismatch(`the topic has the encoding "${saysSeparated(stored) ? "separated" : "inline"}"`)

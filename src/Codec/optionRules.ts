@@ -11,7 +11,11 @@ const checker = <A>(codec: string, table: O.Rule<A | undefined>) => (given: unkn
   O.checkSync(table, given, codec, mismatch)
 
 const limit = { maxDecodedSize: O.or(O.byteSize(1), "Infinity", (value) => value === Infinity ? value : undefined) }
-const format = { ...limit, register: O.flag, strict: O.flag }
+const strict = O.shaped<boolean>(
+  "left out, because the checks can't be switched off",
+  (value: unknown) => value === true
+)
+const format = { ...limit, register: O.flag, strict }
 const naming = { name: O.text, namespace: O.text }
 
 const definition = <Options extends { readonly definition?: unknown }>() =>

@@ -2,7 +2,6 @@
  * The options that the Avro, JSON and Protobuf codecs have in common.
  */
 import type { Size } from "../options/size.ts"
-import { Doubts } from "./doubts.ts"
 
 /**
  * Limits the memory that decoding one message may use.
@@ -35,17 +34,13 @@ export interface FormatOptions extends DecodeLimit {
    */
   readonly register?: boolean | undefined
   /**
-   * Whether a questionable schema or value fails, such as an object key that the definition lacks. Otherwise the codec
-   * logs one warning. Default `false`, and `true` with `register: false`.
+   * Accepted because older generated modules have it. It switches no check on, and `false` is refused. An Avro codec whose definition gives a
+   * `DateFromMillis` another unit goes on converting it, so that its stored messages keep their meaning.
    *
-   * A strict producer fails if its times differ from the topic's. For other differences that Java would misread, it fails only
-   * if you set `strict: true` yourself.
+   * @deprecated Leave it out, after you have changed such a field to `Schema.Date`.
    */
   readonly strict?: boolean | undefined
 }
 
-export const doubtsOf = (codec: string, { register, strict = register === false }: FormatOptions): Doubts =>
-  new Doubts(codec, strict)
-
-/** @internal A codec's options after their check, which turns a size into bytes. */
+/** A codec's options after their check, which turns a size into bytes. */
 export type Checked<Options> = Options & { readonly maxDecodedSize?: number | undefined }

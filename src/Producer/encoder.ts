@@ -4,6 +4,7 @@
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
+import * as References from "effect/References"
 import type { Encoded, Unsent } from "../Codec.ts"
 import * as CodecRun from "../Codec/codecRun.ts"
 import { onTopic } from "../Codec/doubts.ts"
@@ -134,9 +135,13 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
     // Copy the key and the payload, because the codec and the caller may reuse their buffers.
     const key = givenKey instanceof Uint8Array ? new Uint8Array(givenKey) : givenKey
     const own = recordOf(options?.properties)
-    const payload = yield* Effect.mapEager(
-      encode(value, codec.onUnsent && kept),
-      (bytes) => bytes && new Uint8Array(bytes)
+    // Another encoding could refill a synchronous codec's buffer if this fiber yielded before the copy.
+    const payload = yield* Effect.provideService(
+      Effect.suspend(() =>
+        Effect.mapEager(encode(value, codec.onUnsent && kept), (bytes) => bytes && new Uint8Array(bytes))
+      ),
+      References.PreventSchedulerYield,
+      true
     )
     return {
       payload,

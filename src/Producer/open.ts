@@ -18,7 +18,7 @@ import { makeSender } from "./prepareMessage.ts"
 import type { Producer } from "./producer.ts"
 import { openSessions } from "./sessions.ts"
 import * as SendSink from "./sink.ts"
-import { warnOfCharset } from "./topicDefinition.ts"
+import { fittedOpenCodec } from "./topicDefinition.ts"
 import { traceSends } from "./tracing.ts"
 import { SendTraps } from "./traps.ts"
 
@@ -52,10 +52,10 @@ export const openProducer = Effect.fnUntraced(function*<A>(
   // Before the sessions, so that it closes after them: their close fails the last sends.
   const cleanups = yield* awaitedCleanups(longestClose(settings), internals)
   const { board, segments, sessions } = yield* openSessions(settings, traps, combined)
-  yield* traps.onOpened(codec, sessions)
-  yield* warnOfCharset(settings.topic, codec, sessions[0])
+  yield* traps.onOpened()
+  const fitted = yield* fittedOpenCodec(settings.topic, codec, sessions[0])
   yield* settings.spool.checkFolder(settings.topic)
-  const plain = yield* makeSender(codec, settings, sessions, traps, cleanups, segments)
+  const plain = yield* makeSender(fitted, settings, sessions, traps, cleanups, segments)
   const calls = settings.tracing ?? internals.tracing
     ? traceSends(settings.baseTopic, () => internals.clusters.link.cluster.serviceUrl, plain)
     : plain

@@ -13,12 +13,13 @@ import { isOfEarlierAttempt } from "../Client/connection/serverError.ts"
 import {
   getOrCreateSchema,
   getSchema,
+  isLost,
   isWithheld,
   noSchemaType,
   versionOf,
   withStoredEquivalent
 } from "../Client/schemas/schemas.ts"
-import { StartReads, warnOfNoComparison } from "../Client/schemas/startReads.ts"
+import { StartReads } from "../Client/schemas/startReads.ts"
 import * as Backoff from "../Client/sessions/backoff.ts"
 import type { SessionState } from "../Client/sessions/sessionState.ts"
 import type { AutoProduce } from "../Codec/model.ts"
@@ -26,7 +27,6 @@ import { producerJudge } from "../Codec/registry/compatibility.ts"
 import { headerConflictOf, headersOf } from "../Codec/registry/registration.ts"
 import { fromWire, identityOf, type SchemaInfo, toWire } from "../Codec/schemaInfo.ts"
 import { immediateExit } from "../internal/effectInternals.ts"
-import { withTimeLimit } from "../internal/withTimeLimit.ts"
 import type { BaseCommand, Schema } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
 
@@ -78,9 +78,9 @@ export class ProducerSchemas {
     const leaveOnError = <A>(step: Asking<A>) =>
       Effect.tapError(step, () => Effect.sync(() => this.sessionState.leave()))
     if (autoProduce === undefined) {
-      return StartReads.use((start) => {
+      return StartReads.use((shared) => {
         // A start can last long, as when it waits for exclusive access, so a further attempt reads anew.
-        const get = this.attempts++ === 0 ? start.get : getSchema
+        const get = this.attempts++ === 0 ? shared : getSchema
         return Effect.tap(
           withStoredEquivalent(connection, topic, schema, producerJudge, request, get),
           ({ producerSuccess }) =>
@@ -160,25 +160,9 @@ export class ProducerSchemas {
     const { topic } = this.settings
     const version = versionOf(versionBytes)
     if (version === undefined || headersOf(own).length === 0) return Effect.void
-    // A producer needs no permission to read schemas.
-    const read = Effect.catchIf(
-      Effect.suspend(() => get(connection, topic, version)),
-      isWithheld,
-      () => Effect.undefined
-    )
-    return StartReads.use(({ isDemanding, patience }) => {
-      const limit = isDemanding ? undefined : patience
-      // After any other error the session repeats the check.
-      const isOwnError = ({ isRetryable, reason }: PulsarError.PulsarError) =>
-        !isRetryable || (limit !== undefined && reason._tag !== "ConnectionError")
-      return (limit === undefined ? read : withTimeLimit(read, limit, "getSchema", topic)).pipe(
-        Effect.retry({ times: 1, while: isOwnError }),
-        Effect.catchIf(
-          (error) => isOwnError(error) && !isDemanding,
-          (error) => Effect.as(warnOfNoComparison(topic, error), undefined)
-        )
-      )
-    }).pipe(
+    return get(connection, topic, version).pipe(
+      // A producer needs no permission to read schemas. After any other failure the session repeats the check.
+      Effect.catchIf((error) => isWithheld(error) || isLost(error), () => Effect.undefined),
       Effect.flatMap((stored) => {
         const message = stored && headerConflictOf(own, fromWire(stored.schema))
         return message === undefined

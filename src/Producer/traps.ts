@@ -10,11 +10,6 @@ import type * as Scope from "effect/Scope"
 import * as Framing from "../ClaimCheck/framing.ts"
 import { findAdminService } from "../Client/adminServices.ts"
 import { shownNameOf } from "../Client/parts.ts"
-import { listSchemas } from "../Client/schemas/schemas.ts"
-import { warnOfNoComparison } from "../Client/schemas/startReads.ts"
-import type { Codec } from "../Codec.ts"
-import { isText } from "../Codec/registry/compatibility.ts"
-import { fromWire } from "../Codec/schemaInfo.ts"
 import type { Internals } from "../PulsarClient.ts"
 import type { Code } from "../Warnings/codes.ts"
 import { Once } from "../Warnings/once.ts"
@@ -66,12 +61,8 @@ export class SendTraps {
     this.shared = shared ?? this.once
   }
 
-  onOpened<A>(codec: Codec<A>, sessions: ReadonlyArray<ProducerSession>): Effect.Effect<void, never, Scope.Scope> {
-    return Effect.andThen(this.checkCodec(codec, sessions), this.checkCompaction())
-  }
-
   /** Only the admin API shows compaction. No send waits for its answer, or fails without one. */
-  private checkCompaction(): Effect.Effect<void, never, Scope.Scope> {
+  onOpened(): Effect.Effect<void, never, Scope.Scope> {
     const text =
       "a chunked message has a key, and the topic is compacted. Compaction keeps only its last chunk, so the key " +
       "loses its value; send large values with a claim check, or to another topic"
@@ -85,42 +76,6 @@ export class SendTraps {
           Effect.forkScoped
         )
     )
-  }
-
-  /** A broker takes any bytes from a producer without a schema, so only the client can tell that they don't fit. */
-  private checkCodec<A>(
-    codec: Codec<A>,
-    sessions: ReadonlyArray<ProducerSession>
-  ): Effect.Effect<void, never, Scope.Scope> {
-    const { autoProduce, contentType, schemaInfo } = codec
-    if (schemaInfo !== undefined || autoProduce !== undefined) return Effect.void
-    if (contentType === "application/json") {
-      return Effect.asVoid(Effect.forkScoped(this.compareJson(sessions), { startImmediately: true }))
-    }
-    if (contentType !== "application/avro") return Effect.void
-    return Effect.sync(() =>
-      this.warn(
-        "avro_without_schema",
-        "the producer sends Avro without a schema version, so Java can read wrong values and this client none; " +
-          "leave out Codec.withoutSchema"
-      )
-    )
-  }
-
-  /** Asks once for the topic's schema. A warning is worth no retry, and no failure of the producer. */
-  private compareJson(sessions: ReadonlyArray<ProducerSession>): Effect.Effect<void> {
-    const connection = sessions.find(({ sessionState }) => sessionState.connection)?.sessionState.connection
-    if (connection === undefined) return Effect.void
-    return Effect.map(listSchemas(connection, this.settings.baseTopic, 1), ([latest]) => {
-      const stored = latest && fromWire(latest.schema)
-      // The payload of a separated pair is only its value, which may be JSON.
-      if (stored === undefined || isText(stored) || stored.type === "KEY_VALUE") return
-      this.warn(
-        "codec_differs_from_topic",
-        `the producer sends JSON without a schema, and the topic has ${stored.type}, so its consumers can't read these ` +
-          "messages; use a codec of the topic's type, or another topic"
-      )
-    }).pipe(Effect.catch((error) => warnOfNoComparison(this.settings.topic, error)))
   }
 
   /** Called for each message that has send options or a key. */

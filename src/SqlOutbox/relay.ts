@@ -155,7 +155,11 @@ export const relay = <A>(rows: Rows, codec: Codec.Codec<any, A>, given: RelayOpt
       const foreseen = round.ahead.length === 0 ? [] : yield* rows.oldest(limit, round.ahead.slice(0, limit))
       const taken = round.taken = foreseen.length > 0 ? foreseen : yield* rows.oldest(limit)
       if (taken.length === 0) return true
-      const messages = yield* Effect.fromResult(messagesOf(taken))
+      round.awaited = "the rows have not been compared with the topic's schema"
+      const messages = yield* outsideTransaction(rows.sql)(
+        Effect.flatMap(Effect.fromResult(messagesOf(taken)), sender.fit)
+      )
+      round.awaited = "the database has not answered"
       let lastId = ""
       for (const wave of sender.wavesOf(messages, taken, began)) {
         yield* rows.remove(wave.rows)

@@ -8,9 +8,9 @@ import * as Codec from "../Codec.ts"
 import { isMessageId } from "../MessageId.ts"
 import * as Producer from "../Producer.ts"
 import { settingsOf } from "../Producer/options.ts"
-import { warnOfOutboxCodec } from "../Producer/topicDefinition.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import * as Topic from "../Topic.ts"
+import { makeFitting } from "./fitting.ts"
 import type { StoredRow } from "./rows.ts"
 import { type BatchLimits, demandOf, endOfWave, larger, noDemand } from "./waves.ts"
 
@@ -58,7 +58,7 @@ export const makeSender = Effect.fnUntraced(function*<A>(
 ) {
   const options = producerOptionsOf(topic, given.producer, sendTimeout)
   const producer = yield* Producer.make(options)
-  yield* Effect.ignore(warnOfOutboxCodec(topic, codec))
+  const fit = yield* makeFitting(topic, codec)
   const limits = yield* batchLimitsOf(options)
   let accepted = given.strictOrder ? undefined : noDemand
 
@@ -87,5 +87,5 @@ export const makeSender = Effect.fnUntraced(function*<A>(
     }
   }
 
-  return { connection: producer.connection, wavesOf }
+  return { connection: producer.connection, fit, wavesOf }
 })

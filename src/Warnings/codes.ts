@@ -80,10 +80,8 @@ export const codes = [
   "entry_damaged",
   "out_of_memory",
   "schema_unavailable",
-  "codec_missing",
   "codec_doubt",
   "codec_differs_from_topic",
-  "avro_without_schema",
   // Dead letters
   "dead_letter_not_kept",
   "dead_letter_failed",
@@ -138,7 +136,6 @@ export const codes = [
   "outbox_wake_failed",
   "outbox_row_security",
   "outbox_not_counted",
-  "outbox_time_units",
   "outbox_other_table",
   "inbox_committed_early",
   "inbox_id_reused",

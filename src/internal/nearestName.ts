@@ -20,17 +20,29 @@ export const plainName = (name: string): string => name.toLowerCase().replace(/[
 
 const wordsOf = (name: string): ReadonlyArray<string> => name.split(/(?=[A-Z])|[_-]/).map(plainName)
 
-/** The edit distance between two names. */
+/** The edit distance between two names. A swap of two neighbours is one edit. */
 const distance = (from: string, to: string): number => {
-  let row = Array.from({ length: to.length + 1 }, (_, i) => i)
-  for (const letter of from) {
+  let [before, row]: Array<Array<number>> = [[], Array.from({ length: to.length + 1 }, (_, i) => i)]
+  for (let at = 0; at < from.length; at++) {
     const next = [row[0] + 1]
     for (let i = 0; i < to.length; i++) {
-      next.push(Math.min(row[i] + Number(letter !== to[i]), row[i + 1] + 1, next[i] + 1))
+      const bySwap = at > 0 && i > 0 && from[at] === to[i - 1] && from[at - 1] === to[i] ? before[i - 1] + 1 : Infinity
+      next.push(Math.min(row[i] + Number(from[at] !== to[i]), row[i + 1] + 1, next[i] + 1, bySwap))
     }
+    before = row
     row = next
   }
   return row[to.length]
+}
+
+const maxTypos = (name: string): number => Math.min(2, name.length >> 2)
+
+/** Whether a key is a typo or another spelling of a name. Other digits make another name, as with `line1` and `line2`. */
+export const isNearMiss = (key: string, name: string): boolean => {
+  const [given, meant] = [key, name].map((it) => it.toLowerCase().replace(/[\s_-]/g, ""))
+  const typos = maxTypos(given.length > meant.length ? meant : given)
+  return Math.abs(given.length - meant.length) <= typos && given.replace(/\D/g, "") === meant.replace(/\D/g, "") &&
+    distance(given, meant) <= typos
 }
 
 /**
@@ -42,7 +54,7 @@ export const nearestName = (given: string, names: ReadonlyArray<string>): string
   const [closest] = names.map((name) => ({ name, edits: distance(plain, plainName(name)) })).sort((a, b) =>
     a.edits - b.edits
   )
-  if (closest === undefined || closest.edits <= Math.min(2, plain.length >> 2)) return closest?.name
+  if (closest === undefined || closest.edits <= maxTypos(plain)) return closest?.name
   const words = wordsOf(given)
   return foreignNames.find(([theirs, ours]) => theirs.test(plain) && names.includes(ours))?.[1] ??
     names.filter((name) => wordsOf(name).every((word) => words.includes(word))).sort((a, b) =>

@@ -55,11 +55,8 @@ describe("a partial argument", () => {
     for (const codec of [parts, C.make(parts)]) assert.strictEqual(T.make("t", { codec }).codec, codec)
   })
 
-  it("a topic without a codec still has its name, and gives a warning", () => {
-    const log = vi.spyOn(console, "log").mockImplementation(() => {})
-    assert.strictEqual(T.make("t", Codec.string).name, "t")
-    assert.include(log.mock.calls.join(), "Topic.make: the option codec is missing")
-    log.mockRestore()
+  it("a topic without a codec is refused", () => {
+    assert.throws(() => T.make("t", Codec.string), "Topic.make: the option codec is missing")
   })
 })
 

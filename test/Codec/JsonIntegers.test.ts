@@ -1,4 +1,4 @@
-/** A JSON codec warns of a number that Java can't read as the definition's `int` or `long`. */
+/** A JSON codec refuses a number that Java can't read as the definition's `int` or `long`. */
 import { assert, it } from "@effect/vitest"
 import { Effect, Schema } from "effect"
 import { Codec } from "../../src/index.ts"
@@ -12,8 +12,13 @@ const renamed = Schema.Struct({ m: Schema.Finite }).pipe(Schema.encodeKeys({ m: 
 
 const cases: ReadonlyArray<readonly [string, () => Codec.Codec<any>, fits: unknown, unfit: unknown]> = [
   ["a fraction", () => Codec.json(plain, definitionOf("int")), { n: 1 }, { n: 1.5 }],
-  ["a large int", () => Codec.json(plain, { ...definitionOf("int"), strict: true }), { n: -(2 ** 31) }, { n: 2 ** 31 }],
+  ["a large int", () => Codec.json(plain, definitionOf("int")), { n: -(2 ** 31) }, { n: 2 ** 31 }],
   ["a long", () => Codec.json(plain, definitionOf("long")), { n: 3e9 }, { n: 1e19 }],
+  ["a price for a long", () => Codec.json(plain, definitionOf("long")), { n: 19 }, { n: 19.99 }],
+  ["an annotated long", () => Codec.json(Schema.Struct({ n: Schema.Finite.annotate({ avro: "long" }) })), { n: 19 }, {
+    n: 19.99
+  }],
+  ["NaN", () => Codec.json(Schema.Struct({ n: Schema.Number }), definitionOf("long")), { n: 1 }, { n: NaN }],
   ["a renamed field", () => Codec.json(renamed, definitionOf("int")), { m: 1 }, { m: 1.5 }],
   ["an annotated int", () => Codec.json(Schema.Struct({ n: Schema.Int.annotate({ avro: "int" }) }), { name: "R" }), {
     n: 1
@@ -27,15 +32,13 @@ const cases: ReadonlyArray<readonly [string, () => Codec.Codec<any>, fits: unkno
 // A codec that is used often writes with generated code.
 for (const uses of [1, 2000]) {
   for (const [name, make, fits, unfit] of cases) {
-    it.effect(`${name} is sent with one warning, after ${uses} fitting values`, () =>
+    it.effect(`${name} is refused, after ${uses} fitting values`, () =>
       logged(Effect.fnUntraced(function*({ lines }) {
         const codec = make()
         for (let i = 0; i < uses; i++) yield* codec.encode(fits)
         assert.isEmpty(lines)
-        yield* codec.encode(unfit)
-        assert.match(lines[0].text, /R\.n: a number doesn't fit the definition's (int|long)/)
-        assert.deepStrictEqual(yield* codec.decode(yield* codec.encode(unfit)), unfit)
-        assert.lengthOf(lines, 1)
+        const { message } = yield* Effect.flip(codec.encode(unfit))
+        assert.match(message, /n: a number doesn't fit the definition's (int|long)/)
       })))
   }
 }

@@ -131,6 +131,14 @@ export const programs: Readonly<Record<string, Program>> = {
   }
 }
 
+/** These programs wrote values that other clients misread. Their messages still read. */
+export const refused: Readonly<Record<string, string>> = {
+  "JSON of a class": "size: the annotation avro is ignored",
+  "Avro whose tags follow the order of a definition": "give the struct its record's name as _tag",
+  "Avro of a definition": "name its branch with Codec.asBranch",
+  "Avro with counts under a definition of other units": "the schema's number is not converted"
+}
+
 export interface Stored {
   readonly commit: string
   readonly name: string

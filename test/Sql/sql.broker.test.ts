@@ -155,16 +155,29 @@ besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
       assert.sameDeepMembers(yield* valuesOf(ofPairs, 3), pairs)
     })
 
-    test("warns of times in another unit than the topic's", function*() {
-      const name = topicName()
-      const at = { name: "at", type: { type: "long", logicalType: "timestamp-millis" } }
-      yield* Producer.make({
-        topic: Topic.make(name, { codec: Codec.avro({ type: "record", name: "Event", fields: [at] }) })
+    test("converts times to the topic's unit, and holds a row that it can't convert", function*(sql) {
+      const [name, at] = [topicName(), new Date(1_700_000_000_123)]
+      const definitionIn = (logicalType: string) => ({
+        type: "record",
+        name: "Event",
+        fields: [{ name: "at", type: ["null", { type: "long", logicalType }], default: null }]
       })
+      const consumer = yield* subscribe(Topic.make(name, { codec: Codec.avro(definitionIn("timestamp-millis")) }))
       const codec = Codec.avro(Schema.Struct({ at: Schema.Date }), { name: "Event" })
+      const outbox = yield* SqlOutbox.make({ topic: Topic.make(name, { codec }) })
+      const finer = Codec.avro<any>({ ...definitionIn("timestamp-nanos"), name: "Other" })
+      const other = yield* SqlOutbox.make({ topic: Topic.make(name, { codec: finer }) })
+      yield* sql.withTransaction(outbox.send({ at }))
+      const relay = yield* Effect.forkScoped(outbox.relay())
+      const message = yield* consumer.receive
+      assert.deepStrictEqual(message.value, { at })
+      assert.include(Buffer.from((yield* message.schema)!.data).toString(), "timestamp-millis")
+      yield* drained()
+      yield* Fiber.interrupt(relay)
       const log = logs()
-      yield* Effect.forkScoped(log.within((yield* SqlOutbox.make({ topic: Topic.make(name, { codec }) })).relay()))
-      yield* logged(log, /other units than the topic has: at: /)
+      yield* sql.withTransaction(other.send({ at }))
+      yield* Effect.forkScoped(log.within(other.relay()))
+      yield* logged(log, /is held up at row \d+.*the topic has timestamp-millis/)
     })
 
     test("relays a row of format 1, as it was stored", function*(sql) {

@@ -5,7 +5,6 @@ import { assert, describe, it } from "@effect/vitest"
 import { Data, Effect, Layer, Redacted, Schema } from "effect"
 import { TestClock } from "effect/testing"
 import { generateKeyPairSync } from "node:crypto"
-import { z } from "zod"
 import {
   Auth,
   ClaimCheck,
@@ -381,18 +380,6 @@ describe("traps of a producer", () => {
     }))
     if (isWrong) broker.on("SEND", 1, receipt)
     yield* (yield* Producer.make({ topic: volatile })).send("a")
-  })
-
-  trap("avro_without_schema", "Codec.withoutSchema", function*(isWrong) {
-    const codec = Codec.avro(Schema.Struct({ id: Schema.String }), { name: "Order" })
-    yield* Producer.make({ topic: Topic.make("orders", { codec: isWrong ? Codec.withoutSchema(codec) : codec }) })
-  })
-
-  trap("codec_differs_from_topic", "JSON without a schema on an Avro topic", function*(isWrong) {
-    const Order = Schema.Struct({ id: Schema.String })
-    const owners = isWrong ? Codec.avro(Order, { name: "Order" }) : Codec.json(Order)
-    yield* Producer.make({ topic: Topic.make("orders", { codec: owners }) })
-    yield* Producer.make({ topic: Topic.make("orders", { codec: Codec.standard(z.object({ id: z.string() })) }) })
   })
 
   trap("claim_not_encrypted", "a value that goes to the store", function*(isWrong) {

@@ -471,7 +471,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     }
   )
 
-  test("JSON for an Avro topic is encoded on request, and gets a warning otherwise", function*(admin, name) {
+  test("JSON for an Avro topic is encoded on request, and is refused otherwise", function*(admin, name) {
     const codec = Codec.avro(Schema.Struct({ id: Schema.BigInt, data: Schema.Uint8Array }))
     const produce = (stdin: string | Buffer, ...args: Array<string>) => run(["produce", name, ...args], { env, stdin })
     yield* admin.topics.create(name, { partitions: 1 })
@@ -496,13 +496,14 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     ])
     assert.lengthOf(yield* admin.schemas.versions(name), 1)
 
-    for (const args of [[], ["--lines"], ["--json"]]) {
-      const { code, stderr } = yield* produce(`{"text":"a"}`, ...args)
-      assert.match(stderr, /^effect-pulsar: warn: .* has a schema of the type AVRO.*--encode.*\n$/)
-      assert.strictEqual(code, 0)
+    for (const args of [[], ["--lines"]]) {
+      assertFailure(yield* produce("a", ...args), 1, /nothing was sent: .*AVRO.*--encode/)
     }
+    const { code, stderr } = yield* produce(`{"text":"a"}`, "--json")
+    assert.match(stderr, /^effect-pulsar: warn: .* has a schema of the type AVRO.*--encode.*\n$/)
+    assert.strictEqual(code, 0)
     yield* admin.request("POST", `${name.replace(":/", "")}/schemaValidationEnforced`, true)
-    const refused = yield* until(produce(value(1)), ({ code }) => code !== 0)
+    const refused = yield* until(produce(value(1)), ({ stderr }) => !stderr.includes("nothing was sent"))
     assertFailure(refused, 1, /^(?!.*Codec).*--encode/)
     yield* cli("produce", name, "--encode", "-m", value(1))
   })

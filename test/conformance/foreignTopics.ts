@@ -5,7 +5,7 @@ import { assert, describe } from "@effect/vitest"
 import { BigDecimal, Effect, Schema } from "effect"
 import { ClaimCheck, ClaimCheckStore, Codec, Producer, Topic, TopicSchema } from "../../src/index.ts"
 import { encode, fromHex, Int32, recordOf, writerOf } from "../Codec/golden.ts"
-import { programs, stored } from "../Codec/released.ts"
+import { programs, refused, stored } from "../Codec/released.ts"
 import {
   changePolicy,
   outcomeOf,
@@ -230,7 +230,7 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
       "a program of an earlier release is accepted on its topic without auto-update",
       Effect.fnUntraced(function*(broker) {
         const prefix = yield* topicUnder(broker, {})
-        const all = stored().filter(({ schema }) => schema !== undefined).map((it, i) => ({
+        const all = stored().filter(({ name, schema }) => schema !== undefined && !(name in refused)).map((it, i) => ({
           ...it,
           topic: `${prefix}${i}`
         }))

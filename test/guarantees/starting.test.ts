@@ -27,16 +27,16 @@ const at = { x: new Date(1_700_000_000_123) }
 const other = Codec.avro(Schema.Struct({ flag: Schema.NullOr(Schema.Boolean) })).schemaInfo!
 const timed = Schema.Struct({ x: Schema.NullOr(Schema.Date) })
 const json = (options: Codec.JsonOptions) => Codec.json(timed, { javaForms: true, ...options })
-const native = (body: string, strict?: true) => Codec.protobufNative(messageOf("shop", "Order", body), { strict })
-const plain = avro(Schema.String)({})
+const native = (body: string) => Codec.protobufNative(messageOf("shop", "Order", body))
+const plain = avro(Schema.String)()
 const withHeader = { ...plain.schemaInfo!, properties: { __AVRO_READ_OFFSET__: "1" } }
 
 type Case = readonly [title: string, versions: Array<Codec.SchemaInfo>, codec: Codec.Codec<any>, value: unknown]
 
 // dprint-ignore
 const writing: ReadonlyArray<Case> = [
-  ["Avro with a time that only an earlier version has", [jsr310.schema, other], avro(Schema.Date)({}), at],
-  ["a strict Avro pair with a time", [inPair(jsr310).schema], Codec.keyValue(Codec.string, avro(Schema.Date)({ strict: true })), { key: "k", value: at }],
+  ["Avro with a time that only an earlier version has", [jsr310.schema, other], avro(Schema.Date)(), at],
+  ["an Avro pair with a time", [inPair(jsr310).schema], Codec.keyValue(Codec.string, avro(Schema.Date)()), { key: "k", value: at }],
   ["JSON by the topic's definition", [json(defined(millis)).schemaInfo!], json({ register: false }), at],
   ["Protobuf", [native("int64 n = 1;").schemaInfo!], native("int64 n = 1; bool b = 2;"), { n: 5 }]
 ]
@@ -44,8 +44,8 @@ const writing: ReadonlyArray<Case> = [
 // dprint-ignore
 const refused: ReadonlyArray<Case> = [
   ["Avro without the topic's header", [withHeader], plain, { x: "a" }],
-  ["strict JSON with another notation of a time", [json(defined("long")).schemaInfo!], json({ strict: true }), at],
-  ["strict Protobuf with another number", [native("int64 n = 1;").schemaInfo!], native("int64 n = 2;", true), { n: 5 }]
+  ["JSON with another notation of a time", [json(defined("long")).schemaInfo!], json({}), at],
+  ["Protobuf with another number", [native("int64 n = 1;").schemaInfo!], native("int64 n = 2;"), { n: 5 }]
 ]
 
 const inTime = <A, E, R>(effect: Effect.Effect<A, E, R>) =>
@@ -97,12 +97,12 @@ describe("after a fault at its start, a producer fails or writes what it writes 
 describe("while every read of the schemas fails", () => {
   for (const [kind, action] of faults) {
     if (kind === "closed") continue
-    it.effect(`with ${kind}, Avro without times starts, and Avro with times doesn't`, () =>
+    it.effect(`with ${kind}, no Avro producer starts`, () =>
       Effect.gen(function*() {
         const broker = yield* TestBroker.TestBroker
         const fault = () => broker.on("GET_SCHEMA", "always", action)
         const timeless: Case = ["", [plain.schemaInfo!], plain, { x: "a" }]
-        assert.deepStrictEqual((yield* trial("a", timeless, fault)).written, (yield* trial("b", timeless)).written)
+        assert.isUndefined((yield* trial("a", timeless, fault)).written)
         assert.isUndefined((yield* trial("c", writing[0], fault)).written)
       }).pipe(Effect.provide(TestBroker.layer()), logs().within))
   }

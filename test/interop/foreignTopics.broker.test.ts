@@ -123,8 +123,8 @@ describe.skipIf(missing)("a topic of a Java service", () => {
 
           const root = shuffledSchema(random, modules[i][/Codec\.avro\((.*?), \{ definition/.exec(text)![1]])
           const reordered = Random.definitionOf(model, (items) => Random.shuffled(random, items))
-          const given = Codec.avro(root, { definition: reordered, strict: true })
-          const derived = Effect.runSyncExit(Effect.sync(() => Codec.avro(root, { strict: true })))
+          const given = Codec.avro(root, { definition: reordered })
+          const derived = Effect.runSyncExit(Effect.sync(() => Codec.avro(root)))
           for (const [k, { payload }] of messages.entries()) {
             for (const reader of [given, Codec.avro(root, { register: false })]) {
               assert.deepStrictEqual(yield* reader.decode(payload, { schema }), got[k], `seed ${seed}`)

@@ -3,10 +3,14 @@
  * its own class.
  */
 import { afterAll, assert, beforeAll, describe } from "@effect/vitest"
-import { Effect } from "effect"
-import { Codec } from "../../src/index.ts"
+import { Effect, Schema } from "effect"
+import { FetchHttpClient } from "effect/http"
+import { z } from "zod"
+import { Codec, Producer, PulsarAdmin } from "../../src/index.ts"
+import { makeFitting } from "../../src/SqlOutbox/fitting.ts"
+import { runOk } from "../cli/runCli.ts"
 import { recordOf } from "../Codec/golden.ts"
-import { rows, rowsOfRealBroker, sendRow, under } from "../Codec/registry/javaReaders.ts"
+import { avro, defined, rows, rowsOfRealBroker, sendRow, under } from "../Codec/registry/javaReaders.ts"
 import { write } from "../Codec/topics.ts"
 import { ofPulsar } from "../conformance/broker.ts"
 import { testOn, topicName } from "../conformance/support.ts"
@@ -31,6 +35,97 @@ describe.skipIf(missing)("a Java reader", () => {
       assert.deepStrictEqual(yield* Effect.promise(() => java.call("show", "auto", name, 1)), [`k {"x": -3}`])
       assert.include((yield* Effect.flip(write(name, Codec.keyValue(Codec.string, codec)))).message, "skip 1 bytes")
     })
+  )
+
+  /** A topic with the schema of a Java class, and a subscription that keeps its messages. */
+  const topicOf = Effect.fnUntraced(function*(kind: string) {
+    const name = topicName()
+    const show = (count: number) => Effect.promise(() => java.call("show", kind, name, count))
+    yield* show(0)
+    return { name, show }
+  })
+  const [iso, at] = ["2023-11-14T22:13:20.123Z", { x: new Date(1_700_000_000_123) }]
+
+  const refusals: ReadonlyArray<
+    readonly [string, kind: string, Codec.Codec<any>, unknown, json: string, inJava: string]
+  > = [
+    [
+      "JSON on an Avro topic",
+      "avro:Sum",
+      Codec.standard(z.object({ a: z.number(), b: z.number() })),
+      { a: 1, b: 2 },
+      `{"a":1,"b":2}`,
+      "a=-62 b=17"
+    ],
+    [
+      "a fraction for a long",
+      "json:Counter",
+      Codec.json(Schema.Struct({ x: Schema.Finite }), defined("long")),
+      { x: 19.99 },
+      `{"x":19.99}`,
+      "x=19"
+    ],
+    ["a misspelt key", "json:Sum", Codec.encodedAs("topic"), Buffer.from(`{"a":1,"bb":2}`), `{"a":1,"bb":2}`, "a=1 b=0"]
+  ]
+  for (const [title, kind, codec, value, json, inJava] of refusals) {
+    test(
+      `misreads ${title}, which is refused`,
+      Effect.fnUntraced(function*() {
+        const { name, show } = yield* topicOf(kind)
+        assert.match((yield* Effect.flip(write(name, codec, value))).reason._tag, /IncompatibleSchemaError|EncodeError/)
+        yield* write(name, Codec.bytes, Buffer.from(json))
+        assert.deepStrictEqual(yield* show(1), [inJava])
+      })
+    )
+  }
+
+  test(
+    "reads the time of an outbox's row",
+    Effect.fnUntraced(function*() {
+      const [{ name, show }, codec] = [yield* topicOf("jsr310:Moment"), avro(Schema.Date)()]
+      const encoder = yield* Producer.makeEncoder({ topic: { name, codec } })
+      const fit = yield* makeFitting(encoder.topic, codec)
+      yield* write(name, Codec.encodedAs("message"), ...yield* fit(yield* encoder.encodeAll([at])))
+      assert.deepStrictEqual(yield* show(1), [`x=${iso}`])
+    })
+  )
+
+  test(
+    "reads the times that the changelog's repair has sent again",
+    Effect.fnUntraced(function*() {
+      const { name, show } = yield* topicOf("pair:jsr310:Moment")
+      const env = { PULSAR_URL: serviceUrl, PULSAR_ADMIN_URL: adminUrl }
+      const pairOf = (right: Schema.Codec<any, any>, options?: Codec.AvroOptions) =>
+        Codec.keyValue(
+          Codec.string,
+          Codec.avro(Schema.Struct({ x: Schema.NullOr(Schema.Date), z: Schema.NullOr(right) }), options)
+        )
+      const [wrong, value] = [pairOf(Schema.Date), { key: "k", value: { ...at, z: at.x } }]
+      yield* write(name, Codec.encodedAs("message"), { payload: yield* wrong.encode(value), schema: wrong.schemaInfo })
+      assert.match(
+        (yield* runOk(["schema", name, "--json"], { env })).toString().split("\n")[1],
+        /^{"version":1,.*timestamp-micros/
+      )
+
+      const micros = { type: "long", logicalType: "timestamp-micros" }
+      const mended = pairOf(Schema.Date.annotate({ avro: micros }), { jsr310: true, name: "Mended" })
+      yield* (yield* PulsarAdmin.make({ adminUrl })).schemas.create(name, mended.schemaInfo!)
+      yield* write(name, mended, value)
+      const lines = (yield* runOk(["read", name, "--json", "--quiet"], { env })).toString().split("\n")
+      const saved = lines.filter((line) => line.includes(`"schemaVersion":1,"schema":`))
+      assert.lengthOf(saved, 1)
+      yield* runOk([
+        "skip",
+        name,
+        "-s",
+        "golden",
+        "--id",
+        JSON.parse(saved[0]).messageId.split(":").slice(0, 3).join(":"),
+        "--quiet"
+      ], { env })
+      yield* runOk(["produce", name, "--json", "--encode", "--quiet"], { env, stdin: saved[0] })
+      assert.deepStrictEqual(yield* show(2), [`k x=${iso}`, `k x=${iso}`])
+    }, Effect.provide(FetchHttpClient.layer))
   )
 
   for (const row of [...rows, ...rowsOfRealBroker]) {

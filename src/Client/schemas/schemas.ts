@@ -40,6 +40,10 @@ export interface Stored {
 export const isWithheld = ({ reason }: PulsarError): boolean =>
   reason._tag === "AuthorizationError" || reason._tag === "NotAllowedError"
 
+/** Whether BookKeeper has lost the schema. The broker fails each read of it, until a producer registers a schema. */
+export const isLost = ({ reason }: PulsarError): boolean =>
+  reason._tag === "ServerError" && /No such (ledger|entry)/i.test(reason.message)
+
 const askConnection = (
   connection: Connection,
   topic: string,
@@ -91,7 +95,7 @@ export const getOrCreateSchema = (
     ({ getOrCreateSchemaResponse }) => getOrCreateSchemaResponse!.schemaVersion
   )
 
-export type IsEnough = (list: ReadonlyArray<Stored>) => boolean
+type IsEnough = (list: ReadonlyArray<Stored>) => boolean
 
 /** Lists up to `count` schema versions since the last deletion, newest first. It stops as soon as `isEnough` accepts the list. */
 export const listSchemas = Effect.fnUntraced(

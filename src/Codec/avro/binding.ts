@@ -11,6 +11,7 @@ import {
   fillsAbsent,
   hasForm,
   itemsOf,
+  linksOf,
   literalsOf,
   type Member,
   membersOf,
@@ -21,6 +22,7 @@ import {
   titleOf
 } from "../effectSchema/members.ts"
 import { inField, mismatch, pathTo } from "../mismatch.ts"
+import { errorAt, type Finding } from "../registry/topicRules.ts"
 import * as Adapters from "./adapters.ts"
 import {
   branchesOf,
@@ -34,7 +36,7 @@ import {
   type Type,
   unitOf
 } from "./type.ts"
-import { pairMembers } from "./unionPairing.ts"
+import { claimsCase, holds, pairMembers } from "./unionPairing.ts"
 
 export interface BindOptions {
   /**
@@ -45,12 +47,15 @@ export interface BindOptions {
   /** Whether the user has chosen the time unit of a definition that is derived from the Effect Schema. */
   readonly hasUnit?: boolean | undefined
   /**
-   * Whether the number of a `DateFromMillis` or a similar schema is read and written unconverted when the Avro definition
-   * names another time unit. Stored messages and running consumers rely on such numbers, and the bytes don't show which
-   * unit a number has.
+   * Whether the number of a `DateFromMillis` or a similar schema is read unconverted when the Avro definition names
+   * another time unit. Stored messages have such numbers, and the bytes don't show which unit a number has.
    */
   readonly keepsCounts?: boolean | undefined
+  /** Whether the definition is the codec's to choose, unlike that of another team's topic. */
+  readonly isOwned: boolean
   readonly doubts: Doubts
+  /** Gets each reason why the result would write wrong values. It still reads. */
+  readonly onFault?: ((fault: Finding) => void) | undefined
 }
 
 interface Place {
@@ -191,14 +196,24 @@ class Binder {
     return { kind: "union", branches, isBound: true, members: needsMarks(all) ? chosen : undefined }
   }
 
+  /** A reader may get wrong values too, but has no other way to read what is stored. */
+  private forbidWriting({ path }: Place, problem: string): void {
+    this.options.doubts.warnAt(path, problem)
+    this.options.onFault?.(errorAt(path, problem))
+  }
+
   private pair(type: Type, members: ReadonlyArray<Member>, place: Place): ReadonlyMap<RecordType, Member> {
-    const { doubts, origin } = this.options
+    const { doubts, isOwned, origin } = this.options
     const records = branchesOf(type).filter((branch) => branch.kind === "record")
     const structs = members.filter(({ form }) => form === "struct")
     if (records.length === structs.length && (place.isDerived || records.length === 1)) {
       return new Map(records.map((record, i) => [record, structs[i]]))
     }
-    const pairing = pairMembers(records, structs, !doubts.isStrict)
+    const pairing = pairMembers(
+      records,
+      structs,
+      (record, member) => isOwned || (origin !== "write" && !claimsCase(record, member) && holds(record, member))
+    )
     const advice = (member: Member) =>
       `no record of ${nameOf(type)} has the name of ${
         titleOf(member)
@@ -207,7 +222,9 @@ class Binder {
     if (left !== undefined && origin !== "read") mismatch(advice(left))
     for (const record of pairing.guessed) {
       const member = pairing.members.get(record)!
-      doubts.raise(place.path, `${advice(member)}; it is taken for ${record.name}`)
+      const problem = `${advice(member)}; it is taken for ${record.name}`
+      if (claimsCase(record, member) || !isOwned) this.forbidWriting(place, problem)
+      else doubts.warnAt(place.path, problem)
     }
     // If the Effect Schema has a single struct without a tag, let it read every record of the union that has all of its
     // fields.
@@ -230,6 +247,8 @@ class Binder {
       case "float":
       case "string":
         return { ...type, ...common }
+      case "double":
+        return { ...type, isDerived: place.isDerived }
       case "enum":
         return { ...type, wanted: symbolsOf(ast) }
       case "bytes":
@@ -250,10 +269,16 @@ class Binder {
     const [counted, unit] = [type.member!.nanos, unitOf(type)]
     // An Avro `date` is always converted, because its 32 bits can't hold a time in milliseconds.
     const differs = counted !== undefined && unit !== undefined && unit.nanos !== counted && unit.name !== "date"
-    if (!differs || this.options.keepsCounts !== true) return type
-    this.options.doubts.warn(
-      `${place.path}: the definition has ${unit.name}, and the schema's number is not converted, so other clients ` +
-        "get wrong times; set strict: true to convert it, unless the topic still has unconverted messages"
+    if (this.options.keepsCounts !== true) return type
+    if (!differs) return { ...type, mayBeUnconverted: true }
+    const [schema, cure] = type.member!.meaning === "Duration"
+      ? ["Schema.BigInt", "a plain long"]
+      : ["Schema.Date", "timestamp-millis"]
+    this.forbidWriting(
+      place,
+      `the definition has ${unit.name}, and the schema's number is not converted, so other clients get wrong times; ` +
+        `on a new topic use ${schema}. If the topic has such messages, let consumers keep this codec, and give producers a ` +
+        `definition with ${cure}, after you have registered that with admin.schemas.create`
     )
     return { ...type, keepsCount: true }
   }
@@ -284,7 +309,9 @@ class Binder {
             type: this.bind(field.type, ast, { ...place, path: pathTo(place.path, field.name) }, nullAs !== undefined),
             nullAs,
             isLeftToSchema: field.default === null && fillsAbsent(property),
-            hasThreeStates: hasForm(ast, "null", "Option") && (isOptional || hasForm(ast, "undefined"))
+            // A step of the field itself may give both the same value, as that of `OptionFromNullishOr` does.
+            hasThreeStates: hasForm(ast, "null", "Option") && (isOptional || hasForm(ast, "undefined")) &&
+              linksOf(ast).length === 0
           })
         } else if (origin === "write" && field.default === undefined && !takesNull(field.type)) {
           mismatch(`the schema lacks this field, and it has no default; add it as ${schemaFor(field.type)}`)

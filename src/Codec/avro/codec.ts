@@ -8,7 +8,7 @@ import * as Exit from "effect/Exit"
 import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
 import { DecodeError } from "../../PulsarError.ts"
-import type { Doubts } from "../doubts.ts"
+import { Doubts } from "../doubts.ts"
 import { definitionOf } from "../effectSchema/avroDefinition.ts"
 import { makeEffectfulEncoder, makeEffectfulParser, type Services } from "../effectSchema/effectfulParser.ts"
 import { makeSchemaEncoder } from "../effectSchema/schemaEncoder.ts"
@@ -20,20 +20,27 @@ import { gaveUp } from "../generated/source.ts"
 import { Budget, spendOnDecoding } from "../memory/decodeLimit.ts"
 import { makeEncode } from "../memory/pooledEncoding.ts"
 import { failDecoding, failEncoding, mismatch, tombstone } from "../mismatch.ts"
-import { type Checked, doubtsOf, type FormatOptions } from "../options.ts"
+import { type Checked, type FormatOptions } from "../options.ts"
 import { formatJson, type PlainObject } from "../plainData.ts"
-import { encodeNeedsTopic, unlessBroken, withRules } from "../registry/topicRules.ts"
+import {
+  encodeNeedsTopic,
+  type Finding,
+  refusal,
+  unlessBroken,
+  type Versions,
+  withRules
+} from "../registry/topicRules.ts"
 import { type DecodeContext, hasJsr310, javaProperties, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { withExactCases } from "../unions/unionCases.ts"
 import { type BindOptions, bindType } from "./binding.ts"
 import { generateAvroReader } from "./generatedReader.ts"
 import { generateAvroWriter } from "./generatedWriter.ts"
-import { warnOfIgnoredTypes } from "./ignoredTypes.ts"
+import { ignoredTypesOf, warnOfIgnoredTypes } from "./ignoredTypes.ts"
 import { valueChecksOf } from "./javaClasses.ts"
 import { findingsOf, makeRead, makeReader, type MessageReader } from "./reader.ts"
 import { canRead } from "./resolution.ts"
 import { parseDefinition, parseType, type Type } from "./type.ts"
-import { definitionInUnits, hasTimes, jsr310Units, keepsCounts, unitConflictsOf, unitsOfVersions } from "./units.ts"
+import { definitionInUnits, hasTimes, jsr310Units, unitConflictsOf, unitsOfVersions } from "./units.ts"
 import { makeWriteOf, makeWriter } from "./writer.ts"
 
 /**
@@ -146,17 +153,20 @@ export const makeAvro = (source: Schema.Top | AvroDefinition, options: Checked<A
   const inner = Schema.isSchema(source) ? source as AnySchema : undefined
   const schema = inner && envelope !== undefined ? Schema.Struct({ [envelope]: inner }) as AnySchema : inner
   const given = schema === undefined ? source as AvroDefinition : options.definition
-  const doubts = doubtsOf(services === undefined ? "Codec.avro" : "Codec.effectful", options)
+  const doubts = new Doubts(services === undefined ? "Codec.avro" : "Codec.effectful")
   const note = inner === undefined ? "" : otherCopyNote(inner)
   const maxSize = options.maxDecodedSize
   const hasUnit = options.jsr310 !== undefined
-  const bind = (type: Type, origin: BindOptions["origin"], keepsCounts = false): Type => {
+  const isOwned = options.register !== false
+  const bind = (type: Type, origin: BindOptions["origin"], more?: Partial<BindOptions>): Type => {
     warnOfIgnoredTypes(type, doubts)
-    return schema === undefined ? type : bindType(type, schema.ast, { origin, doubts, hasUnit, keepsCounts })
+    return schema === undefined ? type : bindType(type, schema.ast, { origin, doubts, hasUnit, isOwned, ...more })
   }
   const own = ownDefinition(given, schema, options)
   const origin = given === undefined ? "derived" : "given"
-  const type = own && bind(own.parsed, origin, !doubts.isStrict && options.register !== false)
+  const faults: Array<Finding> = own && isOwned ? [...ignoredTypesOf(own.parsed)] : []
+  const type = own &&
+    bind(own.parsed, origin, { keepsCounts: isOwned && !options.strict, onFault: (fault) => faults.push(fault) })
   const { ast, fromEncoded, toEncoded } = conversionsOf(schema, doubts)
   const effectful = ast && services &&
     { toEncoded: makeEffectfulEncoder(ast, services), fromEncoded: makeEffectfulParser(ast, services) }
@@ -165,10 +175,11 @@ export const makeAvro = (source: Schema.Top | AvroDefinition, options: Checked<A
   const failWriting = (thrown: unknown) => failEncoding(`the value doesn't fit its schema${note}`, thrown)
   const failReading = (thrown: unknown) => failDecoding(`the message can't be read as AVRO${note}`, thrown)
 
-  const encodeBy = (type: Type, checksDefaults: boolean, topic?: Type) => {
-    const checks = topic && valueChecksOf(type, topic, doubts, options.strict === true)
+  const encodeBy = (type: Type, readers: Versions = [], checksDefaults = isOwned) => {
+    const checks = valueChecksOf(type, readers.flatMap(avroTypesOf))
     const writeOf = makeWriteOf(doubts, checksDefaults, checks)
     const write = makeWriter(type, writeOf)
+    if (faults.length > 0) return () => refusal(faults)
     if (effectful !== undefined) {
       return makeEncode((value: unknown) =>
         Effect.flatMap(
@@ -233,7 +244,7 @@ export const makeAvro = (source: Schema.Top | AvroDefinition, options: Checked<A
     contentType: "application/avro",
     schemaInfo: own?.info,
     needsSchema: true,
-    encode: type === undefined ? encodeNeedsTopic() : encodeBy(type, options.register !== false),
+    encode: type === undefined ? encodeNeedsTopic() : encodeBy(type),
     decode: (bytes: Uint8Array | null, context?: DecodeContext): Effect.Effect<unknown, DecodeError> => {
       if (bytes === null) return Effect.fail(tombstone)
       const isAssumed = options.assumeOwnSchema === true && context?.schemaVersion === undefined
@@ -242,22 +253,20 @@ export const makeAvro = (source: Schema.Top | AvroDefinition, options: Checked<A
     }
   }, {
     takesDefinition: own === undefined,
-    isStrict: doubts.isStrict,
-    refusesMisreadings: options.strict,
+    writeFaults: () => faults,
     readFindings: (writer) => findingsOf(...typesFor(writer), doubts),
-    writeBy: (stored) => {
+    writeBy: (stored, readers = [stored]) => {
       if (stored.type !== "AVRO") mismatch(`the topic's schema is ${stored.type}`)
       if (headerSizeOf(stored) > 0) mismatch("the topic's messages begin with a header of Kafka Connect")
       const parsed = parseType(stored.data)
-      const bound = bind(parsed, "write")
+      const bound = bind(parsed, "write", { isOwned: false })
       if (own !== undefined && !canRead(own.parsed, parsed)) mismatch("the topic's definition can't hold all values")
-      return { encode: encodeBy(bound, false, parsed), schemaInfo: stored }
+      return { encode: encodeBy(bound, readers, false), schemaInfo: stored }
     },
     unitConflicts: type !== undefined && hasTimes(type)
       ? (stored) => stored.type === "AVRO" ? unitConflictsOf(type, parseType(stored.data)) : []
       : undefined,
-    inUnitsOf: own && ((stored, versions = []) => {
-      const topic = stored.type === "AVRO" ? parseType(stored.data) : undefined
+    inUnitsOf: own && ((stored, versions = [], readers) => {
       const json = parseDefinition(own.info.data)
       const known = unitsOfVersions(type!, hasTimes(type!) ? [stored, ...versions].flatMap(avroTypesOf) : [])
       const [latest] = versions
@@ -273,7 +282,7 @@ export const makeAvro = (source: Schema.Top | AvroDefinition, options: Checked<A
       })
       return {
         schemaInfo: { ...own.info, data, properties },
-        encode: encodeBy(bind(parseType(data), origin, keepsCounts(type!)), options.register !== false, topic)
+        encode: encodeBy(bind(parseType(data), origin), readers)
       }
     })
   })

@@ -43,7 +43,7 @@ export const generateAvroWriter = (
   ): string => {
     const path = pathTo(outer, name)
     const isAbsent = `it === undefined && !(${quoted(name)} in struct)`
-    // `writer.ts` has the rules for a missing value that is not simply null: a default, or a warning.
+    // `writer.ts` has the rules for a missing value that is not simply null: a default, or a refusal.
     const isWritten = nullAs === undefined || hasThreeStates === true
       ? `it !== undefined && ${write(shape, type, path)} && it !== undefined`
       : `${isAbsent} ? ${isOptional ? writeAsIs(type, path, "undefined") : "false"} : ${write(shape, type, path)}`

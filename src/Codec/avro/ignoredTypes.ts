@@ -1,8 +1,9 @@
 /**
- * Warns of a decimal or a time whose logical type is malformed. Avro ignores such a type, so its values are plain bytes or numbers.
+ * Finds a decimal or a time whose logical type is malformed. Avro ignores such a type, so its values are plain bytes or numbers.
  */
 import type { Doubts } from "../doubts.ts"
 import { pathTo } from "../mismatch.ts"
+import { errorAt, type Finding } from "../registry/topicRules.ts"
 import { timeUnitOf } from "./logicalTypes.ts"
 import { isDecimal, source, type Type, unitOf } from "./type.ts"
 
@@ -19,18 +20,24 @@ const problemOf = (type: Type): string | undefined => {
     : `the logical type ${unit.name} ${ignored}; it needs the type ${unit.kind}`
 }
 
-/** Even a strict codec only warns, because brokers store such definitions, and their readers can't change them. */
-export const warnOfIgnoredTypes = (root: Type, doubts: Doubts): void => {
+export const ignoredTypesOf = (root: Type): ReadonlyArray<Finding> => {
+  const findings: Array<Finding> = []
   const seen = new Set<Type>()
   const visit = (type: Type, path: string): void => {
     if (seen.has(type)) return
     seen.add(type)
     const problem = problemOf(type)
-    if (problem !== undefined) doubts.warn(path === "" ? problem : `${path}: ${problem}`)
+    if (problem !== undefined) findings.push(errorAt(path, problem))
     if (type.kind === "record") { for (const field of type.fields) visit(field.type, pathTo(path, field.name)) }
     if (type.kind === "union") { for (const branch of type.branches) visit(branch, path) }
     if (type.kind === "array") visit(type.items, path)
     if (type.kind === "map") visit(type.values, path)
   }
   visit(root, "")
+  return findings
+}
+
+/** A reader only warns, because brokers store such definitions, and it can't change them. */
+export const warnOfIgnoredTypes = (root: Type, doubts: Doubts): void => {
+  for (const { message, path } of ignoredTypesOf(root)) doubts.warnAt(path, message)
 }

@@ -8,6 +8,7 @@ import type { Doubts } from "../doubts.ts"
 import { literalsOf } from "../effectSchema/members.ts"
 import { Budget, sizes } from "../memory/decodeLimit.ts"
 import { mismatch, pathTo } from "../mismatch.ts"
+import { losesDigits, tooManyDigits } from "../plainData.ts"
 import { errorAt, type Finding, warningAt } from "../registry/topicRules.ts"
 import { type Mark, marked } from "../unions/unionCases.ts"
 import { Input } from "./binary.ts"
@@ -51,6 +52,11 @@ const mayBeMillis = (count: number | bigint): boolean =>
 
 /** Whether a number is a time from 2001 to 2286 in milliseconds. In a finer unit it would be before May 1970. */
 const looksLikeMillis = (count: number | bigint): boolean => count >= 1e12 && count < 1e13
+
+const readExactly: Read = (input) => {
+  const count = input.readLong()
+  return typeof count === "bigint" && losesDigits(String(count)) ? mismatch(tooManyDigits) : Number(count)
+}
 
 const recordsOf = (type: Type): ReadonlyArray<RecordType> => branchesOf(type).filter((it) => it.kind === "record")
 
@@ -161,8 +167,8 @@ class Resolver {
     const read = readAs(found.record)
     if (found.isGuess !== true) return read
     const problem = `the writer's ${writer.name} is one of ${nameOf(written)}, and the reader has no case of this name`
-    this.findings.push((this.doubts.isStrict ? errorAt : warningAt)(path, problem))
-    return (input) => (this.doubts.raise(path, problem), read(input))
+    this.findings.push(warningAt(path, problem))
+    return (input) => (this.doubts.warnAt(path, problem), read(input))
   }
 
   /**
@@ -204,7 +210,7 @@ class Resolver {
         if (writer.kind === "float") return (input) => input.readFloat(4)
         if (writer.kind === "double") return (input) => input.readFloat(8)
         if (reader.kind === "float") return (input) => Math.fround(Number(input.readLong()))
-        return (input) => Number(input.readLong())
+        return reader.kind === "double" && reader.isDerived ? readExactly : (input) => Number(input.readLong())
       case "string":
         if (writer.kind !== "bytes") return Values.readString
         if (writer.decimal !== undefined) return Values.readBytes(undefined, writer.decimal)
@@ -242,22 +248,22 @@ class Resolver {
       // The writer's schema names no time unit. Accept a number only if it is plausible as microseconds, the default unit.
       read = (input) => {
         const count = readPlain(input)
-        return mayBeMicros(count) ? (this.doubts.raise(path, withoutUnit), count) : refuse()
+        return mayBeMicros(count) ? (this.doubts.warnAt(path, withoutUnit), count) : refuse()
       }
     }
     if (reader.keepsCount && (written ?? wanted)!.nanos === wanted!.nanos) {
-      const problem = `the writer's number counts ${wanted!.name}; set strict: true to convert it`
-      this.findings.push(warningAt(path, `the schema's number is not converted from ${wanted!.name}; set strict: true`))
+      const problem = `the writer's number counts ${wanted!.name}; use Schema.Date to convert it`
+      this.findings.push(warningAt(path, `the schema's number is not converted from ${wanted!.name}`))
       return Values.readCountAs((input) => {
         const count = read(input)
         return wanted!.since !== "1970" || mayBeMillis(count) ? count : mismatch(problem)
       }, reader.as)
     }
     const isFiner = written?.since === "1970" && written.nanos < nanosPerMilli
-    if (isFiner && wanted === undefined && reader.member?.nanos === nanosPerMilli && !this.doubts.isStrict) {
+    if (isFiner && wanted === undefined && reader.member?.nanos === nanosPerMilli && reader.mayBeUnconverted) {
       const readCount = read
       const problem = `the writer's ${written.name} may be unconverted milliseconds; ` +
-        "give the codec the writer's definition to read them so, or set strict: true to trust the unit"
+        "give the codec the writer's definition to read them so, or use Schema.Date to trust the unit"
       read = (input) => {
         const count = readCount(input)
         return looksLikeMillis(count) ? mismatch(problem) : count

@@ -32,7 +32,9 @@ interface Common {
 }
 
 export type Type =
-  | Common & { readonly kind: "null" | "boolean" | "float" | "double" | "string" }
+  | Common & { readonly kind: "null" | "boolean" | "float" | "string" }
+  /** `isDerived`: the double stands for a `Number` of the Effect Schema, and not for the user's choice to round. */
+  | Common & { readonly kind: "double"; readonly isDerived?: boolean }
   | IntegerType
   | BytesType
   | EnumType
@@ -69,10 +71,12 @@ export interface IntegerType extends Common {
    */
   readonly isDefaultUnit?: boolean
   /**
-   * Whether the number is read and written unconverted, in the Effect Schema's time unit, although the definition names
-   * another unit.
+   * Whether the number is read unconverted, in the Effect Schema's time unit, although the definition names another unit.
+   * Such a type can't be written.
    */
   readonly keepsCount?: boolean
+  /** Whether a writer that names a finer unit may still have written the Effect Schema's number. */
+  readonly mayBeUnconverted?: boolean
 }
 
 /** Avro's `bytes` and `fixed`. With `decimal` the JavaScript value is a string. */

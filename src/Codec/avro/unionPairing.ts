@@ -30,7 +30,7 @@ const byName: ReadonlyArray<Match> = [
     [name, ...aliases].some((it) => isSameWord(member.identifier, it) || hasTag(member, (tag) => isSameWord(tag, it)))
 ]
 
-const holds: Match = (record, member) =>
+export const holds: Match = (record, member) =>
   [...propertiesOf(member).values()].every(({ literal, name }) => literal !== undefined || hasField(record, name))
 
 const byFields: ReadonlyArray<Match> = [
@@ -42,20 +42,20 @@ const byFields: ReadonlyArray<Match> = [
  * Whether a union member has an identifier or a tag, and the record has no field for that tag, so that no message could
  * confirm that the two match.
  */
-const claimsCase: Match = (record, member) =>
+export const claimsCase: Match = (record, member) =>
   !literalsOf(member).some(({ name }) => hasField(record, name)) &&
   (member.identifier !== undefined || literalsOf(member).length > 0)
 
 export interface Pairing {
   readonly members: ReadonlyMap<RecordType, Member>
-  /** The records that were matched to a union member by guessing. Empty unless guesses were allowed. */
+  /** The records that were matched to a union member by guessing. */
   readonly guessed: ReadonlyArray<RecordType>
 }
 
 export const pairMembers = (
   records: ReadonlyArray<RecordType>,
   structs: ReadonlyArray<Member>,
-  mayGuess: boolean
+  mayGuess: Match
 ): Pairing => {
   const members = new Map<RecordType, Member>()
   const [freeRecords, freeStructs] = [new Set(records), new Set(structs)]
@@ -73,11 +73,10 @@ export const pairMembers = (
   }
   byName.forEach(pairUnique)
   for (const matches of byFields) pairUnique((record, member) => !claimsCase(record, member) && matches(record, member))
-  if (!mayGuess) return { members, guessed: [] }
   const certain = new Set(members.keys())
-  byFields.forEach(pairUnique)
+  for (const matches of byFields) pairUnique((record, member) => mayGuess(record, member) && matches(record, member))
   for (const member of freeStructs) {
-    const [record] = freeRecords
+    const record = [...freeRecords].find((it) => mayGuess(it, member))
     if (record !== undefined) pair(record, member)
   }
   return { members, guessed: [...members.keys()].filter((record) => !certain.has(record)) }
@@ -151,6 +150,7 @@ export const caseFor = (
   if (record !== undefined) return { record }
   const [only] = readers
   if (readers.length > 1 || namesakesOf(only).length > 0 || only.constants !== undefined) return undefined
-  // The match counts as a guess unless the writer's record has a tag field, whose value the Effect Schema checks.
-  return { record: only, isGuess: literalsIn(writer, only).length === 0 }
+  // The Effect Schema checks the value of a tag field that the writer's record has.
+  if (literalsIn(writer, only).length > 0) return { record: only }
+  return only.member !== undefined && claimsCase(writer, only.member) ? undefined : { record: only, isGuess: true }
 }

@@ -11,13 +11,9 @@ import { meetingsOf } from "./resolution.ts"
 import { describe, type IntegerType, source, type Type, unitOf } from "./type.ts"
 
 /** The time unit, in nanoseconds, of the numbers that the codec writes for this type. */
-const nanosOf = (type: Type | undefined): bigint | undefined =>
-  type && (("keepsCount" in type ? undefined : unitOf(type)?.nanos) ?? type.member?.nanos)
+const nanosOf = (type: Type | undefined): bigint | undefined => type && (unitOf(type)?.nanos ?? type.member?.nanos)
 
 export const hasTimes = (type: Type): boolean => meetingsOf(type, type).some(({ from }) => nanosOf(from) !== undefined)
-
-export const keepsCounts = (type: Type): boolean =>
-  meetingsOf(type, type).some(({ from }) => from && "keepsCount" in from)
 
 const timesOf = (own: Type, topic: Type) =>
   meetingsOf(own, topic).flatMap(({ from, path, to }) =>
@@ -35,8 +31,7 @@ type Units = ReadonlyMap<unknown, TimeUnit | undefined>
 
 const unitsToTake = (own: Type, topic: Type): Units => {
   const units = new Map<unknown, TimeUnit | undefined>()
-  // A codec that writes times unconverted, in the Effect Schema's unit, adopts no unit from the topic.
-  for (const { from, to } of keepsCounts(own) ? [] : timesOf(own, topic)) {
+  for (const { from, to } of timesOf(own, topic)) {
     const unit = unitOf(to)
     // A record that is used in several fields may have different time units at those places on the topic. Its time then keeps
     // its own unit.
@@ -54,7 +49,7 @@ export const unitsOfVersions = (own: Type, versions: ReadonlyArray<Type>): Units
 /** Milliseconds, which JSR-310 means for Java, for each time of a default unit that has no entry in `known`. */
 export const jsr310Units = (own: Type, known: Units): Units =>
   new Map(
-    (keepsCounts(own) ? [] : timesOf(own, own))
+    timesOf(own, own)
       .filter(({ from }) => from.isDefaultUnit === true && !known.has(from[source]))
       .map(({ from }) => [from[source], timeUnitOf("long", "timestamp-millis")])
   )
@@ -84,11 +79,9 @@ export const unitConflictsOf = (own: Type, topic: Type): ReadonlyArray<UnitConfl
       ? from.isDefaultUnit !== true
       : unit.nanos === nanosOf(from) && unit.since === (unitOf(from) ?? unit).since
     if (fits) return []
-    const written = unitOf(from) === undefined || from.keepsCount ? "a plain number" : unitOf(from)!.name
+    const written = unitOf(from)?.name ?? "a plain number"
     const advice = unit === undefined
       ? "use Schema.DateFromMillis if the topic counts milliseconds"
-      : from.keepsCount
-      ? "set strict: true to convert it, unless the topic still has unconverted messages"
       : `set register: false, or annotate the field with { avro: { type: "${unit.kind}", logicalType: "${unit.name}" } }`
     return [{
       severity: "error",

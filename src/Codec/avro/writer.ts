@@ -7,10 +7,11 @@ import { isWhole, literalsOf } from "../effectSchema/members.ts"
 import { inField, mismatch, pathTo } from "../mismatch.ts"
 import { hasFields, ownField } from "../plainData.ts"
 import { markOf, placesOf } from "../unions/unionCases.ts"
+import { checkUnknownKey } from "../unknownKeys.ts"
 import { Output } from "./binary.ts"
 import { checkDefault, encodeDefault } from "./defaults.ts"
 import type { ValueChecks } from "./javaClasses.ts"
-import { decimalPattern, nanosPerMilli, parseDecimal, rescale } from "./logicalTypes.ts"
+import { decimalPattern, formatDecimal, nanosPerMilli, parseDecimal, rescale } from "./logicalTypes.ts"
 import {
   type BytesType,
   describe,
@@ -100,12 +101,16 @@ const isExact = (type: Type, value: unknown): boolean => {
   return type.as === "Date" && (unitOf(type)!.name !== "date" || value.getTime() % 86_400_000 === 0)
 }
 
+const withoutTrailingZeros = (text: string): string => text.includes(".") ? text.replace(/\.?0*$/, "") : text
+
+/** Whether a decimal that holds the number of a text would also give back its spelling, which `007` and `1e2` would lose. */
+const keepsSpelling = (type: BytesType, text: string): boolean =>
+  withoutTrailingZeros(formatDecimal(bytesOf(type, text) as Uint8Array, type.decimal!)) === withoutTrailingZeros(text)
+
 const writeInteger = (type: IntegerType): Write => {
   const { kind, member } = type
   const unit = unitOf(type)
-  const fromCount = member?.nanos === undefined || unit === undefined || type.keepsCount
-    ? undefined
-    : rescale(member.nanos, unit.nanos)
+  const fromCount = member?.nanos === undefined || unit === undefined ? undefined : rescale(member.nanos, unit.nanos)
   const fromMillis = unit?.since === "1970" ? rescale(nanosPerMilli, unit.nanos) : undefined
   const wanted = `a whole number of ${kind === "int" ? 32 : 64} bits${fromMillis ? " or a valid Date" : ""}`
   return (output, value) => {
@@ -119,13 +124,13 @@ const writeInteger = (type: IntegerType): Write => {
   }
 }
 
-const writeFloat = ({ member }: Type, { doubts }: Scope, path: string): Write => {
+const writeFloat = ({ member }: Type): Write => {
   const isCount = member !== undefined && isWhole(member.wire)
   return (output, value) => {
     if (typeof value !== "number" || Number.isFinite(Math.fround(value)) !== Number.isFinite(value)) {
       return expected("a number in the range of a float", value)
     }
-    if (isCount && Math.fround(value) !== value) doubts.raise(path, "a whole number loses digits in a float")
+    if (isCount && Math.fround(value) !== value) mismatch("a whole number loses digits in a float; use a long")
     output.writeFloat(value, 4)
   }
 }
@@ -166,10 +171,11 @@ const branchOf = (union: UnionType, value: unknown, doubts: Doubts, path: string
   const exact = fitting.filter((branch) => isExact(branch, value))
   const best = exact.find((branch) => branch.adapter !== undefined) ?? exact[0] ?? fitting[0]
   if (!isBound && isKeyed(best)) {
-    doubts.raise(path, `a value fits ${fitting.map(nameOf).join(" and ")}; name its branch with Codec.asBranch`)
+    mismatch(`a value fits ${fitting.map(nameOf).join(" and ")}; name its branch with Codec.asBranch`)
   }
-  // A strict codec only warns too, because text is the usual way to send a decimal without an Effect Schema.
-  if (typeof value === "string" && exact.some(isBinaryDecimal) && !exact.every(isBinaryDecimal)) {
+  const text = typeof value === "string" ? exact.find((branch) => !isBinaryDecimal(branch)) : undefined
+  if (text !== undefined && exact.some(isBinaryDecimal)) {
+    if (isBinaryDecimal(best) && !keepsSpelling(best as BytesType, value as string)) return branches.indexOf(text)
     doubts.warn(
       `${path || "the value"}: a text fits both a decimal and a string, and is written as ${describe(best)}; ` +
         "to tell them apart, use an Effect Schema with a union of Schema.BigDecimal and Schema.String"
@@ -196,7 +202,8 @@ const writeUnion = (type: UnionType, scope: Scope, path: string): Write => {
   }
 }
 
-const threeStates = "the field is absent, and readers will get null; make it optional or nullable, and not both"
+const threeStates = "the field is absent, and Avro would turn that into null; " +
+  "declare it as Schema.optional(X) without NullOr, or as Schema.NullOr(X) and send null"
 
 const writeRecord = (type: RecordType, scope: Scope, path: string): Write => {
   const { doubts } = scope
@@ -207,7 +214,8 @@ const writeRecord = (type: RecordType, scope: Scope, path: string): Write => {
     if (!hasFields(record)) return expected(`a record ${type.name}`, record)
     if (names !== undefined) {
       for (const key in record) {
-        if (!names.has(key) && record[key] !== undefined) doubts.raise(path, `${type.name} has no field ${key}`)
+        if (names.has(key) || record[key] === undefined) continue
+        checkUnknownKey(type.name, key, [...names].filter((name) => record[name] === undefined), doubts)
       }
     }
     output.enter()
@@ -216,7 +224,7 @@ const writeRecord = (type: RecordType, scope: Scope, path: string): Write => {
       for (; i < fields.length; i++) {
         const { fallback, isAmbiguous, isInherited, name, write } = fields[i]
         const value = isInherited ? ownField(record, name) : record[name]
-        if (value === undefined && isAmbiguous) doubts.raise(pathTo(path, name), threeStates)
+        if (value === undefined && isAmbiguous) mismatch(threeStates)
         if (value === undefined && fallback !== undefined) output.writeFixed(fallback)
         else write(output, value)
       }
@@ -250,7 +258,7 @@ const compileChecked = (type: Type, scope: Scope, path: string): Write => {
   const [write, check] = [compilePlain(type, scope, path), scope.checks?.get(type)]
   return check === undefined ? write : (output, value) => {
     write(output, value)
-    check(value, path)
+    check(value)
   }
 }
 
@@ -279,7 +287,7 @@ const compilePlain = (type: Type, scope: Scope, path: string): Write => {
     case "long":
       return writeInteger(type)
     case "float":
-      return writeFloat(type, scope, path)
+      return writeFloat(type)
     case "double":
       return (output, value) => output.writeFloat(typeof value === "number" ? value : expected("a number", value), 8)
     case "string":

@@ -28,8 +28,8 @@ interface Options {
   readonly jsr310?: boolean | undefined
   readonly alwaysAllowNull?: boolean | undefined
   readonly javaForms?: boolean | undefined
-  /** Called for each annotation that the definition ignores. */
-  readonly onIgnored?: ((path: string) => void) | undefined
+  /** Called for each annotation. */
+  readonly onAnnotation?: ((path: string, isIgnored: boolean) => void) | undefined
 }
 
 const none = (subject: string): never => mismatch(`Avro has no type for ${subject}`)
@@ -106,8 +106,8 @@ class Walk {
   /** The Avro type of a list item or map value. It is nullable only if the schema says so. */
   type(ast: SchemaAST.AST, path: string): Avro {
     const own = annotationOf(ast, this.format, this.options)
+    if (anyAnnotationOf(ast) !== undefined) this.options.onAnnotation?.(this.fieldNames.join("."), own === undefined)
     if (own !== undefined) return this.once(own)
-    if (anyAnnotationOf(ast) !== undefined) this.options.onIgnored?.(this.fieldNames.join("."))
     if (this.options.javaForms === true && ast._tag === "Declaration" && declaredAs(ast) === "BigDecimal") {
       return javaDecimal
     }

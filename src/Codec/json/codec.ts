@@ -8,11 +8,11 @@ import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
 import type { Issue } from "effect/SchemaIssue"
 import { DecodeError, EncodeError } from "../../PulsarError.ts"
-import { warnOfIgnoredTypes } from "../avro/ignoredTypes.ts"
+import { ignoredTypesOf, warnOfIgnoredTypes } from "../avro/ignoredTypes.ts"
 import { meetingsOf } from "../avro/resolution.ts"
 import type { Type } from "../avro/type.ts"
 import { hasTimes } from "../avro/units.ts"
-import type { Doubts } from "../doubts.ts"
+import { Doubts } from "../doubts.ts"
 import { definitionOf } from "../effectSchema/avroDefinition.ts"
 import { makeEffectfulEncoder, makeEffectfulParser, type Services } from "../effectSchema/effectfulParser.ts"
 import { memoize } from "../effectSchema/members.ts"
@@ -35,9 +35,9 @@ import {
   problemOf,
   tombstone
 } from "../mismatch.ts"
-import { type Checked, doubtsOf, type FormatOptions } from "../options.ts"
+import { type Checked, type FormatOptions } from "../options.ts"
 import { formatJson, utf8 } from "../plainData.ts"
-import { encodeNeedsTopic, type Finding, pathsOf, withRules } from "../registry/topicRules.ts"
+import { encodeNeedsTopic, errorAt, type Finding, refusal, type Versions, withRules } from "../registry/topicRules.ts"
 import { type DecodeContext, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { withExactCases } from "../unions/unionCases.ts"
 import { jsonFormOf } from "./effectForm.ts"
@@ -45,10 +45,10 @@ import { findingsOf, hasCounts } from "./fit.ts"
 import { ForeignReader, toJavaForms } from "./foreign.ts"
 import { generateJsonReader } from "./generatedReader.ts"
 import { generateJsonWriter } from "./generatedWriter.ts"
-import { jsonTypeOf } from "./generic.ts"
-import { integerCheckOf, keepsIntegers } from "./integers.ts"
+import { jsonTypeOf, jsonTypesOf } from "./generic.ts"
 import { hasRiskyNumber, jsonText, parseExactly, spendOnJson } from "./text.ts"
 import { timeConflictsOf } from "./timeConflicts.ts"
+import { valueCheckOf } from "./valueCheck.ts"
 
 /**
  * How a JSON codec describes itself to the broker, and which JSON it writes.
@@ -72,38 +72,40 @@ export interface JsonOptions extends FormatOptions {
   readonly javaForms?: boolean | undefined
 }
 
-const raise = (doubts: Doubts, { message, path }: Pick<Finding, "path" | "message">): void => {
-  try {
-    doubts.raise(path, message)
-  } catch (thrown) {
-    throw inField(path, thrown)
-  }
-}
+/** The `avro` annotations of a derived definition. */
+type Annotations = Array<{ readonly path: string; readonly isIgnored: boolean }>
 
-const derivedDefinition = (schema: Schema.Top, options: JsonOptions, doubts: Doubts): unknown => {
-  const ignored: Array<string> = []
-  let definition: unknown
+const derivedDefinition = (schema: Schema.Top, options: JsonOptions, doubts: Doubts, found: Annotations): unknown => {
   try {
-    definition = definitionOf(schema.ast, "JSON", { ...options, onIgnored: (path) => ignored.push(path) })
+    return definitionOf(schema.ast, "JSON", {
+      ...options,
+      onAnnotation: (path, isIgnored) => found.push({ path, isIgnored })
+    })
   } catch (thrown) {
     if (!(thrown instanceof Mismatch) && !isStackOverflow(thrown)) throw thrown
     // Only a struct can have a definition, so a top-level list or string without one gets no warning.
     if (thrown instanceof Mismatch && thrown.path === "" && options.javaForms !== true) return undefined
     const problem = problemOf(thrown)
     const note = problem.includes("Avro") ? " (Pulsar describes JSON in Avro's terms)" : ""
-    const message = `no schema is registered: ${problem}${note}. The messages are still JSON, but the broker can't ` +
-      "check a change of their fields, and refuses the producer if it enforces schemas. To accept that, set definition: false"
-    raise(doubts, { path: "", message })
+    doubts.warn(
+      `no schema is registered: ${problem}${note}. The messages are still JSON, but the broker can't ` +
+        "check a change of their fields, and refuses the producer if it enforces schemas. To accept that, set definition: false"
+    )
+    return undefined
   }
-  for (const path of ignored) {
-    raise(doubts, { path, message: "the annotation avro is ignored; put it behind the last check" })
-  }
-  return definition
 }
 
-const schemaInfoOf = (schema: Schema.Top, options: JsonOptions, doubts: Doubts): SchemaInfo | undefined => {
+const ignoredAnnotation =
+  "the annotation avro is ignored; put it behind the last check, or remove it to keep the definition"
+
+const schemaInfoOf = (
+  schema: Schema.Top,
+  options: JsonOptions,
+  doubts: Doubts,
+  found: Annotations
+): SchemaInfo | undefined => {
   if (options.definition === false || (options.definition === undefined && options.register === false)) return undefined
-  const definition = options.definition ?? derivedDefinition(schema, options, doubts)
+  const definition = options.definition ?? derivedDefinition(schema, options, doubts, found)
   if (definition === undefined) return undefined
   const { name } = definition as { readonly name?: unknown }
   return {
@@ -160,11 +162,12 @@ export const makeJson = <A, I>(
   options: Checked<JsonOptions>,
   services?: Services
 ) => {
-  const doubts = doubtsOf(services === undefined ? "Codec.json" : "Codec.effectful", options)
+  const doubts = new Doubts(services === undefined ? "Codec.json" : "Codec.effectful")
   const note = otherCopyNote(schema)
   const maxSize = options.maxDecodedSize
   const { javaForms = options.register === false } = options
-  const schemaInfo = schemaInfoOf(schema, options, doubts)
+  const annotations: Annotations = []
+  const schemaInfo = schemaInfoOf(schema, options, doubts, annotations)
   const own = schemaInfo && typeOf(schemaInfo)
   if (own !== undefined) warnOfIgnoredTypes(own, doubts)
   const takesDefinition = options.register === false && options.definition === undefined
@@ -175,7 +178,6 @@ export const makeJson = <A, I>(
     (schemaInfo !== undefined && utf8.decode(schemaInfo.data).includes("connect.name"))
 
   const prepare = () => {
-    for (const it of own === undefined ? [] : findingsOf(schema.ast, own, { use: "own", javaForms })) raise(doubts, it)
     const json = Schema.make<Schema.Codec<A, Schema.Json>>(withExactCases(jsonFormOf(schema), "JSON", doubts))
     const text = Schema.fromJsonString(json)
     return {
@@ -187,18 +189,16 @@ export const makeJson = <A, I>(
       fromText: makeParser<A>(text.ast)
     }
   }
-  // A suspended schema may refer to a constant that is defined after the codec. So inspect the schema only at the first use,
-  // unless the codec is strict.
-  let prepared = doubts.isStrict ? prepare() : undefined
+  // A suspended schema may refer to a constant that is defined after the codec. So inspect the schema only at the first use.
+  let prepared: ReturnType<typeof prepare> | undefined
   const steps = () => prepared ??= prepare()
-
-  /** Encodes a value to JSON text. Effect's own conversion to text starts a fiber, so it is used only to describe failures. */
-  const toText = (value: A, check: ((json: unknown) => void) | undefined): Result.Result<string, Issue> => {
-    const json = steps().toJson(value)
-    if (Result.isSuccess(json)) check?.(json.success)
-    const text = Result.isSuccess(json) ? stringify(json.success) : undefined
-    return text === undefined ? steps().toText(value) : Result.succeed(text)
-  }
+  let faults: ReadonlyArray<Finding> | undefined
+  const writeFaults = () =>
+    faults ??= own === undefined ? [] : [
+      ...annotations.flatMap(({ isIgnored, path }) => isIgnored ? errorAt(path, ignoredAnnotation) : []),
+      ...options.register === false ? [] : ignoredTypesOf(own),
+      ...findingsOf(schema.ast, own, { use: "own", javaForms })
+    ]
 
   const effectfulSteps = memoize((services: Services) => ({
     toJson: makeEffectfulEncoder<Schema.Json>(steps().ast, services),
@@ -216,9 +216,7 @@ export const makeJson = <A, I>(
     () => isAlwaysExact || services !== undefined ? undefined : generateJsonReader(shapeOf(steps().ast, "read"))
   )
 
-  // A derived definition has a `long` where the schema itself demands a safe integer, so only an annotated `int` needs the check.
-  const checksIntegers = options.definition !== undefined || options.register === false ||
-    (schemaInfo !== undefined && utf8.decode(schemaInfo.data).includes(`"int"`))
+  const isDefined = options.definition !== undefined || options.register === false
 
   const encoded = (result: Result.Result<string, Issue>): Effect.Effect<string, EncodeError> => {
     if (Result.isSuccess(result)) return doubts.logBefore(Effect.succeed(result.success))
@@ -226,37 +224,44 @@ export const makeJson = <A, I>(
     return Effect.fail(new EncodeError({ message: `the value doesn't fit its schema${note}: ${cause}`, cause }))
   }
 
-  const encodeBy = (type: Type | undefined) => {
-    const check = checksIntegers ? integerCheckOf(type, doubts) : undefined
-    const toJavaText = javaForms && type !== undefined
-      ? (json: Schema.Json) => JSON.stringify(toJavaForms(json, schema.ast, type))
-      : undefined
+  const encodeBy = (type: Type | undefined, readers?: Versions) => {
+    // A derived definition has a `long` only where the schema itself demands a safe integer.
+    const values = type && valueCheckOf(type, jsonTypesOf(readers), !javaForms && (isDefined || annotations.length > 0))
+
+    /** Effect's own conversion to text starts a fiber, so it only describes a value for which this gives undefined. */
+    const textOf = (json: Schema.Json): string | undefined => {
+      values?.check(json)
+      return javaForms && type !== undefined ? JSON.stringify(toJavaForms(json, schema.ast, type)) : stringify(json)
+    }
     if (services !== undefined) {
-      return makeEncode(Effect.fnUntraced(
+      const encode = Effect.fnUntraced(
         function*(value: A) {
           const json = yield* effectfulSteps(services).toJson(value)
           if (Result.isFailure(json)) return Result.fail(json.failure)
-          if (toJavaText !== undefined) return Result.succeed(toJavaText(json.success))
-          check?.(json.success)
-          const text = stringify(json.success)
+          const text = textOf(json.success)
           return text === undefined ? yield* effectfulSteps(services).toText(value) : Result.succeed(text)
         },
         Effect.flatMap(encoded),
         Effect.catchDefect(failWriting)
-      ))
+      )
+      return makeEncode((value: A) => writeFaults().length > 0 ? refusal(writeFaults()) : encode(value))
     }
     let isLikeJson: boolean | undefined
     return makeEncode((value: A): Effect.Effect<string | Uint8Array, EncodeError> => {
-      const bytes = writeGenerated(value)
-      if (bytes !== gaveUp) {
-        if (check !== undefined) {
-          isLikeJson ??= keepsIntegers(shapeOf(steps().ast, "write"), type)
-          check(isLikeJson ? value : parse(utf8.decode(bytes)))
-        }
-        return doubts.logBefore(Effect.succeed(bytes))
-      }
       try {
-        return encoded(toJavaText === undefined ? toText(value, check) : Result.map(steps().toJson(value), toJavaText))
+        if (writeFaults().length > 0) return refusal(writeFaults())
+        const bytes = writeGenerated(value)
+        if (bytes !== gaveUp) {
+          if (values !== undefined) {
+            isLikeJson ??= values.takesValuesOf(shapeOf(steps().ast, "write"))
+            values.check(isLikeJson ? value : parse(utf8.decode(bytes)))
+          }
+          return doubts.logBefore(Effect.succeed(bytes))
+        }
+        return encoded(Result.flatMap(steps().toJson(value), (json) => {
+          const text = textOf(json)
+          return text === undefined ? steps().toText(value) : Result.succeed(text)
+        }))
       } catch (thrown) {
         return failWriting(thrown)
       }
@@ -289,7 +294,7 @@ export const makeJson = <A, I>(
         // gives the error text.
         return parse(text)
       }
-      return new ForeignReader(doubts, budget, javaForms).read(exact, schema.ast, written, own)
+      return new ForeignReader(budget, javaForms, isDefined).read(exact, schema.ast, written, own)
     })
   }
 
@@ -353,9 +358,7 @@ export const makeJson = <A, I>(
   const unitConflicts = (stored: SchemaInfo) => {
     const type = typeOf(stored)
     const conflicts = own && type ? timeConflictsOf(schema.ast, own, type, javaForms) : []
-    // The codec itself reports where its own definition doesn't fit the Effect Schema.
-    const known = pathsOf(own && options.definition ? timeConflictsOf(schema.ast, own, own, javaForms) : [])
-    return conflicts.flatMap((it) => known.has(it.path) ? [] : { ...it, isDefault: false, isOfJson: true as const })
+    return conflicts.map((it) => ({ ...it, isDefault: false }))
   }
   // With a given definition the Effect Schema can't be inspected yet, so any `long` may be a time.
   const mayHaveTimes = own !== undefined && options.register !== false && (hasTimes(own) ||
@@ -372,14 +375,14 @@ export const makeJson = <A, I>(
   }
   return withRules(parts, {
     takesDefinition,
-    isStrict: doubts.isStrict,
-    refusesMisreadings: options.strict,
+    writeFaults,
     readFindings: (writer) => findingsFor("read", writer),
-    writeBy: (stored) => {
+    writeBy: (stored, readers) => {
       const [finding] = findingsFor("write", stored)
       if (finding !== undefined) throw inField(finding.path, new Mismatch(finding.message))
-      return { encode: encodeBy(typeOf(stored)), schemaInfo: stored }
+      return { encode: encodeBy(typeOf(stored), readers), schemaInfo: stored }
     },
-    unitConflicts: mayHaveTimes ? unitConflicts : undefined
+    unitConflicts: mayHaveTimes ? unitConflicts : undefined,
+    inUnitsOf: own && ((_stored, _versions, readers) => ({ encode: encodeBy(own, readers) }))
   })
 }

@@ -8,11 +8,19 @@ import type * as SchemaAST from "effect/SchemaAST"
 import { Buffer } from "node:buffer"
 import { decimalPattern, nanosPerMilli } from "../avro/logicalTypes.ts"
 import { describe, isDecimal, takesNull, type Type } from "../avro/type.ts"
-import type { Doubts } from "../doubts.ts"
 import { hasForm, isWhole, itemsOf, literalsOf, type Member, membersOf, propertiesOf } from "../effectSchema/members.ts"
 import { type Budget, sizes } from "../memory/decodeLimit.ts"
 import { inField, mismatch } from "../mismatch.ts"
-import { isObject, isWholeNumber, jsonNumber, ownField, type PlainObject, setOwn } from "../plainData.ts"
+import {
+  isObject,
+  isWholeNumber,
+  jsonNumber,
+  losesDigits,
+  ownField,
+  type PlainObject,
+  setOwn,
+  tooManyDigits
+} from "../plainData.ts"
 import * as Forms from "./javaForms.ts"
 import { digitsOf, JsonNumber } from "./text.ts"
 
@@ -62,16 +70,17 @@ const withoutUnit = "the number has no known unit of time; set register: false t
  * Converts other clients' JSON to the form that the schema expects. It changes the result of `parseExactly` in place.
  */
 export class ForeignReader {
-  private readonly doubts: Doubts
   private readonly budget: Budget
   /**
    * Whether the codec writes Java's JSON. If not, it writes a numeric time in the Effect Schema's unit, whatever the
    * definition says.
    */
   private readonly javaForms: boolean
+  /** Whether the types are the user's or the topic's. A derived `double` is no choice to round. */
+  private readonly isDefined: boolean
 
-  constructor(doubts: Doubts, budget: Budget, javaForms: boolean) {
-    this.doubts = doubts
+  constructor(budget: Budget, javaForms: boolean, isDefined: boolean) {
+    this.isDefined = isDefined
     this.budget = budget
     this.javaForms = javaForms
   }
@@ -81,8 +90,7 @@ export class ForeignReader {
     json: unknown,
     ast: SchemaAST.AST | undefined,
     written: Type | undefined,
-    own: Type | undefined,
-    key = ""
+    own: Type | undefined
   ): unknown {
     const members = ast === undefined ? [] : membersOf(ast)
     const type = Forms.onlyBranchOf(written)
@@ -93,7 +101,7 @@ export class ForeignReader {
     }
     const digits = digitsOf(json)
     if (digits !== undefined || Array.isArray(json)) {
-      const value = this.readTime(json, members, type) ?? (digits && this.readNumber(digits, members, type, key))
+      const value = this.readTime(json, members, type) ?? (digits && this.readNumber(digits, members, type, own))
       if (typeof value === "string") this.budget.spend(2 * sizes.text)
       if (value !== undefined) return value
       const [list, items, ownItems] = [
@@ -101,7 +109,7 @@ export class ForeignReader {
         listItemsOf(members),
         itemTypeOf(Forms.onlyBranchOf(own))
       ]
-      for (let i = 0; i < list.length; i++) list[i] = this.read(list[i], items, itemTypeOf(type), ownItems, key)
+      for (let i = 0; i < list.length; i++) list[i] = this.read(list[i], items, itemTypeOf(type), ownItems)
     } else if (isObject(json)) {
       this.readObject(json, members, type, Forms.onlyBranchOf(own))
     }
@@ -120,7 +128,12 @@ export class ForeignReader {
     return member.form === "number" ? Number(count) : String(count)
   }
 
-  private readNumber(digits: string, members: ReadonlyArray<Member>, type: Type | undefined, key: string): unknown {
+  private readNumber(
+    digits: string,
+    members: ReadonlyArray<Member>,
+    type: Type | undefined,
+    own: Type | undefined
+  ): unknown {
     const number = Number(digits)
     const isInteger = /^-?\d+$/.test(digits)
     const isRounded = isInteger && !Number.isSafeInteger(number) && String(number) !== digits
@@ -133,10 +146,12 @@ export class ForeignReader {
     if (/\.0{9}$/.test(digits) && members.some(({ meaning, nanos }) => nanos !== undefined && meaning !== "Duration")) {
       mismatch(withoutUnit)
     }
-    if (isRounded && takesNumbers && (!this.javaForms || (type?.kind !== "double" && type?.kind !== "float"))) {
-      this.doubts.raise(key, "a number loses digits beyond 2^53; use Schema.BigInt")
+    const isDouble = (it: Type | undefined) => it?.kind === "double" || it?.kind === "float"
+    if (!isRounded || !losesDigits(digits) || (this.isDefined && [type, Forms.onlyBranchOf(own)].some(isDouble))) {
+      return number
     }
-    return number
+    // In a tuple or an untagged union the number's schema is unknown here. It refuses a bigint, unless it drops the key.
+    return takesNumbers ? mismatch(tooManyDigits) : members.length === 0 ? BigInt(digits) : number
   }
 
   private readObject(json: PlainObject, members: ReadonlyArray<Member>, type: Type | undefined, own: Type | undefined) {
@@ -145,7 +160,7 @@ export class ForeignReader {
     try {
       for (key of Object.keys(json)) {
         const ast = schemaAt(member, key) ?? anyOf(members)
-        setOwn(json, key, this.read(json[key], ast, Forms.typeAt(type, key), Forms.typeAt(own, key), key))
+        setOwn(json, key, this.read(json[key], ast, Forms.typeAt(type, key), Forms.typeAt(own, key)))
       }
       for (const { ast, isOptional, literal, name } of member === undefined ? [] : propertiesOf(member).values()) {
         const value = ownField(json, key = name)
@@ -158,7 +173,7 @@ export class ForeignReader {
         if (literal !== undefined && type?.kind === "record" && written === undefined) setOwn(json, name, literal)
         else if (isLeftOut && hasForm(ast, "null", "undefined")) setOwn(json, name, null)
         else if (!isLeftOut && field?.default != null) {
-          setOwn(json, name, this.read(jsonOfDefault(field.default, field.type), ast, field.type, field.type, name))
+          setOwn(json, name, this.read(jsonOfDefault(field.default, field.type), ast, field.type, field.type))
         }
       }
     } catch (thrown) {

@@ -10,6 +10,7 @@ import type { Doubts } from "../doubts.ts"
 import { type Budget, sizes } from "../memory/decodeLimit.ts"
 import { inField } from "../mismatch.ts"
 import { exactNumber, isObject, isWholeNumber, setOwn } from "../plainData.ts"
+import type { Versions } from "../registry/topicRules.ts"
 import { bytesOfBase64, dateOf, decimalOfText, onlyBranchOf, readTime, shownKey, typeAt } from "./javaForms.ts"
 import { digitsOf, JsonNumber, jsonText, parseExactly, spendOnJson } from "./text.ts"
 
@@ -67,6 +68,10 @@ export const jsonTypeOf = (definition: Uint8Array): Type | undefined => {
     return undefined
   }
 }
+
+/** The types of those versions that have a JSON definition. */
+export const jsonTypesOf = (versions: Versions = []): ReadonlyArray<Type> =>
+  versions.flatMap((it) => (it?.type === "JSON" ? jsonTypeOf(it.data) : undefined) ?? [])
 
 export const jsonReaderOf = (
   definition: Uint8Array,

@@ -27,7 +27,7 @@ export const [quote, backslash, comma, colon, point, minus, zero] = codesOf(`"\\
 export const [openList, closeList, openObject, closeObject] = codesOf("[]{}")
 
 /** Numbers that `JSON.parse` would change without an error: a `long` beyond 2^53, and the whole seconds of an `Instant`. */
-const riskyNumber = /(?:[:,[]\s*-?\d{16,}|\.0{9})\s*[,}\]]/
+const riskyNumber = /(?:(?:^|[:,[])\s*-?\d{16,}|\.0{9})\s*(?:[,}\]]|$)/
 
 /**
  * A quick first test for `riskyNumber`. The digits are spelled out, because V8 searches much more slowly for a pattern

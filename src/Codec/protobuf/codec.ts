@@ -10,14 +10,12 @@ import type { Type } from "protobufjs"
 import protobuf from "protobufjs/minimal.js"
 import { asPlain } from "../../internal/bytes.ts"
 import { type DecodeError, type EncodeError, InvalidConfigError } from "../../PulsarError.ts"
-import type { Doubts } from "../doubts.ts"
+import { Doubts } from "../doubts.ts"
 import { Budget } from "../memory/decodeLimit.ts"
 import { makeEncode } from "../memory/pooledEncoding.ts"
 import { failDecoding, failEncoding, mismatch, tombstone } from "../mismatch.ts"
-import { type Checked, doubtsOf, type FormatOptions } from "../options.ts"
+import { type Checked, type FormatOptions } from "../options.ts"
 import { formatJson, isObject } from "../plainData.ts"
-import { differencesOf } from "../registry/compatibility.ts"
-import { withRules, type Writing } from "../registry/topicRules.ts"
 import { javaProperties, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { avroDefinitionOf } from "./avroDefinition.ts"
 import { declarationsOf, decodeFiles, encodeFiles, fieldTypes, type FileDescriptor, labels } from "./descriptors.ts"
@@ -118,7 +116,7 @@ const partsOf = <A>(
   options: Checked<FormatOptions>,
   serializerOf: (doubts: Doubts) => Serializer
 ) => {
-  const doubts = doubtsOf(schemaType === "PROTOBUF" ? "Codec.protobuf" : "Codec.protobufNative", options)
+  const doubts = new Doubts(schemaType === "PROTOBUF" ? "Codec.protobuf" : "Codec.protobufNative")
   const maxSize = options.maxDecodedSize
   const { read, write } = serializerOf(doubts)
   let shape: Shape | undefined
@@ -151,22 +149,6 @@ const partsOf = <A>(
   }
 }
 
-/** A Protobuf codec always writes by its own descriptors, so it needs topic rules only to tell a producer that it is strict. */
-const withStrictness = <C extends Writing<any> & { readonly schemaInfo: SchemaInfo }>(
-  codec: C,
-  options: Checked<FormatOptions>
-): C => {
-  const { encode, schemaInfo } = codec
-  return options.strict !== true ? codec : withRules(codec, {
-    takesDefinition: false,
-    isStrict: true,
-    refusesMisreadings: true,
-    readFindings: (writer) => differencesOf(writer, schemaInfo, ["backward"]),
-    writeBy: ({ type }) => type === schemaInfo.type ? { encode } : mismatch(`the topic's schema is ${type}`),
-    unitConflicts: undefined
-  })
-}
-
 export const makeProtobuf = <A>(
   schemaType: "PROTOBUF" | "PROTOBUF_NATIVE",
   given: ProtobufType,
@@ -180,14 +162,13 @@ export const makeProtobuf = <A>(
   if ("fieldsArray" in given) {
     const type = given as Type
     const typeName = type.fullName.slice(1)
-    const codec = partsOf<A>(
+    return partsOf<A>(
       schemaType,
       filesOfType(type),
       typeName,
       options,
       (doubts) => protobufjsSerializer(type, doubts)
     )
-    return withStrictness(codec, options)
   }
   const type = given as Bufbuild.DescMessage
   const { typeName } = type
@@ -201,11 +182,10 @@ export const makeProtobuf = <A>(
     bufbuild !== undefined
       ? run(input)
       : Effect.matchEffect(loaded, { onSuccess: () => run(input), onFailure: (error) => fail(typeName, error) })
-  const codec = {
+  return {
     ...parts,
     loaded,
     encode: whenLoaded(parts.encode, failEncoding),
     decode: whenLoaded(parts.decode, failDecoding)
   }
-  return withStrictness(codec, options)
 }

@@ -6,7 +6,8 @@ import type { Field, Type } from "protobufjs"
 import protobuf from "protobufjs/minimal.js"
 import type { Doubts } from "../doubts.ts"
 import { inField, maxDepth, mismatch, tooDeep } from "../mismatch.ts"
-import { hasFields, isObject, type PlainObject, setOwn } from "../plainData.ts"
+import { hasFields, isObject, ownField, type PlainObject, setOwn } from "../plainData.ts"
+import { checkUnknownKey } from "../unknownKeys.ts"
 import { camelCase } from "./descriptors.ts"
 import { type FieldType, integerRanges, wireTypes } from "./wire.ts"
 
@@ -98,7 +99,14 @@ export const checkedMessage = (type: Type, value: unknown, doubts: Doubts, depth
       mismatch(`${type.name} has no field ${key}; protobufjs calls it ${meant}`)
     }
     // protobufjs's `toObject` adds a key that names the chosen member of a oneof, so that key is allowed.
-    if (!Object.hasOwn(type.oneofs ?? {}, key)) doubts.raise("", `${type.name} has no field ${key}`)
+    if (Object.hasOwn(type.oneofs ?? {}, key)) continue
+    // A decoded message inherits the defaults of its absent fields.
+    checkUnknownKey(
+      type.name,
+      key,
+      Object.keys(type.fields).filter((name) => ownField(value, name) === undefined),
+      doubts
+    )
   }
   // protobufjs also reads inherited fields, such as the getters of a class.
   for (const field of type.fieldsArray) {

@@ -8,7 +8,7 @@ import { splitSchema } from "../keyValue.ts"
 import { rootShapeOf } from "../protobuf/nativeSchema.ts"
 import { fromWire, type SchemaInfo } from "../schemaInfo.ts"
 import { meansTheSame } from "./registration.ts"
-import { errorAt, type Finding, inPart, textOfFinding } from "./topicRules.ts"
+import { errorAt, type Finding, inPart, listOf, textOfFinding } from "./topicRules.ts"
 
 /** `"backward"`: the codec's schema must read the topic's. `"forward"`: the topic's must read the codec's. */
 export type Direction = "backward" | "forward"
@@ -54,13 +54,7 @@ export const differencesOf = (
   return [...new Map(findings.map((finding) => [textOfFinding(finding), finding])).values()]
 }
 
-const maxListed = 10
-
-export const listOf = (findings: ReadonlyArray<Finding>): string =>
-  findings.slice(0, maxListed).map(textOfFinding).join("; ") +
-  (findings.length > maxListed ? `; and ${findings.length - maxListed} more` : "")
-
-export const isText = ({ type }: SchemaInfo): boolean => type === "STRING" || type === "JSON"
+const isText = ({ type }: SchemaInfo): boolean => type === "STRING" || type === "JSON"
 
 /**
  * The advice for an incompatible schema. A producer of a binary format is never advised to drop its schema: Java would

@@ -5,14 +5,14 @@
  */
 import { Buffer } from "node:buffer"
 import { decimalConflictsOf } from "../avro/decimals.ts"
-import { javaClassesOf } from "../avro/javaClasses.ts"
+import { addsClasses } from "../avro/javaClasses.ts"
 import { meetingsOf } from "../avro/resolution.ts"
 import { parseType } from "../avro/type.ts"
-import { hasTimes, unitConflictsOf } from "../avro/units.ts"
+import { unitConflictsOf } from "../avro/units.ts"
 import { saysSeparated, splitSchema } from "../keyValue.ts"
 import { utf8 } from "../plainData.ts"
 import { fieldConflictsOf } from "../protobuf/fieldConflicts.ts"
-import { hasJsr310, perSchema, type SchemaInfo } from "../schemaInfo.ts"
+import { hasJsr310, perSchema, type SchemaInfo, type SchemaType } from "../schemaInfo.ts"
 import { meanTheSame } from "./registration.ts"
 import { errorAt, type Finding, inPart, unlessBroken, warningAt } from "./topicRules.ts"
 
@@ -36,20 +36,24 @@ const inAvroParts = (compare: Compare): Compare =>
 const pathsIn = (own: SchemaInfo, stored: SchemaInfo) =>
   new Set(meetingsOf(typeOf(own), typeOf(stored)).flatMap(({ from, path }) => from === undefined ? [] : path))
 
-const absencesOf = (own: SchemaInfo, stored: SchemaInfo, kinds?: ReadonlyArray<string>): ReadonlyArray<Finding> => {
+const absencesOf = (own: SchemaInfo, stored: SchemaInfo): ReadonlyArray<Finding> => {
   const shared = pathsIn(own, stored)
-  return meetingsOf(typeOf(own), typeOf(own)).flatMap(({ from, path }) =>
-    shared.has(path) || kinds?.includes(from!.kind) === false ? [] : warningAt(path, "absent")
-  )
+  return meetingsOf(typeOf(own), typeOf(own)).flatMap(({ path }) => shared.has(path) ? [] : warningAt(path, "absent"))
 }
 
-const absencesInParts: Compare = inAllParts((own, stored) =>
-  own.type === stored.type && (own.type === "AVRO" || own.type === "JSON") ? absencesOf(own, stored) : []
+const inDefinedParts = (compare: Compare): Compare =>
+  inAllParts((own, stored) =>
+    own.type === stored.type && ["AVRO", "JSON"].includes(own.type) ? compare(own, stored) : []
+  )
+
+const absencesInParts = inDefinedParts(absencesOf)
+
+const classesInParts = inDefinedParts((own, stored) =>
+  addsClasses(typeOf(own), typeOf(stored)) ? [warningAt("", "a class")] : []
 )
 
-/** Whether a stored schema lacks an Avro field for which another version may name a Java class. */
-export const lacksClassFields = (own: SchemaInfo, stored: SchemaInfo): boolean =>
-  inAvroParts((own, stored) => absencesOf(own, stored, ["int", "string", "bytes"]))(own, stored).length > 0
+/** Whether the values of a codec have to be checked against Java classes that only a stored schema names. */
+export const hasJavaClasses = (own: SchemaInfo, stored: SchemaInfo): boolean => classesInParts(own, stored).length > 0
 
 /** The paths of the Avro and JSON fields that a stored schema lacks. */
 export const absentFieldsOf = (own: SchemaInfo, stored: SchemaInfo): ReadonlyArray<string> =>
@@ -125,31 +129,38 @@ export const jsr310ConflictsAmong = (versions: ReadonlyArray<SchemaInfo>): Compa
   return (own, stored) => jsr310ConflictsWith(versionOf(own) !== undefined)(versionOf(own) ?? own, stored)
 }
 
-const avroPartsOf = (own: SchemaInfo | undefined, stored: SchemaInfo | undefined): Array<[SchemaInfo, SchemaInfo]> =>
-  own?.type === "KEY_VALUE" && stored?.type === "KEY_VALUE"
-    ? (["key", "value"] as const).flatMap((part) => avroPartsOf(splitSchema(own)[part], splitSchema(stored)[part]))
-    : own?.type === "AVRO" && stored?.type === "AVRO"
-    ? [[own, stored]]
-    : []
-
-/** Whether a stored schema has a JSR-310 setting to adopt, or Java classes against which to check values. */
-export const hasJavaSettings = (own: SchemaInfo, stored: SchemaInfo): boolean =>
-  unlessBroken(() =>
-    avroPartsOf(own, stored).filter(([ours, theirs]) =>
-      (hasJsr310(theirs) && !hasJsr310(ours)) || javaClassesOf(typeOf(ours), typeOf(theirs)).size > 0
-    )
-  ).length > 0
-
-/**
- * Whether a producer reads the topic's schema before it opens. Plain text is compared later, by `warnOfCharset`.
- * A record of only small numbers is not worth that request, unless its own definition names their classes or its codec is strict.
- */
-export const isWorthComparing = perSchema((own): boolean =>
-  ["KEY_VALUE", "PROTOBUF", "PROTOBUF_NATIVE"].includes(own.type) ||
-  (own.type === "AVRO" &&
-    unlessBroken(() => meetingsOf(typeOf(own), typeOf(own))).some(({ from }) =>
-      from?.kind === "int"
-        ? hasTimes(from) || javaClassesOf(from, from).size > 0
-        : ["long", "string", "bytes", "fixed"].includes(from!.kind)
-    ))
+const jsr310InParts = inAvroParts((own, stored) =>
+  hasJsr310(stored) && !hasJsr310(own) ? [warningAt("", "jsr310")] : []
 )
+
+/** Whether a stored schema has a JSR-310 setting to adopt. */
+export const lacksJsr310 = (own: SchemaInfo, stored: SchemaInfo): boolean => jsr310InParts(own, stored).length > 0
+
+/** The formats that a content type shows, with the schema types whose readers take them without a schema version. */
+const readersOf: ReadonlyArray<readonly [contentType: RegExp, format: string, types: ReadonlyArray<SchemaType>]> = [
+  [/^application\/json/, "JSON", ["JSON", "STRING"]],
+  [/^text\//, "text", ["JSON", "STRING"]],
+  [/^application\/x-protobuf/, "Protobuf", ["PROTOBUF", "PROTOBUF_NATIVE"]],
+  [/^application\/avro/, "Avro", []]
+]
+
+export const hasKnownFormat = (contentType: string): boolean => readersOf.some(([pattern]) => pattern.test(contentType))
+
+/** A broker takes any bytes from a producer without a schema, and Java decodes them by the topic's. */
+export const schemalessConflictsOf = (contentType: string, stored: SchemaInfo): ReadonlyArray<Finding> => {
+  // The payload of a separated pair is only its value.
+  const read = stored.type === "KEY_VALUE" && saysSeparated(stored)
+    ? unlessBroken(() => [splitSchema(stored).value])[0]
+    : stored
+  const [, format, types] = readersOf.find(([pattern]) => pattern.test(contentType)) ?? []
+  if (read === undefined || types === undefined || types.includes(read.type)) return []
+  const advice = format === "Avro" && read.type === "AVRO"
+    ? "leave out Codec.withoutSchema, and set register: false to register nothing"
+    : "use a codec of the topic's type, or another topic"
+  return [
+    errorAt(
+      "",
+      `the codec sends ${format} without a schema, and the topic has ${read.type}, so its consumers would misread it; ${advice}`
+    )
+  ]
+}

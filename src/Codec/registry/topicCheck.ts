@@ -159,7 +159,7 @@ const registering = <A>(codec: Codec<A>, versions: ReadonlyArray<Version>, polic
 
 const writing = <A>(given: Codec<A>, versions: ReadonlyArray<Version>, policy: Policy): ReadonlyArray<Found> => {
   const { codec, misreadings, obstacles } = decideWriting(given, versions.map(({ schema }) => schema))
-  // A misreading is an error here, although a producer without `strict` only warns of it.
+  // A misreading is an error here, also where the topic has the schema already, and a producer only warns.
   const findings = [...obstacles, ...misreadings]
   const hasError = findings.some(({ severity }) => severity === "error")
   return [[versions[0], findings], ...hasError ? [] : registering(codec, versions, policy)]

@@ -25,6 +25,7 @@ export interface Finding {
 
 export const errorAt = (path: string, message: string): Finding => ({ severity: "error", path, message })
 export const warningAt = (path: string, message: string): Finding => ({ severity: "warning", path, message })
+export const isError = ({ severity }: Pick<Finding, "severity">): boolean => severity === "error"
 export const findingOf = (thrown: unknown): Finding =>
   thrown instanceof Mismatch ? errorAt(thrown.path, thrown.problem) : errorAt("", problemOf(thrown))
 /** Prefixes a finding's path with the key or value part of a pair. */
@@ -34,6 +35,16 @@ export const inPart = <F extends Finding>(part: string, finding: F): F => ({
 })
 export const pathsOf = (found: ReadonlyArray<{ readonly path: string }>) => new Set(found.map(({ path }) => path))
 export const textOfFinding = ({ message, path }: Finding): string => path === "" ? message : `${path}: ${message}`
+
+const maxListed = 10
+
+export const listOf = (findings: ReadonlyArray<Finding>): string =>
+  findings.slice(0, maxListed).map(textOfFinding).join("; ") +
+  (findings.length > maxListed ? `; and ${findings.length - maxListed} more` : "")
+
+/** The result of each `encode` of a codec with {@link TopicRules.writeFaults}. */
+export const refusal = (faults: ReadonlyArray<Finding>): Effect.Effect<never, EncodeError> =>
+  Effect.fail(new EncodeError({ message: `the codec can't write: ${listOf(faults)}` }))
 
 /** A definition that can't be parsed here is left to the broker. */
 export const unlessBroken = <A>(find: () => ReadonlyArray<A>): ReadonlyArray<A> => {
@@ -51,8 +62,6 @@ export interface UnitConflict extends Finding {
    * no precision.
    */
   readonly isDefault: boolean
-  /** Whether it concerns the notation of a time in JSON, for which only `strict: true` refuses a producer. */
-  readonly isOfJson?: true
 }
 
 /** The parts of a codec that depend on the definition it writes by. */
@@ -65,24 +74,20 @@ export type Defined<A> = Writing<A> & Pick<Codec<A>, "schemaInfo">
 export interface TopicRules<A> {
   /** Whether the codec has no definition of its own, and encodes with the topic's. */
   readonly takesDefinition: boolean
-  readonly isStrict: boolean
-  /**
-   * Whether the user has set `strict: true`. A codec that is strict only by `register: false` is refused only for its Avro times,
-   * because running services write with other differences that their values or readers never meet.
-   */
-  readonly refusesMisreadings?: boolean | undefined
+  /** Why the codec would write wrong values, whatever the topic has. It still reads. */
+  readonly writeFaults?: (() => ReadonlyArray<Finding>) | undefined
   readonly readFindings: (writer: SchemaInfo) => ReadonlyArray<Finding>
   /** Writes by a stored schema. The result's `schemaInfo` describes its bytes, also where a part of a pair keeps its own form. */
-  readonly writeBy: (stored: SchemaInfo) => Writing<A> & Partial<Defined<A>>
+  readonly writeBy: (stored: SchemaInfo, readers?: Versions) => Writing<A> & Partial<Defined<A>>
   /** Finds the times whose unit differs from a stored schema's. Undefined for a codec without times. */
   readonly unitConflicts: ((stored: SchemaInfo) => ReadonlyArray<UnitConflict>) | undefined
-  /** Set by a pair, in which the times may all be those of a JSON part. */
-  readonly hasAvroTimes?: boolean | undefined
   /**
    * The codec's own definition, with the time units and the JSR-310 setting of a stored schema in place of its defaults. The
-   * result checks each value against that schema's Java classes. `versions` decide the units of the times that `stored` lacks.
+   * result checks each value against the Java classes of `readers`. `versions` decide the units of the times that `stored` lacks.
    */
-  readonly inUnitsOf?: ((stored: SchemaInfo, versions?: Versions) => Defined<A>) | undefined
+  readonly inUnitsOf?:
+    | ((stored: SchemaInfo, versions?: Versions, readers?: Versions) => Writing<A> & Partial<Defined<A>>)
+    | undefined
 }
 
 /** A topic's versions, newest first. One is undefined where it is a pair's part of plain bytes, or no pair. */
@@ -96,12 +101,6 @@ const key = Symbol.for("effect-pulsar/TopicRules/1")
 const known = (globalThis as { [key]?: WeakMap<Codec<never>["encode"], unknown> })[key] ??= new WeakMap()
 
 export const rulesOf = <A>({ encode }: Writing<A>) => known.get(encode) as TopicRules<A> | undefined
-
-/** Whether the codec's bytes depend on the time units of the topic. */
-export const hasAvroTimes = <A>(codec: Codec<A>): boolean => {
-  const rules = rulesOf(codec)
-  return rules?.hasAvroTimes ?? (rules?.unitConflicts !== undefined && codec.schemaInfo?.type !== "JSON")
-}
 
 export const withRules = <C extends Writing<any>>(codec: C, rules: TopicRules<any>): C => {
   known.set(codec.encode, rules)
@@ -141,7 +140,7 @@ export const wrapWithRules = <A, I, C extends Defined<any>>(inner: Codec<A, I>, 
   if (rules === undefined) return wrap(inner)
   return withRules(wrap(inner), {
     ...rules,
-    writeBy: (stored) => wrap({ ...inner, ...rules.writeBy(stored) }),
-    inUnitsOf: (stored, versions) => wrap({ ...inner, ...rules.inUnitsOf?.(stored, versions) })
+    writeBy: (...topic) => wrap({ ...inner, ...rules.writeBy(...topic) }),
+    inUnitsOf: (...topic) => wrap({ ...inner, ...rules.inUnitsOf?.(...topic) })
   })
 }

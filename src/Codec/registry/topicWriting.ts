@@ -8,20 +8,19 @@ import { sourcesOf } from "./fieldHistory.ts"
 import {
   absentFieldsOf,
   formatConflictsOf,
-  getsVersion,
-  hasJavaSettings,
-  isWorthComparing,
+  hasJavaClasses,
   jsr310ConflictsAmong,
-  lacksClassFields,
-  namedUnitConflictsOf
+  lacksJsr310,
+  namedUnitConflictsOf,
+  schemalessConflictsOf
 } from "./misreadings.ts"
-import { headersOf, meanTheSame } from "./registration.ts"
+import { meanTheSame } from "./registration.ts"
 import {
   type Defined,
   errorAt,
   type Finding,
   findingOf,
-  hasAvroTimes,
+  isError,
   pathsOf,
   rulesOf,
   type TopicRules,
@@ -40,36 +39,6 @@ export interface Decision<A> {
   readonly times: ReadonlyArray<UnitConflict>
 }
 
-/** The number of latest versions that show whether a codec has a conflict. Earlier ones only help to judge it. */
-export const comparedVersions = 2
-
-/** The number of latest versions among which a producer looks for a field that those lack. Each costs a request. */
-export const searchedVersions = 20
-
-/** The same for a codec that equals the latest version. It can then find only what to warn of. */
-export const searchedVersionsIfEqual = 5
-
-/** Whether the codec equals the latest version, and versions before these change neither its bytes nor what it refuses. */
-export const equalsLatest = <A>(codec: Codec<A>, versions: ReadonlyArray<SchemaInfo>): boolean => {
-  const [own, [latest, previous = latest]] = [codec.schemaInfo, versions]
-  if (own === undefined || latest === undefined) return false
-  // With `strict`, the Java class of a field in an earlier version refuses values.
-  const needsClasses = rulesOf(codec)?.refusesMisreadings === true && own.register !== false &&
-    lacksClassFields(own, previous) && ![latest, previous].some((stored) => hasJavaSettings(own, stored))
-  return !needsClasses && (headersOf(own).length > 0 ? getsVersion : meanTheSame)(own, latest)
-}
-
-export const lacksFields = <A>({ schemaInfo: own }: Codec<A>, versions: ReadonlyArray<SchemaInfo>): boolean =>
-  own !== undefined && versions.some((stored) => absentFieldsOf(own, stored).length > 0)
-
-export const dependsOnTopic = <A>(codec: Codec<A>): boolean => {
-  const [rules, own] = [rulesOf(codec), codec.schemaInfo]
-  return rules?.takesDefinition === true ||
-    (own !== undefined &&
-      (rules?.unitConflicts !== undefined || isWorthComparing(own) ||
-        (own.type === "AVRO" && rules?.refusesMisreadings === true)))
-}
-
 export const noSchema: Finding = errorAt("", "the topic has no schema yet; its owner has to register one first")
 
 const byTopicDefinition = <A>(
@@ -80,7 +49,7 @@ const byTopicDefinition = <A>(
   const obstacles: Array<Finding> = []
   for (const [index, stored] of versions.entries()) {
     try {
-      const { encode, encodeKey, schemaInfo: written = stored } = rules.writeBy(stored)
+      const { encode, encodeKey, schemaInfo: written = stored } = rules.writeBy(stored, versions.slice(index))
       const fitted: Codec<A> = { ...codec, encode, encodeKey, schemaInfo: { ...stored, register: false } }
       // The adopted version may be another producer's mistake.
       const doubts = compare(fitted, stored, versions.slice(index), []).map(({ message, path }) =>
@@ -158,7 +127,7 @@ const compare = <A>(
   // The latest version may be the mistake of an earlier run or of another producer.
   const withPrevious = (own.register === false ? [] : sourcesOf(own, versions, 1))
     .flatMap(({ countsFor, index }) =>
-      conflictsAt(index).filter((it) => countsFor(it) && it.severity === "error" && !isBackedByEarlier(index, it))
+      conflictsAt(index).filter((it) => countsFor(it) && isError(it) && !isBackedByEarlier(index, it))
     )
     .map(({ message, path }) =>
       warningAt(path, `${message} (for readers of the previous schema version: the latest agrees with the codec)`)
@@ -168,37 +137,33 @@ const compare = <A>(
   return [...current, ...withPrevious.filter(({ path }) => !named.has(path))]
 }
 
-/** What Java would misread of messages that the codec has encoded without a producer, as for an outbox. */
-export const misreadingsOf = <A>(codec: Codec<A>, versions: ReadonlyArray<SchemaInfo>): ReadonlyArray<Finding> =>
-  codec.schemaInfo === undefined || versions.length === 0
-    ? []
-    : compare(codec, codec.schemaInfo, versions, timeConflictsOf(codec, versions[0]))
-
 const withUnits = <A>(codec: Codec<A>, model: SchemaInfo, versions: ReadonlyArray<SchemaInfo>): Codec<A> => {
-  const { encode, encodeKey, schemaInfo } = rulesOf(codec)!.inUnitsOf!(model, versions)
+  const { encode, encodeKey, schemaInfo } = rulesOf(codec)!.inUnitsOf!(model, versions, versions)
   return { ...codec, encode, encodeKey, schemaInfo }
 }
 
-/** Follows a version's JSR-310 setting and Java classes. The definition changes only for times that are new to the topic. */
+/** Follows the topic's JSR-310 setting and Java classes. The definition changes only for times that are new to the topic. */
 const withJavaSettings = <A>(
   codec: Codec<A>,
   own: SchemaInfo,
   versions: ReadonlyArray<SchemaInfo>,
   mayAdapt: boolean
 ): Codec<A> => {
-  const [before, ...earlier] = sourcesOf(own, versions, indexBefore(own, versions)).map(({ index }) => versions[index])
-  const model = [before, versions[0], ...earlier]
-    .find((stored) => hasJavaSettings(own, stored) && !mayTakeUnits(codec, stored))
   const { inUnitsOf } = rulesOf(codec) ?? {}
-  if (model === undefined || inUnitsOf === undefined) return codec
-  const isOwn = ({ schemaInfo }: Defined<A>) => schemaInfo && Buffer.compare(schemaInfo.data, own.data) === 0
-  const unchanged = inUnitsOf(model)
-  const adapts = mayAdapt && hasAvroTimes(codec) && isOwn(unchanged)
-  const fitted = adapts ? inUnitsOf(model, versions) : unchanged
+  if (inUnitsOf === undefined) return codec
+  const [before, ...earlier] = sourcesOf(own, versions, indexBefore(own, versions)).map(({ index }) => versions[index])
+  const model = [before, versions[0], ...earlier].find((stored) =>
+    lacksJsr310(own, stored) && !mayTakeUnits(codec, stored)
+  )
+  if (model === undefined && !versions.some((stored) => hasJavaClasses(own, stored))) return codec
+  const isOwn = ({ schemaInfo }: Partial<Defined<A>>) => schemaInfo && Buffer.compare(schemaInfo.data, own.data) === 0
+  const unchanged = inUnitsOf(model ?? own, undefined, versions)
+  const adapts = mayAdapt && model !== undefined && isOwn(unchanged)
+  const fitted = adapts ? inUnitsOf(model, versions, versions) : unchanged
   const data = adapts && !isOwn(fitted) ? fitted.schemaInfo!.data : own.data
   // Take only the properties that are switched on, because a copy of the codec may have a `schemaInfo` of its own.
   const adopted = Object.entries(fitted.schemaInfo?.properties ?? {})
-    .filter((entry) => /__jsr310ConversionEnabled\W+true/.test(entry.join()))
+    .filter((entry) => model !== undefined && /__jsr310ConversionEnabled\W+true/.test(entry.join()))
   const properties = { ...own.properties, ...Object.fromEntries(adopted) }
   return {
     ...codec,
@@ -208,11 +173,26 @@ const withJavaSettings = <A>(
   }
 }
 
+/** Whether the topic has this schema, with the properties by which Java reads it. */
+export const isStored = (own: SchemaInfo, versions: ReadonlyArray<SchemaInfo>): boolean => {
+  const comparisons = [namedUnitConflictsOf, formatConflictsOf, jsr310ConflictsAmong(versions)]
+  return versions.some((stored) =>
+    meanTheSame(own, stored) && comparisons.every((compare) => !compare(own, stored).some(isError))
+  )
+}
+
 /** Chooses the definition that a producer writes with. `versions` has the newest first. */
 export const decideWriting = <A>(codec: Codec<A>, versions: ReadonlyArray<SchemaInfo>): Decision<A> => {
   const [rules, own, [latest]] = [rulesOf(codec), codec.schemaInfo, versions]
+  const faults = rules?.writeFaults?.() ?? []
+  if (faults.length > 0) return { codec, obstacles: faults, misreadings: [], times: [] }
   if (rules?.takesDefinition) return byTopicDefinition(codec, rules, versions)
-  if (own === undefined || latest === undefined) return { codec, obstacles: [], misreadings: [], times: [] }
+  if (latest === undefined || codec.autoProduce !== undefined) {
+    return { codec, obstacles: [], misreadings: [], times: [] }
+  }
+  if (own === undefined) {
+    return { codec, obstacles: schemalessConflictsOf(codec.contentType, latest), misreadings: [], times: [] }
+  }
   // Search all schema versions for the topic's time units: the latest may have a plain number where an earlier one names the
   // unit.
   const hasConflict = sourcesOf(own, own.register === false ? [latest] : versions, 0)

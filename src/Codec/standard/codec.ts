@@ -8,24 +8,25 @@ import * as Effect from "effect/Effect"
 import type { StandardSchemaV1 } from "effect/StandardSchema"
 import { Buffer } from "node:buffer"
 import { DecodeError, EncodeError } from "../../PulsarError.ts"
+import { ignoredTypesOf } from "../avro/ignoredTypes.ts"
 import { parseType, type Type } from "../avro/type.ts"
 import { Doubts } from "../doubts.ts"
-import { jsonTypeOf } from "../json/generic.ts"
-import { integerCheckOf } from "../json/integers.ts"
+import { jsonTypeOf, jsonTypesOf } from "../json/generic.ts"
 import { jsonText, sizeOfJson, spendOnJson } from "../json/text.ts"
 import { definedTimeConflictsOf } from "../json/timeConflicts.ts"
+import { valueCheckOf } from "../json/valueCheck.ts"
 import { Budget, sizes } from "../memory/decodeLimit.ts"
 import { makeEncode } from "../memory/pooledEncoding.ts"
 import { failDecoding, failEncoding, mismatch, problemOf, tombstone } from "../mismatch.ts"
 import type { Checked, DecodeLimit } from "../options.ts"
 import { formatJson } from "../plainData.ts"
-import { encodeNeedsTopic, warningAt, withRules } from "../registry/topicRules.ts"
+import { encodeNeedsTopic, refusal, type Versions, warningAt, withRules } from "../registry/topicRules.ts"
 import { registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { makeCompletion } from "./completion.ts"
 import { makeConversionCheck } from "./conversions.ts"
 import { inheritedFields, withGetters } from "./getters.ts"
 import { copyJson, readJson, tagOf, writeJson, type Written } from "./json.ts"
-import { fieldPath, type Keys } from "./paths.ts"
+import { fieldPath } from "./paths.ts"
 import { makeValidate } from "./validation.ts"
 
 /**
@@ -36,7 +37,7 @@ import { makeValidate } from "./validation.ts"
 export interface StandardOptions extends DecodeLimit {
   /**
    * The Avro definition of the schema's input, as an object or as the text of an `.avsc` file. It is registered as a
-   * `JSON` schema, which Java's `Schema.JSON` needs. Values are compared only with its `int` and `long`, for a warning.
+   * `JSON` schema, which Java's `Schema.JSON` needs. A send fails for a value that doesn't fit an `int`, a `long` or a Java class.
    * Default: none, so nothing is registered.
    */
   readonly definition?: Readonly<Record<string, unknown>> | string | undefined
@@ -77,7 +78,7 @@ const refuse = (problem: string, { conversions }: Written) => {
 
 export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Checked<StandardOptions>) => {
   const validate = makeValidate(schema)
-  const doubts = new Doubts("Codec.standard", false)
+  const doubts = new Doubts("Codec.standard")
   const checkConversions = makeConversionCheck(schema, validate, doubts)
   const complete = makeCompletion(schema, validate, doubts)
   const limit = options.maxDecodedSize
@@ -112,37 +113,36 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Chec
       return Effect.flatMapEager(Effect.flatMapEager(checked, () => complete(written, it.value)), finish)
     })
 
-  const warnOfGetter = (keys: Keys): void =>
-    doubts.warn(
-      `${fieldPath(schema, keys)} is a getter, and is left out because the value can't be stored with its getters; ` +
-        "send a plain object to see why"
-    )
-
-  const storeWithGetters = (value: I, written: Written): Encoding =>
-    Effect.flatMapEager(withGetters(schema, validate, written), ({ added, unwritable, whole }) => {
-      unwritable.forEach(warnOfGetter)
-      // Released programs send such a value by its own fields, so a getter must not make it fail.
-      const withoutGetters = () =>
-        Effect.flatMapEager(write(value, store), (text) => {
-          added.forEach(warnOfGetter)
-          return doubts.logBefore(Effect.succeed(text))
-        })
-      return whole === undefined
-        ? withoutGetters()
-        : Effect.catchEager(store(whole), (error) => Effect.mapErrorEager(withoutGetters(), () => error))
+  const storeWithGetters = (written: Written): Encoding =>
+    Effect.flatMapEager(withGetters(schema, validate, written), ({ unwritable: [keys], whole }) => {
+      if (whole !== undefined && keys === undefined) return store(whole)
+      const problem = keys === undefined
+        ? "its getters have no end"
+        : `the getter ${fieldPath(schema, keys)} throws, or JSON can't carry its value`
+      return Effect.fail(
+        new EncodeError({ message: `the value can't be written as JSON: ${problem}; send a plain object` })
+      )
     })
 
-  const encodeBy = (info: SchemaInfo | undefined) => {
-    const check = integerCheckOf(info && jsonTypeOf(info.data), doubts)
+  const schemaInfo = schemaInfoOf(options)
+  const faults = schemaInfo && options.register !== false ? ignoredTypesOf(typeOf(schemaInfo.data)) : []
+
+  const encodeBy = (info: SchemaInfo | undefined, readers?: Versions) => {
+    const type = info && jsonTypeOf(info.data)
+    const values = type && valueCheckOf(type, jsonTypesOf(readers))
     return makeEncode((value: I) =>
-      write(value, (written) => {
+      faults.length > 0 ? refusal(faults) : write(value, (written) => {
         const encoding = written.conversions.some((it) => inheritedFields(schema, it).length > 0)
-          ? storeWithGetters(value, written)
+          ? storeWithGetters(written)
           : store(written)
-        return check === undefined ? encoding : Effect.flatMapEager(encoding, (text) => {
-          // Getters and defaults may have added fields.
-          check(text === written.text ? written.json : JSON.parse(text))
-          return doubts.logBefore(Effect.succeed(text))
+        return values === undefined ? encoding : Effect.flatMapEager(encoding, (text) => {
+          try {
+            // Getters and defaults may have added fields.
+            values.check(text === written.text ? written.json : JSON.parse(text))
+            return Effect.succeed(text)
+          } catch (thrown) {
+            return failEncoding("the value doesn't fit its schema", thrown)
+          }
         })
       })
     )
@@ -169,7 +169,6 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Chec
   }
 
   const takesDefinition = options.register === false && options.definition === undefined
-  const schemaInfo = schemaInfoOf(options)
   return withRules({
     contentType: "application/json",
     schemaInfo,
@@ -177,12 +176,13 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Chec
     decode
   }, {
     takesDefinition,
-    isStrict: false,
+    writeFaults: () => faults,
     readFindings: (writer) => {
       requireJson(writer)
       return [warningAt("", "a Standard Schema can't be compared with a definition; only decoding tells")]
     },
-    writeBy: (stored) => (requireJson(stored), { encode: encodeBy(stored) }),
+    writeBy: (stored, readers) => (requireJson(stored), { encode: encodeBy(stored, readers) }),
+    inUnitsOf: schemaInfo && ((_stored, _versions, readers) => ({ encode: encodeBy(schemaInfo, readers) })),
     unitConflicts: schemaInfo &&
       ((stored) =>
         stored.type !== "JSON" ? [] : definedTimeConflictsOf(typeOf(schemaInfo.data), typeOf(stored.data))

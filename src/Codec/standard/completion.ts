@@ -6,6 +6,7 @@
  * input. So each change is validated, and kept only if the output stays the same.
  */
 import * as Effect from "effect/Effect"
+import { EncodeError } from "../../PulsarError.ts"
 import type { Doubts } from "../doubts.ts"
 import { ownField, type PlainObject, setOwn } from "../plainData.ts"
 import { differencesOf, isSame } from "./differences.ts"
@@ -103,7 +104,7 @@ const maxTrials = 64
 /** The completion gets the schema's output for the JSON, and gives the text to store. */
 export const makeCompletion = (schema: object, validate: Validate<unknown>, doubts: Doubts) => {
   // A transform adds and removes keys too. So only declared keys are defaults there, and none of them is dropped.
-  const { fields, hasTransform } = outlineOf(schema)
+  const { defaults: declared, fields, hasTransform } = outlineOf(schema)
   const keeps = (key: string) => hasTransform && fields.has(key)
   const mayFill = ({ keys }: Default) => !hasTransform || fields.has(keys.at(-1) as string)
   const read = (text: string) => validate(readJson(text), text.length)
@@ -147,14 +148,17 @@ export const makeCompletion = (schema: object, validate: Validate<unknown>, doub
     return [...groups.values()]
   }
 
-  const warnOfVarying = (defaults: ReadonlyArray<Default>, again: unknown): void => {
+  /** A key that varies may also be the work of a transform, which is meant to run in each consumer. */
+  const checkVarying = (defaults: ReadonlyArray<Default>, again: unknown): Effect.Effect<void, EncodeError> => {
     for (const { keys, value } of defaults) {
       if (!isNow(value) && differencesOf(value, valueAt(again, keys)).length === 0) continue
-      doubts.warn(
+      const message =
         `the default of ${fieldPath(schema, keys)} can't be stored, so each consumer makes another value; ` +
-          "send the field, or let the schema read the default's JSON, as z.coerce.date() does"
-      )
+        "send the field, or let the schema read the default's JSON, as z.coerce.date() does"
+      if (keys.some((key) => declared.has(key as string))) return Effect.fail(new EncodeError({ message }))
+      doubts.warn(message)
     }
+    return Effect.void
   }
 
   /** Finds the defaults that can be stored, after all together have failed. */
@@ -185,12 +189,12 @@ export const makeCompletion = (schema: object, validate: Validate<unknown>, doub
       }
       text ??= written.text
       const again = yield* read(text)
-      if (again.problem === undefined) warnOfVarying(rest.flat(), again.value)
+      if (again.problem === undefined) yield* checkVarying(rest.flat(), again.value)
       return text
     }
   )
 
-  return (written: Written, output: unknown): Effect.Effect<string> => {
+  return (written: Written, output: unknown): Effect.Effect<string, EncodeError> => {
     if (haveSameKeys(written.json, output)) return Effect.succeed(written.text)
     const defaults: Array<Default> = []
     const stored = (it: Default) => mayFill(it) ? (defaults.push(it), it.value) : undefined

@@ -2,8 +2,8 @@
  * Checks that a schema reads the same from a value's JSON as from the value.
  *
  * JSON has only the text of a Date or a bigint, only the fields of an instance, and no field that is `undefined`. A schema may
- * accept these and still give another output: `z.date().catch(x)` gives `x` for every text. Such a fallback loses the value, so the
- * send fails. Any other difference may be meant, and gets a warning.
+ * accept these and still give another output: `z.date().catch(x)` gives `x` for every text. The send fails for such a fallback, and if a
+ * Date or a bigint becomes something else. Any other difference may be meant, and gets a warning.
  */
 import * as Effect from "effect/Effect"
 import { isObjectOrArray } from "effect/Predicate"
@@ -104,7 +104,8 @@ export const makeConversionCheck = (schema: object, validate: Validate<unknown>,
     function*(
       written: Written,
       output: unknown,
-      isRefused: (it: Difference) => boolean
+      isRefused: (it: Difference) => boolean,
+      isChanged: (it: Difference) => boolean = () => false
     ): Effect.fn.Return<void, EncodeError> {
       const { conversions, json, text } = written
       const wanted = yield* validate(originalOf(written), text.length)
@@ -126,7 +127,9 @@ export const makeConversionCheck = (schema: object, validate: Validate<unknown>,
       }
 
       // A random id or the current time differs too, but not in the same way each time.
-      let lasting = all.filter((it) => !keepsJson(it) && (isRefused(it) || doubts.wouldWarn(warningOf(it))))
+      let lasting = all.filter((it) =>
+        !keepsJson(it) && (isRefused(it) || isChanged(it) || doubts.wouldWarn(warningOf(it)))
+      )
       for (let round = 1; round < rounds && lasting.length > 0; round++) {
         const read = yield* validate(readJson(text), text.length)
         const again = yield* validate(originalOf(written), text.length)
@@ -140,7 +143,7 @@ export const makeConversionCheck = (schema: object, validate: Validate<unknown>,
       if (refused !== undefined) {
         const rest = yield* withoutRefusedOriginals(written, wanted.value, refused)
         if (rest.length < conversions.length) {
-          return yield* compare({ ...written, conversions: rest }, output, isRefused)
+          return yield* compare({ ...written, conversions: rest }, output, isRefused, isChanged)
         }
         const path = shownPath(schema, refused.keys, wanted.value)
         return yield* Effect.fail(
@@ -154,6 +157,8 @@ export const makeConversionCheck = (schema: object, validate: Validate<unknown>,
           })
         )
       }
+      const changed = lasting.find(isChanged)
+      if (changed !== undefined) return yield* Effect.fail(new EncodeError({ message: warningOf(changed) }))
       for (const it of lasting) doubts.warn(warningOf(it))
       for (const { keys } of all.filter(keepsJson)) {
         doubts.warn(
@@ -169,9 +174,12 @@ export const makeConversionCheck = (schema: object, validate: Validate<unknown>,
     const { conversions, json } = written
     const changed = conversions.filter((it) => !isRestored(it, output, fields))
     if (conversions.length === 0 || (changed.length === 0 && hasAllFields(json, output, fields))) return Effect.void
+    // The text may also lead a union to a member that drops a field. What a transform makes of the value, such as a label, may differ.
+    const isChanged = ({ keys, left, right }: Difference) =>
+      isDate(left) || typeof left === "bigint" || (right === undefined && valueAt(json, keys) !== undefined)
     // A transform may move a value before or after its fallback, so its place in the input counts too.
     const mayBeReplaced = changed.some(({ keys }) => hasFallback(keys))
-    return compare({ ...written, omissions: [] }, output, ({ keys }) => mayBeReplaced || hasFallback(keys))
+    return compare({ ...written, omissions: [] }, output, ({ keys }) => mayBeReplaced || hasFallback(keys), isChanged)
   }
 
   const checkOmissions = (written: Written, output: unknown) => {

@@ -23,12 +23,11 @@ export const inheritedFields = (schema: object, { json, original }: Conversion):
     : []
 
 /**
- * Completes `written` in place. `whole` is the result, unless the getters have no end. `added` has the places of its getters, and
- * `unwritable` those of the getters that threw, or whose value JSON can't carry.
+ * Completes `written` in place. `whole` is the result, unless the getters have no end. `unwritable` has the places of the
+ * getters that threw, or whose value JSON can't carry.
  */
 export const withGetters = (schema: object, validate: Validate<unknown>, written: Written) => {
   const parts = [written]
-  const added: Array<Keys> = []
   const unwritable: Array<Keys> = []
   let isEndless = false
   const instances = new Map(written.conversions.map((it) => [it.json, it]))
@@ -45,7 +44,6 @@ export const withGetters = (schema: object, validate: Validate<unknown>, written
       for (const it of part.conversions) instances.set(it.json, it)
       setOwn(json as PlainObject, name, part.json)
       parts.push(part)
-      added.push(place)
     } catch {
       unwritable.push(place)
     }
@@ -73,6 +71,6 @@ export const withGetters = (schema: object, validate: Validate<unknown>, written
       conversions: parts.toReversed().flatMap((it) => it.conversions),
       omissions: parts.flatMap((it) => it.omissions)
     }
-    return { added, unwritable, whole: isEndless ? undefined : whole }
+    return { unwritable, whole: isEndless ? undefined : whole }
   })
 }

@@ -13,41 +13,18 @@ import * as Predicate from "effect/Predicate"
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import { isClass } from "../../internal/effectInternals.ts"
-import type { Doubts } from "../doubts.ts"
 import { declaredAs, linksOf, memoize, onTheWire } from "../effectSchema/members.ts"
 import { isOpened, openClasses, withOpened } from "../effectSchema/schemaEncoder.ts"
 import { effectParserOf } from "../effectSchema/schemaParser.ts"
-import { ownField, type PlainObject } from "../plainData.ts"
 import { type Attempt, attempt, type Steps } from "./memberAttempt.ts"
 import { mayAccept, standsForUnion } from "./overlap.ts"
-import { answersTo, asTrial, isCrowded, wholeOutputsOf } from "./unionMemo.ts"
+import { answersTo, asTrial, skipsComparison, wholeOutputsOf } from "./unionMemo.ts"
+import { hasAllKeys, isPlain } from "./wholeOutput.ts"
 
 type AST = SchemaAST.AST
 
 /** What a change of member would do. A loss in one place outweighs gains in others, so the greatest value counts. */
 const [same, gain, loss] = [0, 1, 2]
-
-const isPlain = (value: object): boolean =>
-  Array.isArray(value) || [Object.prototype, null].includes(Object.getPrototypeOf(value))
-
-/** The levels between one union and the next that `hasAllKeys` follows. A value can be deeper than the stack. */
-const maxLevels = 32
-
-/** Whether the output is known to have every key of the input, at any depth. */
-const hasAllKeys = (input: unknown, output: unknown, known: ReadonlyMap<object, unknown>, level = 0): boolean => {
-  if (input === output || input === undefined) return true
-  // `Void` reads anything as undefined, and writes it as null.
-  if (Predicate.isNullish(output)) return false
-  if (!Predicate.isObjectOrArray(input)) return true
-  // The text of any other object may come from a struct that has dropped keys.
-  if (!Predicate.isObjectOrArray(output)) return input instanceof Date || input instanceof Uint8Array
-  // A nested union may have got a copy that had lost keys already.
-  if (known.has(output)) return known.get(output) === input
-  return (level < maxLevels && isPlain(input) &&
-    Object.keys(input).every((key) =>
-      hasAllKeys(Reflect.get(input, key), ownField(output as PlainObject, key), known, level + 1)
-    ))
-}
 
 const mayRecover = ({ transformation }: SchemaAST.Link): boolean =>
   transformation._tag === "Middleware" && transformation.decode !== identity
@@ -100,12 +77,10 @@ type Options = SchemaAST.ParseOptions
 export class KeptKeys {
   private readonly options: Options
   private readonly isWriting: boolean
-  private readonly doubts: Doubts
 
-  constructor(options: Options, isWriting: boolean, doubts: Doubts) {
-    this.options = doubts.isStrict ? asTrial(options) : options
+  constructor(options: Options, isWriting: boolean) {
+    this.options = isWriting ? asTrial(options) : options
     this.isWriting = isWriting
-    this.doubts = doubts
   }
 
   /**
@@ -127,7 +102,7 @@ export class KeptKeys {
   }
 
   /** The member's result, if the value fits. */
-  *parse(member: AST, value: unknown): Steps<Attempt> {
+  *parse(member: AST, value: unknown, given = this.options): Steps<Attempt> {
     const parse = (input: unknown, options: Options) => {
       const parsed = parserOf(member)(input, options)
       if (!this.isWriting || isOpened(options)) return parsed
@@ -136,7 +111,7 @@ export class KeptKeys {
         () => parserOf(SchemaAST.flip(openClasses(SchemaAST.flip(member))))(input, withOpened(options, true))
       )
     }
-    return yield* attempt(parse, value, this.options)
+    return yield* attempt(parse, value, given)
   }
 
   /** The node that gets the value, inside any unions. Undefined if no member fits. */
@@ -144,13 +119,7 @@ export class KeptKeys {
     const members = unionMembersOf(node)
     if (members === undefined) return node
     const candidates = members.filter((member) => mayAccept(member, value))
-    if (candidates.length > 1 && isCrowded(this.options)) {
-      this.doubts.warn(
-        "nested unions have too many members to compare, so a key that only a later member names may be dropped; " +
-          "let each suspend refer to a constant, or give each member of the union a _tag"
-      )
-      return SchemaAST.unknown
-    }
+    if (candidates.length > 1 && skipsComparison(this.options)) return SchemaAST.unknown
     const chosen = candidates.length > 1 ? yield* this.choose(members, candidates, value) : candidates[0]
     return chosen && (yield* this.resolve(inputOf(chosen), value))
   }

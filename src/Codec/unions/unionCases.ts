@@ -32,6 +32,7 @@ import { flatten, mapChildren, mapEncoding, oncePerNode } from "../effectSchema/
 import { effectParserOf } from "../effectSchema/schemaParser.ts"
 import { hasFields, type PlainObject } from "../plainData.ts"
 import { KeptKeys } from "./keptKeys.ts"
+import type { Steps } from "./memberAttempt.ts"
 import { asUnion, isAmbiguous, mayDropKeys, mayHaveAmbiguity, unionBy } from "./overlap.ts"
 import { isTrial, withMemo } from "./unionMemo.ts"
 import { withTextChoice } from "./unionText.ts"
@@ -103,6 +104,7 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
     return {
       members,
       keys: isStruct ? new Set(keys.flat()) : undefined,
+      encodedKeys: new Set(members.flatMap((it) => encodedKeysOf(it) ?? [])),
       // In Avro a Record schema is a map, which is a union branch of its own.
       isMap: format === "AVRO" && members.some(({ form }) => form === "Record"),
       isClass: members.some((member) => member.isClass),
@@ -114,6 +116,7 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
   const owners = cases.flatMap((it, i) => it.members.map(() => i))
   const all = cases.map((_, i) => i)
   const isSorted = mixesObjects(union)
+  const hasInnerUnions = needsMemo(union)
   const declared = union.types.flatMap(membersOf).map(({ node }) => node._tag === "Declaration" && declaredAs(node))
   const [hasSet, hasMap] = ["ReadonlySet", "ReadonlyMap"].map((name) => declared.includes(name))
 
@@ -136,13 +139,20 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
       Object.keys(input).some((key) => !keys.has(key) && cases.some((it) => it.isMap || it.keys?.has(key)))
   }
 
-  /**
-   * Whether it matters which of two union members is chosen: they decode to different classes, or encode to different Avro
-   * branches.
-   */
+  /** Whether it matters which of two union members is chosen: they are different classes, or different Avro branches. */
   const differ = (i: number, j: number): boolean =>
     [i, j].every((k) => cases[k].keys !== undefined || cases[k].isMap) &&
-    (isDecoding ? cases[i].isClass || cases[j].isClass : format === "AVRO")
+    (cases[i].isClass || cases[j].isClass || (format === "AVRO" && !isDecoding))
+
+  /** Whether a value that fits both members may arrive as another one. Without names, either gives the same object. */
+  const isCertain = (i: number, j: number): boolean =>
+    cases[i].members.every((it) => it.isClass) ||
+    (format === "AVRO" && !cases[j].isClass && [i, j].some((k) => cases[k].members[0].identifier !== undefined))
+
+  const bothFit = (i: number, j: number): string => {
+    const [first, second] = [Math.min(i, j), Math.max(i, j)].map((k) => titleOf(cases[k].members[0]))
+    return `a value fits both ${first} and ${second}; give each member of the union a _tag`
+  }
 
   const markLike = (input: unknown, output: unknown, { isNested, members }: typeof cases[number]): unknown => {
     if (format === "JSON" || members.length !== 1 || !isKeyed(members[0])) return output
@@ -154,6 +164,26 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
 
   const run: SchemaAST.Declaration["run"] = (types) => {
     const parsers = types.map(effectParserOf)
+
+    /** JSON doesn't name its member, so consumers take the first that reads all of it. */
+    function* earlierReaderOf(
+      value: unknown,
+      json: unknown,
+      i: number,
+      options: SchemaAST.ParseOptions
+    ): Steps<number | undefined> {
+      if (!hasFields(json)) return undefined
+      for (let j = 0; j < i; j++) {
+        if (!differ(i, j) || !Object.keys(json).every((key) => cases[j].encodedKeys.has(key))) continue
+        const [own, earlier] = [SchemaAST.flip(types[i]), SchemaAST.flip(types[j])]
+        const reading = new KeptKeys(options, false)
+        const read = yield* reading.parse(earlier, json)
+        const isOther = read !== undefined && (read.value as object)?.constructor !== (value as object).constructor
+        if (isOther && !(yield* reading.keepsMore(own, earlier, json))) return j
+      }
+      return undefined
+    }
+
     return Effect.fnUntracedEager(function*(input, _, options) {
       const byName = isSorted ? named(input) : []
       const candidates = byName.length > 0 ? byName : all
@@ -171,11 +201,11 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
           issues.push(result.failure)
           continue
         }
-        const kept = new KeptKeys(options, !isDecoding, doubts)
+        const kept = new KeptKeys(options, !isDecoding)
         let [i, output] = [fitting, result.success]
         let keepsAll = kept.isKnownWhole(input, output)
-        // An earlier member may have failed only because a plain object stands for its class, or for a strict codec's doubt.
-        for (const j of isDecoding && !doubts.isStrict ? order.slice(place + 1) : compared) {
+        // An earlier member may have failed only because a plain object stands for its class, or for an ambiguous value in it.
+        for (const j of isDecoding ? order.slice(place + 1) : compared) {
           if (keepsAll) break
           const better = (yield* kept.keepsMore(types[j], types[i], input))
             ? yield* kept.parse(types[j], input)
@@ -185,18 +215,21 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
           output = better.value
           keepsAll = kept.isKnownWhole(input, output)
         }
+        const refuse = (message: string) => Effect.fail(new SchemaIssue.InvalidValue({ message }))
+        const mayRefuse = !isDecoding && !isTrial(options)
+        if (mayRefuse && i !== fitting && hasInnerUnions && !(yield* kept.parse(types[i], input, options))) {
+          return yield* refuse("a part of the value fits two members of a nested union; give each of them a _tag")
+        }
         for (const rival of whole.includes(i) ? whole.filter((j) => j > i && differ(i, j)) : []) {
           if (Result.isFailure(yield* Effect.result(parsers[rival](input, options)))) continue
           if (yield* kept.keepsMore(types[i], types[rival], input)) continue
-          const [first, second] = [i, rival].map((k) => titleOf(cases[k].members[0]))
-          const message = `a value fits both ${first} and ${second}; give each member of the union a _tag`
-          if (!doubts.isStrict) doubts.raise("", message)
-          else if (isTrial(options)) doubts.warn(message)
-          // Released strict codecs accept two such structs in a plain object, so that must keep working.
-          else if (isInPlainObject(options) && !cases[i].isClass && !cases[rival].isClass) doubts.warn(message)
-          else return yield* Effect.fail(new SchemaIssue.InvalidValue({ message }))
+          if (mayRefuse && isCertain(i, rival)) return yield* refuse(bothFit(i, rival))
+          if (!isTrial(options)) doubts.warn(bothFit(i, rival))
           break
         }
+        const mayBeMisread = mayRefuse && format === "JSON" && !isInPlainObject(options)
+        const earlier = mayBeMisread ? yield* earlierReaderOf(input, output, i, options) : undefined
+        if (earlier !== undefined) return yield* refuse(bothFit(earlier, i))
         return markLike(input, output, cases[i])
       }
       return yield* Effect.fail(new SchemaIssue.AnyOf(union, issues, input, options))

@@ -8,6 +8,7 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type * as SchemaAST from "effect/SchemaAST"
 import * as SchemaIssue from "effect/SchemaIssue"
+import { hasAllKeys } from "./wholeOutput.ts"
 
 type Run = SchemaAST.Declaration["run"]
 type Outcome = Exit.Exit<unknown, SchemaIssue.Issue>
@@ -28,9 +29,13 @@ const manyParsesPerObject = 32
 /** An earlier sign of such a function is a single object that so many unions have parsed. */
 const crowd = 64
 
+const tooManyMembers = "too many members of nested unions had to be tried; " +
+  "let each suspend refer to a constant, or give each member of the union a _tag"
+
 class Memo {
   depth = 0
   isCrowded = false
+  hasSkipped = false
   /** The result of every union, once a limit is reached. */
   refusal: Outcome | undefined
   private readonly outcomes = new Map<object, Map<object, Outcome>>()
@@ -51,7 +56,14 @@ class Memo {
     this.parsesByObject.set(input, parses)
     this.isCrowded ||= parses > crowd
     if (++this.parses > manyParsesPerObject * this.parsesByObject.size && this.outcomes.size > manyUnions) {
-      this.refuse("too many members of nested unions had to be tried; give each member of the union a _tag")
+      this.refuse(tooManyMembers)
+    }
+  }
+
+  /** After a skipped comparison, a key that the outermost output lacks may be one that another member would have kept. */
+  finish(input: object, outcome: Outcome): void {
+    if (this.hasSkipped && Exit.isSuccess(outcome) && !hasAllKeys(input, outcome.value, this.wholeOutputs)) {
+      this.refuse(tooManyMembers)
     }
   }
 
@@ -66,7 +78,7 @@ const trialKey = Symbol("trial")
 type Options = SchemaAST.ParseOptions & { readonly [memoKey]?: Memo; readonly [trialKey]?: true }
 
 /**
- * Marks a strict codec's parse of a member that may keep more than the chosen one. If a doubt failed that parse, the member
+ * Marks the parse of a member that may keep more than the chosen one. If an ambiguous value failed that parse, the member
  * that drops keys would win.
  */
 export const asTrial = (options: Options): Options => ({ ...options, [trialKey]: true })
@@ -75,7 +87,8 @@ export const isTrial = (options: Options): boolean => options[trialKey] === true
 export const wholeOutputsOf = (options: Options): Map<object, unknown> | undefined => options[memoKey]?.wholeOutputs
 
 /** Whether the work seems to double with each level, so that optional parses would get a valid value refused. */
-export const isCrowded = (options: Options): boolean => options[memoKey]?.isCrowded === true
+export const skipsComparison = ({ [memoKey]: memo }: Options): boolean =>
+  memo !== undefined && (memo.hasSkipped = memo.isCrowded)
 
 /** The known answers to a question, for each object. They last as long as the outermost union. */
 export const answersTo = <A>(options: Options, question: object): Map<object, A> | undefined => {
@@ -102,6 +115,7 @@ export const withMemo = (run: Run): Run => (types) => {
     return Effect.flatMapEager(Effect.exit(parsed), (outcome) => {
       memo.depth--
       outcomes.set(input, outcome)
+      if (options !== given) memo.finish(input, outcome)
       return memo.refusal ?? outcome
     })
   }

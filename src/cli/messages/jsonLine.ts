@@ -4,6 +4,7 @@
 import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
 import { isUtf8 } from "node:buffer"
+import { versionOf } from "../../Client/schemas/schemas.ts"
 import type * as Codec from "../../Codec.ts"
 import { problemOf } from "../../Codec/mismatch.ts"
 import { isObject } from "../../Codec/plainData.ts"
@@ -29,6 +30,8 @@ const deliveryTimeOf = ({ raw: [{ deliverAtTime }] }: Envelope) => {
   return millis > 0 ? { deliverAt: timeOf(millis) ?? millis } : undefined
 }
 
+const numberOf = (version: bigint | undefined) => version === undefined ? null : Number(version)
+
 /** All fields of a line except the content. */
 export const fieldsOf = (message: Envelope, schema: Codec.SchemaInfo | undefined) => ({
   messageId: String(message.messageId),
@@ -44,6 +47,7 @@ export const fieldsOf = (message: Envelope, schema: Codec.SchemaInfo | undefined
   redeliveryCount: message.redeliveryCount,
   size: message.payload?.length ?? 0,
   chunks: message.chunk?.numChunks ?? 1,
+  ...(message.schemaVersion && { schemaVersion: numberOf(versionOf(message.schemaVersion)) }),
   ...(schema && { schema: { type: schema.type, properties: schema.properties, ...contentOf(schema.data) } })
 })
 
@@ -67,7 +71,17 @@ const decodeLine = Schema.decodeUnknownResult(Line)
 /** All fields that `read --json` writes, including those that `produce` ignores when it sends a copy. */
 const knownFields: ReadonlySet<string> = new Set([
   ...Object.keys(Line.fields),
-  ...["messageId", "producerName", "publishTime", "redeliveryCount", "size", "chunks", "value", "valueError"]
+  ...[
+    "messageId",
+    "producerName",
+    "publishTime",
+    "redeliveryCount",
+    "size",
+    "chunks",
+    "schemaVersion",
+    "value",
+    "valueError"
+  ]
 ])
 
 const objectOf = (text: string): object => {

@@ -22,7 +22,7 @@ import * as Errors from "../output/errors.ts"
 import { withNotes } from "../output/help.ts"
 import * as Output from "../output/output.ts"
 import * as Progress from "../output/progress.ts"
-import { makeEncoder, warnOfRawBytes } from "../schemas/topicSchema.ts"
+import { admitRawBytes, makeEncoder, warnOfRawBytes } from "../schemas/topicSchema.ts"
 import { type Copy, idOf, makeCopier } from "./copies.ts"
 import * as Files from "./files.ts"
 import { makeLineReader, noTime } from "./jsonLine.ts"
@@ -310,7 +310,7 @@ const sendBytes = Effect.fnUntraced(function*(
     Telemetry,
     visible ? follow(state, () => current) : undefined
   )
-  yield* warnOfRawBytes(input.topic)
+  yield* admitRawBytes(input.topic)
   const key = Option.getOrUndefined(input.key)
   const given = Object.fromEntries(input.property)
   const optionsOf = (file: Files.Found) => ({ key, properties: { filename: file.name, ...given } })
@@ -426,7 +426,7 @@ export const produce = Command.make("produce", flags, (input) => Client.run("pro
       "Empty input is sent as an empty message, with a warning. With --lines nothing is sent. With --no-empty, " +
       "--json or --key the command fails.",
       "--encode reads UTF-8 and UTF-16. It refuses a value that doesn't fit the schema, and an object that fits " +
-      "several branches of a union. For a JSON schema only the syntax is checked. PROTOBUF schemas lack field " +
+      "several branches of a union. For a JSON schema it checks the fields' names and whole numbers. PROTOBUF schemas lack field " +
       "numbers, so only PROTOBUF_NATIVE works.",
       "A time without a zone is local. But --encode stores an Avro date, a local-timestamp or a timestamp of Debezium " +
       "as it is written, and converts it to UTC only if it has a zone."

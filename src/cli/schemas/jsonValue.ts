@@ -8,6 +8,7 @@ import * as Effect from "effect/Effect"
 import protobuf from "protobufjs/minimal.js"
 import * as Codec from "../../Codec.ts"
 import { headerSizeOf } from "../../Codec/avro/codec.ts"
+import { valueChecksOf } from "../../Codec/avro/javaClasses.ts"
 import { nameOf, parseType, source, type Type, unitOf } from "../../Codec/avro/type.ts"
 import { makeWriteOf, makeWriter } from "../../Codec/avro/writer.ts"
 import { Doubts } from "../../Codec/doubts.ts"
@@ -17,6 +18,7 @@ import { failEncoding, inField, maxDepth, mismatch, tooDeep } from "../../Codec/
 import { formatJson, isObject, type PlainObject } from "../../Codec/plainData.ts"
 import { rootShapeOf } from "../../Codec/protobuf/nativeSchema.ts"
 import { type FieldShape, integerRanges, lengthDelimited, type Shape, wireTypes } from "../../Codec/protobuf/wire.ts"
+import { definitionCheckOf } from "../../Codec/registry/definitionCheck.ts"
 import { parseTime } from "../input/values.ts"
 
 const bytesOf = (json: unknown): Uint8Array =>
@@ -46,7 +48,8 @@ const mapFields = <A>(object: PlainObject, convert: (json: unknown, key: string)
     }
   })
 
-const strict = new Doubts("--encode", true)
+/** Nothing is doubtful here, because an unknown key is refused before the writer meets it. */
+const writerOf = (type: Type) => makeWriter(type, makeWriteOf(new Doubts("--encode"), false, valueChecksOf(type, [])))
 
 /** Chooses a union's branch, which JSON doesn't name. A string prefers a text branch, and an object must fit exactly one. */
 const branchValueOf = (json: unknown, branches: ReadonlyArray<Type>): unknown => {
@@ -56,7 +59,7 @@ const branchValueOf = (json: unknown, branches: ReadonlyArray<Type>): unknown =>
   const fitting = others.flatMap((type) => {
     try {
       const value = avroValueOf(json, type)
-      makeWriter(type, makeWriteOf(strict, false))(value)
+      writerOf(type)(value)
       return [{ type, value }]
     } catch {
       return []
@@ -91,9 +94,11 @@ const avroValueOf = (json: unknown, type: Type | undefined): unknown => {
       return Array.isArray(json) ? json.map((item) => avroValueOf(item, type.items)) : json
     case "map":
     case "record":
-      return isObject(json)
-        ? Object.fromEntries(mapFields(json, (part, key) => avroValueOf(part, typeAt(type, key))))
-        : json
+      if (!isObject(json)) return json
+      for (const key in json) {
+        if (typeAt(type, key) === undefined) mismatch(`${nameOf(type).replace(/^.*\./, "")} has no field ${key}`)
+      }
+      return Object.fromEntries(mapFields(json, (part, key) => avroValueOf(part, typeAt(type, key))))
     default:
       return json
   }
@@ -173,11 +178,13 @@ export const jsonCodecOf = (schema: Codec.SchemaInfo | undefined): Codec.Codec<a
     case "AVRO": {
       if (headerSizeOf(schema) > 0) mismatch("its messages begin with a header of Kafka Connect")
       const type = parseType(schema.data)
-      const write = makeWriter(type, makeWriteOf(strict, false))
+      const write = writerOf(type)
       return through((json) => write(avroValueOf(json, type)), Codec.bytes)
     }
-    case "JSON":
-      return through(formatJson, Codec.string)
+    case "JSON": {
+      const check = definitionCheckOf(schema, false)
+      return through((json) => (check(json), formatJson(json)), Codec.string)
+    }
     case "PROTOBUF_NATIVE": {
       const shape = rootShapeOf(schema.data)
       return through((json) => writeMessage(shape, json), Codec.bytes)

@@ -101,7 +101,7 @@ class Module {
     const units = typesIn(type).map((it) => "unit" in it ? it.unit?.name : undefined)
     const options = [
       ...this.isPlain ? [] : [name === "definition" ? name : `definition: ${name}`],
-      ...this.isOfTopic ? ["register: false"] : ["strict: true"],
+      ...this.isOfTopic ? ["register: false"] : [],
       ...!this.isOfTopic && format === "JSON" ? ["javaForms: true"] : [],
       // Set `jsr310` for millisecond times, because Java chooses the conversion of an Instant by that property.
       ...!this.isOfTopic && format === "AVRO" && units.includes("timestamp-millis") &&
@@ -110,7 +110,7 @@ class Module {
         : []
     ]
     const call = this.isPlain ? `avro<${code}>(${name}` : `${format.toLowerCase()}(${code}`
-    return `Codec.${call}, { ${options.join(", ")} })`
+    return `Codec.${call}${options.length === 0 ? "" : `, { ${options.join(", ")} }`})`
   }
 
   private schemasOf(type: Type, format: Format) {

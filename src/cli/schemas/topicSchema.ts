@@ -1,38 +1,37 @@
 /**
- * What `produce` does about the topic's schema: it encodes JSON by the schema, or warns of bytes that consumers can't decode.
+ * What `produce` does about the topic's schema: it encodes JSON by the schema, or objects to bytes that consumers can't decode.
  */
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
-import { getSchema } from "../../Client/schemas/schemas.ts"
 import { problemOf } from "../../Codec/mismatch.ts"
 import { isObject } from "../../Codec/plainData.ts"
-import { fromWire } from "../../Codec/schemaInfo.ts"
-import { PulsarClient } from "../../PulsarClient.ts"
+import { readHistory } from "../../Producer/topicDefinition.ts"
 import { readJson } from "../input/json.ts"
 import type { Copy } from "../messages/copies.ts"
 import * as Errors from "../output/errors.ts"
 import { fullName } from "../output/table.ts"
 import { jsonCodecOf } from "./jsonValue.ts"
 
-const latestSchema = Effect.fnUntraced(function*(name: string) {
-  const { internals } = yield* PulsarClient
-  const topic = fullName(name)
-  const stored = yield* getSchema(yield* internals.pool.get(yield* internals.lookup.broker(topic)), topic)
-  return stored && fromWire(stored.schema)
-}, Effect.scoped)
+const latestOf = (topic: string) => readHistory(fullName(topic), () => 1)
 
-/**
- * Warns when raw bytes go to a topic with an Avro or Protobuf schema. Silent if the broker can't be asked, as the send
- * reports its own errors.
- */
-export const warnOfRawBytes = Effect.fnUntraced(function*(topic: string) {
-  const type = (yield* Effect.orElseSucceed(latestSchema(topic), () => undefined))?.type
-  if (type !== "AVRO" && type !== "PROTOBUF" && type !== "PROTOBUF_NATIVE") return
-  yield* Effect.logWarning(
-    `${fullName(topic)} has a schema of the type ${type}, and these bytes are sent as they are; ` +
-      `consumers cannot decode text or JSON there${type === "PROTOBUF" ? "" : "; --encode encodes JSON by the schema"}`
-  )
+const rawBytesText = (topic: string, type: string) =>
+  `${fullName(topic)} has a schema of the type ${type}, and these bytes have none, so ` +
+  `consumers cannot decode text or JSON there${type === "PROTOBUF" ? "" : "; --encode encodes JSON by the schema"}`
+
+/** Java would read any bytes on an Avro topic as values. Protobuf needs no schema version, so its bytes may be right. */
+export const admitRawBytes = Effect.fnUntraced(function*(topic: string) {
+  const type = (yield* latestOf(topic)).versions[0]?.type
+  if (type === "AVRO") return yield* Errors.failure(`nothing was sent: ${rawBytesText(topic, type)}`)
+  if (type?.startsWith("PROTOBUF")) yield* Effect.logWarning(rawBytesText(topic, type))
 })
+
+/** A copy is sent as it was stored, so it only draws a warning. */
+export const warnOfRawBytes = Effect.fnUntraced(function*(topic: string) {
+  const type = (yield* latestOf(topic)).versions[0]?.type
+  if (type === "AVRO" || type?.startsWith("PROTOBUF")) {
+    yield* Effect.logWarning(rawBytesText(topic, type))
+  }
+}, (warning) => Effect.ignore(warning))
 
 const parse = (bytes: Uint8Array) => Effect.fromResult(readJson(bytes))
 
@@ -41,7 +40,8 @@ const parse = (bytes: Uint8Array) => Effect.fromResult(readJson(bytes))
  * wrong with the input.
  */
 export const makeEncoder = Effect.fnUntraced(function*(topic: string) {
-  const schema = yield* latestSchema(topic)
+  const { failure, versions: [schema] } = yield* latestOf(topic)
+  if (failure !== undefined) return yield* failure
   if (schema === undefined) {
     return yield* Errors.failure(`${topic} has no schema; check the name, or leave out --encode`)
   }
@@ -61,7 +61,7 @@ export const makeEncoder = Effect.fnUntraced(function*(topic: string) {
       Effect.flatMap(parse(bytes), ({ text, value }) =>
         // Send JSON text unchanged. Parsing and writing it again would change the digits of a decimal.
         schema.type === "JSON"
-          ? Effect.succeed({ payload: Buffer.from(text), schema, fields: {} })
+          ? Effect.as(encode(value, {}), { payload: Buffer.from(text), schema, fields: {} })
           : encode(value, {})),
     /** Encodes the `value` of a line of `read --json` in place of its bytes. A tombstone has none. */
     ofLine: (text: Uint8Array, copy: Copy): Effect.Effect<Copy, string> =>

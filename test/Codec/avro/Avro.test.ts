@@ -77,8 +77,12 @@ describe("Avro compared with Java", () => {
   const generic = (type: Type, json: any): unknown => {
     const entries = Object.entries(json ?? {})
     switch (type.kind) {
-      case "union":
-        return json && generic(branchesOf(type).find((it) => nameOf(it) === entries[0][0])!, entries[0][1])
+      case "union": {
+        if (json === null) return null
+        const branch = branchesOf(type).find((it) => nameOf(it) === entries[0][0])!
+        const value = generic(branch, entries[0][1])
+        return branch.kind === "record" ? Codec.asBranch(nameOf(branch), value as object) : value
+      }
       case "record":
         return Object.fromEntries(type.fields.map(({ name, type }) => [name, generic(type, json[name])]))
       case "map":

@@ -35,10 +35,6 @@ describe("a long without a logical type", () => {
     const codec = Codec.avro(x(Schema.Date))
     assert.lengthOf(warningsOf(() => codec.decode(fromHex(long(1000 * millis)), { schema: writing("long") })), 1)
     assert.deepStrictEqual(decode(codec, long(1000 * millis), writing("long")), { x: new Date(millis) })
-    assert.include(
-      whyNotDecoded(Codec.avro(x(Schema.Date), { strict: true }), long(1000 * millis), writing("long")),
-      "no unit"
-    )
   })
 
   it("a long is decoded as a Date in the unit that the user or Debezium names", () => {
@@ -75,9 +71,9 @@ describe("a schema whose times are milliseconds", () => {
     ["another key", Schema.Struct({ at: Schema.DateFromMillis }).pipe(Schema.encodeKeys({ at: "x" })), {
       at: new Date(millis)
     }]
-  ])("a strict codec converts milliseconds to and from timestamp-micros: %s", (_, schema, value) => {
+  ])("a codec that has converted milliseconds to and from timestamp-micros goes on: %s", (_, schema, value) => {
     assert.deepStrictEqual(decode(Codec.avro(schema), long(1000 * millis), writerOf(definition)), value)
-    for (const options of [{ strict: true }, { register: false }, { register: false, strict: false }]) {
+    for (const options of [{ strict: true }, { register: false }]) {
       const codec = Codec.avro(schema, { definition, ...options })
       assert.deepStrictEqual(decode(codec, long(1000 * millis)), value)
       assert.strictEqual(encode(codec, value), long(1000 * millis))
@@ -88,20 +84,22 @@ describe("a schema whose times are milliseconds", () => {
     Codec.avro(x(Schema.DateFromMillis), { definition }),
     Codec.avro(x(Schema.DateFromMillis.annotate({ avro: timestamp("micros") }))),
     Codec.avro(x(Schema.DateFromMillis.pipe(Schema.annotateEncoded({ avro: timestamp("micros") }))))
-  ])("without strict, DateFromMillis stays in milliseconds, warns, and refuses microseconds: %#", (codec) => {
+  ])("DateFromMillis under timestamp-micros is not written, and reads its stored milliseconds: %#", (codec) => {
     const value = { x: new Date(millis) }
-    assert.match(warningsOf(() => codec.encode(value)).join(), /x: .*timestamp-micros.*strict/)
-    assert.deepStrictEqual(decode(codec, encode(codec, value)), value)
+    assert.match(whyNotEncoded(codec, value), /x: .*timestamp-micros.*let consumers keep this codec.*timestamp-millis/)
     for (const type of [timestamp("micros"), timestamp("millis"), "long"]) {
       assert.deepStrictEqual(decode(codec, long(millis), writing(type)), value)
     }
-    assert.match(whyNotDecoded(codec, long(1000 * millis), writerOf(definition)), /x: .*strict/)
+    assert.match(whyNotDecoded(codec, long(1000 * millis), writerOf(definition)), /x: .*Schema.Date/)
     assert.isFalse(TopicSchema.checkDefinitions(codec, [definition]).canWrite)
   })
 
-  it("milliseconds in a field of another time unit are refused, unless the codec is strict", () => {
+  it("milliseconds in a field of another time unit are refused, unless the codec has trusted that unit", () => {
     const writer = writerOf(definition)
-    assert.match(whyNotDecoded(Codec.avro(x(Schema.DateFromMillis)), long(millis), writer), /x: .*definition.*strict/)
+    assert.match(
+      whyNotDecoded(Codec.avro(x(Schema.DateFromMillis)), long(millis), writer),
+      /x: .*definition.*Schema.Date/
+    )
     assert.deepStrictEqual(decode(Codec.avro(x(Schema.DateFromMillis), { strict: true }), long(millis), writer), {
       x: new Date(1_700_000_000)
     })
@@ -110,7 +108,7 @@ describe("a schema whose times are milliseconds", () => {
   it("an Avro time of day decodes to a Duration", () => {
     const codec = Codec.avro(x(Schema.DurationFromMillis), {
       definition: recordOf({ x: { type: "long", logicalType: "time-micros" } }),
-      strict: true
+      register: false
     })
     assert.strictEqual(Duration.toMillis(decode(codec, long(5000)).x), 5)
   })
@@ -123,18 +121,18 @@ describe("a decimal", () => {
     [{ ...decimal(10, 2), precision: "10" }, Uint8Array.of(1), "decimal is ignored"],
     [{ ...decimal(10, 2), scale: "2" }, Uint8Array.of(1), "decimal is ignored"],
     [{ type: "int", logicalType: "timestamp-millis" }, 1, "timestamp-millis is ignored"]
-  ])("a malformed logical type gives plain values, and one warning: %j", (type, x, problem) => {
+  ])("a malformed logical type is not written, and reads as plain values with one warning: %j", (type, x, problem) => {
     const definition = recordOf({ x: ["null", type] })
-    const [schema, hex] = [writerOf(definition), encode(Codec.avro(definition), { x })]
+    const [schema, hex] = [writerOf(definition), encode(Codec.avro(definition, { register: false }), { x })]
     const Plain = Schema.Struct({ x: Schema.NullOr(x === 1 ? Schema.Int : Schema.Uint8Array) })
-    const [own, strict] = [Codec.avro(definition), Codec.avro(Plain, { register: false })]
+    const [own, foreign] = [Codec.avro(definition), Codec.avro(Plain, { register: false })]
     const json = Codec.json<any, any>(Plain, { definition })
     const calls = [
-      () => own.encode({ x }),
-      () => strict.decode(fromHex(hex), { schema }),
-      () => Codec.auto.decode(fromHex(hex), { schema }),
-      () => json.encode({ x })
+      () => own.decode(fromHex(hex), { schema }),
+      () => foreign.decode(fromHex(hex), { schema }),
+      () => Codec.auto.decode(fromHex(hex), { schema })
     ]
+    for (const codec of [Codec.avro(definition), json]) assert.include(whyNotEncoded(codec, { x }), problem)
     for (const call of calls) {
       assert.deepStrictEqual(warningsOf(call, call).map((it) => it.includes(`x: the logical type ${problem}`)), [true])
     }
@@ -174,30 +172,47 @@ describe("Codec.avro", () => {
     }
   })
 
-  it("a key that the definition lacks gives one warning, or fails if strict", () => {
-    const definition = recordOf({ email: ["null", "string"] })
-    const codec = Codec.avro(definition)
-    const send = () => codec.encode({ emial: "a" })
-    assert.match(warningsOf(send, send).join("\n"), /^.*R has no field emial.*$/)
-    assert.include(whyNotEncoded(Codec.avro(definition, { strict: true }), { emial: "a" }), "R has no field emial")
+  it("a key that the definition lacks is refused only if it is a near miss of an absent field", () => {
+    const codec = Codec.avro(
+      recordOf({ amount: ["null", "int"], email: ["null", "string"], line1: ["null", "string"] })
+    )
+    assert.include(whyNotEncoded(codec, { ammount: 500 }), "R has no field ammount; write amount")
+    assert.include(whyNotEncoded(codec, { emial: "a" }), "R has no field emial; write email")
+    const send = () => codec.encode({ amount: 1, ammount: 2, line2: "a", note: "b" })
+    assert.lengthOf(warningsOf(send, send), 3)
   })
 
-  it("a whole number that loses digits as a float gives a warning, or fails if strict", () => {
+  it("a whole number that would lose digits as a float is refused", () => {
     const definition = recordOf({ x: ["null", "float"] })
-    const value = { x: 2 ** 24 + 1 }
-    assert.match(warningsOf(() => Codec.avro(x(Schema.Int), { definition }).encode(value)).join(), /x: .*digits/)
-    const strict = Codec.avro(x(Schema.Int), { definition, strict: true })
-    assert.match(whyNotEncoded(strict, value), /x: .*digits/)
-    assert.deepStrictEqual(decode(strict, encode(strict, { x: 2 ** 24 })), { x: 2 ** 24 })
-    assert.isString(encode(Codec.avro(x(Schema.Finite), { definition, strict: true }), { x: 0.1 }))
+    const codec = Codec.avro(x(Schema.Int), { definition })
+    assert.match(whyNotEncoded(codec, { x: 2 ** 24 + 1 }), /x: .*digits/)
+    assert.deepStrictEqual(decode(codec, encode(codec, { x: 2 ** 24 })), { x: 2 ** 24 })
+    assert.isString(encode(Codec.avro(x(Schema.Finite), { definition }), { x: 0.1 }))
   })
 
-  it("Codec.avro warns that an absent field will be read as null", () => {
-    const schema = Schema.Struct({ x: Schema.optionalKey(Schema.NullOr(Schema.String)) })
-    const codec = Codec.avro(schema)
+  it("a long that would lose digits as a Number is undecodable, unless the definition has a double", () => {
+    const hexFor = (x: bigint) => encode(Codec.avro(recordOf({ x: "long" })), { x })
+    const [codec, large] = [Codec.avro(x(Schema.Number)), hexFor(1234567890123456789n)]
+    assert.match(whyNotDecoded(codec, large, writing("long")), /x: .*Schema.BigInt/)
+    assert.deepStrictEqual(decode(codec, hexFor(2n ** 62n), writing("long")), { x: 2 ** 62 })
+    assert.isNumber(
+      decode(Codec.avro(x(Schema.Number), { definition: recordOf({ x: "double" }) }), large, writing("long")).x
+    )
+  })
+
+  it("an absent field that would be read as null is refused", () => {
+    const codec = Codec.avro(Schema.Struct({ x: Schema.optionalKey(Schema.NullOr(Schema.String)) }))
     assert.isEmpty(warningsOf(() => codec.encode({ x: null })))
-    assert.include(warningsOf(() => codec.encode({}))[0], "x: the field is absent, and readers will get null")
-    assert.include(whyNotEncoded(Codec.avro(schema, { strict: true }), {}), "x: the field is absent")
+    assert.match(whyNotEncoded(codec, {}), /x: the field is absent.*Schema.optional\(X\).*Schema.NullOr\(X\)/)
+    const healthy: Array<[Schema.Codec<any, any>, unknown]> = [
+      [Schema.optional(Schema.String), {}],
+      [Schema.OptionFromOptionalNullOr(Schema.String), { x: Option.none() }],
+      [Schema.OptionFromNullishOr(Schema.String), { x: Option.none() }]
+    ]
+    for (const [x, value] of healthy) {
+      const codec = Codec.avro<any, any>(Schema.Struct({ x }))
+      assert.deepStrictEqual(decode(codec, encode(codec, value)), value)
+    }
   })
 
   it("a union's default belongs to the first branch that it fits", () => {

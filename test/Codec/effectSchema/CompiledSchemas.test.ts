@@ -11,7 +11,7 @@ import { jsonFormOf } from "../../../src/Codec/json/effectForm.ts"
 import { damaged } from "../damaged.ts"
 import { seeded } from "../randomDefinitions.ts"
 import { schemas } from "../randomSchemas.ts"
-import { programs } from "../released.ts"
+import { programs, refused } from "../released.ts"
 
 const inWords = Result.mapError((issue: Schema.SchemaError["issue"]) => new Schema.SchemaError(issue).message)
 
@@ -81,7 +81,7 @@ describe("a compiled schema", () => {
     { arbitrary: { runs: 300 } }
   )
 
-  it.each(Object.keys(programs).filter((name) => !name.startsWith("Protobuf")))(
+  it.each(Object.keys(programs).filter((name) => !name.startsWith("Protobuf") && !(name in refused)))(
     "compiling changes no bytes, value or error of the codec %s",
     async (name) => {
       const { make, values } = programs[name]

@@ -112,7 +112,7 @@ describe.each(formats)("Codec.effectful with %s", (format) => {
       const own = format === "json"
         ? [{ javaForms: true }, { definition: false }]
         : [{ jsr310: true, alwaysAllowNull: false }, { envelope: "event" }]
-      for (const options of [{ name: "Paid", namespace: "shop" }, { strict: true }, ...own]) {
+      for (const options of [{ name: "Paid", namespace: "shop" }, ...own]) {
         assert.isAtLeast(yield* compare(format, Payment, values, options), 2)
       }
       assert.strictEqual(yield* compare(format, Payment, values, { maxDecodedSize: 10 }), 0)

@@ -387,7 +387,7 @@ describe("a tagged union in JSON", () => {
 describe("generated code that mostly gives up", () => {
   it("is no longer tried", () => {
     const run = vi.fn((value: number) => value === 0 ? value : gaveUp)
-    const often = onceUsedOften<number, number>(new Doubts("Codec.json", false), () => run)
+    const often = onceUsedOften<number, number>(new Doubts("Codec.json"), () => run)
     for (let i = 0; i < 10_000; i++) often(i % 2)
     assert.strictEqual(often(0), 0)
     for (let i = 0; i < 10_000; i++) often(1)

@@ -2,7 +2,7 @@
  * The JSON of other clients. The texts that are said to be Java's are those of its client 4.2.4.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { BigDecimal, Schema } from "effect"
+import { BigDecimal, Effect, Schema } from "effect"
 import * as Codec from "../../../src/Codec.ts"
 import { JsonNumber, parseExactly } from "../../../src/Codec/json/text.ts"
 import { Budget } from "../../../src/Codec/memory/decodeLimit.ts"
@@ -10,7 +10,6 @@ import {
   decode as decodeHex,
   definitionText,
   encode,
-  fromHex,
   hexOf,
   Int32,
   recordOf,
@@ -45,8 +44,25 @@ describe("numbers", () => {
 
   it("JSON numbers are never rounded silently", () => {
     const text = hexOf(`{"x":9007199254740993}`)
-    assert.match(warningsOf(() => Codec.json(x(Schema.Number)).decode(fromHex(text)))[0], /x: .*use Schema.BigInt/)
-    assert.match(whyNotDecoded(Codec.json(x(Schema.Number), { strict: true }), text), /x: .*use Schema.BigInt/)
+    for (const options of [{}, { javaForms: true }, { definition: recordOf({ x: "long" }) }]) {
+      assert.match(whyNotDecoded(Codec.json(x(Schema.Number), options), text), /x: .*use Schema.BigInt/)
+    }
+    assert.include(whyNotDecoded(Codec.json(Schema.Number), hexOf("1234567890123456789")), "use Schema.BigInt")
+    const untagged = Schema.Union([x(Schema.Number), Schema.Struct({ x: Schema.Number, y: Schema.Int })])
+    assert.include(whyNotDecoded(Codec.json(untagged), text), "Expected number")
+    assert.include(
+      whyNotDecoded(Codec.json(Schema.Tuple([Schema.Number])), hexOf("[9007199254740993]")),
+      "Expected number"
+    )
+  })
+
+  it("a large JSON integer passes if it keeps its digits, if its field is a double, or if nobody reads it", () => {
+    const read = (json: string, options?: Codec.JsonOptions) =>
+      Effect.runSync(Codec.json(x(Schema.Number), options).decode(Buffer.from(json))).x
+    assert.strictEqual(read(`{"x":18446744073709551616}`), 2 ** 64)
+    assert.strictEqual(read(`{"x":18446744073709552000}`), 2 ** 64)
+    assert.strictEqual(read(`{"x":9007199254740993}`, { definition: recordOf({ x: "double" }) }), 2 ** 53)
+    assert.strictEqual(read(`{"x":1,"y":9007199254740993}`), 1)
   })
 
   it("decimals are read from Kafka Connect's base64, even when it looks like digits", () => {
@@ -145,16 +161,25 @@ describe("Codec.json", () => {
       new Date(0)
     ],
     ["x: the definition lacks this field", Int32, { definition: recordOf({ y: "int" }) }, 1],
-    ["x: the annotation avro is ignored", Int32.check(Schema.isGreaterThan(0)), {}, 1],
+    ["x: the annotation avro is ignored", Int32.check(Schema.isGreaterThan(0)), {}, 1]
+  ])(
+    "a JSON schema that its definition misdescribes is refused, but still reads: %s",
+    (words, schema, options, value) => {
+      const codec = Codec.json(x(schema), options)
+      assert.include(whyNotEncoded(codec, { x: value }), words)
+      assert.deepStrictEqual(Effect.runSync(codec.decode(Buffer.from(JSON.stringify({ x: value })))), { x: value })
+    }
+  )
+
+  it.each<[string, Schema.Codec<any, any>, Codec.JsonOptions, unknown]>([
     ["no schema is registered: x: Avro has no type for a tuple", Schema.NonEmptyArray(Int32), {}, [1]],
     ["no schema is registered: x: Avro has no type for a schema that holds itself", Nested, {}, ["a"]]
-  ])("a doubtful JSON schema gives one warning, or is refused if strict: %s", (words, schema, options, value) => {
+  ])("a JSON schema without a definition gives one warning: %s", (words, schema, options, value) => {
     const codec = Codec.json(x(schema), options)
     const send = () => codec.encode({ x: value })
     const warnings = warningsOf(send, send)
     assert.lengthOf(warnings, 1)
     assert.include(warnings[0], words)
-    assert.throws(() => Codec.json(x(schema), { ...options, strict: true }), words)
   })
 
   it("Codec.json evaluates a suspended schema only on first use", () => {

@@ -107,9 +107,13 @@ describe("a protobufjs type", () => {
     [{ counts: new Map([[1, 1]]) }, "counts: expected a plain object"]
   ])("a protobufjs codec refuses to encode %o", (value, words) => assert.include(whyNotEncoded(codec, value), words))
 
-  it("a protobufjs codec warns of an unknown key, and refuses it if strict", () => {
+  it("a protobufjs codec warns of an unknown key, and refuses a misspelt one", () => {
     assert.include(warningsOf(() => codec.encode({ n: 1, note: "a" }))[0], "M has no field note")
-    assert.include(whyNotEncoded(Codec.protobufNative(type, { strict: true }), { note: "a" }), "M has no field note")
+    const payment = protobufjs.parse(`syntax = "proto3"; message P { int32 amount = 1; }`).root.lookupType("P")
+    assert.include(
+      whyNotEncoded(Codec.protobufNative(payment), { ammount: 500 }),
+      "P has no field ammount; write amount"
+    )
   })
 
   it("a protobufjs codec accepts a bigint", () => {

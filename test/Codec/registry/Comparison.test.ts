@@ -15,7 +15,6 @@ import {
   TopicSchema,
   Transport
 } from "../../../src/index.ts"
-import { warnOfOutboxCodec } from "../../../src/Producer/topicDefinition.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import { commandsOf } from "../../support/consuming.ts"
 import { logs } from "../../support/logs.ts"
@@ -65,10 +64,10 @@ describe("a failed read of the topic's schema", () => {
     )
   }
 
-  for (const options of [{ strict: true }, {}, { register: false }]) {
+  for (const options of [{}, { register: false }]) {
     test(`a token that fails once stops a codec with a time and ${JSON.stringify(options)}`, function*(broker) {
       yield* register(jsr310.schema)
-      const error = yield* Effect.flip(withBadToken(broker, write(name, avro(Schema.Date, options)({}))))
+      const error = yield* Effect.flip(withBadToken(broker, write(name, avro(Schema.Date, options)())))
       assert.strictEqual(error.reason._tag, "AuthenticationError")
       assert.lengthOf(yield* TopicSchema.versions(name), 1)
     })
@@ -79,30 +78,22 @@ describe("a failed read of the topic's schema", () => {
     yield* withBadToken(
       broker,
       Effect.gen(function*() {
-        const producer = yield* Producer.makeMulti({ codec: avro(Schema.Date)({}), batching: false })
+        const producer = yield* Producer.makeMulti({ codec: avro(Schema.Date)(), batching: false })
         const error = yield* Effect.flip(producer.send(name, { x: new Date(1) }))
         assert.strictEqual(error.reason._tag, "AuthenticationError")
       })
     )
   })
 
-  test("a token that fails once draws a warning for a codec without times, and for an outbox", function*(broker) {
-    yield* register(price.schema)
-    const warning = /can't compare its codec with it: the token supplier failed/
-    assert.match(yield* withBadToken(broker, warningsOfWriting(name, avro(Schema.String)({}))), warning)
-    const log = logs()
-    yield* log.within(withBadToken(broker, warnOfOutboxCodec(name, avro(Schema.Date)({ strict: true }))))
-    assert.match(log.lines.join(), warning)
-  })
-
   const timedJson = Codec.json(Schema.Struct({ x: date }), { javaForms: true })
-  const lenient: Record<string, Codec.Codec<any>> = {
-    "Avro without times": avro(Schema.String)({}),
-    "a pair whose only times are in JSON": Codec.keyValue(avro(Schema.String)({}), timedJson),
+  const codecs: Record<string, Codec.Codec<any>> = {
+    "Avro with times": avro(Schema.Date)(),
+    "Avro without times": avro(Schema.String)(),
+    "a pair whose only times are in JSON": Codec.keyValue(avro(Schema.String)(), timedJson),
     "JSON with times": timedJson,
     Protobuf: Codec.protobufNative(messageOf("shop", "Order", "int64 n = 1;"))
   }
-  for (const [title, codec] of Object.entries(lenient)) {
+  for (const [title, codec] of Object.entries(codecs)) {
     test(`${title} starts and warns, and its PRODUCER repairs a lost ledger`, function*(broker) {
       broker.on("GET_SCHEMA", "always", TestBroker.replyError("UnknownError", "No such ledger"), {
         where: () => commandsOf(broker, "PRODUCER").length === 0
@@ -111,46 +102,47 @@ describe("a failed read of the topic's schema", () => {
     })
   }
 
-  for (const [title, codec] of Object.entries({ ...lenient, text: Codec.string })) {
-    test(`${title} starts and warns after errors that aren't retryable`, function*(broker) {
-      broker.on("GET_SCHEMA", "always", TestBroker.replyError("AuthenticationError"))
-      assert.include(yield* warningsOfWriting(name, codec), "can't compare its codec")
+  const all: typeof codecs = { ...codecs, text: Codec.string, "JSON without a schema": Codec.withoutSchema(timedJson) }
+  for (const [title, codec] of Object.entries(all)) {
+    test(`${title} fails at the operation timeout if no read is answered`, function*(broker) {
+      broker.on("GET_SCHEMA", "always", TestBroker.drop)
+      assert.strictEqual((yield* Effect.flip(logs().within(inTime(write(name, codec))))).reason._tag, "TimeoutError")
+      assert.closeTo(yield* Clock.currentTimeMillis, 30_000, 5000)
     })
   }
 
-  test("JSON without a schema warns", function*(broker) {
-    broker.on("GET_SCHEMA", "always", TestBroker.replyError("UnknownError"))
-    const log = logs()
-    const producer = yield* log.within(produce(name, Codec.withoutSchema(timedJson)))
-    yield* producer.send({ x: null })
-    assert.include(log.lines.join(), "can't compare its codec")
-  })
-
-  test("a failed search among earlier versions draws a warning", function*(broker) {
-    yield* register(price.schema, recordOf({ a: "int" }), recordOf({ b: "int" }))
-    broker.on("GET_SCHEMA", 5, TestBroker.replyError("UnknownError"))
-    assert.include(yield* warningsOfWriting(name, avro(Schema.String)({})), "can't compare its codec")
-  })
+  for (
+    const [title, fault] of Object.entries({
+      failed: TestBroker.replyError("UnknownError"),
+      unanswered: TestBroker.drop
+    })
+  ) {
+    test(`a search among earlier versions is repeated if it is ${title}`, function*(broker) {
+      yield* register(price.schema, recordOf({ a: "int" }), recordOf({ b: "int" }))
+      broker.on("GET_SCHEMA", 3, fault)
+      assert.include((yield* Effect.flip(logs().within(inTime(write(name, avro(Schema.String)()))))).message, "scale 2")
+    })
+  }
 
   test("a codec without times still adopts the JSR-310 setting if a second read succeeds", function*(broker) {
     yield* register(jsr310.schema)
     broker.on("GET_SCHEMA", 1, TestBroker.replyError("UnknownError"))
-    assert.include(yield* warningsOfWriting(name, avro(Schema.Int)({})), "can't compare its codec")
+    yield* inTime(warningsOfWriting(name, avro(Schema.Int)()))
     assert.strictEqual((yield* TopicSchema.versions(name))[1].schema.properties.__jsr310ConversionEnabled, "true")
   })
 
-  test("a strict codec doesn't start without the check of the header", function*(broker) {
+  test("a codec doesn't start without the check of the header", function*(broker) {
     broker.on("GET_SCHEMA", "always", TestBroker.replyError("AuthenticationError"), {
       where: () => commandsOf(broker, "PRODUCER").length > 0
     })
-    const error = yield* Effect.flip(write(name, avro(Schema.String)({ strict: true })))
+    const error = yield* Effect.flip(write(name, avro(Schema.String)()))
     assert.strictEqual(error.reason._tag, "AuthenticationError")
   })
 
   test("is not reported as the refusal that an equivalent version would have overcome", function*(broker) {
     const codec = Codec.avro(Schema.Struct({ n: Int32 }))
     broker.on("PRODUCER", 1, TestBroker.replyError("IncompatibleSchema"))
-    broker.on("GET_SCHEMA", 1, TestBroker.replyError("AuthenticationError"))
+    broker.on("GET_SCHEMA", 2, TestBroker.replyError("AuthenticationError"))
     assert.strictEqual((yield* Effect.flip(write(name, codec))).reason._tag, "AuthenticationError")
   })
 
@@ -194,7 +186,7 @@ describe("a start whose codec equals the latest of 20 versions, which has added 
   const { schemaInfo } = codecOf(Schema.String)
   const cases = [
     ["by default", 0, Schema.String, {}],
-    ["with strict", 0, Schema.Date, { strict: true }],
+    ["with a time", 0, Schema.Date, {}],
     ["on 8 partitions", 8, Schema.String, {}],
     ["with register: false on 8 partitions", 8, Schema.String, {
       register: false,
@@ -212,15 +204,15 @@ describe("a start whose codec equals the latest of 20 versions, which has added 
     })
   }
 
-  test("still refuses a value that doesn't fit the Java class of a far earlier version", function*() {
-    const codec = avro(Schema.String)({ strict: true })
-    const others = Array.from({ length: 18 }, (_, i) => recordOf({ [`flag${i}`]: "boolean" }))
+  test("still refuses a value that doesn't fit the Java class of the fifth latest version", function*() {
+    const codec = avro(Schema.String)()
+    const others = Array.from({ length: 3 }, (_, i) => recordOf({ [`flag${i}`]: "boolean" }))
     yield* register(uuid.schema, ...others, codec.schemaInfo!)
     assert.include((yield* Effect.flip(write(name, codec, { x: "order-1" }))).message, "the topic's UUID")
   })
 
   test("shares no read with a reconnect, at which the topic may have other versions", function*(broker) {
-    const codec = avro(Schema.String)({})
+    const codec = avro(Schema.String)()
     yield* register(codec.schemaInfo!)
     const producer = yield* Producer.make({ topic: { name, codec }, batching: false })
     broker.clearLog()
@@ -233,9 +225,9 @@ describe("a start whose codec equals the latest of 20 versions, which has added 
 describe("the cost of a comparison", () => {
   test("a start that has read down to the first version reads no further", function*(broker) {
     yield* register(...Array.from({ length: 10 }, (_, i) => recordOf({ [`flag${i}`]: "boolean" }, true)))
-    yield* produce(name, avro(Schema.Date)({}))
-    // The latest two, the search among all ten, and the check of the new version's header.
-    assert.lengthOf(commandsOf(broker, "GET_SCHEMA"), 2 + 10 + 1)
+    yield* produce(name, avro(Schema.Date)())
+    // The search among all ten, and the check of the new version's header.
+    assert.lengthOf(commandsOf(broker, "GET_SCHEMA"), 10 + 1)
   })
 
   /** How often the comparison looks at a version. Each look may walk all fields. */
@@ -287,7 +279,7 @@ describe("the unit of a time that the latest version lacks", () => {
     ["a Date of an earlier version keeps milliseconds", [recordOf({ at: millis, paidAt: millis }), recordOf({ at: millis })], payment(Schema.Date), "millis millis"],
     ["an annotation stays", [java], payment(Schema.Date.annotate({ avro: micros })), "millis micros"],
     ["a definition stays", [java], payment(Schema.Date, { definition: definitionText(both) }), "millis micros"],
-    ["jsr310: false stays", [java], payment(Schema.Date, { jsr310: false }), "micros micros"],
+    ["jsr310: false stays", [java, payment(Schema.Date, { jsr310: false }).schemaInfo!], payment(Schema.Date, { jsr310: false }), "micros micros"],
     ["a DateFromMillis stays a plain number", [java], payment(Schema.DateFromMillis), "millis"],
     ["a finer type stays", [java], payment(Schema.BigInt.annotate({ avro: micros })), "millis micros"]
   ]

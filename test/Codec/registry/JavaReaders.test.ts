@@ -1,19 +1,25 @@
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Fiber, Layer, Schema, type Scope } from "effect"
-import { TestClock } from "effect/testing"
-import { ClaimCheck, ClaimCheckStore, Codec, Producer, type PulsarClient, TopicSchema } from "../../../src/index.ts"
-import { warnOfOutboxCodec } from "../../../src/Producer/topicDefinition.ts"
+import { Effect, Layer, Schema, type Scope } from "effect"
+import { z } from "zod"
+import {
+  ClaimCheck,
+  ClaimCheckStore,
+  Codec,
+  Producer,
+  PulsarAdmin,
+  type PulsarClient,
+  TopicSchema
+} from "../../../src/index.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import { commandsOf } from "../../support/consuming.ts"
 import { logs } from "../../support/logs.ts"
-import { Int32 } from "../golden.ts"
-import { write } from "../topics.ts"
+import { Int32, writerOf } from "../golden.ts"
+import { read, storeVersions, write } from "../topics.ts"
 import {
   avro,
   cents,
   checkWriting,
   defined,
-  inline,
   inPair,
   instant,
   jsr310,
@@ -31,7 +37,12 @@ import {
 
 const name = "persistent://public/default/t"
 
-type Services = PulsarClient.PulsarClient | ClaimCheckStore.ClaimCheckStore | TestBroker.TestBroker | Scope.Scope
+type Services =
+  | PulsarAdmin.PulsarAdmin
+  | PulsarClient.PulsarClient
+  | ClaimCheckStore.ClaimCheckStore
+  | TestBroker.TestBroker
+  | Scope.Scope
 
 const test = (
   title: string,
@@ -48,6 +59,11 @@ const latestSetting = Effect.map(
   TopicSchema.versions(name),
   (all) => all.at(-1)!.schema.properties.__jsr310ConversionEnabled
 )
+/** Stores a version past the producer's judgement, as an earlier release has done. */
+const store = ({ schemaInfo }: Codec.Codec<any>) =>
+  TestBroker.TestBroker.useSync((broker) => storeVersions(broker, name, [schemaInfo!]))
+const whyRefused = (...args: Parameters<typeof write<any>>) =>
+  Effect.map(Effect.flip(write(...args)), (it) => it.message)
 const [asText, asCents] = [avro(Schema.String), avro(Schema.String, defined(cents))]
 
 describe("a producer on a Java service's topic", () => {
@@ -63,65 +79,114 @@ describe("a producer on a Java service's topic", () => {
     "a claim check": ClaimCheck.wrap
   }
   for (const [title, wrap] of Object.entries(wrappers)) {
-    test(`with ${title}, a strict codec is refused`, price, function*() {
-      assert.include((yield* Effect.flip(write(name, wrap(asText({ strict: true }))))).message, "scale 2")
+    test(`with ${title}, a codec that Java would misread is refused`, price, function*() {
+      assert.include((yield* Effect.flip(write(name, wrap(asText())))).message, "scale 2")
     })
 
     test(`with ${title}, a new version has the topic's JSR-310 setting`, jsr310, function*() {
-      yield* write(name, wrap(avro(Schema.Int)({})), { x: 1 })
+      yield* write(name, wrap(avro(Schema.Int)()), { x: 1 })
       assert.strictEqual(yield* latestSetting, "true")
     })
   }
 
-  test("makeMulti warns only of the topic that differs", price, function*() {
-    const log = logs()
-    const producer = yield* log.within(Producer.makeMulti({ codec: asText({}), batching: false }))
-    for (const topic of ["other", name]) yield* log.within(producer.send(topic, { x: "1" }))
-    assert.match(log.lines.join("\n"), /^Warn: \S+\/t: x: the topic has a decimal.*$/)
+  test("makeMulti fails only the sends to the topic that differs", price, function*() {
+    const producer = yield* Producer.makeMulti({ codec: asText(), batching: false })
+    assert.include((yield* Effect.flip(producer.send(name, { x: "1" }))).message, "x: the topic has a decimal")
+    yield* producer.send("other", { x: "1" })
   })
 
-  test("an outbox, which can't adopt the JSR-310 setting, is warned", jsr310, function*() {
-    const log = logs()
-    for (const options of [{}, { jsr310: true }]) {
-      yield* log.within(warnOfOutboxCodec(name, avro(Schema.Int, options)({})))
-    }
-    assert.match(log.lines.join("\n"), /^Warn: .*the outbox.*set jsr310: true$/)
-  })
-
-  test("a strict codec checks the values of a record of only small numbers", short, function*() {
-    const codec = Codec.avro(Schema.Struct({ x: Int32 }), { strict: true })
-    assert.include((yield* Effect.flip(write(name, codec, { x: 70_000 }))).message, "the topic's short")
+  test("the values of a record of only small numbers are checked, unless it names a wider class", short, function*() {
+    assert.include(yield* whyRefused(name, Codec.avro(Schema.Struct({ x: Int32 })), { x: 70_000 }), "the topic's short")
+    const x = Schema.Int.annotate({ avro: { type: "int", "java-class": "java.lang.Integer" } })
+    assert.lengthOf(yield* write(name, Codec.avro(Schema.Struct({ x })), { x: 70_000 }), 1)
   })
 
   test("a generated writer checks values too", uuid, function*() {
     const values = Array.from({ length: 2000 }, () => ({ x: "1-1-1-1-1" }))
-    assert.include(yield* warningsOfWriting(name, asText({}), ...values, { x: "1" }), "the topic's UUID")
+    assert.include(yield* whyRefused(name, asText(), ...values, { x: "1" }), "the topic's UUID")
   })
 
+  const narrow = Codec.protobufNative(messageOf("shop", "M", "int32 n = 1;"))
+  test(
+    "after one admin.schemas.create, old and new producers open",
+    { kind: "", schema: narrow.schemaInfo! },
+    function*() {
+      const wide = Codec.protobufNative(messageOf("shop", "M", "int64 n = 1;"))
+      assert.match(yield* whyRefused(name, wide), /range of int32.*admin\.schemas\.create$/)
+      yield* (yield* PulsarAdmin.PulsarAdmin).schemas.create(name, wide.schemaInfo!)
+      for (const codec of [wide, narrow]) yield* warningsOfWriting(name, codec, { n: 1 })
+      const swapped = Codec.protobufNative(messageOf("shop", "M", "int64 n = 2;"))
+      assert.include(yield* whyRefused(name, swapped), "the topic has the number 1")
+    }
+  )
+
+  const counted = (unit: string) => avro(Schema.DateFromMillis, defined({ type: "long", logicalType: unit }))()
+  test("the advice for unconverted times keeps the stored ones", {
+    kind: "",
+    schema: counted("timestamp-micros").schemaInfo!
+  }, function*() {
+    const [stored, advised, value] = [counted("timestamp-micros"), counted("timestamp-millis"), { x: new Date(1e12) }]
+    yield* write(name, under(stored.schemaInfo!), (yield* advised.encode(value))!)
+    assert.include(yield* whyRefused(name, stored), "timestamp-millis, after you have registered that")
+    yield* (yield* PulsarAdmin.PulsarAdmin).schemas.create(name, advised.schemaInfo!)
+    yield* warningsOfWriting(name, advised, value)
+    assert.deepStrictEqual(yield* logs().within(read(name, stored, 2)), [value, value])
+  })
+
+  const schemaless: Record<string, Codec.Codec<any>> = {
+    JSON: Codec.standard(z.object({ a: z.number(), b: z.number() })),
+    Avro: Codec.withoutSchema(asCents()),
+    text: Codec.withoutSchema(Codec.string),
+    Protobuf: Codec.withoutSchema(narrow)
+  }
+  for (const [format, codec] of Object.entries(schemaless)) {
+    test(`${format} without a schema is refused on an Avro topic, and not on a topic without one`, price, function*() {
+      assert.include(yield* whyRefused(name, codec), `sends ${format} without a schema, and the topic has AVRO`)
+      assert.strictEqual(yield* warningsOfWriting("other", codec), "")
+    })
+  }
+
+  const total = { type: "record", name: "Order", fields: [{ name: "total", type: "long" }] }
+  test(
+    "encoded JSON needs an object with the required fields",
+    { kind: "", schema: writerOf(total, "JSON") },
+    function*() {
+      const codec = Codec.encodedAs("topic")
+      const refusals = {
+        "{\"totl\":5}": "total: this field needs a value",
+        "{\"total\":null}": "needs a value",
+        "[5]": "expected an object",
+        "{\"total\":19.99}": "the definition's long"
+      }
+      for (const [json, words] of Object.entries(refusals)) {
+        assert.include(
+          yield* whyRefused(name, codec, Buffer.from(json)),
+          words
+        )
+      }
+      assert.lengthOf(yield* write(name, codec, Buffer.from(`{"total":5,"note":1}`)), 1)
+    }
+  )
+
   test("a corrected codec is not refused for the wrong version that it left", price, function*() {
-    yield* warningsOfWriting(name, asText({}))
-    assert.match(yield* checkWriting(name, asCents({})), /^warning x: .*an earlier one agrees/)
-    yield* warningsOfWriting(name, asCents({ strict: true }))
-    assert.strictEqual(yield* warningsOfWriting(name, asCents({ strict: true })), "")
+    yield* store(asText())
+    assert.match(yield* checkWriting(name, asCents()), /^warning x: .*an earlier one agrees/)
+    yield* warningsOfWriting(name, asCents())
+    assert.strictEqual(yield* warningsOfWriting(name, asCents()), "")
   })
 
   test("a stored version with the wrong JSR-310 setting is reported, and the advice helps", jsr310, function*() {
-    const codec = avro(Schema.Date, defined(millis))({})
-    yield* warningsOfWriting(name, under(codec.schemaInfo!))
+    const codec = avro(Schema.Date, defined(millis))()
+    yield* store(codec)
     assert.include(yield* warningsOfWriting(name, codec), "set jsr310: true, and give the record another name")
-    const renamed = avro(Schema.Date, { ...defined(millis, "Renamed"), jsr310: true })({ strict: true })
+    const renamed = avro(Schema.Date, { ...defined(millis, "Renamed"), jsr310: true })()
     assert.deepStrictEqual([yield* warningsOfWriting(name, renamed), yield* latestSetting], ["", "true"])
   })
 
-  test("register: false alone refuses no difference but a time's unit", inPair(price), function*() {
-    const pair = (strict?: true) =>
-      Codec.keyValue(
-        Codec.string,
-        Codec.avro(defined(cents, "Price").definition, { register: false, strict }),
-        { encoding: "separated" }
-      )
-    assert.include(yield* warningsOfWriting(name, pair()), `the topic has encoding: "inline"`)
-    assert.include((yield* Effect.flip(write(name, pair(true)))).message, `the topic has encoding: "inline"`)
+  test("a pair with register: false and another encoding is refused", inPair(price), function*() {
+    const value = Codec.avro(defined(cents, "Price").definition, { register: false })
+    const pair = Codec.keyValue(Codec.string, value, { encoding: "separated" })
+    assert.include(yield* whyRefused(name, pair), `the topic has encoding: "inline"`)
   })
 
   const timed = (logicalType: string) =>
@@ -133,8 +198,8 @@ describe("a producer on a Java service's topic", () => {
   const local = timed("local-timestamp-millis")
   const ownPair = { kind: "", schema: Codec.keyValue(keyOf(), local).schemaInfo! }
 
-  test("a key with register: false doesn't refuse the times of a JSON value", ownPair, function*() {
-    yield* warningsOfWriting(name, Codec.keyValue(keyOf(), timed("timestamp-micros")))
+  test("a pair that equals an earlier version is only warned of the times of its JSON value", ownPair, function*() {
+    yield* store(Codec.keyValue(keyOf(), timed("timestamp-micros")))
     assert.include(yield* warningsOfWriting(name, Codec.keyValue(keyOf(false), local)), "Java has other JSON")
   })
 
@@ -143,8 +208,8 @@ describe("a producer on a Java service's topic", () => {
     for (let i = 0; i < 30; i++) yield* write(name, Codec.avro(defined(cents, `Version${i}`).definition))
     broker.clearLog()
     yield* write(name, Codec.avro(Schema.Struct({ y: Schema.NullOr(Schema.String) })))
-    // It reads the latest two first, and at last its own version for the header.
-    assert.lengthOf(commandsOf(broker, "GET_SCHEMA"), 2 + 20 + 1)
+    // At last it reads its own version for the header.
+    assert.lengthOf(commandsOf(broker, "GET_SCHEMA"), 20 + 1)
   })
 
   const wrongVersions = [
@@ -154,44 +219,19 @@ describe("a producer on a Java service's topic", () => {
   ] as const
   for (const [finding, owner, field, type] of wrongVersions) {
     test(`another producer's wrong version doesn't hide ${finding}`, owner, function*() {
-      yield* warningsOfWriting(name, under(Codec.avro(defined(type).definition).schemaInfo!))
+      yield* store(Codec.avro(defined(type).definition))
       for (const options of [{ register: false }, defined(type, "Next")]) {
-        const codec = avro(field, options)({ strict: true })
+        const codec = avro(field, options)()
         assert.include(yield* checkWriting(name, codec), finding)
         assert.include(yield* warningsOfWriting(name, codec), finding)
       }
     })
   }
 
-  const numbered = Codec.keyValue(Codec.string, Codec.int32)
-
-  test("a producer that only compares warns if the broker fails to give the schema", inline, function*() {
-    const broker = yield* TestBroker.TestBroker
-    broker.on("GET_SCHEMA", "always", TestBroker.replyError("UnknownError"))
-    assert.include(yield* warningsOfWriting(name, numbered), "can't compare")
-  })
-
-  test("a producer that only compares doesn't wait long for the schema", inline, function*() {
-    const broker = yield* TestBroker.TestBroker
-    broker.clearLog()
-    broker.on("GET_SCHEMA", "always", TestBroker.delay("1 hour"))
-    const writing = yield* Effect.forkChild(warningsOfWriting(name, numbered))
-    yield* broker.received("GET_SCHEMA")
-    yield* TestClock.adjust("5 seconds")
-    assert.include(yield* Fiber.join(writing), "can't compare")
-  })
-
-  test("an unreadable earlier version doesn't stop an Avro producer", price, function*() {
-    const broker = yield* TestBroker.TestBroker
-    yield* write(name, asCents({}))
-    broker.on("GET_SCHEMA", 2, TestBroker.replyError("UnknownError"))
-    assert.include(yield* warningsOfWriting(name, asText({})), "scale 2")
-  })
-
   test("a producer that may not read schemas still sends", price, function*() {
     const broker = yield* TestBroker.TestBroker
     broker.on("GET_SCHEMA", "always", TestBroker.replyError("AuthorizationError"))
-    assert.lengthOf(yield* write(name, asCents({ strict: true }), { x: "1" }), 1)
+    assert.lengthOf(yield* write(name, asCents(), { x: "1" }), 1)
   })
 })
 

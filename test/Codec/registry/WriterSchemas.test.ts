@@ -26,9 +26,10 @@ const test = (
         Effect.provideService(body(broker), PulsarClient.PulsarClient, client))
   )
 
-const countOf = (broker: TestBroker.TestBroker, type: string) => broker.commands.filter((it) => it.type === type).length
-/** The questions of consumers. An Avro producer asks once too, for the header of its version. */
-const questions = (broker: TestBroker.TestBroker) => countOf(broker, "GET_SCHEMA") - countOf(broker, "PRODUCER")
+/** The questions since the first consumer has come. Producers ask too, before that. */
+const questions = ({ commands }: TestBroker.TestBroker) =>
+  commands.slice(commands.findIndex(({ type }) => type === "SUBSCRIBE")).filter(({ type }) => type === "GET_SCHEMA")
+    .length
 
 /** Lets time pass until the effect is done. */
 const inTime = <A, E, R>(effect: Effect.Effect<A, E, R>) =>
@@ -71,6 +72,7 @@ describe("the writer's schema", () => {
     "waiting for a schema blocks no other topic, and is logged",
     Effect.fnUntraced(function*(broker) {
       yield* write("slow", v1, { n: 1 })
+      broker.clearLog()
       const relent = broker.on("GET_SCHEMA", "always", TestBroker.replyError("TooManyRequests"), {
         where: ({ command }) => command.getSchema!.topic.endsWith("slow")
       })
@@ -78,7 +80,7 @@ describe("the writer's schema", () => {
       const consumer = yield* log.within(
         subscribe("", v1, { topic: [Topic.make("slow", { codec: v1 }), Topic.make("fast", { codec: v1 })] })
       )
-      yield* broker.received("GET_SCHEMA", { count: 2 })
+      yield* broker.received("GET_SCHEMA")
       yield* write("fast", v1, { n: 2 })
       assert.deepStrictEqual((yield* consumer.receive).value, { n: 2 })
       assert.include(log.lines[0], "slow: messages wait for schema version 0")
@@ -91,9 +93,10 @@ describe("the writer's schema", () => {
     "a seek drops the messages that wait for their schema, and later ones arrive",
     Effect.fnUntraced(function*(broker) {
       yield* write("t", v1, { n: 1 })
+      broker.clearLog()
       broker.on("GET_SCHEMA", 1, TestBroker.delay("5 seconds"))
       const consumer = yield* subscribe("t", v1)
-      yield* broker.received("GET_SCHEMA", { count: 2 })
+      yield* broker.received("GET_SCHEMA")
       yield* inTime(consumer.seek("latest"))
       yield* write("t", v2, { n: 2 })
       assert.deepStrictEqual((yield* inTime(consumer.receive)).value, { n: 2 })

@@ -6,7 +6,7 @@ import { assert } from "@effect/vitest"
 import { BigDecimal, Effect, Schema } from "effect"
 import protobufjs from "protobufjs"
 import { z } from "zod"
-import { Codec, Topic, TopicSchema } from "../../../src/index.ts"
+import { Codec, Producer, Topic, TopicSchema } from "../../../src/index.ts"
 import { EventSchema } from "../../fixtures/schemas/event_pb.js"
 import { logs } from "../../support/logs.ts"
 import { caseOf, Int32, writerOf } from "../golden.ts"
@@ -22,15 +22,15 @@ export interface Owner {
   readonly reader?: string
 }
 
-export type Make = (options: { readonly strict?: boolean }) => Codec.Codec<any>
+export type Make = () => Codec.Codec<any>
 
 /**
- * - `schema`: the producer warns, `strict` refuses it, and the check has an error.
- * - `lenient`: the same for a codec that has no `strict`.
+ * - `schema`: the producer is refused until its schema is registered, and the check has an error.
+ * - `fixed`: the same for a difference that a broker stores no version for.
  * - `doubtful`: the producer and the check warn.
- * - `value`: the send warns, and `strict` refuses it.
+ * - `value`: the send is refused.
  */
-type Level = "schema" | "lenient" | "doubtful" | "value"
+type Level = "schema" | "fixed" | "doubtful" | "value"
 
 export type Row = readonly [
   title: string,
@@ -88,6 +88,11 @@ const amount = withX("avro:Amount", { type: "string", "java-class": "java.math.B
 const huge = withX("avro:Huge", { type: "string", "java-class": "java.math.BigInteger" })
 const text = withX("avro:Text", "string")
 export const short = narrow("Small", "Short")
+const shortAndInstant = ofClass(
+  "jsr310:SmallMoment",
+  { name: "x", type: { type: "int", "java-class": "java.lang.Short" } },
+  optional("y", millis)
+)
 const jsonInstant = withX("json:Moment", time("timestamp-micros"))
 const jsonLong = withX("json:Counter", "long")
 const latin1 = { kind: "latin1", schema: { ...Codec.string.schemaInfo!, properties: { __charset: "ISO-8859-1" } } }
@@ -99,22 +104,20 @@ const event = ofCodec("native-event", Codec.protobufNative(EventSchema))
 const classicEvent = ofCodec("protobuf-event", Codec.protobuf(EventSchema))
 
 type Field = Schema.Codec<any, any>
-export const avro = (x: Field, options: Codec.AvroOptions = {}): Make => (more) =>
-  Codec.avro(Schema.Struct({ x: Schema.NullOr(x) }), { ...options, ...more })
-const json = (x: Field, options: Codec.JsonOptions): Make => (more) =>
-  Codec.json(Schema.Struct({ x: Schema.NullOr(x) }), { ...options, ...more })
-const int: Make = (options) => Codec.avro(Schema.Struct({ x: Int32, y: Schema.optionalKey(Schema.String) }), options)
-const dates: Make = (options) =>
-  Codec.avro(Schema.Struct({ x: Schema.NullOr(Schema.Date), y: Schema.NullOr(Schema.Date) }), options)
-const pair = (make: Make, options?: Codec.KeyValueOptions): Make => (more) =>
-  Codec.keyValue(Codec.string, make(more), options)
+export const avro = (x: Field, options: Codec.AvroOptions = {}): Make => () =>
+  Codec.avro(Schema.Struct({ x: Schema.NullOr(x) }), options)
+const json = (x: Field, options: Codec.JsonOptions): Make => () =>
+  Codec.json(Schema.Struct({ x: Schema.NullOr(x) }), options)
+const int: Make = () => Codec.avro(Schema.Struct({ x: Int32, y: Schema.optionalKey(Schema.String) }))
+const intAndDate: Make = () => Codec.avro(Schema.Struct({ x: Int32, y: Schema.NullOr(Schema.Date) }))
+const dates: Make = () => Codec.avro(Schema.Struct({ x: Schema.NullOr(Schema.Date), y: Schema.NullOr(Schema.Date) }))
+const pair = (make: Make, options?: Codec.KeyValueOptions): Make => () => Codec.keyValue(Codec.string, make(), options)
 export const messageOf = (space: string, name: string, body: string, syntax = "proto3") =>
   protobufjs.parse(`syntax = "${syntax}"; package ${space}; message ${name} { ${body} }`).root.lookupType(name)
-const native = (body: string): Make => (options) => Codec.protobufNative(messageOf("shop", "Order", body), options)
-const classic = (body: string): Make => (options) => Codec.protobuf(messageOf("shop", "All", body), options)
-const ofEvent =
-  (syntax: string, body: string, format: "protobuf" | "protobufNative" = "protobufNative"): Make => (options) =>
-    Codec[format](messageOf("audit.log", "Event", body, syntax), options)
+const native = (body: string): Make => () => Codec.protobufNative(messageOf("shop", "Order", body))
+const classic = (body: string): Make => () => Codec.protobuf(messageOf("shop", "All", body))
+const ofEvent = (syntax: string, body: string, format: "protobuf" | "protobufNative" = "protobufNative"): Make => () =>
+  Codec[format](messageOf("audit.log", "Event", body, syntax))
 
 const x = (value: unknown, inJava = String(value)) => [{ x: value }, `x=${inJava}`] as const
 const keyed = ([value, inJava]: Row[3]) => [{ key: "k", value }, `k ${inJava}`] as const
@@ -138,7 +141,7 @@ export const rows: ReadonlyArray<Row> = [
   ["a decimal of a higher precision", price, avro(Schema.String, defined(decimal(20, 2))), x("123456789012345.99")],
   ["plain bytes for a decimal", price, avro(Schema.Uint8Array), x(Uint8Array.of(7, 207), "19.99")],
   ["encoded bytes of another scale", price, () => Codec.encoded(Codec.avro(defined(decimal(10, 0)).definition)),
-    [Uint8Array.of(2, 2, 5), "x=5.00"], "scale 0", "lenient"],
+    [Uint8Array.of(2, 2, 5), "x=5.00"], "scale 0"],
 
   ["text for a decimal that the latest version lacks", behind(1, price), avro(Schema.BigDecimal), money, "x: the topic has a decimal"],
   ["text for a decimal that three versions lack", behind(3, price), avro(Schema.BigDecimal), money, "x: the topic has a decimal"],
@@ -157,7 +160,7 @@ export const rows: ReadonlyArray<Row> = [
   ["Dates of two versions for JSR-310", gainsTime({ ...jsr310, later: [onlyY] }), dates, twoDates],
   ["a DateFromMillis for JSR-310", jsr310, avro(Schema.DateFromMillis), date],
   ["an Int for JSR-310", jsr310, avro(Schema.Int), x(Date.parse(iso), iso)],
-  ["a plain definition for JSR-310", jsr310, (options) => Codec.avro(defined(millis).definition, options), date],
+  ["a plain definition for JSR-310", jsr310, () => Codec.avro(defined(millis).definition), date],
   ["jsr310: false for JSR-310", jsr310, avro(Schema.DateFromMillis, { jsr310: false }), date, "x: the topic has jsr310: true"],
   ["jsr310: false with Java's own definition", jsr310, avro(Schema.Date, { ...defined(millis, "Moment"), jsr310: false }), date],
   ["jsr310: true for microseconds", instant, avro(Schema.Date, { ...defined(time("timestamp-micros")), jsr310: true }), date],
@@ -171,6 +174,10 @@ export const rows: ReadonlyArray<Row> = [
   ["a number beyond a short", short, int, x(32_768), "x: a value doesn't fit the topic's short", "value"],
   ["a number beyond a byte", narrow("Tiny", "Byte"), int, x(128), "the topic's byte", "value"],
   ["a number beyond a char", narrow("Letter", "Character"), int, x(0x1f600, "😀"), "the topic's char", "value"],
+  ["a number beyond a short beside an Instant", shortAndInstant, intAndDate, [{ x: 40_000, y: new Date(iso) }, `x=40000 y=${iso}`], "the topic's short", "value"],
+  ["JSON: a number beyond a short", { ...short, kind: "json:Small", schema: { ...short.schema, type: "JSON" } },
+    () => Codec.json(Schema.Struct({ x: Int32 })), x(40_000), "x: a value doesn't fit the topic's short", "value"],
+  ["other digits for a UUID", uuid, avro(Schema.String), x("123e4567-e89b-12d3-a456-42661417400z"), "the topic's UUID", "value"],
   ["a UUID as a string", uuid, avro(Schema.String), x("123e4567-e89b-12d3-a456-426614174000")],
   ["other text for a UUID", uuid, avro(Schema.String), x("order-1"), "the topic's UUID", "value"],
   ["other text for a UUID by the topic's definition", uuid, avro(Schema.String, { register: false }), x(""), "the topic's UUID", "value"],
@@ -198,12 +205,12 @@ export const rows: ReadonlyArray<Row> = [
   ["JSON: text for a decimal", withX("json:Price", cents), json(Schema.BigDecimal, {}), money],
   ["JSON: a decimal of another scale", withX("json:Price", cents), json(Schema.BigDecimal, { ...defined(decimal(10, 4)), ...javaForms }), money],
 
-  ["text in another charset", latin1, () => Codec.string, ["ü", "ü"], "the topic has text in ISO-8859-1", "lenient"],
-  ["a pair with text in another charset", inPair(latin1), pair(() => Codec.string), keyed(["ü", "ü"]), "value: the topic has text in", "lenient"],
+  ["text in another charset", latin1, () => Codec.string, ["ü", "ü"], "the topic has text in ISO-8859-1", "fixed"],
+  ["a pair with text in another charset", inPair(latin1), pair(() => Codec.string), keyed(["ü", "ü"]), "value: the topic has text in", "fixed"],
   ["an inline pair", inline, pair(() => Codec.int32), five],
-  ["an inline pair for a separated one", separated, pair(() => Codec.int32), five, `the topic has encoding: "separated"`, "lenient"],
+  ["an inline pair for a separated one", separated, pair(() => Codec.int32), five, `the topic has encoding: "separated"`, "fixed"],
   ["a separated pair for an inline one", inPair(text), pair(avro(Schema.String), { encoding: "separated" }), keyed(x("a")), `has encoding: "inline"`],
-  ["a pair of other primitive types", inline, pair(() => Codec.float), five, "value: the topic has INT32, the codec has FLOAT", "lenient"],
+  ["a pair of other primitive types", inline, pair(() => Codec.float), five, "value: the topic has INT32, the codec has FLOAT", "fixed"],
   ["a pair with plain bytes", inline, pair(() => Codec.bytes), keyed([Uint8Array.of(0, 0, 0, 5), "5"])],
   ["a pair with text for a decimal", inPair(price), pair(avro(Schema.BigDecimal)), keyed(money), "value.x: the topic has a decimal"],
   ["a pair with a Date for JSR-310", inPair(jsr310), pair(avro(Schema.Date)), keyed(date)],
@@ -283,24 +290,37 @@ export const warningsOfWriting = Effect.fnUntraced(function*(...args: Parameters
   return log.lines.join("\n")
 })
 
-/** Sends a row's value to a topic that has its owner's schema, and asserts what the check and the producers say. */
+/**
+ * Sends a row's value to a topic that has its owner's schema, and asserts what the check and the producers say. A refused value is
+ * then sent past the producer, so that Java can show the harm.
+ */
 export const sendRow = Effect.fnUntraced(function*(name: string, row: Row) {
   const [, { later = [] }, make, [value], finding, level = "schema"] = row
   for (const schema of later) yield* warningsOfWriting(name, under(schema))
   const isAt = (...levels: ReadonlyArray<Level>) => finding !== undefined && levels.includes(level)
   const expect = (said: string, isFound: boolean) =>
     isFound ? assert.include(said, finding!) : assert.strictEqual(said, "")
-  const checked = yield* checkWriting(name, make({}))
-  expect(checked, isAt("schema", "lenient", "doubtful"))
-  assert.strictEqual(checked.startsWith("error"), isAt("schema", "lenient"))
-  const isRefused = isAt("schema", "value")
-  if (isRefused) {
-    const { reason } = yield* Effect.flip(write(name, make({ strict: true }), value))
+  const checked = yield* checkWriting(name, make())
+  expect(checked, isAt("schema", "fixed", "doubtful"))
+  assert.strictEqual(checked.startsWith("error"), isAt("schema", "fixed"))
+  const send = () => warningsOfWriting(name, make(), value)
+  if (!isAt("schema", "fixed", "value")) {
+    expect(yield* send(), isAt("doubtful"))
+    // After a restart, the latest version may be the codec's own.
+    return expect(yield* send(), false)
+  }
+  const before = (yield* TopicSchema.versions(name)).length
+  for (let start = 0; start < 2; start++) {
+    const { reason } = yield* Effect.flip(send())
     assert.strictEqual(reason._tag, level === "value" ? "EncodeError" : "IncompatibleSchemaError")
     expect(reason.message, true)
   }
-  const send = () => warningsOfWriting(name, make(isRefused ? {} : { strict: true }), value)
-  expect(yield* send(), isAt("schema", "lenient", "doubtful", "value"))
-  // After a restart, the latest version may be the codec's own.
-  expect(yield* send(), isAt("schema", "lenient", "value"))
-})
+  if (level !== "value") assert.lengthOf(yield* TopicSchema.versions(name), before)
+  const [codec, topic] = [make(), Topic.make(name, { codec: Codec.encodedAs("message") })]
+  const unchecked = codec.schemaInfo === undefined ? avro(Schema.String)() : codec
+  const [message] = yield* (yield* Producer.makeEncoder({ topic: { name, codec: unchecked } })).encodeAll([value])
+  yield* (yield* Producer.make({ topic, batching: false })).send(message, message.options)
+  // Now the topic has the codec's schema, as after an earlier release has sent with it.
+  if (level === "schema") expect(yield* send(), true)
+  else if (level === "fixed") assert.strictEqual((yield* Effect.flip(send())).reason._tag, "IncompatibleSchemaError")
+}, Effect.scoped)

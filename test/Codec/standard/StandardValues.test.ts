@@ -11,7 +11,6 @@ import { z } from "zod"
 import * as mini from "zod/mini"
 import { z as z3 } from "zod/v3"
 import * as Codec from "../../../src/Codec.ts"
-import { logged } from "../../Warnings/support.ts"
 import { decode, encode, warningsOf, whyNotEncoded } from "../golden.ts"
 import { pick, type Random, seeded } from "../randomDefinitions.ts"
 
@@ -165,13 +164,42 @@ describe("the values of Codec.standard", () => {
   it.each<[string, AnySchema, unknown]>([
     ["a bigint that becomes a number", bigOrNumber, 5n],
     ["a changed text", z.union([z.date(), z.string().toLowerCase()]), date],
-    ["a label", z.union([z.date(), z.string()]).transform((it) => `at ${it}`), date],
     ["a morph", type("unknown").pipe((it) => it instanceof Date ? it : null), date],
     [
       "another member of a union",
       z.union([z.object({ d: z.date(), n: z.number() }), z.object({ d: z.coerce.date() })]),
       { d: date, n: 1 }
     ],
+    [
+      "beside a catch in another object's field of that name",
+      z.object({ n: bigOrNumber, a: z.object({ n: z.number().catch(0) }) }),
+      { n: 5n, a: { n: 1 } }
+    ],
+    ["beside a catch", z.object({ n: bigOrNumber, d: z.coerce.date().catch(epoch) }), { n: 5n, d: date }]
+  ])("are refused if JSON changes a Date or a bigint: %s", (_, schema, value) => {
+    assert.include(whyNotEncoded(Codec.standard(schema), value), "is read differently from JSON")
+  })
+
+  it.each<[string, AnySchema]>([
+    ["zod", z.object({ at: z.date().default(() => new Date()) })],
+    [
+      "zod, beside a transform",
+      z.object({ at: z.date().default(() => new Date()).readonly(), n: z.string().default("1").transform(Number) })
+    ],
+    ["zod 3", z3.object({ at: z3.date().default(() => new Date()) })],
+    ["valibot", v.object({ at: v.optional(v.date(), () => new Date()) })],
+    ["ArkType", type({ at: ["Date", "=", () => new Date()] })]
+  ])("are refused if each consumer would make its own default: %s", (_, schema) => {
+    assert.include(whyNotEncoded(Codec.standard(schema), {}), "the default of at can't be stored")
+  })
+
+  it("are sent if a transform sets a time", () => {
+    const schema = z.object({ seen: z.date().optional() }).transform((it) => ({ ...it, seen: new Date() }))
+    assert.deepStrictEqual(send(schema, {}).json, {})
+  })
+
+  it.each<[string, AnySchema, unknown]>([
+    ["a label", z.union([z.date(), z.string()]).transform((it) => `at ${it}`), date],
     ["a member that needs an undefined field", z.union([z.object({ u: z.unknown(), n: z.number() }), z.object({})]), {
       u: undefined,
       n: 3
@@ -186,12 +214,6 @@ describe("the values of Codec.standard", () => {
       z.record(z.string(), z.string().optional()).catch({}).transform((it) => Object.keys(it)),
       { u: undefined, n: "1" }
     ],
-    [
-      "beside a catch in another object's field of that name",
-      z.object({ n: bigOrNumber, a: z.object({ n: z.number().catch(0) }) }),
-      { n: 5n, a: { n: 1 } }
-    ],
-    ["beside a catch", z.object({ n: bigOrNumber, d: z.coerce.date().catch(epoch) }), { n: 5n, d: date }],
     [
       "beside a fallback",
       v.object({ d: v.pipe(v.unknown(), v.transform((it) => `at ${it}`)), n: v.fallback(v.number(), 0) }),
@@ -284,14 +306,12 @@ describe("the values of Codec.standard", () => {
 
   const endless: z.ZodType = z.object({ x: z.number(), next: z.lazy(() => endless).optional() })
 
-  it.each([["at", z.object({ x: z.number(), at: z.date().optional() })], ["next", endless]])(
-    "are sent with a warning if the getter %s can't be stored",
-    (name, schema) =>
-      Effect.runPromise(logged(Effect.fnUntraced(function*({ lines }) {
-        const codec = Codec.standard(schema as AnySchema)
-        assert.deepStrictEqual(yield* codec.decode(yield* codec.encode(new Counter())), { x: 1 })
-        assert.include(lines.map(({ text }) => text).join(), ` ${name} is a getter`)
-      })))
+  it.each([["at: this string is refused", z.object({ x: z.number(), at: z.date().optional() })], [
+    "have no end",
+    endless
+  ]])(
+    "are refused if a getter can't be stored: %s",
+    (words, schema) => assert.include(whyNotEncoded(Codec.standard(schema as AnySchema), new Counter()), words)
   )
 
   it("are sent if a fallback replaces only the original value, and not its JSON", () => {
@@ -338,13 +358,18 @@ describe("the defaults of Codec.standard", () => {
     ["a Date that a fallback would replace", z.date().catch(epoch).default(later)],
     ["a Date that would become text", z.union([z.date(), z.string()]).default(later)],
     ["a text that a transform would change", z.string().transform((it) => `#${it}`).default(randomUUID)]
-  ])("are stored beside %s, which gets one warning", (_, at) => {
-    const item = z.object({ id, at, n: z.coerce.bigint().default(1n) })
-    const { json, warnings } = send(z.object({ list: z.array(item), meta: item.prefault({} as never) }), {
-      list: [{}, {}]
-    })
+  ])("refuse a value that leaves out %s", (_, at) => {
+    const schema = z.object({ list: z.array(z.object({ id, at, n: z.coerce.bigint().default(1n) })) })
+    assert.include(
+      whyNotEncoded(Codec.standard(schema), { list: [{}, {}] }),
+      "the default of list.*.at can't be stored"
+    )
+  })
+
+  it("are stored in lists and in another default, beside one that can't be", () => {
+    const item = z.object({ id, at: z.date().default(epoch), n: z.coerce.bigint().default(1n) })
+    const { json } = send(z.object({ list: z.array(item), meta: item.prefault({}) }), { list: [{}, {}] })
     for (const stored of [...json.list, json.meta]) assert.hasAllKeys(stored, ["id", "n"])
-    assert.sameMembers(warnings.map((it) => /default of (\S+)/.exec(it)![1]), ["list.*.at", "meta.at"])
   })
 
   it("get no warning if they can't be stored but never vary", () => {
@@ -359,13 +384,13 @@ describe("the defaults of Codec.standard", () => {
   it("are stored one by one for valibot and ArkType too", () => {
     for (
       const schema of [
-        v.object({ id: v.optional(v.string(), () => randomUUID()), at: v.optional(v.date(), later) }),
-        type({ id: type("string").default(() => randomUUID()), at: type("Date").default(later) })
+        v.object({ id: v.optional(v.string(), () => randomUUID()), at: v.optional(v.date(), epoch) }),
+        type({ id: type("string").default(() => randomUUID()), at: type("Date").default(() => epoch) })
       ]
     ) {
       const { json, warnings } = send(schema, {})
       assert.hasAllKeys(json, ["id"])
-      assert.lengthOf(warnings, 1)
+      assert.isEmpty(warnings)
     }
   })
 })

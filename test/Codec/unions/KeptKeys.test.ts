@@ -13,7 +13,7 @@ import { seeded } from "../randomDefinitions.ts"
 import { overlappingUnions, year } from "./overlappingUnions.ts"
 
 const { Int, optionalKey, String, Struct, Union } = Schema
-const jsonOf = (schema: AnySchema, strict = false) => Codec.json(schema, { definition: false, strict })
+const jsonOf = (schema: AnySchema) => Codec.json(schema, { definition: false })
 const read = (schema: AnySchema, json: unknown) => decode(jsonOf(schema), hexOf(JSON.stringify(json)))
 const written = (schema: AnySchema, value: unknown) =>
   JSON.parse(Buffer.from(encode(jsonOf(schema), value), "hex").toString())
@@ -65,10 +65,10 @@ describe("random unions that overlap", () => {
 
   const inText = (schema: AnySchema) => Schema.fromJsonString(Schema.toCodecJson(schema))
 
-  it.each<[string, "json" | "avro", (schema: AnySchema, strict: boolean) => Codec.Codec<any>]>([
+  it.each<[string, "json" | "avro", (schema: AnySchema) => Codec.Codec<any>]>([
     ["JSON", "json", jsonOf],
-    ["Avro", "avro", (schema, strict) => Codec.avro(schema, { strict })],
-    ["JSON text in Avro", "json", (schema, strict) => Codec.avro(inText(schema), { strict, envelope: "text" })]
+    ["Avro", "avro", (schema) => Codec.avro(schema)],
+    ["JSON text in Avro", "json", (schema) => Codec.avro(inText(schema), { envelope: "text" })]
   ])(
     "property: a value that is written and read again has all its keys and primitive values: %s",
     (_, format, codecOf) => {
@@ -85,13 +85,13 @@ describe("random unions that overlap", () => {
       ) {
         const { flat, nested, value: makeValue } = overlappingUnions(seeded(seed), format)
         // Avro has no union of two lists.
-        if (format === "avro" && Result.isFailure(Result.try(() => codecOf(flat, false)))) continue
-        const [lenient, strict] = [codecOf(flat, false), codecOf(nested, true)]
+        if (format === "avro" && Result.isFailure(Result.try(() => codecOf(flat)))) continue
+        const codecs = [codecOf(flat), codecOf(nested)]
         for (const [i, value] of Array.from({ length: 12 }, makeValue).entries()) {
-          for (const codec of [lenient, strict]) {
+          for (const codec of codecs) {
             const result = Result.try(() => roundTrip(codec, i % 3 === 2 ? withExcess(value) : value))
             if (
-              codec === strict && Result.isFailure(result) && /fits both|is absent/.test(`${result.failure}`)
+              Result.isFailure(result) && /fits (both|two)|is absent/.test(`${result.failure}`)
             ) continue
             const { back, text } = Result.getOrThrow(result)
             // Avro reads an absent Option as None.
@@ -122,7 +122,9 @@ describe("random unions that overlap", () => {
         const nested = codecOf(forms.nested)
         if (format === "avro") assert.strictEqual(definitionText(nested.schemaInfo), definitionText(flat.schemaInfo))
         for (const value of Array.from({ length: 12 }, forms.value)) {
-          const [ofNested, ofFlat] = [nested, flat].map((codec) => roundTrip(codec, value))
+          const results = [nested, flat].map((codec) => Result.try(() => roundTrip(codec, value)))
+          if (results.every((it) => Result.isFailure(it) && /fits (both|two)|is absent/.test(`${it.failure}`))) continue
+          const [ofNested, ofFlat] = results.map(Result.getOrThrow)
           assert.strictEqual(ofNested.text, ofFlat.text, `seed ${seed}`)
           assert.strictEqual(show(ofNested.back), show(ofFlat.back), `seed ${seed}`)
         }
@@ -239,7 +241,7 @@ describe("JSON members that differ further in", () => {
     ["a tagged union", (a) => Schema.Array(Schema.TaggedUnion({ A: {}, B: { a } })), (a) => [{ _tag: "B", a }]]
   ])("keep all keys in %s, also once the codec has generated code", (_, schemaOf, valueOf) => {
     for (const [few, many, value] of [[Named, Bred, rex], [Cat, Dog, new Dog(rex)]] as const) {
-      const codec = jsonOf(Struct({ v: Union([schemaOf(few), schemaOf(many)]) }), true)
+      const codec = jsonOf(Struct({ v: Union([schemaOf(few), schemaOf(many)]) }))
       for (let i = 0; i < callsBeforeCompiling + 2; i++) {
         assert.deepStrictEqual(roundTrip(codec, { v: valueOf(value) }).back, { v: valueOf(value) })
       }

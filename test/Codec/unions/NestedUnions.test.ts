@@ -6,7 +6,7 @@ import { Effect, Option, Schema } from "effect"
 import { inspect } from "node:util"
 import * as Codec from "../../../src/Codec.ts"
 import type { AnySchema } from "../everySchema.ts"
-import { decode, encode, hexOf, warningsOf, whyNotDecoded, whyNotEncoded } from "../golden.ts"
+import { decode, encode, hexOf, whyNotDecoded, whyNotEncoded } from "../golden.ts"
 
 let leafChecks = 0
 let maxLeafChecks = Infinity
@@ -134,7 +134,7 @@ describe("a function that makes a new union for each level", () => {
     ["the same keys", (l) => [Struct({ l: l(), b: Int }), Struct({ l: l(), b: String })]],
     ["optional keys", (l) => [Struct({ l: l(), b: maybe }), Struct({ l: l(), a: maybe })]],
     ["a Record", (l) => [Struct({ l: l(), b: Int }), Schema.Record(String, l())]]
-  ])("with %s", (_, membersOf) => {
+  ])("with %s", (title, membersOf) => {
     const value = nested(30, inStruct, 1)
 
     it("writes and reads 30 levels in one pass", () => {
@@ -143,18 +143,18 @@ describe("a function that makes a new union for each level", () => {
       assert.deepStrictEqual(within(2, () => decode(codec, textOf(value))), value)
     })
 
-    it("reads 30 levels that have unknown keys, and warns that it has stopped comparing", () => {
+    it("refuses 30 levels whose keys it would drop without comparing the members", () => {
       const [codec, wider] = [jsonOf(made(membersOf)), nested(30, (l) => ({ l, b: 1, x: 1 }), 1)]
-      const [warning] = within(1000, () => warningsOf(() => codec.encode(wider)))
-      assert.include(warning, "too many members to compare")
-      assert.deepStrictEqual(within(1000, () => decode(codec, textOf(wider))), value)
+      if (title === "a Record") assert.strictEqual(within(1000, () => encode(codec, wider)), textOf(wider))
+      else assert.include(within(1000, () => whyNotEncoded(codec, wider)), "too many members")
+      assert.include(within(1000, () => whyNotDecoded(codec, textOf(wider))), "too many members")
     })
   })
 
   it("still gives each level to the member that keeps more", () => {
     const codec = jsonOf(made((l) => [Struct({ l: l() }), Struct({ l: l(), b: Int })].map(Schema.Array)))
     const value = nested(8, (l) => [inStruct(l)], 1)
-    within(5000, () => warningsOf(() => codec.encode(value)))
+    assert.strictEqual(within(5000, () => encode(codec, value)), textOf(value))
     assert.deepStrictEqual(within(5000, () => decode(codec, textOf(value))), value)
   })
 })

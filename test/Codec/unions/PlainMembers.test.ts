@@ -4,7 +4,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Option, Schema } from "effect"
 import * as Codec from "../../../src/Codec.ts"
-import { logged } from "../../Warnings/support.ts"
 import type { AnySchema } from "../everySchema.ts"
 
 const { Class, String, Struct, Union } = Schema
@@ -85,12 +84,12 @@ describe.each(["json", "avro"])("Codec.%s", (format) => {
   })
 })
 
-describe("two Avro records with the same fields, in a strict codec", () => {
+describe("two Avro records with the same fields", () => {
   const Twin = Struct(Short.fields).annotate({ identifier: "Twin" })
   class Outer
     extends Class<Outer>("Outer")({ v: Union([ShortStruct, Twin, Struct({ count: Schema.Int, note: String })]) })
   {}
-  const codec = Codec.avro(Outer, { strict: true })
+  const codec = Codec.avro(Outer)
   // Both fields have null as their first branch.
   const bytesOf = (member: number) => [2 * (member + 1), 2, 2, "1".charCodeAt(0)]
 
@@ -101,9 +100,8 @@ describe("two Avro records with the same fields, in a strict codec", () => {
       assert.deepStrictEqual([...(yield* codec.encode(decoded))!], bytesOf(1))
     }))
 
-  it.effect("a plain object for the class around them takes the first, with a warning", () =>
-    logged(Effect.fnUntraced(function*({ lines }) {
-      assert.deepStrictEqual([...(yield* codec.encode({ v: { id: "1" } }))!], bytesOf(0))
-      assert.include(lines.map(({ text }) => text).join(), "fits both ShortStruct and Twin")
-    })))
+  it.effect("a plain object for the class around them is refused", () =>
+    Effect.gen(function*() {
+      assert.include((yield* Effect.flip(codec.encode({ v: { id: "1" } }))).message, "fits both ShortStruct and Twin")
+    }))
 })

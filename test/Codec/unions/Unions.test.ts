@@ -58,7 +58,7 @@ describe("tagged structs", () => {
     assert.include(whyNotDecoded(Codec.avro(eventOf(tagged("Paid"), Schema.String)), deposit, twins), "can't be read")
   })
 
-  it("tags that name no record give one warning, or are refused by a strict codec", () => {
+  it("tags that name no record refuse to write, and read by their order with one warning", () => {
     const schema = eventOf(tagged("in"), tagged("out"))
     const codec = Codec.avro(schema, { definition })
     const read = () => codec.decode(fromHex(deposit), { schema: writer })
@@ -66,7 +66,24 @@ describe("tagged structs", () => {
       warningsOf(read, read).join("\n"),
       /^.*op: no record .* name of in;.*taken for Deposit.*\n.*name of out.*$/
     )
-    assert.throws(() => Codec.avro(schema, { definition, strict: true }), /op: no record .* name of in/)
+    assert.match(whyNotEncoded(codec, { op: { _tag: "in", amount: 1 } }), /op: no record .* name of in; .* _tag/)
+    assert.throws(() => Codec.avro(schema, { definition, register: false }), /op: no record .* name of in/)
+  })
+
+  it.each([{}, { register: false }])("only a struct without a name reads every case, with %j", (options) => {
+    const common = Schema.Struct({ amount: Int32 })
+    for (const hex of [deposit, withdrawal]) {
+      assert.isNumber(decode(Codec.avro(Schema.Struct({ op: common }), options), hex, writer).op.amount)
+      const named = Codec.avro(Schema.Struct({ op: common.annotate({ identifier: "Refund" }) }), options)
+      assert.include(whyNotDecoded(named, hex, writer), "can't be read as")
+    }
+  })
+
+  it("two structs without names and with equal fields are sent", () => {
+    const schema = eventOf(Schema.Struct({ amount: Int32 }), Schema.Struct({ amount: Int32 }))
+    for (const codec of [Codec.avro(schema), Codec.avro(schema, { definition }), Codec.json(schema)]) {
+      assert.deepStrictEqual(decode(codec, encode(codec, { op: { amount: 1 } })), { op: { amount: 1 } })
+    }
   })
 
   it.each([{}, { definition }, { register: false }])(
@@ -98,9 +115,9 @@ describe("classes with the same fields", () => {
       (_, ...members) => {
         const values = [new Deposit({ amount: 5 }), new Withdrawal({ amount: 7 })].map(valueOf)
         const nullable = recordOf({ op: [...definition.fields[0].type as Array<unknown>, "null"] }, "E")
-        const given = Codec.avro(schemaOf(Schema.Union(members)), { definition: nullable, strict: true })
+        const given = Codec.avro(schemaOf(Schema.Union(members)), { definition: nullable })
         assert.deepStrictEqual(values.map((value) => encode(given, value)), [deposit, withdrawal])
-        for (const codec of [given, Codec.avro(schemaOf(Schema.Union(members)), { strict: true })]) {
+        for (const codec of [given, Codec.avro(schemaOf(Schema.Union(members)))]) {
           const classOf = (value: any) => Object.values(value).map((it: any) => (it.value ?? it).constructor.name)
           assert.deepStrictEqual(values.map((it) => classOf(decode(codec, encode(codec, it)))), [["Deposit"], [
             "Withdrawal"
@@ -108,16 +125,21 @@ describe("classes with the same fields", () => {
         }
       }
     )
+
+    it("JSON refuses the class that would arrive as the other one", () => {
+      const codec = Codec.json(schemaOf(Schema.Union([Deposit, Withdrawal])))
+      const first = valueOf(new Deposit({ amount: 5 }))
+      assert.deepStrictEqual(decode(codec, encode(codec, first)), first)
+      assert.include(whyNotEncoded(codec, valueOf(new Withdrawal({ amount: 7 }))), "both Deposit and Withdrawal")
+    })
   })
 
   it("classes with the same fields can't be told apart in a plain object or in JSON", () => {
     const schema = eventOf(Deposit, Withdrawal)
-    assert.include(
-      whyNotEncoded(Codec.avro(schema, { strict: true }), { op: { amount: 1 } }),
-      "both Deposit and Withdrawal"
-    )
+    for (const codec of [Codec.avro(schema), Codec.json(schema)]) {
+      assert.include(whyNotEncoded(codec, { op: { amount: 1 } }), "both Deposit and Withdrawal")
+    }
     const text = hexOf(`{"op":{"amount":1}}`)
-    assert.include(whyNotDecoded(Codec.json(schema, { strict: true, definition: false }), text), "both Deposit and")
     const lenient = Codec.json(schema, { definition: false })
     assert.match(warningsOf(() => lenient.decode(fromHex(text))).join(), /both Deposit and Withdrawal; give each/)
   })
@@ -200,8 +222,7 @@ describe("union values without an Effect Schema", () => {
       whyNotEncoded(codec, { op: Codec.asBranch("Gift", { amount: 7 }) }),
       "op: the value is marked as Gift"
     )
-    assert.include(warningsOf(() => codec.encode({ op: { amount: 7 } }))[0], "op: a value fits Deposit and Withdrawal")
-    assert.include(whyNotEncoded(Codec.avro(definition, { strict: true }), { op: { amount: 7 } }), "Codec.asBranch")
+    assert.match(whyNotEncoded(codec, { op: { amount: 7 } }), /op: a value fits Deposit and Withdrawal.*Codec.asBranch/)
   })
 })
 
@@ -234,15 +255,16 @@ describe("a decimal in a union", () => {
     assert.strictEqual(encode(Codec.avro(recordOf({ op: [decimal, fixed] })), { op: fromHex("0100") }), "00040100")
   })
 
-  it.each([[[decimal, "string"], "00041b58"], [["string", decimal], "0006303037"]])(
-    "a text that is also a decimal takes the first branch with a warning, even with strict, %#",
-    (op, hex) => {
-      const options = { definition: recordOf({ op }), strict: true }
+  it.each([[[decimal, "string"], "7.500"], [["string", decimal], "7.5"]])(
+    "a text that is also a decimal changes at most in its trailing zeros, %#",
+    (op, back) => {
+      const options = { definition: recordOf({ op }) }
       const asText = Codec.avro(Schema.Struct({ op: Schema.String }), options)
-      for (const codec of [Codec.avro<any>(options.definition, { strict: true }), asText]) {
-        assert.isEmpty(warningsOf(() => codec.encode({ op: "seven" })))
-        assert.match(warningsOf(() => codec.encode({ op: "007" })).join(), /op: a text fits .* is written as/)
-        assert.strictEqual(encode(codec, { op: "007" }), hex)
+      for (const codec of [Codec.avro<any>(options.definition), asText]) {
+        for (const op of ["seven", "007", "1e2", "-0"]) {
+          assert.deepStrictEqual(decode(codec, encode(codec, { op })), { op })
+        }
+        assert.deepStrictEqual(decode(codec, encode(codec, { op: "7.5" })), { op: back })
       }
       const advised = Codec.avro(eventOf(Schema.BigDecimal, Schema.String), options)
       assert.isEmpty(warningsOf(() => advised.encode({ op: "007" })))

@@ -60,7 +60,7 @@ export const definition = {
   ]
 }
 
-export const codec = Codec.avro(Order, { definition, strict: true })
+export const codec = Codec.avro(Order, { definition })
 `
 
 describe("effect-pulsar schema", () => {

@@ -107,6 +107,8 @@ public final class Golden {
     public static class Text { public String x; }
     public static class Tiny { public byte x; public String y; }
     public static class Small { public short x; public String y; }
+    public static class SmallMoment { public short x; public Instant y; }
+    public static class Sum { public int a; public int b; }
     public static class Letter { public char x; public String y; }
     public static class Reference { public UUID x; }
     public static class Amount { public BigDecimal x; }

@@ -1,0 +1,104 @@
+/**
+ * Fits rows to their topic's schema, which the outbox couldn't read when it encoded them. A row that doesn't fit fails its round,
+ * and so is held.
+ */
+import * as Effect from "effect/Effect"
+import * as Equal from "effect/Equal"
+import * as Codec from "../Codec.ts"
+import * as CodecRun from "../Codec/codecRun.ts"
+import { onTopic } from "../Codec/doubts.ts"
+import { problemOf } from "../Codec/mismatch.ts"
+import { classCheckOf } from "../Codec/registry/definitionCheck.ts"
+import { absentFieldsOf, hasJavaClasses } from "../Codec/registry/misreadings.ts"
+import { isStored } from "../Codec/registry/topicWriting.ts"
+import { type History, judge, whenToJudge } from "../Codec/registry/verdict.ts"
+import { identityOf } from "../Codec/schemaInfo.ts"
+import { type EncodedMessage, makeEncoder } from "../Producer/encoder.ts"
+import { codecBy, readHistory } from "../Producer/topicDefinition.ts"
+import { PulsarClient } from "../PulsarClient.ts"
+
+type Fit = (message: EncodedMessage) => Effect.Effect<EncodedMessage, unknown>
+
+const contextOf = ({ options: { key, nullKey }, schema }: EncodedMessage): Codec.DecodeContext => ({
+  schema,
+  key: nullKey ? null : key
+})
+
+/** Sends the bytes as they are, under `sent`, unless a value doesn't fit one of the topic's Java classes. */
+const unchanged = (sent: Codec.SchemaInfo, { versions }: History): Fit => {
+  if (!versions.some((stored) => hasJavaClasses(sent, stored))) return (it) => Effect.succeed({ ...it, schema: sent })
+  const check = classCheckOf(sent, versions)
+  return (message) =>
+    Effect.matchEffect(Codec.auto.decode(message.payload, contextOf(message)), {
+      // A tombstone or a claim has no value that Java would read.
+      onFailure: () => Effect.void,
+      onSuccess: ({ value }) => Effect.try({ try: () => check(value), catch: (thrown) => new Error(problemOf(thrown)) })
+    }).pipe(Effect.as({ ...message, schema: sent }))
+}
+
+const encodingAgain = Effect.fnUntraced(function*<A>(topic: string, codec: Codec.Codec<A>, fitted: Codec.Codec<A>) {
+  const decode = CodecRun.decoder(codec, onTopic(yield* Effect.context<never>(), topic))
+  const { encodeAll } = yield* makeEncoder({ topic: { name: topic, codec: fitted } })
+  const valueOf = (message: EncodedMessage) => decode(message.payload, contextOf(message))
+  return Effect.fnUntraced(function*(message: EncodedMessage) {
+    if (message.payload === null && fitted.encodeKey === undefined) return { ...message, schema: fitted.schemaInfo }
+    const value = yield* valueOf(message)
+    const [{ options: { key, nullKey }, payload, schema }] = yield* encodeAll([value])
+    const keys = key === undefined && nullKey === undefined ? undefined : { key, nullKey }
+    const again = { payload, schema, options: { ...message.options, ...keys } }
+    // The other part of a pair may have a Standard Schema, whose transforms would run twice.
+    if (schema?.type !== "KEY_VALUE" || Equal.equals(yield* valueOf(again), value)) return again
+    return yield* Effect.fail(
+      new Error("the row changes when it is encoded again; give the codec the topic's definition")
+    )
+  }) satisfies Fit
+})
+
+/** How to send the rows of a schema. They may stem from an earlier or a later release of the application. */
+const fitOf = Effect.fnUntraced(
+  function*<A>(topic: string, codec: Codec.Codec<A>, schema: Codec.SchemaInfo | undefined) {
+    const own = codec.schemaInfo
+    const isOwn = (schema && identityOf(schema)) === (own && identityOf(own))
+    const history = yield* readHistory(topic, (history) => {
+      const verdict = judge(codec, history)
+      return !isOwn || verdict._tag === "Refuse" ? Infinity : verdict._tag === "ReadMore" ? verdict.upTo : 0
+    })
+    if (schema === undefined) {
+      if (isOwn) yield* codecBy(topic, codec, history)
+      return Effect.succeed satisfies Fit
+    }
+    if (isStored(schema, history.versions)) return unchanged(schema, history)
+    const verdict = judge(codec, history)
+    const changesUnits = verdict._tag === "Write" && verdict.codec.schemaInfo?.data !== own?.data
+    if (!isOwn && !changesUnits && judge({ ...Codec.bytes, schemaInfo: schema }, history)._tag === "Write") {
+      return unchanged(schema, history)
+    }
+    const fitted = yield* codecBy(topic, codec, history)
+    if (isOwn && !changesUnits) return unchanged(fitted.schemaInfo!, history)
+    if (own?.type === schema.type && absentFieldsOf(schema, own).length === 0) {
+      return yield* encodingAgain(topic, codec, fitted)
+    }
+    return yield* Effect.fail(
+      new Error(
+        "the row has to be encoded again for the topic's schema, and the relay's codec lacks some of its fields; run a relay with the row's codec"
+      )
+    )
+  }
+)
+
+/** Only a success is remembered, so a held row leaves as soon as the topic has a schema for it. */
+export const makeFitting = Effect.fnUntraced(function*<A>(topic: string, codec: Codec.Codec<A>) {
+  const client = yield* PulsarClient
+  const isJudged = whenToJudge(codec) !== "never"
+  const known = new Map<string | undefined, Fit>()
+  return Effect.fnUntraced(function*(messages: ReadonlyArray<EncodedMessage>) {
+    if (!isJudged) return messages
+    const fitted: Array<EncodedMessage> = []
+    for (const message of messages) {
+      const key = message.schema && identityOf(message.schema)
+      if (!known.has(key)) known.set(key, yield* fitOf(topic, codec, message.schema))
+      fitted.push(yield* known.get(key)!(message))
+    }
+    return fitted
+  }, Effect.provideService(PulsarClient, client))
+})
