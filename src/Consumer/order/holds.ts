@@ -357,7 +357,7 @@ export class Holds implements Holding, MessageHolder, Owner {
   }
 
   private finish(ticket: Ticket): void {
-    if (ticket.overruns > 0 || (ticket.late?.length ?? 0) > 0) return
+    if (ticket.runsOn) return
     if (this.held.size > 0) this.held.delete(ticket)
     if (this.reported === ticket) this.reported = undefined
     this.lanes.remove(ticket)

@@ -27,10 +27,16 @@ export abstract class Place {
   abstract readonly isDue: boolean
   /** Whether the message needs no further attempt here. */
   abstract readonly isOver: boolean
+  /** Whether a handler of an earlier attempt still runs. Only that handler's own messages may then follow this one. */
+  abstract readonly runsOn: boolean
 }
 
-const isFree = ({ isDue, previous, siblings }: Place, group: object | undefined): boolean =>
-  isDue && (previous === undefined || (group !== undefined && previous.group === group) ||
+/** Whether a message may follow its predecessor into a group. */
+export const mayFollow = (previous: Place, group: object | undefined, runsOn = false): boolean =>
+  group !== undefined && previous.group === group && (runsOn || !previous.runsOn)
+
+const isFree = ({ isDue, previous, runsOn, siblings }: Place, group: object | undefined): boolean =>
+  isDue && (previous === undefined || mayFollow(previous, group, runsOn) ||
     (siblings !== undefined && previous.siblings === siblings))
 
 /** The first unfinished message of a place's entry if that may start now, alone or in this group. */

@@ -11,7 +11,7 @@ import type { Envelope, Message } from "../../Message.ts"
 import type { MessageQueue, Source, Undecoded } from "../messages/messageQueue.ts"
 import { canHold, type Holds } from "./holds.ts"
 import { type LaneName, laneNameOf, laneOfPartition, type Ordering } from "./laneName.ts"
-import { startOf } from "./lanes.ts"
+import { mayFollow, startOf } from "./lanes.ts"
 import type { Taker, Ticket } from "./ticket.ts"
 
 export interface Settings {
@@ -115,7 +115,7 @@ export class OrderedSource implements Source, Taker {
 
   private isFree(name: string | undefined): boolean {
     const last = this.deps.holds.lanes.get(name)?.last
-    return last === undefined || (this.group !== undefined && last.group === this.group)
+    return last === undefined || mayFollow(last, this.group)
   }
 
   private peekNew(): Undecoded | undefined {

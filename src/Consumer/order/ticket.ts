@@ -63,6 +63,10 @@ export class Ticket extends Place implements Keeper {
     return this.status === "waiting" && this.overruns === 0 && !(this.owner.isPaused && this.failures > 0)
   }
 
+  get runsOn(): boolean {
+    return this.overruns > 0 || (this.late?.length ?? 0) > 0
+  }
+
   get isOver(): boolean {
     return this.status === "over"
   }
@@ -73,8 +77,8 @@ export class Ticket extends Place implements Keeper {
 }
 
 /** Whether a taken message needs no handler any more. */
-const isDone = ({ message, status }: Ticket): boolean =>
-  status === "taken" && (isFinal(stateOf(message)) || stateOf(message) === State.outdated)
+const isDone = ({ message, runsOn, status }: Ticket): boolean =>
+  status === "taken" && !runsOn && (isFinal(stateOf(message)) || stateOf(message) === State.outdated)
 
 /**
  * Those of a group's tickets, given in the order of their arrival, whose earlier messages are all done or among them. The messages

@@ -51,7 +51,7 @@ export const batchJobs = <A, E, R>(
     }
     const { cause } = exit
     if (messages.length === 1) return yield* Effect.as(calls.fail(messages[0], cause), [])
-    suspects.addReadStreams(messages)
+    suspects.addSpent(messages)
     const open = new Set(hold(deps, messages))
     // Nack the messages that the failed handler left in an open transaction or a dead letter write. If that transaction or
     // write fails too, nothing else would redeliver them.

@@ -1,6 +1,7 @@
 /** The entries whose handler has failed. They are tracked here because brokers count no redeliveries on Exclusive and Failover. */
 import { BoundedMap } from "../../internal/boundedMap.ts"
 import type { Envelope } from "../../Message.ts"
+import { isSpent } from "../delivery/delivery.ts"
 import { entryKeyOf } from "../messages/messageIndex.ts"
 
 /** The oldest entry is forgotten first. */
@@ -17,9 +18,9 @@ export class Suspects {
     for (const message of messages) this.keys.set(keyOf(message), true)
   }
 
-  /** A Stream that was read can't be tried again in a half of its group, but only after its redelivery. */
-  addReadStreams(messages: ReadonlyArray<Envelope>): void {
-    this.add(messages.filter(({ received }) => received.streamed?.isBegun === true))
+  /** A payload that was streamed or transferred can't be tried again in a half of its group, but only after its redelivery. */
+  addSpent(messages: ReadonlyArray<Envelope>): void {
+    this.add(messages.filter(isSpent))
   }
 
   has(message: Envelope): boolean {

@@ -12,6 +12,7 @@ import { isPulsarError, isTransactionError, notAllowed, type PulsarError } from 
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
 import { type Settings, transact } from "../../Transaction/transact.ts"
 import { logError, logWarning } from "../../Warnings/log.ts"
+import { isSpent } from "../delivery/delivery.ts"
 import type { Limits } from "../delivery/gather.ts"
 import { type DeliveredEntry, raise, stateOf } from "../messages/deliveredEntry.ts"
 import { Event, State } from "../messages/messageState.ts"
@@ -73,11 +74,11 @@ class TransactionLoop<A, R> {
   }
 
   /**
-   * Whether the message's entry was redelivered, or its handler has failed before. Such an entry gets its own transaction,
+   * Whether the message was redelivered, or its handler has failed before. Its entry gets its own transaction,
    * so that another failure doesn't affect other entries.
    */
   hasFailedBefore(message: Envelope): boolean {
-    return message.received.redeliveryCount > 0 || this.suspects.has(message)
+    return message.redeliveryCount > 0 || this.suspects.has(message)
   }
 
   readonly handle = Effect.fnUntraced({ self: this }, function*(this: TransactionLoop<A, R>, group: Group<A>) {
@@ -100,16 +101,17 @@ class TransactionLoop<A, R> {
         isDead ? "they go to the dead letter topic" : "they will be redelivered"
       )
     }
-    // It is asked twice, because the handler may pause the consumer during the search.
-    const isExhausted = () => messages.every((message) => letters?.isExhausted(message))
-    const isLast = isExhausted()
+    // It is asked twice, because the handler may pause the consumer during the search. The messages that have waited behind a bad one
+    // have lower counts.
+    const isExhausted = (message: Envelope) => letters?.isExhausted(message)
+    const isLast = messages.some(isExhausted)
     const commitsHalves = batchIndexAck && messages.length > 1 && this.hasFailedBefore(messages[0])
     if (!isLast && !commitsHalves) return yield* this.redeliver(messages, cause)
     const bad = group.length === 1
       ? messages
       : yield* this.findFailing(messages, (half) => commitsHalves ? this.commit(half, []) : this.trial(half))
     if (!isLast) return yield* bad.length === 0 ? Effect.void : this.redeliver(bad, cause)
-    if (bad.length > 0 && !isExhausted()) return yield* this.redeliver(commitsHalves ? bad : messages, cause)
+    if (!bad.every(isExhausted)) return yield* this.redeliver(commitsHalves ? bad : messages, cause)
     if (bad.length > 0) yield* this.reportFailure(bad, cause, "they go to the dead letter topic")
     const again = yield* this.commit(messages, bad)
     if (again === undefined) return
@@ -235,11 +237,9 @@ class TransactionLoop<A, R> {
 
   private onHandlersFault(messages: Group<A>, cause: Cause.Cause<unknown>): void {
     this.calls.noteError(messages, cause)
-    this.suspects.addReadStreams(messages)
-    // A Stream that was read is not held for another transaction, so its dead letter is written outside one.
-    if (messages.length === 1 && messages[0].received.streamed?.isBegun === true) {
-      this.deps.messageDelivery.nack(messages[0])
-    }
+    this.suspects.addSpent(messages)
+    // A payload that can't be read again is not held for another transaction, so its dead letter is written outside one.
+    if (messages.length === 1 && isSpent(messages[0])) this.deps.messageDelivery.nack(messages[0])
   }
 
   /**

@@ -1,0 +1,103 @@
+/** What the random histories of test/order have found in `runBatches` and `runTransactions`. */
+import { assert, describe, it } from "@effect/vitest"
+import { Effect, Fiber } from "effect"
+import * as Codec from "../../../src/Codec.ts"
+import type { Message } from "../../../src/Message.ts"
+import { assertAllAcked } from "../../support/consuming.ts"
+import { topicName } from "../../support/memoryClient.ts"
+import { after, keyed } from "./support.ts"
+
+const same = assert.deepStrictEqual
+const namesOf = (messages: ReadonlyArray<Message<string>>) => messages.map(({ value }) => value).join(" ")
+const letters = `${topicName}-s-DLQ`
+const limited = { nackDelay: 500, deadLetter: { maxRedeliverCount: 2, initialSubscription: false } } as const
+
+describe("runTransactions", () => {
+  it.effect("makes a dead letter although the messages behind the bad one have lower counts", () =>
+    Effect.gen(function*() {
+      const { broker, consume, sendBatch } = yield* keyed({ batchIndexAcks: true })
+      const consumer = yield* consume({ ...limited, batchIndexAck: true })
+      sendBatch("a1", "a2", "a3")
+      yield* Effect.forkScoped(
+        consumer.runTransactions((messages) => messages[0].value === "a1" ? Effect.fail("bad") : Effect.void)
+      )
+      yield* after(5000, 25)
+      same([broker.entries(letters).length, broker.backlog(topicName, "s")], [1, 0])
+    }))
+
+  it.effect("keeps an entry that has failed in an earlier loop apart from new ones", () =>
+    Effect.gen(function*() {
+      const { consume, send } = yield* keyed()
+      const consumer = yield* consume()
+      send("a1")
+      const first = yield* Effect.forkScoped(consumer.runTransactions(() => Effect.fail("bad")))
+      yield* Effect.andThen(after(400, 2), Fiber.interrupt(first))
+      send("b1")
+      const calls: Array<string> = []
+      yield* Effect.forkScoped(consumer.runTransactions((messages) => Effect.sync(() => calls.push(namesOf(messages)))))
+      yield* after(2000, 10)
+      same(calls.sort(), ["a1", "b1"])
+    }))
+})
+
+describe("a handler that transfers the payload of a1", () => {
+  const stage = Effect.gen(function*() {
+    const staged = yield* keyed()
+    const parts = ["a".repeat(5000), "b".repeat(5000)]
+    for (const at of [0, 1]) staged.chunk("u", at, parts, { partitionKey: "a" })
+    return staged
+  })
+  const failFor = (badKey: string) => (messages: ReadonlyArray<Message<Uint8Array>>) => {
+    for (const { chunk, value } of messages) if (chunk !== undefined) (value.buffer as ArrayBuffer).transfer()
+    return messages.some(({ key }) => key === badKey) ? Effect.fail("bad") : Effect.void
+  }
+
+  it.effect("still makes its dead letter in runTransactions", () =>
+    Effect.gen(function*() {
+      const { broker, consumeAs } = yield* stage
+      yield* Effect.forkScoped((yield* consumeAs(Codec.bytes, limited)).runTransactions(failFor("a")))
+      yield* after(5000, 25)
+      same([broker.entries(letters).length, broker.backlog(topicName, "s")], [1, 0])
+    }))
+
+  it.effect("gets it alone in runBatches, if another key fails each of its groups", () =>
+    Effect.gen(function*() {
+      const { broker, consumeAs, send } = yield* stage
+      send("b1")
+      yield* Effect.forkScoped((yield* consumeAs(Codec.bytes, { nackDelay: 500 })).runBatches(failFor("b")))
+      yield* after(3000, 15)
+      same(broker.backlog(topicName, "s"), 1)
+    }))
+})
+
+describe("runBatches after an ack timeout", () => {
+  /** Each call takes the next of `millis`, and fails where that is 0. */
+  const play = Effect.fnUntraced(function*(millis: Array<number>, first: Array<string>, later: Array<string>) {
+    const { broker, consume, send } = yield* keyed()
+    const consumer = yield* consume({ ackTimeout: 1000, nackDelay: 100 })
+    const log: Array<string> = []
+    const handler = (messages: ReadonlyArray<Message<string>>) => {
+      log.push(`+${namesOf(messages)}`)
+      const time = millis.shift() ?? 1
+      const work = time === 0 ? Effect.fail("bad") : Effect.sleep(time)
+      return Effect.ensuring(work, Effect.sync(() => log.push(`-${namesOf(messages)}`)))
+    }
+    send(...first)
+    yield* Effect.forkScoped(consumer.runBatches(handler, { concurrency: 2 }))
+    yield* after(400, 2)
+    send(...later)
+    yield* after(6000, 30)
+    assertAllAcked(broker)
+    return log
+  })
+
+  it.effect("adds no later message of the key to the retry that runs beside the late call", () =>
+    Effect.map(play([3000, 500], ["a1", "a2"], ["a3"]), (log) => {
+      same(log, ["+a1 a2", "+a1 a2", "-a1 a2", "-a1 a2", "+a3", "-a3"])
+    }))
+
+  it.effect("starts the other half only when the retry of the late half has ended", () =>
+    Effect.map(play([0, 2000, 2000], ["a1", "a2"], []), (log) => {
+      same(log.slice(2), ["+a1", "+a1", "-a1", "-a1", "+a2", "-a2"])
+    }))
+})
