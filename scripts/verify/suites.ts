@@ -34,7 +34,7 @@ export const releaseSuites: Suites = {
 export const nightlySuites: Suites = {
   ...soaks("versions", "addon"),
   "libraries": vitest("--mode", "libraries"),
-  ...soaks("streams", "uploads", "ledger", "chunks", "large", "workers", "redelivery", "transactions"),
+  ...soaks("streams", "uploads", "ledger", "chunks", "large", "workers", "redelivery", "order", "transactions"),
   // A history depends on timing, so its seed may not fail again.
   "differential": soak("differential", "--trace"),
   ...soaks("outbox", "s3", "deploy", "chaos"),

@@ -1,0 +1,162 @@
+/**
+ * Judges a record by the manual's promise: a key's messages are handled in the order of their sends. Pure.
+ *
+ * A message has *ended* when its handler has succeeded, `onFailure` has dropped it, or it is a dead letter. Whatever happens:
+ *
+ * - No handler starts before all earlier messages of its key have ended, or stand before it in the same group.
+ * - A worker never has a key in two calls at once, except that it retries a message beside the call that has met the ack timeout.
+ * - Every message ends, and only one that has used up its own attempts is a dead letter.
+ * - The committed output of `runTransactions` has each message once, and each key in order.
+ *
+ * Delivery is at least once, so the broker may *rewind* a key when a worker loses it. Only across a rewind may a key go back to a
+ * message that has ended, or run on two workers at once. The repeats then keep the order too. They may leave out messages, but never
+ * one whose repeat has just failed. A rewind between a transaction's acknowledgement and its commit also lets later output overtake,
+ * because the broker hides the acknowledged message until the transaction aborts.
+ */
+import { timeLimitMillis } from "./application.ts"
+import type { History, Send } from "./history.ts"
+import type { Attempt, Happening, Record } from "./record.ts"
+
+export interface Fault {
+  readonly text: string
+  /** The key whose attempts explain the fault. */
+  readonly key?: string | undefined
+}
+
+/** The messages of one key in one call of a handler. */
+type Call = ReadonlyArray<Attempt>
+
+const hasEnded = ({ outcome }: Attempt) => outcome === "ok" || outcome === "late" || outcome === "dropped"
+
+const rewinds = ({ type }: History, { kind }: Happening) =>
+  kind === "leave" || kind === "kill" || kind === "cut" || kind === "unload" || (kind === "join" && type === "failover")
+
+/** `noticeMillis` is how long a worker may go on with its old messages after a rewind. */
+function* faultsOfKey(history: History, record: Record, sends: ReadonlyArray<Send>, noticeMillis: number) {
+  const attempts = record.attempts.filter(({ send }) => send.key === sends[0].key)
+  const calls: ReadonlyArray<Call> = [...Map.groupBy(attempts, ({ start }) => start).values()]
+  const isLetterBy = (send: Send, { start }: Attempt) => (record.letters.get(send.name) ?? Infinity) <= start.millis
+  const isOver = ({ end }: Attempt, { start }: Attempt) => end !== undefined && end.tick < start.tick
+  /** `runTransactions` writes a dead letter in the transaction that handles the rest of the batch, after that call. */
+  const isCondemnedBy = (send: Send, next: Attempt) =>
+    history.loop === "runTransactions" &&
+    calls.some(([it, ...others]) =>
+      it.send === send && others.length === 0 && it.outcome === "failed" && isOver(it, next) &&
+      it.redeliveryCount >= (history.maxRedeliverCount ?? Infinity)
+    )
+  const isRewound = (from: number, to: number) =>
+    record.happenings.some((it) => rewinds(history, it) && it.from <= to && from <= it.to + noticeMillis)
+
+  for (const [i, call] of calls.entries()) {
+    const [first] = call
+    const { name, place } = first.send
+    for (const [at, attempt] of call.entries()) {
+      const before = call.slice(0, at).map(({ send }) => send)
+      if (before.some((send) => send.place >= attempt.send.place)) yield `group: ${attempt.send.name} is out of order`
+      const open = sends.slice(0, attempt.send.place).find((send) =>
+        !before.includes(send) && !isLetterBy(send, attempt) && !isCondemnedBy(send, attempt) &&
+        !attempts.some((other) => other.send === send && hasEnded(other) && isOver(other, attempt))
+      )
+      if (open !== undefined) yield `overtaking: ${attempt.send.name} starts before ${open.name} has ended`
+    }
+    for (const other of calls.slice(0, i)) {
+      const [{ send, start, worker }] = other
+      const isRetry = history.timeLimit === "ackTimeout" && first.start.millis - start.millis > timeLimitMillis / 2 &&
+        call.at(-1)!.send.place <= other.at(-1)!.send.place
+      if (isOver(other[0], first) || isRetry) continue
+      if (worker === first.worker || !isRewound(start.millis, first.start.millis)) {
+        yield `overlap: ${call.at(-1)!.send.name} starts while ${send.name} runs on ${worker}`
+      }
+    }
+
+    const previous = calls[i - 1]
+    if (previous === undefined) continue
+    if (isRewound(previous[0].start.millis, first.start.millis)) continue
+    // A success counts only with its commit, which a handler doesn't see. The output shows it.
+    if (history.loop === "runTransactions") continue
+    const due = previous.find(({ outcome }) => outcome !== "ok" && outcome !== "dropped")
+    if (place < (due?.send.place ?? previous.at(-1)!.send.place + 1)) yield `repeat: ${name} comes again for no reason`
+    const skipped = previous.find(({ send, start }) =>
+      send.place < place && !isLetterBy(send, first) &&
+      !attempts.some((other) => other.send === send && hasEnded(other) && other.end!.tick > start.tick)
+    )
+    if (skipped !== undefined) yield `overtaking: ${name} starts before the repeat of ${skipped.send.name} has ended`
+  }
+
+  const committed = record.output.flatMap((name) => sends.find((send) => send.name === name) ?? [])
+  const wasHidden = (send: Send) => {
+    const starts = attempts.flatMap((it) => it.send === send && hasEnded(it) ? it.start.millis : [])
+    return starts.length > 1 && isRewound(starts[0], starts.at(-1)!)
+  }
+  const early = committed.find(({ place }, i) => committed.slice(i).some((it) => it.place < place && !wasHidden(it)))
+  if (early !== undefined) yield `output: ${early.name} is committed before an earlier message`
+}
+
+function* faultsOfMessage(history: History, record: Record, send: Send) {
+  const { name } = send
+  const attempts = record.attempts.filter((attempt) => attempt.send === send)
+  const commits = record.output.filter((other) => other === name).length
+  const isLetter = record.letters.has(name)
+  if (commits > 1) yield `output: ${name} is committed ${commits} times`
+  const isHandled = history.loop === "runTransactions" ? commits > 0 : attempts.some(hasEnded)
+  if (!isHandled && !isLetter && record.faults.length === 0) yield `loss: ${name} is acknowledged, and has never ended`
+
+  const undecoded = record.undecoded.filter((other) => other === name).length
+  const failures = attempts.filter(({ outcome }) => outcome === "failed" || outcome === "late").length + undecoded
+  const { loop, maxRedeliverCount: limit = Infinity, retries = 0 } = history
+  if (isLetter && send.flaw !== "rejected") {
+    // A failed group uses an attempt too. So do a failed fetch and a transaction's failed batch, which no handler sees.
+    const used = attempts.filter(({ outcome }) => outcome !== "ok").length + undecoded
+    const seesAll = history.payloads !== "claims" && loop !== "runTransactions"
+    if (failures === 0 || (seesAll && used <= limit)) {
+      yield `letter: ${name} is a dead letter after ${failures} failures of its own`
+    }
+  }
+  const isCountedOnce = !record.happenings.some(({ kind }) => kind !== "stop" && kind !== "join") &&
+    !record.happenings.some((it) => rewinds(history, it))
+  if (loop === "run" && isCountedOnce && failures > (limit + 1) * (retries + 1)) {
+    yield `limit: ${name} has failed ${failures} times`
+  }
+}
+
+export const faultsOf = (history: History, record: Record, noticeMillis: number): ReadonlyArray<Fault> => {
+  const about = (key: string | undefined, texts: Iterable<string>) => Array.from(texts, (text) => ({ key, text }))
+  const keys = [...Map.groupBy(history.sends, ({ key }) => key)].filter(([key]) => key !== undefined)
+  const open = history.sends.filter((send) =>
+    !record.letters.has(send.name) && !record.attempts.some((it) => it.send === send && hasEnded(it))
+  )
+  return [
+    ...keys.flatMap(([key, sends]) => about(key, faultsOfKey(history, record, sends, noticeMillis))),
+    ...about((open.find(({ flaw }) => flaw !== "outlasts") ?? open[0])?.key, record.faults),
+    ...history.sends.flatMap((send) => about(send.key, faultsOfMessage(history, record, send)))
+  ]
+}
+
+/** The first faults, the options, and what has happened to the key of the first fault. */
+export const explain = (history: History, record: Record, faults: ReadonlyArray<Fault>): string => {
+  const { bursts: _, sends, troubles: __, ...options } = history
+  const own = sends.filter(({ key }) => key === faults[0].key)
+  const since = (millis: number) => Math.round(millis - record.beganAt)
+  const calls = Map.groupBy(record.attempts.filter(({ send }) => own.includes(send)), ({ start }) => start)
+  const events = [
+    ...Array.from(calls.values(), (call) => {
+      const [{ end, start, worker }] = call
+      const names = call.map(({ outcome, redeliveryCount, send }) => `${send.name}#${redeliveryCount} ${outcome}`)
+      return [start.millis, `to ${end && since(end.millis)} ${worker}: ${names.join(", ")}`] as const
+    }),
+    ...record.happenings.map(({ from, kind, target, to }) => [from, `to ${since(to)} ${kind} ${target}`] as const),
+    ...own.flatMap(({ name }) =>
+      record.letters.has(name) ? [[record.letters.get(name)!, `letter ${name}`] as const] : []
+    )
+  ].sort(([a], [b]) => a - b).map(([at, text]) => `  ${since(at)} ${text}`)
+  const described = own.map(({ flaw, isLarge, name, times }) =>
+    `${name}${isLarge ? "+" : ""}${flaw === undefined ? "" : `(${flaw} ${times})`}`
+  )
+  return [
+    `seed ${history.seed}: ${[...new Set(faults.map(({ text }) => text))].slice(0, 3).join("; ")}`,
+    `  ${JSON.stringify(options).replaceAll("\"", "")}`,
+    `  warnings: ${[...record.warnings].join(" ")}`,
+    `  sent (+ is large): ${described.join(" ")}`,
+    ...events.length > 60 ? [...events.slice(0, 50), "  …", ...events.slice(-10)] : events
+  ].join("\n")
+}

@@ -1,0 +1,158 @@
+/** A worker of a history, with a client of its own: once with Effect, and once with promises. */
+import { Clock, Context, Effect, Random, Scheduler, type Scope, Stream } from "effect"
+import { randomUUID } from "node:crypto"
+import { buffer } from "node:stream/consumers"
+import { Consumer, Producer, PulsarClient, type Topic } from "../../src/index.ts"
+import type { Message } from "../../src/Message.ts"
+import { Client } from "../../src/promises.ts"
+import { testServices } from "../../src/promises/start.ts"
+import { Transport } from "../../src/Transport.ts"
+import { type Application, nameOf, timeLimitMillis } from "./application.ts"
+import type { History } from "./history.ts"
+
+export interface Setting {
+  readonly history: History
+  readonly application: Application
+  readonly name: string
+  readonly input: Topic.Topic<Uint8Array>
+  readonly output: Topic.Topic<string>
+  readonly letters: string
+  readonly onWarning: (code: string) => void
+}
+
+export interface Worker {
+  /** The history's loop. An interruption stops it, and waits for its handlers. */
+  readonly loop: Effect.Effect<void, unknown>
+  readonly pause: Effect.Effect<void>
+  readonly resume: Effect.Effect<void>
+}
+
+type Start = (setting: Setting) => Effect.Effect<Worker, unknown, Transport | Scope.Scope>
+type Received = Message<Uint8Array | Consumer.ByteStream>
+
+/** The link ignores the address. A name of its own lets each client with promises find its link. */
+const newServiceUrl = () => `pulsar://${randomUUID()}.invalid:6650`
+
+/** No option here is about the order. */
+const consumerOptions = ({ history, input, letters, name }: Setting) =>
+  ({
+    topic: input,
+    subscription: "s",
+    consumerName: name,
+    type: history.type,
+    assembly: history.payloads === "streams" ? "stream" : undefined,
+    nackDelay: history.pauses === "nackDelay" ? 300 : undefined,
+    nackBackoff: history.pauses === "nackBackoff" ? { min: 100, max: 1000 } : undefined,
+    ackTimeout: history.timeLimit === "ackTimeout" ? timeLimitMillis : undefined,
+    deadLetter: history.hasLetters
+      ? { topic: letters, maxRedeliverCount: history.maxRedeliverCount, initialSubscription: false }
+      : undefined,
+    receiverQueueSize: history.receiverQueueSize,
+    maxReceiveBytes: history.maxReceiveBytes,
+    batchIndexAck: history.batchIndexAck,
+    decodeConcurrency: history.decodeConcurrency
+  }) as Consumer.Options<Received["value"]>
+
+const loopOptions = ({ application: { onFailure }, history }: Setting) => {
+  const { concurrency, drainTimeout, maxMessages } = history
+  return {
+    run: { concurrency, drainTimeout, onFailure },
+    runBatches: { concurrency, drainTimeout, onFailure, maxMessages },
+    // A killed worker's transaction holds its messages for this long.
+    runTransactions: { concurrency, maxMessages, timeout: 10_000 }
+  }
+}
+
+const withEffect: Start = Effect.fnUntraced(function*(setting) {
+  const { application, history, name, output } = setting
+  const client = yield* PulsarClient.make({ serviceUrl: newServiceUrl() })
+  const withClient = Effect.provideService(PulsarClient.PulsarClient, client)
+  const producer = history.loop === "runTransactions" ? yield* withClient(Producer.make({ topic: output })) : undefined
+  const consumer = yield* withClient(Consumer.make(consumerOptions(setting)))
+
+  const handle = (messages: ReadonlyArray<Received>) =>
+    Effect.suspend(() => {
+      const call = application.begin(name, messages)
+      return Effect.gen(function*() {
+        for (const message of messages) {
+          const { value } = message
+          call.check(message, value instanceof Uint8Array ? value : Buffer.concat(yield* Stream.runCollect(value)))
+        }
+        if (producer !== undefined) yield* producer.sendAll(messages.map(nameOf))
+        if (call.millis > 0) yield* Effect.sleep(call.millis)
+        for (const message of call.nacks) yield* consumer.nack(message)
+        call.end()
+        if (call.error !== undefined) return yield* call.dies ? Effect.die(call.error) : Effect.fail(call.error)
+      }).pipe(Effect.ensuring(Effect.sync(call.breakOff)))
+    })
+  const options = loopOptions(setting)
+  return {
+    loop: history.loop === "run"
+      ? consumer.run((message) => handle([message]), options.run)
+      : history.loop === "runBatches"
+      ? consumer.runBatches(handle, options.runBatches)
+      : consumer.runTransactions(handle, options.runTransactions),
+    pause: consumer.pause,
+    resume: consumer.resume
+  }
+})
+
+const withPromises: Start = Effect.fnUntraced(function*(setting) {
+  const { application, history, name, onWarning, output } = setting
+  const serviceUrl = newServiceUrl()
+  const services = Context.pick(Transport, Clock.Clock, Scheduler.Scheduler, Random.Random)(
+    yield* Effect.context<Transport>()
+  )
+  testServices.set(serviceUrl, services)
+  const client = new Client({ serviceUrl, logLevel: "warn", logger: ({ code }) => onWarning(code!) })
+  yield* Effect.addFinalizer(() => Effect.promise(() => client.close().finally(() => testServices.delete(serviceUrl))))
+  const attempt = <A>(call: () => Promise<A>) => Effect.tryPromise({ try: call, catch: (error) => error })
+  const producer = history.loop === "runTransactions"
+    ? yield* attempt(() => client.createProducer({ topic: output }))
+    : undefined
+  const consumer = yield* attempt(() => client.subscribe<Received["value"]>(consumerOptions(setting) as never))
+
+  const handle = async (messages: ReadonlyArray<Received>, { signal }: { readonly signal: AbortSignal }) => {
+    const call = application.begin(name, messages)
+    // A call that overruns its `timeout` ignores the signal.
+    const stop = call.overruns && history.timeLimit === "timeout" ? undefined : signal
+    stop?.addEventListener("abort", call.breakOff)
+    try {
+      for (const message of messages) {
+        const bytes = message.value instanceof Uint8Array
+          ? message.value
+          : await buffer(consumer.bytesOf(message as Message<Consumer.ByteStream>))
+        stop?.throwIfAborted()
+        call.check(message, bytes)
+      }
+      await producer?.sendAll(messages.map(nameOf))
+      if (call.millis > 0) await Effect.runPromiseWith(services)(Effect.sleep(call.millis), { signal: stop })
+      for (const message of call.nacks) await consumer.nack(message)
+      call.end()
+      if (call.error !== undefined) throw call.error
+    } finally {
+      call.breakOff()
+    }
+  }
+  const options = loopOptions(setting)
+  const own = {
+    retry: history.retries === undefined ? undefined : { times: history.retries },
+    timeout: history.timeLimit === "timeout" ? timeLimitMillis : undefined
+  }
+  const run = (signal: AbortSignal) =>
+    history.loop === "run"
+      ? consumer.run((message, context) => handle([message], context), { ...options.run, ...own, signal })
+      : history.loop === "runBatches"
+      ? consumer.runBatches(handle, { ...options.runBatches, ...own, signal })
+      : consumer.runTransactions(handle, { ...options.runTransactions, signal })
+  return {
+    loop: Effect.callback<void, unknown>((resume, signal) => {
+      const ended = run(signal).then(() => resume(Effect.void), (error) => resume(Effect.fail(error)))
+      return Effect.promise(() => ended)
+    }),
+    pause: Effect.sync(consumer.pause),
+    resume: Effect.sync(consumer.resume)
+  }
+})
+
+export const startWorker: Start = (setting) => (setting.history.api === "effect" ? withEffect : withPromises)(setting)
