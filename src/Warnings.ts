@@ -6,7 +6,7 @@
  */
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
-import { nearestName } from "./internal/nearestName.ts"
+import { meantName } from "./internal/nearestName.ts"
 import { type Code, codes } from "./Warnings/codes.ts"
 import { logWarning, Silenced } from "./Warnings/log.ts"
 
@@ -36,8 +36,8 @@ export const silence = (...silenced: ReadonlyArray<Code>): Layer.Layer<never> =>
     Silenced,
     Effect.gen(function*() {
       for (const code of silenced.filter((code) => !codes.includes(code))) {
-        const name = String(code)
-        const text = `the code ${name} is unknown and has no effect; the nearest name is ${nearestName(name, codes)}`
+        const meant = meantName(String(code), codes)
+        const text = `the code ${code} is unknown and has no effect; ${meant ? `write ${meant}` : "remove it"}`
         yield* logWarning("option_unknown", undefined, `Warnings.silence: ${text}`)
       }
       return new Set([...yield* Silenced, ...silenced])

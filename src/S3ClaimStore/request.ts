@@ -109,7 +109,7 @@ const reservedRule = O.rule<never>("left out, because the store controls this he
 /** Validates the option `headers`. Its errors show no value, and no invalid name, which may be a whole header line. */
 export const headersRule = O.rule<Headers>(
   `a plain object with each header's name once, like { "x-amz-server-side-encryption": "AES256" }`,
-  (given, name, warn) => {
+  (given, name) => {
     // The keys of a Map or a Config are no headers, and objects would silently be stored without them.
     if (![Object.prototype, null].includes(Object.getPrototypeOf(given))) return undefined
     const headers: Record<string, string> = {}
@@ -117,7 +117,7 @@ export const headersRule = O.rule<Headers>(
       const header = spelling.toLowerCase()
       if (!/^[a-z0-9][\w.-]*$/.test(header) || Object.hasOwn(headers, header)) return undefined
       const rule = reserved.some((pattern) => pattern.test(header)) ? reservedRule : valueRule
-      const text = rule.read(value, `${name}.${spelling}`, warn)
+      const text = rule.read(value, `${name}.${spelling}`)
       if (text !== undefined) headers[header] = text
     }
     return headers

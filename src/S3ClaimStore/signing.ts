@@ -39,7 +39,7 @@ export const credentialsRule = O.required(
     accessKeyId: O.required(secretRule(/^[!-~]+$/)),
     secretAccessKey: O.required(secretRule(/^[!-~]+$/)),
     sessionToken: secretRule(/^[!-~]*$/)
-  })
+  }, true)
 )
 
 type Keys = O.Checked<typeof credentialsRule>

@@ -15,14 +15,7 @@ const tlsRules = O.struct<TlsOptions>()({
   serverName: O.text
 })
 
-/** Unknown keys are kept, because a custom Transport may read them. */
 export const tlsRule: O.Rule<Tls> = {
   allowed: tlsRules.allowed,
-  read: (tls, name, warn) => {
-    if (tls === true) return {}
-    if (Effect.isEffect(tls)) return tls as Tls
-    const checked = tlsRules.read(tls, name, warn)
-    return checked &&
-      { ...tls as TlsOptions, ...checked.allowInsecure !== undefined && { allowInsecure: checked.allowInsecure } }
-  }
+  read: (tls, name) => tls === true ? {} : Effect.isEffect(tls) ? tls as Tls : tlsRules.read(tls, name)
 }

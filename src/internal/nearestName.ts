@@ -1,6 +1,6 @@
 /** Suggests the name that the user probably meant by an unknown one. Pure. */
 
-/** Names of the Java and Node clients for which the closest of our names would be the wrong one. */
+/** Names of other clients for which the closest of our names would be the wrong one. */
 const foreignNames: ReadonlyArray<readonly [theirs: RegExp, ours: string]> = [
   [/^(nack|negativeack).*backoff/, "nackBackoff"],
   [/^(nack|negativeack)redeliver/, "nackDelay"],
@@ -11,6 +11,12 @@ const foreignNames: ReadonlyArray<readonly [theirs: RegExp, ours: string]> = [
   [/^subscriptiontype/, "type"],
   [/^subscriptionmode/, "durable"],
   [/^(cryptokeyreader|cryptofailureaction|publickeypath|privatekeypath)/, "encryption"],
+  [/^deadlettertopic/, "topic"],
+  [/^deadletter(policy|topic)/, "deadLetter"],
+  [/^headers$/, "properties"],
+  [/^(eventtimestamp|timestamp)$/, "eventTime"],
+  [/^groupid$/, "subscription"],
+  [/^frombeginning$/, "initialPosition"],
   [/^authentication/, "auth"],
   [/^(usetls|tls)/, "tls"]
 ]
@@ -45,11 +51,8 @@ export const isNearMiss = (key: string, name: string): boolean => {
     distance(given, meant) <= typos
 }
 
-/**
- * Looks for a typo, another client's name for the option, or a name whose words are part of the given one. Otherwise
- * takes the name with the smallest edit distance.
- */
-export const nearestName = (given: string, names: ReadonlyArray<string>): string | undefined => {
+/** Looks for a typo, another client's name for the option, or a name whose words are part of the given one. */
+export const meantName = (given: string, names: ReadonlyArray<string>): string | undefined => {
   const plain = plainName(given.slice(0, 100))
   const [closest] = names.map((name) => ({ name, edits: distance(plain, plainName(name)) })).sort((a, b) =>
     a.edits - b.edits
@@ -57,8 +60,5 @@ export const nearestName = (given: string, names: ReadonlyArray<string>): string
   if (closest === undefined || closest.edits <= maxTypos(plain)) return closest?.name
   const words = wordsOf(given)
   return foreignNames.find(([theirs, ours]) => theirs.test(plain) && names.includes(ours))?.[1] ??
-    names.filter((name) => wordsOf(name).every((word) => words.includes(word))).sort((a, b) =>
-      b.length - a.length
-    )[0] ??
-    closest.name
+    names.filter((name) => wordsOf(name).every((word) => words.includes(word))).sort((a, b) => b.length - a.length)[0]
 }

@@ -23,7 +23,7 @@ export const messagePropertiesRule = O.or(
   O.rule(
     O.properties.allowed,
     // Reject an Effect. It is an object too, but its fields are not message properties.
-    (value, name, warn) => Effect.isEffect(value) ? undefined : O.properties.read(value, name, warn)
+    (value, name) => Effect.isEffect(value) ? undefined : O.properties.read(value, name)
   ),
   "a function that returns an Effect of one (with promises, one or a promise of one)",
   (value) => typeof value === "function" ? value as MessageProperties : undefined

@@ -12,18 +12,16 @@ import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as Result from "effect/Result"
 import { inspect } from "node:util"
-import { nearestName, plainName } from "../internal/nearestName.ts"
+import { plainName } from "../internal/nearestName.ts"
 import { type Properties, recordOf } from "../internal/properties.ts"
 import { invalidConfig, type PulsarError } from "../PulsarError.ts"
-import { logWarning } from "../Warnings/log.ts"
-
-type Warn = (warning: string) => void
+import { unknownKeysOf } from "./unknownKeys.ts"
 
 export interface Rule<out A> {
   /** The allowed values, as text that completes the sentence "it must be". */
   readonly allowed: string
   /** Checks and converts an option's value. Throws a {@link Refusal} if it is invalid. */
-  readonly read: (value: unknown, name: string, warn: Warn) => A
+  readonly read: (value: unknown, name: string) => A
 }
 
 /** The type of an option's value after its validation rule has checked and converted it. */
@@ -57,13 +55,13 @@ export const refusalOf = (name: string, value: unknown, allowed: string, shown =
 /** Builds a validation rule for an optional, nullable option. `parse` rejects a value by returning undefined. */
 export const rule = <A>(
   allowed: string,
-  parse: (value: {}, name: string, warn: Warn) => A | undefined,
+  parse: (value: {}, name: string) => A | undefined,
   shown = show
 ): Rule<A | undefined> => ({
   allowed,
-  read: (value, name, warn) => {
+  read: (value, name) => {
     if (value === undefined || value === null) return undefined
-    const parsed = parse(value, name, warn)
+    const parsed = parse(value, name)
     if (parsed === undefined) {
       throw new Refusal(refusalOf(name, value, allowed, shown))
     }
@@ -73,21 +71,21 @@ export const rule = <A>(
 
 /** Adds a default value to a validation rule. `otherwise` has the form in which a user would write the option. */
 export const withDefault = <A>({ allowed, read }: Rule<A | undefined>, otherwise: {}): Rule<A> => {
-  const parsed = read(otherwise, "", () => {})!
-  return { allowed, read: (value, name, warn) => read(value, name, warn) ?? parsed }
+  const parsed = read(otherwise, "")!
+  return { allowed, read: (value, name) => read(value, name) ?? parsed }
 }
 
 export const required = <A>({ allowed, read }: Rule<A | undefined>): Rule<A> => ({
   allowed,
-  read: (value, name, warn) => {
-    const parsed = read(value, name, warn)
+  read: (value, name) => {
+    const parsed = read(value, name)
     if (parsed === undefined) throw new Refusal(`${name} is missing; it must be ${allowed}`)
     return parsed
   }
 })
 
 /** A validation rule that accepts anything, for an option that has its own parser, such as a topic name or a URL. */
-export const parsedElsewhere = <A>(): Rule<A> => ({ allowed: "anything", read: (value) => value as A })
+export const parsedElsewhere = <A>(): Rule<A> => ({ allowed: "", read: (value) => value as A })
 
 /** The validation rule for an object or function that is used as is. Its error doesn't show the value. */
 export const shaped = <A>(allowed: string, is: (value: Readonly<Record<string, unknown>>) => boolean) =>
@@ -108,9 +106,9 @@ export const callback = <F>() => shaped<F>("a function", (value) => typeof value
  */
 export const or = <A, B>(other: Rule<A | undefined>, allowed: string, special: (value: unknown) => B | undefined) => ({
   allowed: `${other.allowed}, or ${allowed}`,
-  read(value: unknown, name: string, warn: Warn): A | B | undefined {
+  read(value: unknown, name: string): A | B | undefined {
     try {
-      return special(value) ?? other.read(value, name, warn)
+      return special(value) ?? other.read(value, name)
     } catch (error) {
       const isOwn = error instanceof Refusal && error.message.startsWith(`${name} is `)
       throw isOwn ? new Refusal(`${error.message}, or ${allowed}`) : error
@@ -213,8 +211,8 @@ export const oneOf = <const C extends string>(
 export const listOf = <A>(item: Rule<A | undefined>) =>
   rule<ReadonlyArray<A>>(
     "a list",
-    (value, name, warn) =>
-      Array.isArray(value) ? value.map((one, i) => required(item).read(one, `${name}[${i}]`, warn)) : undefined,
+    (value, name) =>
+      Array.isArray(value) ? value.map((one, i) => required(item).read(one, `${name}[${i}]`)) : undefined,
     showKind
   )
 
@@ -222,11 +220,11 @@ const propertyValue = required(rule("text", (value) => typeof value === "boolean
 
 export const properties = rule<Properties>(
   "an object of strings",
-  (value, name, warn) =>
+  (value, name) =>
     typeof value !== "object" || Array.isArray(value) ? undefined : Object.fromEntries(
       Object.entries(recordOf(value as Properties)).map((
         [key, one]
-      ) => [key, propertyValue.read(one, `${name}.${key}`, warn)])
+      ) => [key, propertyValue.read(one, `${name}.${key}`)])
     )
 )
 
@@ -235,44 +233,23 @@ export const routePath = rule(
   (path) => typeof path === "string" && path.startsWith("/") ? path as `/${string}` : undefined
 )
 
-const unknownKey = (prefix: string, key: string, names: ReadonlyArray<string>, given: object): string => {
-  const missing = names.filter((name) => Reflect.get(given, name) === undefined)
-  const nearest = nearestName(key, missing.length > 0 ? missing : names)
-  return `the option ${prefix}${key} is unknown and has no effect; the nearest name is ${prefix}${nearest}`
-}
-
-/**
- * Whether an object is a plain options literal, whose unknown keys deserve a warning. Other objects that are passed as
- * options, such as a message or a TestBroker, naturally have extra keys.
- */
-const isWrittenAsOptions = (given: object): boolean =>
-  [Object.prototype, null].includes(Object.getPrototypeOf(given)) &&
-  !Object.keys(given).some((key) => key.startsWith("~"))
-
-const findUnknownKeys = (given: object, names: ReadonlyArray<string>, warn: Warn, prefix: string): void => {
-  for (const key of isWrittenAsOptions(given) ? Object.keys(given) : []) {
-    if (!names.includes(key) && Reflect.get(given, key) !== undefined) warn(unknownKey(prefix, key, names, given))
-  }
-}
-
 type KeysOf<T> = T extends unknown ? keyof T : never
 
 export type Fields<R> = { readonly [K in keyof R]: Checked<R[K]> }
 
 /**
  * Builds the validation of the options type `T` from one rule per key. The value `false`, as from `condition && { ...
- * }`, counts as no options.
+ * }`, counts as no options. Any other key is refused, unless `isOpen` says that another library makes the object.
  */
-export const struct = <T>() => <R extends Readonly<Record<KeysOf<T>, Rule<unknown>>>>(rules: R) => {
+export const struct = <T>() => <R extends Readonly<Record<KeysOf<T>, Rule<unknown>>>>(rules: R, isOpen = false) => {
   const names = Object.keys(rules) as Array<keyof R & string>
-  const whole = rule(`an object with the keys ${names.join(", ")}`, (given, name, warn) => {
+  const whole = rule(`an object with the keys ${names.join(", ")}`, (given, name) => {
     if (typeof given !== "object" || Array.isArray(given)) return undefined
     const prefix = name === "" ? "" : `${name}.`
-    findUnknownKeys(given, names, warn, prefix)
     const fields: Record<string, unknown> = {}
-    const problems: Array<string> = []
+    const problems = isOpen ? [] : unknownKeysOf(given, rules, prefix)
     for (const key of names) {
-      const field = read(rules[key], Reflect.get(given, key), prefix + key, warn)
+      const field = read(rules[key], Reflect.get(given, key), prefix + key)
       if (field._tag === "Success") fields[key] = field.success
       else problems.push(field.failure)
     }
@@ -281,17 +258,17 @@ export const struct = <T>() => <R extends Readonly<Record<KeysOf<T>, Rule<unknow
   }, showKind)
   const table: Rule<Fields<R> | undefined> = {
     allowed: whole.allowed,
-    read: (value, name, warn) => whole.read(value || undefined, name, warn)
+    read: (value, name) => whole.read(value || undefined, name)
   }
   return table
 }
 
-export const defaultsOf = <A>(table: Rule<A | undefined>): A => table.read({}, "", () => {})!
+export const defaultsOf = <A>(table: Rule<A | undefined>): A => table.read({}, "")!
 
 /** Validates a value with a rule. Returns the checked value, or the error text for the user. */
-export const read = <A>(rule: Rule<A>, value: unknown, name = "", warn: Warn = () => {}): Result.Result<A, string> => {
+export const read = <A>(rule: Rule<A>, value: unknown, name = ""): Result.Result<A, string> => {
   try {
-    return Result.succeed(rule.read(value, name, warn))
+    return Result.succeed(rule.read(value, name))
   } catch (error) {
     if (error instanceof Refusal) return Result.fail(error.message)
     throw error
@@ -301,47 +278,22 @@ export const read = <A>(rule: Rule<A>, value: unknown, name = "", warn: Warn = (
 export interface Call {
   readonly operation: string
   readonly topic?: string | undefined
-  /** The warnings already logged. A repeated call passes the same set, so that each is logged once. */
   readonly warned?: Set<string> | undefined
 }
 
-/**
- * The most warnings about unknown options to log for all calls that share a `warned` set. The limit matters only for a
- * program that spreads arbitrary data into its options.
- */
 export const maxWarned = 100
+export const warnOfKey = (..._: Array<unknown>) => Effect.void
 
-/** Logs a warning about the options of a call, unless it has been logged. */
-const warnOnce = ({ operation, topic, warned }: Call, warning: string): Effect.Effect<void> => {
-  const line = `${operation}${topic === undefined ? "" : ` on ${topic}`}: ${warning}`
-  if (warned !== undefined && (warned.has(line) || warned.size >= maxWarned)) return Effect.void
-  warned?.add(line)
-  return logWarning("option_unknown", topic, line)
-}
-
-/** Warns about one unknown option key, for hot paths that find unknown keys themselves. */
-export const warnOfKey = (call: Call, key: string, names: ReadonlyArray<string>, given: object): Effect.Effect<void> =>
-  isWrittenAsOptions(given) ? warnOnce(call, unknownKey("", key, names, given)) : Effect.void
-
-/** Checks a call's options, and logs a warning for each unknown key. */
+/** Checks a call's options. */
 export const check = <A>(table: Rule<A | undefined>, given: unknown, call: Call): Effect.Effect<A, PulsarError> =>
   Effect.suspend(() => {
-    let logged = Effect.void
-    const checked = read(table, given || {}, "", (warning) => {
-      logged = Effect.andThen(logged, warnOnce(call, warning))
-    })
-    return Effect.andThen(
-      logged,
-      checked._tag === "Success"
-        ? Effect.succeed(checked.success!)
-        : Effect.fail(invalidConfig(call.operation, checked.failure, call.topic))
-    )
+    const checked = read(table, given || {})
+    return checked._tag === "Success"
+      ? Effect.succeed(checked.success!)
+      : Effect.fail(invalidConfig(call.operation, checked.failure, call.topic))
   })
 
-/**
- * Validates the options of a synchronous constructor. Invalid options go to `refuse`, which throws. Warnings go to the
- * default logger.
- */
+/** Validates the options of a synchronous constructor. Invalid options go to `refuse`, which throws. */
 export const checkSync = <A>(
   table: Rule<A | undefined>,
   given: unknown,
@@ -350,4 +302,4 @@ export const checkSync = <A>(
     throw new TypeError(`${operation}: ${problem}`)
   }
 ): A =>
-  Result.getOrElse(read(table, given || {}, "", (warning) => Effect.runSync(warnOnce({ operation }, warning))), refuse)!
+  Result.getOrElse(read(table, given || {}), refuse)!
