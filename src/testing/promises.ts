@@ -24,7 +24,7 @@ export { closeSocket, delay, drop, mute, reply, replyError } from "./TestBroker.
 /** A running test broker. A `Client` of this process with its `serviceUrl` shares its clock, and sends without delay. */
 export interface TestBroker extends Omit<Core.TestBroker, "messages" | "received" | "stop" | "start">, AsyncDisposable {
   /** The messages that a topic has stored, decoded by its codec, whether or not they are acknowledged. */
-  readonly messages: <A>(topic: Readable<A>) => Promise<ReadonlyArray<Core.SentMessage<A>>>
+  readonly messages: <A = Uint8Array | null>(topic: Readable<A> | string) => Promise<ReadonlyArray<Core.SentMessage<A>>>
   /** Waits until the broker has received `count` commands of a type, and returns them. */
   readonly received: (...which: Parameters<Core.TestBroker["received"]>) => Promise<ReadonlyArray<Core.ReceivedCommand>>
   /**

@@ -10,6 +10,18 @@ import { program } from "../Warnings/support.ts"
 const valuesOf = <A>(messages: ReadonlyArray<{ readonly value: A }>) => messages.map(({ value }) => value)
 
 describe("TestBroker.messages", () => {
+  it.effect(
+    "and the other calls take a topic or its name",
+    program(function*(_, broker) {
+      broker.createSubscription(topic, "s", "earliest")
+      yield* (yield* Producer.make({ topic })).send("a")
+      assert.deepStrictEqual([broker.backlog(topic, "s"), broker.backlog(topicName, "s")], [1, 1])
+      assert.deepStrictEqual(valuesOf(yield* broker.messages(topic)), ["a"])
+      assert.deepStrictEqual(valuesOf(yield* broker.messages(topicName)), [Uint8Array.of(97)])
+      assert.strictEqual(broker.closeProducer({ topic }), 1)
+    })
+  )
+
   for (const compression of ["none", "lz4", "zstd"] as const) {
     it.effect(
       `gives what a reader gets of batches, chunks and tombstones, with ${compression}`,

@@ -2,7 +2,10 @@
  * The operations with which a test inspects and changes a broker's topics and clients.
  */
 import * as Effect from "effect/Effect"
+import { hasProperty } from "effect/Predicate"
+import * as Record from "effect/Record"
 import * as Redacted from "effect/Redacted"
+import * as Codec from "../../Codec.ts"
 import type { EntryId } from "../../MessageId.ts"
 import { type MessageMetadataInput, pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../PulsarError.ts"
@@ -29,42 +32,42 @@ interface BrokerUrls {
  * The operations that inspect and change a test broker, which `TestBroker.Verbs` exports. `Peer` is the type of a second test
  * broker, to which an operation can redirect the clients.
  */
-export interface VerbsFor<Peer> extends ScalableVerbs {
+export interface VerbsFor<Peer, Named = string> extends ScalableVerbs<Named> {
   /** Creates a namespace, given as `tenant/namespace`. */
   readonly createNamespace: (namespace: string) => void
   /** Creates a non-partitioned topic, or a scalable topic of one segment. */
-  readonly createTopic: (topic: string) => void
+  readonly createTopic: (topic: Named) => void
   /** Creates a partitioned topic, or gives it more partitions. */
-  readonly createPartitionedTopic: (topic: string, partitions: number) => void
+  readonly createPartitionedTopic: (topic: Named, partitions: number) => void
   /** Closes the topic's producers and consumers, and deletes the topic. */
-  readonly deleteTopic: (topic: string) => void
+  readonly deleteTopic: (topic: Named) => void
   /** Creates a subscription at the start or the end of a topic. */
-  readonly createSubscription: (topic: string, subscription: string, from: "earliest" | "latest") => void
+  readonly createSubscription: (topic: Named, subscription: string, from: "earliest" | "latest") => void
   /** Turns message deduplication on or off for a topic. */
-  readonly setDeduplication: (topic: string, enabled: boolean) => void
+  readonly setDeduplication: (topic: Named, enabled: boolean) => void
   /** Changes the given schema settings of a namespace, such as `public/default`. */
   readonly setSchemaPolicy: (namespace: string, policy: SchemaPolicy) => void
   /** Deletes all versions of a topic's schema. With `force` the next schema is version 0 again. */
-  readonly deleteSchema: (topic: string, options?: { readonly force?: boolean | undefined }) => void
+  readonly deleteSchema: (topic: Named, options?: { readonly force?: boolean | undefined }) => void
   /** Sets a topic's maximum message size, from which chunks are exempt. Producers are not notified. */
-  readonly setMaxMessageSize: (topic: string, bytes: number) => void
+  readonly setMaxMessageSize: (topic: Named, bytes: number) => void
 
   /** Returns the statistics of a topic, of one partition or segment, or of all segments together. */
-  readonly stats: (topic: string) => Inspect.TopicStats
+  readonly stats: (topic: Named) => Inspect.TopicStats
   /** Returns the number of entries that a subscription has not acknowledged, over all partitions or segments. */
-  readonly backlog: (topic: string, subscription: string) => number
+  readonly backlog: (topic: Named, subscription: string) => number
   /**
    * Gives the messages that a topic has stored, decoded by its codec, whether or not they are acknowledged. Batches are split,
    * and chunks assembled. Messages of open and aborted transactions are left out, and a missing topic has none.
    *
    * The messages are in the order of storing. Those with the same time are in the order of their partitions or
-   * segments. An encrypted or undecodable message is a `DecodeError`.
+   * segments. An encrypted or undecodable message is a `DecodeError`. For a topic's name alone, the values are bytes.
    */
-  readonly messages: <A>(topic: Readable<A>) => Effect.Effect<ReadonlyArray<SentMessage<A>>, PulsarError>
+  readonly messages: <A = Uint8Array | null>(topic: Readable<A> | string) => Effect.Effect<ReadonlyArray<SentMessage<A>>, PulsarError>
   /** Returns the raw entries that are stored on a topic. */
-  readonly entries: (topic: string) => ReadonlyArray<Inspect.StoredEntry>
+  readonly entries: (topic: Named) => ReadonlyArray<Inspect.StoredEntry>
   /** Returns the record of a subscription's acknowledgements. Of a scalable topic, name one segment. */
-  readonly ackBook: (topic: string, subscription: string) => Inspect.AckBook
+  readonly ackBook: (topic: Named, subscription: string) => Inspect.AckBook
   /** Returns the names of all topics. Segments are not listed. */
   readonly topics: () => ReadonlyArray<string>
 
@@ -73,29 +76,29 @@ export interface VerbsFor<Peer> extends ScalableVerbs {
    * topic its key chooses the segment.
    */
   readonly publishRaw: (
-    topic: string,
+    topic: Named,
     metadata: Partial<MessageMetadataInput>,
     payload: Uint8Array | string,
     options?: EntryOptions
   ) => EntryId
   /** Redelivers the given entries, or all unacknowledged entries. */
-  readonly redeliver: (topic: string, subscription: string, ids?: ReadonlyArray<EntryId>) => void
+  readonly redeliver: (topic: Named, subscription: string, ids?: ReadonlyArray<EntryId>) => void
   /**
    * Makes a Shared subscription forget which consumer gets the remaining chunks of a message. Real brokers sometimes do
    * this (4.0.8, with several consumers and few permits). The next chunk is then not dispatched, and blocks all later
    * entries.
    */
-  readonly forgetChunkOwners: (topic: string, subscription: string) => void
+  readonly forgetChunkOwners: (topic: Named, subscription: string) => void
 
   /** Closes a topic's producers and consumers, and continues in a new ledger. `assignedUrl` names their next broker. */
-  readonly unload: (topic: string, options?: { readonly assignedUrl?: string | undefined }) => void
+  readonly unload: (topic: Named, options?: { readonly assignedUrl?: string | undefined }) => void
   /** Terminates a topic: consumers can read it to its end, and producers can't write to it any more. */
-  readonly terminate: (topic: string) => void
+  readonly terminate: (topic: Named) => void
   /** Closes the matching producers, and returns their number. Commands that clients still send for them are ignored. */
   readonly closeProducer: (
     which: {
       readonly name?: string | undefined
-      readonly topic?: string | undefined
+      readonly topic?: Named | undefined
       readonly producerId?: number | undefined
       readonly connection?: number | undefined
     },
@@ -105,7 +108,7 @@ export interface VerbsFor<Peer> extends ScalableVerbs {
   readonly closeConsumer: (
     which: {
       readonly name?: string | undefined
-      readonly topic?: string | undefined
+      readonly topic?: Named | undefined
       readonly subscription?: string | undefined
       readonly consumerId?: number | undefined
       readonly connection?: number | undefined
@@ -114,7 +117,7 @@ export interface VerbsFor<Peer> extends ScalableVerbs {
   ) => number
   /** Redirects lookups of a topic to another broker. `undefined` removes the redirect. */
   readonly redirect: (
-    topic: string,
+    topic: Named,
     target: Peer | string | undefined,
     options?: { readonly authoritative?: boolean | undefined }
   ) => void
@@ -122,7 +125,7 @@ export interface VerbsFor<Peer> extends ScalableVerbs {
    * Tells a topic's producers and consumers that it has migrated to another cluster, and closes them. Producers and
    * consumers that connect later are sent there too.
    */
-  readonly topicMigrated: (topic: string, target: Peer | string) => void
+  readonly topicMigrated: (topic: Named, target: Peer | string) => void
 
   /** Returns the ids of the open transactions. */
   readonly openTransactions: () => ReadonlyArray<string>
@@ -145,7 +148,7 @@ export interface VerbsFor<Peer> extends ScalableVerbs {
    * Withholds send receipts, for one topic or all, until `releaseReceipts`. The messages are stored and dispatched, but
    * deduplication treats them as not yet persisted.
    */
-  readonly withholdReceipts: (topic?: string) => void
+  readonly withholdReceipts: (topic?: Named) => void
   /** Sends the oldest `count` withheld receipts. Without `count` it sends all of them, and stops withholding. */
   readonly releaseReceipts: (count?: number) => void
   /** Returns the number of withheld receipts. */
@@ -160,6 +163,27 @@ const urlsOf = (target: BrokerUrls | string) =>
   typeof target === "string"
     ? { url: target, tlsUrl: target.startsWith("pulsar+ssl") ? target : undefined }
     : { url: target.serviceUrl, tlsUrl: target.tlsServiceUrl }
+
+const anyBytes: Readable<unknown>["codec"] = Codec.nullable(Codec.bytes)
+
+/** A topic or its name. */
+export type TopicOrName = Readable<unknown> | string
+
+const isTopic = (value: unknown): value is Readable<unknown> => hasProperty(value, "name") && "codec" in value
+
+/** A verb's first argument is a topic, a filter that may have one, or something else. */
+const withName = (first: unknown): unknown =>
+  isTopic(first) ? first.name : hasProperty(first, "topic") ? { ...first, topic: withName(first.topic) } : first
+
+/** The verbs for a test, which take a topic wherever they take a name. */
+export const takingTopics = ({ messages, ...verbs }: VerbsFor<BrokerUrls>) =>
+  ({
+    messages,
+    ...Record.map(
+      verbs,
+      (verb: Function) => (first: unknown, ...rest: ReadonlyArray<unknown>) => verb(withName(first), ...rest)
+    )
+  }) as VerbsFor<BrokerUrls, TopicOrName>
 
 export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
   const { cluster } = broker
@@ -249,8 +273,9 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
         (sum, one) => sum + subscriptionOf(one, subscription).cursor.backlog(one.log.end),
         0
       ),
-    messages: ({ codec, name }) =>
+    messages: <A>(topic: Readable<A> | string) =>
       Effect.suspend(() => {
+        const { codec, name } = typeof topic === "string" ? { name: topic, codec: anyBytes as Readable<A>["codec"] } : topic
         const whole = scalable(name)
         const stores = whole?.segments ?? cluster.partitionNames(fullName(name)).map((topic) => ({ topic, id: -1 }))
         const sources = stores.flatMap(({ id, topic }) => {

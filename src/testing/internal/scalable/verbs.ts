@@ -35,24 +35,24 @@ export interface SealOptions {
 }
 
 /** The operations on scalable topics. A layout changes only through these, or through the admin API. */
-export interface ScalableVerbs {
+export interface ScalableVerbs<Named = string> {
   /** Creates a `topic://` topic with equal segments, whose ids begin at 0. Default: one segment. */
-  readonly createScalableTopic: (topic: string, segments?: number) => void
+  readonly createScalableTopic: (topic: Named, segments?: number) => void
   /** Returns the segments of a scalable topic, by id. */
-  readonly segments: (topic: string) => ReadonlyArray<SegmentView>
+  readonly segments: (topic: Named) => ReadonlyArray<SegmentView>
   /** Seals a segment, and opens a new one for each half of its keys. */
-  readonly splitSegment: (topic: string, segment: number, options?: SealOptions) => void
+  readonly splitSegment: (topic: Named, segment: number, options?: SealOptions) => void
   /** Seals two adjacent segments, and opens one for their keys. */
-  readonly mergeSegments: (topic: string, first: number, second: number, options?: SealOptions) => void
+  readonly mergeSegments: (topic: Named, first: number, second: number, options?: SealOptions) => void
   /** Seals a segment, and opens one for the same keys with another number of buckets. */
-  readonly rebucketSegment: (topic: string, segment: number, buckets: number, options?: SealOptions) => void
+  readonly rebucketSegment: (topic: Named, segment: number, buckets: number, options?: SealOptions) => void
   /**
    * Deletes sealed segments, as a broker without retention does every minute, and returns their ids. A backlog keeps a segment only
    * if its subscription has a registered consumer, or was made by `createSubscription` or the admin API.
    */
-  readonly pruneSegments: (topic: string) => ReadonlyArray<number>
+  readonly pruneSegments: (topic: Named) => ReadonlyArray<number>
   /** Terminates a classic topic, and makes its partitions the sealed segments of the `topic://` topic of its name. */
-  readonly migrateToScalable: (topic: string) => void
+  readonly migrateToScalable: (topic: Named) => void
 }
 
 /** Without `force`, a segment that has clients stays, and its producers go on getting receipts. */
