@@ -7,6 +7,7 @@ import { continuity } from "./continuity.ts"
 import { ledgerEnds } from "./ledgerEnds.ts"
 import { nonDurable } from "./nonDurable.ts"
 import { oldTopics } from "./oldTopics.ts"
+import { compactedAcks } from "./compactedAcks.ts"
 
 const given = inject("broker")
 
@@ -19,4 +20,5 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   nonDurable("non-durable redelivery on Pulsar", () => broker)
   ledgerEnds("ledger ends on Pulsar", () => broker, () => api)
   oldTopics("old topics on Pulsar", () => broker, () => api)
+  compactedAcks("a compacted backlog on Pulsar", () => broker, () => api)
 })

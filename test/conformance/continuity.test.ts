@@ -8,6 +8,7 @@ import { continuity } from "./continuity.ts"
 import { ledgerEnds } from "./ledgerEnds.ts"
 import { nonDurable } from "./nonDurable.ts"
 import { oldTopics } from "./oldTopics.ts"
+import { compactedAcks } from "./compactedAcks.ts"
 
 const scope = Scope.makeUnsafe()
 let broker: TestBroker.TestBroker
@@ -26,3 +27,4 @@ nonDurable("non-durable redelivery on the TestBroker", () => ofTestBroker(broker
 ledgerEnds("ledger ends on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
 ledgerEnds("ledger ends as on Pulsar 5.0.2", () => ofTestBroker(quirky), () => admin(quirky.adminUrl!))
 oldTopics("old topics on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
+compactedAcks("a compacted backlog on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))

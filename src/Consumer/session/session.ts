@@ -221,6 +221,8 @@ class WiredSession implements ConsumerSession {
       acknowledgeIn: (transaction, message, returns) => {
         let own = transaction.acks.get(this) as TransactionAcks | undefined
         if (own === undefined) {
+          // The broker also withholds the entries of an open transaction, which would pass for compacted ones.
+          ackSender.unconfirmed.compacted = undefined
           own = new TransactionAcks(core, { ackSender, acks, chunks: this.chunks, redelivery, returns, transaction })
           transaction.acks.set(this, own)
         }

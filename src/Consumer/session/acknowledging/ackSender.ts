@@ -17,6 +17,7 @@ import * as PulsarError from "../../../PulsarError.ts"
 import type { Receipt } from "../../messages/deliveredEntry.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import { slices } from "../subscription.ts"
+import { CompactedMark } from "./compactedMark.ts"
 import { IdChecks } from "./idChecks.ts"
 import { type Acks, type Part, UnconfirmedAcks } from "./unconfirmedAcks.ts"
 
@@ -26,7 +27,8 @@ export class AckSender extends SessionComponent {
   readonly unconfirmed = new UnconfirmedAcks<Receipt>(
     this.settings.ackGroupSize,
     () => new Completion(),
-    this.settings.isPersistent
+    this.settings.isPersistent,
+    this.settings.positionKind === "durable" && this.settings.subscribe.readCompacted ? new CompactedMark() : undefined
   )
   readonly duplicates = this.unconfirmed.duplicates
   readonly idChecks = new IdChecks(this.deps, {})
@@ -107,6 +109,7 @@ export class AckSender extends SessionComponent {
   /** Acknowledges unreadable entries at once, with a validation error. */
   refuseEntries(entries: ReadonlyArray<MessageId.EntryId>, validationError: number): void {
     this.deps.position.localAcks?.onAcknowledged(entries)
+    this.unconfirmed.passRemoved(entries)
     const { connection } = this.deps.subscription
     if (connection === undefined) return
     const ids = entries.map((entry) => MessageId.entryToProto(entry, this.settings.partition))

@@ -8,6 +8,7 @@ import { type EntryId, further, keyOf } from "../../../MessageId.ts"
 import { CumulativeAckGuard } from "../../messages/cumulativeAck.ts"
 import type { Word } from "../../messages/deliveredEntry.ts"
 import { AckedDuplicates } from "./ackedDuplicates.ts"
+import type { CompactedMark } from "./compactedMark.ts"
 
 /** A partly acknowledged batch. Its ack set is read only when the command is sent. */
 export interface Part {
@@ -41,6 +42,8 @@ export class UnconfirmedAcks<Receipt> {
    * redelivered yet.
    */
   private earlier: CumulativeAckGuard | undefined
+  /** Only a durable subscription with `readCompacted` has it. */
+  compacted: CompactedMark | undefined
   readonly duplicates: AckedDuplicates
   private readonly groupSize: number
   private readonly makeReceipt: () => Receipt
@@ -52,7 +55,8 @@ export class UnconfirmedAcks<Receipt> {
   private again: Array<Waiting<Receipt>> = []
   private readonly unanswered = new Set<Acks<Receipt>>()
 
-  constructor(groupSize: number, makeReceipt: () => Receipt, isPersistent = true) {
+  constructor(groupSize: number, makeReceipt: () => Receipt, isPersistent = true, compacted?: CompactedMark) {
+    this.compacted = compacted
     this.groupSize = groupSize
     this.duplicates = new AckedDuplicates(isPersistent)
     this.makeReceipt = makeReceipt
@@ -66,6 +70,13 @@ export class UnconfirmedAcks<Receipt> {
     for (const entry of entries) this.entries.push(entry)
     this.ackGuard.settled(entries)
     this.duplicates.onDone(entries)
+    this.passRemoved(entries)
+  }
+
+  /** Lets the next cumulative acknowledgement cover what compaction has removed around these acknowledged entries. */
+  passRemoved(entries: ReadonlyArray<EntryId>): void {
+    const mark = this.compacted?.onAcknowledged(entries)
+    if (mark !== undefined) this.upTo = further(this.upTo, mark)
   }
 
   addPart(part: Part): void {
@@ -87,6 +98,7 @@ export class UnconfirmedAcks<Receipt> {
     const taken = ackGuard.acknowledge(entry, own)
     this.upTo = further(this.upTo, taken.upTo)
     this.duplicates.onDoneUpTo(taken.upTo, taken.entries)
+    this.compacted?.onAcknowledgedUpTo(taken.upTo)
     this.add(taken.entries)
     return taken
   }
@@ -196,6 +208,7 @@ export class UnconfirmedAcks<Receipt> {
   void(): ReadonlyArray<Receipt> {
     this.requeue()
     this.duplicates.void()
+    this.compacted?.void()
     this.earlier = undefined
     const acks = this.take()
     if (acks === undefined) return []
@@ -221,6 +234,7 @@ export class UnconfirmedAcks<Receipt> {
   /** Pending acknowledgements outlast an epoch. */
   forgetEpoch(furthest: EntryId | undefined): void {
     this.duplicates.forgetEpoch(furthest)
+    this.compacted?.forgetEpoch()
     const { reach } = this.ackGuard
     if (reach !== undefined && this.earlier?.reaches(reach) !== true) this.earlier = this.ackGuard
     this.ackGuard = new CumulativeAckGuard()

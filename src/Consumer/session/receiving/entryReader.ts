@@ -96,6 +96,7 @@ export class EntryReader extends SessionComponent<Deps> {
       return subscription.connection && subscription.resubscribe(subscription.connection)
     }
     position.onArrived(entry)
+    ackSender.unconfirmed.compacted?.onArrived(entry)
     this.firstArrived ??= entry
     const { duplicates } = ackSender
     if (duplicates.mayRepeat(entry) && duplicates.isDone(entry)) {
