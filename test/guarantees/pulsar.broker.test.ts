@@ -69,8 +69,9 @@ describe.skipIf("missing" in given).concurrent("a real Pulsar", () => {
       assert.deepStrictEqual(yield* Effect.promise(() => backlogs(spared)), [1, 1, 1])
     }))
 
-  for (const initialSubscription of [undefined, "support"]) {
-    test(`trimming ${initialSubscription ? "keeps a dead letter with" : "deletes a dead letter without"} initialSubscription`, () =>
+  for (const initialSubscription of [undefined, false] as const) {
+    const isKept = initialSubscription === undefined
+    test(`trimming ${isKept ? "keeps a dead letter by default" : "deletes a dead letter without a subscription"}`, () =>
       Effect.gen(function*() {
         yield* needs("3.0", "a topic can't be trimmed on request")
         const [topic, letters] = [textTopic(), textTopic()]
@@ -83,9 +84,9 @@ describe.skipIf("missing" in given).concurrent("a real Pulsar", () => {
         yield* (yield* Producer.make({ topic: letters })).send("later")
         const trim = () =>
           api.request("POST", `${letters.name.replace("://", "/")}/trim`).then(() => api.internalStats(letters.name))
-        yield* eventually("trimmed", trim, ({ ledgers }) => ledgers.length === (initialSubscription ? 2 : 1))
+        yield* eventually("trimmed", trim, ({ ledgers }) => ledgers.length === (isKept ? 2 : 1))
         const stored = yield* readAll(yield* Reader.make({ topic: letters, start: "earliest" }))
-        assert.deepStrictEqual(stored, initialSubscription ? ["a", "later"] : ["later"])
+        assert.deepStrictEqual(stored, isKept ? ["a", "later"] : ["later"])
       }))
   }
 

@@ -64,9 +64,10 @@ export interface DeadLetterOptions {
    */
   readonly retryTopic?: string | true | undefined
   /**
-   * A subscription to create on the dead letter topic before the first write. Without a subscription or retention, the
-   * broker deletes dead letters. Default: none, and the first dead letter logs a warning. `false` turns that warning
-   * off, if you keep dead letters in another way.
+   * The subscription that keeps the dead letters, which the consumer creates on their topic before the first write. Default: the
+   * name of the consumer's own subscription. The consumer's role needs `produce` and `consume` on that topic.
+   *
+   * `false` creates none. The broker then deletes dead letters, unless another subscription or a retention keeps them.
    */
   readonly initialSubscription?: string | false | undefined
   /**
@@ -90,7 +91,7 @@ export interface Policy {
   /** The dead letter topic. Undefined if each source topic has its own, see {@link topicFor}. */
   readonly topic: string | undefined
   readonly retryTopic: string | undefined
-  readonly initialSubscription: string | false | undefined
+  readonly initialSubscription: string | undefined
   readonly encryption: Encryption.ProducerOptions | undefined
   readonly errorMessage?: DeadLetterOptions["errorMessage"]
   /** The name of the consumer's subscription, which dead letters record as their origin. */
@@ -243,7 +244,7 @@ export const sentWith = (message: Envelope): Letter => ({
  * for the user.
  */
 export const resolve = (options: DeadLetterOptions, source: Source): Result.Result<Policy, string> => {
-  const { initialSubscription, maxRedeliverCount, retryTopic } = options
+  const { initialSubscription = source.subscription, maxRedeliverCount, retryTopic } = options
   const { subscription, topics } = source
   if (retryTopic !== undefined && !source.durable) {
     return Result.fail(
@@ -283,7 +284,7 @@ export const resolve = (options: DeadLetterOptions, source: Source): Result.Resu
     maxRedeliverCount: maxRedeliverCount ?? Infinity,
     topic: options.topic === undefined && retry === undefined && topics.length > 1 ? undefined : topic.success,
     retryTopic: retry?.success,
-    initialSubscription,
+    initialSubscription: initialSubscription || undefined,
     encryption: options.encryption,
     ...(options.errorMessage !== undefined && { errorMessage: options.errorMessage }),
     subscription

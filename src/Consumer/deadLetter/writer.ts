@@ -37,7 +37,7 @@ import * as Topic from "../../Topic.ts"
 import * as TopicName from "../../TopicName.ts"
 import * as Transaction from "../../Transaction.ts"
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
-import { logError, logWarning } from "../../Warnings/log.ts"
+import { logError } from "../../Warnings/log.ts"
 import { type DeliveredEntry, raise, type Receipt, stateOf } from "../messages/deliveredEntry.ts"
 import { copiesKeyOf } from "../messages/messageIndex.ts"
 import { Event, State, step } from "../messages/messageState.ts"
@@ -113,8 +113,6 @@ export class LetterWriter {
   private readonly deps: Deps
   /** The dead letter topics and the retry topic, by name. */
   private readonly targets = new Map<string, LetterTopic>()
-  /** The dead letter topics for which `warnOfLoss` has logged its warning. */
-  private readonly warned = new Set<string>()
   private readonly inFlight = new Map<string, InFlight>()
   private bytes = 0
   /** The fibers that write dead letters and retry messages in the background. */
@@ -140,7 +138,7 @@ export class LetterWriter {
   /** The dead letter topic for a message. */
   private deadFor(message: Envelope): LetterTopic {
     const { policy } = this.deps
-    return this.targetOf(DeadLetter.topicFor(policy, message.topic), policy.initialSubscription || undefined)
+    return this.targetOf(DeadLetter.topicFor(policy, message.topic), policy.initialSubscription)
   }
 
   get retryTopic(): string | undefined {
@@ -440,7 +438,7 @@ export class LetterWriter {
       renewing === undefined ? send() : Effect.flatMap(renewing, send),
       {
         onSuccess: () =>
-          Effect.suspend(() => {
+          Effect.sync(() => {
             const attributes = this.attributesOf(message, target)
             const size = sizeOf(message)
             this.deps.emit?.(
@@ -458,27 +456,10 @@ export class LetterWriter {
             )
             const { stats } = message.received.session
             stats.letters[kind === "later" ? "reconsumed_later" : "dead_lettered"]++
-            if (kind === "later") return Effect.void
-            stats.onIncident?.(`a message became a dead letter (${kind})`)
-            return this.warnOfLoss(target.topic)
+            if (kind !== "later") stats.onIncident?.(`a message became a dead letter (${kind})`)
           }).pipe(Transaction.afterCommit),
         onFailure: (error) => Effect.andThen(this.failed(message, addressed, error), Effect.fail(error))
       }
-    )
-  }
-
-  /**
-   * Warns once per dead letter topic that the broker deletes its messages unless it has a subscription or retention. The
-   * consumer can't check for either.
-   */
-  private warnOfLoss(topic: string): Effect.Effect<void> {
-    if (this.deps.policy.initialSubscription !== undefined || this.warned.has(topic)) return Effect.void
-    this.warned.add(topic)
-    return logWarning(
-      "dead_letter_not_kept",
-      topic,
-      `${topic}: has its first dead letter; a broker keeps letters only for a subscription or retention, and deletes ` +
-        "them soon without. Name a subscription in deadLetter.initialSubscription, or set it to false if there is one"
     )
   }
 
@@ -541,6 +522,21 @@ const sizeOf = (message: Envelope): number => payloadOf(message)?.length ?? 0
 const refused = (operation: string, message: string, { topic }: Envelope) =>
   Effect.fail(PulsarError.notAllowed(operation, message, topic))
 
+/** Adds the cure to a broker's refusal of a producer, if its initial subscription may be the cause. */
+const withCure = (error: PulsarError.PulsarError, subscription: string): PulsarError.PulsarError => {
+  const { operation, reason, topic } = error
+  const cure = (step: string) => ({
+    message: `${reason.message}; ${step}, or set deadLetter.initialSubscription to false if something else keeps the letters`
+  })
+  if (reason._tag === "AuthorizationError") {
+    const step = `grant produce and consume on this topic, which the subscription ${subscription} needs`
+    return PulsarError.make(operation, new PulsarError.AuthorizationError(cure(step)), topic)
+  }
+  return /initial subscription/.test(reason.message)
+    ? PulsarError.notAllowed(operation, cure(`create the subscription ${subscription} on this topic`).message, topic)
+    : error
+}
+
 /** Creates a consumer's writer of dead letters and retry messages. */
 export const openLetterWriter = Effect.fnUntraced(function*(
   policy: DeadLetter.Policy,
@@ -594,6 +590,7 @@ export const openLetterWriter = Effect.fnUntraced(function*(
     },
     produce: (name, initialSubscription) => (schema, packing) =>
       produceWithSchema((codec) => produce(name, initialSubscription, codec, packing), schema).pipe(
+        Effect.mapError((error) => initialSubscription === undefined ? error : withCure(error, initialSubscription)),
         Effect.provideService(PulsarClient, client)
       )
   })

@@ -159,25 +159,19 @@ describe("dead letters", () => {
       yield* Fiber.interrupt(fiber)
     }))
 
-  it.effect("the first dead letter logs a retention warning, unless initialSubscription is set", () =>
-    Effect.gen(function*() {
-      const warningsWith = Effect.fnUntraced(function*(initialSubscription: string | false | undefined) {
+  it.effect.each([[undefined, ["s"]], ["support", ["support"]], [false, []]] as const)(
+    "with initialSubscription %s, the dead letter topic gets the subscriptions %j",
+    ([initialSubscription, names]) =>
+      Effect.gen(function*() {
         const { lines, within } = logs()
         const { broker, consume, plain } = yield* stage()
         const consumer = yield* within(consume({ ...shared, deadLetter: { initialSubscription } }))
         plain("a")
-        plain("b")
-        assert.deepStrictEqual(lines, [])
-        for (const message of yield* receive(consumer, 2)) yield* within(consumer.deadLetter(message))
-        assert.deepStrictEqual(textsOn(broker), ["a", "b"])
-        return lines
+        yield* within(consumer.deadLetter(yield* consumer.receive))
+        assert.deepStrictEqual([Object.keys(broker.stats(deadTopic).subscriptions), lines], [names, []])
+        for (const name of names) assert.strictEqual(broker.backlog(deadTopic, name), 1)
       })
-      const [line, ...others] = yield* warningsWith(undefined)
-      assert.match(line, /^Warn: .*-s-DLQ: .*subscription or retention.*deadLetter\.initialSubscription/)
-      assert.deepStrictEqual(others, [])
-      assert.deepStrictEqual(yield* warningsWith(false), [])
-      assert.deepStrictEqual(yield* warningsWith("support"), [])
-    }))
+  )
 
   it.effect("an ack timeout that dead-letters its messages redelivers only the others", () =>
     Effect.gen(function*() {
