@@ -13,10 +13,9 @@ import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import * as O from "../options/rules.ts"
 import * as PulsarError from "../PulsarError.ts"
+import { paddingIn } from "../options/topicNames.ts"
 import * as TopicName from "../TopicName.ts"
 import { logWarning } from "../Warnings/log.ts"
-import type { Traps } from "../Warnings/once.ts"
-import { warnIfPadded } from "../Warnings/paddedName.ts"
 import { isTopicNotFound } from "./connection/serverError.ts"
 import type { Lookup } from "./lookup/lookup.ts"
 import * as TopicList from "./lookup/topicList.ts"
@@ -137,9 +136,10 @@ export const find = Effect.fnUntraced(function*(
   named: Part,
   mayCreate: boolean,
   deadline: Supervisor.Deadline,
-  client: Client & { readonly traps: Traps }
+  client: Client
 ): Effect.fn.Return<Found, PulsarError.PulsarError, Scope.Scope> {
-  yield* warnIfPadded(named.topic, client.traps)
+  const padding = paddingIn(named.topic)
+  if (padding !== undefined) return yield* PulsarError.invalidConfig("lookup", padding)
   if (TopicName.isScalable(named.topic)) return ofLayout(yield* watchLayout(named.topic, mayCreate, deadline, client))
   const parts = named.partition >= 0 ? [named] : yield* lookUp(named, mayCreate, deadline, client)
   return { parts, follow: followPartitions(named, parts[0].partitions ?? 0, client) }

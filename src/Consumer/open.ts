@@ -16,12 +16,12 @@ import * as ConnectionState from "../ConnectionState.ts"
 import { withInspection } from "../internal/withInspection.ts"
 import { isEnd } from "../MessageId/entryOrder.ts"
 import * as O from "../options/rules.ts"
+import { patternIn } from "../options/topicNames.ts"
 import type { MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { emitter } from "../Telemetry.ts"
 import { Once } from "../Warnings/once.ts"
-import { warnIfPadded } from "../Warnings/paddedName.ts"
 import { Activity } from "./activeState.ts"
 import type { Consumer } from "./consumer.ts"
 import { LetterWriter, openLetterWriter } from "./deadLetter/writer.ts"
@@ -71,10 +71,16 @@ export const open = Effect.fnUntraced(function*<A>(
   yield* internals.throttle.start
   const topics = Topics.resolve(given?.topic as Topics.Topics<A>)
   const call = { operation: "subscribe", topic: topics._tag === "Success" ? topics.success.name : undefined }
-  const options = yield* O.check(consumerRules, given, call)
+  const checked = yield* O.check(consumerRules, given, call)
   if (topics._tag === "Failure") return yield* PulsarError.invalidConfig("subscribe", topics.failure)
   const selection = topics.success
   const topic = selection.name
+  const pseudoPattern = checked.createTopic && selection.pattern === undefined ? patternIn(topic) : undefined
+  if (pseudoPattern !== undefined) return yield* PulsarError.invalidConfig("subscribe", pseudoPattern)
+  // A topic may be created, and get messages, while all consumers of a pattern are stopped.
+  const options: typeof checked = selection.pattern !== undefined && checked.durable
+    ? { ...checked, initialPosition: checked.initialPosition ?? "earliest" }
+    : checked
   const { maxMessagesPerPull, policy, ...settings } = yield* settingsOf(options, selection, internals.longestGathering)
   const { streaming } = settings
   const emit = yield* emitter
@@ -97,9 +103,6 @@ export const open = Effect.fnUntraced(function*<A>(
   const retryTopic = policy?.retryTopic === undefined ? undefined : partOf(policy.retryTopic)
   const isOfRetry = ({ baseTopic }: Pick<Part, "baseTopic">) => baseTopic === retryTopic?.baseTopic
   const { hasSeveral, named, pattern } = selection
-  // `find` checks the other names. It would see that of a dead letter topic only at the first dead letter.
-  if (pattern !== undefined) yield* warnIfPadded(topic, internals.traps)
-  if (policy?.topic !== undefined) yield* warnIfPadded(policy.topic, internals.traps)
   const deadline = yield* Supervisor.deadlineIn(internals.operationTimeout)
   const { follow, layouts, parts } = yield* find(
     { ...selection, named: retryTopic === undefined ? named : [...named, retryTopic] },
@@ -237,7 +240,7 @@ export const open = Effect.fnUntraced(function*<A>(
     receive: failAtEnd("receive", messageDelivery.receive),
     receiveBatch: (batchOptions) =>
       Effect.flatMap(
-        O.check(receiveBatchRules, batchOptions, { operation: "receiveBatch", topic, warned: internals.warned }),
+        O.check(receiveBatchRules, batchOptions, { operation: "receiveBatch", topic }),
         (checked) => {
           const rules = { ...limitsOf(checked), waitsForFirst: false }
           return failAtEnd(

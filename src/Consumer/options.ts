@@ -120,9 +120,9 @@ export interface Options<A> {
    * which `message.topic` names. If subscribing to any topic fails, creating the consumer fails. If a topic fails
    * later, the others continue, and `connection` names that topic. The consumer retries it after any error.
    *
-   * - If a list names a topic twice with different codecs, only the last codec decodes, and the consumer warns with
-   *   `topic_has_two_codecs`.
-   * - A pattern matches persistent topics unless it begins with `non-persistent://`, and never system topics.
+   * - A list must not name a topic with two different codecs.
+   * - A pattern matches persistent topics unless it begins with `non-persistent://`, and never system topics. It matches
+   *   a name that ends in `-DLQ` or `-RETRY` only if it contains that word.
    * - A running consumer finds a new persistent topic at once, and a non-persistent one within
    *   `partitionUpdateInterval`. It stops reading a deleted topic that matched, and doesn't create it again.
    * - The broker filters by only about the first 40 characters of a pattern. If those begin with a lookahead or a
@@ -138,7 +138,10 @@ export interface Options<A> {
   readonly subscription: string
   /** The subscription type. Default `"exclusive"`. */
   readonly type?: SubscriptionType | undefined
-  /** Where a new subscription starts. Default `"latest"`: after the stored messages. */
+  /**
+   * Where a new subscription starts. Default `"latest"`: after the stored messages. A durable subscription to a pattern has the
+   * default `"earliest"`, so that it misses nothing of a topic that is created while its consumers are stopped.
+   */
   readonly initialPosition?: "earliest" | "latest" | undefined
   /**
    * Whether the broker stores the subscription's position. A non-durable subscription is removed with its last

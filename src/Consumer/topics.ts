@@ -8,6 +8,7 @@ import * as Result from "effect/Result"
 import { type Part, partOf } from "../Client/parts.ts"
 import type * as SchemaInfo from "../Codec/schemaInfo.ts"
 import type { MessageId } from "../MessageId.ts"
+import { paddingIn } from "../options/topicNames.ts"
 import type * as Topic from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
 import { brokerPattern } from "./brokerPattern.ts"
@@ -38,8 +39,6 @@ export interface Selection<out A> {
   readonly hasScalable: boolean
   /** The codec of each topic. A pattern has one codec for all topics. */
   readonly codecs: ReadonlyMap<string, Codec<A>>
-  /** The topics that are listed with several codecs, of which the last counts. */
-  readonly withSeveralCodecs: ReadonlyArray<string>
 }
 
 /** The values of the option `topic`: a topic, a list of topics, or a pattern. */
@@ -63,22 +62,24 @@ export const resolve = <A>(topics: Topics<A>): Result.Result<Selection<A>, strin
         hasSeveral: true,
         isPersistent: pattern.isPersistent,
         hasScalable: pattern.isScalable,
-        codecs: new Map([[name, codec]]),
-        withSeveralCodecs: []
+        codecs: new Map([[name, codec]])
       })
     )
   }
   // A topic that is listed twice is consumed once.
   const named = new Map<string, Part>()
   const codecs = new Map<string, Codec<A>>()
-  const withSeveralCodecs = new Set<string>()
   for (const topic of isList(topics) ? topics : [topics]) {
     if (topic?.name === undefined) return Result.fail(noTopic)
     const name = TopicName.parse(topic.name)
     if (name._tag === "Failure") return Result.fail(name.failure)
     const part = partOf(TopicName.format(name.success))
     named.set(part.topic, part)
-    if ((codecs.get(part.baseTopic) ?? topic.codec) !== topic.codec) withSeveralCodecs.add(part.baseTopic)
+    if (!isSame(codecs.get(part.baseTopic) ?? topic.codec, topic.codec)) {
+      return Result.fail(
+        `the list names ${part.baseTopic} with two codecs; name it once, with a codec for all its messages, such as that of a union`
+      )
+    }
     codecs.set(part.baseTopic, topic.codec)
   }
   if (named.size === 0) return Result.fail("topic is an empty list")
@@ -94,10 +95,13 @@ export const resolve = <A>(topics: Topics<A>): Result.Result<Selection<A>, strin
     hasSeveral: codecs.size > 1,
     isPersistent: [...named.values()].every(({ isPersistent }) => isPersistent),
     hasScalable: [...named.keys()].some(TopicName.isScalable),
-    codecs,
-    withSeveralCodecs: [...withSeveralCodecs]
+    codecs
   })
 }
+
+/** Two calls of a codec's constructor give two objects. */
+const isSame = (a: Codec<unknown>, b: Codec<unknown>): boolean =>
+  a === b || (a.schemaInfo !== undefined && Equal.equals(a.schemaInfo, b.schemaInfo))
 
 const isPattern = <A>(topics: Topics<A>): topics is Topic.Pattern<A> =>
   typeof topics === "object" && topics !== null && "pattern" in topics
@@ -111,6 +115,9 @@ const plainName = /^[-=:.\w]+$/
 /** Matches the broker's system topics, which no pattern may select. Pulsar 2.10 lists them with the other topics. */
 const systemTopic = /^__(?:change_events$|transaction_buffer_snapshot)|__transaction_pending_ack$/
 
+/** Such a topic has copies of another subscription's failed messages. Only a pattern that has the word selects it. */
+const letterTopic = /-(DLQ|RETRY)$/
+
 const compile = (pattern: string): Result.Result<Pattern, string> => {
   const invalid = (why: string) => Result.fail(`${JSON.stringify(pattern)} can't be a pattern for topics: ${why}`)
   // A pattern always matches the whole name, so a leading `^` is redundant.
@@ -118,6 +125,8 @@ const compile = (pattern: string): Result.Result<Pattern, string> => {
   if (name._tag === "Failure") return invalid("write persistent://tenant/namespace/pattern, or just pattern")
   const { namespace, persistent, tenant, topic } = name.success
   if (!plainName.test(tenant) || !plainName.test(namespace)) return invalid("tenant and namespace must be plain names")
+  const padding = paddingIn(topic)
+  if (padding !== undefined) return Result.fail(padding)
   let expression: RegExp
   try {
     expression = new RegExp(`^(?:${new RegExp(topic, "u").source})$`, "u")
@@ -130,9 +139,10 @@ const compile = (pattern: string): Result.Result<Pattern, string> => {
     isPersistent: persistent,
     isScalable: name.success.scalable === true,
     expression: brokerPattern(topic),
-    matches: (topic) => {
-      const local = TopicName.baseOf(topic).slice(prefix.length)
-      return topic.startsWith(prefix) && expression.test(local) && !systemTopic.test(local)
+    matches: (name) => {
+      const local = TopicName.baseOf(name).slice(prefix.length)
+      return name.startsWith(prefix) && expression.test(local) && !systemTopic.test(local) &&
+        topic.includes(letterTopic.exec(local)?.[1] ?? "")
     }
   })
 }

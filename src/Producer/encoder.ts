@@ -11,6 +11,7 @@ import { onTopic } from "../Codec/doubts.ts"
 import { recordOf } from "../internal/properties.ts"
 import { evaluate, type MessageProperties, messagePropertiesRule } from "../options/messageProperties.ts"
 import * as O from "../options/rules.ts"
+import { paddingIn } from "../options/topicNames.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Topic } from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
@@ -104,6 +105,8 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
   const name = TopicName.parse(given.topic.name ?? "")
   if (name._tag === "Failure") return yield* PulsarError.invalidConfig("encode", name.failure)
   const topic = TopicName.format(name.success)
+  const padding = paddingIn(topic)
+  if (padding !== undefined) return yield* PulsarError.invalidConfig("encode", padding)
   const fail = (reason: PulsarError.Reason) => PulsarError.make("send", reason, topic)
   const invalid = (message: string) => PulsarError.invalidConfig("send", message, topic)
   const { codec } = given.topic

@@ -132,7 +132,7 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
       yield* namespaces.create("letters/dead")
       yield* namespaces.grant("letters/dead", "both", ["produce"])
       yield* subscriptions.create(topic, "s")
-      yield* send(topic, ["a", "b", "c", "d"], { batching: false })
+      yield* send(topic, ["a", "b", "c", "d"])
       const client = PulsarClient.layer({ serviceUrl: broker.serviceUrl, auth: authOf("both") })
       const giveUp = (name: string, initialSubscription?: false) =>
         Consumer.make({

@@ -13,6 +13,7 @@ import * as ErrorText from "../../internal/errors/errorText.ts"
 import type { Properties } from "../../internal/properties.ts"
 import { muteIfPromise } from "../../internal/userResult.ts"
 import type { Envelope } from "../../Message.ts"
+import { paddingIn } from "../../options/topicNames.ts"
 import * as Compression from "../../Protocol/compression.ts"
 import type { LetterReason } from "../../Telemetry.ts"
 import * as TopicName from "../../TopicName.ts"
@@ -269,6 +270,8 @@ export const resolve = (options: DeadLetterOptions, source: Source): Result.Resu
       )
     }
     const name = TopicName.format(parsed.success)
+    const padding = given && paddingIn(name)
+    if (padding) return Result.fail(`deadLetter.${option}: ${padding}`)
     return source.isConsumed(name)
       ? Result.fail(`deadLetter.${option} is consumed itself; its messages would come back for ever`)
       : Result.succeed(name)
