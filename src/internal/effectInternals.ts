@@ -66,3 +66,6 @@ export const serviceKeys = {
 
 /** The property by which an `HttpServerRequest` is known without an import. */
 export const serverRequestTypeId = "~effect/http/HttpServerRequest"
+
+/** Whether the application has asked an `HttpServerRequest` for `multipart`, which succeeds only for a whole form. */
+export const hasPersistedForm = (request: object): boolean => Reflect.get(request, "multipartEffect") !== undefined

@@ -23,7 +23,7 @@ import { type Cluster, toEffectCluster } from "./clusters.ts"
 import { Consumer, type ConsumerOptions } from "./consumer.ts"
 import type { HandlerContext } from "./handlers.ts"
 import { Lifetime } from "./lifetime.ts"
-import { type Plain, toEffectOptions, warnOfHash } from "./options.ts"
+import { type Plain, toEffectOptions } from "./options.ts"
 import type { Inbox, InboxOptions } from "./postgres/inbox.ts"
 import type { Outbox, OutboxOptions } from "./postgres/outbox.ts"
 import type { PooledConnection } from "./postgres/pool.ts"
@@ -136,13 +136,13 @@ export class Client implements AsyncDisposable {
 
   /** Creates a producer. Connection errors are retried for the `operationTimeout`. */
   createProducer<A, Read = A>(options: ProducerOptions<A, Read>): Promise<Producer<A>> {
-    const make = () => Effect.andThen(warnOfHash(options), CoreProducer.make<A>(toEffectOptions(options)))
+    const make = () => CoreProducer.make<A>(toEffectOptions(options))
     return this.#open("createProducer", "producer", make, Producer<A>)
   }
 
   /** Creates a producer that takes the topic with each send. */
   createMultiProducer<A, Read = A>(options: MultiProducerOptions<A, Read>): Promise<MultiProducer<A>> {
-    const make = () => Effect.andThen(warnOfHash(options), CoreProducer.makeMulti<A>(toEffectOptions(options)))
+    const make = () => CoreProducer.makeMulti<A>(toEffectOptions(options))
     return this.#open("createProducer", "producer", make, MultiProducer<A>)
   }
 

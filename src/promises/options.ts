@@ -4,7 +4,6 @@
 import * as Effect from "effect/Effect"
 import * as Redacted from "effect/Redacted"
 import { invalidConfig } from "../PulsarError.ts"
-import { logWarning } from "../Warnings/log.ts"
 import type { KeySource, PrivateKeys, PublicKeys } from "./encryption.ts"
 import { fromAsync } from "./userCode.ts"
 
@@ -36,22 +35,13 @@ const toEffectKeys = (keys: Partial<KeySource>) => ({
       Effect.map(fromAsync(() => keys.privateKey!(name, metadata)), (pem) => Redacted.make(pem)))
 })
 
-/** The options of the package `pulsar-client` whose absence would lose messages or change who gets them, with what to write. */
-const ofAddon: Readonly<Record<string, string>> = {
-  authentication: "auth",
-  listener: "consumer.run(handler)",
-  subscriptionType: "type",
-  subscriptionInitialPosition: "initialPosition",
-  deadLetterPolicy: "deadLetter",
-  privateKeyPath: "encryption",
-  publicKeyPath: "encryption",
-  producerName: "name"
-}
+/** Java and the addon give this name to different hashes. */
+const ambiguousHash = `the hashingScheme "JavaStringHash" of pulsar-client differs from Java's for keys outside ASCII; ` +
+  `write "utf8StringHash" for that of pulsar-client, or "javaStringHash" for Java's`
 
 /** The reverse of {@link Plain}. What is invalid stays as it is, so that the Effect API refuses it in its own words. */
 export const toEffectOptions = <Options>(given: object): Options => {
-  const foreign = Object.keys(ofAddon).find((name) => Reflect.get(Object(given), name) !== undefined)
-  if (foreign !== undefined) throw invalidConfig("options", `there is no option ${foreign}; use ${ofAddon[foreign]}`)
+  if (Reflect.get(Object(given), "hashingScheme") === "JavaStringHash") throw invalidConfig("options", ambiguousHash)
   const { deadLetter, encryption, messageProperties }: WithFunctions = given ?? {}
   return {
     ...given,
@@ -61,14 +51,3 @@ export const toEffectOptions = <Options>(given: object): Options => {
       { messageProperties: (topic: string) => fromAsync(() => messageProperties(topic)) }
   } as Options
 }
-
-/** Java and the addon give this name to different hashes. */
-export const warnOfHash = (options: { readonly hashingScheme?: unknown } | undefined): Effect.Effect<void> =>
-  options?.hashingScheme !== "JavaStringHash" ?
-    Effect.void :
-    logWarning(
-      "hash_ambiguous",
-      undefined,
-      `the hashingScheme "JavaStringHash" is Java's here, and that of pulsar-client differs for keys outside ASCII; ` +
-        `write "utf8StringHash" for that one, or "javaStringHash"`
-    )

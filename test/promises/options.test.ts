@@ -183,7 +183,7 @@ describe("plain values", () => {
 })
 
 describe("observing", () => {
-  const misspelled = { ...work, nackDelai: 1 }
+  const idle = { ...work, topic: Topic.matching("none", { codec: Codec.string }) }
 
   it("a logger like pino's is called as a method, from its level on", async () => {
     class Pino {
@@ -198,13 +198,13 @@ describe("observing", () => {
     const [logger, quiet, silenced] = [new Pino(), new Pino(), new Pino()]
     const settings = [{ logger }, { logger: quiet, logLevel: "error" }, {
       logger: silenced,
-      silence: ["option_unknown"]
+      silence: ["pattern_matches_nothing"]
     }] as const
-    for (const options of settings) await (await setUp(options)).client.subscribe(misspelled)
+    for (const options of settings) await (await setUp(options)).client.subscribe(idle)
     assert.deepStrictEqual([logger.lines, quiet.lines, silenced.lines], [
       [[
-        { pulsar_code: "option_unknown", err: undefined },
-        "the option nackDelai is unknown and has no effect; the nearest name is nackDelay"
+        { pulsar_code: "pattern_matches_nothing", err: undefined },
+        "no topic matches yet"
       ]],
       [],
       []
@@ -225,7 +225,7 @@ describe("observing", () => {
   it("a logger that throws or rejects stops nothing", async () => {
     for (const logger of [() => assert.fail("broken"), async () => assert.fail("broken")]) {
       const { client } = await setUp({ logger })
-      assert.strictEqual((await client.subscribe(misspelled)).connection.state._tag, "Connected")
+      assert.strictEqual((await client.subscribe(idle)).connection.state._tag, "Connected")
     }
   })
 
@@ -263,12 +263,14 @@ describe("the test broker", () => {
   })
 })
 
-it("the name that Java and the addon give to different hashes is warned of", async () => {
-  const { client, codes } = await setUp()
-  for (const name of ["javaStringHash", "JavaStringHash"]) {
-    await client.createProducer({ topic: input, hashingScheme: name as never })
+it("the name that Java and the addon give to different hashes is refused, and both of its cures work", async () => {
+  const { client } = await setUp()
+  const hashingScheme = "JavaStringHash" as never
+  await rejects(client.createProducer({ topic: input, hashingScheme }), "InvalidConfigError", /"utf8StringHash"/)
+  await rejects(client.createMultiProducer({ codec: input.codec, hashingScheme }), "InvalidConfigError", /"javaStringHash"/)
+  for (const hashingScheme of ["utf8StringHash", "javaStringHash"] as const) {
+    await client.createProducer({ topic: input, hashingScheme })
   }
-  assert.deepStrictEqual(codes().filter((code) => code === "hash_ambiguous"), ["hash_ambiguous"])
 })
 
 describe("a topic's name from JavaScript", () => {

@@ -2,7 +2,8 @@
  * `sendStream` of an HTTP request, with each kind of server.
  */
 import * as NodeHttpServer from "@effect/platform-node/NodeHttpServer"
-import { Effect, Exit, Scope, Stream } from "effect"
+import * as NodeServices from "@effect/platform-node/NodeServices"
+import { Effect, Exit, FileSystem, Scope, Stream } from "effect"
 import { HttpServerRequest, HttpServerResponse, Multipart } from "effect/http"
 import Fastify from "fastify"
 import { randomBytes } from "node:crypto"
@@ -12,9 +13,8 @@ import * as Http2 from "node:http2"
 import type { AddressInfo, Server } from "node:net"
 import { PassThrough } from "node:stream"
 import { assert, describe, it, onTestFinished } from "vitest"
-import { NodeTransport, Producer, PulsarClient } from "../../src/index.ts"
+import { NodeTransport, Producer, PulsarClient, type PulsarError } from "../../src/index.ts"
 import { Codec, Topic } from "../../src/promises.ts"
-import { Recent } from "../../src/Warnings/log.ts"
 import { gate, rejectionOf, rejects, setUp } from "./support.ts"
 
 const topic = Topic.make("uploads", { codec: Codec.bytes })
@@ -225,27 +225,41 @@ describe("sendStream of a request", () => {
     assert.strictEqual((await fetch(await listen(server), { method: "POST", body: "text" })).status, 201)
   })
 
-  it("with Effect's server, warns of a file of multipartStream, and refuses one whose form is cut", async () => {
-    const [begun, result] = [gate(), gate<string>()]
-    const recent = new Map()
-    const server = await effectServer(
-      (request, { sendStream }) =>
-        Stream.runForEach(
-          Stream.filter(request.multipartStream, Multipart.isFile),
-          ({ content }) =>
-            Effect.match(sendStream(Stream.onStart(content, Effect.sync(begun.resolve)), { spool: true }), {
-              onFailure: ({ reason }) => result.resolve(reason._tag),
-              onSuccess: () => result.resolve("sent")
-            })
-        ).pipe(Effect.provideService(Recent, recent)),
-      0
-    )
+  it.each(
+    [
+      ["multipartStream", undefined, "cut", "InvalidConfigError"],
+      ["multipartStream", undefined, "whole", "InvalidConfigError"],
+      ["multipartStream", 500, "cut", "StreamError"],
+      ["multipartStream", 500, "whole", "sent"],
+      ["multipart", undefined, "whole", "sent"]
+    ] as const
+  )("with Effect's server, a file of %s with the length %s in a %s form is: %s", async (way, length, form, outcome) => {
+    const [arrived, result] = [gate(), gate<string>()]
+    const server = await effectServer((request, { sendStream }) => {
+      const send = (content: Stream.Stream<Uint8Array, unknown>) =>
+        Effect.match(sendStream(content, { spool: true, length }), {
+          onFailure: (error) => result.resolve((error as PulsarError.PulsarError).reason._tag),
+          onSuccess: () => result.resolve("sent")
+        })
+      if (way === "multipart") {
+        return Effect.gen(function*() {
+          const [{ path }] = Object.values(yield* request.multipart).flat().filter(Multipart.isPersistedFile)
+          yield* send((yield* FileSystem.FileSystem).stream(path))
+        }).pipe(Effect.scoped, Effect.provide(NodeServices.layer))
+      }
+      // The other work lasts until the parser has seen the form's end.
+      const ended = once(request.source as Http.IncomingMessage, "close")
+      return Stream.runForEach(
+        Stream.filter(request.multipartStream, Multipart.isFile),
+        ({ content }) => Effect.andThen(Effect.promise(() => (arrived.resolve(), ended)), send(content))
+      )
+    }, 0)
     const headers = { "content-type": "multipart/form-data; boundary=b" }
     const request = Http.request(await listen(server), { method: "POST", headers })
-    request.write(`--b\r\nContent-Disposition: form-data; name="f"; filename="f"\r\n\r\n${"x".repeat(500)}`)
-    await begun.promise
-    await once(request.end(), "response")
-    assert.deepStrictEqual([await result.promise, [...recent.values()][0].code], ["StreamError", "form_not_checked"])
+    request.write(`--b\r\nContent-Disposition: form-data; name="f"; filename="f"\r\n\r\n${"x".repeat(200)}`)
+    if (way === "multipartStream") await arrived.promise
+    await once(request.end(form === "cut" ? "" : `${"x".repeat(300)}\r\n--b--\r\n`), "response")
+    assert.strictEqual(await result.promise, outcome)
   })
 
   it.each<[How, string]>([

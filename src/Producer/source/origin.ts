@@ -2,15 +2,15 @@
  * What the object behind a stream can tell: a Node or web stream, a request of either kind, or a file of a form parser.
  */
 import * as Result from "effect/Result"
-import { Readable, type Writable } from "node:stream"
+import { Readable } from "node:stream"
 
 /** Each kind has only some of these members. */
 export interface Origin {
   readonly readableDidRead?: boolean
   readonly readableFlowing?: boolean | null
   readonly listenerCount?: (event: "data") => number
-  /** Node has no public members for these two facts. */
-  readonly _readableState?: { readonly pipes?: ReadonlyArray<Writable>; readonly resumeScheduled?: boolean }
+  /** Node has no public members for this fact. */
+  readonly _readableState?: { readonly resumeScheduled?: boolean }
   /** busboy, and with it multer and Fastify, ends a file at the size limit, and only sets this. */
   readonly truncated?: unknown
   readonly aborted?: unknown
@@ -55,8 +55,6 @@ export const isBegun = (origin: Origin): boolean =>
 export const isOneTime = (origin: Origin): boolean =>
   "readableDidRead" in origin || "locked" in origin || "bodyUsed" in origin ||
   Reflect.get(origin, Symbol.toStringTag) === "AsyncGenerator"
-
-export const pipesOf = (origin: Origin): ReadonlyArray<Writable> => origin._readableState?.pipes ?? []
 
 /** Whether bytes of an upload have flowed to another reader. Code that only peeks at a paused stream puts them back. */
 export const hasLostBytes = (origin: Origin): boolean =>

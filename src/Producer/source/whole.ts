@@ -7,7 +7,7 @@ import { hasProperty } from "effect/Predicate"
 import * as Stream from "effect/Stream"
 import { serverRequestTypeId } from "../../internal/effectInternals.ts"
 import * as PulsarError from "../../PulsarError.ts"
-import { currentRequest, RequestListener } from "./currentRequest.ts"
+import { currentRequest, isInStreamedForm, RequestListener } from "./currentRequest.ts"
 import { Reading } from "./earlierReadings.ts"
 import { contentLengthOf, hasLostBytes, isBegun, isCancelled, isOneTime, type Origin } from "./origin.ts"
 import type { Source } from "./parameters.ts"
@@ -23,13 +23,15 @@ interface Facts {
   readonly wasBegun: boolean
   readonly hadLostBytes: boolean
   readonly isTruncated: boolean
-  readonly hasFormFailed: boolean
   readonly isCancelled: boolean
 }
 
 const readBefore =
   "the stream or request was read before, as by an earlier send, a body parser or a listener, and can be read only once; " +
   "pass one that is unread, and don't retry its send"
+
+const formNeedsLength = "a file of multipartStream ends without an error when it is cut off, so a stream needs its length here; " +
+  "give the option length, or read the form with request.multipart and send its files"
 
 /** Why a stream that has ended without an error is not whole. */
 const whyShort = (facts: Facts): string | undefined => {
@@ -39,9 +41,6 @@ const whyShort = (facts: Facts): string | undefined => {
   if (received === (facts.length ?? contentLength)) return undefined
   if (facts.isTruncated) {
     return `the form's parser has cut the file off after ${received} bytes; raise its size limit, or refuse the upload`
-  }
-  if (facts.hasFormFailed) {
-    return "the form is broken or too large, so its parser may have cut the file off; refuse the upload"
   }
   if (facts.hadLostBytes || (wasBegun && received === 0)) return readBefore
   // `byteStream.ts` holds a stream to its `length`.
@@ -108,6 +107,7 @@ export const withWhole = <A, E, R, E2, R2>(
       ? { origin: given.source, hadLostBytes: isBegun(given.source) }
       : origins.get(given)
     const origin = traced?.origin
+    if (origin === undefined && length === undefined && isInStreamedForm(context)) return invalid(formNeedsLength)
     const source = origin ?? given
     const isOnce = origin !== undefined && isOneTime(origin)
     const contentLength = origin && contentLengthOf(origin)
@@ -152,10 +152,9 @@ export const withWhole = <A, E, R, E2, R2>(
         wasBegun: (isKnown && wasBegun) || begunBySend.has(source),
         hadLostBytes: (isKnown && hadLostBytes) || listener.hasTwoReaders || reading?.repeatsEarlier === false,
         isTruncated: origin?.truncated === true,
-        hasFormFailed: listener.formError !== undefined,
         isCancelled: isKnown && isCancelled(candidate)
       })
-      return why === undefined ? Effect.void : fail(why, listener.formError)
+      return why === undefined ? Effect.void : fail(why)
     })
 
     if (isOnce) inUse.add(source)

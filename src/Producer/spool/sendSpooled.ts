@@ -42,7 +42,7 @@ const withReading = <E, R>(
   if (takeOver !== undefined) return send(takeOver)
   return withWhole(stream, length, topic, (whole) =>
     length === undefined
-      ? Effect.andThen(spool.checkForm(topic), send(spool.read(whole, topic)))
+      ? send(spool.read(whole, topic))
       : spool.checkSize(length, topic) ?? send(spool.read(exactly(whole, length, topic), topic)))
 }
 

@@ -13,7 +13,6 @@ import { compressStream, type StreamableType } from "../../Protocol/streamCompre
 import * as PulsarError from "../../PulsarError.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import { warnOfStall } from "../../Warnings/stalledStream.ts"
-import { currentRequest, hasBegunForm } from "../source/currentRequest.ts"
 import { blockBytes, SpoolFile } from "./spoolFile.ts"
 
 export interface SpoolSettings {
@@ -61,7 +60,6 @@ export class Spool {
   private readonly compressions = Semaphore.makeUnsafe(maxCompressions)
   private used = 0
   private hasCheckedFolder = false
-  private hasWarnedOfForm = false
 
   constructor(settings: SpoolSettings, isEncrypted: boolean) {
     this.settings = settings
@@ -74,20 +72,6 @@ export class Spool {
     if (folder === undefined || this.hasCheckedFolder) return Effect.void
     this.hasCheckedFolder = true
     return checkFolder(folder, "spooling.folder", topic)
-  }
-
-  /** Warns once of a stream without a length that is probably a file of Effect's `multipartStream`. */
-  checkForm(topic: string): Effect.Effect<void> {
-    return Effect.withFiber(({ context }) => {
-      if (this.hasWarnedOfForm || !hasBegunForm(currentRequest(context) ?? {})) return Effect.void
-      this.hasWarnedOfForm = true
-      return logWarning(
-        "form_not_checked",
-        topic,
-        `${topic}: a stream without a length is sent from a request with a form. A file of multipartStream that was cut off ` +
-          "ends without an error, and can pass for a whole one; use request.multipart, and send each file with its length"
-      )
-    })
   }
 
   /** The error for a stream that has at least this size, if that is too much. */

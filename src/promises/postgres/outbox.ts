@@ -16,7 +16,7 @@ import { inSpan, sendSpanOf } from "../../Tracing.ts"
 import type { HandlerOptions } from "../handlers.ts"
 import type { Lifetime } from "../lifetime.ts"
 import { type InMillis, inMillis } from "../millis.ts"
-import { type Plain, toEffectOptions, warnOfHash } from "../options.ts"
+import { type Plain, toEffectOptions } from "../options.ts"
 import { joining, type OnPool, openOnPool, type Pool, type SqlTransaction, withPlainErrors } from "./pool.ts"
 
 /** The options of `client.createOutbox`. */
@@ -121,7 +121,7 @@ export class Outbox<A> implements AsyncDisposable {
     const wakeOn = Stream.fromEffectRepeat(Effect.andThen(this.#woken.await, this.#woken.close))
     // The relay makes no spans, because each message has that of its `send`.
     const relay = this.#core.relay({ ...rest, wakeOn, producer: toEffectOptions({ ...producer, tracing: false }) })
-    await this.#life.loop("relay", Effect.andThen(warnOfHash(producer), relay), this.#life.drainTimeout, signal)
+    await this.#life.loop("relay", relay, this.#life.drainTimeout, signal)
   }
 
   /** Exports the backlog in `client.metrics()` until the close, as a relay does. Run it in another process than the relay. */

@@ -136,10 +136,3 @@ export const effectForm = withEffect(Effect.fnUntraced(function*(request, { send
     yield* sendStream(fs.stream(path), { spool: true, length: Number((yield* fs.stat(path)).size) })
   }
 }))
-
-export const effectFormStream = withEffect((request, { sendStream }) =>
-  Stream.runForEach(
-    Stream.filter(request.multipartStream, Multipart.isFile),
-    ({ content }) => sendStream(content, { spool: true })
-  )
-)

@@ -37,8 +37,7 @@ const sources: Record<string, Source> = {
   "Hono's body": { start: Servers.honoBody, atLimit: /413/, afterReading: readBefore },
   "Hono's form": { start: Servers.honoForm, isForm: true, atLimit: /413/ },
   "Effect's body": { start: Servers.effectBody, afterReading: readBefore },
-  "Effect's multipart": { start: Servers.effectForm, isForm: true, atLimit: /FileTooLarge/, afterReading: /Parse/ },
-  "Effect's multipartStream": { start: Servers.effectFormStream, isForm: true, atLimit: cutOff, afterReading: /Parse/ }
+  "Effect's multipart": { start: Servers.effectForm, isForm: true, atLimit: /FileTooLarge/, afterReading: /Parse/ }
 }
 
 const descriptorsIn = (folder: string) =>
