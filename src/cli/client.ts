@@ -14,7 +14,7 @@ import * as PulsarClient from "../PulsarClient.ts"
 import * as Warnings from "../Warnings.ts"
 import { authOf, tlsOf, withTlsVariables } from "./input/credentials.ts"
 import { type AdminConnection, type Connection, Quiet, Verbose } from "./input/flags.ts"
-import { placeOf, setting, withConfigFile } from "./input/variables.ts"
+import { overrides, placeOf, setting, withConfigFile } from "./input/variables.ts"
 import * as Errors from "./output/errors.ts"
 import * as Output from "./output/output.ts"
 
@@ -54,13 +54,14 @@ export const run = <A, E, R>(command: string, input: Connection & Subject, work:
         return yield* Errors.usage("no service URL: pass --url pulsar://HOST:6650, or set PULSAR_URL")
       }
       const isSecure = hasTls(url)
-      const connection = yield* withTlsVariables(input, isSecure)
+      const isOtherCluster = yield* overrides(input.url, "PULSAR_URL")
+      const connection = yield* withTlsVariables(input, isSecure, isOtherCluster)
       const tls = yield* tlsOf(
         connection,
         isSecure ? undefined : "use a --url that begins with pulsar+ssl:// or https://"
       )
-      const { auth, secret, source } = yield* authOf(connection)
-      circumstances = { ...circumstances, url, urlPlace: yield* placeOf("url", input), credentials: source, secret }
+      const { auth, secret, source } = yield* authOf(connection, isOtherCluster)
+      circumstances = { ...circumstances, url, urlPlace: yield* placeOf("url", input), credentials: source, secret, isOtherCluster }
       const client = PulsarClient.layer({
         serviceUrl: url,
         auth,
@@ -69,14 +70,12 @@ export const run = <A, E, R>(command: string, input: Connection & Subject, work:
         connectTimeout: Duration.seconds(Math.min(10, input.timeout)),
         metrics: "none"
       })
-      // Commands leave messages unacknowledged on purpose, and wait for a prompt or a slow pipe. They take no patterns,
-      // and have no dead letters.
+      // Commands leave messages unacknowledged on purpose, and wait for a prompt or a slow pipe. They have no dead letters.
       const byDesign = Warnings.silence(
         "nothing_acknowledged",
         "message_not_settled",
         "nobody_receives",
-        "closed_inside_batch",
-        "pattern_matches_nothing"
+        "closed_inside_batch"
       )
       return yield* Effect.provide(Effect.scoped(work), [Layer.provide(client, NodeTransport.layer), byDesign])
     }).pipe(withConfigFile(input)),
@@ -126,10 +125,13 @@ export const runAdmin = <A, E, R>(command: string, input: AdminConnection & Subj
       const isSecure = /^https:/i.test(adminUrl)
       const isTlsForClient = !isSecure && hasTls((yield* urlOf(input)) ?? "")
       const hint = isSecure ? undefined : "use an --admin-url that begins with https://"
-      const connection = yield* withTlsVariables(input, isSecure)
+      const isOtherCluster = Option.isSome(input.adminUrl) && (yield* setting(Option.none(), "PULSAR_ADMIN_URL"))
+        ? yield* overrides(input.adminUrl, "PULSAR_ADMIN_URL")
+        : yield* overrides(input.url, "PULSAR_URL")
+      const connection = yield* withTlsVariables(input, isSecure, isOtherCluster)
       const tls = isTlsForClient ? undefined : yield* tlsOf(connection, hint)
-      const { auth, secret, source } = yield* authOf(connection)
-      circumstances = { ...circumstances, url: adminUrl, urlPlace, credentials: source, secret }
+      const { auth, secret, source } = yield* authOf(connection, isOtherCluster)
+      circumstances = { ...circumstances, url: adminUrl, urlPlace, credentials: source, secret, isOtherCluster }
       // A user is waiting, so the retries end after about two seconds.
       const admin = PulsarAdmin.layer({
         adminUrl,

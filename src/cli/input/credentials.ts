@@ -19,12 +19,14 @@ import { ConfigFile, setting } from "./variables.ts"
 const orVariable = (flag: Option.Option<string>, name: string) =>
   Option.isSome(flag) ? Effect.succeed(flag) : Effect.map(setting(flag, name), Option.fromUndefinedOr)
 
-/** The flags, with the variables of TLS filled in. An address without TLS ignores those variables. */
-export const withTlsVariables = Effect.fnUntraced(function*(input: Connection, isSecure: boolean) {
+/** The flags, with the variables of TLS filled in. An address without TLS ignores those variables, and another cluster gets no certificate from them. */
+export const withTlsVariables = Effect.fnUntraced(function*(input: Connection, isSecure: boolean, isOtherCluster: boolean) {
   if (!isSecure) return input
+  const ca = yield* orVariable(input.ca, "PULSAR_CA_FILE")
+  if (isOtherCluster) return { ...input, ca }
   return {
     ...input,
-    ca: yield* orVariable(input.ca, "PULSAR_CA_FILE"),
+    ca,
     cert: yield* orVariable(input.cert, "PULSAR_CERT_FILE"),
     // With --cert, ignore the private key from the environment, which belongs to the environment's certificate.
     certKey: Option.isSome(input.cert) ? input.certKey : yield* orVariable(input.certKey, "PULSAR_CERT_KEY_FILE"),
@@ -76,7 +78,7 @@ export const tlsOf = Effect.fnUntraced(function*(input: Connection, hint: string
 })
 
 /** Chooses the authentication method. A method given by a flag overrides the variables of the other methods. */
-const choose = Effect.fnUntraced(function*(input: Connection) {
+const choose = Effect.fnUntraced(function*(input: Connection, isOtherCluster: boolean) {
   const ways = [
     ["--token", "PULSAR_TOKEN", input.token],
     ["--token-file", "PULSAR_TOKEN_FILE", input.tokenFile],
@@ -86,7 +88,7 @@ const choose = Effect.fnUntraced(function*(input: Connection) {
   ] as const
   const flagged = ways.filter(([, , given]) => given._tag === "Some")
   const chosen = []
-  for (const [flag, variable, given] of flagged.length > 0 ? flagged : ways) {
+  for (const [flag, variable, given] of flagged.length > 0 || isOtherCluster ? flagged : ways) {
     const value = yield* setting(given, variable)
     if (value !== undefined) {
       chosen.push({ flag, value, source: flagged.length > 0 ? flag : (yield* ConfigFile)?.name ?? variable })
@@ -158,9 +160,9 @@ const oauth2Of = Effect.fnUntraced(function*(input: Connection, flag: string, va
   })
 }, Effect.provide(FetchHttpClient.layer))
 
-/** Builds the client's `auth`. `source` is the flag or variable that supplied the credentials. */
-export const authOf = Effect.fnUntraced(function*(input: Connection) {
-  const way = yield* choose(input)
+/** Builds the client's `auth`. `source` is the flag or variable that supplied the credentials. Another cluster gets only those of flags. */
+export const authOf = Effect.fnUntraced(function*(input: Connection, isOtherCluster: boolean) {
+  const way = yield* choose(input, isOtherCluster)
   const isOAuth2 = way?.flag.startsWith("--oauth2") === true
   const details = [
     input.oauth2Issuer,

@@ -48,6 +48,12 @@ export const placeOf = (address: "url" | "adminUrl", input: Connection & { reado
 
 const variable = (name: string) => setting(Option.none(), name)
 
+/** Whether a flag names another address than its variable does. The environment's credentials then belong to another cluster. */
+export const overrides = Effect.fnUntraced(function*(flag: Given, name: string) {
+  const usual = (yield* ConfigFile) === undefined ? yield* variable(name) : undefined
+  return usual !== undefined && usual !== (yield* setting(flag, name))
+})
+
 const fileOfContext = Effect.fnUntraced(function*(name: string) {
   const folder = join((yield* variable("XDG_CONFIG_HOME")) ?? join(homedir(), ".config"), "effect-pulsar")
   const files = yield* Effect.orElseSucceed((yield* FileSystem.FileSystem).readDirectory(folder), () => [])

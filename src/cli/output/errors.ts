@@ -90,6 +90,8 @@ export interface Circumstances {
   readonly credentials?: string | undefined
   /** The kind of credentials, as error messages name it. */
   readonly secret?: "token" | "password" | "certificate" | undefined
+  /** Whether a flag names another address than the environment, whose credentials are therefore ignored. */
+  readonly isOtherCluster?: boolean | undefined
   /** Whether `url` is the admin API. */
   readonly isAdmin?: boolean | undefined
   readonly timeoutSeconds?: number | undefined
@@ -160,6 +162,9 @@ const explain = (error: PulsarError.PulsarError, it: Circumstances): string => {
     case "AuthenticationError":
       return it.credentials !== undefined
         ? `${it.url} refused the ${it.secret ?? "token"}: ${reason.message}; check ${it.credentials}`
+        : it.isOtherCluster
+        ? `${it.url} requires authentication, and the environment's credentials are ignored, because it names another address; ` +
+          "pass --token-file, or put this address into PULSAR_URL or PULSAR_ADMIN_URL"
         : `${it.url} requires authentication; pass --token or set PULSAR_TOKEN`
     case "AuthorizationError":
       return `not allowed to ${verb} ${
