@@ -109,7 +109,7 @@ export const tokenFile = (path: string): Effect.Effect<Auth, never, FileSystem.F
         const token = cleanToken(decodeText(bytes))
         return token === ""
           ? Effect.fail(unavailable(`the token file ${path} is empty`))
-          : Effect.succeed(encode(token))
+          : encodeToken(token)
       }
     )
   }))

@@ -81,6 +81,11 @@ export type Options =
      */
     readonly threshold?: Size | undefined
     /**
+     * States that the store or the wrapped codec encrypts the values. It encrypts nothing itself. A producer's `encryption` covers only
+     * the message, so such a producer refuses a claim check without this option. Default false.
+     */
+    readonly encrypted?: boolean | undefined
+    /**
      * The store to use. Default: the `ClaimCheckStore` service that is provided to the effect that sends or receives, or
      * else the one that was provided when the producer or consumer was created.
      */
@@ -226,6 +231,7 @@ const rules = O.struct<Options>()({
   store: O.shaped<Store>("a store of ClaimCheckStore", (store) => typeof store.get === "function"),
   timeout,
   keys,
+  encrypted: O.flag,
   onSendFailed: O.oneOf(["keep", "remove"])
 })
 const streamRules = O.struct<StreamOptions>()({ timeout, keys })
@@ -243,6 +249,7 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
   readonly encode: Codec<A, I>["encode"]
   /** The claim check's option `timeout` limits the encoding, including that of the wrapped codec. */
   readonly hasOwnTimeout = true
+  readonly storesValues: Codec<A, I>["storesValues"]
   readonly decode: Codec<A, I>["decode"]
   readonly onUnsent: (bytes: Uint8Array, unsent: Unsent) => Effect.Effect<void>
   readonly encodeStream: NonNullable<Codec<A, I>["encodeStream"]>
@@ -259,6 +266,7 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
     const { threshold } = options
     this.delegate = delegate
     this.threshold = threshold
+    this.storesValues = options.encrypted ? delegate.storesValues ?? "encrypted" : "plain"
     this.options = options
     this.timeout = options.timeout
     this.contentType = delegate.contentType

@@ -105,6 +105,7 @@ export const make = <A>(options: MakeOptions<A>): Codec<A> => {
     canDecode: (contentType) =>
       contentType === undefined || contentType === null ||
       (options.canDecode?.(contentType) ?? essence(contentType) === own),
+    ...(options.storesValues === undefined ? undefined : { storesValues: options.storesValues }),
     ...(options.hasOwnTimeout === undefined ? undefined : { hasOwnTimeout: options.hasOwnTimeout }),
     ...(options.needsSchema === undefined ? undefined : { needsSchema: options.needsSchema }),
     ...(options.encodeKey === undefined ? undefined : { encodeKey: options.encodeKey }),

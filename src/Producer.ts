@@ -86,7 +86,7 @@ export const make = <A, Read = A>(
 const makeAll = Effect.fnUntraced(function*<A>(given: Options<A, any>) {
   const { internals } = yield* PulsarClient
   const options = yield* withTopicDefinition(given)
-  const settings = yield* settingsOf(options, internals.longestGathering)
+  const settings = yield* settingsOf(options, internals)
   return (yield* openProducer<A>(settings, options.topic.codec, internals.board)).producer
 }, sharingReads)
 

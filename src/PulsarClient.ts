@@ -252,8 +252,6 @@ export interface Internals {
   readonly tracing: boolean
   readonly idleChecks: boolean
   readonly messageProperties: MessageProperties | undefined
-  /** The option warnings that were already logged, so that repeated calls don't log them again. */
-  readonly warned: Set<string>
   readonly metrics: MetricScope
   readonly traps: Traps
   readonly pulse: Pulse
@@ -383,7 +381,6 @@ export const make = Effect.fnUntraced(function*(
     { service_url: clusters.link.cluster.serviceUrl },
     (meter) => meter.gauge(memoryGauge, () => budget.used + budget.held)
   )
-  const warned = new Set<string>()
   let producerId = 0
   let consumerId = 0
   return withInspection<PulsarClient>({
@@ -393,7 +390,7 @@ export const make = Effect.fnUntraced(function*(
     },
     cluster: clusters.changes,
     switchTo: (cluster) =>
-      O.check(clusterRules, cluster, { operation: "client", warned }).pipe(
+      O.check(clusterRules, cluster, { operation: "client" }).pipe(
         Effect.flatMap((to) => switchByHand(clusters, to, settings)),
         Effect.provideService(Transport, transport)
       ),
@@ -417,7 +414,6 @@ export const make = Effect.fnUntraced(function*(
       tracing: checked.tracing,
       idleChecks: checked.idleChecks,
       messageProperties: checked.messageProperties,
-      warned,
       metrics: new MetricScope(checked.metrics),
       traps: new Traps(),
       pulse,

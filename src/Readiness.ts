@@ -52,8 +52,8 @@ const accepts = (state: ConnectionState, tolerance: Duration.Duration): Effect.E
 export const isReady = Effect.fnUntraced(function*(
   options?: Options
 ): Effect.fn.Return<boolean, never, PulsarClient> {
-  const { connection, internals: { warned } } = yield* PulsarClient
-  const { tolerance } = yield* Effect.orDie(O.check(rules, options, { operation: "Readiness", warned }))
+  const { connection } = yield* PulsarClient
+  const { tolerance } = yield* Effect.orDie(O.check(rules, options, { operation: "Readiness" }))
   return yield* accepts(yield* connection.state, tolerance)
 })
 

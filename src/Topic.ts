@@ -3,6 +3,8 @@
  */
 import type * as Codec from "./Codec.ts"
 import { checkCodec } from "./Codec/arguments.ts"
+import { unknownKeysOf } from "./options/unknownKeys.ts"
+import { invalidConfig } from "./PulsarError.ts"
 
 /**
  * A topic whose messages have values of type `A`. `I` is the type that is sent, if it differs. {@link make} creates it.
@@ -41,8 +43,13 @@ export interface Pattern<out A> {
   readonly codec: Readable<A>["codec"]
 }
 
-const codecOf = <C>(operation: string, options: { readonly codec: C }): C =>
-  checkCodec(operation, "the option codec", options?.codec)
+const codecOf = <C>(operation: string, options: { readonly codec: C }): C => {
+  const codec = checkCodec(operation, "the option codec", options?.codec)
+  const [unknown] = unknownKeysOf(options, { codec: {} })
+  // Another topic may stand for its codec.
+  if (unknown !== undefined && !("name" in options)) throw invalidConfig(operation, unknown)
+  return codec
+}
 
 /**
  * Defines a topic by its name and codec. The name is validated when a producer or consumer is created.

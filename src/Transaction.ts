@@ -98,7 +98,7 @@ export const withTransaction: {
   (args) => Effect.isEffect(args[0]),
   Effect.fnUntraced(function*<A, E, R>(self: Effect.Effect<A, E, R>, options?: Options) {
     const { internals } = yield* PulsarClient
-    const { scalable, timeout } = yield* O.check(rules, options, { operation: "transaction", warned: internals.warned })
+    const { scalable, timeout } = yield* O.check(rules, options, { operation: "transaction" })
     const outer = yield* CurrentTransaction
     if (outer === undefined) {
       return yield* transact(self, internals, {

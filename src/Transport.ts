@@ -9,6 +9,7 @@ import * as Redacted from "effect/Redacted"
 import type * as Socket from "effect/socket/Socket"
 import { readCredentialFile } from "./internal/credentialFile.ts"
 import { decodePemFile } from "./internal/credentialText.ts"
+import { unknownKeysOf } from "./options/unknownKeys.ts"
 import { invalidConfig, type PulsarError } from "./PulsarError.ts"
 
 /**
@@ -66,6 +67,8 @@ export const tlsFiles = (
   options: TlsFiles
 ): Effect.Effect<Effect.Effect<TlsOptions, PulsarError>, never, FileSystem.FileSystem> =>
   Effect.map(FileSystem.FileSystem, (files) => {
+    const [unknown] = unknownKeysOf(options, { ca: {}, cert: {}, key: {}, allowInsecure: {}, serverName: {} }, "tls.")
+    if (unknown !== undefined) return Effect.fail(invalidConfig("connect", unknown))
     const read = Effect.fnUntraced(function*(option: "ca" | "cert" | "key") {
       const path = options[option]
       if (!path) return undefined

@@ -23,11 +23,10 @@ import {
   Telemetry,
   Topic,
   Transaction,
-  type Transport
+  Transport
 } from "../src/index.ts"
 import * as S3ClaimStore from "../src/S3ClaimStore.ts"
 import * as TestBroker from "../src/testing/TestBroker.ts"
-import { logs } from "./support/logs.ts"
 
 const time = [NaN, -5, "soon", "30", { second: 5 }, { seconds: NaN }, true]
 const positiveTime = [...time, 0]
@@ -344,6 +343,7 @@ const tables = [
     store: object,
     timeout: positiveTime,
     keys: choice,
+    encrypted: flag,
     onSendFailed: choice
   }),
   table<S3ClaimStore.Options>(
@@ -543,54 +543,74 @@ describe("a wrong value is refused, with the option's name", () => {
 })
 
 describe("an unknown key", () => {
-  const warningsOf = (effect: Effect.Effect<unknown, unknown, any>) => {
-    const { lines, within } = logs()
-    return Effect.map(inWorld(within(effect)), () => lines)
-  }
+  it.effect("is refused in every options object, unless it has no value", () =>
+    inWorld(Effect.gen(function*() {
+      const others: ReadonlyArray<Pick<typeof tables[number], "title" | "use">> = [
+        { title: "Topic.make", use: (it) => Effect.sync(() => Topic.make("t", { codec: Codec.string, ...it })) },
+        { title: "tlsFiles", use: (it) => Effect.flatten(Transport.tlsFiles(it)) },
+        { title: "send", use: (it) => Effect.flatMap(producer({}), ({ send }) => send("a", it)) },
+        { title: "sendAll", use: (it) => Effect.flatMap(producer({}), ({ sendAll }) => sendAll(["a"], () => it)) },
+        {
+          title: "encode",
+          use: (it) => Effect.flatMap(Producer.makeEncoder({ topic }), ({ encodeAll }) => encodeAll(["a"], it))
+        }
+      ]
+      const silent: Array<string> = []
+      for (const { title, use } of [...tables, ...others]) {
+        const refusal = yield* refusalOf(use, { surplus: 1 })
+        if (!/there is no option [\w.]*surplus; remove it, or use one of \w/.test(refusal)) silent.push(title)
+      }
+      assert.deepStrictEqual(silent, [])
+      for (const { use } of [...others, { use: consumer }]) {
+        assert.strictEqual(yield* refusalOf(use, { surplus: undefined, other: null }), "accepted")
+      }
+    })))
+
+  const send: Use = (options) => Effect.flatMap(producer({}), (it) => it.send("a", options))
 
   it.effect.each(
     [
-      [consumer, "subscriptionType", "type"],
-      [consumer, "subscriptionInitialPosition", "initialPosition"],
-      [consumer, "nAckRedeliverTimeoutMs", "nackDelay"],
-      [consumer, "ackTimeoutMs", "ackTimeout"],
-      [consumer, "deadLetterPolicy", "deadLetter"],
-      [consumer, "subscriptionType", "type"],
-      [consumer, "maxRecieveBytes", "maxReceiveBytes"],
-      [producer, "producerName", "name"],
-      [producer, "compressionType", "compression"],
-      [producer, "blockIfQueueFull", "onQueueFull"],
-      [producer, "batchingEnabled", "batching"],
-      [client, "authentication", "auth"],
-      [client, "operationTimeoutSeconds", "operationTimeout"]
-    ] as ReadonlyArray<readonly [Use, string, string]>
-  )(
-    "an unknown option gets one warning with the nearest name (%#)",
-    ([use, key, nearest]) =>
-      Effect.map(warningsOf(use({ [key]: 1, other: undefined, type: undefined })), (lines) => {
-        assert.lengthOf(lines, 1)
-        assert.match(lines[0], new RegExp(`^Warn: .*the option ${key} is unknown.* is ${nearest}$`))
-      })
-  )
+      [consumer, "initialPositon", "initialPosition", "earliest"],
+      [consumer, "subscriptionType", "type", "failover"],
+      [consumer, "subscriptionInitialPosition", "initialPosition", "earliest"],
+      [consumer, "nAckRedeliverTimeoutMs", "nackDelay", 5],
+      [consumer, "ackTimeoutMs", "ackTimeout", 5000],
+      [consumer, "deadLetterPolicy", "deadLetter", {}],
+      [consumer, "maxRecieveBytes", "maxReceiveBytes", 5],
+      [consumer, "privateKeyPath", "encryption", { keys }],
+      [producer, "encrytion", "encryption", undefined],
+      [producer, "publicKeyPath", "encryption", undefined],
+      [producer, "producerName", "name", "p"],
+      [producer, "compressionType", "compression", "lz4"],
+      [producer, "blockIfQueueFull", "onQueueFull", "fail"],
+      [producer, "batchingEnabled", "batching", false],
+      [send, "partitionKey", "key", "k"],
+      [send, "headers", "properties", { a: "b" }],
+      [client, "authentication", "auth", Auth.none],
+      [client, "operationTimeoutSeconds", "operationTimeout", "5 seconds"]
+    ] as ReadonlyArray<readonly [Use, string, string, unknown]>
+  )("is refused with the name that was meant (%#)", ([use, key, meant, value]) =>
+    inWorld(Effect.gen(function*() {
+      const refusal = yield* refusalOf(use, { [key]: 1, type: undefined })
+      assert.match(refusal, new RegExp(`^there is no option ${key}; write ${meant}\\b`))
+      assert.strictEqual(yield* refusalOf(use, { [meant]: value }), "accepted")
+    })))
 
-  it.effect("an unknown key is reported once in nested options, in a reader and in repeated calls", () =>
-    Effect.gen(function*() {
-      const lines = yield* warningsOf(Effect.gen(function*() {
-        yield* Reader.make({ topic, start: "latest", chunks: { maxChunk: 5 } as never })
-        const [from, to] = [yield* consumer({}), yield* producer({})]
-        for (let i = 0; i < 3; i++) {
-          yield* to.send("a", { partitionKey: "k" } as never)
-          const [message] = yield* from.receiveBatch({ maxMessages: 1, maxNumBytes: 1 } as never)
-          yield* to.send("a message as the options is no mistake", message as never)
-        }
-      }))
-      const unknown = lines.filter((line) => line.includes("is unknown"))
-      assert.deepStrictEqual(unknown.map((line) => line.match(/option (\S+) .* (\S+)$/)!.slice(1)), [
-        ["chunks.maxChunk", "chunks.maxChunks"],
-        ["partitionKey", "key"],
-        ["maxNumBytes", "maxBytes"]
-      ])
-    }))
+  it.effect("is refused with the place where it belongs, or with the unit of the option that was meant", () =>
+    inWorld(Effect.gen(function*() {
+      assert.include(yield* refusalOf(consumer, { concurrency: 4 }), "it is an option of the consumer's run")
+      assert.include(yield* refusalOf(consumer, { maxRedeliverCount: 4 }), "within deadLetter")
+      assert.include(yield* refusalOf(consumer, { chunks: { maxChunk: 5 } }), "chunks.maxChunk; write chunks.maxChunks")
+      assert.include(yield* refusalOf(client, { operationTimeoutSeconds: 30 }), `like "30 seconds"`)
+    })))
+
+  it.effect("of a message that stands for its options is no mistake", () =>
+    inWorld(Effect.gen(function*() {
+      const [from, to] = [yield* consumer({}), yield* producer({})]
+      yield* to.send("a", { key: "k" })
+      yield* to.send("b", (yield* from.receive) as never)
+      assert.strictEqual((yield* from.receive).key, "k")
+    })))
 })
 
 describe("other spellings", () => {

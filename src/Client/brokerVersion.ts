@@ -59,6 +59,10 @@ export const passesOverCompacted = (serverVersion: string): boolean => !isBefore
 /** Whether the mark-delete position moves on to the next ledger's start as soon as a ledger is acknowledged or trimmed. */
 export const marksNextLedger = (serverVersion: string): boolean => !isBefore(serverVersion, "5.0.2")
 
+/** Whether a split or merge keeps the messages of a subscription without a consumer. Only Pulsar 5.0.2 and later are known to. */
+export const protectsSubscriptions = (serverVersion: string): boolean =>
+  serverVersion.startsWith("Pulsar Server") && !isBefore(serverVersion, "5.0.2")
+
 /** Whether a subscription that begins at the start of a ledger has the entry before that as its mark-delete position. */
 export const movesMarksToEntries = (serverVersion: string): boolean => !isBefore(serverVersion, "3.0")
 

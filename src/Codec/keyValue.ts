@@ -280,6 +280,7 @@ export const makeKeyValue = <K, V>(
     schemaInfo: codecs.some((codec) => codec.needsSchema && codec.schemaInfo === undefined) ? undefined : schemaInfo,
     needsSchema: codecs.some((codec) => codec.needsSchema),
     hasOwnTimeout: value.hasOwnTimeout,
+    storesValues: key.storesValues === "plain" ? "plain" : value.storesValues ?? key.storesValues,
     loaded: Effect.andThen(key.loaded ?? Effect.void, value.loaded ?? Effect.void),
     encode: isSeparated ? encodeValue : encodeInline,
     encodeKey: isSeparated ? encodeKey : undefined,

@@ -32,6 +32,8 @@ export interface Codec<A, I = A> {
    * `sendTimeout` then starts when `encode` ends. Default `false`: it starts when `send` is called.
    */
   readonly hasOwnTimeout?: boolean | undefined
+  /** @internal Set if `encode` may put a value into a store, which a producer's `encryption` doesn't cover. */
+  readonly storesValues?: "plain" | "encrypted" | undefined
   /** Decodes a payload. The bytes may be a view into a larger buffer, so copy any part that you keep for long. */
   readonly decode: (bytes: Uint8Array | null, context?: DecodeContext) => Effect.Effect<A, DecodeError>
   /** Whether `decode` needs `context.schema`. A consumer then fetches the writer's schema first. Default `false`. */
@@ -116,6 +118,8 @@ export interface MakeOptions<A> {
   readonly encode: Codec<A>["encode"]
   /** Whether `encode` limits its own duration, so that `sendTimeout` starts after it. Default `false`. */
   readonly hasOwnTimeout?: Codec<A>["hasOwnTimeout"]
+  /** @internal */
+  readonly storesValues?: Codec<A>["storesValues"]
   /** Derives the message key from a value, synchronously. Default: the key given to `send` is used. */
   readonly encodeKey?: Codec<A>["encodeKey"]
   /** Whether `decode` needs the writer's schema in `context.schema`. Default `false`. */

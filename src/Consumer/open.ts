@@ -144,7 +144,7 @@ export const open = Effect.fnUntraced(function*<A>(
   const log = new DeliveryLog(internals.pulse)
   const once = new Once(internals.traps, `${topic} ${reading?.name ?? options.subscription}`, context)
   const isReader = reading !== undefined
-  const traps = new ReceiveTraps(options, { clock, isReader, once, selection, sentTo: internals.traps.sentTo })
+  const traps = new ReceiveTraps(options, { isReader, once, selection, sentTo: internals.traps.sentTo })
   const runs = new Runs(options, selection, {
     clock,
     messageDelivery,

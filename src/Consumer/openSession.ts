@@ -236,7 +236,6 @@ const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.
   yield* internals.throttle.step
   yield* Metrics.register(session, name, work, internals.metrics)
   yield* Metrics.inspect(session, name, work, internals.activity, internals.activity.idOf(shared))
-  if (!isOfRetry(part)) shared.traps.onPart(part)
   return session
 })
 

@@ -123,7 +123,7 @@ export const seekCallsOf = Effect.fnUntraced(
     const seeking = yield* Semaphore.make(1)
     const seekAll: Consumer<unknown>["seek"] = (to, options) =>
       Effect.flatMap(
-        O.check(seekRules, options, { operation: "seek", topic, warned: internals.warned }),
+        O.check(seekRules, options, { operation: "seek", topic }),
         ({ inclusive }) => {
           if (sessions.isClosed) return Effect.fail(closedError("seek", topic))
           if (hasScalable) {
@@ -136,7 +136,7 @@ export const seekCallsOf = Effect.fnUntraced(
           if (moves._tag === "Failure") return Effect.fail(PulsarError.invalidConfig("seek", moves.failure, topic))
           if (sessions.isOver) return Effect.fail(terminatedError("seek", topic))
           for (const { session, to } of moves.success) {
-            if (to._tag === "Time") traps.onSeekToTime(session.settings.topic, to.millis)
+            if (to._tag === "Time") traps.onSeekToTime(session.settings.topic)
           }
           const limit = internals.operationTimeout
           // Stop delivery on all partitions first. Otherwise one partition could deliver an old message while another is

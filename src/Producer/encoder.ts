@@ -16,7 +16,7 @@ import * as PulsarError from "../PulsarError.ts"
 import type { Topic } from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
 import { parentProperty, propertiesOf } from "../Tracing.ts"
-import { fieldsOf, keyGivenTwice, optionWarner, type SendOptions } from "./options.ts"
+import { fieldsOf, keyGivenTwice, type SendOptions } from "./options.ts"
 import { encodedAtOnce } from "./partitionFanOut.ts"
 import { keptCall } from "./payloadGuard.ts"
 
@@ -119,7 +119,6 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
   const clock = yield* Clock.Clock
   const encode = CodecRun.encoder(codec, onTopic(context, topic), fail)
   const encodeKey = CodecRun.keyEncoder(codec, context)
-  const warnOfOptions = optionWarner(topic)
 
   const encodeOne = Effect.fnUntraced(function*(
     kept: Array<Uint8Array | null> | undefined,
@@ -128,7 +127,6 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
     common: Readonly<Record<string, string>>,
     trace: Readonly<Record<string, string>> | undefined
   ): Effect.fn.Return<EncodedMessage, PulsarError.PulsarError> {
-    yield* warnOfOptions(options) ?? Effect.void
     const fields = fieldsOf(options ?? {}, clock)!
     if (typeof fields === "string") return yield* invalid(fields)
     const codecKey = encodeKey?.(value)

@@ -11,7 +11,6 @@ import { withInspection } from "../internal/withInspection.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { CurrentTransaction } from "../Transaction/openTransaction.ts"
-import type { Once } from "../Warnings/once.ts"
 import { type Checked, longestClose } from "./options.ts"
 import { awaitedCleanups } from "./pipeline/outerWaits.ts"
 import { makeSender } from "./prepareMessage.ts"
@@ -38,21 +37,20 @@ export const firstFailure = <E>(effects: ReadonlyArray<Effect.Effect<void, E>>):
     (exits) => exits.find(Exit.isFailure) ?? Effect.void
   )
 
-/** `combined` gets the states of the producer's sessions, together with those of other producers, which also share `once`. */
+/** `combined` gets the states of the producer's sessions, together with those of other producers. */
 export const openProducer = Effect.fnUntraced(function*<A>(
   settings: Checked,
   codec: Codec<any, A>,
-  combined: Board,
-  once?: Once
+  combined: Board
 ) {
   const { internals } = yield* PulsarClient
   const { loaded = Effect.void } = codec
   yield* Effect.mapError(loaded, (reason) => PulsarError.make("createProducer", reason, settings.topic))
-  const traps = new SendTraps(settings, internals, yield* Clock.Clock, yield* Effect.context<never>(), once)
+  const traps = new SendTraps(settings, internals, yield* Clock.Clock, yield* Effect.context<never>())
   // Before the sessions, so that it closes after them: their close fails the last sends.
   const cleanups = yield* awaitedCleanups(longestClose(settings), internals)
   const { board, segments, sessions } = yield* openSessions(settings, traps, combined)
-  yield* traps.onOpened()
+  yield* traps.onOpened(codec)
   const fitted = yield* fittedOpenCodec(settings.topic, codec, sessions[0])
   yield* settings.spool.checkFolder(settings.topic)
   const plain = yield* makeSender(fitted, settings, sessions, traps, cleanups, segments)

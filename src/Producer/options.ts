@@ -14,11 +14,13 @@ import { pairsOf } from "../internal/properties.ts"
 import { type MessageProperties, messagePropertiesRule } from "../options/messageProperties.ts"
 import * as O from "../options/rules.ts"
 import type { Size } from "../options/size.ts"
+import { unknownKeysOf } from "../options/unknownKeys.ts"
 import * as Compression from "../Protocol/compression.ts"
 import { pulsar, type Schema } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
 import type { Topic } from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
+import { timeUnitText } from "../Warnings/timeUnit.ts"
 import type { Fields } from "./pipeline/pendingSend.ts"
 import * as Router from "./router.ts"
 import { Spool } from "./spool/spool.ts"
@@ -226,8 +228,8 @@ export type Options<A, Read = A> = SendingOptions & {
    */
   readonly onSwitch?: "resend" | "fail" | undefined
   /**
-   * How long a send may take from its call to its receipt. 0 means no limit. Default 30 seconds. A send with several
-   * parts (chunks, a stream, a `sendAll`) times out only when none of its parts has made progress for this long.
+   * How long a send may take from its call to its receipt. 0 means no limit. Default 30 seconds, plus the longest time
+   * that `Clusters.failover` takes to switch. A send with several parts (chunks, a stream, a `sendAll`) times out only when none of its parts has made progress for this long.
    *
    * It includes encoding and time without a connection. A batch is as old as its oldest message. For a codec with
    * `hasOwnTimeout`, like a claim check, it counts from the end of encoding. The timeout can fire up to a second late.
@@ -424,43 +426,21 @@ const aTime = "a Date after 1970, or milliseconds since then; for text use new D
 
 const wholeNumber = O.required(O.integer(0))
 
-const sendOptionNames = Object.keys(
-  {
-    key: 0,
-    nullKey: 0,
-    orderingKey: 0,
-    properties: 0,
-    eventTime: 0,
-    deliverAt: 0,
-    deliverAfter: 0,
-    sequenceId: 0,
-    replicateTo: 0,
-    length: 0,
-    spool: 0
-  } satisfies Record<keyof SendStreamOptions, 0>
-)
+const sendOptions: Record<keyof SendStreamOptions, { readonly allowed?: string }> = {
+  key: {},
+  nullKey: {},
+  orderingKey: {},
+  properties: {},
+  eventTime: {},
+  deliverAt: {},
+  deliverAfter: {},
+  sequenceId: {},
+  replicateTo: {},
+  length: {},
+  spool: {}
+}
 
 export const keyGivenTwice = "the codec sets the message's key; leave out the option key"
-
-/**
- * Makes a function that gives the warnings for a send's unknown options, if it has any. Each name is checked once, because
- * finding a typo's nearest name costs more than a send.
- */
-export const optionWarner = (topic: string) => {
-  const seen = new Set(sendOptionNames)
-  return (given: SendOptions | undefined): Effect.Effect<void> | undefined => {
-    let warnings: Effect.Effect<void> | undefined
-    for (const key in given) {
-      if (seen.has(key) || seen.size > O.maxWarned || Reflect.get(given, key) === undefined) continue
-      seen.add(key)
-      warnings = Effect.andThen(
-        warnings ?? Effect.void,
-        O.warnOfKey({ operation: "send", topic }, key, sendOptionNames, given)
-      )
-    }
-    return warnings
-  }
-}
 
 /**
  * Converts send options to their wire form, or returns an error text. It checks them by hand, because the generic
@@ -468,6 +448,12 @@ export const optionWarner = (topic: string) => {
  */
 export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): Fields | undefined | string => {
   if (options === undefined || options === null) return undefined
+  for (const name in options) {
+    if (name in sendOptions) continue
+    const problems = unknownKeysOf(options, sendOptions)
+    if (problems.length > 0) return problems.join(". ")
+    break
+  }
   const deliverAfter = options.deliverAfter ?? undefined
   const deliverAt = options.deliverAt ?? undefined
   const eventTime = options.eventTime ?? undefined
@@ -504,6 +490,10 @@ export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): 
     : millisOf(deliverAt)
   const event = eventTime === undefined ? undefined : millisOf(eventTime)
   if (!isTime(event)) return O.refusalOf("eventTime", eventTime, aTime) + O.dateTimeAdvice(eventTime)
+  if (delay === undefined && deliverAtTime !== undefined) {
+    const inOtherUnit = timeUnitText("deliverAt", deliverAtTime, clock.currentTimeMillisUnsafe())
+    if (inOtherUnit !== undefined) return inOtherUnit
+  }
   if (!isTime(deliverAtTime)) {
     return delay === undefined
       ? O.refusalOf("deliverAt", deliverAt, aTime) + O.dateTimeAdvice(deliverAt)
@@ -609,7 +599,7 @@ export const commonRules = {
   maxPendingMessages: O.withDefault(O.integer(0), 1000),
   onQueueFull: O.withDefault(O.oneOf(["wait", "fail"]), "wait"),
   onSwitch: O.oneOf(["resend", "fail"]),
-  sendTimeout: O.withDefault(O.duration, "30 seconds"),
+  sendTimeout: O.duration,
   routing: O.withDefault(
     O.or(routingRule, "a function", (value) => typeof value === "function" ? value as Router.Routing : undefined),
     "roundRobin"
@@ -636,12 +626,18 @@ const operation = "createProducer"
 /** The settings that depend neither on the topic nor on the codec. */
 type Common = Omit<Checked, keyof Part | "schema" | "autoProduce">
 
+/** What a producer's defaults take from its client. */
+interface OfClient {
+  readonly longestGathering: Duration.Duration
+  readonly clusters?: { readonly failoverMillis?: number }
+}
+
 /** Checks the options against each other, and converts them. */
 export const commonSettingsOf = (
-  { batching, encryption, sending, sendTimeout, spooling, ...options }:
+  { batching, encryption, sending, sendTimeout: givenTimeout, spooling, ...options }:
     & O.Fields<typeof commonRules>
     & { readonly accessMode: keyof typeof accessModes; readonly initialSequenceId?: number | undefined },
-  longestGathering: Duration.Duration,
+  { clusters, longestGathering }: OfClient,
   topic?: string
 ): Effect.Effect<Common, PulsarError.PulsarError> => {
   const batch = typeof batching === "object" ? batching : defaultBatching
@@ -655,6 +651,7 @@ export const commonSettingsOf = (
     ? `lazyPartitions would leave the unopened partitions to other producers; choose accessMode: "shared"`
     : Compression.missing(options.compression)
   if (fault !== undefined) return Effect.fail(PulsarError.invalidConfig(operation, fault, topic))
+  const sendTimeout = givenTimeout ?? Duration.millis(30_000 + (clusters?.failoverMillis ?? 0))
   return Effect.succeed({
     ...options,
     initialSequenceId: options.initialSequenceId,
@@ -673,6 +670,19 @@ export const commonSettingsOf = (
     streamWindow: streamWindowBytes
   })
 }
+
+/** Refuses a codec that would put the values of an encrypting producer into a store in clear. */
+export const checkStore = (
+  { storesValues }: Pick<Topic<unknown>["codec"], "storesValues">,
+  encryption: unknown,
+  topic?: string
+): Effect.Effect<void, PulsarError.PulsarError> =>
+  storesValues !== "plain" || !encryption ? Effect.void : PulsarError.invalidConfig(
+    operation,
+    "the option encryption doesn't cover the values that the claim check stores; " +
+      "encrypt them in the store or in the wrapped codec, and then give ClaimCheck.wrap the option encrypted: true",
+    topic
+  )
 
 /** The options that can't work on a scalable topic, with the reasons. */
 const notOnSegments = {
@@ -714,10 +724,11 @@ export const settingsOn = (
 /** Validates a producer's options, and fills in the defaults. */
 export const settingsOf = <A>(
   given: Options<A, any>,
-  longestGathering: Duration.Duration
+  client: OfClient
 ): Effect.Effect<Checked, PulsarError.PulsarError> =>
   O.check(rules, given, { operation, topic: given?.topic?.name }).pipe(
-    Effect.flatMap((options) => commonSettingsOf(options, longestGathering, given.topic.name)),
+    Effect.tap(({ encryption }) => checkStore(given.topic.codec, encryption, given.topic.name)),
+    Effect.flatMap((options) => commonSettingsOf(options, client, given.topic.name)),
     Effect.flatMap((common) => settingsOn(common, given.topic.name, given.topic.codec, given))
   )
 

@@ -34,7 +34,6 @@ import {
   fieldsOf,
   keyGivenTwice,
   longestClose,
-  optionWarner,
   type SendOptions,
   type SendStreamOptions,
   type SpooledSendOptions,
@@ -70,6 +69,14 @@ const noOwnSequenceId = "sequenceId can't be chosen in a transaction: the id sta
 
 const noSequenceIdOnSegments = "sequenceId can't be chosen on a scalable topic: deduplication starts anew at each " +
   "split or merge; leave it out, or use a persistent:// topic"
+
+const noSequenceIdByKey =
+  "sequenceId can't be chosen with batching.byKey: batches leave out of order, so after a crash " +
+  "deduplication would drop messages that were never stored; leave out batching.byKey"
+
+const noSequenceIdWithoutKey =
+  "sequenceId needs a key on a topic with several partitions: each deduplicates by itself, and a " +
+  "repeat may reach another; give the message a key or an orderingKey, or give routing a function"
 
 /** What all messages of one call share. */
 interface Call {
@@ -121,6 +128,12 @@ export const makeSender = Effect.fnUntraced(
         traps.onFields(fields)
         return segments.sessionOf(fields) ?? route(undefined) as ProducerSession
       }
+      if (fields?.sequenceId !== undefined) {
+        if (settings.batching?.byKey === true) return invalid(noSequenceIdByKey)
+        const isRandom = (fields.partitionKey ?? fields.orderingKey) === undefined &&
+          typeof settings.routing !== "function"
+        if (isRandom && sessions.length > 1) return invalid(noSequenceIdWithoutKey)
+      }
       if (fields !== undefined) traps.onFields(fields)
       const session = route(fields?.partitionKey, fields?.orderingKey)
       return typeof session === "string" ? invalid(session) : session
@@ -148,13 +161,6 @@ export const makeSender = Effect.fnUntraced(
     const encodeKey = CodecRun.keyEncoder(codec, context)
     const { autoProduce } = codec
     const noFields = fieldsOf({}, clock) as Fields
-
-    const warnOfOptions = optionWarner(settings.topic)
-    const fieldsOfSend = (given: SendOptions | undefined) => {
-      const warning = warnOfOptions(given)
-      if (warning !== undefined) Effect.runForkWith(context)(warning)
-      return fieldsOf(given, clock)
-    }
 
     /** Combines a send's metadata fields with the key that the codec derives from the value. */
     const fieldsFor = (value: A, given: Fields | undefined | string): Fields | undefined | PulsarError.PulsarError => {
@@ -279,7 +285,7 @@ export const makeSender = Effect.fnUntraced(
       resume: Resume<SendReceipt>
     ): void => {
       const transaction = Fiber.getCurrent()!.getRef(CurrentTransaction)
-      const fields = fieldsFor(value, fieldsOfSend(sendOptions))
+      const fields = fieldsFor(value, fieldsOf(sendOptions, clock))
       if (fields instanceof PulsarError.PulsarError) return resume(Effect.fail(fields))
       const session = sessionFor(fields, transaction)
       if (session instanceof PulsarError.PulsarError) return resume(Effect.fail(session))
@@ -310,7 +316,7 @@ export const makeSender = Effect.fnUntraced(
       const checked = streamOptionsOf(sendOptions)
       if (typeof checked === "string") return invalid(checked)
       const { length, spool } = checked
-      const fields = fieldsOfSend(sendOptions)
+      const fields = fieldsOf(sendOptions, clock)
       if (typeof fields === "string") return invalid(fields)
       if (spool) {
         const sent = sendSpooled(stream, length, settings, {
@@ -387,10 +393,10 @@ export const makeSender = Effect.fnUntraced(
       const parts = new SendParts(values.length, pipelines ?? sessions[0].pipeline, hasOwnTimeout, transaction)
       parts.isPatient = sinkCall !== undefined
       if (segments !== undefined) parts.fields = new Array(values.length)
-      const common = typeof sendOptions === "function" ? undefined : fieldsOfSend(sendOptions)
+      const common = typeof sendOptions === "function" ? undefined : fieldsOf(sendOptions, clock)
       const encodeEach = values.length === 1 ? encode : encodeOneOfMany
       for (let i = 0; i < values.length; i++) {
-        const given = typeof sendOptions === "function" ? fieldsOfSend(sendOptions(values[i], i)) : common
+        const given = typeof sendOptions === "function" ? fieldsOf(sendOptions(values[i], i), clock) : common
         const fields = fieldsFor(values[i], given)
         if (fields instanceof PulsarError.PulsarError) return Exit.fail(fields)
         const session = sessionFor(fields, transaction)

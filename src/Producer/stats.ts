@@ -4,7 +4,7 @@
 import type { PulsarError } from "../PulsarError.ts"
 
 /** The rare events that may show a mistake of the application. */
-export type News = "firstReceipt" | "duplicate" | "storedOutOfOrder" | "timeout" | "overtaken" | "chunksWithKey"
+export type News = "firstReceipt" | "duplicate" | "storedOutOfOrder" | "chunksWithKey"
 
 export class SendStats {
   /** The number of messages that have received a receipt. */
@@ -33,7 +33,6 @@ export class SendStats {
     this.failures.set(_tag, (before ?? 0) + messages)
     if (before === undefined) this.onNewReason?.(_tag)
     this.onFailure?.(_tag)
-    if (_tag === "TimeoutError") this.onNews?.("timeout")
   }
 
   settled(messages: number, isDuplicate: boolean, millis: number): void {

@@ -4,16 +4,16 @@
 import type * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
 import * as Deferred from "effect/Deferred"
-import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import * as Framing from "../ClaimCheck/framing.ts"
 import { findAdminService } from "../Client/adminServices.ts"
 import { shownNameOf } from "../Client/parts.ts"
+import type { Codec } from "../Codec.ts"
 import type { Internals } from "../PulsarClient.ts"
 import type { Code } from "../Warnings/codes.ts"
 import { Once } from "../Warnings/once.ts"
-import { isInOtherUnit, mixUpText, timeUnitText } from "../Warnings/timeUnit.ts"
+import { mixUpText, timeUnitText } from "../Warnings/timeUnit.ts"
 import type { Checked } from "./options.ts"
 import type { Fields } from "./pipeline/pendingSend.ts"
 import type { ProducerSession } from "./session.ts"
@@ -21,14 +21,6 @@ import type { News } from "./stats.ts"
 
 /** The property that marks a dead letter with only a part of a chunked message. */
 const incompleteMark = "INCOMPLETE_REASON"
-
-export const warnOfOrder = (once: Once, topic: string): void =>
-  once.warn(
-    "timeout_breaks_order",
-    topic,
-    "a send has timed out while later sends go on, so they can be stored before its repeat; " +
-      "where the order matters, await each send of a key before the next, or set sendTimeout: 0"
-  )
 
 /** True for the producers of a consumer's dead letters and retry messages. */
 export const WritesLetters = Context.Reference("effect-pulsar/Producer/WritesLetters", { defaultValue: () => false })
@@ -38,11 +30,11 @@ export class SendTraps {
   private readonly internals: Internals
   private readonly clock: Clock.Clock
   private readonly once: Once
-  /** A producer for many topics gives one to all its topics, because an outage concerns them all. */
-  private readonly shared: Once
   /** The partition of the first chunked message with a key. */
   private readonly chunksWithKey = Deferred.makeUnsafe<string>()
   private readonly writesLetters: boolean
+  /** Whether an encrypting producer has a codec that may use a store without saying so. */
+  private mayHideClaims = false
   private hasKeys = false
   private hasOwnIds = false
 
@@ -50,19 +42,20 @@ export class SendTraps {
     settings: Checked,
     internals: Internals,
     clock: Clock.Clock,
-    context: Context.Context<never>,
-    shared?: Once
+    context: Context.Context<never>
   ) {
     this.settings = settings
     this.internals = internals
     this.clock = clock
     this.writesLetters = Context.get(context, WritesLetters)
     this.once = new Once(internals.traps, settings.topic, context)
-    this.shared = shared ?? this.once
   }
 
   /** Only the admin API shows compaction. No send waits for its answer, or fails without one. */
-  onOpened(): Effect.Effect<void, never, Scope.Scope> {
+  onOpened(codec: Pick<Codec<unknown>, "autoProduce" | "storesValues">): Effect.Effect<void, never, Scope.Scope> {
+    // A copy of an encoded message is not the one that has stored its value.
+    this.mayHideClaims = this.settings.encrypted && !this.writesLetters &&
+      (codec.storesValues ?? codec.autoProduce) === undefined
     const text =
       "a chunked message has a key, and the topic is compacted. Compaction keeps only its last chunk, so the key " +
       "loses its value; send large values with a claim check, or to another topic"
@@ -88,26 +81,18 @@ export class SendTraps {
       )
     }
     if ((partitionKey ?? orderingKey) !== undefined) this.hasKeys = true
-    if (eventTime !== undefined && isInOtherUnit(eventTime)) this.onOddTime("eventTime", eventTime)
-    if (deliverAtTime !== undefined) this.onDeliveryTime(deliverAtTime)
+    if (eventTime !== undefined || deliverAtTime !== undefined) this.onTimes(eventTime, deliverAtTime)
     if (deliverAtTime !== undefined && !this.settings.isPersistent) {
       this.warn(
         "topic_not_persistent",
         "a delivery time has no effect, because a non-persistent topic stores nothing; use a persistent topic"
       )
     }
-    if (sequenceId === undefined || this.hasOwnIds) return
-    this.hasOwnIds = true
-    if (this.settings.batching?.byKey !== true) return
-    this.warn(
-      "sequence_ids_by_key",
-      "a send has its own sequenceId, and batches by key leave out of order. After a crash, deduplication can drop " +
-        "messages that were never stored; leave out batching.byKey"
-    )
+    if (sequenceId !== undefined) this.hasOwnIds = true
   }
 
   onPayload(payload: Uint8Array | null): void {
-    if (!this.settings.encrypted || payload === null) return
+    if (!this.mayHideClaims || payload === null) return
     if (!Framing.isMarked(payload) || this.once.isDone("claim_not_encrypted")) return
     if (Framing.parse(payload)._tag !== "Claim") return
     this.warn(
@@ -136,7 +121,7 @@ export class SendTraps {
     )
   }
 
-  onNews({ pipeline, sessionState, settings }: ProducerSession, news: News): void {
+  onNews({ pipeline, settings }: ProducerSession, news: News): void {
     switch (news) {
       case "firstReceipt":
         return void this.internals.traps.sentTo.set(shownNameOf(settings), true)
@@ -167,31 +152,13 @@ export class SendTraps {
           "the broker has stored a message whose sequenceId was not above an earlier one, so it doesn't deduplicate this " +
             "topic; switch on the deduplication policy of the namespace or topic, and give the producer a name"
         )
-      case "overtaken":
-        // Dead letters have no order, and the application has no say in their sends.
-        return this.writesLetters ? undefined : warnOfOrder(this.shared, settings.topic)
-      case "timeout": {
-        const { failoverMillis } = this.internals.clusters
-        const timeout = Duration.toMillis(settings.sendTimeout)
-        if (failoverMillis === undefined || timeout > failoverMillis || sessionState.connection !== undefined) return
-        return this.warn(
-          "send_timeout_before_failover",
-          `a send has timed out after ${timeout / 1000} s without a connection, and a switch of clusters can take ` +
-            `${failoverMillis / 1000} s; raise sendTimeout above that, or lower failoverDelay`
-        )
-      }
     }
   }
 
-  private onDeliveryTime(millis: number): void {
-    if (isInOtherUnit(millis)) return this.onOddTime("deliverAt", millis)
-    const text = mixUpText(millis, this.clock.currentTimeMillisUnsafe())
-    if (text !== undefined) this.warn("time_in_other_unit", text)
-  }
-
-  private onOddTime(name: string, millis: number): void {
-    if (this.once.isDone("time_in_other_unit")) return
-    const text = timeUnitText(name, millis, this.clock.currentTimeMillisUnsafe())
+  /** An event may be from 1970, and a delivery time may be past, so these are only suspicions. */
+  private onTimes(eventTime = 0, deliverAt = 0): void {
+    const now = this.clock.currentTimeMillisUnsafe()
+    const text = timeUnitText("eventTime", eventTime, now) ?? mixUpText(deliverAt, now)
     if (text !== undefined) this.warn("time_in_other_unit", text)
   }
 

@@ -36,6 +36,8 @@ const resolve = Effect.fnUntraced(function*(position: Position) {
       onNone: () => NaN,
       onSome: (ago) => Math.max(0, Math.ceil(now - Duration.toMillis(ago)))
     })
+  const inOtherUnit = timeUnitText("the position", millis, now)
+  if (inOtherUnit !== undefined) return yield* invalid(inOtherUnit)
   return Number.isSafeInteger(millis) && millis >= 0
     ? millis
     : yield* invalid(
@@ -53,11 +55,9 @@ const bodyOf = (id: MessageId.MessageId) => {
   }
 }
 
-/** Warns of a time that seems to be in another unit, or lies in the future. */
-const warnOfTime = Effect.fnUntraced(function*(topic: string, millis: number) {
+/** Warns of a time that lies in the future. */
+const warnOfTime = Effect.fnUntraced(function*(millis: number) {
   const now = yield* Clock.currentTimeMillis
-  const text = timeUnitText("the position", millis, now)
-  if (text !== undefined) yield* logWarning("time_in_other_unit", topic, `${topic}: ${text}`)
   if (!isFuture(millis, now)) return
   const time = new Date(millis).toJSON() ?? millis
   const message = `${time} is in the future, so the backlog is dropped; check the clock, or move to "latest"`
@@ -279,13 +279,13 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
       "reset",
       Effect.fnUntraced(function*({ on, topic }, position) {
         const to = yield* resolve(position)
-        if (typeof to === "number") yield* warnOfTime(topic.topic, to)
+        if (typeof to === "number") yield* warnOfTime(to)
         yield* reset(topic, on, to)
       }),
       Effect.fnUntraced(function*(topic, name, position) {
         const to = yield* resolve(position)
         if (typeof to === "number") {
-          yield* warnOfTime(topic.topic, to)
+          yield* warnOfTime(to)
           return yield* scalable.seek(topic, name, to)
         }
         if (!isEnd(to)) {

@@ -14,6 +14,7 @@ import * as References from "effect/References"
 import * as Stream from "effect/Stream"
 import type * as Codec from "../Codec.ts"
 import * as O from "../options/rules.ts"
+import { checkStore } from "../Producer/options.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { outsideTransaction, ownTransaction, pauseAfter, within, withoutSpans } from "../Sql/backgroundQuery.ts"
@@ -122,6 +123,7 @@ export const relay = <A>(rows: Rows, codec: Codec.Codec<any, A>, given: RelayOpt
     const { table, topic } = rows
     const options = yield* O.check(rules, given, { operation: "relay", topic })
     const lockMillis = Math.ceil(Duration.toMillis(options.lockTimeout))
+    yield* checkStore(codec, options.producer.encryption, topic)
     const sendTimeout = O.durationOf(options.producer.sendTimeout ?? lockMillis / 2)
     if (
       sendTimeout === undefined || !Duration.isPositive(sendTimeout) || Duration.toMillis(sendTimeout) >= lockMillis

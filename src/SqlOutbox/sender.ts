@@ -3,13 +3,13 @@
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import * as References from "effect/References"
 import * as Codec from "../Codec.ts"
 import { isMessageId } from "../MessageId.ts"
 import * as Producer from "../Producer.ts"
 import { settingsOf } from "../Producer/options.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import * as Topic from "../Topic.ts"
+import { sendableTime } from "../Warnings/timeUnit.ts"
 import { makeFitting } from "./fitting.ts"
 import type { StoredRow } from "./rows.ts"
 import { type BatchLimits, demandOf, endOfWave, larger, noDemand } from "./waves.ts"
@@ -37,8 +37,7 @@ const producerOptionsOf = (topic: string, given: ProducerOptions, sendTimeout: D
 
 const batchLimitsOf = (options: Producer.Options<Codec.Encoded>) =>
   Effect.map(
-    // `Producer.make` has logged the same warnings.
-    Effect.provideService(settingsOf(options, Duration.infinity), References.MinimumLogLevel, "None"),
+    settingsOf(options, { longestGathering: Duration.infinity }),
     ({ batching, encryptionSettings, maxMessageSize = Infinity, maxPendingMessages }): BatchLimits =>
       // A key's rows share an entry only in batches by key or mixed ones, and encrypted rows only in the former.
       batching === undefined || !(batching.byKey || (batching.mixKeys && encryptionSettings === undefined))
@@ -49,6 +48,10 @@ const batchLimitsOf = (options: Producer.Options<Codec.Encoded>) =>
 const isWhole = (receipt: Producer.SendReceipt) => isMessageId(receipt) && receipt.firstChunk === undefined
 
 export type Sender = Effect.Success<ReturnType<typeof makeSender>>
+
+/** A refusal of a row's delivery time would hold up the outbox for good. */
+const sendable = (options: Producer.SendOptions, now: number): Producer.SendOptions =>
+  options.deliverAt === undefined ? options : { ...options, deliverAt: sendableTime(Number(options.deliverAt), now) }
 
 export const makeSender = Effect.fnUntraced(function*<A>(
   topic: string,
@@ -75,7 +78,7 @@ export const makeSender = Effect.fnUntraced(function*<A>(
       const start = next
       next = endOfWave(messages, demands, start, limits, accepted)
       const wave = messages.slice(start, next)
-      const send = producer.sendAll(wave, (_, index) => wave[index].options).pipe(
+      const send = producer.sendAll(wave, (_, index) => sendable(wave[index].options, now)).pipe(
         Effect.map((ids) => {
           // A topic's size limit doesn't apply to chunks, so they prove nothing about it.
           const whole = demands.slice(start, start + ids.length).filter((_, index) => isWhole(ids[index]))

@@ -25,9 +25,6 @@ export const codes = [
   "redelivered_without_limit",
   "event_loop_blocked",
   "option_unknown",
-  "topic_name_padded",
-  "topic_has_two_codecs",
-  "hash_ambiguous",
   "time_in_other_unit",
   // Subscriptions and order
   "own_messages_skipped",
@@ -38,8 +35,6 @@ export const codes = [
   "keys_moved",
   "resent_after_seal",
   "delay_ignored",
-  "pattern_starts_at_latest",
-  "pattern_matches_dead_letters",
   "pattern_matches_nothing",
   "topic_not_persistent",
   "compacted_not_redelivered",
@@ -47,10 +42,8 @@ export const codes = [
   "sequence_id_not_rising",
   "sequence_id_of_open_partitions",
   "deduplication_off",
-  "sequence_ids_by_key",
   "chunks_on_compacted",
   "message_dropped",
-  "timeout_breaks_order",
   "receipts_delayed",
   "close_waits",
   // Connections and clusters
@@ -69,7 +62,6 @@ export const codes = [
   "cluster_switched",
   "cluster_probe_failed",
   "cluster_source_failed",
-  "send_timeout_before_failover",
   // Security
   "password_without_tls",
   "oauth2_not_renewed",
@@ -83,7 +75,6 @@ export const codes = [
   "codec_doubt",
   "codec_differs_from_topic",
   // Dead letters
-  "dead_letter_not_kept",
   "dead_letter_failed",
   // Large messages
   "message_incomplete",
@@ -100,7 +91,6 @@ export const codes = [
   "message_rescued",
   "stall_unload",
   "incomplete_letter_sent",
-  "form_not_checked",
   "spool_stalled",
   "spool_folder_unusable",
   "claim_not_encrypted",

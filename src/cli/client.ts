@@ -61,7 +61,14 @@ export const run = <A, E, R>(command: string, input: Connection & Subject, work:
         isSecure ? undefined : "use a --url that begins with pulsar+ssl:// or https://"
       )
       const { auth, secret, source } = yield* authOf(connection, isOtherCluster)
-      circumstances = { ...circumstances, url, urlPlace: yield* placeOf("url", input), credentials: source, secret, isOtherCluster }
+      circumstances = {
+        ...circumstances,
+        url,
+        urlPlace: yield* placeOf("url", input),
+        credentials: source,
+        secret,
+        isOtherCluster
+      }
       const client = PulsarClient.layer({
         serviceUrl: url,
         auth,

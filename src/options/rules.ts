@@ -278,11 +278,7 @@ export const read = <A>(rule: Rule<A>, value: unknown, name = ""): Result.Result
 export interface Call {
   readonly operation: string
   readonly topic?: string | undefined
-  readonly warned?: Set<string> | undefined
 }
-
-export const maxWarned = 100
-export const warnOfKey = (..._: Array<unknown>) => Effect.void
 
 /** Checks a call's options. */
 export const check = <A>(table: Rule<A | undefined>, given: unknown, call: Call): Effect.Effect<A, PulsarError> =>
@@ -301,5 +297,4 @@ export const checkSync = <A>(
   refuse = (problem: string): never => {
     throw new TypeError(`${operation}: ${problem}`)
   }
-): A =>
-  Result.getOrElse(read(table, given || {}), refuse)!
+): A => Result.getOrElse(read(table, given || {}), refuse)!

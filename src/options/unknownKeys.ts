@@ -31,7 +31,9 @@ const adviceFor = (key: string, given: object, known: Known, prefix: string): st
 /** An error text for each unknown key that has a value. */
 export const unknownKeysOf = (given: object, known: Known, prefix = ""): Array<string> => {
   const keys = Object.keys(given).filter((key) => !Object.hasOwn(known, key) && Reflect.get(given, key) != null)
-  return keys.length === 0 || !isWrittenAsOptions(given) ? [] : keys.slice(0, 5).map((key) =>
-    `there is no option ${prefix}${key.slice(0, 100)}; ${adviceFor(key, given, known, prefix)}`
-  )
+  return keys.length === 0 || !isWrittenAsOptions(given) ?
+    [] :
+    keys.slice(0, 5).map((key) =>
+      `there is no option ${prefix}${key.slice(0, 100)}; ${adviceFor(key, given, known, prefix)}`
+    )
 }

@@ -36,7 +36,8 @@ const toEffectKeys = (keys: Partial<KeySource>) => ({
 })
 
 /** Java and the addon give this name to different hashes. */
-const ambiguousHash = `the hashingScheme "JavaStringHash" of pulsar-client differs from Java's for keys outside ASCII; ` +
+const ambiguousHash =
+  `the hashingScheme "JavaStringHash" of pulsar-client differs from Java's for keys outside ASCII; ` +
   `write "utf8StringHash" for that of pulsar-client, or "javaStringHash" for Java's`
 
 /** The reverse of {@link Plain}. What is invalid stays as it is, so that the Effect API refuses it in its own words. */

@@ -46,7 +46,7 @@ import {
   type ScriptContext
 } from "./internal/script.ts"
 import { TestPulse } from "./internal/testPulse.ts"
-import { makeVerbs, type VerbsFor } from "./internal/verbs.ts"
+import { makeVerbs, takingTopics, type TopicOrName, type VerbsFor } from "./internal/verbs.ts"
 
 export type { Violation } from "./internal/broker.ts"
 export type { ViolationKind } from "./internal/consumer.ts"
@@ -266,7 +266,7 @@ export interface TestBroker extends Verbs {
  *
  * @category models
  */
-export interface Verbs extends VerbsFor<TestBroker> {}
+export interface Verbs extends VerbsFor<TestBroker, TopicOrName> {}
 
 /**
  * The service under which {@link layer} provides its broker.
@@ -400,7 +400,7 @@ export const make = Effect.fnUntraced(function*(
     serviceUrl: broker.serviceUrl,
     tlsServiceUrl: broker.tlsServiceUrl,
     adminUrl: options.adminPort === undefined ? undefined : yield* listenForAdmin(broker, host, options.adminPort),
-    ...makeVerbs(broker),
+    ...takingTopics(makeVerbs(broker)),
     on: (type, nth, action, options) => broker.script.add(type, nth, options?.where ?? (() => true), action),
     clearScript: () => broker.script.clear(),
     get commands() {

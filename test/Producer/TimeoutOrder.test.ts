@@ -1,5 +1,5 @@
 /** A timeout fails only the sends that are late, so their repeats can be overtaken. */
-import { assert, describe, it } from "@effect/vitest"
+import { assert, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
 import { Codec, Producer } from "../../src/index.ts"
@@ -20,37 +20,17 @@ const producers = {
     })
 }
 
-describe.each(Object.entries(producers))("in an outage, %s", (_, open) => {
-  for (const [pause, warnings] of [[4000, 1], [0, 0]]) {
-    it.effect(
-      pause > 0 ? "warns once if later sends outlast a timeout" : "doesn't warn if all sends time out together",
-      program(function*(log, broker) {
-        const send = yield* open(broker)
-        const sends = yield* Effect.forEach(
-          [..."12345"],
-          (value) => Effect.tap(Effect.forkChild(Effect.flip(send(value))), TestClock.adjust(pause))
-        )
-        yield* TestClock.adjust(32_000 - 5 * pause)
-        assert.lengthOf(sends.filter((it) => it.pollUnsafe() !== undefined), pause > 0 ? 1 : 5)
-        yield* TestClock.adjust("20 seconds")
-        for (const { reason } of yield* Fiber.joinAll(sends)) assert.strictEqual(reason._tag, "TimeoutError")
-        assert.lengthOf(log.codes().filter((code) => code === "timeout_breaks_order"), warnings)
-      })
-    )
-  }
-})
-
-it.effect.each(["PRODUCER", "SEND"] as const)(
-  "a producer for many topics warns once for all of them, if %s gets no answer",
-  (command) =>
-    program(function*(log, broker) {
-      const { send } = yield* Producer.makeMulti({ codec: Codec.string })
-      broker.on(command, "always", TestBroker.drop)
-      for (const value of "12") {
-        for (const name of "abc") yield* Effect.forkChild(Effect.flip(send(name, value)))
-        yield* TestClock.adjust("10 seconds")
-      }
-      yield* TestClock.adjust("30 seconds")
-      assert.lengthOf(log.codes().filter((code) => code === "timeout_breaks_order"), 1)
+it.effect.each(Object.entries(producers))(
+  "in an outage, the error of %s says that later sends go on",
+  ([, open]) =>
+    program(function*(_, broker) {
+      const send = yield* open(broker)
+      const [first, second] = yield* Effect.forEach(
+        ["1", "2"],
+        (value) => Effect.tap(Effect.forkChild(Effect.flip(send(value))), TestClock.adjust("16 seconds"))
+      )
+      assert.match((yield* Fiber.join(first)).message, /can overtake a repeat; .* set sendTimeout: 0$/)
+      assert.isUndefined(second.pollUnsafe())
+      yield* TestClock.adjust("20 seconds")
     })()
 )

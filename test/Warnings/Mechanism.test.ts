@@ -40,14 +40,17 @@ describe("warnings", () => {
   it.effect(
     "a silenced code is counted and not logged, and an inner silence adds to an outer",
     program(function*(log) {
-      yield* Effect.andThen(failTwice, Producer.make({ topic, nam: "x" } as never)).pipe(
+      yield* Effect.andThen(
+        failTwice,
+        Effect.flatMap(Producer.make({ topic }), (it) => it.send("a", { eventTime: 1.7e15 }))
+      ).pipe(
         Effect.provide(Warnings.silence("handler_failed")),
-        Effect.provide(Warnings.silence("option_unknown"))
+        Effect.provide(Warnings.silence("time_in_other_unit"))
       )
       assert.deepStrictEqual(log.lines, [])
       assert.sameMembers((yield* Inspector.snapshot).warnings.map(({ code }) => code), [
         "handler_failed",
-        "option_unknown"
+        "time_in_other_unit"
       ])
     })
   )
@@ -84,7 +87,7 @@ describe("warnings", () => {
   it.effect(
     "a silenced producer doesn't use up the warning of another",
     program(function*(log) {
-      const send = Effect.flatMap(Producer.make({ topic }), (it) => it.send("a", { eventTime: 1.7e9 }))
+      const send = Effect.flatMap(Producer.make({ topic }), (it) => it.send("a", { eventTime: 1.7e15 }))
       yield* Effect.andThen(Effect.provide(send, Warnings.silence("time_in_other_unit")), send)
       assert.deepStrictEqual(log.codes(), ["time_in_other_unit"])
     })
@@ -94,7 +97,7 @@ describe("warnings", () => {
     logged(({ lines }) =>
       Effect.map(Effect.provide(Effect.void, Warnings.silence("delay-ignored" as never)), () => {
         assert.lengthOf(lines, 1)
-        assert.include(lines[0].text, "the nearest name is delay_ignored")
+        assert.include(lines[0].text, "write delay_ignored")
       })
     ))
 })

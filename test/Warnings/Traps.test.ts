@@ -2,19 +2,17 @@
  * Each trap has a program that falls into it and is told once, and the mended program, which is told nothing.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Data, Effect, Layer, Redacted, Schema } from "effect"
+import { Clock, Data, Effect, Layer, Redacted, Schema } from "effect"
 import { TestClock } from "effect/testing"
 import { generateKeyPairSync } from "node:crypto"
 import {
   Auth,
   ClaimCheck,
   ClaimCheckStore,
-  Clusters,
   Codec,
   Consumer,
   Encryption,
   Producer,
-  PulsarAdmin,
   PulsarClient,
   Reader,
   TableView,
@@ -27,7 +25,7 @@ import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { mixUpText } from "../../src/Warnings/timeUnit.ts"
 import { topic, topicName } from "../support/memoryClient.ts"
-import { minutes, numbered, program } from "./support.ts"
+import { clockAt, minutes, numbered, program } from "./support.ts"
 
 const trap = <Step extends Effect.Effect<unknown, unknown, any>>(
   code: Warnings.Code,
@@ -216,13 +214,6 @@ describe("traps of a consumer", () => {
     yield* stopInsideBatch("keyShared", !isWrong)
   }, () => ({ batchIndexAcks: true }))
 
-  trap("pattern_matches_nothing", "a pattern as a topic's name", function*(isWrong) {
-    yield* Consumer.make({
-      topic: Topic.make(isWrong ? "audit-*" : "audit.eu", { codec: Codec.string }),
-      subscription
-    })
-  })
-
   trap("delay_ignored", "deliverAfter with the default type", function*(isWrong) {
     yield* Consumer.make({ topic, subscription, type: isWrong ? undefined : "shared" })
     yield* (yield* Producer.make({ topic })).sendAll(["a", "b"], { deliverAfter: "1 hour" })
@@ -247,21 +238,6 @@ describe("traps of a consumer", () => {
       assert.deepStrictEqual(log.lines, [])
     })
   )
-
-  trap("pattern_starts_at_latest", "a pattern without initialPosition", function*(isWrong, broker) {
-    broker.createTopic(topicName)
-    const all = Topic.matching("persistent://public/default/t.*", { codec: Codec.string })
-    yield* Consumer.make({ topic: all, subscription, initialPosition: isWrong ? undefined : "earliest" })
-  })
-
-  trap("pattern_matches_dead_letters", "a dead letter topic that appears later", function*(isWrong, broker) {
-    broker.createTopic(topicName)
-    const all = Topic.matching(`persistent://public/default/t.*${isWrong ? "" : "(?<!-DLQ|-RETRY)"}`, {
-      codec: Codec.string
-    })
-    yield* Consumer.make({ topic: all, subscription, initialPosition: "earliest" })
-    broker.createTopic("t-other-DLQ")
-  })
 
   trap(
     "redelivered_without_limit",
@@ -305,25 +281,17 @@ describe("traps of a consumer", () => {
     yield* (isWrong ? consumer.nack : consumer.ack)(yield* consumer.receive)
   })
 
-  trap("time_in_other_unit", "a reader's start in seconds", function*(isWrong) {
-    yield* Reader.make({ topic, start: isWrong ? in2026 / 1000 : in2026 })
-  })
-
   trap("time_skips_compacted", "a reader from a time", function*(isWrong) {
     yield* Reader.make({ topic, readCompacted: true, start: isWrong ? in2026 : "earliest" })
   })
 })
 
 describe("traps of a producer", () => {
-  for (const [option, factor] of [["eventTime", 0.001], ["deliverAt", 0.001], ["deliverAt", 1000]] as const) {
-    trap("time_in_other_unit", `${option} times ${factor}, by producers that come and go`, function*(isWrong) {
-      const send = Effect.flatMap(
-        Producer.make({ topic }),
-        (it) => it.sendAll(["a", "b"], { [option]: in2026 * (isWrong ? factor : 1) })
-      )
-      yield* Effect.replicateEffect(Effect.scoped(send), 3)
-    })
-  }
+  trap("time_in_other_unit", "eventTime in seconds, by producers that come and go", function*(isWrong) {
+    const eventTime = isWrong ? in2026 / 1000 : in2026
+    const send = Effect.flatMap(Producer.make({ topic }), (it) => it.sendAll(["a", "b"], { eventTime }))
+    yield* Effect.provideService(Effect.replicateEffect(Effect.scoped(send), 3), Clock.Clock, yield* clockAt(in2026))
+  })
 
   it("time_in_other_unit: a mix-up of deliverAt and deliverAfter", () => {
     assert.include(mixUpText(60_000, in2026), "use deliverAfter")
@@ -357,10 +325,6 @@ describe("traps of a producer", () => {
     ["sequence_id_not_rising"]
   )
 
-  trap("sequence_ids_by_key", "own ids in batches by key", function*(isWrong) {
-    yield* (yield* Producer.make({ topic, batching: { byKey: isWrong } })).send("a", { key: "secret", sequenceId: 1 })
-  })
-
   trap("keys_moved", "partitions are added", function*(isWrong, broker) {
     broker.createPartitionedTopic(topicName, 2)
     yield* (yield* Producer.make({ topic })).send("a", { key: isWrong ? "secret" : undefined })
@@ -382,39 +346,17 @@ describe("traps of a producer", () => {
     yield* (yield* Producer.make({ topic: volatile })).send("a")
   })
 
-  trap("claim_not_encrypted", "a value that goes to the store", function*(isWrong) {
+  trap("claim_not_encrypted", "a codec that hides its claim check", function*(isWrong) {
     const key = generateKeyPairSync("ec", { namedCurve: "P-256" }).publicKey.export({
       type: "spki",
       format: "pem"
     }) as string
     const encryption = { keyNames: ["key"] as const, keys: Encryption.fromPem({ publicKeys: { key } }) }
-    const documents = Topic.make("documents", { codec: ClaimCheck.wrap(Codec.string, { threshold: 10 }) })
+    const { decode, encode } = ClaimCheck.wrap(Codec.string, { threshold: 10 })
+    const documents = Topic.make("documents", { codec: Codec.make({ decode, encode }) })
     const producer = yield* Producer.make({ topic: documents, encryption })
     yield* Effect.provide(producer.send(isWrong ? "a long secret" : "short"), ClaimCheckStore.layerMemory)
   })
-
-  trap(
-    "send_timeout_before_failover",
-    "a failover that takes longer than a send",
-    function*(isWrong) {
-      const brokers = yield* Effect.replicateEffect(TestBroker.make({ transport: "memory" }), 2)
-      const client = PulsarClient.layer({
-        clusters: Clusters.failover(brokers.map(({ serviceUrl }) => ({ serviceUrl })), { failoverDelay: "40 seconds" })
-      })
-      const context = yield* Layer.build(Layer.provide(client, TestBroker.layerTransport(...brokers)))
-      const producer = yield* Effect.provide(
-        Producer.make({ topic, sendTimeout: isWrong ? undefined : "2 minutes" }),
-        context
-      )
-      // A client that starts while its cluster is down leaves it sooner.
-      yield* TestClock.adjust("1 second")
-      yield* brokers[0].stop
-      yield* Effect.forkScoped(Effect.ignore(producer.send("a")))
-      yield* minutes(2)
-    },
-    undefined,
-    ["not_connected", "cluster_probe_failed", "cluster_switched"]
-  )
 })
 
 describe("traps of a client", () => {
@@ -435,17 +377,6 @@ describe("traps of a client", () => {
     const twice = Effect.replicateEffect(Transaction.withTransaction(producer.send("a")), 2)
     yield* Effect.forkScoped(twice)
   }, (isWrong) => ({ serverVersion: isWrong ? "Pulsar Server2.10.5" : "Pulsar Server4.0.8" }))
-
-  trap(
-    "time_in_other_unit",
-    "the admin client's reset",
-    function*(isWrong, broker) {
-      broker.createSubscription(topicName, subscription, "earliest")
-      yield* (yield* PulsarAdmin.PulsarAdmin).subscriptions.reset(topicName, subscription, isWrong ? in2026 / 1000 : 0)
-    },
-    undefined,
-    ["admin_future_time"]
-  )
 })
 
 describe("keys in a batch", () => {

@@ -1,7 +1,7 @@
 /**
  * A program on a broker in memory, whose warnings the test can read.
  */
-import { Effect, Logger, References } from "effect"
+import { Clock, Effect, Logger, References } from "effect"
 import { TestClock } from "effect/testing"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import * as Warnings from "../../src/Warnings.ts"
@@ -50,3 +50,11 @@ export const program = <Step extends Effect.Effect<unknown, unknown, unknown>>(
 export const minutes = (count: number) => TestClock.adjust(count * 60_000)
 
 export const numbered = (count: number): Array<string> => Array.from({ length: count }, (_, i) => `m${i}`)
+
+/** The test's clock, with another date. Setting the TestClock to it would run decades of timers. */
+export const clockAt = (millis: number) =>
+  Effect.map(Clock.Clock, (clock): Clock.Clock =>
+    Object.assign(Object.create(clock), {
+      currentTimeMillisUnsafe: () => millis,
+      currentTimeMillis: Effect.succeed(millis)
+    }))

@@ -151,7 +151,9 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
       yield* namespaces.grant("letters/dead", "both", ["produce", "consume"])
       assert.strictEqual(yield* giveUp("one"), "b")
 
-      yield* request("POST", "namespaces/letters/dead/autoSubscriptionCreation", { allowAutoSubscriptionCreation: false })
+      yield* request("POST", "namespaces/letters/dead/autoSubscriptionCreation", {
+        allowAutoSubscriptionCreation: false
+      })
       yield* topics.create("letters/dead/two")
       assert.match(yield* giveUp("two"), /create the subscription s on this topic, or set .* to false/)
       assert.strictEqual(yield* giveUp("two", false), "c")

@@ -3,11 +3,11 @@ import { inject } from "vitest"
 import { admin } from "../pulsar/admin.ts"
 import { beyondEnd } from "./beyondEnd.ts"
 import { ofPulsar } from "./broker.ts"
+import { compactedAcks } from "./compactedAcks.ts"
 import { continuity } from "./continuity.ts"
 import { ledgerEnds } from "./ledgerEnds.ts"
 import { nonDurable } from "./nonDurable.ts"
 import { oldTopics } from "./oldTopics.ts"
-import { compactedAcks } from "./compactedAcks.ts"
 
 const given = inject("broker")
 

@@ -4,11 +4,11 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { admin } from "../pulsar/admin.ts"
 import { beyondEnd } from "./beyondEnd.ts"
 import { ofTestBroker } from "./broker.ts"
+import { compactedAcks } from "./compactedAcks.ts"
 import { continuity } from "./continuity.ts"
 import { ledgerEnds } from "./ledgerEnds.ts"
 import { nonDurable } from "./nonDurable.ts"
 import { oldTopics } from "./oldTopics.ts"
-import { compactedAcks } from "./compactedAcks.ts"
 
 const scope = Scope.makeUnsafe()
 let broker: TestBroker.TestBroker

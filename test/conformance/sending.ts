@@ -424,16 +424,15 @@ export const sending = (name: string, getBroker: () => Broker) =>
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
         yield* Effect.promise(() => broker.deduplicate(topic.name))
-        const producer = yield* Producer.make({ topic, name: "me", batching: { byKey: true, maxDelay: "10 seconds" } })
+        const batching = { byKey: true, maxDelay: "10 seconds" } as const
         const keys = ["A", "B", "B", "A", "A"]
-        const send = Effect.gen(function*() {
-          const sending = yield* Effect.forkScoped(
-            producer.sendAll(numbers(5), (_, i) => ({ key: keys[i], sequenceId: i }))
-          )
+        const send = Effect.scoped(Effect.gen(function*() {
+          const producer = yield* Producer.make({ topic, name: "me", batching, initialSequenceId: -1 })
+          const sending = yield* Effect.forkScoped(producer.sendAll(numbers(5), (_, i) => ({ key: keys[i] })))
           yield* Effect.yieldNow
           yield* producer.flush
           return yield* Fiber.join(sending)
-        })
+        }))
         for (const receipt of yield* send) idOf(receipt)
         const messages = yield* receiveN(consumer, 5)
         assert.deepStrictEqual(messages.map((message) => message.value), ["1", "2", "0", "3", "4"])

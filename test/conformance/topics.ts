@@ -86,7 +86,8 @@ export const topics = (name: string, getBroker: () => Broker) =>
             ? "200 millis"
             : undefined,
           subscription: "s",
-          type: "shared"
+          type: "shared",
+          initialPosition: "latest"
         })
         yield* send("old", "1")
         yield* send("parts", "2")

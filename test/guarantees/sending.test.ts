@@ -192,30 +192,19 @@ describe("deduplication", () => {
     )
   }
 
-  for (const byKey of [false, true]) {
-    test(
-      `a replay after a crash between two batches loses ${byKey ? "a message with" : "nothing without"} byKey`,
-      function*(on) {
-        const copy = Effect.scoped(Effect.gen(function*() {
-          const producer = yield* Producer.make({
-            topic,
-            name: "p",
-            sendTimeout: "1 second",
-            batching: { byKey }
-          })
-          yield* producer.sendAll(abc, (_, sequenceId) => ({ key: (byKey ? "xyx" : "xxy")[sequenceId], sequenceId }))
-        }))
-        const relent = on.broker.on("SEND", 2, TestBroker.drop)
-        const crashing = yield* fork(reasonOf(copy))
-        yield* pass(3)
-        assert.strictEqual(yield* Fiber.join(crashing), "TimeoutError")
-        relent()
-        yield* copy
-        assert.sameMembers(yield* rest(yield* on.consume()), byKey ? ["b", "c"] : abc)
-      },
-      { deduplication: true }
-    )
-  }
+  test("a replay after a crash between two batches loses nothing", function*(on) {
+    const copy = Effect.scoped(Effect.gen(function*() {
+      const producer = yield* Producer.make({ topic, name: "p", sendTimeout: "1 second" })
+      yield* producer.sendAll(abc, (_, sequenceId) => ({ key: "xxy"[sequenceId], sequenceId }))
+    }))
+    const relent = on.broker.on("SEND", 2, TestBroker.drop)
+    const crashing = yield* fork(reasonOf(copy))
+    yield* pass(3)
+    assert.strictEqual(yield* Fiber.join(crashing), "TimeoutError")
+    relent()
+    yield* copy
+    assert.sameMembers(yield* rest(yield* on.consume()), abc)
+  }, { deduplication: true })
 
   for (const name of [undefined, "copy"]) {
     test(

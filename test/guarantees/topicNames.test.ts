@@ -1,7 +1,16 @@
 /** Topics as people give them. */
 import { assert, describe } from "@effect/vitest"
 import { Effect, Schema, type Scope } from "effect"
-import { Codec, Consumer, Producer, type PulsarClient, type PulsarError, Reader, TableView, Topic } from "../../src/index.ts"
+import {
+  Codec,
+  Consumer,
+  Producer,
+  type PulsarClient,
+  type PulsarError,
+  Reader,
+  TableView,
+  Topic
+} from "../../src/index.ts"
 import { settle } from "../support/consuming.ts"
 import { texts } from "./receivingWays.ts"
 import { test } from "./support.ts"
@@ -72,8 +81,14 @@ test("a list refuses a topic with two codecs, and not one that is only repeated"
   const wide = Topic.make("public/default/b", {
     codec: Codec.json(Schema.Struct({ id: Schema.String, note: Schema.String }))
   })
-  assert.match(yield* refusalOf(Consumer.make({ ...common, topic: [wide, narrow()] })), /b with two codecs; name it once/)
-  yield* Consumer.make({ ...common, topic: [narrow(), narrow(), texts("a"), texts("a")] as Array<Topic.Readable<unknown>> })
+  assert.match(
+    yield* refusalOf(Consumer.make({ ...common, topic: [wide, narrow()] })),
+    /b with two codecs; name it once/
+  )
+  yield* Consumer.make({
+    ...common,
+    topic: [narrow(), narrow(), texts("a"), texts("a")] as Array<Topic.Readable<unknown>>
+  })
 })
 
 describe("a pattern", () => {

@@ -225,7 +225,7 @@ describe("observing", () => {
   it("a logger that throws or rejects stops nothing", async () => {
     for (const logger of [() => assert.fail("broken"), async () => assert.fail("broken")]) {
       const { client } = await setUp({ logger })
-      assert.strictEqual((await client.subscribe(idle)).connection.state._tag, "Connected")
+      assert.strictEqual((await client.subscribe(idle)).connection.state._tag, "Idle")
     }
   })
 
@@ -267,7 +267,11 @@ it("the name that Java and the addon give to different hashes is refused, and bo
   const { client } = await setUp()
   const hashingScheme = "JavaStringHash" as never
   await rejects(client.createProducer({ topic: input, hashingScheme }), "InvalidConfigError", /"utf8StringHash"/)
-  await rejects(client.createMultiProducer({ codec: input.codec, hashingScheme }), "InvalidConfigError", /"javaStringHash"/)
+  await rejects(
+    client.createMultiProducer({ codec: input.codec, hashingScheme }),
+    "InvalidConfigError",
+    /"javaStringHash"/
+  )
   for (const hashingScheme of ["utf8StringHash", "javaStringHash"] as const) {
     await client.createProducer({ topic: input, hashingScheme })
   }

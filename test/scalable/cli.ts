@@ -189,7 +189,7 @@ export const commands: Suite = (title, getBroker) =>
           topic,
           subscription: "s",
           type: "shared",
-          deadLetter: { maxRedeliverCount: 1 }
+          deadLetter: { maxRedeliverCount: 1, initialSubscription: "letters" }
         })
         yield* sendEntries(topic, ["key:1"])
         const first = yield* consumer.receive

@@ -15,7 +15,6 @@ import {
   scalableName,
   scalableTopic,
   sendAcrossChanges,
-  type Suite,
   testsOn,
   untilPruned
 } from "./support.ts"
@@ -39,9 +38,24 @@ const drained = (broker: ScalableBroker, topic: string) =>
 const send = (topic: Topic.Topic<string>, values: ReadonlyArray<string>) =>
   Effect.scoped(Effect.flatMap(Producer.make({ topic }), (producer) => producer.sendAll(values, byKey)))
 
-export const consuming: Suite = (title, getBroker) =>
+/** `isMended` stands for Pulsar 5.0.2, which protects every subscription. TestBroker loses messages as 5.0.1 does. */
+export const consuming = (title: string, getBroker: () => ScalableBroker, { isMended = false } = {}) =>
   describe(title, () => {
     const { slow, test } = testsOn(getBroker)
+    const unprotected = isMended ? [] : ["subscription_unprotected"]
+
+    test(`a subscription without a member ${isMended ? "keeps" : "warns, and loses"} the messages after a split`, (broker) =>
+      logged(Effect.fnUntraced(function*(log) {
+        const topic = yield* scalableTopic(broker)
+        const options = { topic, subscription: "s", type: "keyShared" } as const
+        yield* Effect.scoped(Consumer.make(options))
+        yield* Effect.promise(() => broker.split(topic.name, 0))
+        yield* send(topic, ["key0:0"])
+        const consumer = yield* Consumer.make(options)
+        yield* send(topic, ["key0:1"])
+        const { value } = yield* consumer.receive
+        assert.deepStrictEqual([value, log.codes()], [isMended ? "key0:0" : "key0:1", unprotected])
+      })))
 
     test("a segment that is sealed while idle after an unload holds back its children until it is acknowledged", (broker) =>
       Effect.gen(function*() {
@@ -75,7 +89,7 @@ export const consuming: Suite = (title, getBroker) =>
           else assertWhole(values, sent)
           yield* drained(broker, topic.name)
           yield* eventually("sessions", () => Effect.runPromise(consumer.permits), ({ length }) => length === 1)
-          assert.deepStrictEqual(log.codes(), ["subscription_unprotected"])
+          assert.deepStrictEqual(log.codes(), unprotected)
         })))
 
       test(`a new ${type} subscription on a split topic gets what is sent after make, and nothing older`, (broker) =>
@@ -114,7 +128,7 @@ export const consuming: Suite = (title, getBroker) =>
           yield* untilCount(values, 5, 20)
           yield* drained(broker, topic.name)
           assert.sameMembers(values, [...keyed(5)])
-          assert.deepStrictEqual(log.codes(), ["subscription_unprotected"])
+          assert.deepStrictEqual(log.codes(), unprotected)
         })))
     }
 
@@ -198,16 +212,20 @@ export const consuming: Suite = (title, getBroker) =>
         assert.strictEqual(overlaps, 0)
       }))
 
-    test("a member that keeps a message too long gives its segment up with a warning", (broker) =>
-      logged(Effect.fnUntraced(function*(log) {
-        const topic = yield* scalableTopic(broker, 2)
-        const first = yield* Consumer.make({ topic, subscription: "s", type: "keyShared" })
-        yield* send(topic, ["a:1", "ab:1"])
-        yield* receiveN(first, 2)
-        const second = yield* Consumer.make({ topic, subscription: "s", type: "keyShared" })
-        yield* receiveN(second, 1)
-        assert.include(log.codes(), "segment_left_unsettled")
-      })), { operationTimeout: "4 seconds" })
+    test(
+      "a member that keeps a message too long gives its segment up with a warning",
+      (broker) =>
+        logged(Effect.fnUntraced(function*(log) {
+          const topic = yield* scalableTopic(broker, 2)
+          const first = yield* Consumer.make({ topic, subscription: "s", type: "keyShared" })
+          yield* send(topic, ["a:1", "ab:1"])
+          yield* receiveN(first, 2)
+          const second = yield* Consumer.make({ topic, subscription: "s", type: "keyShared" })
+          yield* receiveN(second, 1)
+          assert.include(log.codes(), "segment_left_unsettled")
+        })),
+      { operationTimeout: "4 seconds" }
+    )
 
     test("a Shared consumer that hears of a split late gets what was sent meanwhile", (broker) =>
       Effect.gen(function*() {
@@ -225,12 +243,9 @@ export const consuming: Suite = (title, getBroker) =>
           (command.scalableTopicUpdate?.sessionId.low ?? Infinity) < firstOfProducer
             ? void heldBack.push(command)
             : dispatch(command, body)
-        yield* Effect.promise(() =>
-          broker.split(topic.name, 0)
-        )
+        yield* Effect.promise(() => broker.split(topic.name, 0))
         yield* send(topic, keyed(100))
-        yield* eventually("held back", async () =>
-          heldBack.length, (count) => count > 0)
+        yield* eventually("held back", async () => heldBack.length, (count) => count > 0)
         assert.isEmpty(values)
         for (const command of heldBack) dispatch(command, undefined)
         yield* untilCount(values, 100)
@@ -387,21 +402,24 @@ export const consuming: Suite = (title, getBroker) =>
       closedAcrossSplit("public/default", 130_000)
     )
 
-    slow("the broker keeps a paused consumer's parent, and prunes it once it is read", (broker) =>
-      logged(Effect.fnUntraced(function*(log) {
-        const topic = yield* scalableTopic(broker, 1, "public/default")
-        const { consumer, values } = yield* handled({ topic, subscription: "s", type: "shared", startPaused: true })
-        yield* send(topic, keyed(100))
-        yield* Effect.promise(() => broker.split(topic.name, 0))
-        yield* Effect.sleep("130 seconds")
-        yield* consumer.resume
-        yield* untilCount(values, 100)
-        yield* untilPruned(broker, topic.name, 2)
-        yield* send(topic, keyed(20, 20, 100))
-        yield* untilCount(values, 120)
-        assert.sameMembers(values, [...keyed(120)])
-        assert.deepStrictEqual(log.codes(), ["subscription_unprotected"])
-      })))
+    slow(
+      "the broker keeps a paused consumer's parent, and prunes it once it is read",
+      (broker) =>
+        logged(Effect.fnUntraced(function*(log) {
+          const topic = yield* scalableTopic(broker, 1, "public/default")
+          const { consumer, values } = yield* handled({ topic, subscription: "s", type: "shared", startPaused: true })
+          yield* send(topic, keyed(100))
+          yield* Effect.promise(() => broker.split(topic.name, 0))
+          yield* Effect.sleep("130 seconds")
+          yield* consumer.resume
+          yield* untilCount(values, 100)
+          yield* untilPruned(broker, topic.name, 2)
+          yield* send(topic, keyed(20, 20, 100))
+          yield* untilCount(values, 120)
+          assert.sameMembers(values, [...keyed(120)])
+          assert.deepStrictEqual(log.codes(), unprotected)
+        }))
+    )
 
     test(
       "messages with only an orderingKey keep their order across a split",
@@ -411,9 +429,7 @@ export const consuming: Suite = (title, getBroker) =>
         const sent = keyed(120, 5)
         const ordered = (value: string) => ({ orderingKey: Buffer.from(byKey(value).key) })
         yield* producer.sendAll(sent.slice(0, 60), ordered)
-        yield* Effect.promise(() =>
-          broker.split(topic.name, 0)
-        )
+        yield* Effect.promise(() => broker.split(topic.name, 0))
         yield* producer.sendAll(sent.slice(60), ordered)
         const consumer = yield* Consumer.make({
           topic,
@@ -421,12 +437,12 @@ export const consuming: Suite = (title, getBroker) =>
           type: "keyShared",
           initialPosition: "earliest"
         })
-        const received = yield* Effect.forEach(sent, () =>
-          Effect.tap(consumer.receive, (message) => consumer.ack(message)))
+        const received = yield* Effect.forEach(
+          sent,
+          () => Effect.tap(consumer.receive, (message) => consumer.ack(message))
+        )
         assertWhole(
-          received.map(({ value }) =>
-            value
-          ),
+          received.map(({ value }) => value),
           sent
         )
       })

@@ -453,7 +453,7 @@ export const sending: Suite = (title, getBroker) =>
     test("compressed, encrypted and claim-checked messages can be read after they have moved", (broker) =>
       Effect.gen(function*() {
         const { name } = yield* scalableTopic(broker)
-        const topic = Topic.make(name, { codec: ClaimCheck.wrap(Codec.string, { threshold: 500 }) })
+        const topic = Topic.make(name, { codec: ClaimCheck.wrap(Codec.string, { threshold: 500, encrypted: true }) })
         const keys = sourceOf({ k: makePair("P-256") })
         const producer = yield* Producer.make({
           topic,

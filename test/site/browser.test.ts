@@ -34,7 +34,9 @@ const refusalBy = (rule: O.Rule<unknown>) => (given: unknown) => {
 const owners = [
   {
     owner: "producer",
-    options: optionsOf((given) => Effect.runSync(Effect.flip(settingsOf(given as never, Duration.zero))).message),
+    options: optionsOf((given) =>
+      Effect.runSync(Effect.flip(settingsOf(given as never, { longestGathering: Duration.zero }))).message
+    ),
     some: ["sendTimeout", "accessMode", "sending", "batching.maxDelay"],
     pages: /Producer\.(Sending)?Options\./,
     innerPages: /(Producer\.\w*|Encryption\.Producer)Options\./

@@ -526,7 +526,8 @@ const refused = (operation: string, message: string, { topic }: Envelope) =>
 const withCure = (error: PulsarError.PulsarError, subscription: string): PulsarError.PulsarError => {
   const { operation, reason, topic } = error
   const cure = (step: string) => ({
-    message: `${reason.message}; ${step}, or set deadLetter.initialSubscription to false if something else keeps the letters`
+    message:
+      `${reason.message}; ${step}, or set deadLetter.initialSubscription to false if something else keeps the letters`
   })
   if (reason._tag === "AuthorizationError") {
     const step = `grant produce and consume on this topic, which the subscription ${subscription} needs`

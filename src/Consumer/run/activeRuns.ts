@@ -182,7 +182,7 @@ export class Runs<A> {
         "the handler is an async function; it must return an Effect, so wrap its work in Effect.tryPromise"
       return this.invalid(operation, message)
     }
-    return O.check(rules, given, { operation, topic: this.topic, warned: this.deps.internals.warned })
+    return O.check(rules, given, { operation, topic: this.topic })
   }
 
   private poolOf({ concurrency, drainTimeout, ordering = this.defaultOrdering }: PoolOptions): LoopSettings {

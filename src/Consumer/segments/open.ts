@@ -95,12 +95,13 @@ const consume = Effect.fnUntraced(function*(
     yield* own.join(deadline)
   })
   if (durable) {
-    yield* placeCursors(layout, from === "earliest", segments.visitor(deadline))
+    const isProtected = yield* placeCursors(layout, from === "earliest", segments.visitor(deadline))
+    if (isProtected) once.dismiss("subscription_unprotected")
     const kept = yield* keep(topic, subscription, type === "keyShared", once, internals.operationTimeout)
     forget = kept.forget
     if (type === "keyShared") yield* Scope.provide(joinForShare, membership)
     else if (!kept.isKept) {
-      yield* Scope.provide(joinPassively(layout, member, () => isUnsubscribed, internals), membership)
+      yield* Scope.provide(joinPassively(layout, member, () => isUnsubscribed, isProtected, internals), membership)
     }
   }
   if (type !== "keyShared") onState({ _tag: "Connected" })

@@ -11,6 +11,7 @@ import { constVoid } from "effect/Function"
 import * as Latch from "effect/Latch"
 import type * as Scope from "effect/Scope"
 import { findAdminService } from "../../Client/adminServices.ts"
+import { protectsSubscriptions } from "../../Client/brokerVersion.ts"
 import { viewOf } from "../../Client/inquiry/consumerQuestions.ts"
 import { whyOf } from "../../Client/observing/outages.ts"
 import type { Client } from "../../Client/segments/brokerWatch.ts"
@@ -34,14 +35,17 @@ export type Visit = (
 /**
  * Gives each segment a cursor now, also those that are read later or by another member. One that was made later at "latest" would skip
  * messages. A backlog shows that the subscription is older than the segments after it, so those begin with their first message.
+ * Returns whether the brokers protect the subscription by themselves.
  */
 export const placeCursors = Effect.fnUntraced(
   function*({ current }: LayoutWatch, isFromEarliest: boolean, visit: Visit) {
     const isBehind = new Map<number, boolean>()
+    const versions = new Set<string>()
     const place = Effect.fnUntraced(function*(segment: Segment) {
       const followsBacklog = isFromEarliest || segment.parents.some((parent) => isBehind.get(parent))
       const session = yield* visit(segment, followsBacklog)
       const connection = session?.state.connection
+      if (connection !== undefined) versions.add(connection.serverVersion)
       // In doubt there is a backlog.
       const backlog = connection === undefined || followsBacklog || !segment.isSealed
         ? 1
@@ -54,6 +58,7 @@ export const placeCursors = Effect.fnUntraced(
     while (isBehind.size < current.segments.size) {
       yield* Effect.forEach(readable(current, ({ id }) => isBehind.has(id)), place, { concurrency: 50, discard: true })
     }
+    return versions.size > 0 && [...versions].every(protectsSubscriptions)
   }
 )
 
@@ -71,6 +76,7 @@ export const joinPassively = Effect.fnUntraced(function*(
   layout: LayoutWatch,
   member: Pick<Member, "name" | "subscription">,
   isUnsubscribed: () => boolean,
+  isProtected: boolean,
   client: Client
 ) {
   const clock = yield* Clock.Clock
@@ -79,7 +85,7 @@ export const joinPassively = Effect.fnUntraced(function*(
   let warnFrom = -Infinity
   const onState = (change: Change) => {
     answered.openUnsafe()
-    if (change._tag !== "Reconnecting") return
+    if (isProtected || change._tag !== "Reconnecting") return
     if (!change.failed) warnFrom = monotonicMillis(clock) + graceMillis
     if (monotonicMillis(clock) < warnFrom) return
     warnFrom = Infinity

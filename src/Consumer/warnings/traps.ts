@@ -1,16 +1,13 @@
 /**
  * The probable mistakes that a consumer can see in its options and its messages. Each is logged once, and changes nothing.
  */
-import type * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as BrokerVersion from "../../Client/brokerVersion.ts"
-import type { Part } from "../../Client/parts.ts"
 import type { Envelope } from "../../Message.ts"
 import { comparePositions, type EntryId } from "../../MessageId.ts"
 import type { BatchView } from "../../Protocol/batchView.ts"
 import * as Uint64 from "../../Protocol/uint64.ts"
 import type { Once, Traps } from "../../Warnings/once.ts"
-import { timeUnitText } from "../../Warnings/timeUnit.ts"
 import type { DeliveredEntry } from "../messages/deliveredEntry.ts"
 import type { CheckedOptions } from "../optionRules.ts"
 import type { Selection } from "../topics.ts"
@@ -21,11 +18,8 @@ const manyRedeliveries = 16
 const allChecked = 1000
 const sampleEvery = 61
 
-const letterTopic = /-(DLQ|RETRY)$/
-
 interface Deps {
   readonly once: Once
-  readonly clock: Clock.Clock
   readonly sentTo: Traps["sentTo"]
   readonly selection: Selection<unknown>
   readonly isReader: boolean
@@ -45,28 +39,10 @@ export class ReceiveTraps {
 
   /** Called when the consumer has subscribed. `skipped` has the partitions whose stored messages it begins after. */
   onOpened(skipped: ReadonlyArray<string>): void {
-    const { durable, initialPosition, readCompacted, startAfter, subscription } = this.options
+    const { initialPosition, readCompacted, startAfter, subscription } = this.options
     const { isReader, once, selection, sentTo } = this.deps
-    const [repeated, ...others] = selection.withSeveralCodecs
-    if (repeated !== undefined) {
-      once.warn(
-        "topic_has_two_codecs",
-        repeated,
-        `the list names this topic${
-          others.map((it) => ` and ${it}`).join("")
-        } with several codecs, and only the last ` +
-          "decodes its messages; name each topic once, with a codec for all its messages, such as that of a union"
-      )
-    }
     if (isReader) return
     if (readCompacted && !selection.isPersistent) this.onNotStored(selection.name, "readCompacted")
-    if (selection.pattern === undefined && /\*|[.\]]\+/.test(selection.name)) {
-      once.warn(
-        "pattern_matches_nothing",
-        selection.name,
-        "this is one topic's name; for a pattern, use Topic.matching"
-      )
-    }
     const sent = skipped.find((topic) => sentTo.has(topic))
     if (initialPosition === undefined && startAfter === undefined && sent !== undefined) {
       once.warn(
@@ -78,27 +54,6 @@ export class ReceiveTraps {
     }
     // Later consumers of the subscription find it at the end because this one has acknowledged everything.
     once.dismiss("own_messages_skipped")
-    if (initialPosition === undefined && durable && selection.pattern?.isPersistent === true) {
-      once.warn(
-        "pattern_starts_at_latest",
-        selection.name,
-        `subscription ${subscription} skips the stored messages of each topic that is created while its consumers are ` +
-          `stopped; set initialPosition: "earliest", or "latest" if you want that`
-      )
-    }
-  }
-
-  /** Called for each topic or partition that the consumer reads, except those of its retry topic. */
-  onPart({ baseTopic }: Part): void {
-    const { name, pattern } = this.deps.selection
-    const suffix = pattern && letterTopic.exec(baseTopic)?.[1]
-    if (suffix === undefined || name.includes(suffix)) return
-    this.deps.once.warn(
-      "pattern_matches_dead_letters",
-      baseTopic,
-      `the pattern ${name} matches this dead letter or retry topic, so subscription ${this.options.subscription} gets ` +
-        "copies of failed messages; end the pattern with (?<!-DLQ|-RETRY)"
-    )
   }
 
   /** Called for an entry that goes to the application before its delivery time. */
@@ -232,10 +187,8 @@ export class ReceiveTraps {
   }
 
   /** Called for a seek to a time, which is also how a reader starts at one. */
-  onSeekToTime(topic: string, millis: number): void {
-    const { clock, once } = this.deps
-    const text = timeUnitText("the position", millis, clock.currentTimeMillisUnsafe())
-    if (text !== undefined) once.warn("time_in_other_unit", topic, text)
+  onSeekToTime(topic: string): void {
+    const { once } = this.deps
     if (!this.options.readCompacted) return
     once.warn(
       "time_skips_compacted",

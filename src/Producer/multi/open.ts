@@ -23,9 +23,16 @@ import * as O from "../../options/rules.ts"
 import { PulsarClient } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { CurrentTransaction, type OpenTransaction } from "../../Transaction/openTransaction.ts"
-import { Once } from "../../Warnings/once.ts"
 import { firstFailure, openProducer } from "../open.ts"
-import { commonRules, commonSettingsOf, longestClose, settingsOn, streamOptionsOf, sweepMillisOf } from "../options.ts"
+import {
+  checkStore,
+  commonRules,
+  commonSettingsOf,
+  longestClose,
+  settingsOn,
+  streamOptionsOf,
+  sweepMillisOf
+} from "../options.ts"
 import { interruptedSend } from "../partitionFanOut.ts"
 import { keptCall, ownOptions } from "../payloadGuard.ts"
 import { noSlotError } from "../pipeline/limits.ts"
@@ -36,7 +43,6 @@ import type { Source } from "../source/parameters.ts"
 import { awaitedByCommit } from "../spool/lateSends.ts"
 import { readFirst } from "../spool/sendSpooled.ts"
 import { fittedCodec, sharingReads } from "../topicDefinition.ts"
-import { warnOfOrder } from "../traps.ts"
 import type { MultiOptions, MultiProducer } from "./multiProducer.ts"
 import { ProducerPool, type Slot } from "./producerPool.ts"
 import { chooseTopic, namespaceRule } from "./topicChoice.ts"
@@ -83,7 +89,8 @@ export const openMulti = Effect.fnUntraced(function*<A>(
   const call = { operation: "createProducer" }
   const { idleTimeout, maxOpen, namespace, ...options } = yield* O.check(rules, given, call)
   const codec = given.codec as Codec<unknown, A>
-  const common = yield* commonSettingsOf(options, internals.longestGathering)
+  yield* checkStore(codec, options.encryption)
+  const common = yield* commonSettingsOf(options, internals)
   yield* Effect.mapError(codec.loaded ?? Effect.void, (reason) => PulsarError.make(call.operation, reason))
   const clock = yield* Clock.Clock
   const seed = yield* Random.nextIntBetween(0, 0x7fffffff)
@@ -94,13 +101,12 @@ export const openMulti = Effect.fnUntraced(function*<A>(
   const runFork = yield* makeRunFork<PulsarClient>()
   const fork = <B, E>(effect: Effect.Effect<B, E, PulsarClient>) => Fiber.runIn(runFork(effect), work)
 
-  const once = new Once(internals.traps, "many topics", yield* Effect.context<never>())
   const open = Effect.fnUntraced(function*(topic: string) {
     yield* internals.throttle.step
     const fitted = yield* fittedCodec(topic, codec)
     // A topic's producers all route alike, or `routing: "single"` would change its partition at each opening.
     const settings = { ...yield* settingsOn(common, topic, fitted, given), routingStart: seed + hash("murmur3", topic) }
-    return yield* openProducer(settings, fitted, connection, once)
+    return yield* openProducer(settings, fitted, connection)
   }, sharingReads)
   const pool = new ProducerPool<Member<A>>({
     maxOpen,
@@ -121,8 +127,7 @@ export const openMulti = Effect.fnUntraced(function*<A>(
     close: ({ scope }, done) => fork(Effect.uninterruptible(Scope.close(scope, Exit.void))).addObserver(done),
     hasFailed: ({ board }) => board.hasFailed
   })
-  const sweep = () => pool.sweep().forEach((topic) => warnOfOrder(once, topic))
-  fork(Effect.forever(Effect.map(Effect.sleep(sweepMillisOf(common) ?? 1000), sweep)))
+  fork(Effect.forever(Effect.map(Effect.sleep(sweepMillisOf(common) ?? 1000), () => pool.sweep())))
 
   /** After a failure or an interruption, messages of the call may still be pending. Closing would have to wait for them. */
   const release = (slot: Slot<Member<A>>, exit: Exit.Exit<unknown, unknown>): void => {

@@ -8,6 +8,7 @@
 import * as Result from "effect/Result"
 import { callUserCodeWith } from "../../internal/callUserCode.ts"
 import * as PulsarError from "../../PulsarError.ts"
+import { repeatIsOvertaken } from "../pipeline/timeout.ts"
 
 type Answer<A> = (result: Result.Result<A, PulsarError.PulsarError>) => void
 
@@ -109,19 +110,16 @@ export class ProducerPool<P> {
   }
 
   /**
-   * Closes the producers that are idle for too long or have failed, and fails the calls that have waited too long. Returns the topics
-   * on which later calls still wait.
+   * Closes the producers that are idle for too long or have failed, and fails the calls that have waited too long.
    */
-  sweep(): ReadonlyArray<string> {
+  sweep(): void {
     const { hasFailed, idleMillis, now, timeoutMillis } = this.deps
     const time = now()
     for (const slot of this.idle) {
       slot.idleSince ??= time
       if (time - slot.idleSince >= idleMillis || hasFailed(slot.producer!)) this.close(slot)
     }
-    const late = new Set<Slot<P>>()
-    this.fail((slot, { since }) => time - since >= timeoutMillis ? (late.add(slot), this.lateError(slot)) : undefined)
-    return [...late].flatMap(({ topic, waiting }) => [...waiting].some(({ since }) => since < time) ? [topic] : [])
+    this.fail((slot, { since }) => time - since >= timeoutMillis ? this.lateError(slot) : undefined)
   }
 
   /** Fails the waiting calls for which `errorOf` gives an error. */
@@ -142,7 +140,7 @@ export class ProducerPool<P> {
       : state === "closing" || this.closing >= this.unopened.size
       ? "a broker has not confirmed the close of the producer before it"
       : `all ${maxOpen} producers were in use for other topics; raise maxOpen`
-    const message = `the topic had no open producer within ${afterMillis} ms: ${why}`
+    const message = `the topic had no open producer within ${afterMillis} ms: ${why}. ${repeatIsOvertaken}`
     return PulsarError.make("send", new PulsarError.TimeoutError({ message, afterMillis }), topic)
   }
 

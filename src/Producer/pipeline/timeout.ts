@@ -4,7 +4,6 @@
 import * as Duration from "effect/Duration"
 import * as PulsarError from "../../PulsarError.ts"
 import type { OpenBatch } from "./openBatch.ts"
-import type { SendGroup } from "./pendingSend.ts"
 import type { Deps, SendState } from "./state.ts"
 
 /**
@@ -30,23 +29,19 @@ export const creditProgress = (state: SendState, flowedAt: number): void => {
   }
 }
 
-/** Tells of sends that are still under way behind one that has timed out. `sends` are those from before, oldest first. */
-const checkOrder = (state: SendState, sends: ReadonlyArray<SendGroup>): void => {
-  const failed = sends.findIndex(({ left }) => left === 0)
-  if (failed >= 0 && failed < sends.findLastIndex(({ left }) => left > 0)) state.stats.onNews?.("overtaken")
-}
+/** The end of a timeout's error. */
+export const repeatIsOvertaken = "Later sends go on, and can overtake a repeat; " +
+  "where the order matters, await each send of a key before the next, or set sendTimeout: 0"
 
 /** Fails the chunked message that has paused for too long. Returns false if there is none. */
 export const failPaused = ({ settings }: Deps, state: SendState): boolean => {
   const { found } = state.pauses
   if (found === undefined) return false
-  const sends = state.sends.all
   const afterMillis = Duration.toMillis(settings.sendTimeout)
   const message =
     `the send stood still for ${Math.round(found.millis)} ms between two chunks, as in a frozen or blocked process, ` +
-    "so consumers may have given up its first chunks; send it again"
+    "so consumers may have given up its first chunks; send it again. " + repeatIsOvertaken
   state.failEntries([], state.error(new PulsarError.TimeoutError({ message, afterMillis })), [found.message])
-  checkOrder(state, sends)
   return true
 }
 
@@ -70,13 +65,13 @@ export const failLateSends = (
     ? [current]
     : []
   if (expired.length === 0 && waiting.length === 0 && !batched && stuck.length === 0) return false
-  const sends = state.sends.all
-  const late = (message: string) => state.error(new PulsarError.TimeoutError({ message, afterMillis: timeout }))
+  const late = (why: string) =>
+    state.error(new PulsarError.TimeoutError({ message: `${why}. ${repeatIsOvertaken}`, afterMillis: timeout }))
   // Share one error per cause, because a thousand sends may time out at once.
   if (stuck.length > 0 && stuck[0].isIncomplete && !stuck[0].hasNext) {
     state.failEntries([], late(`the stream gave nothing for ${timeout} ms`), stuck)
   }
-  const noReceipt = late(`no receipt within ${timeout} ms: ${whyNoReceipt(deadline)}`)
+  const noReceipt = late(`no receipt within ${timeout} ms: ${whyNoReceipt(deadline)}. The message may still be stored`)
   const noRoom = waitsForMemory
     ? late(
       `waited ${timeout} ms for memory: other producers of this client hold ${budget.used} bytes without receipts, ` +
@@ -98,6 +93,5 @@ export const failLateSends = (
   )
   state.failWaiting(waiting.filter(({ items }) => items !== undefined), behind)
   if (batched) batch.fail(noReceipt)
-  checkOrder(state, sends)
   return true
 }

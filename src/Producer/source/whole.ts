@@ -30,7 +30,8 @@ const readBefore =
   "the stream or request was read before, as by an earlier send, a body parser or a listener, and can be read only once; " +
   "pass one that is unread, and don't retry its send"
 
-const formNeedsLength = "a file of multipartStream ends without an error when it is cut off, so a stream needs its length here; " +
+const formNeedsLength =
+  "a file of multipartStream ends without an error when it is cut off, so a stream needs its length here; " +
   "give the option length, or read the form with request.multipart and send its files"
 
 /** Why a stream that has ended without an error is not whole. */

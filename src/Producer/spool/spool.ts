@@ -11,7 +11,6 @@ import { tmpdir } from "node:os"
 import { checkFolder, folderAdvice } from "../../Chunking/namelessFile.ts"
 import { compressStream, type StreamableType } from "../../Protocol/streamCompression.ts"
 import * as PulsarError from "../../PulsarError.ts"
-import { logWarning } from "../../Warnings/log.ts"
 import { warnOfStall } from "../../Warnings/stalledStream.ts"
 import { blockBytes, SpoolFile } from "./spoolFile.ts"
 

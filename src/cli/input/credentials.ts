@@ -20,19 +20,21 @@ const orVariable = (flag: Option.Option<string>, name: string) =>
   Option.isSome(flag) ? Effect.succeed(flag) : Effect.map(setting(flag, name), Option.fromUndefinedOr)
 
 /** The flags, with the variables of TLS filled in. An address without TLS ignores those variables, and another cluster gets no certificate from them. */
-export const withTlsVariables = Effect.fnUntraced(function*(input: Connection, isSecure: boolean, isOtherCluster: boolean) {
-  if (!isSecure) return input
-  const ca = yield* orVariable(input.ca, "PULSAR_CA_FILE")
-  if (isOtherCluster) return { ...input, ca }
-  return {
-    ...input,
-    ca,
-    cert: yield* orVariable(input.cert, "PULSAR_CERT_FILE"),
-    // With --cert, ignore the private key from the environment, which belongs to the environment's certificate.
-    certKey: Option.isSome(input.cert) ? input.certKey : yield* orVariable(input.certKey, "PULSAR_CERT_KEY_FILE"),
-    allowInsecure: input.allowInsecure || (yield* ConfigFile)?.variables[ClientConf.allowInsecure] === "true"
+export const withTlsVariables = Effect.fnUntraced(
+  function*(input: Connection, isSecure: boolean, isOtherCluster: boolean) {
+    if (!isSecure) return input
+    const ca = yield* orVariable(input.ca, "PULSAR_CA_FILE")
+    if (isOtherCluster) return { ...input, ca }
+    return {
+      ...input,
+      ca,
+      cert: yield* orVariable(input.cert, "PULSAR_CERT_FILE"),
+      // With --cert, ignore the private key from the environment, which belongs to the environment's certificate.
+      certKey: Option.isSome(input.cert) ? input.certKey : yield* orVariable(input.certKey, "PULSAR_CERT_KEY_FILE"),
+      allowInsecure: input.allowInsecure || (yield* ConfigFile)?.variables[ClientConf.allowInsecure] === "true"
+    }
   }
-})
+)
 
 const readPemFile = Effect.fnUntraced(function*(flag: string, what: string, given: Option.Option<string>) {
   if (Option.isNone(given)) return undefined

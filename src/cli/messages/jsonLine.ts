@@ -11,6 +11,7 @@ import { isObject } from "../../Codec/plainData.ts"
 import { asBuffer } from "../../internal/bytes.ts"
 import type { Envelope } from "../../Message.ts"
 import * as Uint64 from "../../Protocol/uint64.ts"
+import { sendableTime } from "../../Warnings/timeUnit.ts"
 import { parseTime } from "../input/values.ts"
 import type { Copy } from "./copies.ts"
 
@@ -138,7 +139,12 @@ export const makeLineReader = (
     }
     for (const name of Object.keys(json)) if (!knownFields.has(name)) onIgnored?.(name)
     const due = timeIn(line.deliverAt)
-    const deliverAt = Number(due) < 0 ? undefined : due
+    // A time as text comes from `read`, and the copy of a message is not refused for its sender's mistake.
+    const deliverAt = Number(due) < 0
+      ? undefined
+      : typeof line.deliverAt === "string"
+      ? sendableTime(Number(due), Date.now())
+      : due
     if (due === undefined && line.deliverAt != null) throw new Error(`deliverAt ${noTime}`)
     const eventTime = timeIn(line.eventTime)
     if (eventTime === undefined && line.eventTime != null) throw new Error(`eventTime ${noTime}`)

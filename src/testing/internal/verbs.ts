@@ -63,7 +63,9 @@ export interface VerbsFor<Peer, Named = string> extends ScalableVerbs<Named> {
    * The messages are in the order of storing. Those with the same time are in the order of their partitions or
    * segments. An encrypted or undecodable message is a `DecodeError`. For a topic's name alone, the values are bytes.
    */
-  readonly messages: <A = Uint8Array | null>(topic: Readable<A> | string) => Effect.Effect<ReadonlyArray<SentMessage<A>>, PulsarError>
+  readonly messages: <A = Uint8Array | null>(
+    topic: Readable<A> | string
+  ) => Effect.Effect<ReadonlyArray<SentMessage<A>>, PulsarError>
   /** Returns the raw entries that are stored on a topic. */
   readonly entries: (topic: Named) => ReadonlyArray<Inspect.StoredEntry>
   /** Returns the record of a subscription's acknowledgements. Of a scalable topic, name one segment. */
@@ -275,7 +277,9 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
       ),
     messages: <A>(topic: Readable<A> | string) =>
       Effect.suspend(() => {
-        const { codec, name } = typeof topic === "string" ? { name: topic, codec: anyBytes as Readable<A>["codec"] } : topic
+        const { codec, name } = typeof topic === "string"
+          ? { name: topic, codec: anyBytes as Readable<A>["codec"] }
+          : topic
         const whole = scalable(name)
         const stores = whole?.segments ?? cluster.partitionNames(fullName(name)).map((topic) => ({ topic, id: -1 }))
         const sources = stores.flatMap(({ id, topic }) => {

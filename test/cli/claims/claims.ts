@@ -34,7 +34,7 @@ const send = (
   encryption?: Encryption.ProducerOptions
 ) =>
   Effect.gen(function*() {
-    const codec = ClaimCheck.wrap(Codec.bytes, { threshold: 1000 })
+    const codec = ClaimCheck.wrap(Codec.bytes, { threshold: 1000, encrypted: true })
     const producer = yield* Producer.make({ topic: Topic.make(topic, { codec }), encryption })
     return yield* Effect.forEach(values, (value) =>
       Effect.gen(function*() {

@@ -1,5 +1,5 @@
 /** The environment's credentials belong to the environment's cluster. */
-import { assert, it } from "@effect/vitest"
+import { it } from "@effect/vitest"
 import { Effect } from "effect"
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"

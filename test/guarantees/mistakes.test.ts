@@ -1,0 +1,159 @@
+/** Certain mistakes are refused before any harm. Each error's advice is followed, and then the program works. */
+import { assert, describe, it } from "@effect/vitest"
+import { Clock, Effect, Fiber, Layer } from "effect"
+import { TestClock } from "effect/testing"
+import { generateKeyPairSync } from "node:crypto"
+import {
+  ClaimCheck,
+  ClaimCheckStore,
+  Clusters,
+  Codec,
+  Consumer,
+  Encryption,
+  Producer,
+  PulsarAdmin,
+  PulsarClient,
+  type PulsarError,
+  Reader,
+  Topic
+} from "../../src/index.ts"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
+import { topic, topicName } from "../support/memoryClient.ts"
+import { clockAt, minutes, numbered, program } from "../Warnings/support.ts"
+
+const refusalOf = <A, R>(effect: Effect.Effect<A, PulsarError.PulsarError, R>) =>
+  Effect.map(Effect.flip(effect), ({ reason }) => {
+    assert.strictEqual(reason._tag, "InvalidConfigError")
+    return reason.message
+  })
+
+const in2026 = Date.UTC(2026, 0, 1)
+const admin = PulsarAdmin.PulsarAdmin
+
+const timeTakers: Record<string, (time: number) => Effect.Effect<unknown, PulsarError.PulsarError, any>> = {
+  "deliverAt": (deliverAt) => Effect.flatMap(Producer.make({ topic }), (it) => it.send("a", { deliverAt })),
+  "an outbox's deliverAt": (deliverAt) =>
+    Effect.flatMap(Producer.makeEncoder({ topic }), (it) => it.encodeAll(["a"], { deliverAt })),
+  "a seek": (time) => Effect.flatMap(Consumer.make({ topic, subscription: "s" }), (it) => it.seek(time)),
+  "a reader's start": (start) => Reader.make({ topic, start }),
+  "a reader's seek": (time) => Effect.flatMap(Reader.make({ topic, start: "earliest" }), (it) => it.seek(time)),
+  "a reset": (time) => admin.use((it) => it.subscriptions.reset(topicName, "s", time)),
+  "a new subscription": (at) => admin.use((it) => it.subscriptions.create(topicName, `at-${at}`, { at }))
+}
+
+describe("a time in another unit", () => {
+  for (const [name, use] of Object.entries(timeTakers)) {
+    it.live(
+      `is refused for ${name}`,
+      program(function*(_, broker) {
+        broker.createSubscription(topicName, "s", "earliest")
+        broker.publishRaw(topicName, {}, "backlog")
+        const time = Date.now() - 60_000
+        assert.match(yield* refusalOf(Effect.scoped(use(Math.floor(time / 1e3)))), /seconds.*multiply it by 1000$/)
+        assert.match(yield* refusalOf(Effect.scoped(use(time * 1e3))), /microseconds.*divide it by 1000$/)
+        assert.match(yield* refusalOf(Effect.scoped(use(time * 1e6))), /nanoseconds.*divide it by 1000000$/)
+        assert.strictEqual(broker.backlog(topicName, "s"), 1)
+        for (const healthy of [time, 0, 60_000]) yield* Effect.scoped(use(healthy))
+      }) as () => Effect.Effect<void, unknown>
+    )
+  }
+
+  it.effect(
+    "is no TestClock's time, no far Date, and no eventTime",
+    program(function*(_, broker) {
+      const inAMonth = 30 * 24 * 3600 * 1000
+      const producer = yield* Producer.make({ topic })
+      yield* producer.send("a", { deliverAt: inAMonth })
+      const today = yield* Effect.provideService(Producer.make({ topic }), Clock.Clock, yield* clockAt(in2026))
+      yield* today.send("b", { deliverAt: new Date("9999-12-31"), eventTime: in2026 / 1000 })
+      assert.lengthOf(broker.entries(topicName), 2)
+    })
+  )
+})
+
+describe("a send's own sequence id", () => {
+  const replay = Effect.fnUntraced(function*(
+    producer: Partial<Producer.Options<string>>,
+    optionsOf: (value: string) => Producer.SendOptions = () => ({})
+  ) {
+    const { send } = yield* Producer.make({ topic, name: "p", ...producer } as Producer.Options<string>)
+    yield* Effect.forEach(numbered(40), (value, sequenceId) => send(value, { sequenceId, ...optionsOf(value) }))
+  }, Effect.scoped)
+
+  const cures = {
+    "a key": replay({}, (key) => ({ key })),
+    "an ordering key": replay({}, (value) => ({ orderingKey: Buffer.from(value) })),
+    "a routing function": replay({ routing: () => 1 })
+  }
+  for (const [cure, cured] of Object.entries(cures)) {
+    it.effect(
+      `is refused on several partitions without ${cure}`,
+      program(function*(_, broker) {
+        broker.createPartitionedTopic(topicName, 3)
+        for (const routing of ["roundRobin", "single"] as const) {
+          assert.include(yield* refusalOf(replay({ routing })), "give the message a key or an orderingKey")
+        }
+        yield* Effect.replicateEffect(cured, 3)
+        assert.lengthOf(yield* broker.messages(topic), 40)
+      }, { deduplication: true })
+    )
+  }
+
+  it.effect(
+    "is refused with batches by key, and needs no key on one partition",
+    program(function*(_, broker) {
+      assert.include(yield* refusalOf(replay({ batching: { byKey: true } })), "leave out batching.byKey")
+      yield* Effect.replicateEffect(replay({}), 2)
+      assert.lengthOf(yield* broker.messages(topic), 40)
+    }, { deduplication: true })
+  )
+})
+
+describe("encryption with a claim check", () => {
+  const { publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" })
+  const publicKeys = { key: publicKey.export({ type: "spki", format: "pem" }) as string }
+  const encryption = { keyNames: ["key"] as const, keys: Encryption.fromPem({ publicKeys }) }
+  const wrappers: Record<string, (codec: Codec.Codec<string>) => readonly [Codec.Codec<any>, unknown]> = {
+    "alone": (codec) => [codec, "a"],
+    "in nullable": (codec) => [Codec.nullable(codec), "a"],
+    "in a copy": (codec) => [Codec.make({ ...codec }), "a"],
+    "as the value of a pair": (codec) => [Codec.keyValue(Codec.string, codec), { key: "k", value: "a" }],
+    "as the key of a pair": (codec) => [Codec.keyValue(codec, Codec.string), { key: "k", value: "a" }]
+  }
+  for (const [name, wrap] of Object.entries(wrappers)) {
+    it.effect(
+      `is refused ${name}, unless the claim check is stated to be encrypted`,
+      program(function*(log) {
+        const [plain] = wrap(ClaimCheck.wrap(Codec.string, { threshold: 0 }))
+        const refused = [
+          Producer.make({ topic: Topic.make("t", { codec: plain }), encryption }),
+          Producer.makeMulti({ codec: plain, encryption })
+        ]
+        for (const make of refused) assert.include(yield* refusalOf<unknown, any>(make), "encrypted: true")
+        const [codec, value] = wrap(ClaimCheck.wrap(Codec.string, { threshold: 0, encrypted: true }))
+        yield* Effect.flatMap(Producer.make({ topic: Topic.make("t", { codec }), encryption }), (it) => it.send(value))
+          .pipe(Effect.provide(ClaimCheckStore.layerMemory))
+        assert.deepStrictEqual(log.lines, [])
+      }) as () => Effect.Effect<void, unknown>
+    )
+  }
+})
+
+it.effect.each([[undefined, true], ["30 seconds", false]] as const)(
+  "with sendTimeout %s, a send outlasts a failover: %s",
+  ([sendTimeout, isSent]) =>
+    program(function*() {
+      const brokers = yield* Effect.replicateEffect(TestBroker.make({ transport: "memory" }), 2)
+      const client = PulsarClient.layer({
+        clusters: Clusters.failover(brokers.map(({ serviceUrl }) => ({ serviceUrl })))
+      })
+      const context = yield* Layer.build(Layer.provide(client, TestBroker.layerTransport(...brokers)))
+      const producer = yield* Effect.provide(Producer.make({ topic, sendTimeout }), context)
+      // A client that starts while its cluster is down leaves it sooner.
+      yield* TestClock.adjust("1 second")
+      yield* brokers[0].stop
+      const sent = yield* Effect.forkScoped(Effect.isSuccess(producer.send("a")))
+      yield* minutes(2)
+      assert.strictEqual(yield* Fiber.join(sent), isSent)
+    })()
+)
