@@ -90,7 +90,7 @@ export interface ProducerChunkAttributes extends ChunkAttributes {
  * - `"late"`: the chunk belongs to a message that was already completed or given up.
  * - `"epoch"`: the consumer reconnected or seeked, so the broker redelivers the chunks.
  * - `"stalled"`: the broker stalled in the middle of the message, so the consumer requested redelivery.
- * - `"undecodable"`: the message is complete, but could not be decompressed.
+ * - `"undecodable"`: a streamed message is complete, but could not be decompressed.
  *
  * A parked message emits `"queue_full"` or `"memory_limit"`, and then `"late"` for each further chunk. It emits no
  * `ConsumerChunkExpired`.

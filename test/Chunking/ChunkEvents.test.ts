@@ -3,14 +3,13 @@
  * without partitions, and for each way in which a message is given up.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Stream } from "effect"
+import { Effect } from "effect"
 import { TestClock } from "effect/testing"
 import type { ChunkEvent } from "../../src/Chunking/chunkTelemetry.ts"
 import * as Codec from "../../src/Codec.ts"
 import * as Consumer from "../../src/Consumer.ts"
 import * as Producer from "../../src/Producer.ts"
 import * as Compression from "../../src/Protocol/compression.ts"
-import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import * as PulsarClient from "../../src/PulsarClient.ts"
 import { Telemetry } from "../../src/Telemetry.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
@@ -97,7 +96,7 @@ describe("chunk events", () => {
       Effect.gen(function*() {
         const { broker, chunk, consume } = yield* stage()
         const parts = ["aaaa", "bbbb", "cccc"]
-        const consumer = yield* consume({
+        yield* consume({
           type: "shared",
           nackDelay: "1 day",
           chunks: {
@@ -139,13 +138,6 @@ describe("chunk events", () => {
         broker.dropConnections()
         yield* TestClock.adjust("300 millis")
         assert.deepInclude(ends(), discarded("m2", "epoch", 1))
-        for (const id of [0, 1]) {
-          chunk("bad", id, ["no", "pe"], { compression: pulsar.proto.CompressionType.LZ4, uncompressedSize: 100 })
-        }
-        chunk("good", 0, ["o", "k"])
-        chunk("good", 1, ["o", "k"])
-        yield* consumer.messages.pipe(Stream.filter(({ value }) => value === "ok"), Stream.take(1), Stream.runDrain)
-        assert.deepInclude(ends(), discarded("bad", "undecodable", 2, 2))
       })
     ))
 })

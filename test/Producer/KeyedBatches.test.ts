@@ -132,21 +132,21 @@ describe("Producer: batches by key", () => {
       const { broker, producer } = yield* start()
       broker.createTopic(topic)
       broker.setDeduplication(topic, true)
-      const it = yield* producer({ topic: textTopic, name: "p", batching: byKey })
       const keys = ["A", "B", "B", "A", "A"]
-      const send = Effect.gen(function*() {
-        const sending = yield* Effect.forkChild(it.sendAll(texts(5), (_, i) => ({ key: keys[i], sequenceId: i })))
+      const send = Effect.scoped(Effect.gen(function*() {
+        const it = yield* producer({ topic: textTopic, name: "p", batching: byKey, initialSequenceId: -1 })
+        const sending = yield* Effect.forkChild(it.sendAll(texts(5), (_, i) => ({ key: keys[i] })))
         yield* Effect.yieldNow
         yield* it.flush
+        assert.strictEqual(yield* it.lastSequenceId, 4)
         return yield* Fiber.join(sending)
-      })
+      }))
       for (const { _tag } of yield* send) assert.strictEqual(_tag, "MessageId")
       assert.deepStrictEqual(entriesOf(broker), [["B", "1", "2"], ["A", "0", "3", "4"]])
       assert.deepStrictEqual(
         sends(broker).map(({ command: { send } }) => [send!.sequenceId.low, send!.highestSequenceId.low]),
         [[2, 0], [4, 0]]
       )
-      assert.strictEqual(yield* it.lastSequenceId, 4)
       assert.deepStrictEqual(
         yield* send,
         texts(5).map((_, sequenceId) => ({ _tag: "Deduplicated", sequenceId })) as never

@@ -64,7 +64,7 @@ describe("Producer: slow codecs", () => {
       assert.isUndefined(last.pollUnsafe())
       yield* TestClock.adjust("1800 millis")
       const errors = yield* Fiber.join(others)
-      assert.deepStrictEqual(errors.map(({ reason }) => reason.message), [
+      assert.deepStrictEqual(errors.map(({ reason }) => reason.message.split(". ")[0]), [
         "encoding the value took more than 5000 ms",
         "waited 5000 ms behind a value that is being encoded"
       ])

@@ -5,7 +5,6 @@ import { assert, describe, it } from "@effect/vitest"
 import { Cause, Deferred, Effect, Exit, Fiber, Queue, Stream } from "effect"
 import { HttpServerRequest } from "effect/http"
 import { TestClock } from "effect/testing"
-import { errorMonitor } from "node:events"
 import { PassThrough } from "node:stream"
 import type { MessageId } from "../../src/MessageId.ts"
 import type * as Producer from "../../src/Producer.ts"
@@ -355,14 +354,13 @@ describe("Producer: sendStream", () => {
     }))
 })
 
-it.effect("concurrent sends in a request share one listener, and each hears of a broken form", () =>
+it.effect("concurrent sends in a request share one listener, and each fails for a short file of its form", () =>
   Effect.gen(function*() {
     const producer = yield* (yield* start()).producer({ topic: bytesTopic, sending: "chunk" })
     const source = Object.assign(new PassThrough(), { headers: { "content-type": "multipart/form-data" } })
     source.write("--")
     source.read()
-    const parser = source.pipe(new PassThrough()).on("error", () => {})
-    const counts = () => [source.listenerCount("newListener"), parser.listenerCount(errorMonitor)]
+    const count = () => source.listenerCount("newListener")
     const piece = yield* Deferred.make<Uint8Array>()
     const send = producer.sendStream(Stream.fromEffect(Deferred.await(piece)), { length: 2 })
     const sending = yield* Effect.replicateEffect(Effect.flip(send), 11, all).pipe(
@@ -370,9 +368,8 @@ it.effect("concurrent sends in a request share one listener, and each hears of a
       Effect.forkChild
     )
     yield* TestClock.adjust(1)
-    const during = counts()
-    parser.emit("error", new Error("too large"))
+    const during = count()
     yield* Deferred.succeed(piece, filled(1))
-    for (const { message } of yield* Fiber.join(sending)) assert.include(message, "the form is broken")
-    assert.deepStrictEqual([during, counts()], [[1, 1], [0, 0]])
+    for (const { reason } of yield* Fiber.join(sending)) assert.strictEqual(reason._tag, "StreamError")
+    assert.deepStrictEqual([during, count()], [1, 0])
   }))

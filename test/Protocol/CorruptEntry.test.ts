@@ -1,5 +1,5 @@
 /**
- * A damaged entry between good ones: it is told to the broker and its permit given back; everything else goes on.
+ * A damaged entry between good ones: it is undecodable and its permit given back; everything else goes on.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber, Option, Result, Stream } from "effect"
@@ -10,23 +10,13 @@ import * as Uint64 from "../../src/Protocol/uint64.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { consumer, producer, start, topicName } from "../support/memoryClient.ts"
 
-const validation = pulsar.proto.CommandAck.ValidationError
-
 const metadata = (sequenceId: number) => ({ producerName: "p", sequenceId, publishTime: 1 })
-
-/** Acknowledgements that say that something was wrong: the entry, and what. */
-const complaints = (broker: TestBroker.TestBroker) =>
-  broker.commands.flatMap(({ command: { ack } }) =>
-    ack != null && Object.hasOwn(ack, "validationError")
-      ? ack.messageId.map((id) => [Number(Uint64.toBigInt(id.entryId)), ack.validationError] as const)
-      : []
-  )
 
 /** Permits that were granted and are not used up. */
 const permits = (broker: TestBroker.TestBroker) => broker.stats("t").subscriptions["s"]?.consumers[0]?.availablePermits
 
 describe("a damaged entry", () => {
-  it.effect("an entry with a wrong checksum is reported, returns its permit and keeps the connection", () =>
+  it.effect("an entry with a lasting wrong checksum stays in the backlog, returns its permit and keeps the connection", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       const receiver = yield* consumer(client, { receiverQueueSize: 10 })
@@ -37,12 +27,11 @@ describe("a damaged entry", () => {
       const second = yield* receiver.receive
       assert.deepStrictEqual([first.value, second.value], ["zero", "two"])
       yield* TestClock.adjust("500 millis")
-      assert.deepStrictEqual(complaints(broker), [[1, validation.ChecksumMismatch]])
       assert.strictEqual(broker.connectionCount, 1)
       assert.deepStrictEqual(broker.violations, [])
       yield* receiver.ackAll([first, second])
       yield* TestClock.adjust("1 second")
-      assert.strictEqual(broker.backlog("t", "s"), 0)
+      assert.strictEqual(broker.backlog("t", "s"), 1)
     }))
 
   it.effect("100 corrupt entries through a receiver queue of 10 leak no permit", () =>
@@ -52,7 +41,7 @@ describe("a damaged entry", () => {
       for (let i = 0; i < 100; i++) broker.publishRaw(topicName, metadata(i), `${i}`, { corrupt: true })
       broker.publishRaw(topicName, metadata(100), "good")
       assert.strictEqual((yield* receiver.receive).value, "good")
-      assert.strictEqual(complaints(broker).length, 100)
+      assert.lengthOf(yield* broker.received("SUBSCRIBE"), 11)
       for (let i = 0; i < 20; i++) broker.publishRaw(topicName, metadata(101 + i), `${i}`)
       for (let i = 0; i < 20; i++) assert.strictEqual((yield* receiver.receive).value, `${i}`)
       yield* TestClock.adjust("1 second")

@@ -8,7 +8,7 @@ import { TestClock } from "effect/testing"
 import { zstdCompressSync } from "node:zlib"
 import * as Frame from "../../src/Protocol/frame.ts"
 import type { MessageMetadataInput } from "../../src/Protocol/PulsarApiGenerated.js"
-import { assertPermits, batchBody, complaintsOf } from "../support/consuming.ts"
+import { assertPermits, batchBody } from "../support/consuming.ts"
 import { heldMemory } from "../support/memory.ts"
 import { connectionTo, consumer, start, topicName } from "../support/memoryClient.ts"
 
@@ -116,7 +116,7 @@ describe("sizes that the broker declares", () => {
       broker.publishRaw(topicName, metadata, "good")
       assert.strictEqual((yield* receiver.receive).value, "good")
       yield* TestClock.adjust("1 second")
-      assert.deepStrictEqual(complaintsOf(broker).map(([entries]) => entries), [[0], [1]])
+      assert.strictEqual(broker.backlog(topicName, "s"), 3)
       assertPermits(broker, window)
     }))
 

@@ -5,6 +5,7 @@ import { beyondEnd } from "./beyondEnd.ts"
 import { ofPulsar } from "./broker.ts"
 import { compactedAcks } from "./compactedAcks.ts"
 import { continuity } from "./continuity.ts"
+import { damage } from "./damage.ts"
 import { ledgerEnds } from "./ledgerEnds.ts"
 import { nonDurable } from "./nonDurable.ts"
 import { oldTopics } from "./oldTopics.ts"
@@ -21,4 +22,5 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   ledgerEnds("ledger ends on Pulsar", () => broker, () => api)
   oldTopics("old topics on Pulsar", () => broker, () => api)
   compactedAcks("a compacted backlog on Pulsar", () => broker, () => api)
+  damage("damage on Pulsar", () => broker)
 })

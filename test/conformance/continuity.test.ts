@@ -6,6 +6,7 @@ import { beyondEnd } from "./beyondEnd.ts"
 import { ofTestBroker } from "./broker.ts"
 import { compactedAcks } from "./compactedAcks.ts"
 import { continuity } from "./continuity.ts"
+import { damage } from "./damage.ts"
 import { ledgerEnds } from "./ledgerEnds.ts"
 import { nonDurable } from "./nonDurable.ts"
 import { oldTopics } from "./oldTopics.ts"
@@ -28,3 +29,4 @@ ledgerEnds("ledger ends on the TestBroker", () => ofTestBroker(broker), () => ad
 ledgerEnds("ledger ends as on Pulsar 5.0.2", () => ofTestBroker(quirky), () => admin(quirky.adminUrl!))
 oldTopics("old topics on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
 compactedAcks("a compacted backlog on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
+damage("damage on the TestBroker", () => ofTestBroker(broker))

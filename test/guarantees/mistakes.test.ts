@@ -10,12 +10,14 @@ import {
   Codec,
   Consumer,
   Encryption,
+  type Message,
   Producer,
   PulsarAdmin,
   PulsarClient,
   type PulsarError,
   Reader,
-  Topic
+  Topic,
+  Transaction
 } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { topic, topicName } from "../support/memoryClient.ts"
@@ -107,6 +109,49 @@ describe("a send's own sequence id", () => {
       assert.lengthOf(yield* broker.messages(topic), 40)
     }, { deduplication: true })
   )
+})
+
+describe("a handler's own transaction that splits a batch", () => {
+  const deadLetter = { maxRedeliverCount: 1 }
+  const options = { topic, subscription: "s", type: "shared", nackDelay: 1, deadLetter } as const
+  const inTransaction = (consumer: Consumer.Consumer<string>, ...messages: ReadonlyArray<Message.Message<string>>) =>
+    Effect.mapError(Transaction.withTransaction(consumer.ackAll(messages)), () => "the application's own error")
+  const loops = {
+    run: (it: Consumer.Consumer<string>) => it.run((message) => inTransaction(it, message)),
+    runBatches: (it: Consumer.Consumer<string>) =>
+      it.runBatches((group) => inTransaction(it, ...group), { maxMessages: 2 })
+  }
+
+  for (const [name, loop] of Object.entries(loops)) {
+    it.effect(
+      `fails ${name} without a dead letter, and runTransactions then handles the batch`,
+      program(function*(_, broker) {
+        const consumer = yield* Consumer.make(options)
+        yield* (yield* Producer.make({ topic })).sendAll(["a", "b", "c"])
+        const running = yield* Effect.forkScoped(Effect.flip(loop(consumer)))
+        yield* minutes(1)
+        assert.deepStrictEqual([broker.topics(), broker.backlog(topic, "s")], [[topicName], 1])
+        assert.include((yield* Fiber.join(running)).message, "use runTransactions")
+        const handled: Array<string> = []
+        yield* Effect.forkScoped(
+          consumer.runTransactions((group) => Effect.sync(() => handled.push(...group.map(({ value }) => value))))
+        )
+        yield* minutes(1)
+        assert.deepStrictEqual([handled.sort(), broker.backlog(topic, "s")], [["a", "b", "c"], 0])
+      })
+    )
+
+    it.effect(
+      `doesn't fail ${name} with batchIndexAck`,
+      program(function*(log, broker) {
+        const consumer = yield* Consumer.make({ ...options, batchIndexAck: true })
+        yield* (yield* Producer.make({ topic })).sendAll(["a", "b", "c"])
+        yield* Effect.forkScoped(loop(consumer))
+        yield* minutes(1)
+        assert.deepStrictEqual([log.lines, broker.backlog(topic, "s")], [[], 0])
+      }, { batchIndexAcks: true })
+    )
+  }
 })
 
 describe("encryption with a claim check", () => {

@@ -178,7 +178,7 @@ export interface LetterInfo {
   readonly error: { readonly tag: string; readonly message: string | undefined } | undefined
   /** How often the message was retried with `reconsumeLater`. */
   readonly retries: number
-  /** Whether the payload is only a part of a chunked message. */
+  /** Whether the payload is only a part of a chunked message, or the raw bytes of a damaged entry. */
   readonly isIncomplete: boolean
 }
 
@@ -314,13 +314,17 @@ export const obstacle = (
   const { encryption, payload, isReady, received } = message
   // The letter of a streamed message waits for its last chunk.
   const isComplete = message.isComplete || received.streamed !== undefined
+  const isRaw = received.damage !== undefined
+  if (isRaw && (kind === "later" || kind === "reconsumed")) {
+    return "it is damaged, and a retry would look whole; nack redelivers it, deadLetter stores it, ack drops it"
+  }
   if (!isComplete && (kind === "later" || kind === "reconsumed")) {
     return "it is an incomplete chunked message, and a retry would look complete; nack redelivers its chunks, " +
       "deadLetter stores them, ack drops them"
   }
   const isCompressed = received.metadata[0].compression !== 0 && received.batchSize === 0 && !isReady &&
     payload !== null
-  if (isComplete && isCompressed && encryption?.isEncrypted !== true) {
+  if (isComplete && isCompressed && !isRaw && encryption?.isEncrypted !== true) {
     return "it is still compressed, because it is larger than maxUncompressedSize or has several compressed streams, " +
       "or its zstd window is too large"
   }
@@ -366,6 +370,7 @@ export const deadLetter = (policy: Policy, message: Envelope, properties?: Prope
 
 const incompleteProperties = (message: Envelope): Record<string, string> => {
   const { chunk } = message
+  if (message.received.damage !== undefined) return { [incompleteProperty.reason]: "damaged" }
   if (chunk?.reason === undefined) return {}
   const { compression } = message.raw[0]
   return {

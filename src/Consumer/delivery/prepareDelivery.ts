@@ -48,9 +48,15 @@ export const sizeOnceTaken = (
 
 export const prepare = <A>(message: Message<never>, decode: Decode<A>, settings: Settings): Prepared<A> => {
   const { payload, received } = message
+  if (received.damage !== undefined) return damaged(message, received.damage)
   if (isPacked(message)) return decompress(message, payload!, decode, settings)
   if (received.chunk !== undefined && payload !== null && !message.isReady) setWhole(message, payload)
   return valueOf(message, decode)
+}
+
+const damaged = (message: Envelope, damage: string) => {
+  message.received.damage = damage
+  return message.undecodable(new DecodeError({ message: `the entry is damaged: ${damage}` }))
 }
 
 /** Prepares a message whose codec has run before. If that has transferred the payload to another thread, the broker must redeliver it. */
@@ -68,7 +74,8 @@ const setWhole = <M extends Envelope>(message: M, payload: Uint8Array): M => {
 /** Whether a queued message would reach its codec. */
 export const canDecodeAhead = (message: Envelope, { maxUncompressedSize }: Settings): boolean => {
   const metadata = message.received.metadata[0]
-  return message._tag === "Message" && metadata.encryptionKeys.length === 0 && !isTransferred(message.payload) &&
+  return message._tag === "Message" && message.received.damage === undefined && metadata.encryptionKeys.length === 0 &&
+    !isTransferred(message.payload) &&
     !Compression.isAboveLimit(metadata, maxUncompressedSize)
 }
 
@@ -119,7 +126,9 @@ const decompress = <A>(
   const onFailure = (error: Compression.CompressionError) =>
     error.isUnsupported
       ? message.undecodable(new DecodeError({ message: error.message }))
-      : void received.session.onUnread(received, error)
+      : error.reason === "NoMemory"
+      ? void received.session.onUnread(received, error)
+      : damaged(message, error.message)
   if (payload.length < asyncDecompressionBytes && uncompressedSize < asyncDecompressionBytes) {
     const plain = Compression.decompress(compression, payload, uncompressedSize, limit)
     return plain._tag === "Success" ? valueOf(setWhole(message, plain.success), decode) : onFailure(plain.failure)

@@ -206,6 +206,8 @@ export class DeliveredEntry {
   readonly streamed: StreamedMessage | undefined
   /** For the dead letter of a message whose payload the consumer doesn't hold. */
   declare storedPayload?: StoredPayload
+  /** Why the entry can't be read, if it is damaged. Its one message then has the raw bytes. */
+  declare damage?: string
   /** The first bytes that the application has read of such a payload. */
   declare head?: Uint8Array
   /** The compressed bytes of such a payload, if they stay in memory. */

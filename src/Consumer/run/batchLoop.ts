@@ -10,10 +10,12 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Result from "effect/Result"
 import type { Envelope, Message } from "../../Message.ts"
+import type { PulsarError } from "../../PulsarError.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import type { Limits } from "../delivery/gather.ts"
 import { raise, stateOf } from "../messages/deliveredEntry.ts"
 import { Event, State } from "../messages/messageState.ts"
+import { splitAmong } from "../messages/splitBatch.ts"
 import type { RunOptions } from "../options.ts"
 import { inFailedSpan } from "../tracing.ts"
 import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold, inTurn } from "./groupLoop.ts"
@@ -34,7 +36,7 @@ export const batchJobs = <A, E, R>(
   const isAlone = (message: Envelope) => letters?.isLast(message) === true || suspects.has(message)
 
   /** Calls the handler once with a group of messages. If it fails, returns the messages that must be retried in two halves. */
-  const attempt = Effect.fnUntraced(function*(held: Group<A>): Effect.fn.Return<Group<A>, never, R> {
+  const attempt = Effect.fnUntraced(function*(held: Group<A>): Effect.fn.Return<Group<A>, PulsarError, R> {
     yield* calls.pause
     const messages = inTurn(deps, hold(deps, held)).filter(messageDelivery.deliver)
     if (messages.length === 0) return []
@@ -49,6 +51,8 @@ export const batchJobs = <A, E, R>(
       for (const { batchIndex, received } of handled) received.ack(batchIndex, Event.handled)
       return []
     }
+    const split = splitAmong(messages)
+    if (split !== undefined) return yield* split
     const { cause } = exit
     if (messages.length === 1) return yield* Effect.as(calls.fail(messages[0], cause), [])
     suspects.addSpent(messages)

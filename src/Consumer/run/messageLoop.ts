@@ -5,6 +5,7 @@ import { handlerEffect } from "../../internal/userResult.ts"
 import type { Message } from "../../Message.ts"
 import { raise } from "../messages/deliveredEntry.ts"
 import { Event } from "../messages/messageState.ts"
+import { splitAmong } from "../messages/splitBatch.ts"
 import type { RunOptions } from "../options.ts"
 import { traceHandler } from "../tracing.ts"
 import { HandlerCalls, type LoopDeps, start } from "./handlerCalls.ts"
@@ -40,7 +41,10 @@ export const messageJobs = <A, E, R>(
           return goOn()
         },
         // Also reached when the handler interrupts itself, which counts as a failure. Not reached when `run` is interrupted.
-        onFailure: (cause: Cause.Cause<E>) => Effect.flatMap(calls.fail(end(), cause), goOn)
+        onFailure: (cause: Cause.Cause<E>) => {
+          const message = end()
+          return splitAmong([message]) ?? Effect.flatMap(calls.fail(message, cause), goOn)
+        }
       }
       const handle = Effect.matchCauseEffect(call, outcomes)
       return (message) => {

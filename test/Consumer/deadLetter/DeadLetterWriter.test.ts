@@ -304,7 +304,7 @@ describe("dead letters", () => {
       assert.strictEqual(broker.backlog(topicName, "s"), 1)
     }))
 
-  it.effect("corrupt entries are discarded with a validation error, and never dead-lettered", () =>
+  it.effect("a damaged entry becomes a dead letter with its raw bytes, which is marked", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const { consumer, events } = yield* listening(
@@ -318,16 +318,15 @@ describe("dead letters", () => {
         for (const id of [0, 1]) chunk(`u${round}`, id, ["no ", "lz4"], lz4)
         assert.deepStrictEqual(yield* rest(consumer), [])
       }
-      const { ChecksumMismatch, DecompressionError } = pulsar.proto.CommandAck.ValidationError
-      const told = complaintsOf(broker).map(([entries, error]) => [entries.length, error])
-      assert.deepStrictEqual(
-        told.slice(0, 4).sort(),
-        [[1, ChecksumMismatch], [1, DecompressionError], [1, DecompressionError], [2, DecompressionError]].sort()
-      )
-      assert.strictEqual(told.length, 40)
       assertPermits(broker, 10)
+      yield* TestClock.adjust("1 second")
       assertAllAcked(broker)
-      assert.deepStrictEqual([textsOn(broker), events], [[], []])
+      const letters = lettersOn(broker)
+      assert.deepStrictEqual([letters.length, events.length], [40, 40])
+      for (const { properties, text } of letters) {
+        assert.match(text, /^no lz4$|flippee$/)
+        assert.strictEqual(properties["INCOMPLETE_REASON"], "damaged")
+      }
     }))
 
   it.effect("a message that can't be decrypted is redelivered, and never dead-lettered", () =>

@@ -1,6 +1,7 @@
 /**
  * Turns a session's entries into messages. An entry is verified and decrypted, and becomes a message, the messages of a
- * batch, or a chunk for `chunkReceiver.ts`. An entry that yields no message is acknowledged or redelivered here.
+ * batch, or a chunk for `chunkReceiver.ts`. An entry that yields no message is acknowledged or redelivered here, and a
+ * damaged one becomes an undecodable message with its raw bytes.
  */
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
@@ -9,6 +10,7 @@ import * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import { forbidTransfer } from "../../../internal/bytes.ts"
 import { Message } from "../../../Message.ts"
 import * as MessageId from "../../../MessageId.ts"
+import * as EntrySet from "../../../MessageId/entrySet.ts"
 import { BatchView } from "../../../Protocol/batchView.ts"
 import * as Compression from "../../../Protocol/compression.ts"
 import * as Frame from "../../../Protocol/frame.ts"
@@ -83,8 +85,23 @@ const notDecompressed = (settings: { readonly isPersistent: boolean }) =>
   `could not be decompressed, and ${fateOn(settings)}`
 const validation = pulsar.proto.CommandAck.ValidationError
 
+/**
+ * On Exclusive and Failover, asking again repeats all unacknowledged entries. So it ends when this many entries have stayed damaged, which
+ * shows that the storage is the cause.
+ */
+const maxLastingDamage = 10
+
+/** Stands for metadata that can't be trusted. */
+const noMetadata = (): MessageMetadata =>
+  pulsar.proto.MessageMetadata.decode(Frame.encodeMetadata({ producerName: "", sequenceId: 0, publishTime: 0 }))
+
+/** As much of an entry as makes a message. */
+type Whole = Omit<Arrived, "checksum">
+
 export class EntryReader extends SessionComponent<Deps> {
   firstArrived: MessageId.EntryId | undefined
+  /** The entries that have arrived damaged, and not whole since. */
+  private readonly askedAgain = EntrySet.makeMutable()
   readonly decryption: Decryption = new Decryption(this.deps, { ...this.deps, reader: this })
 
   onMessage(command: CommandMessage, body: Uint8Array | undefined): void {
@@ -105,12 +122,8 @@ export class EntryReader extends SessionComponent<Deps> {
       return this.skipEntry(command, body)
     }
     const decoded = Frame.decodeEntry(body)
-    if (decoded._tag === "Failure") {
-      const reason = decoded.failure.reason === "ChecksumMismatch"
-        ? validation.ChecksumMismatch
-        : validation.BatchDeSerializeError
-      return this.discard([entry], reason, decoded.failure.message, this.spendUnread(command, body))
-    }
+    if (decoded._tag === "Failure") return this.onGarbled(command, entry, body, decoded.failure)
+    if (this.askedAgain.size > 0) EntrySet.removeInPlace(this.askedAgain, [entry])
     const { brokerEntryMetadata, checksum, metadata, payload } = decoded.success
     if (ChunkAssembly.isChunk(metadata)) ChunkSplitter.restore(metadata)
     const isFresh = command.redeliveryCount === 0 && !Object.hasOwn(metadata, "deliverAtTime")
@@ -128,6 +141,49 @@ export class EntryReader extends SessionComponent<Deps> {
       return buffer.permits.giveBack(cost)
     }
     this.open({ command, entry, metadata, payload, brokerEntryMetadata, checksum, cost, weight })
+  }
+
+  /** The damage may have happened on the way, so the broker is asked for the entry once more. */
+  private onGarbled(
+    command: CommandMessage,
+    entry: MessageId.EntryId,
+    body: Uint8Array | undefined,
+    { message, reason }: Frame.EntryError
+  ): void {
+    const { buffer, chunks, redelivery, stats } = this.deps
+    const cost = this.spendUnread(command, body)
+    const mayAsk = this.settings.isPersistent &&
+      (!this.settings.singleActive || this.askedAgain.size < maxLastingDamage)
+    if (mayAsk && !EntrySet.has(this.askedAgain, entry)) {
+      EntrySet.addInPlace(this.askedAgain, [entry])
+      stats.onIncident?.("an entry arrived damaged")
+      chunks.holdUnread(entry)
+      buffer.permits.giveBack(cost)
+      return redelivery.redeliver([entry])
+    }
+    const payload = body ?? new Uint8Array(0)
+    const raw = {
+      command,
+      cost,
+      entry,
+      payload,
+      metadata: noMetadata(),
+      weight: payload.length,
+      brokerEntryMetadata: undefined
+    }
+    this.onDamaged(
+      raw,
+      reason === "ChecksumMismatch" ? validation.ChecksumMismatch : validation.BatchDeSerializeError,
+      message
+    )
+  }
+
+  /** A reader reports the entry and goes on. A consumer follows `onUndecodable`. */
+  private onDamaged(arrived: Whole, validationError: number, damage: string): void {
+    const { position, redelivery } = this.deps
+    if (position.reader === undefined) return this.toMessages(arrived, 0, damage)
+    redelivery.cancel([arrived.entry])
+    this.discard([arrived.entry], validationError, damage, arrived.cost)
   }
 
   /** Takes in an entry that was read beside the subscription, and waits while entries await their data key. */
@@ -154,10 +210,11 @@ export class EntryReader extends SessionComponent<Deps> {
   }
 
   private open(arrived: Arrived): void {
-    const { cost, entry, metadata } = arrived
+    const { metadata } = arrived
     const { length } = metadata.properties
     if (length > SingleMessage.maxProperties) {
-      return this.discard([entry], validation.BatchDeSerializeError, SingleMessage.tooManyProperties(length), cost)
+      const bare = { ...arrived, metadata: noMetadata() }
+      return this.onDamaged(bare, validation.BatchDeSerializeError, SingleMessage.tooManyProperties(length))
     }
     if (metadata.encryptionKeys.length > 0 || this.decryption.isHolding) this.decryption.decryptEntry(arrived)
     else this.onEntry(arrived)
@@ -187,7 +244,7 @@ export class EntryReader extends SessionComponent<Deps> {
     this.toMessages(arrived, isBatch ? metadata.numMessagesInBatch : 0)
   }
 
-  private toMessages(arrived: Arrived, batchSize: number): void {
+  private toMessages(arrived: Whole, batchSize: number, damage?: string): void {
     const { ackSender, buffer, position: { cursor }, session } = this.deps
     const { brokerEntryMetadata, command, cost, entry, metadata, payload, weight } = arrived
     const received = new DeliveredEntry(session, {
@@ -198,6 +255,7 @@ export class EntryReader extends SessionComponent<Deps> {
       batchSize
     })
     if (batchSize < 1) {
+      if (damage !== undefined) received.damage = damage
       if (cursor.isDropped(received.entries, -1)) return this.drop(received.entries, cost)
       const bytes = metadata.nullValue ? null : payload
       return buffer.addMessage(new Message<never>(received, -1, bytes, undefined, -1, cost), weight)
@@ -225,8 +283,8 @@ export class EntryReader extends SessionComponent<Deps> {
       !Compression.isAboveLimit(metadata, this.settings.maxUncompressedSize)
   }
 
-  private onBatch(arrived: Arrived, received: DeliveredEntry): void {
-    const { command, cost, entry, metadata, payload, weight } = arrived
+  private onBatch(arrived: Whole, received: DeliveredEntry): void {
+    const { command, cost, metadata, payload, weight } = arrived
     const { buffer, position, session } = this.deps
     const { batchSize } = received
     const body = Compression.decompress(
@@ -238,13 +296,13 @@ export class EntryReader extends SessionComponent<Deps> {
     if (body._tag === "Failure") {
       const { isUnsupported, message, reason, validationError } = body.failure
       if (isUnsupported) return this.toMessages(arrived, 0)
-      if (reason !== "NoMemory") return this.discard([entry], validationError, message, cost)
+      if (reason !== "NoMemory") return this.onDamaged(arrived, validationError, message)
       this.warnNoMemory(notDecompressed(this.settings), body.failure)
       return this.redeliverLater(arrived)
     }
     const messages = BatchView.read(body.success, batchSize)
     if (messages._tag === "Failure") {
-      return this.discard([entry], validation.BatchDeSerializeError, messages.failure, cost)
+      return this.onDamaged(arrived, validation.BatchDeSerializeError, messages.failure)
     }
     received.isPartial = cost < batchSize
     this.deps.consumer.traps.onBatch(received, messages.success)
@@ -287,7 +345,7 @@ export class EntryReader extends SessionComponent<Deps> {
   }
 
   /** Requests later redelivery of an entry that can't be read now, for lack of a key or of memory. */
-  redeliverLater({ command, cost, entry }: Arrived): void {
+  redeliverLater({ command, cost, entry }: Whole): void {
     const { buffer, position, redelivery } = this.deps
     position.cursor.want([entry])
     this.deps.chunks.holdUnread(entry)
@@ -296,8 +354,8 @@ export class EntryReader extends SessionComponent<Deps> {
   }
 
   /**
-   * Handles a message that fails to decompress when it leaves the queue: it is discarded as corrupt, or redelivered if
-   * memory was short. Its permits are already free.
+   * Handles a message that fails to decompress after it has left the queue: it is redelivered if memory was short, and a stream is
+   * otherwise discarded as damaged. Its permits are already free.
    */
   onUnread(received: DeliveredEntry, error: Compression.CompressionError): void {
     if (this.deps.position.isVoid(received)) return

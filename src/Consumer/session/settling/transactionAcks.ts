@@ -19,6 +19,7 @@ import type { AckParticipant, OpenTransaction } from "../../../Transaction/openT
 import { ofAnotherCluster } from "../../errors.ts"
 import { ackSetOf, allOf, type DeliveredEntry, entriesOf, raise } from "../../messages/deliveredEntry.ts"
 import { Event } from "../../messages/messageState.ts"
+import { noteSplit } from "../../messages/splitBatch.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
 import type { AbortedMessages, AckWait } from "../interfaces.ts"
@@ -131,9 +132,11 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
       for (let index = 0; index < received.batchSize; index++) {
         if (messages.has(index) || received.isAcked(index)) continue
         const message = `the transaction acknowledges ${messages.size} of the ${received.batchSize} messages in the ` +
-          `batch of ${id}; acknowledge whole batches, as runTransactions does, or set batchIndexAck here and ` +
+          `batch of ${id}; use runTransactions, which acknowledges whole batches, or set batchIndexAck here and ` +
           "acknowledgmentAtBatchIndexLevelEnabled on the brokers"
-        return Effect.fail(notAllowed("ack", message, this.topic))
+        const refusal = notAllowed("ack", message, this.topic)
+        noteSplit(messages.values(), refusal)
+        return Effect.fail(refusal)
       }
     }
     return Effect.void

@@ -11,7 +11,6 @@ import {
   acksOf,
   assertAllAcked,
   assertPermits,
-  complaintsOf,
   flowsOf,
   receive,
   redeliveriesOf,
@@ -248,10 +247,10 @@ describe("acknowledging chunked messages", () => {
       assert.strictEqual((yield* consumer.receive).value, "abc")
     }))
 
-  it.effect("a chunked message that fails to decompress is discarded with a validation error for all chunks", () =>
+  it.effect("a chunked message that fails to decompress follows onUndecodable with all its chunks", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
-      const consumer = yield* consume()
+      const consumer = yield* consume({ onUndecodable: "ack" })
       for (const id of [0, 1, 2]) {
         chunk("u", id, abc, { compression: pulsar.proto.CompressionType.LZ4, uncompressedSize: 100 })
       }
@@ -260,10 +259,6 @@ describe("acknowledging chunked messages", () => {
       assert.strictEqual(message.value, "good")
       yield* consumer.ack(message)
       yield* TestClock.adjust("1 second")
-      assert.deepStrictEqual(complaintsOf(broker), [[
-        [0, 1, 2],
-        pulsar.proto.CommandAck.ValidationError.DecompressionError
-      ]])
       assertAllAcked(broker)
     }))
 })

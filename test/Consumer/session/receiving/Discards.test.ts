@@ -29,7 +29,6 @@ import {
 } from "../../../support/consuming.ts"
 import { topicName } from "../../../support/memoryClient.ts"
 
-const validation = pulsar.proto.CommandAck.ValidationError
 const compression = pulsar.proto.CompressionType
 const rounds = 40
 const window = 10
@@ -42,35 +41,35 @@ const lz4 = (text: string): Uint8Array => Compression.compress("lz4", new TextEn
 const discards: ReadonlyArray<{
   readonly name: string
   readonly round: Round
-  /** The validation error that the broker gets for each round's entry. */
-  readonly complaint?: number
+  /** Whether each round's entries are undecodable, and so must stay in the backlog. */
+  readonly isDamaged?: true
 }> = [
   {
     name: "a plain message with a wrong checksum",
     round: ({ broker }) => void broker.publishRaw(topicName, {}, "x", { corrupt: true }),
-    complaint: validation.ChecksumMismatch
+    isDamaged: true
   },
   {
     name: "a batch of three with a wrong checksum",
     round: ({ broker }) =>
       void broker.publishRaw(topicName, { numMessagesInBatch: 3 }, batchBody(["a", "b", "c"]), { corrupt: true }),
-    complaint: validation.ChecksumMismatch
+    isDamaged: true
   },
   {
     name: "a compressed message that can't be decompressed",
     round: ({ plain }) => void plain("not lz4 at all", { compression: compression.LZ4, uncompressedSize: 100 }),
-    complaint: validation.DecompressionError
+    isDamaged: true
   },
   {
     name: "an unknown compression type",
     round: ({ plain }) => void plain("x", { compression: 99, uncompressedSize: 1 }),
-    complaint: validation.DecompressionError
+    isDamaged: true
   },
   {
     name: "a message with a wrong uncompressed size",
     round: ({ broker }) =>
       void broker.publishRaw(topicName, { compression: compression.ZLIB, uncompressedSize: 5 }, zlib("hello world")),
-    complaint: validation.UncompressedSizeCorruption
+    isDamaged: true
   },
   {
     name: "a compressed batch of four that can't be decompressed",
@@ -80,17 +79,17 @@ const discards: ReadonlyArray<{
         { numMessagesInBatch: 4, compression: compression.ZSTD, uncompressedSize: 100 },
         "no zstd"
       ),
-    complaint: validation.DecompressionError
+    isDamaged: true
   },
   {
     name: "a batch with an oversized payload size",
     round: ({ batch }) => void batch(["a", "b"], {}, () => ({ payloadSize: 1_000_000 })),
-    complaint: validation.BatchDeSerializeError
+    isDamaged: true
   },
   {
     name: "a batch that announces three messages and holds two",
     round: ({ batch }) => void batch(["a", "b"], { numMessagesInBatch: 3 }),
-    complaint: validation.BatchDeSerializeError
+    isDamaged: true
   },
   {
     name: "messages that were compacted away",
@@ -103,7 +102,7 @@ const discards: ReadonlyArray<{
         chunk(`u${n}`, id, ["not ", "lz4 ", "either"], { compression: compression.LZ4, uncompressedSize: 1000 })
       }
     },
-    complaint: validation.DecompressionError
+    isDamaged: true
   },
   {
     name: "a duplicate chunk",
@@ -128,7 +127,7 @@ const discards: ReadonlyArray<{
 const zlib = (text: string): Uint8Array => Compression.compress("zlib", new TextEncoder().encode(text))
 
 describe("discarded entries give their permits back", () => {
-  for (const { complaint, name, round } of discards) {
+  for (const { isDamaged, name, round } of discards) {
     it.effect(`permits are returned for ${name}`, () =>
       Effect.gen(function*() {
         const on = yield* stage()
@@ -147,11 +146,7 @@ describe("discarded entries give their permits back", () => {
         yield* settle
         assert.strictEqual((yield* waiting.pollUnsafe()!).value, "good")
         assertPermits(on.broker, window)
-        if (complaint !== undefined) {
-          const complaints = complaintsOf(on.broker)
-          assert.strictEqual(complaints.length, rounds)
-          for (const [, error] of complaints) assert.strictEqual(error, complaint)
-        }
+        if (isDamaged) assert.isAbove(on.broker.backlog(topicName, "s"), rounds)
       }))
   }
 
