@@ -8,7 +8,7 @@ import { MessageId } from "../MessageId.ts"
 import type { MessageIdData } from "../Protocol/PulsarApiGenerated.js"
 import { BatchWriter, encodeMetadata, plainOverhead } from "../Protocol/singleMessage.ts"
 import * as Uint64 from "../Protocol/uint64.ts"
-import { type Fields, type Messages, payloadOf, type SendGroup } from "./pipeline/pendingSend.ts"
+import { type Fields, type Item, type Messages, payloadOf, type SendGroup } from "./pipeline/pendingSend.ts"
 import { bucketHashOf } from "./segments/keyHash.ts"
 
 /**
@@ -145,7 +145,7 @@ export interface TakenBatch {
   readonly isKeyed: boolean
   readonly ranges: ReadonlyArray<Range>
   readonly count: number
-  /** The serialized messages, before compression. */
+  /** The serialized messages, before compression. One message is sent as an ordinary one, so this is only its payload. */
   readonly body: Uint8Array
   /** The total size of the messages' payloads, in bytes. */
   readonly payloadBytes: number
@@ -201,9 +201,14 @@ export const giveReceipts = (
   }
 }
 
+/** Up to this size, a batch's first payload is only copied. With many keys no second one comes, and it is never serialized. */
+const maxLoneBytes = 2048
+
 export class BatchContainer implements BatchCollector {
   private readonly limits: BatchLimits
   private writer: BatchWriter | undefined
+  /** The copy of the first payload, as long as there is no writer. */
+  private lone: Uint8Array | undefined
   private ranges: Array<Range> = []
   private lastSize = 0
   /**
@@ -221,6 +226,7 @@ export class BatchContainer implements BatchCollector {
   }
 
   hasRoomFor(size: number, metadataSize: number, limit: number): boolean {
+    this.writeLone()
     return this.writer === undefined ||
       (this.count < this.limits.maxMessages && this.bytes + size <= this.limits.maxBytes &&
         this.writer.size + plainOverhead + metadataSize + size + this.outerKeys <= limit)
@@ -234,7 +240,7 @@ export class BatchContainer implements BatchCollector {
     const item = group.item(index)
     const payload = payloadOf(item)
     const last = this.ranges.at(-1)
-    // A first `push` would give the array 17 slots, and batching by key mostly needs one.
+    // A first `push` would give the array 17 slots, and with many keys it mostly needs one.
     if (last === undefined) this.ranges = [{ group, start: index, sequenceId, count: 1 }]
     else if (last.group === group && last.start + last.count === index && last.sequenceId + last.count === sequenceId) {
       last.count++
@@ -246,6 +252,23 @@ export class BatchContainer implements BatchCollector {
     this.lastSequenceId = sequenceId
     this.count++
     this.bytes += payload.length
+    if (this.count === 1 && payload.length <= maxLoneBytes) {
+      this.lone = Buffer.allocUnsafe(payload.length)
+      this.lone.set(payload)
+    } else {
+      this.writeLone()
+      this.write(item, payload, sequenceId)
+    }
+  }
+
+  private writeLone(): void {
+    const { lone } = this
+    if (lone === undefined) return
+    this.lone = undefined
+    this.write(this.ranges[0].group.item(this.ranges[0].start), lone, this.firstSequenceId)
+  }
+
+  private write(item: Item, payload: Uint8Array, sequenceId: number): void {
     // Size the buffer like the previous batch, which is usually a good guess. The writer doubles it when needed.
     this.writer ??= new BatchWriter(Math.max(Math.min(this.lastSize, this.limits.maxBytes), payload.length) + 256)
     const fields = item.fields
@@ -282,11 +305,12 @@ export class BatchContainer implements BatchCollector {
   /** Empties the container and returns its batch, or undefined if it is empty. */
   take(isKeyed = false): TakenBatch | undefined {
     if (this.count === 0) return undefined
+    const written = this.lone ?? this.writer!.take()
     const taken: TakenBatch = {
       isKeyed,
       ranges: this.ranges,
       count: this.count,
-      body: this.writer!.take(),
+      body: this.count > 1 || written === this.lone ? written : written.subarray(written.length - this.bytes),
       payloadBytes: this.bytes,
       firstSequenceId: this.firstSequenceId,
       lastSequenceId: this.lastSequenceId,
@@ -294,8 +318,8 @@ export class BatchContainer implements BatchCollector {
       hashes: this.hashes
     }
     this.hashes = undefined
-    this.lastSize = taken.body.length
-    this.writer = undefined
+    this.lastSize = written.length
+    this.writer = this.lone = undefined
     this.ranges = []
     this.bytes = 0
     this.count = 0

@@ -5,6 +5,7 @@
  */
 import type * as Duration from "effect/Duration"
 import * as Result from "effect/Result"
+import type * as Types from "effect/Types"
 import { Buffer } from "node:buffer"
 import { isDeepStrictEqual } from "node:util"
 import { v4 as uuidV4 } from "uuid"
@@ -75,7 +76,7 @@ export interface Entry extends Pending {
   /** Whether it was built while a {@link Signature} was due. */
   readonly isSigned: boolean
   /**
-   * A batch's serialized messages, before compression. If the batch must be split for a smaller size limit, its
+   * The `body` of a {@link TakenBatch}. If the batch must be split for a smaller size limit, its
    * messages are taken from this copy, because the callers may have reused their buffers.
    */
   readonly batchBody?: Uint8Array | undefined
@@ -117,8 +118,8 @@ export const decodeMetadataOf = ({ frame: { head } }: Entry): MessageMetadata =>
 /** An entry's payload as it was before encryption. */
 export const plainOf = ({ frame, sealed }: Entry): Uint8Array => sealed === undefined ? frame.payload : unseal(sealed)
 
-const withId = (metadata: MessageMetadataInput, transaction: OpenTransaction | undefined): MessageMetadataInput =>
-  transaction === undefined ? metadata : { ...metadata, ...transaction.id }
+const withId = <A>(fields: A, transaction: OpenTransaction | undefined): A =>
+  transaction === undefined ? fields : { ...fields, ...transaction.id }
 
 const noRanges: ReadonlyArray<Range> = []
 /** An upper bound on a message's metadata size, without user data and the producer's name. */
@@ -334,14 +335,15 @@ export class EntryWriter {
     sequenceId: number,
     item: Item | undefined,
     dataKey: DataKey | undefined
-  ): MessageMetadataInput {
+  ): Types.Mutable<MessageMetadataInput> {
+    // One shape for all messages keeps the encoder fast.
     return {
       producerName: this.producerName,
       sequenceId,
       publishTime: this.now(),
       properties: fields?.properties,
       partitionKey: fields?.partitionKey,
-      ...(fields?.partitionKeyB64Encoded === true ? { partitionKeyB64Encoded: true } : undefined),
+      partitionKeyB64Encoded: fields?.partitionKeyB64Encoded || undefined,
       orderingKey: fields?.orderingKey,
       eventTime: fields?.eventTime,
       deliverAtTime: fields?.deliverAtTime,
@@ -349,15 +351,15 @@ export class EntryWriter {
       nullPartitionKey: fields?.nullPartitionKey,
       schemaVersion: this.schemaVersionOf(fields),
       encryptionKeys: dataKey?.recipients,
-      ...(item?.payload === null ? { nullValue: true } : undefined),
+      nullValue: item?.payload === null || undefined,
       // Always set the uncompressed size: consumers check it even without compression.
       uncompressedSize: item?.alone ?? item?.payload?.length ?? 0xffffffff,
       // An empty payload is not compressed, because the C++ client can't read an empty zlib stream. A streamed payload
       // is compressed only by the spool, because its first chunk must state the total size.
-      ...(this.settings.compression === "none" ||
+      compression: this.settings.compression === "none" ||
           (item !== undefined && payloadOf(item).length === 0 && item.source?.uncompressedSize === undefined)
         ? undefined
-        : { compression: Compression.toWire(this.settings.compression) })
+        : Compression.toWire(this.settings.compression)
     }
   }
 
@@ -403,7 +405,7 @@ export class EntryWriter {
           ...(chunked ? { isChunk: true } : undefined),
           ...transaction?.id
         },
-        Frame.encodeMetadata(iv === undefined ? metadata : { ...metadata, ...iv }),
+        iv === undefined ? metadata : { ...metadata, ...iv },
         body
       ),
       sealed,
@@ -422,14 +424,13 @@ export class EntryWriter {
    * Builds the entry for a batch. `dataKey` is the encryption key that was current when its messages joined the batch.
    */
   batchEntry(taken: TakenBatch, dataKey: DataKey | undefined): Entry {
-    const { first, firstSequenceId, hashes, lastSequenceId } = taken
-    const { transaction } = taken.ranges[0].group
+    const { first, firstSequenceId, hashes, lastSequenceId, ranges } = taken
+    const { transaction } = ranges[0].group
     const single = taken.count === 1
     // A key-based batch carries only its last sequence id; see KeyedBatches.
     const sequenceId = taken.isKeyed ? lastSequenceId : firstSequenceId
-    const item = taken.ranges[0].group.item(taken.ranges[0].start)
-    // A batch of one message is sent as an ordinary message.
-    const plain = single ? taken.body.subarray(taken.body.length - taken.payloadBytes) : taken.body
+    const item = ranges[0].group.item(ranges[0].start)
+    const plain = taken.body
     let { bytes, compression } = this.compress(plain)
     if (bytes.length > plain.length && bytes.length + this.allowance > this.maxMessageSize) {
       // Compression grew the batch beyond the size limit, so send it uncompressed.
@@ -437,59 +438,57 @@ export class EntryWriter {
       compression = Compression.toWire("none")
     }
     const { body, iv, sealed } = this.seal(dataKey, bytes)
-    const metadata: MessageMetadataInput = single
-      ? {
-        ...this.metadataOf(first, firstSequenceId, item, dataKey),
-        uncompressedSize: plain.length,
-        compression
-      }
+    const highestSequenceId = single || taken.isKeyed ? undefined : lastSequenceId
+    const metadata: Types.Mutable<MessageMetadataInput> = single
+      ? this.metadataOf(first, firstSequenceId, item, dataKey)
       : {
         producerName: this.producerName,
         sequenceId,
         publishTime: this.now(),
         partitionKey: first?.partitionKey,
-        ...(first?.partitionKeyB64Encoded === true ? { partitionKeyB64Encoded: true } : undefined),
+        partitionKeyB64Encoded: first?.partitionKeyB64Encoded || undefined,
         orderingKey: first?.orderingKey,
         schemaVersion: this.schemaVersionOf(first),
         encryptionKeys: dataKey?.recipients,
-        uncompressedSize: plain.length,
-        compression,
         numMessagesInBatch: taken.count,
-        ...(taken.isKeyed ? undefined : { highestSequenceId: lastSequenceId })
+        highestSequenceId
       }
+    metadata.uncompressedSize = plain.length
+    metadata.compression = compression
     const signed = single ? this.signature.next() : undefined
     return {
       isSigned: signed !== undefined,
       isKeyed: taken.isKeyed,
       sequenceId,
       highestSequenceId: lastSequenceId,
-      progressedAt: () => progressedAtOf(taken.ranges),
+      progressedAt: () => progressedAtOf(ranges),
       frame: Frame.encodeSend(
-        {
-          producerId: this.settings.producerId,
-          sequenceId,
-          ...(single ? undefined : { numMessages: taken.count }),
-          ...(single || taken.isKeyed ? undefined : { highestSequenceId: lastSequenceId }),
-          ...transaction?.id
-        },
-        Frame.encodeMetadata(
-          withId(
-            (iv ?? hashes ?? signed) === undefined ? metadata : { ...metadata, ...iv, ...hashes, ...signed },
-            transaction
-          )
+        withId(
+          {
+            producerId: this.settings.producerId,
+            sequenceId,
+            numMessages: single ? undefined : taken.count,
+            highestSequenceId
+          },
+          transaction
+        ),
+        withId(
+          (iv ?? hashes ?? signed) === undefined ? metadata : { ...metadata, ...iv, ...hashes, ...signed },
+          transaction
         ),
         body
       ),
       sealed,
       schemaVersion: this.schemaVersionOf(first),
       bytes: taken.payloadBytes,
-      ranges: taken.ranges,
+      ranges,
       batchBody: taken.body,
       count: taken.count,
       windowed: 0,
       unbatched: undefined,
       hasNextChunk: false,
-      transaction
+      transaction,
+      writtenOn: undefined
     }
   }
 
@@ -511,7 +510,7 @@ export class EntryWriter {
       Frame.decodeFrame(Buffer.concat([frame.head, frame.payload]).subarray(4))
     )
     const { metadata } = Result.getOrThrow(Frame.decodeEntry(body, false))
-    entry.frame = Frame.encodeEntry(command, Frame.encodeMetadata({ ...metadata, schemaVersion }), frame.payload)
+    entry.frame = Frame.encodeEntry(command, { ...metadata, schemaVersion }, frame.payload)
     entry.schemaVersion = schemaVersion
   }
 
@@ -527,7 +526,8 @@ export class EntryWriter {
 
   /** Gives the messages of a batch entry their payloads back, and calls `each` for them in order. */
   restoreBytes(entry: Entry, each: (group: SendGroup, index: number, sequenceId: number) => void): void {
-    const singles = Result.getOrThrow(readBatch(entry.batchBody!, entry.count))
+    const payload = entry.batchBody!
+    const singles = entry.count === 1 ? [{ payload }] : Result.getOrThrow(readBatch(payload, entry.count))
     let at = 0
     for (const { count, group, sequenceId, start } of entry.ranges) {
       for (let i = 0; i < count; i++) {

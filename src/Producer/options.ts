@@ -77,8 +77,8 @@ export interface Settings extends Part {
  * key changes, so a partition keeps the order of the sends. A message's ordering key counts in place of its key. Messages
  * without either share batches.
  *
- * A batch is also sent at `flush`, and when a sender waits for capacity. It can leave earlier, together with another
- * batch. Each of its messages has its own `MessageId`.
+ * A batch is also sent at `flush`, and when a sender waits for capacity; with `byKey`, only once no receipt is due. It can
+ * leave earlier, together with another batch. Each of its messages has its own `MessageId`.
  *
  * A message is sent alone if it is large, or has a delivery time or `replicateTo`. Without `byKey`, so is an encrypted
  * message with a key. Such a message keeps its position in the order of the sends.

@@ -18,7 +18,7 @@ export interface Pending {
    */
   readonly progressedAt: () => number
   /** The number of the connection on which the entry was last written. */
-  writtenOn?: number
+  writtenOn?: number | undefined
 }
 
 /** The result of matching a receipt to the pending queue. */

@@ -6,7 +6,9 @@ import * as NativePackages from "./nativePackages.ts"
 
 const native = NativePackages.load<typeof import("@node-rs/crc32")>("@node-rs/crc32")?.crc32c
 
+/** Below this size, calling the native package costs more than it saves. */
+const minNativeBytes = 128
+
 /** The checksum of `bytes`, continuing from `seed`, the checksum of what came before. */
-export const crc32c: (bytes: Uint8Array, seed?: number) => number = native === undefined
-  ? (bytes, seed = 0) => JsFallbacks.crc32c(bytes, seed)
-  : (bytes, seed = 0) => native(bytes, seed) >>> 0
+export const crc32c = (bytes: Uint8Array, seed = 0): number =>
+  native === undefined || bytes.length < minNativeBytes ? JsFallbacks.crc32c(bytes, seed) : native(bytes, seed) >>> 0

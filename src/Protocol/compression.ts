@@ -20,7 +20,7 @@ import { asBuffer, standalone } from "../internal/bytes.ts"
 import * as JsFallbacks from "./jsFallbacks.ts"
 import * as NativePackages from "./nativePackages.ts"
 import { pulsar } from "./PulsarApiGenerated.js"
-import { maxSmallLz4, packSmallLz4 } from "./smallLz4.ts"
+import { maxSmallLz4, packSmallLz4, unpackSmallLz4 } from "./smallLz4.ts"
 import { asThreadPoolJob } from "./threadPool.ts"
 import { hasSeveralFrames } from "./zstdFrames.ts"
 
@@ -197,6 +197,8 @@ const oneStream = (
   }
 }
 
+const largeLz4 = nativeOr("lz4", lz4WithPrefix, JsFallbacks.unpackLz4)
+
 const algorithms: Readonly<Record<CompressionType, Algorithm>> = {
   none: {
     wire: pulsar.proto.CompressionType.NONE,
@@ -214,7 +216,9 @@ const algorithms: Readonly<Record<CompressionType, Algorithm>> = {
     compressAsync: (bytes, done) =>
       report(native("lz4")!.compress(asBuffer(bytes)).then((out) => out.subarray(lz4Prefix)), done),
     hasSeveral: (bytes, size) => JsFallbacks.endsEarly("lz4", bytes, size),
-    ...nativeOr("lz4", lz4WithPrefix, JsFallbacks.unpackLz4)
+    ...largeLz4,
+    decompress: (bytes, size) =>
+      (size <= maxSmallLz4 ? unpackSmallLz4(bytes, size) : undefined) ?? largeLz4.decompress(bytes, size)
   },
   zlib: {
     wire: pulsar.proto.CompressionType.ZLIB,

@@ -25,6 +25,7 @@ import type {
   MessageMetadataInput
 } from "./PulsarApiGenerated.js"
 import { pulsar } from "./PulsarApiGenerated.js"
+import { shareRepeated } from "./repeatedMetadata.ts"
 import { readU32, writeU32 } from "./uint32.ts"
 import { WellFormedWriter } from "./wellFormedWriter.ts"
 
@@ -142,6 +143,7 @@ export const decodeEntry = (body: Uint8Array | undefined, verify = true): Result
     at += 4
     if (size > body.length - at) return malformed("metadata is larger than the entry")
     const metadata = proto.MessageMetadata.decode(new OwningReader(body, at), size)
+    shareRepeated(metadata)
     const start = at + size
     const payload = new Uint8Array(body.buffer, body.byteOffset + start, body.length - start)
     return Result.succeed({ metadata, payload, brokerEntryMetadata, checksum })
@@ -174,30 +176,53 @@ export interface EntryFrame {
   readonly payload: Uint8Array
 }
 
-/** Encodes a command followed by an entry, and computes the checksum. */
-export const encodeEntry = (
-  command: BaseCommandInput,
-  metadata: Uint8Array,
-  payload: Uint8Array
-): EntryFrame => {
-  const bytes = proto.BaseCommand.encode(command, new WellFormedWriter()).finish()
-  const head = Buffer.allocUnsafe(8 + bytes.length + 10 + metadata.length)
+/** A writer of this size is reused. Making and growing one costs more than writing a small entry's head. */
+const maxReusedBytes = 16 * 1024
+let headWriter = new WellFormedWriter()
+
+/** Gives a writer that stands behind a frame's two sizes. */
+const beginHead = (): WellFormedWriter => {
+  if (headWriter.buf.length > maxReusedBytes) headWriter = new WellFormedWriter()
+  headWriter.states = null
+  headWriter.pos = 8
+  return headWriter
+}
+
+/** Completes a frame whose command is written. */
+const withEntry = (writer: WellFormedWriter, metadata: Metadata, payload: Uint8Array): EntryFrame => {
+  const at = writer.pos
+  writer.uint32(checksumMagic >>> 8).uint32(checksumMagic & 0xff).fixed32(0).fixed32(0)
+  if (metadata instanceof Uint8Array) writer.raw(metadata)
+  else proto.MessageMetadata.encode(metadata, writer)
+  const head = writer.finishInto(Buffer.allocUnsafe(writer.pos))
   writeU32(head, 0, head.length - 4 + payload.length)
-  writeU32(head, 4, bytes.length)
-  head.set(bytes, 8)
-  let at = 8 + bytes.length
-  head[at] = checksumMagic >>> 8
-  head[at + 1] = checksumMagic & 0xff
-  writeU32(head, at + 6, metadata.length)
-  head.set(metadata, at + 10)
+  writeU32(head, 4, at - 8)
+  writeU32(head, at + 6, head.length - at - 10)
   const seed = crc32c(head.subarray(at + 6))
   writeU32(head, at + 2, payload.length === 0 ? seed : crc32c(payload, seed))
   return { head, payload }
 }
 
-/** Encodes a SEND frame. */
-export const encodeSend = (send: CommandSendInput, metadata: Uint8Array, payload: Uint8Array): EntryFrame =>
-  encodeEntry({ type: CommandType.SEND, send }, metadata, payload)
+/** An entry's metadata, or its encoded form. */
+type Metadata = MessageMetadataInput | Uint8Array
+
+/** Encodes a command followed by an entry, and computes the checksum. */
+export const encodeEntry = (command: BaseCommandInput, metadata: Metadata, payload: Uint8Array): EntryFrame => {
+  const writer = beginHead()
+  proto.BaseCommand.encode(command, writer)
+  return withEntry(writer, metadata, payload)
+}
+
+/** The protobuf tags of `BaseCommand.type` and `BaseCommand.send`. */
+const commandTags = { type: 1 << 3, send: (6 << 3) | 2 }
+
+/** Encodes a SEND frame. It skips the codec of `BaseCommand`, which would look for each of the other commands. */
+export const encodeSend = (send: CommandSendInput, metadata: Metadata, payload: Uint8Array): EntryFrame => {
+  const writer = beginHead()
+  writer.uint32(commandTags.type).uint32(CommandType.SEND).uint32(commandTags.send)
+  proto.CommandSend.encode(send, writer.fork()).ldelim()
+  return withEntry(writer, metadata, payload)
+}
 
 /** Whether an entry frame's stored checksum still fits its bytes. */
 export const verifyEntryFrame = (frame: EntryFrame): boolean => {

@@ -6,11 +6,15 @@
  */
 import protobuf from "protobufjs/minimal.js"
 import { asBuffer } from "../internal/bytes.ts"
-import { readShortText } from "../internal/shortText.ts"
+import { RecentTexts } from "../internal/shortText.ts"
 
 const BufferReader: new(bytes: Uint8Array) => protobuf.Reader = protobuf.BufferReader
 
+const recentTexts = new RecentTexts()
+
 export class OwningReader extends BufferReader {
+  private texts = 0
+
   constructor(bytes: Uint8Array, position: number) {
     super(asBuffer(bytes))
     this.pos = position
@@ -19,7 +23,7 @@ export class OwningReader extends BufferReader {
   override string(): string {
     const { buf, pos } = this
     const end = pos + 1 + buf[pos]
-    const short = end <= this.len ? readShortText(buf, pos + 1, buf[pos]) : undefined
+    const short = end <= this.len ? recentTexts.read(buf, pos + 1, buf[pos], this.texts++) : undefined
     if (short === undefined) return super.string()
     this.pos = end
     return short

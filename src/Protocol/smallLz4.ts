@@ -1,6 +1,6 @@
 /**
- * Compresses a small payload into an LZ4 block. For such a payload, calling the native package and freeing its buffer cost
- * several times more than the compression. Batching by key makes many of them.
+ * Compresses and decompresses small LZ4 blocks. For those, calling the native package and freeing its buffer cost several
+ * times more than the work. A producer with many keys makes one for each message.
  */
 import { Buffer } from "node:buffer"
 
@@ -58,4 +58,27 @@ export const packSmallLz4 = (bytes: Uint8Array): Uint8Array => {
     at = end - 1
   }
   return out.subarray(0, writeLiterals(out, written, bytes, literalsFrom, length, 0))
+}
+
+/** Undefined unless the block is valid and gives exactly `size` bytes. A full decoder then has to say what is wrong. */
+export const unpackSmallLz4 = (bytes: Uint8Array, size: number): Uint8Array | undefined => {
+  const out = new Uint8Array(size)
+  let at = 0
+  let written = 0
+  while (at < bytes.length) {
+    const token = bytes[at++]
+    let count = token >> 4
+    for (let more = count === longLength ? 255 : 0; more === 255; count += more) more = bytes[at++]
+    // A read beyond the block gives NaN, which fails these checks too.
+    if (!(at + count <= bytes.length && written + count <= size)) return undefined
+    while (count-- > 0) out[written++] = bytes[at++]
+    if (at === bytes.length) return written === size ? out : undefined
+    const distance = bytes[at++] + 256 * bytes[at++]
+    count = token & longLength
+    for (let more = count === longLength ? 255 : 0; more === 255; count += more) more = bytes[at++]
+    count += minMatch
+    if (!(distance > 0 && distance <= written && written + count <= size)) return undefined
+    for (; count > 0; count--, written++) out[written] = out[written - distance]
+  }
+  return undefined
 }

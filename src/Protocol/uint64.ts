@@ -16,11 +16,11 @@ export const toBigInt = (value: Long): bigint =>
 /** Splits an unsigned 64-bit value into the two 32-bit halves that the protobuf encoder takes. */
 export const fromBigInt = (
   value: bigint
-): { readonly low: number; readonly high: number; readonly unsigned: true } => ({
-  low: Number(value & 0xffffffffn) | 0,
-  high: Number((value >> 32n) & 0xffffffffn) | 0,
-  unsigned: true
-})
+): { readonly low: number; readonly high: number; readonly unsigned: true } =>
+  // Each operation on a bigint allocates, and nearly all ids fit one half.
+  value >= 0n && value <= 0xffffffffn
+    ? { low: Number(value) | 0, high: 0, unsigned: true }
+    : { low: Number(value & 0xffffffffn) | 0, high: Number((value >> 32n) & 0xffffffffn) | 0, unsigned: true }
 
 /** The signed value of a decoded 64-bit field as a number; inexact beyond 2^53. */
 export const toNumber = (value: Long): number => (value.high | 0) * 0x1_0000_0000 + (value.low >>> 0)

@@ -6,16 +6,12 @@
  * that calls `Effect.gen` keeps its message until the next full garbage collection.
  */
 import { type Properties, setProperty } from "../internal/properties.ts"
-import { readShortText } from "../internal/shortText.ts"
+import { readShortText, RecentTexts } from "../internal/shortText.ts"
 import { tags } from "./singleMessage.ts"
 
 const lengthDelimited = 2
 
-/**
- * The most recent short text at each position in the properties. Most messages repeat them, and reusing the string
- * saves V8 a lookup of the property name.
- */
-const recentTexts = Array.from({ length: 32 }, () => "")
+const recentTexts = new RecentTexts()
 
 export class UsualFields {
   private readonly bytes: Buffer
@@ -85,19 +81,10 @@ export class UsualFields {
   private readPart(position: number): string {
     this.at++
     const length = this.readLength()
-    const recent = recentTexts[position]
-    if (recent?.length === length && this.skipIfEqual(recent)) return recent
-    const short = readShortText(this.bytes, this.at, length)
+    const short = recentTexts.read(this.bytes, this.at, length, position)
     if (short === undefined) return this.readText(length)
     this.at += length
-    if (recent !== undefined) recentTexts[position] = short
     return short
-  }
-
-  private skipIfEqual(ascii: string): boolean {
-    for (let i = 0; i < ascii.length; i++) if (this.bytes[this.at + i] !== ascii.charCodeAt(i)) return false
-    this.at += ascii.length
-    return true
   }
 
   private readText(length: number): string {

@@ -12,4 +12,9 @@ export class WellFormedWriter extends BufferWriter {
   override string(text: string): protobuf.Writer {
     return super.string(typeof text === "string" ? text.toWellFormed() : text)
   }
+
+  /** Most ids are small numbers, which need no conversion to two halves. */
+  override uint64(value: protobuf.Long | number | string): protobuf.Writer {
+    return typeof value === "number" && value >>> 0 === value ? this.uint32(value) : super.uint64(value)
+  }
 }

@@ -18,6 +18,28 @@ export const readShortText = (bytes: Uint8Array, start: number, length: number):
 }
 
 /**
+ * Reads the short texts of records that mostly repeat the record before, as properties do. Reusing a string saves its memory,
+ * and saves V8 a lookup if it becomes a property's name.
+ */
+export class RecentTexts {
+  private readonly texts = Array.from({ length: 32 }, () => "")
+
+  /** Like {@link readShortText}. `position` counts the texts of the record. */
+  read(bytes: Uint8Array, start: number, length: number, position: number): string | undefined {
+    if (position >= this.texts.length) return readShortText(bytes, start, length)
+    const recent = this.texts[position]
+    if (recent.length === length) {
+      let same = 0
+      while (same < length && bytes[start + same] === recent.charCodeAt(same)) same++
+      if (same === length) return recent
+    }
+    const text = readShortText(bytes, start, length)
+    if (text !== undefined) this.texts[position] = text
+    return text
+  }
+}
+
+/**
  * Writes short text. Returns false if it is too long or not ASCII. Up to `maxShortLength` bytes are overwritten either
  * way.
  */

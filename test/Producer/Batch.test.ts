@@ -1,4 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
+import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
 import { BatchContainer, progressedAtOf } from "../../src/Producer/batch.ts"
 import { CallGroup, type Fields } from "../../src/Producer/pipeline/pendingSend.ts"
@@ -50,11 +51,12 @@ describe("BatchContainer", () => {
           assert.isAtMost(batch.body.length + (keyed ? 50 : 0), limit)
         }
         assert.deepStrictEqual([batch.firstSequenceId, batch.lastSequenceId], [taken, taken + count - 1])
-        const messages = readBatch(batch.body, count)
-        assert.isTrue(messages._tag === "Success")
-        if (messages._tag === "Success") {
-          assert.deepStrictEqual(messages.success.map(({ payload }) => payload.length), sizes)
-          assert.deepStrictEqual(messages.success.map(({ sequenceId }) => sequenceId), sizes.map((_, i) => taken + i))
+        if (count === 1) {
+          assert.lengthOf(batch.body, sizes[0])
+        } else {
+          const messages = Result.getOrThrow(readBatch(batch.body, count))
+          assert.deepStrictEqual(messages.map(({ payload }) => payload.length), sizes)
+          assert.deepStrictEqual(messages.map(({ sequenceId }) => sequenceId), sizes.map((_, i) => taken + i))
         }
         assert.strictEqual(container.count, 0)
         assert.strictEqual(container.bytes, 0)

@@ -3,7 +3,7 @@
  * them.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Exit, Fiber, Scope } from "effect"
+import { Effect, Exit, Fiber, Result, Scope } from "effect"
 import * as Schema from "effect/Schema"
 import { TestClock } from "effect/testing"
 import type { MessageId } from "../../src/MessageId.ts"
@@ -11,6 +11,7 @@ import { KeyedBatches } from "../../src/Producer/batch.ts"
 import { CallGroup } from "../../src/Producer/pipeline/pendingSend.ts"
 import { readBatch } from "../../src/Protocol/batchView.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
+import { stepUntil } from "../support/eventually.ts"
 import { bytesTopic, entrySizeOf, filled, sends, start, takeover, textTopic } from "../support/producing.ts"
 
 const topic = textTopic.name
@@ -63,8 +64,8 @@ describe("KeyedBatches", () => {
             assert.isAbove(index, seen.get(nameOf(index)) ?? -1)
             seen.set(nameOf(index), index)
           }
-          const inside = readBatch(batch.body, batch.count)
-          assert.isTrue(inside._tag === "Success" && inside.success.length === batch.count)
+          if (batch.count === 1) assert.lengthOf(batch.body, messages[indices[0]].size)
+          else assert.lengthOf(Result.getOrThrow(readBatch(batch.body, batch.count)), batch.count)
           taken += batch.count
         }
         assert.strictEqual(batches.count, 0)
@@ -125,6 +126,30 @@ describe("Producer: batches by key", () => {
       yield* TestClock.adjust("5 seconds")
       yield* Fiber.join(one)
       assert.deepStrictEqual(entriesOf(broker).at(-1), ["alone", "one"])
+    }))
+
+  it.effect.each(["maxPendingMessages", "memoryLimit"] as const)(
+    "the entries keep their size while senders wait at %s",
+    (limit) =>
+      Effect.gen(function*() {
+        const { broker, producer } = yield* start({ client: { memoryLimit: limit === "memoryLimit" ? 10_000 : 0 } })
+        const maxPendingMessages = limit === "maxPendingMessages" ? 1000 : 0
+        const it = yield* producer({ topic: bytesTopic, batching: { byKey: true }, maxPendingMessages })
+        const send = it.sendAll(Array(1000).fill(filled(10)), (_, i) => ({ key: `${i % 10}` }))
+        yield* Effect.replicateEffect(Effect.forkChild(send, { startImmediately: true }), 4)
+        yield* it.flush
+        assert.deepStrictEqual(broker.entries(topic).map(({ messages }) => messages), Array(40).fill(100))
+      })
+  )
+
+  it.effect("a sender that waits for capacity needs no batch delay once the earlier entries have their receipts", () =>
+    Effect.gen(function*() {
+      const { producer } = yield* start()
+      const it = yield* producer({ topic: textTopic, batching: byKey, maxPendingMessages: 7 })
+      const sending = yield* Effect.forkChild(it.sendAll(texts(70), (_, i) => ({ key: `${i % 3}` })))
+      yield* stepUntil(Effect.yieldNow, () => Effect.runSync(it.lastSequenceId) === 62)
+      yield* it.flush
+      assert.lengthOf(yield* Fiber.join(sending), 70)
     }))
 
   it.effect("deduplication stores all key-based batches the first time, and drops all of a repeated send", () =>

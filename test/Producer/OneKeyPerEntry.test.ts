@@ -4,10 +4,11 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber, Result } from "effect"
 import * as Schema from "effect/Schema"
+import { TestClock } from "effect/testing"
 import type { MessageId } from "../../src/MessageId.ts"
 import type * as Producer from "../../src/Producer.ts"
 import { readBatch } from "../../src/Protocol/batchView.ts"
-import type * as TestBroker from "../../src/testing/TestBroker.ts"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { start, textTopic } from "../support/producing.ts"
 
 /** The values of each stored entry. */
@@ -78,6 +79,26 @@ describe("Producer: one key in an entry", () => {
         assert.deepStrictEqual(entriesOf(broker), [values])
       })
   )
+
+  it.effect("sends within one batch delay get their own answers, also around a refusal", () =>
+    Effect.gen(function*() {
+      const { broker, producer } = yield* start()
+      const it = yield* producer({ topic: textTopic, batching: { maxDelay: "5 seconds" } })
+      broker.on("SEND", 2, TestBroker.replyError("NotAllowedError"))
+      const send = (key: string) => Effect.forkChild(Effect.result(it.send(key, { key })), { startImmediately: true })
+      const sends = [yield* send("a"), yield* send("b"), yield* send("c")]
+      yield* Fiber.joinAll(sends.slice(0, 2))
+      sends.push(yield* send("d"))
+      yield* TestClock.adjust("5 seconds")
+      assert.deepStrictEqual(
+        (yield* Fiber.joinAll(sends)).map(Result.match({
+          onSuccess: (id) => `${(id as MessageId).entryId}`,
+          onFailure: ({ reason }) => reason._tag
+        })),
+        ["0", "NotAllowedError", "1", "2"]
+      )
+      assert.deepStrictEqual(entriesOf(broker), [["a"], ["c"], ["d"]])
+    }))
 
   it.effect("byKey with mixKeys is refused", () =>
     Effect.gen(function*() {

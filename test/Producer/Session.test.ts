@@ -155,9 +155,9 @@ const histories = (
     if (hasJoined) callers.push(caller)
     else send([item(size)])
   }
-  // Set a key only for key-based batching. Otherwise it would end most batches.
+  // Only the runs with their own batching have keys, which would end most batches of the others.
   const fieldsOf = (size: number): Fields | undefined =>
-    settings?.batching?.byKey !== true ? undefined : {
+    settings?.batching === undefined ? undefined : {
       partitionKey: `${size % 3}`,
       partitionKeyB64Encoded: false,
       orderingKey: undefined,
@@ -354,14 +354,14 @@ describe("ProducerSession: random event sequences", () => {
   )
 
   it.prop(
-    "slot and memory accounting holds, and each caller is resumed once, with key-based batching",
-    { steps },
-    ({ steps }) =>
+    "slot and memory accounting holds, and each caller is resumed once, with keys",
+    { steps, byKey: Schema.Boolean },
+    ({ byKey, steps }) =>
       histories(
-        { batching: { maxMessages: 5, maxBytes: 4000, maxDelay: Duration.zero, byKey: true, mixKeys: false } },
+        { batching: { maxMessages: 5, maxBytes: 4000, maxDelay: Duration.zero, byKey, mixKeys: false } },
         12_000
       )(steps),
-    { arbitrary: { runs: 300 } }
+    { arbitrary: { runs: 500 } }
   )
 
   it.prop(

@@ -180,6 +180,11 @@ describe("entry encoding", () => {
       const { head, payload } = Frame.encodeSend({ producerId: 1, sequenceId: 0 }, encoded, it.payload)
       const entry = decodeEntry(concat(head, payload))
       const read = entry.metadata
+      const send = { producerId: it.publishTime, sequenceId: it.uncompressedSize }
+      assert.deepStrictEqual(
+        Frame.encodeSend(send, read, it.payload),
+        Frame.encodeEntry({ type: Frame.CommandType.SEND, send }, encoded, it.payload)
+      )
       assert.deepStrictEqual(Array.from(entry.payload), Array.from(it.payload))
       assert.strictEqual(read.producerName, producerName)
       assert.strictEqual(Uint64.toBigInt(read.sequenceId), it.sequenceId)

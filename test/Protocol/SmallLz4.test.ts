@@ -1,9 +1,9 @@
 /**
- * The native LZ4 package reads what `packSmallLz4` writes.
+ * The native LZ4 package reads what `packSmallLz4` writes, and judges what `unpackSmallLz4` reads.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { compressSync, uncompressSync } from "lz4-napi"
-import { maxSmallLz4, packSmallLz4 } from "../../src/Protocol/smallLz4.ts"
+import { maxSmallLz4, packSmallLz4, unpackSmallLz4 } from "../../src/Protocol/smallLz4.ts"
 import { seeded } from "../Codec/randomDefinitions.ts"
 
 const unpack = (block: Uint8Array, size: number) => {
@@ -51,6 +51,24 @@ describe("a small LZ4 block", () => {
       const match = lastMatchOf(block)
       assert.isTrue(match === undefined || (match[0] <= payload.length - 12 && match[1] <= payload.length - 5))
     }
+  })
+
+  it("of the native package is read, and a damaged one only as that package reads it", () => {
+    const random = seeded(2)
+    let accepted = 0
+    for (let i = 0; i < 5 * maxSmallLz4; i++) {
+      const payload = payloadOf(1 + i % maxSmallLz4, random)
+      const block = compressSync(payload).subarray(4)
+      assert.isTrue(payload.equals(unpackSmallLz4(block, payload.length)!), `payload ${i}`)
+      for (const size of [payload.length - 1, payload.length + 1]) assert.isUndefined(unpackSmallLz4(block, size))
+      assert.isUndefined(unpackSmallLz4(block.subarray(0, random(block.length)), payload.length))
+      block[random(block.length)] = [0, 255, random(256)][random(3)]
+      const read = unpackSmallLz4(block, payload.length)
+      if (read === undefined) continue
+      assert.isTrue(unpack(block, payload.length).equals(read), `damaged payload ${i}`)
+      accepted++
+    }
+    assert.isAbove(accepted, maxSmallLz4)
   })
 
   it("is about as small as the native package's", () => {

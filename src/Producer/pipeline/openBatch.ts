@@ -38,9 +38,12 @@ export class OpenBatch {
   /** False if keys may mix, or if the container keeps them apart. */
   private readonly endsAtNewKey: boolean
   private singles: SingleSends | undefined
-  private lingering = false
-  /** Flushes from outside the pipeline's own steps: from a timer, or for a producer that waits for memory. */
-  private readonly flushNow = () => this.pipeline.guard(() => this.flush())
+  private hasTimer = false
+  /** Whether the timer, or a producer that waits for memory, will flush the batch. */
+  isLingering = false
+  private readonly onMemoryWanted = () => {
+    if (!this.awaitsReceipts) this.pipeline.guard(() => this.flush())
+  }
   private readonly deps: Deps
   private readonly state: SendState
   private readonly pipeline: Pipeline
@@ -57,12 +60,14 @@ export class OpenBatch {
   makeRoomFor(item: Item, transaction: OpenTransaction | undefined): void {
     const { allowance, dataKey, maxMessageSize } = this.deps.entries
     const { fields } = item
+    const isNewKey = this.endsAtNewKey && !haveSameKey(fields, this.first)
     if (
-      dataKey === this.dataKey && transaction === this.transaction && fields?.schema === this.first?.schema &&
-      (!this.endsAtNewKey || haveSameKey(fields, this.first)) &&
+      !isNewKey && dataKey === this.dataKey && transaction === this.transaction &&
+      fields?.schema === this.first?.schema &&
       this.container.hasRoomFor(payloadOf(item).length, encodedSize(fields), maxMessageSize - allowance, fields)
     ) return
-    this.flush()
+    // A new key is the usual case, so the next batch then takes over the running timer and the send group.
+    this.write(isNewKey && this.isLingering ? this.container.takeAll() : this.takeBatches())
     this.dataKey = dataKey
     this.transaction = transaction
     this.first = fields
@@ -79,9 +84,11 @@ export class OpenBatch {
 
   /** Adds a single send that bypassed the wait queue. Its memory must already be reserved. */
   addSingle(item: Item, resume: Resume<SendReceipt>): void {
-    // Single sends in one batch share a send group, and so a timeout. With key-based batching each needs its own group,
-    // because they may end up in as many entries.
-    if (this.singles === undefined || this.deps.settings.batching!.byKey) {
+    // The single sends of one batch delay share a send group, and so a timeout, unless that group has ended.
+    if (
+      this.singles === undefined || this.singles.left === 0 ||
+      this.singles.size >= this.deps.settings.batching!.maxMessages
+    ) {
       this.singles = this.state.sends.begin(new SingleSends(this.deps.now(), item, resume))
     } else {
       this.singles.add(item, resume)
@@ -91,19 +98,33 @@ export class OpenBatch {
 
   /** Starts the batch delay timer, unless it is already running. */
   linger(): void {
-    this.deps.budget.holdingBack.add(this.flushNow)
-    if (this.lingering) return
+    if (this.isLingering) return
+    this.isLingering = true
+    this.deps.budget.holdingBack.add(this.onMemoryWanted)
+    if (this.hasTimer) return
     // Set the flag first: a timer with zero delay may fire synchronously.
-    this.lingering = true
+    this.hasTimer = true
     this.deps.afterBatchDelay(() => {
-      this.lingering = false
-      this.flushNow()
+      this.hasTimer = false
+      this.pipeline.guard(() => this.flush())
       this.pipeline.run()
     })
   }
 
+  /**
+   * Whether the batch stays open although a sender waits for capacity, because receipts will free some. If the room that one
+   * key's entry frees were split among all keys at once, the entries would shrink with each round trip.
+   */
+  get awaitsReceipts(): boolean {
+    return this.container instanceof KeyedBatches && this.state.pending.length > 0
+  }
+
   flush(): void {
-    for (const taken of this.takeBatches()) this.state.pending.push(this.deps.entries.batchEntry(taken, this.dataKey))
+    this.write(this.takeBatches())
+  }
+
+  private write(batches: ReadonlyArray<TakenBatch>): void {
+    for (const taken of batches) this.state.pending.push(this.deps.entries.batchEntry(taken, this.dataKey))
   }
 
   fail(error: PulsarError.PulsarError): void {
@@ -121,7 +142,8 @@ export class OpenBatch {
   }
 
   private takeBatches(): ReadonlyArray<TakenBatch> {
-    this.deps.budget.holdingBack.delete(this.flushNow)
+    this.isLingering = false
+    this.deps.budget.holdingBack.delete(this.onMemoryWanted)
     this.singles = undefined
     return this.container.takeAll()
   }

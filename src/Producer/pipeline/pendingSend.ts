@@ -1,6 +1,6 @@
 /**
  * Pending messages, and the callers that wait for them. A *send group* holds the messages of one `send` or `sendAll`
- * call, or those of several `send` calls that went straight into the same batch.
+ * call, or those of several `send` calls that went straight into batches within one batch delay.
  *
  * Each caller is resumed exactly once, whatever happens to its messages. A group only prepares that callback: the
  * pipeline runs it when its state is consistent.
@@ -209,13 +209,13 @@ export class CallGroup extends SendGroup {
 }
 
 /**
- * @internal The messages of separate `send` calls that went straight into one batch. They share their timestamps,
- * because a batch times out with its oldest message. Each send then costs only three array slots until its receipt.
+ * @internal The messages of separate `send` calls that went straight into batches within one batch delay. They share their
+ * timestamps, because a batch times out with its oldest message. Each send then costs only three array slots until its receipt.
  */
 export class SingleSends extends SendGroup {
   private readonly callers: Array<Resume<SendReceipt> | undefined>
 
-  /** Begins with the first send, because an array that grows from empty gets 17 slots, and batching by key has one send a group. */
+  /** Begins with the first send, because an array that grows from empty gets 17 slots, and many groups have one send. */
   constructor(since: number, item: Item, resume: Resume<SendReceipt>) {
     super(1, since)
     this.items = [item]

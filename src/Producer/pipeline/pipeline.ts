@@ -164,7 +164,7 @@ export class SendPipeline {
     }
     if (hasJoined) this.deps.onSend()
     // The first message of a batch must start the batch timer.
-    if (hasJoined && this.batch.container.count === 1) this.run()
+    if (hasJoined && this.batch.container.count === 1 && !this.batch.isLingering) this.run()
     return hasJoined
   }
 
@@ -348,10 +348,9 @@ export class SendPipeline {
       if (group === undefined) break
       if (!this.failIfQueueFull(group) && !this.admitAll(group, now)) break
     }
-    if (
-      this.state.queue.next() !== undefined || this.state.sends.isFlushing(this.batch.serial) ||
-      this.batch.container.isFull
-    ) {
+    const isBlocking = this.state.queue.next() !== undefined || this.deps.budget.waiting > 0
+    const isDue = isBlocking ? !this.batch.awaitsReceipts : this.state.sends.isFlushing(this.batch.serial)
+    if (isDue || this.batch.container.isFull) {
       // Send the batch without waiting for its timer: it is full, or a blocked send or a `flush` needs its receipts.
       this.batch.flush()
     } else if (this.batch.container.count > 0) {
