@@ -14,7 +14,7 @@ import { compareImports } from "./imports.ts"
 import { compareLatency } from "./latency.ts"
 import { compareScale } from "./scaleWorkloads.ts"
 import { compareSegments } from "./segmentWorkloads.ts"
-import { compareServices, compareStreams } from "./serviceWorkloads.ts"
+import { compareCheckouts, compareServices, compareStreams } from "./serviceWorkloads.ts"
 import { type Command, printHeader } from "./table.ts"
 
 const { values: args } = parseArgs({
@@ -73,6 +73,7 @@ if (tables.includes("service") || tables.includes("real")) {
       printHeader("A typed service")
       await compareServices(settings, broker)
       await compareStreams(settings, broker)
+      await compareCheckouts(settings, broker)
     }
     if (tables.includes("real")) {
       printHeader("Bytes on a real broker")

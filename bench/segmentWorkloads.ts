@@ -27,7 +27,7 @@ export const compareSegments = async (
       const topic = `${isScalable ? "topic" : "persistent"}://${keepingNamespace}/bench-${randomUUID()}`
       await (isScalable ? broker.createScalable : broker.createPartitionedTopic)(topic, 4)
       for (const [mode, result] of results) {
-        const kind = byKey || mode === "consume" ? "-by-key" : ""
+        const kind = mode === "consume" ? "-by-key" : byKey ? "-grouped-by-key" : ""
         await result.measure(label, [...command, serviceUrl, topic, mode + kind, "json", String(count)])
       }
       await (isScalable ? broker.deleteScalable(topic, true) : admin(adminUrl).deleteTopic(topic, true))

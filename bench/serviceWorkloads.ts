@@ -82,3 +82,37 @@ export const compareStreams = async (
     results.print(name, count)
   }
 }
+
+const checkoutWorkloads = [
+  { name: "sends without keys", count: 400_000, fill: undefined },
+  { name: "one handler, mixed batches", count: 400_000, fill: "produce" },
+  { name: "one handler, single messages", count: 100_000, fill: "produce-by-key" }
+]
+
+/** Work that is the same for each version of this client, for `--beside`. All consumers read the same topic. */
+export const compareCheckouts = async (
+  { clients, only, rounds, scale }: Settings,
+  { adminUrl, serviceUrl }: Pick<RunningBroker, "adminUrl" | "serviceUrl">
+) => {
+  const api = admin(adminUrl)
+  const own = clients.own("service")
+  if (own.length === 1) return
+  for (const { fill, name, ...workload } of checkoutWorkloads.filter(({ name }) => only.test(name))) {
+    const count = Math.ceil(workload.count * scale)
+    const topic = `bench-${randomUUID()}`
+    const argsOf = (mode: string) => [serviceUrl, topic, mode, "json", String(count)]
+    await api.createPartitionedTopic(topic, 8)
+    if (fill !== undefined) {
+      await api.createSubscription(topic, "keep", "earliest")
+      await runDriver([...own[0].command, ...argsOf(fill)])
+    }
+    const results = new Results()
+    for (let round = 0; round < rounds; round++) {
+      for (const { command, label } of own) {
+        await results.measure(label, [...command, ...argsOf(fill === undefined ? "produce-no-keys" : "consume-serial")])
+      }
+    }
+    await api.deleteTopic(topic, true)
+    results.print(name, count)
+  }
+}

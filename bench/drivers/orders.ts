@@ -26,7 +26,10 @@ export const orders = Array.from({ length: 10_000 }, (_, i) =>
     lines: [0, 1, 2].map((k) => ({ price: 18.75, quantity: k + 1, sku: `sku-${i + k}` }))
   }))
 
-/** What the words in a driver's mode mean for this client. */
+/**
+ * What the words in a driver's mode mean for this client. `by-key` has the default batches and Key_Shared, `grouped` adds `byKey`,
+ * and `serial` is one handler on Exclusive. Other sends with keys mix them, as Java's do.
+ */
 export const optionsOf = (mode: string) => {
   const isOrdered = mode.endsWith("by-key") || mode.includes("serial")
   const hasKeys = !mode.endsWith("no-keys")
