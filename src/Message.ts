@@ -237,7 +237,8 @@ export class Envelope {
    */
   get schemaVersion(): Uint8Array | undefined {
     const { schemaVersion } = this.metadata
-    return schemaVersion.length === 0 ? undefined : schemaVersion
+    // A copy, because many entries share these bytes.
+    return schemaVersion.length === 0 ? undefined : new Uint8Array(schemaVersion)
   }
 
   /**
