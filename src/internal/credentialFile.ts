@@ -4,7 +4,7 @@
 import * as Effect from "effect/Effect"
 import type * as FileSystem from "effect/FileSystem"
 import { fileURLToPath } from "node:url"
-import { decodeText, misread, unquote } from "./credentialText.ts"
+import { decodeText, unquote } from "./credentialText.ts"
 
 /**
  * The file name to show in an error. Users sometimes pass the secret itself as the name, and it must not be printed.
@@ -19,6 +19,9 @@ const reasons: Readonly<Record<string, string>> = {
   PermissionDenied: "permission denied",
   BadResource: "it is not a file"
 }
+
+const notText = "has a NUL, so it is binary, or UTF-16 without a byte order mark; " +
+  "save it as UTF-8, and a certificate or key in PEM form"
 
 /**
  * Reads a credential file. `onFailure` gets a description that names the file, and the cause unless it shows a secret.
@@ -43,7 +46,7 @@ export const readCredentialFile = <E>(
         // Of all credential files only DER, which begins with 0x30 0x8_, is no text.
         Effect.filterOrFail(
           (bytes) => (bytes[0] === 0x30 && bytes[1] > 0x80) || !decodeText(bytes).includes("\0"),
-          () => onFailure(`${shown} ${misread}`, undefined)
+          () => onFailure(`${shown} ${notText}`, undefined)
         )
       )
   )

@@ -14,6 +14,7 @@ import type { AddressInfo } from "node:net"
 import { text } from "node:stream/consumers"
 import { pathToFileURL } from "node:url"
 import { inspect } from "node:util"
+import * as Transport from "../../../src/Transport.ts"
 import * as KeyWrap from "../../../src/Encryption/keyWrap.ts"
 import { Auth, Encryption } from "../../../src/index.ts"
 import { logs } from "../../support/logs.ts"
@@ -78,8 +79,16 @@ describe("tokens and keys", () => {
   test("a file in UTF-16 without a byte order mark, or a secret in Latin-1, is refused by name", function*(path) {
     writeFileSync(path, "S3CRET", "utf16le")
     assert.include(yield* failureOf(yield* Auth.tokenFile(path)), `${path} has a NUL`)
+    writeFileSync(path, "S3CRET\u00a0", "latin1")
+    assert.include(yield* failureOf(yield* Auth.tokenFile(path)), "has a NUL or U+FFFD")
     writeFileSync(path, JSON.stringify({ client_id: "me", client_secret: "S3CRETé" }), "latin1")
     assert.include(yield* failureOf(yield* Auth.oauth2KeyFile(path)), "client_secret has a NUL or U+FFFD")
+  })
+
+  test("the error for a key store of Java asks for PEM", function*(path) {
+    writeFileSync(path, Buffer.from("feedfeed0000000200000000", "hex"))
+    const tls = yield* Transport.tlsFiles({ ca: path })
+    assert.match((yield* Effect.flip(tls)).message, /is binary.*PEM/)
   })
 
   test("Auth.tokenFile doesn't print a token that was passed in place of a path", function*() {
