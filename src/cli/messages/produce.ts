@@ -25,7 +25,7 @@ import * as Progress from "../output/progress.ts"
 import { admitRawBytes, makeEncoder, warnOfRawBytes } from "../schemas/topicSchema.ts"
 import { type Copy, idOf, makeCopier } from "./copies.ts"
 import * as Files from "./files.ts"
-import { makeLineReader, noTime } from "./jsonLine.ts"
+import { makeLineReader } from "./jsonLine.ts"
 import { lines } from "./lines.ts"
 import { pacedInput } from "./pacedInput.ts"
 
@@ -45,7 +45,7 @@ const flags = {
   lines: Flags.toggle("lines", "Send each line of standard input as a message, instead of all of it as one"),
   json: Flags.toggle(
     "json",
-    "Send the JSON lines of read --json from standard input. With --message, --file or --lines: the same as --summary"
+    "Send the JSON lines of read --json from standard input"
   ),
   encode: Flags.toggle(
     "encode",
@@ -91,6 +91,9 @@ const misuseOf = (input: Input): string | undefined => {
   }
   if (input.lines && (Option.isSome(input.message) || input.file.length > 0)) {
     return "--lines reads standard input; leave out --message and --file, and redirect with < FILE"
+  }
+  if (input.json && (Option.isSome(input.message) || input.file.length > 0 || input.lines)) {
+    return "--json reads JSON lines from standard input; for a report in JSON write --summary"
   }
   if (input.encode && input.file.length > 0) {
     return "--encode takes no --file; redirect standard input with < FILE"
@@ -271,11 +274,7 @@ const sendJsonLines = Effect.fnUntraced(function*(input: Input, onSent: OnSent) 
   const warnOfFields = Effect.gen(function*() {
     const names = [...ignored].slice(warnedFields)
     warnedFields = ignored.size
-    const unknown = names.filter((name) => name !== "deliverAt")
-    if (unknown.length > 0) yield* Effect.logWarning(`unknown fields of the lines are not sent: ${unknown.join(", ")}`)
-    if (unknown.length < names.length) {
-      yield* Effect.logWarning(`a deliverAt ${noTime}; such lines are delivered at once`)
-    }
+    if (names.length > 0) yield* Effect.logWarning(`unknown fields of the lines are not sent: ${names.join(", ")}`)
   })
   const readLine = makeLineReader((name) => ignored.add(name), input.encode)
   const read = (line: Uint8Array) => {
@@ -371,26 +370,24 @@ const send = Effect.fnUntraced(function*(input: Input) {
     totalMessages: files.length === 0 ? undefined : files.length
   })
   const { state } = progress
-  const readsJson = input.json && files.length === 0 && Option.isNone(input.message) && !input.lines
-  const hasSummary = input.summary || (input.json && !readsJson)
   const messageIds: Array<ReadonlyArray<string | null>> = []
   const onSent: OnSent = (ids, bytes) => {
     state.messages += ids.length
     state.bytes += bytes
     state.partial = 0
-    if (hasSummary) messageIds.push(ids)
+    if (input.summary) messageIds.push(ids)
     return Effect.logDebug(`sent ${ids.map((id) => id ?? "a duplicate").join(", ")}`)
   }
-  if (readsJson) yield* sendJsonLines(input, onSent)
+  if (input.json) yield* sendJsonLines(input, onSent)
   else if (input.encode) yield* sendValues(input, onSent)
   else yield* sendBytes(input, files, progress, onSent)
   // Empty input is usually no error, because a filter like grep may yield no lines.
-  if (state.messages === 0 && (readsJson || Option.contains(input.empty, false))) {
+  if (state.messages === 0 && (input.json || Option.contains(input.empty, false))) {
     return yield* Errors.failure("standard input is empty, so nothing was sent")
   }
   yield* progress.finish("sent")
   const { bytes, messages } = state
-  if (hasSummary) yield* Output.printJson([{ topic: input.topic, messages, bytes, messageIds: messageIds.flat() }])
+  if (input.summary) yield* Output.printJson([{ topic: input.topic, messages, bytes, messageIds: messageIds.flat() }])
 })
 
 /** All of standard input. */
@@ -417,8 +414,7 @@ export const produce = Command.make("produce", flags, (input) => Client.run("pro
       "one above the broker's maximum message size is sent in chunks. " +
       "Ends when the broker has confirmed every message.",
     [
-      "--json skips blank lines, and warns of unknown fields. It ignores a deliverAt that is not a time, with a " +
-      "warning.",
+      "--json skips blank lines, and warns of unknown fields.",
       "--lines drops a byte order mark, Windows line ends and blank lines at the end. Other carriage returns get a " +
       "warning.",
       "Lines that have already been read are sent together, up to 4 MiB. If a send fails, the error says which lines " +

@@ -171,6 +171,17 @@ describe("the command", () => {
       assert.deepStrictEqual([code, `${stdout}`], [0, "x\n"])
     }))
 
+  it.live("refuses --json beside another input, and names --summary", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.make()
+      for (const other of [["--message", "x"], ["--file", import.meta.filename], ["--lines"]]) {
+        const { code, stderr } = yield* run(["produce", "t", "--json", ...other, "--url", broker.serviceUrl], { stdin: "x" })
+        assert.strictEqual(code, 2)
+        assert.include(stderr, "write --summary")
+      }
+      assert.isEmpty(broker.commands)
+    }))
+
   it.live("stops at a line whose deliverAt is no time", () =>
     Effect.gen(function*() {
       const url = ["--url", (yield* TestBroker.make()).serviceUrl]
