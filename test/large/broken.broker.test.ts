@@ -343,7 +343,8 @@ if (isFull) {
   })
 }
 
-describe("a consumer's link", { concurrent: true }, () => {
+// No rescue comes sooner than after 40 seconds.
+if (isFull) describe("a consumer's link", { concurrent: true }, () => {
   const rescuing = {
     type: "shared",
     chunks: { rescueAfter: 30_000, expireIncompleteAfter: undefined }
@@ -378,7 +379,7 @@ describe("a consumer's link", { concurrent: true }, () => {
   }
 
   for (const type of ["failover", "shared"] as const) {
-    slowTest(`${type}: 11 MB arrive at 60 kB/s without a warning`, function*({ arrive, warnings, worker, writer }) {
+    test(`${type}: 11 MB arrive at 60 kB/s without a warning`, function*({ arrive, warnings, worker, writer }) {
       const sent = yield* (yield* writer(megabytes(11))).send()
       yield* Effect.provide(worker({ type }), (yield* behindLink(0.48)).client)
       yield* arrive([sent], 220)

@@ -93,7 +93,7 @@ export const judgeChunks = (
       `${subject} is whole, and ${
         isCertain ? "" : "unless a dispatch rate limit holds it up, "
       }the broker keeps it for a ` +
-        "consumer that has gone; let the consumers take it with chunks.rescueAfter, or free it"
+        "consumer that has gone; wait for its rescue (chunks.rescueAfter), or free it"
     )
   }
   if (broken[0] !== oldest) return plain

@@ -167,7 +167,7 @@ describe.skipIf("missing" in broker).concurrent("a chunked message that holds a 
     yield* verdictOn(name, "notDelivering")
     const [{ findings: [finding], subscriptions }] = jsonLines(yield* stats(name, "--json"))
     assert.include(subscriptions[0].chunkedMessage, { problem: "withheld", chunks: 6, foundChunks: 6 })
-    assert.match(finding.message, /is whole, .*chunks.rescueAfter/)
+    assert.match(finding.message, /is whole, .*wait for its rescue/)
     yield* cure(finding.message)
     yield* handles("L")
   })

@@ -91,7 +91,7 @@ export class HolderLock extends SessionComponent<{ readonly stored: StoredChunks
         Effect.sync(() => trial.unlock())
       )
       let attempt = yield* tryName
-      // A consumer of version 0.4.0 takes the lock itself to ask, and any trial can fill the topic for a moment.
+      // Another consumer's trial can fill the topic for a moment.
       if (attempt !== "locked" && asked?.answer !== "held") {
         attempt = yield* Effect.delay(tryName, yield* Random.nextIntBetween(100, Limits.maxSpreadMillis))
       }
