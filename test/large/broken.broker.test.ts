@@ -344,46 +344,48 @@ if (isFull) {
 }
 
 // No rescue comes sooner than after 40 seconds.
-if (isFull) describe("a consumer's link", { concurrent: true }, () => {
-  const rescuing = {
-    type: "shared",
-    chunks: { rescueAfter: 30_000, expireIncompleteAfter: undefined }
-  } as const
+if (isFull) {
+  describe("a consumer's link", { concurrent: true }, () => {
+    const rescuing = {
+      type: "shared",
+      chunks: { rescueAfter: 30_000, expireIncompleteAfter: undefined }
+    } as const
 
-  for (
-    const [title, survivors] of [["survivors rescue a message whose consumer is killed", 2], [
-      "the only consumer gets a message in which it has reconnected",
-      0
-    ]] as const
-  ) {
-    test(title, function*({ arrive, cleared, holding, stats, warnings, worker, writer }) {
-      const { client, link } = yield* behindLink()
-      const { send, upload } = yield* writer(megabytes(12))
-      yield* Effect.provide(worker(rescuing), client)
-      const [{ address }] = (yield* Effect.promise(stats)).consumers
-      yield* Effect.replicateEffect(worker({ ...rescuing, priorityLevel: 1 }), survivors)
-      // A first consumer that subscribes only after the last chunk gets the message from the broker.
-      const gone = eventually(
-        "the consumers",
-        stats,
-        ({ consumers }) => consumers.length > 0 && consumers.every((it) => it.address !== address)
-      )
-      const cut = Effect.all([holding, Effect.sync(survivors > 0 ? link.close : link.cut), gone])
-      const sent = yield* Effect.all([upload(0.5, cut), send(), send(100)])
-      yield* Effect.andThen(cleared(90), arrive(sent))
-      // Pulsar 5 withholds nothing. The resubscribe of a silent consumer can free the message, if it is the only one.
-      if (survivors > 0 && !process.env["PULSAR_TEST_VERSION"]?.startsWith("5")) {
-        assert.include(warnings, "message_rescued")
-      }
-    })
-  }
+    for (
+      const [title, survivors] of [["survivors rescue a message whose consumer is killed", 2], [
+        "the only consumer gets a message in which it has reconnected",
+        0
+      ]] as const
+    ) {
+      test(title, function*({ arrive, cleared, holding, stats, warnings, worker, writer }) {
+        const { client, link } = yield* behindLink()
+        const { send, upload } = yield* writer(megabytes(12))
+        yield* Effect.provide(worker(rescuing), client)
+        const [{ address }] = (yield* Effect.promise(stats)).consumers
+        yield* Effect.replicateEffect(worker({ ...rescuing, priorityLevel: 1 }), survivors)
+        // A first consumer that subscribes only after the last chunk gets the message from the broker.
+        const gone = eventually(
+          "the consumers",
+          stats,
+          ({ consumers }) => consumers.length > 0 && consumers.every((it) => it.address !== address)
+        )
+        const cut = Effect.all([holding, Effect.sync(survivors > 0 ? link.close : link.cut), gone])
+        const sent = yield* Effect.all([upload(0.5, cut), send(), send(100)])
+        yield* Effect.andThen(cleared(90), arrive(sent))
+        // Pulsar 5 withholds nothing. The resubscribe of a silent consumer can free the message, if it is the only one.
+        if (survivors > 0 && !process.env["PULSAR_TEST_VERSION"]?.startsWith("5")) {
+          assert.include(warnings, "message_rescued")
+        }
+      })
+    }
 
-  for (const type of ["failover", "shared"] as const) {
-    test(`${type}: 11 MB arrive at 60 kB/s without a warning`, function*({ arrive, warnings, worker, writer }) {
-      const sent = yield* (yield* writer(megabytes(11))).send()
-      yield* Effect.provide(worker({ type }), (yield* behindLink(0.48)).client)
-      yield* arrive([sent], 220)
-      assert.includeMembers<unknown>([undefined, "chunks_on_shared", "event_loop_blocked"], [...warnings])
-    })
-  }
-})
+    for (const type of ["failover", "shared"] as const) {
+      test(`${type}: 11 MB arrive at 60 kB/s without a warning`, function*({ arrive, warnings, worker, writer }) {
+        const sent = yield* (yield* writer(megabytes(11))).send()
+        yield* Effect.provide(worker({ type }), (yield* behindLink(0.48)).client)
+        yield* arrive([sent], 220)
+        assert.includeMembers<unknown>([undefined, "chunks_on_shared", "event_loop_blocked"], [...warnings])
+      })
+    }
+  })
+}

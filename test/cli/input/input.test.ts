@@ -175,7 +175,9 @@ describe("the command", () => {
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       for (const other of [["--message", "x"], ["--file", import.meta.filename], ["--lines"]]) {
-        const { code, stderr } = yield* run(["produce", "t", "--json", ...other, "--url", broker.serviceUrl], { stdin: "x" })
+        const { code, stderr } = yield* run(["produce", "t", "--json", ...other, "--url", broker.serviceUrl], {
+          stdin: "x"
+        })
         assert.strictEqual(code, 2)
         assert.include(stderr, "write --summary")
       }

@@ -2,6 +2,8 @@
 import * as NodeServices from "@effect/platform-node/NodeServices"
 import { assert, it } from "@effect/vitest"
 import * as Effect from "effect/Effect"
+import { readdirSync } from "node:fs"
+import { deflateSync } from "node:zlib"
 import * as FileSystemStore from "../../../src/ClaimCheck/fileSystemStore.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import { folder, run } from "../runCli.ts"
@@ -41,3 +43,33 @@ it.live.each(
       assert.strictEqual(ended.stderr.endsWith("1 damaged entry could not be read\n"), code === 1, ended.stderr)
     })
 )
+
+it.live.each(
+  [
+    ["is damaged", deflateSync("a".repeat(100)).fill(255, 2)],
+    ["has a stream for each chunk", Buffer.concat([deflateSync("a".repeat(50)), deflateSync("b".repeat(50))])]
+  ] as const
+)("consume --output warns and goes on after a compressed file that %s", ([, packed]) =>
+  Effect.gen(function*() {
+    const [broker, output] = [yield* TestBroker.make(), yield* folder]
+    broker.createSubscription("t", "s", "earliest")
+    const chunked = { uuid: "u", sequenceId: 0, numChunksFromMsg: 2, totalChunkMsgSize: packed.length }
+    for (const [chunkId, chunk] of [packed.subarray(0, 8), packed.subarray(8)].entries()) {
+      broker.publishRaw("t", { ...chunked, chunkId, compression: 2, uncompressedSize: 100 }, chunk)
+    }
+    broker.publishRaw("t", { sequenceId: 1, properties: [{ key: "filename", value: "next" }] }, "x")
+    const ended = yield* run([
+      "consume",
+      "t",
+      "-s",
+      "s",
+      "--count",
+      "1",
+      "--output",
+      output,
+      "--url",
+      broker.serviceUrl
+    ])
+    assert.deepStrictEqual([ended.code, readdirSync(output)], [0, ["next"]], ended.stderr)
+    assert.match(ended.stderr, /warn: .*can't be decompressed/)
+  }))

@@ -9,9 +9,9 @@ import { runToEnd } from "../../sweep/time.ts"
 import { format } from "../sample.ts"
 import { name } from "../topics.ts"
 
-const put = (broker: TestBroker.TestBroker, uuid: string, ...chunkIds: ReadonlyArray<number>) => {
-  const metadata = { uuid, sequenceId: 0, numChunksFromMsg: 3, totalChunkMsgSize: 3 }
-  for (const chunkId of chunkIds) broker.publishRaw(name, { ...metadata, chunkId }, "x")
+const put = (broker: TestBroker.TestBroker, uuid: string, chunkIds: ReadonlyArray<number>, count = 3, size = 1) => {
+  const metadata = { uuid, sequenceId: 0, numChunksFromMsg: count, totalChunkMsgSize: count * size }
+  for (const chunkId of chunkIds) broker.publishRaw(name, { ...metadata, chunkId }, "x".repeat(size))
 }
 
 type Services = Today.PulsarClient.PulsarClient | Scope.Scope
@@ -46,25 +46,27 @@ const lock = (purposes: ReadonlyArray<string>, scene: Scene) => {
   })
 }
 
+/** The broker keeps a message for a killed consumer, and another consumer survives. */
+const withheld = (count: number, size: number): Scene =>
+  Effect.fnUntraced(function*(broker, subscribe) {
+    put(broker, "m", [0], count, size)
+    yield* Effect.scoped(Effect.gen(function*() {
+      yield* Effect.andThen(subscribe("killed"), Effect.sleep(1))
+      broker.closeConsumer({ name: "killed" })
+    }))
+    put(broker, "m", Array.from({ length: count - 1 }, (_, i) => i + 1), count, size)
+    yield* Effect.forkScoped((yield* subscribe("a")).run(() => Effect.void))
+  })
+
 export const locks = {
   "of a held message, and of a search behind it": lock(
     ["held", "search"],
     Effect.fnUntraced(function*(broker, subscribe) {
-      for (let i = 0; i < 80; i++) put(broker, `m${i}`, 0, 1, 2)
+      for (let i = 0; i < 80; i++) put(broker, `m${i}`, [0, 1, 2])
       yield* Effect.andThen(subscribe("slow"), Effect.sleep(1))
       yield* Effect.forkScoped((yield* subscribe("a")).run(() => Effect.void))
     })
   ),
-  "of a rescue": lock(
-    ["rescue"],
-    Effect.fnUntraced(function*(broker, subscribe) {
-      put(broker, "m", 0)
-      yield* Effect.scoped(Effect.gen(function*() {
-        yield* Effect.andThen(subscribe("killed"), Effect.sleep(1))
-        broker.closeConsumer({ name: "killed" })
-      }))
-      put(broker, "m", 1, 2)
-      yield* Effect.forkScoped((yield* subscribe("a")).run(() => Effect.void))
-    })
-  )
+  "of a rescue": lock(["rescue"], withheld(3, 1)),
+  "of the long reading of a stalled message": lock(["stalled"], withheld(6, 4 * 2 ** 20))
 }
