@@ -268,6 +268,23 @@ export class IncompleteError extends Schema.TaggedError<IncompleteError>(`${id}/
 }
 
 /**
+ * The broker has deleted messages before a reader got them. The reader has delivered the earlier ones, and its next read goes on
+ * with the first message that is still stored.
+ *
+ * @category errors
+ */
+export class MessagesMissedError
+  extends Schema.TaggedError<MessagesMissedError>(`${id}/MessagesMissedError`)("MessagesMissedError", {
+    message: Schema.String
+  })
+{
+  /** Whether retrying the same operation later can succeed. */
+  get isRetryable(): boolean {
+    return false
+  }
+}
+
+/**
  * The send exceeded `maxPendingMessages` or `memoryLimit`, and the producer has `onQueueFull: "fail"`.
  *
  * @category errors
@@ -483,6 +500,7 @@ export const Reason = Schema.Union([
   MessageTooLargeError,
   StreamError,
   IncompleteError,
+  MessagesMissedError,
   QueueFullError,
   IncompatibleSchemaError,
   ServiceNotReadyError,

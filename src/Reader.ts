@@ -42,7 +42,8 @@ import * as O from "./options/rules.ts"
 import type { Size } from "./options/size.ts"
 import { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
-import { ReaderPosition } from "./Reader/readerPosition.ts"
+import { type After, errorOf, notRetryable, type Omission, type Queued, Reports } from "./Reader/omissions.ts"
+import { type Deps as PositionDeps, ReaderPosition } from "./Reader/readerPosition.ts"
 import { classicReading, noCheckpoint, type Reading, startsOf } from "./Reader/reading.ts"
 import { areScalable, ScalableReading } from "./Reader/segments/reading.ts"
 import * as Targets from "./Reader/targets.ts"
@@ -105,16 +106,22 @@ export interface Options<A> {
   readonly encryption?: Encryption.ConsumerOptions | undefined
   /**
    * How chunked messages are assembled. `onIncomplete` decides what `readNext` and `messages` do with an incomplete
-   * message: `"ack"` skips it, and `"redeliver"` requests redelivery, without limit. By default a message that
-   * is invalid or whose chunks don't arrive is skipped with a warning, but still delivered if its producer finishes it later.
+   * message: `"ack"` skips it, and `"redeliver"` requests redelivery, without limit. By default a read fails once, with an
+   * `IncompleteError`, at a message that is invalid or too large, or that compaction has destroyed. A message whose
+   * chunks don't arrive is skipped with a warning, but still delivered if its producer finishes it later.
    */
   readonly chunks?: ChunkAssembler.ChunkOptions | undefined
   /**
-   * What `readNext` and `messages` do with a message that the codec can't decode. `"fail"`, the default, fails with a
+   * What `readNext` and `messages` do with a message that the codec can't decode, and all reads with a damaged entry. `"fail"`, the default, fails with a
    * `DecodeError`, and the next read continues after that message. `"skip"` skips it with a warning. If a claim
    * check's store fails, the read always fails, and the next one tries the same message. Only then can the error be retryable.
    */
   readonly onUndecodable?: "fail" | "skip" | undefined
+  /**
+   * What happens if the broker has certainly deleted messages before the reader got them. With `"fail"`, the default, one read fails
+   * with a `MessagesMissedError`, after the earlier messages. The next read goes on. With `"skip"` the reader only warns.
+   */
+  readonly onMissed?: "fail" | "skip" | undefined
   /**
    * How often to check a partitioned topic for new partitions. A new partition is read from its beginning, or from the
    * position that a `start` function returns. `Duration.infinity` turns the check off. Default 1 minute.
@@ -135,7 +142,7 @@ export interface Options<A> {
 export interface Reader<out A> {
   /** The topic's full name. With several topics, their names separated by commas. */
   readonly topic: string
-  /** The name of the reader's non-durable subscription. */
+  /** The name of the reader's non-durable subscription. On the broker, a generated name may get a suffix later. */
   readonly subscription: string
   /** The reader's connection state, combined over all partitions. */
   readonly connection: ConnectionState.Connection
@@ -154,7 +161,7 @@ export interface Reader<out A> {
    * partitions it may also emit some messages that were published later. It doesn't wait for a chunked message that is
    * unfinished at the start. If that message is finished later, a later read gets it.
    *
-   * The stream also ends when the last message is damaged or deleted, which can take a minute.
+   * If the broker deletes messages that the stream has yet to get, it fails with a `MessagesMissedError`; see `onMissed`.
    */
   readonly messagesToEnd: Stream.Stream<Message<A>, PulsarError.PulsarError>
   /**
@@ -213,22 +220,40 @@ export const make = <A>(
 export interface Internals<out A> {
   readonly reader: Reader<A>
   readonly sessions: ReadonlyArray<ConsumerSession>
-  /** Callbacks that run whenever a session has subscribed, and is at its position. */
-  readonly afterSubscribe: Set<() => void>
   /** As `deliveries`, but a message that lacks room or its last chunks is parked, as for `messages`. */
   readonly patientDeliveries: (toEnd: boolean) => Stream.Stream<Delivery<A>, PulsarError.PulsarError>
-  /** Calls `use` synchronously as each message is taken, so an interruption loses no message. */
-  readonly forEach: (use: (message: Message<A>) => void, toEnd: boolean) => Effect.Effect<void, PulsarError.PulsarError>
+  /**
+   * Calls `use` synchronously as each message is taken, so an interruption loses no message. `excuse` gets each message that would
+   * fail one read, and returns whether to go on instead.
+   */
+  readonly forEach: (
+    use: (message: Message<A>) => void,
+    excuse: Excuse<A>,
+    toEnd: boolean
+  ) => Effect.Effect<void, PulsarError.PulsarError>
+}
+
+/** @internal */
+export type Excuse<A> = (unreadable: Exclude<Delivery<A>, Message<A>>, why: string) => boolean
+
+/** @internal */
+export interface Hooks {
+  readonly positionOf?: (deps: PositionDeps) => ReaderPosition
+  /**
+   * Gets what the reader leaves out, in place of the warning and the error. A read calls it after the earlier messages of that
+   * partition, and before it emits a later one or ends.
+   */
+  readonly onOmitted?: (omission: Omission) => void
 }
 
 /** @internal */
 export const makeWithInternals = <A>(
   options: Options<A>,
-  Position = ReaderPosition
+  hooks: Hooks = {}
 ): Effect.Effect<Internals<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   // Close the reader again if it can't seek to its start position.
   Effect.flatMap(PulsarClient, (client) =>
-    Supervisor.allOrNothing(Effect.provideService(open(options, Position), PulsarClient, client)))
+    Supervisor.allOrNothing(Effect.provideService(open(options, hooks), PulsarClient, client)))
 
 const rules = O.struct<Options<unknown>>()({
   ...receivingRules,
@@ -240,12 +265,13 @@ const rules = O.struct<Options<unknown>>()({
   subscription: O.nonEmptyText,
   subscriptionPrefix: O.withDefault(O.text, "reader"),
   readerName: O.text,
-  onUndecodable: O.withDefault(O.oneOf(["fail", "skip"]), "fail")
+  onUndecodable: O.withDefault(O.oneOf(["fail", "skip"]), "fail"),
+  onMissed: O.withDefault(O.oneOf(["fail", "skip"]), "fail")
 })
 
 const open = Effect.fnUntraced(function*<A>(
   given: Options<A>,
-  Position: typeof ReaderPosition
+  { onOmitted: hook, positionOf = (deps) => new ReaderPosition(deps) }: Hooks
 ): Effect.fn.Return<Internals<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient
   const clock = yield* Clock.Clock
@@ -261,9 +287,15 @@ const open = Effect.fnUntraced(function*<A>(
 
   /** One callback per stream that waits for the topic's end. Each checks whether the end has been reached. */
   const endChecks = new Set<() => void>()
-  const afterSubscribe = new Set<() => void>()
-  // Nothing arrives before the consumer is open.
-  let holdsMessagesOf: (session: ConsumerSession) => boolean = () => false
+  // Nothing arrives or waits before the consumer is open.
+  const queued: Queued = { has: () => false, wakeTakers: () => {} }
+  const reports = new Reports(queued)
+  const onOmitted = (omission: Omission, after?: After): void => {
+    if (hook !== undefined) return reports.add(() => void hook(omission), after)
+    runFork(logWarning(omission.code, omission.topic, `${omission.topic}: ${omission.text}`))
+    const error = errorOf(omission, options)
+    if (error !== undefined) reports.add(() => error, after)
+  }
   const { consumer, deadline, messageDelivery, queue, segments, sessions, showIncomplete } = yield* openConsumer<A>({
     ...Struct.pick(options, Struct.keys(receivingRules)),
     topic: given.topic,
@@ -276,10 +308,8 @@ const open = Effect.fnUntraced(function*<A>(
     startPaused: true
   }, {
     name: options.subscription ?? subscriptionPrefix,
-    positionOf: (session, isLate) => {
-      const hasQueued = () => holdsMessagesOf(session)
-      return new Position(session.settings, { afterSubscribe, clock, hasQueued, isLate, isNamed, runFork, session })
-    },
+    positionOf: (session, isLate) =>
+      positionOf({ clock, isLate, isNamed, onOmitted, queued, reports, runFork, session }),
     startOf: (partitions) => startsOf(partitions, start, inclusive, clock.currentTimeMillisUnsafe()),
     startOfNew: (partition) => {
       // Read a new partition from its beginning, unless a `start` function returns a position for it. If the function returns
@@ -289,23 +319,22 @@ const open = Effect.fnUntraced(function*<A>(
       const place = Result.isSuccess(requested) ? requested.success[0] : TopicPosition.everything
       return place._tag === "Place" ? place : TopicPosition.everything
     },
-    onRead: () => endChecks.forEach((checkEnd) => checkEnd())
+    onRead: () => {
+      endChecks.forEach((checkEnd) => checkEnd())
+      reports.wake()
+    },
+    onOmitted
   })
-  holdsMessagesOf = (session) =>
+  queued.wakeTakers = () => queue.wakeTakers()
+  queued.has = (session) =>
     queue.has(session) || messageDelivery.decodings.awaited.some(({ received }) => received.session === session)
   const { connection, topic } = consumer
   const limit = internals.operationTimeout
   const reading: Reading = isScalable ? new ScalableReading(segments, topic, limit) : classicReading(consumer, sessions)
   const { checkpoint, horizon, seek } = reading
 
-  let interimAnswers = 0
   /** Fetches the last message id of each partition that has messages. */
-  const lastIdsOf = (some: ReadonlyArray<ConsumerSession>) =>
-    Effect.map(Targets.askForAll(some, limit), (targets) => {
-      if (targets.some(({ isInterim }) => isInterim)) interimAnswers++
-      return targets
-    })
-  const lastIds = Effect.suspend(() => lastIdsOf(sessions))
+  const lastIds = Effect.suspend(() => Targets.askForAll(sessions, limit))
 
   const confirmEnd = Effect.suspend(() => {
     const oneOfEachTopic = new Map(sessions.map((session) => [session.settings.baseTopic, session])).values()
@@ -322,7 +351,7 @@ const open = Effect.fnUntraced(function*<A>(
   const askForNext = Effect.gen(function*() {
     const ending = (yield* horizon).sessions()
     const ends = yield* Targets.askForAll(ending ?? [], limit)
-    if (!queue.isEmpty) return true
+    if (!queue.isEmpty || !reports.isEmpty) return true
     if (ending === undefined) return undefined
     const left = ends.filter((end) => !Targets.isReached(end, true))
     return left.length > 0 &&
@@ -331,7 +360,7 @@ const open = Effect.fnUntraced(function*<A>(
       : left.length > 0
   })
   const hasNext = Effect.gen(function*() {
-    for (let wait = 10; queue.isEmpty; wait *= 2) {
+    for (let wait = 10; queue.isEmpty && reports.isEmpty; wait *= 2) {
       const answer = yield* askForNext
       if (answer === false) yield* confirmEnd
       if (answer !== undefined || wait > Duration.toMillis(limit) / 2) return answer ?? true
@@ -362,8 +391,20 @@ const open = Effect.fnUntraced(function*<A>(
 
   type Admitted<B> = B | undefined | PulsarError.PulsarError
 
-  /** A view's error stays as retryable as its cause, because a new view reads the message again. */
-  const admitDecoded = (delivery: Delivery<A>, isForView = false): Admitted<Message<A>> => {
+  /** Passes a message that can't be read, and fails this one read for it. */
+  const pass = (
+    delivery: Exclude<Delivery<A>, Message<A>>,
+    why: string,
+    reason: PulsarError.Reason | undefined,
+    excuse: Excuse<A> | undefined
+  ): Admitted<never> => {
+    settle(delivery)
+    if (reason === undefined || excuse?.(delivery, why) === true) return void warn(delivery, why)
+    // A view's error stays as retryable as its cause, because a new view reads the message again.
+    return PulsarError.make("read", excuse === undefined ? notRetryable(reason) : reason, delivery.topic)
+  }
+
+  const admitDecoded = (delivery: Delivery<A>, excuse?: Excuse<A>): Admitted<Message<A>> => {
     switch (delivery._tag) {
       case "Message":
         settle(delivery)
@@ -371,19 +412,17 @@ const open = Effect.fnUntraced(function*<A>(
       case "Undecodable": {
         const { error, messageId } = delivery
         const why = decodeErrorText(error, payloadsOf(delivery))
-        const isOutage = isStoreOutage(error)
-        if (isOutage) messageDelivery.putBack([delivery])
-        else settle(delivery)
-        if (isOutage || onUndecodable === "fail") {
-          const problem = isOutage ? "can't be fetched now, and the next read tries it again" : "can't be decoded"
-          const message = `message ${messageId} ${problem}: ${why}`
-          const reason = new PulsarError.DecodeError({ message, cause: error })
-          // The reader has gone on, so a retry would skip the message.
-          if (!isOutage && !isForView) Object.defineProperty(reason, "isRetryable", { value: false })
-          return PulsarError.make("read", reason, delivery.topic)
+        const reasonFor = (problem: string) =>
+          new PulsarError.DecodeError({ message: `message ${messageId} ${problem}: ${why}`, cause: error })
+        if (!isStoreOutage(error)) {
+          return pass(delivery, why, onUndecodable === "fail" ? reasonFor("can't be decoded") : undefined, excuse)
         }
-        warn(delivery, why)
-        return undefined
+        messageDelivery.putBack([delivery])
+        return PulsarError.make(
+          "read",
+          reasonFor("can't be fetched now, and the next read tries it again"),
+          delivery.topic
+        )
       }
       case "Incomplete": {
         const { messageId, raw, reason, topic } = delivery
@@ -408,12 +447,16 @@ const open = Effect.fnUntraced(function*<A>(
           void runFork(
             logWarning("reader_redelivers", topic, `${topic}: message ${messageId} will be redelivered: ${why}`)
           )
-          messageDelivery.nack(delivery)
-        } else {
-          warn(delivery, why)
-          settle(delivery)
+          return void messageDelivery.nack(delivery)
         }
-        return undefined
+        // A reader that starts later may begin inside an upload. And the late chunks of a refused message come apart from its first.
+        const isLost = isRemnant
+          ? delivery.key !== undefined && (delivery.received.session as ConsumerSession).reader!.cursor.isFromEarliest
+          : raw[0].chunkId === 0 && (reason === "invalid" || size > maxChunkedMessageSize)
+        const message = `message ${messageId} can't be read: ${why}. The next read goes on after it; ` +
+          `to go on without an error, set chunks.onIncomplete: "ack"`
+        const fails = isLost && onIncomplete !== "ack"
+        return pass(delivery, why, fails ? new PulsarError.IncompleteError({ message, reason }) : undefined, excuse)
       }
     }
   }
@@ -429,19 +472,34 @@ const open = Effect.fnUntraced(function*<A>(
     hasShownIncomplete = false
   }
 
+  /** Like `MessageDelivery.take`, but gives no messages as soon as a report is due. */
+  const takeUpTo = (
+    most: number,
+    keep: (deliveries: Array<Delivery<A>>) => unknown,
+    onDecoding?: (is: boolean) => void
+  ) =>
+    Effect.catchIf(
+      messageDelivery.take(most, keep, { isOver: reports.hasDue, onDecoding }),
+      (error) => Cause.isDone(error) && (queue.ending === undefined || reports.hasDue()),
+      () => Effect.void
+    )
+
   const next = Effect.suspend(() => {
     beforeWholeMessages()
     let taken: Message<A> | undefined
-    const take: Effect.Effect<Message<A>, PulsarError.PulsarError | Cause.Done> = Effect.flatMap(
-      messageDelivery.take(1, ([delivery]) => delivery),
-      (delivery) => {
-        const admitted = admitDecoded(delivery)
-        if (admitted === undefined) return take
-        return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed(taken = admitted)
-      }
-    )
+    let deliveries: ReadonlyArray<Delivery<A>> = []
+    const take: Effect.Effect<Message<A>, PulsarError.PulsarError | Cause.Done> = Effect.suspend(() => {
+      const error = reports.isEmpty ? undefined : reports.makeDue(deliveries)
+      if (error !== undefined) return Effect.fail(error)
+      const [delivery] = deliveries
+      if (delivery === undefined) return Effect.flatMap(takeUpTo(1, (it) => deliveries = it), () => take)
+      deliveries = []
+      const admitted = admitDecoded(delivery)
+      if (admitted === undefined) return take
+      return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed(taken = admitted)
+    })
     return undoOnFailure(take, () => {
-      if (taken === undefined) return
+      if (taken === undefined) return messageDelivery.putBack(deliveries)
       messageDelivery.putBackSettled(taken)
       reading.onPutBack?.(taken)
     })
@@ -464,16 +522,23 @@ const open = Effect.fnUntraced(function*<A>(
       /** Undefined until the horizon gives the sessions to ask. */
       let targets: ReadonlyArray<Targets.Target> | undefined
       let emitted = new WeakMap<ConsumerSession, MessageId.MessageId>()
-      const isDone = (): boolean =>
-        targets !== undefined && targets.every((end) => {
-          if (Targets.isStale(end)) return false
-          const { last, session } = end
-          const position = emitted.get(session)
-          return (position !== undefined && Targets.isAtLast(end, position) &&
-            !session.reader!.cursor.wantsUpTo(last)) ||
-            (at === taken.length &&
-              Targets.isReached(end, queue.isEmpty && (!showsIncomplete || session.chunks.isIdle)))
-        })
+      const isReached = (end: Targets.Target): boolean => {
+        if (Targets.isStale(end)) return false
+        const { last, session } = end
+        const position = emitted.get(session)
+        return (position !== undefined && Targets.isAtLast(end, position) &&
+          !session.reader!.cursor.wantsUpTo(last)) ||
+          (at === taken.length && Targets.isReached(end, queue.isEmpty && (!showsIncomplete || session.chunks.isIdle)))
+      }
+      /** The target that was last found unreached. Beginning there saves a walk over the finished ones for each message. */
+      let awaited = 0
+      const isDone = (): boolean => {
+        if (targets === undefined) return false
+        for (let left = targets.length; left > 0; left--, awaited++) {
+          if (!isReached(targets[awaited %= targets.length])) return false
+        }
+        return true
+      }
 
       const updateTargets = Effect.suspend(() =>
         targets === undefined ? Effect.void : Effect.map(lastIds, (now) => {
@@ -486,7 +551,7 @@ const open = Effect.fnUntraced(function*<A>(
       const findTargets = Effect.gen(function*() {
         if (ahead!.isOutdated()) ahead = yield* horizon
         const ending = ahead!.sessions()
-        targets = ending && (yield* lastIdsOf(ending))
+        targets = ending && (yield* Targets.askForAll(ending, limit))
       })
       if (toEnd) yield* findTargets
 
@@ -494,10 +559,10 @@ const open = Effect.fnUntraced(function*<A>(
       let isDecoding = false
       const onDecoding = (isSo: boolean) => void (isDecoding = isSo)
       // Store the messages in the same step that takes them, so that none is lost if `take` loses a race.
-      const take = Effect.map(messageDelivery.take(messageDelivery.most, (it) => it, { onDecoding }), (deliveries) => {
-        taken = deliveries
+      const take = takeUpTo(messageDelivery.most, (deliveries) => {
         at = 0
-      })
+        return taken = deliveries
+      }, onDecoding)
       const more = !toEnd
         ? take
         : Effect.suspend(() => {
@@ -516,6 +581,8 @@ const open = Effect.fnUntraced(function*<A>(
       const pull: Effect.Effect<readonly [B, ...Array<B>], PulsarError.PulsarError | Cause.Done> = Effect.suspend(
         () => {
           while (true) {
+            const error = reports.isEmpty ? undefined : reports.makeDue(taken.slice(at))
+            if (error !== undefined) return Effect.fail(error)
             if (needsTargets()) return Effect.andThen(findTargets, pull)
             if (targets?.[0] !== undefined && Targets.isStale(targets[0])) {
               return Effect.andThen(updateTargets, pull)
@@ -538,23 +605,16 @@ const open = Effect.fnUntraced(function*<A>(
       return Stream.fromPull(Effect.succeed(pull))
     }))
 
-  const onePass: Internals<A>["forEach"] = (use, toEnd) =>
+  const forEach: Internals<A>["forEach"] = (use, excuse, toEnd) =>
     Stream.runForEachArray(
       stream((delivery) => {
-        const admitted = admitDecoded(delivery, true)
+        const admitted = admitDecoded(delivery, excuse)
         if (admitted !== undefined && !PulsarError.isPulsarError(admitted)) use(admitted)
         return admitted
         // A backlog would otherwise keep the event loop until the queue is empty.
       }, toEnd),
       (used) => used.length < 100 ? Effect.void : Effect.yieldNow
     )
-
-  /** A view must learn whether it has missed messages, so it asks again after an interim answer. */
-  const forEach: Internals<A>["forEach"] = (use, toEnd) =>
-    Effect.suspend(() => {
-      const before = interimAnswers
-      return Effect.flatMap(onePass(use, toEnd), () => interimAnswers === before ? Effect.void : forEach(use, toEnd))
-    })
 
   const reader = withInspection<Reader<A>>({
     topic,
@@ -576,7 +636,7 @@ const open = Effect.fnUntraced(function*<A>(
     lastMessageIds: consumer.lastMessageIds,
     queuedBytes: consumer.queuedBytes
   }, () => ({ _id: "Reader", topic, subscription, connection }))
-  return { reader, sessions, afterSubscribe, forEach, patientDeliveries: (toEnd) => stream(all, toEnd) }
+  return { reader, sessions, forEach, patientDeliveries: (toEnd) => stream(all, toEnd) }
 })
 
 /**

@@ -24,7 +24,7 @@ import * as Reader from "./Reader.ts"
 import { Follower } from "./TableView/follower.ts"
 import { deferringRefusals, type Value } from "./TableView/refusedKeys.ts"
 import { type Change as TableChange, Table } from "./TableView/table.ts"
-import { ViewPosition } from "./TableView/viewPosition.ts"
+import { Signs, ViewPosition } from "./TableView/viewPosition.ts"
 import type { Readable } from "./Topic.ts"
 import * as TopicName from "./TopicName.ts"
 
@@ -34,15 +34,17 @@ import * as TopicName from "./TopicName.ts"
  * @category models
  */
 export interface Options<A>
-  extends Omit<Reader.Options<A>, "topic" | "start" | "inclusive" | "readCompacted" | "onUndecodable">
+  extends Omit<Reader.Options<A>, "topic" | "start" | "inclusive" | "readCompacted" | "onUndecodable" | "onMissed">
 {
   /** The topic to read. A tombstone or an empty payload deletes its key, even if the codec is not nullable. */
   readonly topic: Readable<A | null>
   /**
-   * What happens with a message that the codec can't decode. With `"skip"`, the default, it is skipped with a warning,
-   * and its key keeps its previous value. With `"fail"`, the view fails permanently. An outage of a claim check's store
-   * skips nothing: with `"skip"` the view tries again, and `refresh` fails meanwhile. If the store refuses only one object,
-   * the view warns, goes on, and retries that key.
+   * What happens with a message that can't be read: the codec fails, a claim check's store refuses the object, or compaction has
+   * destroyed its chunks. By default the view goes on, and reads of that key and of all values fail until the key has a readable
+   * value. If the keys are unknown, as in a damaged entry or a batch that can't be decrypted, the view fails permanently.
+   *
+   * With `"skip"` the key keeps its previous value, with a warning. With `"fail"` the view fails permanently. Except with
+   * `"fail"`, the view retries a refused object. It also waits out an outage of the store, and `refresh` fails meanwhile.
    */
   readonly onUndecodable?: "skip" | "fail" | undefined
 }
@@ -70,16 +72,17 @@ export interface TableView<out A> {
   readonly connection: ConnectionState.Connection
   /**
    * Returns the latest value of a key, or `undefined` if it has none or was deleted. Keys are as in `message.key`. So
-   * the separated key of `Codec.keyValue` must be given in base64.
+   * the separated key of `Codec.keyValue` must be given in base64. Fails with a `DecodeError` while the key's latest message
+   * can't be read.
    */
   readonly get: (key: string) => Effect.Effect<A | undefined, PulsarError.PulsarError>
-  /** Returns a snapshot of all keys and values. */
+  /** Returns a snapshot of all keys and values. Fails while `get` fails for any key. */
   readonly entries: Effect.Effect<ReadonlyMap<string, A>, PulsarError.PulsarError>
-  /** Returns the number of keys. */
+  /** Returns the number of keys, including those whose value can't be read. */
   readonly size: Effect.Effect<number, PulsarError.PulsarError>
   /**
    * Streams a snapshot of the entries, and then each change, without a gap. A value may repeat. A slow Stream gets
-   * only the newest change of each key. The Stream ends when the view closes, and fails when the view fails.
+   * only the newest change of each key. The Stream ends when the view closes, and fails when the view fails or a key's value can't be read.
    */
   readonly changes: Stream.Stream<Change<A>, PulsarError.PulsarError>
   /**
@@ -118,7 +121,9 @@ export const make = Effect.fnUntraced(function*<A>(
   const topicCheck = O.read(O.topic, options?.topic, "topic")
   if (topicCheck._tag === "Failure") return yield* PulsarError.invalidConfig("createReader", topicCheck.failure)
   const { codec, name } = options.topic
-  const waitsForStore = options.onUndecodable !== "fail"
+  const onUndecodable = O.choiceOf(["skip", "fail"], options.onUndecodable)
+  const signs = new Signs()
+  const waitsForStore = onUndecodable !== "fail"
   const decoder = waitsForStore ? { decode: deferringRefusals(codec, yield* Effect.context<never>()) } : codec
   const source = yield* Reader.makeWithInternals<Value<A>>({
     ...options,
@@ -139,11 +144,13 @@ export const make = Effect.fnUntraced(function*<A>(
     },
     start: "earliest",
     readCompacted: !TopicName.isScalable(String(name)),
-    onUndecodable: options.onUndecodable ?? "skip"
-  }, ViewPosition)
+    onUndecodable: options.onUndecodable,
+    // The view rereads its topic, which may have the values in its compacted part.
+    onMissed: "skip"
+  }, { positionOf: (deps) => new ViewPosition(deps, signs) })
   const { connection, topic } = source.reader
   const table = new Table<A>()
-  const follower = new Follower(source, table, waitsForStore)
+  const follower = new Follower(source, table, signs, onUndecodable)
   yield* follower.load
   yield* Effect.forkScoped(follower.follow)
   yield* Effect.forkScoped(follower.retryRefused)
@@ -154,7 +161,7 @@ export const make = Effect.fnUntraced(function*<A>(
     topic,
     connection,
     get: (key) => table.read((values) => values.get(key)),
-    entries: table.read((values) => new Map(values)),
+    entries: table.entries,
     size: table.read((values) => values.size),
     changes: table.changes,
     refresh: follower.refresh

@@ -160,10 +160,10 @@ describe("a reader that reconnects", () => {
 })
 
 describe("the end of a topic", () => {
-  it.effect("a corrupt last entry still ends the Stream, and hasNext is false", () =>
+  it.effect("with \"skip\" a corrupt last entry still ends the Stream, and hasNext is false", () =>
     Effect.gen(function*() {
       const { broker, plain, read } = yield* start()
-      const reader = yield* read()
+      const reader = yield* read({ onUndecodable: "skip" })
       plain("a")
       broker.publishRaw(topicName, {}, "broken", { corrupt: true })
       assert.deepStrictEqual(yield* toEnd(reader), ["a"])
@@ -190,10 +190,10 @@ describe("the end of a topic", () => {
       assert.deepStrictEqual(yield* toEnd(reader), ["abc"])
     }))
 
-  it.effect("an oversized chunked message is skipped, and is not redelivered forever", () =>
+  it.effect("with \"ack\" an oversized chunked message is skipped, and is not redelivered forever", () =>
     Effect.gen(function*() {
       const { chunk, plain, read } = yield* start()
-      const reader = yield* read({ chunks: { maxChunkedMessageSize: 2 } })
+      const reader = yield* read({ chunks: { maxChunkedMessageSize: 2, onIncomplete: "ack" } })
       plain("a")
       for (const id of [0, 1, 2]) chunk("u", id, abc)
       plain("b")

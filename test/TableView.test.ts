@@ -189,7 +189,7 @@ describe("TableView", () => {
     Effect.gen(function*() {
       const producer = yield* Producer.make({ topic: anything })
       yield* put(producer, ["a", "1"])
-      const patient = yield* TableView.make({ topic: prices })
+      const patient = yield* TableView.make({ topic: prices, onUndecodable: "skip" })
       const strict = yield* TableView.make({ topic: prices, onUndecodable: "fail" })
       yield* put(producer, ["a", "one"], ["b", "2"])
       yield* settled

@@ -331,7 +331,8 @@ const tables = [
     ...viewing,
     start: ["sideways", NaN, { ago: NaN }],
     inclusive: flag,
-    readCompacted: flag
+    readCompacted: flag,
+    onMissed: choice
   }),
   table<TableView.Options<string>>("table view", (options) => TableView.make({ topic, ...options }), viewing),
   table<Transaction.Options>("withTransaction", (options) => Transaction.withTransaction(Effect.void, options), {

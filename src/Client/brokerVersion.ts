@@ -53,9 +53,6 @@ export const hidesMarkers = (serverVersion: string): boolean => !isBefore(server
 /** Whether a subscribe's mark-delete position reliably shows that the requested position was trimmed. */
 export const showsTrimming = (serverVersion: string): boolean => !isBefore(serverVersion, "3.0")
 
-/** Whether a compacted read that lags can pass over compacted messages after a trim. Pulsar 5 does, and 4.0.8 is the last version known not to. */
-export const passesOverCompacted = (serverVersion: string): boolean => !isBefore(serverVersion, "4.0.9")
-
 /** Whether the mark-delete position moves on to the next ledger's start as soon as a ledger is acknowledged or trimmed. */
 export const marksNextLedger = (serverVersion: string): boolean => !isBefore(serverVersion, "5.0.2")
 

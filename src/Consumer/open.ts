@@ -188,6 +188,7 @@ export const open = Effect.fnUntraced(function*<A>(
     internals,
     once,
     onRead: reading?.onRead,
+    onOmitted: reading?.onOmitted,
     options,
     queue,
     selection,

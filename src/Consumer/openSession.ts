@@ -33,7 +33,7 @@ import type { Holds } from "./order/holds.ts"
 import * as TopicPosition from "./position.ts"
 import type { Runs } from "./run/activeRuns.ts"
 import type { ConsumerSession } from "./session/interfaces.ts"
-import type { ReaderHooks } from "./session/position/readerHooks.ts"
+import type { Omission, ReaderHooks } from "./session/position/readerHooks.ts"
 import { makeSession } from "./session/session.ts"
 import type { Opening } from "./sessions.ts"
 import { type Checked, retrySettings } from "./settings.ts"
@@ -59,6 +59,8 @@ export interface ReaderSettings {
   ) => TopicPosition.TopicPosition
   /** Called when arrived entries have been processed, even if none became a message, and when the open segments have changed. */
   readonly onRead: () => void
+  /** Called in place of a warning, for what concerns no single session. */
+  readonly onOmitted: (omission: Omission) => void
 }
 
 /** The parts of a consumer that its sessions share. */

@@ -135,18 +135,17 @@ export const seekCallsOf = Effect.fnUntraced(
           const moves = movesOf(sessions.ofTopics, to, inclusive, now, hasSeveral)
           if (moves._tag === "Failure") return Effect.fail(PulsarError.invalidConfig("seek", moves.failure, topic))
           if (sessions.isOver) return Effect.fail(terminatedError("seek", topic))
-          for (const { session, to } of moves.success) {
-            if (to._tag === "Time") traps.onSeekToTime(session.settings.topic)
-          }
           const limit = internals.operationTimeout
           // Stop delivery on all partitions first. Otherwise one partition could deliver an old message while another is
           // seeking.
           for (const { session } of moves.success) session.flow.setAside()
-          return Effect.forEach(
-            moves.success,
-            ({ session, to }) => unlessGone(session, session.seeking.seek(to, limit)),
-            { concurrency: "unbounded", discard: true }
-          ).pipe(Effect.onError(() =>
+          const onAll = (step: "requireReached" | "seek") =>
+            Effect.forEach(
+              moves.success,
+              ({ session, to }) => unlessGone(session, session.seeking[step](to, limit)),
+              { concurrency: "unbounded", discard: true }
+            )
+          return Effect.andThen(onAll("requireReached"), onAll("seek")).pipe(Effect.onError(() =>
             Effect.sync(() => moves.success.forEach(({ session }) => session.flow.restoreSetAside()))
           ))
         }

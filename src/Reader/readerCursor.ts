@@ -2,9 +2,10 @@
  * A reader's cursor. It only moves forward, so no message is delivered twice, and a delivered message counts as
  * acknowledged. A consumer's may move back when it requests redelivery.
  */
-import type { TopicPosition } from "../Consumer/position.ts"
+import type { DeliveredEntry } from "../Consumer/messages/deliveredEntry.ts"
+import { afterEntry, type TopicPosition } from "../Consumer/position.ts"
 import { Cursor, type Forgotten, isUpTo } from "../Consumer/session/position/cursor.ts"
-import { compareEntries, comparePositions, type EntryId, keyOf, type MessageId } from "../MessageId.ts"
+import { compareEntries, comparePositions, type EntryId, further, keyOf, lastOf, type MessageId } from "../MessageId.ts"
 
 /** A gap in the ids of two entries that arrived one after the other. */
 export interface Gap {
@@ -19,15 +20,36 @@ export class ReaderCursor extends Cursor {
    * held back, and a resubscribe starts before the gap.
    */
   gap: Gap | undefined
-  /** Called once, soon after the next message is taken or decoded. */
-  afterProgress: (() => void) | undefined
+  /** False once the receiver queue has got a message that doesn't follow the others, or that a resubscribe must bring again. */
+  keepsQueue = true
+  /** The last entry that was passed to the receiver queue, and not dropped there. */
+  private queued: EntryId | undefined
   /** The entries that awaited redelivery when the reader last subscribed, and that have not arrived since. */
   private outstanding = new Set<string>()
 
   override moveTo(place: TopicPosition | undefined): void {
     super.moveTo(place)
-    this.gap = undefined
+    this.gap = this.queued = undefined
     this.outstanding.clear()
+  }
+
+  override get isPinned(): boolean {
+    return this.hasQueued || super.isPinned
+  }
+
+  onQueueCleared(): void {
+    this.queued = undefined
+    this.keepsQueue = true
+  }
+
+  get hasQueued(): boolean {
+    return this.queued !== undefined
+  }
+
+  onQueued(received: DeliveredEntry): void {
+    const { chunk, entries } = received
+    if (this.wanted.size > 0 || (chunk?.complete === false && chunk.reason !== "expired")) this.keepsQueue = false
+    this.queued = further(this.queued, lastOf(entries))
   }
 
   /**
@@ -52,12 +74,6 @@ export class ReaderCursor extends Cursor {
 
   override onTaken(id: MessageId): void {
     if (!isUpTo(id, id.batchIndex, this.taken)) super.onTaken(id)
-    this.onProgress()
-  }
-
-  onProgress(): void {
-    if (this.afterProgress !== undefined) queueMicrotask(this.afterProgress)
-    this.afterProgress = undefined
   }
 
   /** An incomplete chunked message is delivered out of order, so don't rewind to it. Mark only its chunks as needed again. */
@@ -71,6 +87,9 @@ export class ReaderCursor extends Cursor {
 
   override resumeFrom(forgotten: ReadonlyArray<Forgotten>, held: EntryId | undefined): EntryId | undefined {
     this.done([...this.wanted.values()].filter((entry) => this.isGone(entry)))
+    const { queued, taken } = this
+    // The kept messages count as taken for the new start, and only for that.
+    if (queued !== undefined && !isUpTo(queued, Infinity, taken)) this.taken = afterEntry(queued).after
     // An incomplete chunked message is queued late, when assembly gives up on it. The position may be past it by then, so
     // record that it must be redelivered.
     for (const { messageId, received } of forgotten) {
@@ -78,6 +97,7 @@ export class ReaderCursor extends Cursor {
     }
     if (this.gap !== undefined) this.furthest = this.gap.before
     const from = super.resumeFrom(forgotten, held, this.gap?.first)
+    if (queued !== undefined) this.taken = taken
     this.gap = undefined
     this.outstanding = new Set(this.wanted.keys())
     return from

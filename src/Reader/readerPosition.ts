@@ -4,25 +4,31 @@
  */
 import type * as Clock from "effect/Clock"
 import type { Last } from "../Client/inquiry/consumerQuestions.ts"
+import { shownNameOf } from "../Client/parts.ts"
 import type { PublishTime, TopicPosition } from "../Consumer/position.ts"
 import { Component } from "../Consumer/session/component.ts"
 import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
+import { isUpTo } from "../Consumer/session/position/cursor.ts"
 import type { Located, ReaderHooks } from "../Consumer/session/position/readerHooks.ts"
+import type { RunFork } from "../internal/runFork.ts"
 import type { EntryId, MessageId } from "../MessageId.ts"
 import type { MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../Protocol/uint64.ts"
 import { LookBack } from "./lookBack.ts"
+import type { After, Omission, Queued, Reports } from "./omissions.ts"
 import { ReaderCursor } from "./readerCursor.ts"
 import { SkipWatch } from "./skipWatch.ts"
 
-interface Deps {
+export interface Deps {
   readonly session: ConsumerSession
   readonly clock: Clock.Clock
+  readonly runFork: RunFork
   /** Whether the partition was added to an open reader. */
   readonly isLate: boolean
   readonly isNamed: boolean
-  readonly afterSubscribe: ReadonlySet<() => void>
-  readonly hasQueued: () => boolean
+  readonly queued: Queued
+  readonly reports: Reports
+  readonly onOmitted: (omission: Omission, after: After | undefined) => void
 }
 
 export class ReaderPosition extends Component<Deps> implements ReaderHooks {
@@ -34,20 +40,41 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
   private readonly skips = new SkipWatch(this.settings, {
     ...this.deps,
     cursor: this.cursor,
-    readsCompacted: () => this.readsCompacted
+    readsCompacted: () => this.readsCompacted,
+    onMissed: (after, text, isCertain) =>
+      this.onOmitted({ why: "missed", isCertain, code: "reader_missed_messages", text }, after)
   })
   private lookBack = LookBack.of(this.settings.start)
+  /** The last damaged entry. A resubscribe may bring it again. */
+  private damaged: MessageId | undefined
 
+  constructor(deps: Deps) {
+    super(deps.session.settings, deps)
+  }
+
+  /** The last entry that has arrived, if the application has yet to get any message. */
   get unreadUpTo(): EntryId | undefined {
-    return this.skips.unreadUpTo
+    const { queued, session } = this.deps
+    return queued.has(session) || !session.isDrained ? this.skips.previous : undefined
+  }
+
+  suspectsTrim(answer: Last): boolean {
+    return this.skips.suspectsTrim(answer)
   }
 
   onLocated(located: Located): void {
     this.skips.onLocated(located)
+    this.deps.reports.wake()
   }
 
-  onSubscribed(): void {
-    for (const listener of this.deps.afterSubscribe) listener()
+  onOmitted(omission: Omit<Omission, "topic">, entry: EntryId | undefined = omission.id): void {
+    const { id, why } = omission
+    if (why === "damaged") {
+      if (isUpTo(id!, -1, this.damaged ?? this.cursor.start)) return
+      this.damaged = id
+    }
+    const { onOmitted, session } = this.deps
+    onOmitted({ ...omission, topic: shownNameOf(this.settings) }, entry && { session, entry })
   }
 
   onAnswer(answer: Last): void {
@@ -63,7 +90,7 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
   }
 
   onDecoded(): void {
-    this.cursor.onProgress()
+    this.deps.reports.wake()
   }
 
   onExhausted(): void {
@@ -83,5 +110,8 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
 
   onMoved(to: TopicPosition | PublishTime | undefined): void {
     this.lookBack = LookBack.of(to)
+    this.damaged = undefined
+    this.skips.onMoved()
+    this.deps.reports.forget(this.deps.session)
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Detects that the broker has moved a connected reader's cursor forward, as its message expiry check does. The reader
- * then resubscribes for the skipped messages that are still stored.
+ * Detects that the broker has moved a reader's cursor forward, as its message expiry check and a trim do. The reader resubscribes for
+ * the skipped messages that are still stored, and reports the others.
  *
  * The sign is a gap between two entries, or a last message that never arrives. Topics also have natural gaps: a new
  * ledger, markers, aborted transactions, compaction. So the entries after a gap wait until the broker has reported the
@@ -11,8 +11,10 @@
  * reader, by a trim or by an expiry (Pulsar 5.0.2 does so at once). Only unsent messages can be skipped, so the reader then resubscribes
  * only if the broker may have been behind. A needless resubscribe can lose messages on a topic without retention.
  *
- * Pulsar 5 also skips without moving the mark. If a topic is compacted and wholly trimmed under a compacted read that lags, the read goes on
- * with the next new message. So such a reader resubscribes at a change of ledger if it was behind just there.
+ * No trim moves the mark of a compacted read, so a temporary subscription shows it instead. On Pulsar 5 a lagging read even passes over the
+ * compacted topic after a trim, until it resubscribes.
+ *
+ * A loss is certain only if the broker has once named a lost message as the topic's last. Other entries may have been markers.
  */
 import type * as Clock from "effect/Clock"
 import * as BrokerVersion from "../Client/brokerVersion.ts"
@@ -26,21 +28,41 @@ import { isBefore, isEnd } from "../MessageId/entryOrder.ts"
 import type { Gap, ReaderCursor } from "./readerCursor.ts"
 
 interface Deps {
-  readonly session: Pick<ConsumerSession, "inquiry" | "isDrained" | "seeking">
+  readonly session: Pick<ConsumerSession, "flow" | "inquiry" | "seeking">
   readonly clock: Clock.Clock
   readonly cursor: ReaderCursor
   readonly readsCompacted: () => boolean
-  /** Whether messages of this session are in the receiver queue, or are being decoded. */
-  readonly hasQueued: () => boolean
+  readonly onMissed: (after: EntryId, text: string, isCertain: boolean) => void
 }
 
-/** Whether the broker had unsent messages. It may have had some for a reader with permits, under a rate limit or on a narrow link. */
-type Lag = "none" | "possible" | "likely"
+/** How much speaks for skipped messages at a gap, in rising order. */
+const Doubt = {
+  /** The broker had nothing unsent. */
+  none: 0,
+  /** It may have had unsent messages, under a rate limit or on a narrow link. Healthy topics cause that too. */
+  slight: 1,
+  /** It had unsent messages, or lacked permits. */
+  strong: 2
+} as const
+type Doubt = typeof Doubt[keyof typeof Doubt]
 
-interface SuspectGap extends Gap {
-  /** The furthest mark-delete position that the reader's own acknowledgements can explain. */
-  readonly markLimit: EntryId
+interface Suspect extends Gap {
+  /** The entry before the gap, which is the furthest mark that the reader's own acknowledgements can explain. */
+  readonly previous: EntryId
+  /** The entry after the last of the gaps that this one stands for. */
+  readonly last: EntryId
+  readonly doubt: Doubt
+  /** Whether a trim may have caused the gap, whatever the mark. */
+  readonly mayHideTrim: boolean
 }
+
+/** One answer decides about several gaps, so the first one stands for the later ones too. */
+const joined = (first: Suspect, later: Suspect | undefined): Suspect => ({
+  ...first,
+  last: later?.last ?? first.last,
+  doubt: later !== undefined && later.doubt > first.doubt ? later.doubt : first.doubt,
+  mayHideTrim: first.mayHideTrim || later?.mayHideTrim === true
+})
 
 /**
  * How long a gap in the entry ids counts as natural after a resubscribe has found it again. Later it may be a new skip,
@@ -54,96 +76,130 @@ const promptMillis = 1000
 const nameOf = (previous: EntryId, entry: EntryId): string => `${keyOf(previous)} ${keyOf(entry)}`
 
 export class SkipWatch extends Component<Deps> {
-  /**
-   * The last entry that arrived, or the mark-delete position at the subscribe. Undefined if that is unknown.
-   */
-  private previous: EntryId | undefined
-  /** The next gap in the entry ids to check: the first that was found while the broker was being asked about an earlier gap. */
-  private next: SuspectGap | undefined
+  /** The last entry that arrived, or the mark at the subscribe. Undefined if that is unknown. */
+  previous: EntryId | undefined
+  /** What a gap after `previous` would mean, by the time of its arrival and the permits since. */
+  private lag: Doubt = Doubt.none
+  /** The first and the latest of the messages that the broker has named as the last one before they arrived. */
+  private named: ReadonlyArray<EntryId> = []
+  /** The gap that is being checked, or for which the reader resubscribes. */
+  private suspect: Suspect | undefined
+  /** The gaps that were found while the broker was being asked about `suspect`. */
+  private next: Suspect | undefined
   /** The last gap in the entry ids that made the reader resubscribe, and when. */
   private checked: { readonly gap: string; readonly at: number } | undefined
   private hasOwnGaps = false
-  /** Whether the broker has lacked permits since `previous` arrived. */
-  private wasFull = false
-  /** Whether `previous` arrived late, and no answer has named it as the topic's last message since. */
-  private wasLate = false
-  /** The worst lag at the gaps that await their check. */
-  private lag: Lag = "none"
-  /** Whether the last resubscribe was only for a doubt at a change of ledger. Healthy topics cause that too, so it draws no warning. */
-  private isPrecaution = false
-  /** The topic's last message at the latest answer. */
-  private last: EntryId | undefined
-  /** Whether a gap that awaits its check may hide compacted messages, whatever the mark. */
-  private mayHideCompacted = false
   private serverVersion = ""
 
-  /** The last entry that has arrived, if the application has yet to get any message. A resubscribe would drop those. */
-  get unreadUpTo(): EntryId | undefined {
-    return this.deps.hasQueued() || !this.deps.session.isDrained ? this.previous : undefined
+  /** The entry up to which nothing is missing. */
+  private get reached(): EntryId | undefined {
+    return this.suspect?.previous ?? this.previous
   }
 
-  onLocated({ cursor, from, mark, serverVersion }: Located): void {
-    this.serverVersion = serverVersion
+  onMoved(): void {
+    this.previous = this.suspect = undefined
+    this.named = []
+  }
+
+  /** Whether a compacted read that has subscribed again may have lost messages to a trim. */
+  suspectsTrim({ last, mark = last }: Last): boolean {
+    const { deps: { readsCompacted }, named, reached, suspect } = this
+    const isPassed = !isEntry(last) || (reached !== undefined && isBefore(reached, mark))
+    return readsCompacted() && (suspect !== undefined || (named.length > 0 && isPassed))
+  }
+
+  onLocated(located: Located): void {
+    const { cursor, from, last, mark, trimMark, verdict } = located
+    this.serverVersion = located.serverVersion
     if (cursor === "old") return
-    if (cursor === "ahead" && (!this.isPrecaution || isEntry(mark!))) {
-      this.warn(
-        "reader_missed_messages",
-        "the broker has deleted messages that the reader may not have read; raise the retention"
-      )
-    }
+    const isPassed = cursor === "ahead" || verdict === "trimmed"
+    const passed = this.deps.readsCompacted() ? trimMark : isPassed ? mark : undefined
+    if (passed !== undefined) this.judgeLoss(last!, passed, cursor === "ahead")
     // After an operator's reset the mark-delete position is behind the reader's start. Expect the next entry at the reader's
     // start, because its acknowledgements move the position there.
     const start = from !== undefined && !isEnd(from) && (mark === undefined || isBefore(mark, before(from)))
       ? before(from)
       : mark
     this.previous = start && { ledgerId: start.ledgerId, entryId: BigInt.asIntN(64, start.entryId) }
-    this.next = undefined
-    this.wasFull =
-      this.wasLate =
-      this.isPrecaution =
-      this.mayHideCompacted =
-        false
+    this.suspect = this.next = undefined
+    this.lag = Doubt.none
+    if (last !== undefined && !isEntry(last)) this.named = []
+    this.note(last)
+  }
+
+  /** Reports a loss if a new cursor begins at `mark`, which is later than the reader has asked for. */
+  private judgeLoss(last: EntryId, mark: EntryId, isAhead: boolean): void {
+    const { deps: { onMissed, readsCompacted }, reached } = this
+    if (reached === undefined) {
+      return isAhead ? onMissed(mark, "the broker has deleted entries after the reader's start", false) : undefined
+    }
+    if (!isBefore(reached, mark)) return
+    const lost = this.namedBetween(reached, mark)
+    // Compaction may have removed the messages, because later ones have the same keys.
+    const mayBeCompacted = readsCompacted() && isEntry(last)
+    if (lost !== undefined && !mayBeCompacted && BrokerVersion.hidesMarkers(this.serverVersion)) {
+      const text = `the broker has deleted messages before the reader got them, up to ${keyOf(lost)} at least`
+      return onMissed(reached, `${text}; raise the retention`, true)
+    }
+    const doubt = this.suspect?.doubt ?? this.doubtAfter(reached, mark)
+    if (lost === undefined && !isEntry(mark) && doubt !== Doubt.strong) return
+    onMissed(reached, "the broker has deleted messages that the reader may not have read; raise the retention", false)
+  }
+
+  private note(last: EntryId | undefined): void {
+    const { reached } = this
+    const due = [...this.named, ...last !== undefined && isEntry(last) ? [last] : []]
+    this.named = due.filter((it) => reached !== undefined && isBefore(reached, it))
+      .filter((_, i, { length }) => i === 0 || i === length - 1)
+  }
+
+  /** The last named message after one entry, and up to another. */
+  private namedBetween(previous: EntryId, end: EntryId): EntryId | undefined {
+    return this.named.findLast((it) => isBefore(previous, it) && !isBefore(end, it))
   }
 
   onExhausted(): void {
-    this.wasFull = true
+    this.lag = Doubt.strong
   }
 
   /** Call it after `onArrived`. */
   onEntry(publishTime: number): void {
-    this.wasLate = this.deps.clock.currentTimeMillisUnsafe() - publishTime > promptMillis
+    if (this.lag === Doubt.none && this.deps.clock.currentTimeMillisUnsafe() - publishTime > promptMillis) {
+      this.lag = Doubt.slight
+    }
   }
 
-  private lagAfter(previous: EntryId, wasFull: boolean): Lag {
-    const hasTaken = this.deps.cursor.hasTaken(previous)
+  /** Judges the gap after `previous`, whose last possible entry is `end`. */
+  private doubtAfter(previous: EntryId, end: EntryId): Doubt {
+    const { deps: { cursor }, lag } = this
+    if (this.namedBetween(previous, end) !== undefined) return Doubt.strong
+    if (cursor.hasTaken(previous)) return lag
     // Other brokers leave such a mark so rarely that it is worth a resubscribe whenever messages were unread.
-    const mayBePrompt = hasTaken ||
-      (this.deps.cursor.furthest !== undefined && BrokerVersion.marksNextLedger(this.serverVersion))
-    if (!wasFull && !this.wasLate && mayBePrompt) return "none"
-    return hasTaken && !wasFull ? "possible" : "likely"
+    const mayBePrompt = cursor.furthest !== undefined && BrokerVersion.marksNextLedger(this.serverVersion)
+    return lag === Doubt.none && mayBePrompt ? Doubt.none : Doubt.strong
   }
 
   /** Checks whether entry ids are missing between the previous entry and this one. Call it before `Cursor.onArrived`. */
   onArrived(entry: EntryId): void {
-    const { previous, wasFull } = this
+    const { previous } = this
     if (previous === undefined) return
     const isNext = entry.ledgerId === previous.ledgerId && entry.entryId === previous.entryId + 1n
     // An earlier entry than the previous one is no gap: compacted messages may be before the mark-delete position.
     if (!isNext && !isBefore(previous, entry)) return
+    if (!isNext) this.onGap(previous, entry)
     this.previous = entry
-    this.wasFull = false
-    if (isNext) return
-    const { deps: { cursor, readsCompacted }, last } = this
-    const wasBehind = wasFull || (last !== undefined && isBefore(previous, last) && isBefore(last, entry))
-    const mayHideCompacted = wasBehind && entry.ledgerId !== previous.ledgerId && readsCompacted() &&
-      BrokerVersion.passesOverCompacted(this.serverVersion)
-    if (this.isOwnGap(previous, entry, mayHideCompacted)) return
-    this.mayHideCompacted ||= mayHideCompacted
-    const lag = this.lagAfter(previous, wasFull)
-    if (cursor.gap === undefined || this.lag === "none" || lag === "likely") this.lag = lag
-    const suspect = { before: cursor.furthest, first: entry, markLimit: previous }
-    if (cursor.gap === undefined) this.ask(suspect)
-    else this.next ??= suspect
+    this.lag = Doubt.none
+  }
+
+  private onGap(previous: EntryId, first: EntryId): void {
+    const { cursor, readsCompacted } = this.deps
+    const wasBehind = this.lag === Doubt.strong || this.namedBetween(previous, before(first)) !== undefined
+    const mayHideTrim = wasBehind && first.ledgerId !== previous.ledgerId && readsCompacted()
+    if (this.isOwnGap(previous, first, mayHideTrim)) return
+    const doubt = this.doubtAfter(previous, before(first))
+    const gap = { before: cursor.furthest, first, last: first, previous, doubt, mayHideTrim }
+    if (this.suspect === undefined) this.ask(gap)
+    else this.next = this.next === undefined ? gap : joined(this.next, gap)
   }
 
   /**
@@ -151,17 +207,21 @@ export class SkipWatch extends Component<Deps> {
    * which has not arrived.
    */
   onAnswer({ last, mark }: Last): void {
-    const { deps: { cursor }, previous } = this
-    this.last = last
-    if (previous === undefined || mark === undefined || cursor.gap !== undefined) return
-    if (isEntry(last) && !isBefore(previous, last)) this.wasLate = false
+    const { deps: { cursor, readsCompacted, session }, previous } = this
+    this.note(last)
+    if (previous === undefined || mark === undefined || this.suspect !== undefined) return
+    if (isEntry(last) && !isBefore(previous, last) && !session.flow.permits.isExhausted) this.lag = Doubt.none
     // A wholly trimmed topic has no last message, but the mark-delete position shows where it ended.
-    const end = isEntry(last) ? last : mark
-    if (isEnd(end) || !isBefore(previous, end) || isBefore(mark, end) || this.isOwnGap(previous, end)) return
-    if (isEntry(end)) return this.goBack(previous, end, mark, false)
-    const lag = this.lagAfter(previous, this.wasFull)
-    // Such a topic can't send the unread messages again. A later answer shows the same mark.
-    if (lag !== "none" && this.unreadUpTo === undefined) this.goBack(previous, end, mark, lag === "possible")
+    const vanished = !isEntry(last) && readsCompacted() ? this.named.at(-1) : undefined
+    const end = isEntry(last) ? last : vanished ?? mark
+    const isPassed = vanished !== undefined || !isBefore(mark, end)
+    if (isEnd(end) || !isBefore(previous, end) || !isPassed || this.isOwnGap(previous, end)) return
+    const doubt = this.doubtAfter(previous, end)
+    if (doubt === Doubt.none && !isEntry(end)) return
+    this.goBack(
+      { before: cursor.furthest, first: end, last: end, previous, doubt, mayHideTrim: false },
+      vanished ? undefined : mark
+    )
   }
 
   private isOwnGap(previous: EntryId, entry: EntryId, needsCheck = false): boolean {
@@ -174,21 +234,26 @@ export class SkipWatch extends Component<Deps> {
     return !needsCheck && this.hasOwnGaps && this.deps.cursor.hasTaken(previous)
   }
 
-  private ask(suspect: SuspectGap): void {
+  private ask(gap: Suspect): void {
     const { cursor, session } = this.deps
-    cursor.gap = suspect
+    cursor.gap = this.suspect = gap
     // One request checks all gaps that were found before it.
     const onAsked = () => {
-      if (cursor.gap === suspect) this.next = undefined
+      if (cursor.gap !== gap) return
+      this.suspect = joined(gap, this.next)
+      this.next = undefined
+      return this.suspect.mayHideTrim ? gap.previous : undefined
     }
-    session.inquiry.checkMark(onAsked, (mark) => {
-      if (cursor.gap !== suspect) return
-      const [{ first, markLimit }, { lag }] = [suspect, this]
-      const isAmbiguous = mark !== undefined && !isEntry(mark)
-      if (mark === undefined ? !this.hasOwnGaps : isBefore(markLimit, mark) && !(isAmbiguous && lag === "none")) {
-        return this.atGap(suspect, () => this.goBack(markLimit, first, mark, isAmbiguous && lag === "possible"))
-      }
-      if (this.mayHideCompacted) return this.atGap(suspect, () => this.goBack(markLimit, first, undefined, true))
+    session.inquiry.checkMark(onAsked, (mark, trimMark) => {
+      if (cursor.gap !== gap) return
+      const suspect = this.suspect!
+      const isPassed = mark === undefined
+        ? !this.hasOwnGaps
+        : isBefore(gap.previous, mark) && (isEntry(mark) || suspect.doubt !== Doubt.none)
+      if (isPassed) return this.goBack(suspect, mark)
+      // An entry from before the trim has come from the compacted topic, so the read has not passed over that.
+      const isTrimmed = trimMark === undefined || (isBefore(gap.previous, trimMark) && isBefore(trimMark, suspect.last))
+      if (suspect.mayHideTrim && isTrimmed) return this.goBack(suspect, undefined)
       if (mark === undefined) {
         this.warnOfDoubt(
           "that a gap in the message ids is one of the topic's own",
@@ -196,23 +261,15 @@ export class SkipWatch extends Component<Deps> {
         )
       }
       const { next } = this
-      cursor.gap = this.next = undefined
+      cursor.gap = this.suspect = this.next = undefined
       if (next !== undefined) this.ask(next)
     })
   }
 
-  /** Acts once the application has reached a gap. A resubscribe drops the queued messages, which the broker may no longer have. */
-  private atGap(gap: Gap, act: () => void): void {
-    const { cursor, hasQueued } = this.deps
-    if (cursor.gap !== gap) return
-    if (!hasQueued()) return act()
-    cursor.afterProgress = () => this.atGap(gap, act)
-  }
-
   /** Resubscribes the reader before the gap, to get the messages that the broker has skipped. */
-  private goBack(previous: EntryId, entry: EntryId, mark: EntryId | undefined, isPrecaution: boolean): void {
-    this.isPrecaution = isPrecaution
-    this.checked = { gap: nameOf(previous, entry), at: monotonicMillis(this.deps.clock) }
+  private goBack(suspect: Suspect, mark: EntryId | undefined): void {
+    this.suspect = suspect
+    this.checked = { gap: nameOf(suspect.previous, suspect.first), at: monotonicMillis(this.deps.clock) }
     this.deps.session.seeking.undoSkip(mark)
   }
 }

@@ -27,7 +27,7 @@ export interface Target extends Last {
   readonly epoch: number | undefined
   /**
    * Whether the partition is wholly trimmed, while the reader still has messages of it. `last` is then the place up to which entries
-   * have arrived. Only a later answer shows whether the reader has missed more.
+   * have arrived.
    */
   readonly isInterim: boolean
 }

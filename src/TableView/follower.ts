@@ -12,20 +12,20 @@ import * as Exit from "effect/Exit"
 import * as Latch from "effect/Latch"
 import { isStoreOutage } from "../ClaimCheck/errors.ts"
 import { Completion } from "../internal/completion.ts"
-import type { Message } from "../Message.ts"
+import type { Envelope, Message } from "../Message.ts"
 import { comparePositions, type EntryId } from "../MessageId.ts"
-import type * as PulsarError from "../PulsarError.ts"
+import * as PulsarError from "../PulsarError.ts"
 import type * as Reader from "../Reader.ts"
 import { logError, logWarning } from "../Warnings/log.ts"
-import { RefusedKeys, type Value } from "./refusedKeys.ts"
-import type { Table } from "./table.ts"
-import { ViewPosition } from "./viewPosition.ts"
+import { RefusedKeys, type StandIn, type Value } from "./refusedKeys.ts"
+import { type Cell, type Table, Unreadable } from "./table.ts"
+import { type Signs, ViewPosition } from "./viewPosition.ts"
 
 export class Follower<A> {
   private readonly source: Reader.Internals<Value<A>>
   private readonly table: Table<A>
-  /** Whether the view outlasts an outage of a claim check's store. */
-  private readonly waitsForStore: boolean
+  private readonly signs: Signs
+  private readonly onUndecodable: "skip" | "fail" | undefined
   private refused: RefusedKeys<A>
   private readonly hasRefused = Latch.makeUnsafe()
   private readonly wakeUp = Latch.makeUnsafe()
@@ -35,9 +35,6 @@ export class Follower<A> {
    * last load. When these counts change, the view reloads.
    */
   private known = { trims: 0, replacements: 0 }
-  /** The counts of the segments that the reader has left. Without them the sums would fall, and the view reload. */
-  private readonly ofClosed = { trims: 0, replacements: 0 }
-  private counted = new Set<ViewPosition>()
   /**
    * Whether the topic is known to be compacted, because a load has read messages from before the trimmed position. Such
    * a topic loses no keys by trimming, so a key that is missing from it was deleted.
@@ -55,46 +52,59 @@ export class Follower<A> {
   private isOver = false
   private hasWarnedOfKeyless = false
 
-  constructor(source: Reader.Internals<Value<A>>, table: Table<A>, waitsForStore: boolean) {
-    this.waitsForStore = waitsForStore
+  constructor(
+    source: Reader.Internals<Value<A>>,
+    table: Table<A>,
+    signs: Signs,
+    onUndecodable: Follower<A>["onUndecodable"]
+  ) {
+    this.onUndecodable = onUndecodable
     this.source = source
     this.table = table
-    this.refused = new RefusedKeys(source.reader.topic)
-    source.afterSubscribe.add(() => {
+    this.signs = signs
+    this.refused = new RefusedKeys(source.reader.topic, this.standIn)
+    signs.onLocated = () => {
       this.isReloading = this.isOutdated
       this.wakeUp.openUnsafe()
-    })
+    }
   }
 
   private get stored(): ReadonlyArray<ViewPosition> {
     return this.source.sessions.map(({ reader }) => reader).filter((it) => it instanceof ViewPosition)
   }
 
-  private get counts(): Follower<A>["known"] {
-    const { counted, ofClosed, stored } = this
-    for (const position of stored) counted.delete(position)
-    for (const gone of counted) {
-      ofClosed.trims += gone.trims
-      ofClosed.replacements += gone.replacements
-    }
-    this.counted = new Set(stored)
-    const sum = (count: keyof Follower<A>["known"]) => stored.reduce((sum, it) => sum + it[count], ofClosed[count])
-    return { trims: sum("trims"), replacements: sum("replacements") }
-  }
-
   private get isOutdated(): boolean {
-    const { replacements, trims } = this.counts
+    const { replacements, trims } = this.signs
     return this.isReloading || replacements !== this.known.replacements || trims !== this.known.trims
   }
 
-  private readonly set = (key: string, value: A | null): void => {
+  private readonly set = (key: string, value: Cell<A> | null): void => {
     this.table.set(key, value)
   }
 
-  private readonly apply = (message: Message<Value<A>>): void => {
-    const { key } = message
+  private readonly standIn: StandIn = (messageId, why, cause) => {
+    if (this.onUndecodable === "skip") return undefined
+    const message = `the latest message of a key, ${messageId}, can't be read: ${why}. ` +
+      `Send a new value for that key, or set onUndecodable: "skip" to keep its previous one`
+    const reason = new PulsarError.DecodeError({ message, cause })
+    return new Unreadable(PulsarError.make("read", reason, this.source.reader.topic))
+  }
+
+  private read(use: (message: Envelope, value: Value<A> | Unreadable) => void, toEnd: boolean) {
+    return this.source.forEach((message: Message<Value<A>>) => use(message, message.value), (unreadable, why) => {
+      if (this.onUndecodable === "fail") return false
+      const standIn = this.standIn(unreadable.messageId, why, "error" in unreadable ? unreadable.error : undefined)
+      if (standIn === undefined) return true
+      // A batch that can't be split may have changed any key.
+      if (unreadable.batchIndex < 0 && Object.hasOwn(unreadable.raw[0], "numMessagesInBatch")) return false
+      use(unreadable, standIn)
+      return true
+    }, toEnd)
+  }
+
+  private readonly apply = ({ key, messageId }: Envelope, value: Value<A> | Unreadable): void => {
     if (key === undefined || this.isReloading) return
-    this.refused.apply(key, message, this.set)
+    this.refused.apply(key, value, messageId, this.set)
     if (!this.refused.isEmpty) this.hasRefused.openUnsafe()
   }
 
@@ -114,50 +124,47 @@ export class Follower<A> {
     while (true) {
       if (this.isReloading) yield* this.rewind
       this.isReloading = true
-      const { replacements, trims } = this.counts
-      const { state } = this.source.reader.connection
-      const before = yield* state
-      const found = new Map<string, A>()
+      const { cuts, replacements, trims } = this.signs
+      const found = new Map<string, Cell<A>>()
       const deleted = new Set<string>()
       const oldest = new Map<string, EntryId>()
       let count = 0
       let keyless = 0
-      const refused = new RefusedKeys<A>(this.source.reader.topic)
-      const set = (key: string, value: A | null) => {
+      const refused = new RefusedKeys<A>(this.source.reader.topic, this.standIn)
+      const set = (key: string, value: Cell<A> | null) => {
         if (value !== null) return void found.set(key, value)
         found.delete(key)
         // A tombstone matters only for a key that the table has, or may get by a retry.
         if (this.table.has(key) || !this.refused.isEmpty) deleted.add(key)
       }
-      const note = (message: Message<Value<A>>) => {
-        const { key, received } = message
+      const note = ({ key, messageId, received }: Envelope, value: Value<A> | Unreadable) => {
         count++
         if (!oldest.has(received.topic)) oldest.set(received.topic, received.entries[0])
         if (key === undefined) keyless++
-        else refused.apply(key, message, set)
+        else refused.apply(key, value, messageId, set)
       }
-      yield* this.source.forEach(note, true)
+      yield* this.read(note, true)
       // Read to the end a second time: more messages may have been sent, compacted and trimmed during a long first
       // pass.
       const afterFirstPass = count
-      yield* this.source.forEach(note, true)
+      yield* this.read(note, true)
       const wasQuiet = count === afterFirstPass
       for (const position of this.stored) position.stopReadingCompacted()
       // Read on without compaction: the tombstones of deleted keys may come after the last compacted message.
-      yield* this.source.forEach(note, true)
+      yield* this.read(note, true)
       yield* refused.retryAll(set)
       // Start over on another topic. Do the same if the read position was trimmed while messages were arriving,
       // because some may have been missed. Without new messages, that trim may be long past and hides nothing.
-      if (replacements !== this.counts.replacements || (!wasQuiet && trims !== this.counts.trims)) continue
+      if (replacements !== this.signs.replacements || (!wasQuiet && trims !== this.signs.trims)) continue
       this.isCompacted ||= this.stored.some(({ part, trimmedUpTo }) => {
         const first = oldest.get(part.topic)
         return first !== undefined && trimmedUpTo !== undefined && comparePositions(first, trimmedUpTo) <= 0
       })
       // The topic may have been recreated while the reader was disconnected.
-      const isInterrupted = (yield* state) !== before && this.stored.some(({ part }) => part.showsRecreation !== true)
+      const isInterrupted = cuts !== this.signs.cuts
       const dropsKeys = this.isCompacted || this.isProvisional || replacements !== this.known.replacements
       this.takeOver(refused, found, deleted, dropsKeys)
-      this.known = this.counts
+      this.known = { trims: this.signs.trims, replacements }
       this.isProvisional = isInterrupted && dropsKeys
       if (count > 0 && keyless === count) yield* this.warnOfKeyless
       const missing = yield* this.table.replace(found, deleted, dropsKeys)
@@ -168,15 +175,15 @@ export class Follower<A> {
     }
   })
 
-  /** Replaces the refused keys with those of a load. Such a key keeps the table's value, unless that is deleted or of another topic. */
+  /** Replaces the refused keys with those of a load. With `"skip"` such a key keeps the table's value, unless that is deleted or of another topic. */
   private takeOver(
     refused: RefusedKeys<A>,
-    found: Map<string, A>,
+    found: Map<string, Cell<A>>,
     deleted: ReadonlySet<string>,
     dropsKeys: boolean
   ): void {
-    const isSameTopic = !this.isProvisional && this.counts.replacements === this.known.replacements
-    for (const key of isSameTopic ? refused.keys : []) {
+    const isSameTopic = !this.isProvisional && this.signs.replacements === this.known.replacements
+    for (const key of isSameTopic && this.onUndecodable === "skip" ? refused.keys : []) {
       if (this.table.has(key) && !deleted.has(key)) found.set(key, this.table.get(key)!)
     }
     // Keep retrying a refused key that the reread missed: its message may be trimmed.
@@ -216,18 +223,18 @@ export class Follower<A> {
   /** Applies messages until the view fails or the topic ends. */
   readonly follow: Effect.Effect<void> = Effect.gen({ self: this }, function*() {
     while (!this.isOver) {
-      const toTheEnd = Effect.map(this.source.forEach(this.apply, false), () => this.isOver = true)
+      const toTheEnd = Effect.map(this.read(this.apply, false), () => this.isOver = true)
       const step = this.isOutdated || this.refreshes.size > 0 ? this.catchUp : Effect.raceFirst(toTheEnd, this.untilDue)
       yield* Effect.catchIf(
         step,
-        (error) => this.waitsForStore && isStoreOutage(error),
+        (error) => this.onUndecodable !== "fail" && isStoreOutage(error),
         (error) => this.awaitStore(error)
       )
     }
   }).pipe(
     Effect.catch((error) => {
       this.table.fail(error)
-      this.refused = new RefusedKeys(this.source.reader.topic)
+      this.refused = new RefusedKeys(this.source.reader.topic, this.standIn)
       return logError(
         "view_failed",
         this.source.reader.topic,
@@ -265,7 +272,7 @@ export class Follower<A> {
   private readonly catchUp = Effect.gen({ self: this }, function*() {
     const waiting = [...this.refreshes]
     this.isReloading = this.isOutdated
-    const result = yield* Effect.result(this.isReloading ? this.load : this.source.forEach(this.apply, true))
+    const result = yield* Effect.result(this.isReloading ? this.load : this.read(this.apply, true))
     if (result._tag === "Success") return this.isOutdated ? undefined : this.answer(waiting, Exit.void)
     const error = result.failure
     const isFinal = error.reason._tag === "DecodeError" || error.reason._tag === "IncompleteError" ||

@@ -1,6 +1,6 @@
 /**
  * The keys whose latest value a claim check's store has refused. The view reads on past such a message, because only the later
- * ones can show that the store serves others. The key keeps its previous value until a retry succeeds, or a newer message arrives.
+ * ones can show that the store serves others. The key is unreadable until a retry succeeds, or a newer message arrives.
  */
 import type * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
@@ -13,6 +13,7 @@ import { unframedOf } from "../internal/unframedBytes.ts"
 import type { MessageId } from "../MessageId.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { logWarning } from "../Warnings/log.ts"
+import type { Cell, Unreadable } from "./table.ts"
 
 /** Takes the place of a value that the store has refused. */
 class Refused<A> {
@@ -48,7 +49,10 @@ interface Waiting<A> {
   readonly messageId: MessageId
 }
 
-type SetValue<A> = (key: string, value: A | null) => void
+type SetValue<A> = (key: string, value: Cell<A> | null) => void
+
+/** What a key has while its latest message can't be read. Undefined if it keeps its previous value. */
+export type StandIn = (messageId: MessageId, why: string, cause: unknown) => Unreadable | undefined
 
 const retriesPerWarning = 60
 
@@ -56,9 +60,11 @@ export class RefusedKeys<A> {
   /** In the order of their next retry. */
   private readonly waiting = new Map<string, Waiting<A>>()
   private readonly topic: string
+  private readonly standIn: StandIn
   private retriesUntilWarning = 0
 
-  constructor(topic: string) {
+  constructor(topic: string, standIn: StandIn) {
+    this.standIn = standIn
     this.topic = topic
   }
 
@@ -71,15 +77,20 @@ export class RefusedKeys<A> {
   }
 
   /** Passes a message's value to `set`, or keeps it for a retry. Either way it replaces the key's earlier message. */
-  apply(key: string, message: { readonly value: Value<A>; readonly messageId: MessageId }, set: SetValue<A>): void {
-    const { value } = message
+  apply(key: string, value: Value<A> | Unreadable, messageId: MessageId, set: SetValue<A>): void {
     if (value instanceof Refused) {
       if (this.isEmpty) this.retriesUntilWarning = 0
-      this.waiting.set(key, { value, messageId: message.messageId })
+      this.waiting.set(key, { value, messageId })
+      this.setUnreadable(key, messageId, value.error.message, value.error, set)
     } else {
       this.waiting.delete(key)
       set(key, value)
     }
+  }
+
+  private setUnreadable(key: string, messageId: MessageId, why: string, cause: unknown, set: SetValue<A>): void {
+    const unreadable = this.standIn(messageId, why, cause)
+    if (unreadable !== undefined) set(key, unreadable)
   }
 
   /** Ends the retries here. `next` continues those of the chosen keys, unless it has a message of its own for them. */
@@ -100,6 +111,7 @@ export class RefusedKeys<A> {
         waiting.set(key, entry)
       } else {
         const why = decodeErrorText(result.failure, unframedOf(entry.value.context) ?? [])
+        this.setUnreadable(key, entry.messageId, why, result.failure, set)
         const text = `${topic}: message ${entry.messageId} is skipped: ${why}`
         return Effect.as(logWarning("message_skipped", topic, text), false)
       }

@@ -13,17 +13,28 @@ export type Change<A> =
   | { readonly _tag: "Set"; readonly key: string; readonly value: A }
   | { readonly _tag: "Delete"; readonly key: string }
 
+/** Takes the place of a key's latest value, if that can't be read. */
+export class Unreadable {
+  readonly error: PulsarError
+
+  constructor(error: PulsarError) {
+    this.error = error
+  }
+}
+
+export type Cell<A> = A | Unreadable
+
 /**
  * One subscriber of the `changes` Stream. It buffers at most one change per key, so a slow subscriber can't fill the
  * memory.
  */
 class Listener<A> {
   /** The newest undelivered change of each key. `isKnown` says whether the Stream has seen that key. */
-  private pending = new Map<string, { readonly change: Change<A>; readonly isKnown: boolean }>()
+  private pending = new Map<string, { readonly change: Change<Cell<A>>; readonly isKnown: boolean }>()
   private readonly changed = Latch.makeUnsafe()
   private ending: Effect.Effect<never, PulsarError | Cause.Done> | undefined
 
-  add(key: string, change: Change<A>, existed: boolean): void {
+  add(key: string, change: Change<Cell<A>>, existed: boolean): void {
     // Wake the Stream later, so that its code never sees a reload half applied.
     if (this.pending.size === 0) queueMicrotask(() => this.changed.openUnsafe())
     const isKnown = this.pending.get(key)?.isKnown ?? existed
@@ -37,11 +48,16 @@ class Listener<A> {
   }
 
   readonly pull: Effect.Effect<Arr.NonEmptyReadonlyArray<Change<A>>, PulsarError | Cause.Done> = Effect.suspend(() => {
-    const changes = Array.from(this.pending.values(), ({ change }) => change)
-    if (Arr.isArrayNonEmpty(changes)) {
-      this.pending = new Map()
-      return Effect.succeed(changes)
+    const changes: Array<Change<A>> = []
+    for (const [key, { change }] of this.pending) {
+      if (change._tag === "Set" && change.value instanceof Unreadable) {
+        if (changes.length === 0) return Effect.fail(change.value.error)
+        break
+      }
+      changes.push(change as Change<A>)
+      this.pending.delete(key)
     }
+    if (Arr.isArrayNonEmpty(changes)) return Effect.succeed(changes)
     this.changed.closeUnsafe()
     return this.ending ?? Effect.andThen(this.changed.await, this.pull)
   })
@@ -51,7 +67,7 @@ class Listener<A> {
 const keysPerTurn = 20_000
 
 export class Table<A> {
-  private values = new Map<string, A>()
+  private values = new Map<string, Cell<A>>()
   private readonly listeners = new Set<Listener<A>>()
   private failure: PulsarError | undefined
 
@@ -63,21 +79,32 @@ export class Table<A> {
     return this.values.has(key)
   }
 
-  get(key: string): A | undefined {
+  get(key: string): Cell<A> | undefined {
     return this.values.get(key)
   }
 
-  read<B>(look: (values: ReadonlyMap<string, A>) => B): Effect.Effect<B, PulsarError> {
-    return Effect.suspend(() =>
-      this.failure === undefined ? Effect.succeed(look(this.values)) : Effect.fail(this.failure)
-    )
+  read<B>(look: (values: ReadonlyMap<string, Cell<A>>) => B | Unreadable): Effect.Effect<B, PulsarError> {
+    return Effect.suspend(() => {
+      if (this.failure !== undefined) return Effect.fail(this.failure)
+      const result = look(this.values)
+      return result instanceof Unreadable ? Effect.fail(result.error) : Effect.succeed(result)
+    })
   }
 
+  private snapshot(): ReadonlyMap<string, A> | Unreadable {
+    for (const value of this.values.values()) if (value instanceof Unreadable) return value
+    return new Map(this.values as Map<string, A>)
+  }
+
+  readonly entries: Effect.Effect<ReadonlyMap<string, A>, PulsarError> = this.read(() => this.snapshot())
+
   /** Takes the snapshot and registers the listener in one step, so no change falls between them. */
-  private readonly listen = this.read((values) => {
+  private readonly listen = this.read(() => {
+    const entries = this.snapshot()
+    if (entries instanceof Unreadable) return entries
     const listener = new Listener<A>()
     this.listeners.add(listener)
-    const snapshot: Change<A> = { _tag: "Snapshot", entries: new Map(values) }
+    const snapshot: Change<A> = { _tag: "Snapshot", entries }
     return { listener, snapshot }
   })
 
@@ -92,15 +119,15 @@ export class Table<A> {
   )
 
   /** `null` deletes the key. */
-  set(key: string, value: A | null): void {
+  set(key: string, value: Cell<A> | null): void {
     const existed = this.values.has(key)
     if (value !== null) this.values.set(key, value)
     else if (!this.values.delete(key)) return
     if (this.listeners.size > 0) this.announce(key, value, existed)
   }
 
-  private announce(key: string, value: A | null, existed: boolean): void {
-    const change: Change<A> = value === null ? { _tag: "Delete", key } : { _tag: "Set", key, value }
+  private announce(key: string, value: Cell<A> | null, existed: boolean): void {
+    const change: Change<Cell<A>> = value === null ? { _tag: "Delete", key } : { _tag: "Set", key, value }
     for (const listener of this.listeners) listener.add(key, change, existed)
   }
 
@@ -109,7 +136,7 @@ export class Table<A> {
    * it knows nothing of, and keeps them unless `dropsKeys`. Readers see the old contents until the last step, and nothing may call
    * `set` meanwhile.
    */
-  replace(found: Map<string, A>, deleted: ReadonlySet<string>, dropsKeys: boolean): Effect.Effect<number> {
+  replace(found: Map<string, Cell<A>>, deleted: ReadonlySet<string>, dropsKeys: boolean): Effect.Effect<number> {
     return Effect.gen({ self: this }, function*() {
       const old = this.values
       const gone: Array<string> = []

@@ -106,8 +106,6 @@ export const codes = [
   "reader_missed_messages",
   "reader_redelivers",
   "first_chunk_missing",
-  "time_skips_compacted",
-  "time_inside_upload",
   "view_without_keys",
   "view_keys_missing",
   "view_not_reread",

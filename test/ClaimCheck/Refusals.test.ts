@@ -50,12 +50,16 @@ for (const [refused, code] of [["a", "KMS.DisabledException"], ["b", "AccessDeni
   const refusing = stage((it) => it === refused, errorWith({ code }))
 
   it.effect(
-    `a view opens despite ${code} for ${refused}, warns, and retries that key`,
+    `a view opens despite ${code} for ${refused}, fails the reads of that key, and retries it`,
     program(function*(log) {
       const { state, topic } = yield* refusing
       const view = yield* TableView.make({ topic })
+      const skipping = yield* TableView.make({ topic, onUndecodable: "skip" })
       yield* view.refresh
-      assert.deepStrictEqual([yield* valuesOf(view), log.codes()], [others, ["view_behind"]])
+      assert.strictEqual((yield* Effect.flip(view.get(refused))).reason._tag, "DecodeError")
+      assert.strictEqual((yield* Effect.flip(view.entries)).reason._tag, "DecodeError")
+      assert.deepStrictEqual(yield* Effect.forEach(others, view.get), others)
+      assert.deepStrictEqual([yield* valuesOf(skipping), log.codes()[0]], [others, "view_behind"])
       state.fails = () => false
       yield* minutes(0.1)
       assert.deepStrictEqual(yield* valuesOf(view), values)
@@ -116,7 +120,7 @@ it.effect(
     yield* producer.send("d", { key: "a" })
     assert.isTrue((yield* Effect.flip(view.refresh)).isRetryable)
     assert.isTrue((yield* Effect.flip(TableView.make({ topic }))).isRetryable)
-    assert.strictEqual(yield* view.get("a"), "a")
+    assert.isTrue((yield* Effect.flip(view.get("a"))).isRetryable)
     assert.deepStrictEqual(yield* consume({ deadLetter, onUndecodable: "deadLetter" }), [...values, "d"])
     assert.strictEqual(yield* view.get("a"), "d")
   })
@@ -142,7 +146,7 @@ it.effect(
   "a view that rereads its topic and keeps its keys retries the old and the new refused ones",
   program(function*(log, broker) {
     const { state, topic } = yield* stage((it) => it === "b" || it === "e")
-    const view = yield* TableView.make({ topic })
+    const view = yield* TableView.make({ topic, onUndecodable: "skip" })
     broker.deleteTopic("t")
     const producer = yield* Producer.make({ topic })
     for (const value of ["d", "e"]) yield* producer.send(value, { key: value })

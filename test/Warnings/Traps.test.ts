@@ -14,7 +14,6 @@ import {
   Encryption,
   Producer,
   PulsarClient,
-  Reader,
   TableView,
   Topic,
   Transaction,
@@ -279,10 +278,6 @@ describe("traps of a consumer", () => {
     const consumer = yield* Consumer.make({ topic: volatile, subscription })
     yield* (yield* Producer.make({ topic: volatile })).send("a")
     yield* (isWrong ? consumer.nack : consumer.ack)(yield* consumer.receive)
-  })
-
-  trap("time_skips_compacted", "a reader from a time", function*(isWrong) {
-    yield* Reader.make({ topic, readCompacted: true, start: isWrong ? in2026 : "earliest" })
   })
 })
 

@@ -5,6 +5,7 @@ import { Consumer, Producer, type PulsarClient, Reader, type Topic } from "../..
 import { latest, MessageId } from "../../src/MessageId.ts"
 import { logged } from "../Warnings/support.ts"
 import type { Broker } from "./broker.ts"
+import { laterTime } from "./publishTimes.ts"
 import { idOf, testOn, textTopic } from "./support.ts"
 
 type Next = Effect.Effect<{ readonly value: string }, unknown>
@@ -13,15 +14,7 @@ type Way = (
   id: MessageId
 ) => Effect.Effect<Next, unknown, PulsarClient.PulsarClient | Scope.Scope>
 
-const seek = (options: Pick<Consumer.Options<string>, "durable" | "type">, inclusive = false): Way => (topic, id) =>
-  Effect.flatMap(
-    Consumer.make({ ...options, topic, subscription: "s" }),
-    (it) => Effect.as(it.seek(id, { inclusive }), it.receive)
-  )
-
 const durableWays: Record<string, Way> = {
-  "a seek": seek({}),
-  "an inclusive seek on Shared": seek({ type: "shared" }, true),
   "ack": (topic, id) =>
     Effect.flatMap(
       Consumer.make({ topic, subscription: "s", batchIndexAck: true }),
@@ -33,12 +26,23 @@ const durableWays: Record<string, Way> = {
 
 const ways: Record<string, Way> = {
   ...durableWays,
-  "a non-durable seek": seek({ durable: false }),
   "startAfter": (topic, startAfter) =>
     Effect.map(Consumer.make({ topic, subscription: "s", durable: false, startAfter }), (it) => it.receive),
-  "a reader's start": (topic, start) => Effect.map(Reader.make({ topic, start }), (it) => it.readNext),
-  "a reader's seek": (topic, id) =>
-    Effect.flatMap(Reader.make({ topic, start: "earliest" }), (it) => Effect.as(it.seek(id), it.readNext))
+  "a reader's start": (topic, start) => Effect.map(Reader.make({ topic, start }), (it) => it.readNext)
+}
+
+const consumerOf = (options: Pick<Consumer.Options<string>, "durable" | "type">) => (topic: Topic.Topic<string>) =>
+  Effect.map(
+    Consumer.make({ ...options, topic, subscription: "s", initialPosition: "earliest" }),
+    (it) => ({ next: it.receive, seek: it.seek })
+  )
+
+const seekers = {
+  "a consumer": consumerOf({}),
+  "a Shared consumer": consumerOf({ type: "shared" }),
+  "a non-durable consumer": consumerOf({ durable: false }),
+  "a reader": (topic: Topic.Topic<string>) =>
+    Effect.map(Reader.make({ topic, start: "earliest" }), (it) => ({ next: it.readNext, seek: it.seek }))
 }
 
 /** The topic has entry 0. In a later ledger, a non-durable subscription takes the id for another cluster's (continuity.ts). */
@@ -71,13 +75,27 @@ export const beyondEnd = (title: string, getBroker: () => Broker) =>
       }
     }
 
-    test("a reader's seek to a later ledger succeeds, and reads the whole topic", () =>
-      Effect.gen(function*() {
-        const topic = textTopic()
-        const { ledgerId } = idOf(yield* (yield* Producer.make({ topic })).send("old"))
-        const next = yield* ways["a reader's seek"](topic, new MessageId(ledgerId + 1000n, 5n))
-        assert.deepStrictEqual(yield* take(next, 1), ["old"])
-      }))
+    for (const [name, open] of Object.entries(seekers)) {
+      test(`${name} refuses a seek to a later id, keeps its backlog, and seeks as advised`, () =>
+        Effect.gen(function*() {
+          const topic = textTopic()
+          const producer = yield* Producer.make({ topic })
+          const { ledgerId } = idOf(yield* producer.send("old"))
+          const { next, seek } = yield* open(topic)
+          const ofOther = idOf(yield* (yield* Producer.make({ topic: textTopic() })).send("other"))
+          for (const id of [ofOther, new MessageId(ledgerId, 9n), new MessageId(ledgerId, 1n, -1, 1, 3)]) {
+            const { message, reason } = yield* Effect.flip(seek(id, { inclusive: id === ofOther }))
+            assert.deepStrictEqual([reason._tag, message.includes(`or to "latest"`)], ["InvalidConfigError", true])
+          }
+          assert.deepStrictEqual(yield* take(next, 1), ["old"])
+          const ownLast = Effect.map(producer.send("last"), idOf)
+          for (const place of [ownLast, Effect.succeed("latest" as const), laterTime]) {
+            const to = yield* place
+            yield* Effect.andThen(seek(to), producer.send(String(to)))
+            assert.deepStrictEqual(yield* take(next, 1), [String(to)])
+          }
+        }))
+    }
 
     test("a partition that is added to a reader is read from its beginning", (broker) =>
       Effect.gen(function*() {

@@ -476,9 +476,9 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         const reader = yield* Reader.make({ topic, start: "earliest", receiverQueueSize: 10 })
         for (let from = 0; from < 150; from += 50) {
           assert.deepStrictEqual(yield* readN(reader, 20), numbers(20, from))
-          yield* Effect.promise(() =>
-            getAdmin().run((api) => api.subscriptions.skipAll(topic.name, reader.subscription))
-          )
+          const { subscriptions } = yield* Effect.promise(() => getAdmin().stats(topic.name))
+          const name = Object.keys(subscriptions).find((it) => subscriptions[it].consumers.length > 0)!
+          yield* Effect.promise(() => getAdmin().run((api) => api.subscriptions.skipAll(topic.name, name)))
           assert.isTrue(yield* reader.hasNext)
           assert.deepStrictEqual(yield* readN(reader, 30), numbers(30, from + 20))
         }

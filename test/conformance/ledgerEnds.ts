@@ -9,9 +9,9 @@ import type { Admin } from "../pulsar/admin.ts"
 import { eventually } from "../support/eventually.ts"
 import { logged } from "../Warnings/support.ts"
 import type { Broker } from "./broker.ts"
-import { across, numbers, readAll, readN, viewBecomes } from "./continuity.ts"
+import { across, behindAddress, numbers, readAll, readN, viewBecomes } from "./continuity.ts"
 import { asEntries, tableOn } from "./oldTopics.ts"
-import { isBefore, needs, testOn } from "./support.ts"
+import { needs, testOn } from "./support.ts"
 
 export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () => Admin) =>
   describe(name, () => {
@@ -40,13 +40,13 @@ export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () =
         ({ subscriptions }) => (subscriptions[reader.subscription]?.consumers[0]?.msgOutCounter ?? 0) > 0
       )
 
-    /** Waits until the broker has had the permit for a second message. */
+    /** Waits until the broker has had a permit since the reader's last subscribe. */
     const untilRefilled = (reader: Reader.Reader<unknown>) =>
       eventually(
-        "a second permit",
+        "a permit",
         () => getAdmin().stats(reader.topic),
         ({ subscriptions }) =>
-          subscriptions[reader.subscription].consumers.some((it) => it.msgOutCounter + it.availablePermits > 1)
+          subscriptions[reader.subscription].consumers.some((it) => it.msgOutCounter + it.availablePermits > 0)
       )
 
     /** Waits until the broker has sent this many messages since the reader's last subscribe. */
@@ -70,7 +70,7 @@ export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () =
       Effect.gen(function*() {
         const { closeLedger, topic, trimAll } = yield* keptTable(numbers(3))
         const reader = yield* Reader.make({ topic, start: "earliest" })
-        yield* Effect.all([closeLedger(reader), untilSent(reader, 3), trimAll])
+        yield* Effect.all([untilSent(reader, 3), closeLedger(reader), trimAll])
         assert.deepStrictEqual(yield* Stream.runCollect(Stream.map(reader.messagesToEnd, (it) => it.value)), numbers(3))
       }))
 
@@ -78,7 +78,7 @@ export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () =
       Effect.gen(function*() {
         const { closeLedger, topic, trimAll } = yield* keptTable(numbers(3))
         const reader = yield* Reader.make({ topic, start: "earliest" })
-        yield* Effect.all([closeLedger(reader), untilSent(reader, 3), trimAll, reader.lastMessageIds])
+        yield* Effect.all([untilSent(reader, 3), closeLedger(reader), trimAll, reader.lastMessageIds])
         assert.deepStrictEqual(yield* Effect.timeout(readN(reader, 3), "10 seconds"), numbers(3))
       }))
 
@@ -87,9 +87,9 @@ export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () =
         Effect.gen(function*() {
           const { closeLedger, put, topic, trimAll } = yield* keptTable(numbers(3))
           const reader = yield* Reader.make({ topic, start: "earliest", readCompacted })
-          yield* Effect.all([closeLedger(reader), untilSent(reader, 3), trimAll, put(["new"])])
+          yield* Effect.all([untilSent(reader, 3), closeLedger(reader), trimAll, put(["new"])])
           const sent = ({ subscriptions }: Awaited<ReturnType<Admin["stats"]>>) =>
-            subscriptions[reader.subscription]?.consumers[0]?.msgOutCounter !== 3
+            subscriptions[reader.subscription]?.consumers[0]?.msgOutCounter !== 0
           yield* Effect.all([
             eventually("the new message", () => getAdmin().stats(topic.name), sent),
             reader.lastMessageIds
@@ -98,15 +98,14 @@ export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () =
         }))
     }
 
-    test("a lagging reader with readCompacted resubscribes at a new ledger only after Pulsar 4.0.8", () =>
+    test("a lagging reader with readCompacted doesn't resubscribe at a new ledger", () =>
       Effect.gen(function*() {
         const { closeLedger, put, topic } = yield* keptTable(["old"])
         const reader = yield* Reader.make({ topic, start: "earliest", readCompacted: true, receiverQueueSize: 1 })
-        yield* Effect.all([closeLedger(reader), untilFull(reader), put(["new"])])
+        yield* Effect.all([untilFull(reader), closeLedger(reader), put(["new"])])
         assert.deepStrictEqual(yield* readN(reader, 2), ["old", "new"])
         const { subscriptions } = yield* Effect.promise(() => getAdmin().stats(topic.name))
-        const sinceSubscribe = subscriptions[reader.subscription].consumers[0].msgOutCounter
-        assert.strictEqual(sinceSubscribe, (yield* isBefore("4.0.9")) ? 2 : 1)
+        assert.strictEqual(subscriptions[reader.subscription].consumers[0].msgOutCounter, 1)
       }))
 
     for (const newer of [[], ["new"]]) {
@@ -128,11 +127,11 @@ export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () =
           Effect.gen(function*() {
             const { closeLedger, put, topic, trimAll } = yield* keptTable(["a"])
             const { gate, reached, view } = yield* gatedView(topic)
-            // The broker doesn't send the message again that is being decoded.
             const areSent = ({ subscriptions }: Awaited<ReturnType<Admin["stats"]>>) =>
-              Object.values(subscriptions).some(({ consumers }) => consumers[0]?.msgOutCounter === count - 1)
-            yield* Effect.all([gate.close, put(numbers(count)), reached.await, closeLedger(view)])
-            yield* Effect.all([eventually("a queue", () => getAdmin().stats(topic.name), areSent), trimAll, put(newer)])
+              Object.values(subscriptions).some(({ consumers }) => consumers[0]?.msgOutCounter === count)
+            yield* Effect.all([gate.close, put(numbers(count)), reached.await])
+            yield* eventually("a queue", () => getAdmin().stats(topic.name), areSent)
+            yield* Effect.all([closeLedger(view), trimAll, put(newer)])
             const refreshing = yield* Effect.forkChild(newer.length === 0 ? view.refresh : Effect.void)
             // These round trips share the view's connection, so the view has then had its answer.
             yield* Effect.scoped(Effect.flatMap(Reader.make({ topic, start: "latest" }), (it) => it.lastMessageIds))
@@ -143,17 +142,52 @@ export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () =
           }))
       }
 
-      test(`a lagging reader warns of trimmed messages, with ${newer.length} newer ones`, () =>
-        logged((log) =>
-          Effect.gen(function*() {
-            const { closeLedger, put, topic, trimAll } = yield* keptTable(numbers(10))
-            const reader = yield* Reader.make({ topic, start: "earliest", receiverQueueSize: 1 })
-            yield* Effect.all([closeLedger(reader), untilFull(reader), trimAll, put(newer)])
-            assert.deepStrictEqual(yield* readN(reader, 1 + newer.length), ["0", ...newer])
-            assert.deepStrictEqual(yield* readAll(reader), [])
-            assert.include(log.codes(), "reader_missed_messages")
+      for (const readCompacted of [false, true]) {
+        const lagging = Effect.fnUntraced(function*(options?: Partial<Reader.Options<string | null>>) {
+          const { closeLedger, put, topic, trimAll } = yield* keptTable(numbers(10))
+          const reader = yield* Reader.make({
+            topic,
+            start: "earliest",
+            receiverQueueSize: 1,
+            readCompacted,
+            ...options
           })
-        ))
+          yield* Effect.all([untilFull(reader), closeLedger(reader), trimAll, put(newer)])
+          return reader
+        })
+        const when = `with ${newer.length} newer ones and readCompacted ${readCompacted}`
+
+        // Before a newer message, compaction would leave the same gap.
+        const isCertain = !readCompacted || newer.length === 0
+
+        if (isCertain) {
+          test(`a lagging reader delivers its queue, and fails once for the trimmed messages, ${when}`, () =>
+            Effect.gen(function*() {
+              yield* needs("3.2.3", "the last id may name a marker, so the reader only warns")
+              const reader = yield* lagging()
+              const seen: Array<string | null> = []
+              const read = Stream.runForEach(reader.messagesToEnd, ({ value }) => Effect.sync(() => seen.push(value)))
+              const error = yield* Effect.flip(read)
+              assert.deepStrictEqual([seen, error.reason._tag, error.isRetryable], [
+                ["0"],
+                "MessagesMissedError",
+                false
+              ])
+              assert.include(error.message, `onMissed: "skip"`)
+              assert.deepStrictEqual(yield* readAll(reader), newer)
+            }))
+        }
+
+        test(`${isCertain ? `with onMissed "skip"` : "in doubt"} a lagging reader only warns of trimmed messages, ${when}`, () =>
+          logged((log) =>
+            Effect.gen(function*() {
+              const reader = yield* lagging(isCertain ? { onMissed: "skip" } : {})
+              assert.deepStrictEqual(yield* readN(reader, 1 + newer.length), ["0", ...newer])
+              assert.deepStrictEqual(yield* readAll(reader), [])
+              assert.include(log.codes(), "reader_missed_messages")
+            })
+          ))
+      }
 
       test(`a reader that has read a trimmed ledger doesn't warn, with ${newer.length} newer messages`, () =>
         logged((log) =>
@@ -168,12 +202,40 @@ export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () =
         ))
     }
 
+    for (const way of ["readNext", "messagesToEnd"]) {
+      test(`${way} gives the whole queue after an outage in which the topic was trimmed, and then fails once`, (broker) =>
+        Effect.gen(function*() {
+          yield* needs("3.2.3", "the last id may name a marker, so the reader only warns")
+          const { put, topic, trim } = yield* tableOn(getAdmin)([])
+          yield* Effect.promise(() => getAdmin().createSubscription(topic.name, "keeper", "earliest"))
+          yield* put(numbers(300))
+          const { pointTo, use } = yield* behindAddress(broker.serviceUrl)
+          const reader = yield* use(Reader.make({ topic, start: "earliest", receiverQueueSize: 100 }))
+          const { subscriptions } = yield* eventually(
+            "a full queue",
+            () => getAdmin().stats(topic.name),
+            ({ subscriptions }) => subscriptions[reader.subscription].consumers[0].msgOutCounter > 50
+          )
+          const seen = yield* Effect.andThen(reader.lastMessageIds, readN(reader, 12))
+          const release = Effect.promise(() => getAdmin().deleteSubscription(topic.name, "keeper"))
+          yield* across(reader, Effect.all([pointTo(undefined), release, trim, pointTo(broker.serviceUrl)]))
+          const messages = way === "readNext" ? Stream.fromEffectRepeat(reader.readNext) : reader.messagesToEnd
+          const error = yield* Effect.flip(
+            Stream.runForEach(messages, ({ value }) => Effect.sync(() => seen.push(value)))
+          )
+          assert.strictEqual(error.reason._tag, "MessagesMissedError")
+          assert.isAtLeast(seen.length, subscriptions[reader.subscription].consumers[0].msgOutCounter)
+          assert.deepStrictEqual(seen, numbers(seen.length))
+          assert.deepStrictEqual(yield* Effect.andThen(put(["new"]), readAll(reader)), ["new"])
+        }))
+    }
+
     test("a lagging reader of the compacted topic gets every key when a new message follows the trim", () =>
       logged((log) =>
         Effect.gen(function*() {
           const { closeLedger, compact, put, topic, trimAll } = yield* keptTable(numbers(10))
           const reader = yield* Reader.make({ topic, start: "earliest", readCompacted: true, receiverQueueSize: 1 })
-          yield* Effect.all([closeLedger(reader), untilFull(reader), compact, trimAll, readN(reader, 1)])
+          yield* Effect.all([untilFull(reader), closeLedger(reader), compact, trimAll, readN(reader, 1)])
           yield* Effect.andThen(untilRefilled(reader), put(["new"]))
           assert.deepStrictEqual(yield* readN(reader, 1), ["1"])
           assert.deepStrictEqual(yield* readAll(reader), [...numbers(8, 2), "new"])
@@ -186,7 +248,7 @@ export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () =
         Effect.gen(function*() {
           const { closeLedger, put, topic } = yield* keptTable(numbers(10))
           const reader = yield* Reader.make({ topic, start: "earliest", readCompacted, receiverQueueSize: 1 })
-          yield* Effect.all([closeLedger(reader), untilFull(reader)])
+          yield* Effect.all([untilFull(reader), closeLedger(reader)])
           yield* Effect.promise(() =>
             getAdmin().run((api) => api.subscriptions.skipAll(topic.name, reader.subscription))
           )

@@ -11,6 +11,7 @@ import { logs } from "../support/logs.ts"
 import { logged } from "../Warnings/support.ts"
 import type { Broker } from "./broker.ts"
 import { across, behindAddress, numbers, readAll, readN, values, viewBecomes } from "./continuity.ts"
+import { laterTime } from "./publishTimes.ts"
 import { idOf, isBefore, needs, receiveN, testOn, topicName } from "./support.ts"
 
 /** A topic with these keys. A key is its own value. */
@@ -110,6 +111,26 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
             assert.deepStrictEqual(yield* readAll(latest), ["new"])
             yield* latest.seek("earliest")
             assert.deepStrictEqual(yield* readAll(latest), [...all, "new"])
+          }))
+      }
+
+      for (const newer of [[], ["new"]]) {
+        test(`is read from a time, with ${newer.length} messages after the compaction`, () =>
+          Effect.gen(function*() {
+            const { compact, put, topic, trim } = yield* table(["earlier"])
+            const time = yield* laterTime
+            yield* Effect.all([put(["a", "b"]), compact, trim, put(newer)])
+            const all = ["a", "b", ...newer]
+            const reader = yield* Reader.make({ topic, start: time, readCompacted: true })
+            assert.deepStrictEqual(yield* readAll(reader), all)
+            yield* reader.seek(yield* laterTime)
+            assert.deepStrictEqual(yield* readAll(reader), [])
+            for (const durable of [false, true]) {
+              const options = { subscription: `s-${durable}`, type: "exclusive", readCompacted: true, durable } as const
+              const consumer = yield* Consumer.make({ topic, ...options })
+              yield* consumer.seek(time)
+              assert.deepStrictEqual(values(yield* receiveN(consumer, all.length)), all)
+            }
           }))
       }
 
@@ -267,19 +288,34 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
         assert.deepStrictEqual(yield* readAll(reader), ["a", "b"])
       }))
 
-    test("the last chunks that compaction leaves hold up neither a table view nor a reader", () =>
+    test("a chunked value that compaction has destroyed fails the reads of its key, and one read of a reader", () =>
       Effect.gen(function*() {
-        const { compact, topic } = yield* table(["plain"])
+        const { compact, put, topic } = yield* table(["plain"])
         const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 500 })
         yield* producer.sendAll(numbers(15).map((n) => n.repeat(1000)), (_, i) => ({ key: String(i) }))
         yield* compact
-        const log = logs()
-        const view = yield* log.within(Effect.timeout(TableView.make({ topic }), "20 seconds"))
-        assert.deepStrictEqual(Object.fromEntries(yield* view.entries), asEntries(["plain"]))
-        assert.match(log.lines.join("\n"), /compaction has removed/)
+        const view = yield* Effect.timeout(TableView.make({ topic }), "20 seconds")
+        assert.match((yield* Effect.flip(view.get("3"))).message, /compaction has removed/)
+        assert.strictEqual(yield* view.get("plain"), "plain")
+        const skipping = yield* TableView.make({ topic, onUndecodable: "skip" })
+        assert.deepStrictEqual(Object.fromEntries(yield* skipping.entries), asEntries(["plain"]))
+
+        const options = { topic, start: "earliest", readCompacted: true } as const
+        const failing = yield* Reader.make(options)
+        assert.deepStrictEqual(yield* readN(failing, 1), ["plain"])
+        for (const _ of numbers(15)) {
+          assert.include((yield* Effect.flip(failing.readNext)).message, `onIncomplete: "ack"`)
+        }
+        assert.isFalse(yield* failing.hasNext)
+        const advised = yield* Reader.make({ ...options, chunks: { onIncomplete: "ack" } })
+        assert.deepStrictEqual(yield* readAll(advised), ["plain"])
+
         const reader = yield* Reader.make({ topic, start: "earliest", readCompacted: true })
         const deliveries = yield* Effect.timeout(Stream.runCollect(reader.deliveriesToEnd), "20 seconds")
         assert.deepStrictEqual(deliveries.map(({ _tag }) => _tag), ["Message", ...numbers(15).map(() => "Incomplete")])
+
+        yield* Effect.andThen(put(numbers(15)), view.refresh)
+        assert.deepStrictEqual(Object.fromEntries(yield* view.entries), asEntries(["plain", ...numbers(15)]))
       }))
 
     test("a reader still gets stored messages that the broker has expired from its subscription", () =>

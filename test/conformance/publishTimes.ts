@@ -5,12 +5,12 @@ import { findSkippingUpload } from "../../src/Client/inquiry/skippingUpload.ts"
 import { Consumer, Producer, PulsarClient, Reader } from "../../src/index.ts"
 import { logged } from "../Warnings/support.ts"
 import type { Broker } from "./broker.ts"
-import { bytesTopic, idOf, noise, testOn } from "./support.ts"
+import { bytesTopic, idOf, noise, receiveN, testOn } from "./support.ts"
 
 const chunkSize = 100
 
 /** A time after all earlier publish times. */
-const laterTime = Effect.flatMap(
+export const laterTime = Effect.flatMap(
   Clock.currentTimeMillis,
   (now) => Effect.repeat(Effect.delay(Clock.currentTimeMillis, 1), { until: (time) => time > now })
 )
@@ -59,16 +59,22 @@ export const publishTimes = (name: string, getBroker: () => Broker) =>
       }))
 
     for (const way of ["a reader's start", "a seek"]) {
-      test(`${way} at a time inside an upload warns, and names a time that skips nothing`, () =>
-        logged(Effect.fnUntraced(function*({ codes, lines }) {
+      test(`${way} at a time inside an upload gets all that was sent since, and nothing earlier`, () =>
+        logged(Effect.fnUntraced(function*({ codes }) {
           const { consumer, keysFrom, send, upload } = yield* makeTopic
-          const { paused } = yield* upload(2, send("during"), 8)
-          yield* send("after")
-          if (way === "a seek") yield* consumer.seek(paused)
-          else assert.deepStrictEqual(yield* keysFrom(paused), ["after"])
-          assert.deepStrictEqual(codes(), ["time_inside_upload"])
-          const advised = Date.parse(/begin at (\S+Z)/.exec(lines[0].text)![1])
-          assert.deepStrictEqual((yield* keysFrom(advised)).slice(-3), ["during", "upload", "after"])
+          const during = Array.from({ length: 13 }, (_, i) => `during-${i}`)
+          let time = 0
+          const pause = Effect.all([
+            send("early"),
+            Effect.map(laterTime, (it) => time = it),
+            Effect.forEach(during, send)
+          ])
+          yield* upload(2, pause, 40)
+          yield* Effect.forEach(["x", "y", "z"], send)
+          const keys = way === "a seek"
+            ? (yield* Effect.andThen(consumer.seek(time), receiveN(consumer, 16))).map(({ key }) => key)
+            : yield* keysFrom(time)
+          assert.deepStrictEqual([keys, codes()], [[...during, "x", "y", "z"], []])
         })))
     }
 
@@ -80,6 +86,6 @@ export const publishTimes = (name: string, getBroker: () => Broker) =>
         const short = yield* upload(2, send("during"), 3)
         assert.isUndefined(yield* findSkippingUpload(yield* asker, short.id, short.resumed))
         const long = yield* upload(2, send("during"), 50)
-        assert.isBelow((yield* findSkippingUpload(yield* asker, long.id, long.resumed))!, long.paused)
+        assert.isBelow((yield* findSkippingUpload(yield* asker, long.id, long.resumed)) as number, long.paused)
       }))
   })

@@ -7,7 +7,7 @@ import { topic } from "../support/memoryClient.ts"
 import { committed } from "../Transaction/support.ts"
 import { fork, pass, test } from "./support.ts"
 
-test("messagesToEnd ends when the last message is deleted before it is read", function*({ broker, plain }) {
+test("messagesToEnd fails once when the last message is deleted before it is read", function*({ broker, plain }) {
   plain("a")
   broker.on("FLOW", "always", TestBroker.drop)
   const reader = yield* Reader.make({ topic, start: "earliest" })
@@ -16,7 +16,9 @@ test("messagesToEnd ends when the last message is deleted before it is read", fu
   assert.isUndefined(reading.pollUnsafe())
   broker.deleteTopic("t")
   yield* pass(61)
-  assert.isEmpty(yield* Fiber.join(reading))
+  const error = yield* Effect.flip(Fiber.join(reading))
+  assert.strictEqual(error.reason._tag, "MessagesMissedError")
+  assert.isEmpty(yield* Stream.runCollect(reader.messagesToEnd))
 })
 
 describe("a table view", () => {

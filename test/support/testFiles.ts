@@ -50,6 +50,8 @@ export const costly = [
   "test/conformance/unreadable.broker.test.ts",
   // It waits for a minute.
   "test/large/pauses.broker.test.ts",
+  // It unloads topics dozens of times.
+  "test/conformance/rollovers.broker.test.ts",
   // They start many processes of other clients.
   "test/differential/differential.broker.test.ts",
   "test/interop/effectful.broker.test.ts",

@@ -153,6 +153,7 @@ const retryPolicies: { readonly [kind in Tag | "Handshake" | "OldCredentials" | 
   MessageTooLargeError: neverRetry,
   StreamError: neverRetry,
   IncompleteError: neverRetry,
+  MessagesMissedError: neverRetry,
   QueueFullError: neverRetry,
   EncodeError: neverRetry,
   DecodeError: neverRetry,

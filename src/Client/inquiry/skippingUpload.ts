@@ -32,11 +32,12 @@ const read = Effect.fnUntraced(function*(asker: Asker, from: EntryId) {
 
 /**
  * The publish time of an upload that may hide messages from `millis` on, if there is one. `mark` is the last entry that the seek has
- * passed. The search goes back to the nearest entry that has a time of its own.
+ * passed. The search goes back to the nearest entry that has a time of its own. It gives up if the broker doesn't deliver `mark`.
  */
 export const findSkippingUpload = Effect.fnUntraced(function*(asker: Asker, mark: EntryId, millis: number) {
   const last = yield* read(asker, mark)
-  if (last === undefined || last.chunkId <= 0) return undefined
+  if (last === undefined) return "unreadable" as const
+  if (last.chunkId <= 0) return undefined
   // If the message's chunks adjoin, nothing lies between them.
   const start = { ledgerId: mark.ledgerId, entryId: mark.entryId - BigInt(last.chunkId) }
   const first = isEntry(start) ? yield* read(asker, start) : undefined

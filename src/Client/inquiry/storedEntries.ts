@@ -23,13 +23,29 @@ export const markOf = Effect.fnUntraced(function*(asker: Asker, from?: EntryId, 
   return mark ?? last
 }, Effect.scoped)
 
+/** The position up to which the broker has trimmed, or the one before `from` if that is later. Undefined without an answer. */
+export const trimMarkOf = (asker: Asker, from: EntryId): Effect.Effect<EntryId | undefined> =>
+  Effect.orElseSucceed(markOf(asker, from, "probe"), () => undefined)
+
+/**
+ * As `trimMarkOf`, but undefined if the compacted topic has a message from before the trim. A broker trims such a topic only as far as
+ * it is compacted. `last` is the last message of a compacted read.
+ */
+export const uncompactedTrimOf = Effect.fnUntraced(function*(asker: Asker, from: EntryId, last: EntryId) {
+  const mark = yield* trimMarkOf(asker, from)
+  if (mark === undefined || !isEntry(last) || isBefore(mark, from)) return mark
+  const place = { from: earliest, purpose: "probe", readCompacted: true }
+  const first = yield* Effect.orElseSucceed(probe(asker, place, listenMillis), () => "silent")
+  return typeof first === "object" && !isBefore(mark, first) ? undefined : mark
+})
+
 /**
  * Whether an id lies beyond the topic's end. The last id of an answer is too early behind an open transaction, on a compacted or
- * terminated topic and on a segment, so a new subscription confirms it. If the broker refuses that, the answer stands.
+ * terminated topic and on a segment, so a new subscription confirms it.
  */
-export const liesBeyondEnd = (asker: Asker, id: EntryId, { last, mark = last }: Last): Effect.Effect<boolean> =>
+export const liesBeyondEnd = (asker: Asker, id: EntryId, { last, mark = last }: Last): Answer<boolean> =>
   isBefore(last, id) && isBefore(mark, id)
-    ? Effect.match(markOf(asker), { onSuccess: (end) => isBefore(end, id), onFailure: () => true })
+    ? Effect.map(markOf(asker), (end) => isBefore(end, id))
     : Effect.succeed(false)
 
 /** The number of entries in this ledger and all later ones. */
@@ -65,14 +81,26 @@ export const lastStored = (asker: Asker): Answer<EntryId> =>
   Effect.flatMap(markOf(asker), (end) => isEntry(end) ? Effect.succeed(end) : lastBefore(asker, end))
 
 /**
- * A topic that was terminated with nothing in its newest ledger, as when idle since an unload, has lost its last id. The broker names
- * none, or the last compacted message. This finds the last stored entry, if that is later than the `named` one.
+ * Finds the last stored entry, if that is later than the `named` one and no open transaction hides it. A broker names no last message,
+ * or the last compacted one, in two states:
+ * - The topic was terminated with nothing in its newest ledger, as when idle since an unload.
+ * - With transactions on, a compaction has loaded the topic, and nothing was sent since (seen on 5.0.2).
  */
 export const findHiddenLast = Effect.fnUntraced(function*(asker: Asker, named: EntryId) {
-  const end = yield* markOf(asker)
-  const last = isEntry(end) ? undefined : yield* lastBefore(asker, end)
-  return last !== undefined && isEntry(last) && isBefore(named, last) ? last : undefined
+  const { last, mark: end = last } = yield* Effect.scoped(
+    Effect.flatMap(subscribeTemporarily(asker, { purpose }), ({ last }) => last)
+  )
+  if (isEntry(end)) return !isEntry(last) && isBefore(named, end) && (yield* isReadable(asker, end)) ? end : undefined
+  const stored = yield* lastBefore(asker, end)
+  return isEntry(stored) && isBefore(named, stored) ? stored : undefined
 })
+
+/** False for an entry that is trimmed, or that the broker withholds. */
+const isReadable = Effect.fnUntraced(function*(asker: Asker, entry: EntryId) {
+  const { last, listen } = yield* openProbe(asker, { from: entry, purpose })
+  const { mark } = yield* last
+  return (mark === undefined || isBefore(mark, entry)) && typeof (yield* listen(listenMillis)) === "object"
+}, Effect.scoped)
 
 /** Listens for a stored entry. The broker itself acknowledges a marker or an aborted message, so the probe's position shows those. */
 const listenFor = Effect.fnUntraced(function*(asker: Asker, entry: EntryId, readCompacted?: boolean) {

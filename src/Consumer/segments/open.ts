@@ -21,6 +21,7 @@ import type { Once } from "../../Warnings/once.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import type { CheckedOptions } from "../optionRules.ts"
 import type { ConsumerSession } from "../session/interfaces.ts"
+import type { Omission } from "../session/position/readerHooks.ts"
 import type { Sessions } from "../sessions.ts"
 import type { Selection } from "../topics.ts"
 import { claimName } from "./nameClaim.ts"
@@ -41,6 +42,7 @@ interface Deps {
   readonly once: Once
   /** A reader starts its topics itself. */
   readonly onRead: (() => void) | undefined
+  readonly onOmitted: ((omission: Omission) => void) | undefined
 }
 
 export interface ScalableTopic {

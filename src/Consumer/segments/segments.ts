@@ -26,6 +26,7 @@ import { logWarning } from "../../Warnings/log.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import * as TopicPosition from "../position.ts"
 import type { ConsumerSession } from "../session/interfaces.ts"
+import type { Omission } from "../session/position/readerHooks.ts"
 import type { SegmentOpening, Sessions } from "../sessions.ts"
 import * as Plan from "./plan.ts"
 import type { Visit } from "./protection.ts"
@@ -39,6 +40,8 @@ export interface Deps {
   readonly operationTimeout: Duration.Duration
   /** Called after a segment was finished, or has got its session. */
   readonly onChange: (() => void) | undefined
+  /** A reader reports its losses itself. */
+  readonly onOmitted: ((omission: Omission) => void) | undefined
   /** Asks the controller to look at the backlogs again soon. */
   readonly remindController: Effect.Effect<void>
 }
@@ -209,7 +212,7 @@ export class Segments {
   /** The controller looks for drained segments at intervals that grow to 15 minutes. It assigns one until it has noticed. */
   private finish(id: number): Effect.Effect<void> {
     this.finished.add(id)
-    if (this.deleted.has(id) && this.from !== undefined) return warnOfPruned(this.layout.topic, [id])
+    if (this.deleted.has(id) && this.from !== undefined) return this.warnOfPruned([id])
     const isUnnoticed = () => typeof this.order !== "string" && this.order.has(id)
     const remind = Effect.suspend(() => isUnnoticed() ? this.deps.remindController : Effect.void)
     return isUnnoticed() ? this.fork(Effect.delay(this.deps.sessions.additions.run(remind), "5 seconds")) : Effect.void
@@ -220,7 +223,17 @@ export class Segments {
     const { known, layout: { current } } = this
     this.known = current
     const lost = [...known.segments.keys()].filter((id) => !current.segments.has(id) && !this.finished.delete(id))
-    return this.from === undefined ? Effect.void : warnOfPruned(current.topic, lost)
+    return this.from === undefined ? Effect.void : this.warnOfPruned(lost)
+  }
+
+  warnOfPruned(ids: ReadonlyArray<number>): Effect.Effect<void> {
+    if (ids.length === 0) return Effect.void
+    const [{ deps: { onOmitted }, layout: { topic } }, code] = [this, "reader_missed_messages" as const]
+    const text = `the broker has deleted the segments ${ids.join(", ")}, ` +
+      "which may not have been read to their end; raise the retention"
+    return onOmitted === undefined
+      ? logWarning(code, topic, `${topic}: ${text}`)
+      : Effect.sync(() => onOmitted({ topic, why: "missed", isCertain: false, code, text }))
   }
 
   private openingOf(segment: Segment, deadline: Deadline | undefined, isFromEarliest: boolean): SegmentOpening {
@@ -321,13 +334,4 @@ const warnOfUnsettled = (
     baseTopic,
     `${baseTopic}: segment ${segment} goes to another consumer of subscription ${subscribe.subscription}, which also gets the ` +
       `${count} messages that this one has not settled within operationTimeout; settle them sooner, or raise that`
-  )
-
-export const warnOfPruned = (topic: string, segments: ReadonlyArray<number>): Effect.Effect<void> =>
-  segments.length === 0 ? Effect.void : logWarning(
-    "reader_missed_messages",
-    topic,
-    `${topic}: the broker has deleted the segments ${
-      segments.join(", ")
-    }, which may not have been read to their end; raise the retention`
   )

@@ -40,12 +40,12 @@ export class Epochs extends SessionComponent<Deps> {
   }
 
   /** Starts a new epoch. Drops and returns the undelivered messages, and frees their permits. */
-  begin(hasMoved = this.deps.buffer.hasMoved): ReadonlyArray<Undecoded> {
+  begin(hasMoved = this.deps.buffer.hasMoved, keepsQueue = false): ReadonlyArray<Undecoded> {
     const { ackSender, buffer, entryReader, position, redelivery, stats } = this.deps
     position.epoch++
     stats.unsettled = 0
     this.deps.delivered.clear()
-    const forgotten = buffer.clear()
+    const forgotten = buffer.clear(keepsQueue)
     // On a non-durable subscription a resubscribe doesn't bring back the messages that the application holds, so their ack
     // timeouts keep running.
     redelivery.forgetEpoch(!position.cursor.isLocal || hasMoved)
@@ -54,16 +54,20 @@ export class Epochs extends SessionComponent<Deps> {
     return forgotten
   }
 
-  /** Drops the undelivered messages before a resubscribe. Returns the entry at which a non-durable subscription must start. */
+  /**
+   * Drops the undelivered messages before a resubscribe. A reader keeps its queue, because no cursor stops the broker from deleting
+   * those messages. Returns the entry at which a non-durable subscription must start.
+   */
   startOver(earlier?: MessageId.EntryId): MessageId.EntryId | undefined {
-    const { entryReader, position: { continuity, cursor, epoch, movedAt } } = this.deps
+    const { buffer, entryReader, position: { continuity, cursor, epoch, movedAt, reader } } = this.deps
     // Chunks from before a seek are void.
     const firstHeld = epoch < movedAt ? undefined : entryReader.firstHeld
     const held = earlier === undefined ? firstHeld : MessageId.firstOf([earlier, firstHeld ?? earlier])
     continuity.onReached(cursor.furthest)
+    const forgotten = this.begin(buffer.hasMoved, reader?.cursor.keepsQueue === true && !buffer.isSetAside)
     // Don't resume at queued messages that are already acknowledged. The application may have acknowledged them after a Stream
     // put them back. Nor at void ones, which would undo the seek.
-    return cursor.resumeFrom(this.begin().filter((message) => !isFinal(stateOf(message))), held)
+    return cursor.resumeFrom(forgotten.filter((message) => !isFinal(stateOf(message))), held)
   }
 
   /** Requests redelivery of all unacknowledged messages, queued ones included. */

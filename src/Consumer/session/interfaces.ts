@@ -123,6 +123,8 @@ export interface Flow {
 export interface Seeking {
   /** Moves the subscription, and succeeds when the broker delivers from there. */
   seek(to: TopicPosition | PublishTime, limit: Duration.Duration): Effect.Effect<void, PulsarError>
+  /** Fails if the position is an id that certainly lies beyond the topic's end. A seek there would drop the backlog. */
+  requireReached(to: TopicPosition | PublishTime, limit: Duration.Duration): Effect.Effect<void, PulsarError>
   /** Called when the client has switched clusters. The session is disconnected at this point. */
   onSwitch(change: ClusterSwitch): void
   /** Voids all received messages, before another session takes this one's place. */
@@ -143,8 +145,14 @@ export interface Inquiry {
   last(limit: Duration.Duration, wanted?: Wanted): Effect.Effect<Last, PulsarError>
   /** Sends a request of `Client/inquiry` to the session's broker, and again after a reconnect. */
   ask<A>(question: (asker: Asker) => Answer<A>): Effect.Effect<A, PulsarError>
-  /** Asks for the mark-delete position after the current socket read. Afterwards it queues the messages that `decide` has released. */
-  checkMark(onAsked: () => void, decide: (mark: EntryId | undefined) => void): void
+  /**
+   * Asks for the mark-delete position after the current socket read, and for `trimMarkOf` if `onAsked` returns the entry before a gap.
+   * Afterwards it queues the messages that `decide` has released.
+   */
+  checkMark(
+    onAsked: () => EntryId | undefined,
+    decide: (mark: EntryId | undefined, trimMark: EntryId | undefined) => void
+  ): void
   /**
    * The mark-delete position, if the broker has left out the entry after it and begun with `first`. The entry left out is
    * unacknowledged, or the position would have moved past it. Undefined if nothing is left out, or the broker reports no position.

@@ -5,7 +5,7 @@ import * as BrokerVersion from "../../Client/brokerVersion.ts"
 import { type Answer, askTwice, orFail, Unknown } from "../../Client/inquiry/answer.ts"
 import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
 import { probe } from "../../Client/inquiry/probe.ts"
-import { markOf } from "../../Client/inquiry/storedEntries.ts"
+import { markOf, trimMarkOf } from "../../Client/inquiry/storedEntries.ts"
 import type { Asker } from "../../Client/inquiry/temporarySubscription.ts"
 import { tooLate } from "../../internal/withTimeLimit.ts"
 import { before, type EntryId, isEntry, latest } from "../../MessageId.ts"
@@ -56,15 +56,16 @@ export class PositionQuestions extends SessionComponent<Deps> implements Inquiry
     if (entryReader.isIdle && !cursor.wantsUpTo(latest)) ackSender.moveMark(furthest)
   }
 
-  checkMark(onAsked: () => void, decide: (mark: EntryId | undefined) => void): void {
+  checkMark(...[onAsked, decide]: Parameters<Inquiry["checkMark"]>): void {
     const { buffer, subscription, subscription: { connection }, timers } = this.deps
     if (connection === undefined) return
     timers.runUntilStopped(Effect.gen(function*() {
       yield* Effect.yieldNow
-      onAsked()
+      const after = onAsked()
       const answer = yield* Effect.orElseSucceed(askTwice(subscription.last(connection)), () => undefined)
+      const trimMark = after && (yield* trimMarkOf(subscription.askerOn(connection), next(after)))
       if (subscription.connection !== connection || connection.lost !== undefined) return
-      decide(answer?.mark)
+      decide(answer?.mark, trimMark)
       if (subscription.connection === connection) buffer.onReadEnd()
     }))
   }

@@ -7,9 +7,10 @@ import type { Connection } from "../../Client/connection/connection.ts"
 import { orFail } from "../../Client/inquiry/answer.ts"
 import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
 import { findSkippingUpload } from "../../Client/inquiry/skippingUpload.ts"
+import { liesBeyondEnd } from "../../Client/inquiry/storedEntries.ts"
 import { StartDeadline } from "../../Client/sessions/supervisor.ts"
 import * as MessageId from "../../MessageId.ts"
-import { isEnd } from "../../MessageId/entryOrder.ts"
+import { isBefore, isEnd } from "../../MessageId/entryOrder.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { ofAnotherCluster } from "../errors.ts"
 import type { DeliveryList } from "../messages/deliveryLog.ts"
@@ -19,6 +20,7 @@ import type { SharedChunks } from "./chunks/sharedChunks.ts"
 import type { Epochs } from "./epochs.ts"
 import type { SessionBuffer } from "./flow/sessionBuffer.ts"
 import type { Seeking } from "./interfaces.ts"
+import { TimeFilter } from "./position/timeFilter.ts"
 import { SessionComponent } from "./sessionComponent.ts"
 
 interface Deps {
@@ -57,9 +59,35 @@ const mayHaveLostSeek = (to: Destination, { last, mark }: Last, now: MessageId.E
 const mayHaveLostTime = (to: Destination, now: MessageId.EntryId | undefined): boolean =>
   to._tag === "Time" && now !== undefined && !MessageId.isEntry(now)
 
+/** How often a seek to a time goes back to the beginning of an upload, which may lie inside another one. */
+const maxStepsBack = 4
+
 export class Repositioning extends SessionComponent<Deps> implements Seeking {
-  /** A SEEK whose connection is lost may or may not have taken effect, so it is resent. */
   seek(to: Destination, limit: Duration.Duration): Effect.Effect<void, PulsarError.PulsarError> {
+    const moved = to._tag === "Time" && this.settings.isPersistent ? this.moveToTime(to, limit) : this.move(to, limit)
+    return Effect.ensuring(moved, Effect.sync(() => this.deps.buffer.releaseFirstPermits()))
+  }
+
+  requireReached(to: Destination, limit: Duration.Duration): Effect.Effect<void, PulsarError.PulsarError> {
+    const { position, subscription } = this.deps
+    const id = TopicPosition.ifAtId(to)?.after
+    if (id === undefined || position.continuity.hasReached(id)) return Effect.void
+    const ask = (connection: Connection) =>
+      orFail(
+        Effect.flatMap(subscription.last(connection), (it) => liesBeyondEnd(subscription.askerOn(connection), id, it))
+      )
+    const message = `the position after ${id} lies beyond the topic's end, so the id is of another topic or cluster; ` +
+      `seek to that message's publish time, or to "latest"`
+    const check = Effect.flatMap(
+      Effect.orElseSucceed(subscription.ask(ask), () => false),
+      (isBeyond) =>
+        isBeyond ? Effect.fail(PulsarError.invalidConfig("seek", message, this.settings.topic)) : Effect.void
+    )
+    return this.asOperation("seek", limit, check)
+  }
+
+  /** A SEEK whose connection is lost may or may not have taken effect, so it is resent. */
+  private move(to: Destination, limit: Duration.Duration): Effect.Effect<void, PulsarError.PulsarError> {
     const moved = Effect.gen({ self: this }, function*() {
       const { ackSender, buffer, position: { cursor, history, lostCursor, staleRead }, shared, subscription } =
         this.deps
@@ -73,7 +101,7 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
       const before = yield* Effect.option(subscription.ask((connection) => orFail(subscription.last(connection))))
       if (shared?.isInMessage === true) yield* shared.betweenMessages
       // With permits, the broker would begin a read that can outlast a repeated seek. `staleRead.ts` says what that does.
-      if (cursor.isLocal) buffer.holdFirstPermits()
+      if (cursor.isLocal || to._tag === "Time") buffer.holdFirstPermits()
       yield* move
       // The id has turned out to be another topic's, and the session has chosen its position.
       if (history.switches !== switches && TopicPosition.ifAtId(to) !== undefined) return
@@ -86,36 +114,53 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
       if (!mayBeLost && !mayBeMoved) return
       buffer.setAside()
       yield* move
-    }).pipe(Effect.ensuring(Effect.sync(() => this.deps.buffer.releaseFirstPermits())))
-    const sought = this.asOperation("seek", limit, moved)
-    if (to._tag !== "Time" || !this.settings.isPersistent) return sought
-    return Effect.flatMap(Effect.andThen(sought, StartDeadline), (deadline) => {
-      const left = deadline - this.deps.timers.now
-      return this.checkTime(to.millis, Math.min(Duration.toMillis(limit), left) / 6)
+    })
+    return this.asOperation("seek", limit, moved)
+  }
+
+  /** The broker's search for a time can end too late. The session then goes further back, and drops the earlier messages. */
+  private moveToTime(to: TopicPosition.PublishTime, limit: Duration.Duration) {
+    return Effect.gen({ self: this }, function*() {
+      const { buffer, position, subscription, timers } = this.deps
+      yield* this.move(to, limit)
+      const { lastAtStart: last, markAtStart: mark } = subscription
+      for (let step = 0, at: Destination = to; at._tag === "Time"; step++) {
+        const limitMillis = Math.min(Duration.toMillis(limit), (yield* StartDeadline) - timers.now) / 6
+        const earlier: Destination | "none" | "unknown" = yield* this.findEarlierStart(at.millis, limitMillis)
+        if (earlier === "none") return
+        if (earlier === "unknown" || mark === undefined || step === maxStepsBack) {
+          return this.warnOfDoubt(
+            "which entry lies before a time",
+            `if a chunked message was being sent then, the search for ${new Date(to.millis).toJSON()} ` +
+              "may have skipped messages; begin before that upload"
+          )
+        }
+        buffer.setAside()
+        yield* this.move(at = earlier, limit)
+        position.timeFilter = new TimeFilter(to.millis, isBefore(mark, last!) ? last! : mark)
+      }
     })
   }
 
-  /** Warns if the broker's search for a time may have gone too far. */
-  private checkTime(millis: number, limitMillis: number): Effect.Effect<void> {
-    const { subscription } = this.deps
+  /** Where to begin, if the last seek to this time may have skipped messages. */
+  private findEarlierStart(millis: number, limitMillis: number): Effect.Effect<Destination | "none" | "unknown"> {
+    const { position: { readsCompacted }, subscription } = this.deps
     const { connection, markAtStart: mark } = subscription
-    if (mark !== undefined && !MessageId.isEntry(mark)) return Effect.void
-    const search = `the search for ${new Date(millis).toJSON()}`
-    const warn = (began: number) =>
-      this.warn(
-        "time_inside_upload",
-        `${search} has ended behind a chunk of an earlier upload, and may have skipped messages that were sent during it; ` +
-          `begin at ${new Date(began).toJSON()} or earlier, or at a message id`
-      )
-    const doubt = () =>
-      this.warnOfDoubt(
-        "which entry lies before a time",
-        `if a chunked message was being sent then, ${search} may have skipped messages; begin before that upload`
-      )
-    if (connection === undefined || mark === undefined) return Effect.sync(doubt)
+    // The broker searches only the topic's own ledgers. Unless they have an earlier message, the compacted topic may have later ones.
+    const orCompacted = <A>(result: A) => readsCompacted ? TopicPosition.everything : result
+    if (connection === undefined || mark === undefined) return Effect.succeed("unknown")
+    if (!MessageId.isEntry(mark)) return Effect.succeed(orCompacted("none"))
     return findSkippingUpload(subscription.askerOn(connection), mark, millis).pipe(
       Effect.timeout(limitMillis),
-      Effect.match({ onSuccess: (began) => began === undefined ? undefined : warn(began), onFailure: doubt })
+      Effect.match({
+        onSuccess: (began) =>
+          began === "unreadable"
+            ? orCompacted("none")
+            : began !== undefined && began < millis
+            ? { _tag: "Time", millis: began }
+            : "none",
+        onFailure: () => orCompacted("unknown")
+      })
     )
   }
 
@@ -169,11 +214,13 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
   onTopicReplaced(): void {
     const { switches } = this.deps.position.history
     this.forgetIds(`before change ${switches}`, `after change ${switches}`, true)
-    this.warn(
-      "topic_replaced",
-      "the broker lacks messages that this topic had, so the address may lead to another cluster now; " +
+    this.warnOfOmitted({
+      why: "missed",
+      isCertain: false,
+      code: "topic_replaced",
+      text: "the broker lacks messages that this topic had, so the address may lead to another cluster now; " +
         "going on as after a switch of clusters"
-    )
+    })
   }
 
   onSwitch({ from, to }: ClusterSwitch): void {

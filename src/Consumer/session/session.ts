@@ -198,7 +198,7 @@ class WiredSession implements ConsumerSession {
       : new Termination(core, { ackSender, buffer, entryReader, epochs, redelivery })
     const seeking = this.seeking = new Repositioning(core, { ackSender, buffer, delivered, epochs, shared })
     const events = new BrokerEvents(core, { ackSender, buffer, end, entryReader, epochs })
-    const watchers = [schemas, watch, end, shared, reader]
+    const watchers = [schemas, watch, end, shared]
     const subscribing = new Subscribing(core, {
       ackSender,
       acks,
@@ -278,9 +278,8 @@ class WiredSession implements ConsumerSession {
     if (received.chunk !== undefined) this.consumer.memory.free(received)
     this.position.onTaken(message)
     this.delivered.onTaken()
-    // A message from before a resubscribe or redeliver-all request frees no permits, because they were all freed then.
-    if (received.epoch !== this.epoch) return
-    received.ackGuard?.onDelivered(allOf(received))
+    if (received.epoch === this.epoch) received.ackGuard?.onDelivered(allOf(received))
+    // Of the messages from before a resubscribe, only those that a reader has kept still have permits.
     this.flow.permits.giveBack(permits, heldBytes)
   }
 

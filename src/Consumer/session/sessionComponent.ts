@@ -9,6 +9,7 @@ import type { Lookup } from "../../Client/lookup/lookup.ts"
 import type { SilenceCause } from "../../ConnectionState.ts"
 import type { RunFork } from "../../internal/runFork.ts"
 import { withTimeLimit } from "../../internal/withTimeLimit.ts"
+import { type EntryId, MessageId } from "../../MessageId.ts"
 import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
 import type { Emit } from "../../Telemetry.ts"
@@ -21,6 +22,7 @@ import type { ReceiveStats } from "../stats.ts"
 import type { Timers } from "../timers.ts"
 import type { ReceiveTraps } from "../warnings/traps.ts"
 import { Component } from "./component.ts"
+import type { Omission } from "./position/readerHooks.ts"
 import type { SessionPosition } from "./position/sessionPosition.ts"
 import type { Subscription } from "./subscription.ts"
 
@@ -61,6 +63,17 @@ export interface Core {
 export abstract class SessionComponent<Deps = unknown> extends Component<Core & Deps> {
   constructor({ consumer, position, runFork, settings, stats, subscription, timers }: Core, deps: Deps) {
     super(settings, { consumer, position, runFork, settings, stats, subscription, timers, ...deps })
+  }
+
+  protected idOf({ entryId, ledgerId }: EntryId): MessageId {
+    return new MessageId(ledgerId, entryId, this.settings.partition, -1, 0, undefined, undefined, this.settings.segment)
+  }
+
+  /** Warns of something that the application won't get. A reader decides by itself how to report that. */
+  protected warnOfOmitted(omission: Omit<Omission, "topic">): void {
+    const { reader } = this.deps.position
+    if (reader === undefined) this.warn(omission.code, omission.text)
+    else reader.onOmitted(omission)
   }
 
   protected warnNoMemory(what: string, cause: Error): void {

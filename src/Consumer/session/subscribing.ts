@@ -5,7 +5,7 @@ import * as BrokerVersion from "../../Client/brokerVersion.ts"
 import type { Connection } from "../../Client/connection/connection.ts"
 import * as ServerError from "../../Client/connection/serverError.ts"
 import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
-import { liesBeyondEnd } from "../../Client/inquiry/storedEntries.ts"
+import { liesBeyondEnd, uncompactedTrimOf } from "../../Client/inquiry/storedEntries.ts"
 import { autoConsume, withStoredEquivalent } from "../../Client/schemas/schemas.ts"
 import { consumerJudge } from "../../Codec/registry/compatibility.ts"
 import { sleepOnEitherClock } from "../../internal/sleepOnEitherClock.ts"
@@ -121,8 +121,16 @@ export class Subscribing extends SessionComponent<Deps> {
     const needsNewCursor = isInherited || this.judgeStaleRead(answer)
     if (!isInherited) {
       const isBeyondEnd = position.unchecked !== undefined && answer !== undefined &&
-        (yield* liesBeyondEnd(subscription.askerOn(connection), position.unchecked.after, answer))
-      if (this.accept(connection, from, answer, isBeyondEnd) && !needsNewCursor) return
+        // If the broker refuses to confirm its answer, that stands.
+        (yield* Effect.orElseSucceed(
+          liesBeyondEnd(subscription.askerOn(connection), position.unchecked.after, answer),
+          () => true
+        ))
+      const suspectsTrim = from !== undefined && answer !== undefined && position.reader?.suspectsTrim(answer)
+      const trimMark = suspectsTrim
+        ? yield* uncompactedTrimOf(subscription.askerOn(connection), from, answer.last)
+        : undefined
+      if (this.accept(connection, from, answer, isBeyondEnd, trimMark) && !needsNewCursor) return
     }
     if (needsNewCursor) {
       yield* subscription.sessionState.leaveAndWait()
@@ -171,7 +179,8 @@ export class Subscribing extends SessionComponent<Deps> {
     connection: Connection,
     from: EntryId | undefined,
     answer: Last | undefined,
-    isBeyondEnd: boolean
+    isBeyondEnd: boolean,
+    trimMark: EntryId | undefined
   ): boolean {
     const { acks, consumer: { onReset }, position, redelivery, seeking, subscription, subscription: { wasCutOff } } =
       this.deps
@@ -207,7 +216,16 @@ export class Subscribing extends SessionComponent<Deps> {
     const start = isBeyondEnd ? this.beginAtEnd(answer!) : from
     if (answer !== undefined) position.unchecked = undefined
     const cursor = position.lostCursor.judge(start, mark)
-    position.reader?.onLocated({ verdict, cursor, from: start, mark, wasCutOff, serverVersion })
+    position.reader?.onLocated({
+      verdict,
+      cursor,
+      from: start,
+      last: answer?.last,
+      mark,
+      trimMark,
+      wasCutOff,
+      serverVersion
+    })
     if (cursor === "old") return false
     if (mark !== undefined && position.cursor.missesWanted(mark)) redelivery.onOutOfReach()
     return true

@@ -186,18 +186,6 @@ export class ReceiveTraps {
     )
   }
 
-  /** Called for a seek to a time, which is also how a reader starts at one. */
-  onSeekToTime(topic: string): void {
-    const { once } = this.deps
-    if (!this.options.readCompacted) return
-    once.warn(
-      "time_skips_compacted",
-      topic,
-      "the broker doesn't search compacted messages for a time, so with readCompacted some may be missing or too old; " +
-        `begin at "earliest" or at a message id`
-    )
-  }
-
   private onNotStored(topic: string, feature: string): void {
     if (this.deps.once.isDone("topic_not_persistent")) return
     const text = `${feature} has no effect, because a non-persistent topic stores nothing; use a persistent topic`

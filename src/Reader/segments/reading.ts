@@ -12,7 +12,7 @@ import * as Checkpoint from "../../Checkpoint.ts"
 import { type Deadline, deadlineIn } from "../../Client/sessions/supervisor.ts"
 import * as TopicPosition from "../../Consumer/position.ts"
 import { type From, isFinishedMark } from "../../Consumer/segments/plan.ts"
-import { type Segments, warnOfPruned } from "../../Consumer/segments/segments.ts"
+import type { Segments } from "../../Consumer/segments/segments.ts"
 import type { ConsumerSession } from "../../Consumer/session/interfaces.ts"
 import type { Envelope } from "../../Message.ts"
 import * as MessageId from "../../MessageId.ts"
@@ -97,7 +97,7 @@ export class ScalableReading implements Reading {
           )
         }
         const lost = named.filter(([id, after]) => !layout.segments.has(id) && !isFinishedMark(after))
-        yield* warnOfPruned(layout.topic, lost.map(([id]) => id))
+        yield* segments.warnOfPruned(lost.map(([id]) => id))
         yield* segments.startAt(from, deadline)
       }
     })

@@ -54,6 +54,9 @@ export const readerOptions = (look: Look, start: Start, inclusive = false) => ({
   receiverQueueSize: look.receiverQueueSize,
   maxReceiveBytes: look.maxReceiveBytes,
   readCompacted: look.compacted,
+  // The commands find what is left out in the warnings.
+  onMissed: "skip" as const,
+  onUndecodable: "skip" as const,
   start,
   inclusive
 })

@@ -91,7 +91,13 @@ export class IncompleteMessages extends SessionComponent<Deps> {
           `messages. Its chunks ${this.settings.writesIncomplete ? "go to the dead letter topic" : "are acknowledged"}`
       )
     } else if (fate === "kept" && position.reader !== undefined) {
-      this.warn("message_skipped", `${text}. It is skipped, unless its producer finishes it`)
+      this.warnOfOmitted({
+        why: "incomplete",
+        id: this.idOf(entries[0]),
+        isCertain: false,
+        code: "message_skipped",
+        text: `${text}. It is skipped, unless its producer finishes it`
+      })
     } else if (fate === "kept") {
       this.warn("message_incomplete", `${text}. ${cureForUnfinished(this.settings, entries[0])}`)
     } else if (this.deps.config.onIncomplete !== "handOver") this.warn("message_incomplete", text)

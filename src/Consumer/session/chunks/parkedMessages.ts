@@ -123,11 +123,13 @@ export class ParkedMessages extends SessionComponent<Deps> {
   private redeliver(unread: ReadonlyArray<Parked>): void {
     const { position: { reader }, stored } = this.deps
     for (const { message } of stored.isAvailable ? unread.filter(({ message }) => !isFinal(stateOf(message))) : []) {
-      this.warn(
-        reader === undefined ? "message_incomplete" : "reader_missed_messages",
-        `chunked message ${message.messageId} was parked, and some of its chunks could not be read again. It is redelivered, unless the broker ` +
-          "has deleted them; then raise the topic's retention or TTL"
-      )
+      this.warnOfOmitted({
+        why: "missed",
+        isCertain: false,
+        code: reader === undefined ? "message_incomplete" : "reader_missed_messages",
+        text: `chunked message ${message.messageId} was parked, and some of its chunks could not be read again. ` +
+          "It is redelivered, unless the broker has deleted them; then raise the topic's retention or TTL"
+      })
     }
     if (this.settings.singleActive) return this.deps.resubscribe()
     for (const { message, onEnd } of unread) {

@@ -4,7 +4,7 @@ import type { Connection } from "../../../Client/connection/connection.ts"
 import type { Answer } from "../../../Client/inquiry/answer.ts"
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import { findHiddenLast, readCompactedEntry, readEntry } from "../../../Client/inquiry/storedEntries.ts"
-import { before, type EntryId, isEntry, MessageId } from "../../../MessageId.ts"
+import { before, comparePositions, type EntryId, isEntry, MessageId } from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 import { endOfEntry } from "../../position.ts"
 import type { Wanted } from "../interfaces.ts"
@@ -12,6 +12,8 @@ import { SessionComponent } from "../sessionComponent.ts"
 
 interface Search {
   readonly epoch: number
+  /** The last message that the broker named at that time. */
+  readonly named: EntryId
   readonly hidden: EntryId | undefined
   read?: Effect.Success<ReturnType<typeof readCompactedEntry>> | undefined
 }
@@ -26,7 +28,7 @@ const leastBetween = (mark: EntryId, last: EntryId): number =>
     : Number(last.entryId - (mark.ledgerId === last.ledgerId && isEntry(mark) ? mark.entryId : -1n))
 
 export class LastMessage extends SessionComponent {
-  /** A broker loses the last id only when it loads the topic, so the result of a search holds until the next subscribe. */
+  /** A broker loses the last id only when it loads the topic, so the result of a search holds until the next subscribe, or another last id. */
   private search: Search | undefined
 
   /** Whether the last entry was found by a search, and may be one that never arrives. */
@@ -39,6 +41,7 @@ export class LastMessage extends SessionComponent {
       const { position: { epoch, readsCompacted }, subscription } = this.deps
       const answer = yield* subscription.last(connection)
       const { last, mark } = answer
+      if (this.search?.hidden !== undefined && comparePositions(this.search.named, last) !== 0) this.search = undefined
       if (mark === undefined || (isEntry(last) && !readsCompacted)) return answer
       const isExplained = Effect.map(
         subscription.view(connection),
@@ -64,7 +67,7 @@ export class LastMessage extends SessionComponent {
     return Effect.gen({ self: this }, function*() {
       const { position: { cursor, epoch, readsCompacted }, subscription } = this.deps
       const asker = subscription.askerOn(connection)
-      if (this.search?.epoch !== epoch) this.search = { epoch, hidden: yield* findHiddenLast(asker, named) }
+      if (this.search?.epoch !== epoch) this.search = { epoch, named, hidden: yield* findHiddenLast(asker, named) }
       const { search, search: { hidden } } = this
       if (hidden === undefined) return undefined
       // The broker names the last compacted message. If a later entry has arrived, compaction has stopped before that one.

@@ -66,7 +66,8 @@ export class FlowControl extends SessionComponent<Deps> {
   raise(event: Exclude<Permits.Event, { _tag: "Spent" | "Returned" | "Tied" }>): number {
     if (Ref.getUnsafe(this.state).outsideBytes !== this.parkedBytes) this.refill()
     if (event._tag === "Opened" || event._tag === "Closed") {
-      this.returned = this.returnedBytes = 0
+      if (event.keepsQueue !== true) this.returned = this.returnedBytes = 0
+      else if (event._tag === "Opened") this.refill()
       this.grants = []
     } else if (this.returned !== 0 || this.returnedBytes !== 0) this.refill()
     return this.step(event)

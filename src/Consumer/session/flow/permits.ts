@@ -103,9 +103,9 @@ export interface Account {
 }
 
 export type Event =
-  /** The consumer has subscribed, and the broker has no permits from it yet. */
-  | { readonly _tag: "Opened"; readonly largestEntry: number }
-  | { readonly _tag: "Closed" }
+  /** The consumer has subscribed, and the broker has no permits from it yet. With `keepsQueue`, earlier messages still count. */
+  | { readonly _tag: "Opened"; readonly largestEntry: number; readonly keepsQueue?: boolean }
+  | { readonly _tag: "Closed"; readonly keepsQueue?: boolean }
   /** An entry has arrived, for which the broker has used these permits. */
   | { readonly _tag: "Spent"; readonly permits: number; readonly bytes: number }
   /**
@@ -213,14 +213,16 @@ const grantFrom = (least: number, account: Account): Transition => {
 const refill = (account: Account): Transition =>
   grantFrom(isStarving(account) ? 1 : Math.max(1, Math.floor(windowOf(account) / 2)), account)
 
+const queueAfter = ({ keepsQueue = false }) => keepsQueue ? undefined : { queued: 0, queuedBytes: 0 }
+
 export const step = (account: Account, event: Event): Transition => {
   switch (event._tag) {
     case "Opened": {
       const bytesEach = account.bytesEach ?? event.largestEntry
-      return grantFrom(1, { ...account, isOpen: true, available: 0, queued: 0, queuedBytes: 0, bytesEach })
+      return grantFrom(1, { ...account, ...queueAfter(event), isOpen: true, available: 0, bytesEach })
     }
     case "Closed":
-      return [{ ...account, isOpen: false, available: 0, queued: 0, queuedBytes: 0, tied: undefined }, 0]
+      return [{ ...account, ...queueAfter(event), isOpen: false, available: 0, tied: undefined }, 0]
     case "Spent": {
       const { bytes, permits } = event
       const each = bytes / Math.max(1, permits)

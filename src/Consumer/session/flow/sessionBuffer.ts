@@ -161,6 +161,8 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     if (ready === 0) return
     const messages = this.gathered
     this.gathered = messages.splice(ready)
+    const cursor = this.deps.position.reader?.cursor
+    if (cursor !== undefined) { for (const { received } of messages) cursor.onQueued(received) }
     if (this.aside === undefined) this.offer(messages)
     else for (const message of messages) this.aside.push(message)
   }
@@ -190,18 +192,19 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     return this.countWithheld === 0
   }
 
-  /** Removes and returns all of the session's undelivered messages, also from the receiver queue. */
-  clear(): ReadonlyArray<Undecoded> {
+  /** Removes and returns all of the session's undelivered messages, also from the receiver queue unless it is kept. */
+  clear(keepsQueue: boolean): ReadonlyArray<Undecoded> {
     const { consumer: { holds }, position, session } = this.deps
     // A non-durable subscription doesn't redeliver what the consumer has taken, so its holds go on.
     holds.putBackAll(session, (received) => position.willBeRedelivered(received) || session.hasLost(received))
     const held = this.early.splice(0).map(({ message }) => message).concat(this.heldKeys.takeAll())
     const all = unpack([
-      ...this.deps.consumer.queue.clear(this.deps.session),
+      ...(keepsQueue ? [] : this.deps.consumer.queue.clear(this.deps.session)),
       ...(this.aside ?? []),
       ...this.gathered,
       ...held
     ])
+    if (!keepsQueue) this.deps.position.reader?.cursor.onQueueCleared()
     this.gathered = []
     for (const { heldBytes } of this.parked.values()) this.permits.countParked(-heldBytes)
     this.parked.clear()
@@ -219,9 +222,13 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
 
   // ---- subscribing ---------------------------------------------------------------------------------------------
 
+  private get keepsQueue(): boolean {
+    return this.deps.position.reader?.cursor.hasQueued === true
+  }
+
   /** Stops granting permits, because the consumer is no longer subscribed. */
   close(): void {
-    this.permits.raise({ _tag: "Closed" })
+    this.permits.raise({ _tag: "Closed", keepsQueue: this.keepsQueue })
   }
 
   /** Grants the first permits after a subscribe on this connection. They wait for `pausedUntil`. */
@@ -241,7 +248,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   }
 
   private readonly grantFirst = (): void => {
-    const { awaitsPermitsOn: connection, deps: { subscription, timers } } = this
+    const { awaitsPermitsOn: connection, deps: { subscription, timers }, keepsQueue } = this
     if (connection === undefined || connection !== subscription.connection || this.holdsFirstPermits) return
     if (timers.now < this.pausedUntil) return timers.setAt(this.grantFirst, this.pausedUntil)
     this.awaitsPermitsOn = undefined
@@ -249,10 +256,16 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     this.hasMoved = false
     // The first permits normally assume messages of the maximum size, and so are few. Not on a non-persistent topic, where the
     // broker drops the messages for which it has no permit.
-    this.permits.raise({ _tag: "Opened", largestEntry: this.settings.isPersistent ? connection.maxMessageSize : 1 })
+    const largestEntry = this.settings.isPersistent ? connection.maxMessageSize : 1
+    this.permits.raise({ _tag: "Opened", largestEntry, keepsQueue })
+    if (keepsQueue && this.permits.isExhausted) this.deps.onExhausted()
   }
 
   // ---- seeking -------------------------------------------------------------------------------------------------
+
+  get isSetAside(): boolean {
+    return this.aside !== undefined
+  }
 
   /** Holds back all messages during a seek, until the session resubscribes or {@link restoreSetAside} is called. */
   setAside(): void {

@@ -42,6 +42,7 @@ export class LostCursor {
   private isNextSafe = true
   /** Whether the first subscribe is yet to be judged, and may get the cursor of an earlier consumer of this name. */
   private mayInherit: boolean
+  private skips = 0
 
   constructor(settings: Settings, reader: { readonly isNamed: boolean } | undefined) {
     const { generation = 1, subscribe: { subscription } } = this.settings = settings
@@ -85,9 +86,10 @@ export class LostCursor {
     return isPastStart || order >= 0 ? "ahead" : "placed"
   }
 
-  /** Notes that the broker has moved the cursor to this position, past unread messages. */
+  /** Notes that the broker has moved the cursor to this position, past unread messages. A new name can't get that cursor again. */
   onSkipped(mark: EntryId | undefined): void {
-    this.tooFar = mark && { mark, attempts: 0 }
+    this.rename(`again-${++this.skips}`)
+    if (!this.isNameGenerated) this.tooFar = mark && { mark, attempts: 0 }
   }
 
   onSubscribed(): void {

@@ -1,7 +1,9 @@
 /** What a session tells and asks the reader that it belongs to. `ReaderPosition` implements it, and `ViewPosition` its optional members. */
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
-import type { EntryId } from "../../../MessageId.ts"
+import type { EntryId, MessageId } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import type { Code } from "../../../Warnings/codes.ts"
+import type { DeliveredEntry } from "../../messages/deliveredEntry.ts"
 import type { PublishTime, TopicPosition } from "../../position.ts"
 import type { Verdict } from "./continuity.ts"
 import type { Cursor } from "./cursor.ts"
@@ -14,15 +16,41 @@ export interface Located {
   readonly from: EntryId | undefined
   /** The mark-delete position, if the broker has reported it. */
   readonly mark: EntryId | undefined
+  /** The result of `uncompactedTrimOf`, if the reader has suspected a trim. */
+  readonly trimMark: EntryId | undefined
+  /** The topic's last message, if the broker has answered. */
+  readonly last: EntryId | undefined
   readonly cursor: ReturnType<LostCursor["judge"]>
   /** Whether the broker or the network had ended the subscribe before, and not the session itself. */
   readonly wasCutOff: boolean
   readonly serverVersion: string
 }
 
+/** Something that a reader leaves out, and that is no `Delivery`. */
+export interface Omission {
+  /** The partition, or the topic if it has none. */
+  readonly topic: string
+  readonly why: "damaged" | "missed" | "incomplete"
+  /** The damaged entry, or the first chunk that has arrived of an unfinished message. */
+  readonly id?: MessageId | undefined
+  /** False if there may have been nothing to read, or the message may still come. */
+  readonly isCertain: boolean
+  /** The warning's code, and its text without the topic. */
+  readonly code: Code
+  readonly text: string
+}
+
 export interface ReaderHooks {
-  /** Messages from `gap.first` on must wait, because the broker may have skipped earlier ones. */
-  readonly cursor: Cursor & { readonly gap: { readonly first: EntryId } | undefined }
+  readonly cursor: Cursor & {
+    /** Messages from `gap.first` on must wait, because the broker may have skipped earlier ones. */
+    readonly gap: { readonly first: EntryId } | undefined
+    /** Whether a resubscribe leaves the session's messages in the receiver queue. */
+    readonly keepsQueue: boolean
+    /** Whether the receiver queue has got messages since it was last cleared. */
+    readonly hasQueued: boolean
+    onQueued(received: DeliveredEntry): void
+    onQueueCleared(): void
+  }
   /** Whether the next subscribe reads the compacted topic. */
   readonly readsCompacted: boolean
   /** Whether the application chose the subscription's name. */
@@ -31,9 +59,9 @@ export interface ReaderHooks {
   readonly seeksItself?: boolean
   /** If present, a resubscribe first refuses to create the topic, which would look like a trimmed one. Called if it is missing. */
   onDeleted?(): void
+  /** Whether the mark-delete position of this subscribe may hide a trim. */
+  suspectsTrim(answer: Last): boolean
   onLocated(located: Located): void
-  /** Called when the session has subscribed and is at its position. */
-  onSubscribed(): void
   /** Called with each GET_LAST_MESSAGE_ID answer. */
   onAnswer(answer: Last): void
   /** Called for each entry, before `Cursor.onArrived`. */
@@ -42,6 +70,8 @@ export interface ReaderHooks {
   onEntry(metadata: MessageMetadata): void
   /** Called when a call has the result of an asynchronous decoding. */
   onDecoded(): void
+  /** Called in place of a warning. */
+  onOmitted(omission: Omit<Omission, "topic">): void
   /** Called when the broker has used the last permit, and gets no new one. */
   onExhausted(): void
   /** What to do with a chunk. An entry id means: resubscribe from there, for the message's first chunks. */

@@ -20,6 +20,7 @@ import type { ReaderHooks } from "./readerHooks.ts"
 import { ResumeTime } from "./resumeTime.ts"
 import { SeekHistory } from "./seekHistory.ts"
 import { StaleRead } from "./staleRead.ts"
+import type { TimeFilter } from "./timeFilter.ts"
 
 export class SessionPosition {
   /** Only `epochs.ts` raises it. */
@@ -40,6 +41,8 @@ export class SessionPosition {
   resumeAt: TopicPosition.TopicPosition | TopicPosition.PublishTime | undefined
   /** The position that the application has given by an id, until the broker shows whether the topic reaches that far. */
   unchecked: TopicPosition.TopicPosition | undefined
+  /** Present after a seek to a time for which the session has gone further back. */
+  timeFilter: TimeFilter | undefined
   /** Absent for a consumer. */
   readonly reader: ReaderHooks | undefined
   readonly cursor: Cursor
@@ -207,7 +210,7 @@ export class SessionPosition {
 
   private forget(to: TopicPosition.TopicPosition | TopicPosition.PublishTime | undefined): void {
     this.movedAt = this.epoch + 1
-    this.reset = undefined
+    this.reset = this.timeFilter = undefined
     this.unchecked = TopicPosition.ifAtId(to)
     this.continuity.forget()
     this.lostCursor.forget()

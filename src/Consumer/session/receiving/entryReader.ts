@@ -236,7 +236,8 @@ export class EntryReader extends SessionComponent<Deps> {
 
   onEntry(arrived: Arrived): void {
     const { cost, entry, metadata } = arrived
-    if (this.deps.position.cursor.wasDelivered(entry)) return this.drop([entry], cost)
+    const { cursor, timeFilter } = this.deps.position
+    if (cursor.wasDelivered(entry) || timeFilter?.drops(entry, metadata) === true) return this.drop([entry], cost)
     if (ChunkAssembly.isChunk(metadata)) return this.onChunk(arrived)
     // A batch that is still encrypted, or exceeds `maxUncompressedSize`, can't be split. It is delivered as one undecodable
     // message.
@@ -339,7 +340,9 @@ export class EntryReader extends SessionComponent<Deps> {
     message: string,
     permits: number
   ): void {
-    this.warn("entry_damaged", `entry ${MessageId.keyOf(entries.at(-1)!)} is damaged and was discarded: ${message}`)
+    const id = this.idOf(entries.at(-1)!)
+    const text = `entry ${MessageId.keyOf(id)} is damaged and was discarded: ${message}`
+    this.warnOfOmitted({ why: "damaged", id, isCertain: true, code: "entry_damaged", text })
     this.deps.ackSender.refuseEntries(entries, validationError)
     this.deps.buffer.permits.giveBack(permits)
   }

@@ -109,10 +109,11 @@ describe("a parked message", () => {
   })
 })
 
-test("the later chunks of many oversized messages don't fail a reader", function*({ broker, put }) {
+test("each of many oversized messages fails one read, and their later chunks fail none", function*({ broker, put }) {
   for (const name of numbered(14)) put([name])
   broker.publishRaw(topic.name, {}, "later")
   const reader = yield* Reader.make({ topic, start: "earliest", chunks: { maxChunkedMessageSize: 2 } })
+  for (const _ of numbered(14)) assert.include((yield* Effect.flip(reader.readNext)).message, "maxChunkedMessageSize")
   assert.strictEqual((yield* reader.readNext).value, "later")
 })
 
