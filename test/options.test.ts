@@ -252,6 +252,7 @@ const tables = [
     ackTimeoutBackoff: [...object, { min: 1, max: 2 }],
     deadLetter: object,
     maxMessagesPerPull: positiveCount,
+    delays: choice,
     poolMessages: flag,
     deliverIncomplete: flag,
     tracing: flag,

@@ -30,6 +30,7 @@ import { MessageDelivery, type Taking } from "./delivery/delivery.ts"
 import { gather, limitsOf } from "./delivery/gather.ts"
 import { messageStreams } from "./delivery/messageStream.ts"
 import { PoisonMessages } from "./delivery/poisonMessages.ts"
+import { Turn } from "./delivery/turn.ts"
 import { closedError, terminatedError } from "./errors.ts"
 import { DeliveryLog } from "./messages/deliveryLog.ts"
 import { MessageQueue } from "./messages/messageQueue.ts"
@@ -138,7 +139,8 @@ export const open = Effect.fnUntraced(function*<A>(
     decoder: streaming ? asByteStream : decoderOf(selection.codecs, context, settings),
     clock,
     context,
-    runFork
+    runFork,
+    turn: new Turn((yield* Scheduler.Scheduler).makeDispatcher())
   })
 
   const log = new DeliveryLog(internals.pulse)

@@ -151,6 +151,7 @@ const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.
     isLate,
     mayStartInEmptyLedger: part.segment >= 0,
     startPaused: true,
+    ignoresDelays: settings.ignoresDelays || reading !== undefined,
     reuseBuffers: settings.streaming && options.reuseBuffers,
     // Subscribe with AUTO_CONSUME, which skips the broker's schema compatibility check, if the codec has no single
     // schema or this is the retry topic. The retry topic registers schemas as messages fail, so its latest version may

@@ -85,6 +85,7 @@ export const consumerRules = O.struct<Options<unknown> | StreamOptions>()({
   priorityLevel: O.number(-(2 ** 31), 2 ** 31 - 1),
   maxMessagesPerPull: O.integer(1),
   startPaused: off,
+  delays: O.oneOf(["wait", "ignore"]),
   ackGrouping: O.withDefault(
     O.struct<NonNullable<Options<unknown>["ackGrouping"]>>()({
       maxMessages: O.withDefault(O.integer(1), 1000),

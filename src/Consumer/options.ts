@@ -242,16 +242,24 @@ export interface Options<A> {
   readonly maxUncompressedSize?: Size | undefined
   /**
    * The most messages that `messages` and `deliveries` emit at once. Emitted messages are yours: neither a seek nor a lost
-   * connection takes them back, and their ack timeouts run. Raise it if you handle whole arrays, as with `Stream.runForEachArray`.
+   * connection takes them back, and their ack timeouts run. Only `for await` leaves out those from before a seek. Raise it if you handle whole arrays, as with `Stream.runForEachArray`.
    *
    * Default 1 on Failover, with `ackTimeout`, and on a durable Key_Shared subscription of a persistent topic without
    * `allowOutOfOrder`. Otherwise half of `receiverQueueSize`.
    *
-   * The pulls of a Stream begin with one message, and double up to this number or 8 MiB. With 1, a Stream yields to the
+   * The pulls of a Stream begin with one message, and double up to this number or 8 MiB. Between pulls it yields to the
    * event loop every 10 milliseconds, as `run` does. `Stream.groupedWithin` takes a turn of the event loop for each
    * pull, so raise this option to the size of your groups.
    */
   readonly maxMessagesPerPull?: number | undefined
+  /**
+   * What an Exclusive or Failover consumer does with a message that was sent with `deliverAt` or `deliverAfter`. The broker delays
+   * nothing on those types. Default `"wait"`: the consumer keeps the message in memory until it is due. `"ignore"` delivers it at once.
+   *
+   * A waiting message holds up no other, and `ackCumulative` doesn't cover it. It shares the limits of `RunOptions.ordering`: 9,000
+   * messages, and `maxReceiveBytes`. If delayed messages alone exceed them, the consumer fails with a `NotAllowedError`.
+   */
+  readonly delays?: "wait" | "ignore" | undefined
   /** Whether the consumer asks the broker for no messages until `resume` is called. Default false. */
   readonly startPaused?: boolean | undefined
   /**
@@ -440,7 +448,7 @@ export interface RunOptions<in A, in E> {
    *
    * - An acknowledgement, a dead letter or `reconsumeLater` ends the hold. So do a seek, and a lost connection or a takeover after
    *   which the broker redelivers the message. A loop that stops returns its messages to the receiver queue, in order.
-   * - Failed and waiting messages free their permits. The consumer keeps at most 9,000 of them, and `maxReceiveBytes`, with 1 KiB
+   * - Failed and waiting messages free their permits. The consumer keeps at most 9,000 of them, and `maxReceiveBytes`, with 2 KiB
    *   for the objects of each. Then it takes no more, and logs `consumer_held_up`.
    * - With `"partition"`, a busy partition's messages stay in the receiver queue. So it holds up no other, unless its chunked
    *   messages fill `maxReceiveBytes`.

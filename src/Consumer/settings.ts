@@ -72,6 +72,7 @@ export interface Settings extends Part {
   /** The fields of the SUBSCRIBE command that never change. */
   readonly subscribe: Omit<CommandSubscribeInput, "topic" | "consumerId" | "requestId">
   readonly schema?: Schema | undefined
+  readonly ignoresDelays: boolean
   readonly nackDelayOf: DelayOf
   /** The pause before an ordered loop tries a message again. */
   readonly retryDelayOf: DelayOf
@@ -265,6 +266,7 @@ export const settingsOf = <A>(
     singleActive,
     start: options.startAfter === undefined ? undefined : TopicPosition.ofMessage(options.startAfter, false),
     subscribe,
+    ignoresDelays: options.delays === "ignore",
     nackDelayOf: nackDelayOf.success,
     retryDelayOf: hasOwnPause ? nackDelayOf.success : growingPause,
     ackTimeoutOf,

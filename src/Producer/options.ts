@@ -333,12 +333,12 @@ export interface SendOptions {
    */
   readonly eventTime?: number | Date | undefined
   /**
-   * Delays delivery until this time, on Shared and Key_Shared subscriptions. Milliseconds since 1970, or a Date.
+   * Delays delivery until this time; see the consumer's option `delays`. Milliseconds since 1970, or a Date.
    *
    * For an Effect `DateTime`, pass `DateTime.toEpochMillis(time)`.
    */
   readonly deliverAt?: number | Date | undefined
-  /** Delays delivery by this duration, on Shared and Key_Shared subscriptions. */
+  /** Delays delivery by this duration. */
   readonly deliverAfter?: Duration.Input | undefined
   /**
    * The message's sequence id, for deduplication by your own numbering. It must grow from message to message. Default:

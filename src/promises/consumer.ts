@@ -3,8 +3,12 @@
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import * as Stream from "effect/Stream"
 import type * as Core from "../Consumer.ts"
 import { byteStreamOf } from "../Consumer/delivery/decoder.ts"
+import { SkipsVoid } from "../Consumer/delivery/unsettledMessages.ts"
+import { stateOf } from "../Consumer/messages/deliveredEntry.ts"
+import { State } from "../Consumer/messages/messageState.ts"
 import type { Delivery, Envelope, Message } from "../Message.ts"
 import type { MessageId } from "../MessageId.ts"
 import * as O from "../options/rules.ts"
@@ -22,6 +26,7 @@ export type Acknowledgeable = Envelope | MessageId | Core.TopicMessageId
 export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
   /** @internal */
   declare protected readonly core: Core.Consumer<A>
+  readonly #seeks = new Set<Promise<void>>()
 
   /** The subscription name. */
   get subscription(): string {
@@ -84,10 +89,21 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
    * The messages, which you must acknowledge. The loop ends when the consumer is closed, and throws when it fails permanently.
    * After `break` or `throw`, the unacknowledged messages go to the next loop.
    */
-  readonly messages = (): AsyncIterable<Message<A>> => this.life.follow(this.core.messages)
+  readonly messages = (): AsyncIterable<Message<A>> => this.#follow(this.core.messages)
 
   /** Like {@link messages}, with the undecodable messages and, with `deliverIncomplete`, the incomplete ones. */
-  readonly deliveries = (): AsyncIterable<Delivery<A>> => this.life.follow(this.core.deliveries)
+  readonly deliveries = (): AsyncIterable<Delivery<A>> => this.#follow(this.core.deliveries)
+
+  /** A Stream emits arrays, whose rest a seek can't take back. */
+  #follow<B extends Envelope>(messages: Stream.Stream<B, unknown>): AsyncIterable<B> {
+    const isCurrent = (message: B) => stateOf(message) !== State.void
+    return this.life.follow(
+      Stream.provideService(messages, SkipsVoid, true),
+      false,
+      (message) =>
+        this.#seeks.size === 0 ? isCurrent(message) : Promise.allSettled(this.#seeks).then(() => isCurrent(message))
+    )
+  }
 
   /** The payload of a message, for a consumer with `assembly: "stream"`. It is complete only if the loop doesn't throw. */
   readonly bytesOf = (message: Message<Core.ByteStream>): AsyncIterable<Uint8Array> =>
@@ -140,7 +156,11 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
   readonly seek = (
     to: Core.Destination,
     options?: { readonly inclusive?: boolean | undefined }
-  ): Promise<void> => this.life.call(this.core.seek(to, options))
+  ): Promise<void> => {
+    const seek = this.life.call(this.core.seek(to, options))
+    this.#seeks.add(seek)
+    return seek.finally(() => this.#seeks.delete(seek))
+  }
 
   /** Gets the id of the last message of each partition from the broker. */
   readonly lastMessageIds = (): Promise<ReadonlyArray<Core.TopicMessageId>> => this.life.call(this.core.lastMessageIds)

@@ -24,6 +24,8 @@ type Work<A, R> = Effect.Effect<A, unknown, R>
 /** A `run` or a `for await` loop. Calling it stops the loop, and resolves when the application's code has left it. */
 type Stop = () => Promise<unknown>
 
+type IsCurrent<A> = (value: A) => boolean | Promise<boolean>
+
 const done: IteratorReturnResult<undefined> = { done: true, value: undefined }
 
 export class Lifetime<R = PulsarClient> {
@@ -165,13 +167,13 @@ export class Lifetime<R = PulsarClient> {
 
   /**
    * A Stream of messages. A close waits for the loop's body, which may still send and acknowledge, and then ends the loop. With
-   * `hasEnd` it makes the loop throw, so that a part doesn't look like the whole.
+   * `hasEnd` it makes the loop throw, so that a part doesn't look like the whole. `isCurrent` is asked just before the loop gets a value.
    */
-  follow<A>(stream: Stream.Stream<A, unknown>, hasEnd = false): AsyncIterable<A> {
-    return { [Symbol.asyncIterator]: () => this.#follow(this.#iteratorOf(stream), hasEnd) }
+  follow<A>(stream: Stream.Stream<A, unknown>, hasEnd = false, isCurrent?: IsCurrent<A>): AsyncIterable<A> {
+    return { [Symbol.asyncIterator]: () => this.#follow(this.#iteratorOf(stream), hasEnd, isCurrent) }
   }
 
-  #follow<A>(source: AsyncIterator<A>, hasEnd: boolean): AsyncIterator<A> {
+  #follow<A>(source: AsyncIterator<A>, hasEnd: boolean, isCurrent: IsCurrent<A> = () => true): AsyncIterator<A> {
     let isInBody = false
     let onBodyEnded: (() => void) | undefined
     const leaveBody = () => {
@@ -195,7 +197,11 @@ export class Lifetime<R = PulsarClient> {
         if (wasClosed) throw this.closedError("receive")
         leaveBody()
         try {
-          const result = this.#draining === undefined ? await source.next() : done
+          let result = this.#draining === undefined ? await source.next() : done
+          // Most answers need no waiting, and an `await` would cost each message a turn.
+          for (let answer; result.done !== true && (answer = isCurrent(result.value)) !== true && !(await answer);) {
+            result = await source.next()
+          }
           // A message that arrives together with the close stays unacknowledged, and is redelivered.
           isInBody = result.done !== true && this.#draining === undefined
           if (isInBody) return result

@@ -60,12 +60,14 @@ describe("warnings", () => {
     program(function*(log) {
       const Audit = Context.Service<Consumer.Consumer<string>>("Audit")
       yield* Layer.build(
-        Consumer.layer(Audit, { topic, subscription: "audit" }).pipe(Layer.provide(Warnings.silence("delay_ignored")))
+        Consumer.layer(Audit, { topic, subscription: "audit", type: "keyShared" }).pipe(
+          Layer.provide(Warnings.silence("batch_mixes_keys"))
+        )
       )
-      yield* Consumer.make({ topic, subscription: "mail" })
-      yield* (yield* Producer.make({ topic })).send("a", { deliverAfter: "1 hour" })
+      yield* Consumer.make({ topic, subscription: "mail", type: "keyShared" })
+      yield* (yield* Producer.make({ topic, batching: { mixKeys: true } })).sendAll(["a", "b"], (key) => ({ key }))
       yield* minutes(1)
-      assert.deepStrictEqual(log.codes(), ["delay_ignored"])
+      assert.deepStrictEqual(log.codes(), ["batch_mixes_keys"])
       assert.include(log.lines[0].text, "subscription mail")
     })
   )

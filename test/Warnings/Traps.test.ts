@@ -213,9 +213,16 @@ describe("traps of a consumer", () => {
     yield* stopInsideBatch("keyShared", !isWrong)
   }, () => ({ batchIndexAcks: true }))
 
-  trap("delay_ignored", "deliverAfter with the default type", function*(isWrong) {
-    yield* Consumer.make({ topic, subscription, type: isWrong ? undefined : "shared" })
-    yield* (yield* Producer.make({ topic })).sendAll(["a", "b"], { deliverAfter: "1 hour" })
+  trap("delay_ignored", "a broker that sends a delayed message early", function*(isWrong) {
+    const clock = yield* Clock.Clock
+    const behind = Object.assign(Object.create(clock), { currentTimeMillisUnsafe: () => 0 })
+    yield* Effect.provideService(
+      Consumer.make({ topic, subscription, type: "shared" }),
+      Clock.Clock,
+      isWrong ? behind : clock
+    )
+    yield* (yield* Producer.make({ topic })).sendAll(["a", "b"], { deliverAfter: "30 seconds" })
+    yield* minutes(1)
   })
 
   trap("own_messages_skipped", "sending before the first subscribe", function*(isWrong) {

@@ -2,7 +2,7 @@
  * Readers and table views on topics that are compacted, trimmed or expired.
  */
 import { assert, describe } from "@effect/vitest"
-import { Context, Effect, Layer, Stream } from "effect"
+import { Context, Deferred, Effect, Layer, Stream } from "effect"
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Reader, TableView, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import type { Admin } from "../pulsar/admin.ts"
@@ -58,6 +58,22 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
     }
 
     describe("a compacted topic whose ledgers are trimmed", () => {
+      test("run tries a failed compacted message again, in its place", () =>
+        Effect.gen(function*() {
+          const { compact, put, topic, trim } = yield* table(["old"])
+          yield* Effect.all([compact, trim, put(["new"])])
+          const options = { readCompacted: true, durable: false, initialPosition: "earliest", nackDelay: 0 } as const
+          const consumer = yield* Consumer.make({ topic, subscription: "s", ...options })
+          const calls: Array<string> = []
+          const done = yield* Deferred.make<void>()
+          yield* Effect.forkScoped(consumer.run(({ value }) => {
+            if (calls.push(value!) === 1) return Effect.fail("once")
+            return calls.length === 3 ? Deferred.succeed(done, undefined) : Effect.void
+          }, { ordering: "partition" }))
+          yield* Deferred.await(done)
+          assert.deepStrictEqual(calls, ["old", "old", "new"])
+        }))
+
       test("a nack warns of a compacted message, and not of a later one", () =>
         logged((log) =>
           Effect.gen(function*() {

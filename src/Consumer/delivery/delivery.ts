@@ -14,6 +14,7 @@ import { isRefusedAlone } from "../../ClaimCheck/refusals.ts"
 import { isUnfinishedStep } from "../../Codec/mismatch.ts"
 import { isTransferred } from "../../internal/bytes.ts"
 import { decodeErrorText } from "../../internal/errors/loggedError.ts"
+import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import type { RunFork } from "../../internal/runFork.ts"
 import { undoOnFailure } from "../../internal/undoOnFailure.ts"
 import type { Delivery, Envelope, Message } from "../../Message.ts"
@@ -35,6 +36,7 @@ import { PlainSource } from "./plainSource.ts"
 import type { PoisonMessages } from "./poisonMessages.ts"
 import { sizeOnceTaken } from "./prepareDelivery.ts"
 import type { Settings as DecodingSettings } from "./readAhead.ts"
+import type { Turn } from "./turn.ts"
 import type { Overflow, UnsettledMessages } from "./unsettledMessages.ts"
 
 /** An effect that takes from the receiver queue. It fails with `Done` at the end of the topic. */
@@ -67,6 +69,7 @@ interface Deps<out A> {
   readonly clock: Clock.Clock
   readonly context: Context.Context<never>
   readonly runFork: RunFork
+  readonly turn: Turn
 }
 
 /** The methods of `MessageDelivery` that acknowledging and nacking need. */
@@ -117,6 +120,16 @@ export class MessageDelivery<A> implements MessageHolder {
 
   // ---- taking from the receiver queue ------------------------------------------------------------------------------
 
+  /**
+   * Whether the application has worked for so long that the event loop must get a turn. Without one, the consumer would send no
+   * heartbeat, and learn of a lost connection only when its queue is empty.
+   */
+  get isTurnOver(): boolean {
+    const { clock, turn } = this.deps
+    turn.note(monotonicMillis(clock))
+    return turn.isOver
+  }
+
   /** Takes the next decoded message, without starting its ack timeout. */
   next(source: Source): Taking<Message<A>> {
     return this.take(1, (deliveries) => this.wholeOnly(deliveries)[0], { source })
@@ -161,6 +174,7 @@ export class MessageDelivery<A> implements MessageHolder {
       const look = (): Taking<B> => {
         if (this.overflows.length > 0) this.redeliverOverflows()
         taken = []
+        if (this.isTurnOver) return Effect.flatMap(Effect.yieldNow, look)
         if (source.peek() === undefined) {
           return source.ending ?? (isOver?.() === true ? Cause.done() : this.afterChange(source, look))
         }

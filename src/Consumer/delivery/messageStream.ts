@@ -3,12 +3,9 @@
  * messages, which go back to the receiver queue however the Stream ends.
  */
 import * as Arr from "effect/Array"
-import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
-import * as Scheduler from "effect/Scheduler"
 import * as Stream from "effect/Stream"
-import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import type { Delivery, Envelope } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
@@ -17,8 +14,7 @@ import type { Sessions } from "../sessions.ts"
 import type { MessageDelivery, Taking } from "./delivery.ts"
 import type { PoisonMessages } from "./poisonMessages.ts"
 import { untilBacklogIsEmitted } from "./streamEnd.ts"
-import { Turn } from "./turn.ts"
-import { UnsettledMessages } from "./unsettledMessages.ts"
+import { SkipsVoid, UnsettledMessages } from "./unsettledMessages.ts"
 
 interface Deps {
   readonly letters: LetterWriter | undefined
@@ -52,7 +48,7 @@ export const messageStreams =
         isOver = true
         queue.wakeTakers()
       })
-      const unsettled = new UnsettledMessages()
+      const unsettled = new UnsettledMessages(yield* SkipsVoid)
       let hasFailedUnsettled = false
       // The next Stream decodes the unsettled messages of a failed one again, and the step of a later message must not run beside them.
       // An operator's fiber may stop pulling before or after the Stream's end.
@@ -67,8 +63,6 @@ export const messageStreams =
       messageDelivery.streams.add(unsettled)
       if (sessions.canEnd) yield* Effect.forkScoped(Effect.andThen(untilBacklogIsEmitted(unsettled, deps), end))
       const options = { isApart, isOver: () => isOver, onPutBack }
-      const clock = yield* Clock.Clock
-      const turn = new Turn((yield* Scheduler.Scheduler).makeDispatcher())
       let emitted = 0
       let suspect: Envelope | undefined
       const emit = (delivered: Arr.NonEmptyArray<B>): Taking<Arr.NonEmptyArray<B>> => {
@@ -86,10 +80,7 @@ export const messageStreams =
         if (suspect !== undefined && poison.examine(suspect)) return Effect.delay(pull, lookAtSuspectMillis)
         suspect = undefined
         unsettled.shrink()
-        if (maxMessagesPerPull === 1) {
-          // Without a turn of the event loop, the consumer would learn of a lost connection only when its queue is empty.
-          turn.note(monotonicMillis(clock))
-          if (turn.isOver) return Effect.andThen(Effect.yieldNow, pull)
+        if (maxMessagesPerPull === 1 && !messageDelivery.isTurnOver) {
           // A message that is ready needs none of the effects with which `take` waits.
           const ready = messageDelivery.pollAny()
           const delivered = ready && keep([ready])

@@ -5,10 +5,14 @@
  * application that never settles must not fill the memory. Beyond the limits the oldest messages are only counted, and
  * the broker has to redeliver them.
  */
+import * as Context from "effect/Context"
 import type { Delivery, Envelope } from "../../Message.ts"
 import { allOf, type DeliveredEntry, type Session, stateOf } from "../messages/deliveredEntry.ts"
 import { type MessageHolder, MessageIndex } from "../messages/messageIndex.ts"
 import { isUnsettled, State } from "../messages/messageState.ts"
+
+/** Set by a reader of the Stream that itself leaves out the emitted messages from before a seek. */
+export const SkipsVoid = Context.Reference<boolean>("effect-pulsar/SkipsVoid", { defaultValue: () => false })
 
 const maxMessages = 10_000
 const maxBytes = 32 * 1024 * 1024
@@ -56,6 +60,11 @@ export class UnsettledMessages implements MessageHolder {
   private sweepAt = 0
   private readonly index = new MessageIndex()
   private indexedUntil = 0
+  private readonly skipsVoid: boolean
+
+  constructor(skipsVoid = false) {
+    this.skipsVoid = skipsVoid
+  }
 
   add(messages: ReadonlyArray<Delivery<unknown>>): void {
     this.pulls++
@@ -112,7 +121,7 @@ export class UnsettledMessages implements MessageHolder {
 
   /** Whether the application may yet begin a message from before a seek. It has begun the first one of the last pull. */
   get hasVoidWaiting(): boolean {
-    return this.messages.slice(this.lastFrom + 1).some((message) => stateOf(message) === State.void)
+    return !this.skipsVoid && this.messages.slice(this.lastFrom + 1).some((message) => stateOf(message) === State.void)
   }
 
   /** The unsettled messages, oldest first. */

@@ -257,8 +257,9 @@ export class DeliveredEntry {
    */
   private upToDateAt = -1
   private kept: Map<number, EntryMessage> | undefined
-  /** By batch index, or at 0 for an unbatched message. */
-  private keepers: Array<Keeper | undefined> | undefined
+  /** The keepers of a batch's messages. An entry of one message uses `keeper` instead. */
+  private keepers: Map<number, Keeper> | undefined
+  private keeper: Keeper | undefined
   /** The messages that the application has declined. Their state doesn't tell: a dead letter ends as acknowledged. */
   private declined: Set<number> | undefined
 
@@ -327,11 +328,13 @@ export class DeliveredEntry {
   }
 
   keeperOf(batchIndex: number): Keeper | undefined {
-    return this.keepers?.[Math.max(0, batchIndex)]
+    return this.keeper ?? this.keepers?.get(batchIndex)
   }
 
   setKeeper(batchIndex: number, keeper: Keeper | undefined): void {
-    ;(this.keepers ??= [])[Math.max(0, batchIndex)] = keeper
+    if (this.batchSize <= 1) this.keeper = keeper
+    else if (keeper === undefined) this.keepers?.delete(batchIndex)
+    else (this.keepers ??= new Map()).set(batchIndex, keeper)
   }
 
   /** Whether an ordered loop tries the message again after a failure, so that the broker must not be asked for it. */
@@ -490,7 +493,7 @@ export class DeliveredEntry {
     if (isFailed(next) && !isFailed(state) && state !== State.queued) {
       this.session.redelivery.attempts.count(this, batchIndex)
     }
-    if (this.keepers !== undefined && next !== State.held) this.keeperOf(batchIndex)?.onChanged()
+    if (next !== State.held) this.keeperOf(batchIndex)?.onChanged()
     if (next === State.queued || !isUnsettled(next)) this.kept?.delete(batchIndex)
     if (isUnsettled(state) !== isUnsettled(next)) this.countUnsettled(isUnsettled(next) ? 1 : -1)
     return next

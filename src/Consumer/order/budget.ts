@@ -1,22 +1,35 @@
-/** Limits the messages that have left a consumer's receiver queue, and wait in memory. Mutable, without an Effect runtime. */
+/**
+ * Limits the messages that wait in a consumer's memory outside its receiver queue: for their key, for another attempt, or for their
+ * delivery time. Mutable, without an Effect runtime.
+ */
 
 /** Each leaves a hole among the acknowledged entries, and a broker stores only 10,000 holes. It redelivers the messages after those. */
 export const maxWaitingMessages = 9000
 
 /** The estimated size of a waiting message's objects. */
-export const bytesOfObjects = 1024
+export const bytesOfObjects = 2048
 
 export class Budget {
   readonly maxBytes: number
   messages = 0
   bytes = 0
+  /** The part of the delayed messages. */
+  readonly delayed = { messages: 0, bytes: 0 }
 
   constructor(maxReceiveBytes: number) {
     this.maxBytes = maxReceiveBytes || Infinity
   }
 
   get isFull(): boolean {
-    return this.messages >= maxWaitingMessages || this.bytes >= this.maxBytes
+    return this.isReachedBy(this)
+  }
+
+  get isFullOfDelayed(): boolean {
+    return this.isReachedBy(this.delayed)
+  }
+
+  private isReachedBy({ bytes, messages }: Budget["delayed"]): boolean {
+    return messages >= maxWaitingMessages || bytes >= this.maxBytes
   }
 
   add(bytes: number, messages = 1): void {
@@ -24,7 +37,13 @@ export class Budget {
     this.bytes += bytes
   }
 
-  remove(bytes: number, messages = 1): void {
-    this.add(-bytes, -messages)
+  remove(bytes: number): void {
+    this.add(-bytes, -1)
+  }
+
+  addDelayed(bytes: number, messages: 1 | -1): void {
+    this.add(bytes, messages)
+    this.delayed.messages += messages
+    this.delayed.bytes += bytes
   }
 }

@@ -73,7 +73,7 @@ export class Holds implements Holding, MessageHolder, Owner {
     this.deps = deps
     this.budget = new Budget(settings.maxReceiveBytes)
     this.timers = new Timers(deps.clock, deps.runFork)
-    this.pauses = new Pauses(this.timers, (ticket, dueAt) => this.endPause(ticket, dueAt))
+    this.pauses = new Pauses(this.timers, (ticket) => this.endPause(ticket))
   }
 
   // ---- taking --------------------------------------------------------------------------------------------------
@@ -349,6 +349,7 @@ export class Holds implements Holding, MessageHolder, Owner {
     if (status === "over") return
     if (status === "taken") this.leaveWorker(ticket)
     ticket.status = "over"
+    if (ticket.failures > 0) this.pauses.cancel(ticket, ticket.dueAt)
     this.unkeep(ticket)
     this.deps.endDecoding(message, mayDecodeOn)
     message.received.setKeeper(message.batchIndex, undefined)
@@ -361,7 +362,8 @@ export class Holds implements Holding, MessageHolder, Owner {
     if (this.held.size > 0) this.held.delete(ticket)
     if (this.reported === ticket) this.reported = undefined
     this.lanes.remove(ticket)
-    this.size--
+    // Nothing looks at the lists while there is no ticket, so they would keep their messages in memory.
+    if (--this.size === 0) this.lanes.clearLists()
     this.wake()
   }
 
@@ -378,6 +380,7 @@ export class Holds implements Holding, MessageHolder, Owner {
       for (let one: Ticket | undefined = ticket; one !== undefined; one = one.next) this.dropChunks(one)
     }
     this.noteHeld(ticket)
+    this.pauses.cancel(ticket, ticket.dueAt)
     ticket.dueAt = this.pauses.add(ticket, millis)
     // A full budget is reported by the loop that finds nothing to take.
     this.wake()
@@ -388,8 +391,8 @@ export class Holds implements Holding, MessageHolder, Owner {
     if (status !== "taken" && received.session.canReadAgain) received.streamed?.readAgain()
   }
 
-  private endPause(ticket: Ticket, dueAt: number): void {
-    if (ticket.status !== "paused" || ticket.dueAt !== dueAt) return
+  private endPause(ticket: Ticket): void {
+    if (ticket.status !== "paused") return
     const { message } = ticket
     const session = message.received.session as ConsumerSession
     const goOn = (renewed: Message<unknown> | undefined) => {

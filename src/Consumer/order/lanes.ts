@@ -89,6 +89,11 @@ export class Lanes<P extends Place> {
     to.push(first)
   }
 
+  clearLists(): void {
+    if (this.ready.length > 0) this.ready.clear()
+    if (this.returned.length > 0) this.returned.clear()
+  }
+
   /** The first place of a list that may start. It stays in the list until it has started. */
   firstOf(list: Fifo<P>, group?: object): P | undefined {
     for (let place; (place = list.peek()) !== undefined; list.shift()) {

@@ -5,24 +5,26 @@ import type { Timers } from "../timers.ts"
 const roundingMillis = 100
 
 export class Pauses<A> {
-  private readonly byDueTime = new Map<number, Array<A>>()
+  private readonly byDueTime = new Map<number, Set<A>>()
   private readonly timers: Timers
-  private readonly onDue: (item: A, dueAt: number) => void
+  private readonly onDue: (item: A) => void
 
   constructor(timers: Timers, onDue: Pauses<A>["onDue"]) {
     this.timers = timers
     this.onDue = onDue
   }
 
-  /** Returns the due time. A pause can't be cancelled, so `onDue` must check that it is still the item's. */
+  /** Returns the due time, by which the pause can be cancelled. */
   add(item: A, millis: number): number {
     const step = Math.max(1, Math.min(roundingMillis, Math.floor(millis / 10)))
     const dueAt = millis === 0 ? 0 : Math.ceil((this.timers.now + millis) / step) * step
-    const others = this.byDueTime.get(dueAt)
-    if (others === undefined) this.byDueTime.set(dueAt, [item])
-    else others.push(item)
+    this.byDueTime.set(dueAt, (this.byDueTime.get(dueAt) ?? new Set<A>()).add(item))
     this.timers.setAt(this.endDue, dueAt)
     return dueAt
+  }
+
+  cancel(item: A, dueAt: number): void {
+    this.byDueTime.get(dueAt)?.delete(item)
   }
 
   private readonly endDue = (now: number): void => {
@@ -30,7 +32,7 @@ export class Pauses<A> {
     for (const dueAt of times.filter((time) => time <= now)) {
       const items = this.byDueTime.get(dueAt)!
       this.byDueTime.delete(dueAt)
-      for (const item of items) this.onDue(item, dueAt)
+      for (const item of items) this.onDue(item)
     }
     this.timers.setAt(this.endDue, times.find((time) => time > now))
   }

@@ -326,6 +326,7 @@ class WiredSession implements ConsumerSession {
   /** Stops all timers and requests at once. The returned effect closes the consumer on the broker. */
   private stop(spentMillis?: number): Effect.Effect<void> {
     this.timers.stop()
+    this.flow.stop()
     this.delivered.clear()
     this.schemas.stopWaiting()
     this.ackSender.stop()

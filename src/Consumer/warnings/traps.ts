@@ -6,7 +6,6 @@ import * as BrokerVersion from "../../Client/brokerVersion.ts"
 import type { Envelope } from "../../Message.ts"
 import { comparePositions, type EntryId } from "../../MessageId.ts"
 import type { BatchView } from "../../Protocol/batchView.ts"
-import * as Uint64 from "../../Protocol/uint64.ts"
 import type { Once, Traps } from "../../Warnings/once.ts"
 import type { DeliveredEntry } from "../messages/deliveredEntry.ts"
 import type { CheckedOptions } from "../optionRules.ts"
@@ -57,20 +56,15 @@ export class ReceiveTraps {
   }
 
   /** Called for an entry that goes to the application before its delivery time. */
-  onEarly({ metadata: [metadata], session, topic }: DeliveredEntry, isSingleActive: boolean): void {
-    const { isReader, once } = this.deps
-    // A message without a delay is early only if the producer's clock is ahead.
-    if (isReader || Uint64.toNumber(metadata.deliverAtTime) <= Uint64.toNumber(metadata.publishTime)) return
+  onEarly({ session, topic }: DeliveredEntry): void {
+    const { deps: { once }, options: { subscription } } = this
     if (!session.settings.isPersistent) return this.onNotStored(topic, "a delivery time")
     if (once.isDone("delay_ignored")) return
-    const { subscription, type } = this.options
     once.warn(
       "delay_ignored",
       topic,
-      `subscription ${subscription} gets a delayed message before its time, ` +
-        (isSingleActive
-          ? `because the type "${type}" ignores deliverAt and deliverAfter; set type: "shared" or "keyShared"`
-          : "because the broker doesn't delay it or the clocks differ; check delayedDeliveryEnabled and the clocks")
+      `subscription ${subscription} gets a delayed message before its time, because the broker doesn't delay it or the clocks ` +
+        "differ; check delayedDeliveryEnabled and the clocks"
     )
   }
 
@@ -181,7 +175,7 @@ export class ReceiveTraps {
     this.deps.once.warn(
       "emitted_before_seek",
       this.deps.selection.name,
-      `subscription ${this.options.subscription} has moved, but a Stream or for await loop still has messages from before the seek, ` +
+      `subscription ${this.options.subscription} has moved, but a Stream still has messages from before the seek, ` +
         "and goes on with them; set maxMessagesPerPull: 1, or use run"
     )
   }

@@ -134,6 +134,7 @@ const receive = Effect.fnUntraced(function*(input: Input) {
     subscription: input.subscription,
     type: types[input.type],
     initialPosition: input.position,
+    delays: "ignore" as const,
     batchIndexAck: true
   }
   const upToCount = <A, E, R>(all: Stream.Stream<A, E, R>) => count === undefined ? all : Stream.take(all, count)

@@ -1,13 +1,16 @@
 /** What an ordered loop keeps of the messages that fail or wait, and where it gets what it hasn't kept. */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Stream } from "effect"
+import { Effect, Schema, Stream } from "effect"
+import * as ClaimCheck from "../../../src/ClaimCheck.ts"
 import * as Codec from "../../../src/Codec.ts"
 import * as Consumer from "../../../src/Consumer.ts"
 import { maxWaitingMessages } from "../../../src/Consumer/order/budget.ts"
+import * as Producer from "../../../src/Producer.ts"
 import * as PulsarClient from "../../../src/PulsarClient.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import * as Topic from "../../../src/Topic.ts"
 import { anewOf, assertAllAcked, redeliveriesOf, settle } from "../../support/consuming.ts"
+import { DistantStore } from "../../support/distantStore.ts"
 import { logs } from "../../support/logs.ts"
 import { clientOf, topicName } from "../../support/memoryClient.ts"
 import { after, heldOf, keyed, script } from "./support.ts"
@@ -70,6 +73,65 @@ describe("the budget", () => {
       }))
       yield* after(2000, 2)
       same(sizes, [2, 2])
+    }))
+})
+
+describe("a claim", () => {
+  it.effect("keeps its place through the store's outage, and those that wait for it aren't fetched", () =>
+    Effect.gen(function*() {
+      const { broker, consumeAs } = yield* keyed()
+      const distant = new DistantStore()
+      let isDown = true
+      distant.before = (value) => value === "a1" && isDown ? Effect.die(new Error("down")) : Effect.sleep(40)
+      const send = (...names: ReadonlyArray<string>) =>
+        names.forEach((name) => broker.publishRaw(topicName, { partitionKey: name[0] }, distant.claim(name)))
+      const consumer = yield* consumeAs(ClaimCheck.wrap(Codec.string, { store: distant.store }))
+      const { calls, handler } = script()
+      send("a1")
+      yield* Effect.all([Effect.forkScoped(consumer.run(handler)), after(200, 2)])
+      send("b1", "b2", "a2", "b3", "a3", "b4")
+      yield* after(2000, 20)
+      same([calls, [...new Set(distant.gets)].sort()], [["b1", "b2", "b3", "b4"], ["a1", "b1", "b2", "b3", "b4"]])
+      isDown = false
+      yield* after(4000, 20)
+      same(calls.slice(4), ["a1", "a2", "a3"])
+    }))
+
+  it.effect("is fetched beside those of other keys whose turn has come", () =>
+    Effect.gen(function*() {
+      const { broker, consumeAs } = yield* keyed()
+      const distant = new DistantStore()
+      for (let at = 0; at < 80; at++) {
+        broker.publishRaw(topicName, { partitionKey: `${at % 8}` }, distant.claim(`${at}`))
+      }
+      const consumer = yield* consumeAs(ClaimCheck.wrap(Codec.string, { store: distant.store }))
+      const done: Array<string> = []
+      yield* Effect.forkScoped(
+        consumer.run(({ value }) => Effect.delay(Effect.sync(() => done.push(value)), 40), { concurrency: 16 })
+      )
+      // One at a time, the fetches alone would take 3.2 seconds.
+      yield* after(1600, 40)
+      assert.lengthOf(done, 80)
+    }))
+})
+
+describe("a writer's schema", () => {
+  it.effect("that the broker has withheld is asked for again before a later attempt", () =>
+    Effect.gen(function*() {
+      const { broker, consumeAs } = yield* keyed()
+      const codec = Codec.avro(Schema.Struct({ name: Schema.String }))
+      const producer = yield* Producer.make({ topic: Topic.make(topicName, { codec }), batching: false }).pipe(
+        Effect.provideService(PulsarClient.PulsarClient, yield* clientOf([broker]))
+      )
+      yield* producer.sendAll([{ name: "a1" }, { name: "a2" }], { key: "a" })
+      const allow = broker.on("GET_SCHEMA", "always", TestBroker.replyError("AuthorizationError"))
+      const names: Array<string> = []
+      yield* Effect.forkScoped((yield* consumeAs(codec)).run(({ value }) => Effect.succeed(names.push(value.name))))
+      yield* after(10_000, 5)
+      same(names, [])
+      allow()
+      yield* after(120_000, 12)
+      same([names, anewOf(broker)], [["a1", "a2"], []])
     }))
 })
 

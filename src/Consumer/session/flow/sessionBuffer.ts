@@ -8,31 +8,24 @@
 import type { Connection } from "../../../Client/connection/connection.ts"
 import { compareEntries } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../../Protocol/uint64.ts"
 import { slotsFor } from "../../keyShared.ts"
 import type { Session } from "../../messages/deliveredEntry.ts"
 import { type Queued, type Undecoded, unpack } from "../../messages/messageQueue.ts"
 import type { QueuedBatch } from "../../messages/queuedBatch.ts"
-import type { Flow } from "../interfaces.ts"
+import type { Flow, Lifetime } from "../interfaces.ts"
 import { SessionComponent } from "../sessionComponent.ts"
+import { DelayedMessages } from "./delayedMessages.ts"
 import { DeliveryClock } from "./deliveryClock.ts"
 import { FlowControl } from "./flowControl.ts"
 import { HeldKeys } from "./heldKeys.ts"
 import type { WriterSchemas } from "./writerSchemas.ts"
 
 interface Deps {
-  readonly session: Session
+  readonly session: Session & Pick<Lifetime, "fail">
   readonly schemas: WriterSchemas
   /** Called when the broker has used the last permit, and gets no new one. */
   readonly onExhausted: () => void
 }
-
-/**
- * The longest time for which the client holds back a delayed message that arrives before its `deliverAt`. A broker sends
- * it up to one timer tick early, by default a second. If it is earlier than this limit, the broker doesn't delay messages
- * or clocks differ, and it is delivered at once.
- */
-const maxEarlyMillis = 5000
 
 export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   readonly time = new DeliveryClock(() => this.deps.timers.now)
@@ -53,8 +46,11 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   private gathered: Array<Queued> = []
   /** The messages that have no payload yet, with the bytes that they will hold. */
   private readonly parked = new Map<Queued, { readonly heldBytes: number; readonly restore: () => void }>()
-  /** Delayed messages that arrived before their delivery time. Only Shared and Key_Shared delay messages. */
-  private early: Array<{ readonly message: Queued; readonly due: number }> = []
+  private readonly delayed = new DelayedMessages(this.deps, {
+    permits: this.permits,
+    fail: (error) => this.deps.session.fail(error),
+    onReleased: () => this.onReadEnd()
+  })
   private readonly heldKeys = new HeldKeys(this.permits, slotsFor(this.settings.subscribe.keySharedMeta))
   /** The messages set aside during a seek. They are delivered if the seek fails, and dropped if it succeeds. */
   private aside: Array<Queued> | undefined
@@ -113,7 +109,9 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
       this.deps.consumer.traps.onRedelivered(queued.received.topic, queued.received.redeliveryCount)
     }
     this.permits.hold(queued.heldBytes)
-    if (!this.holdIfEarly(queued) && !this.heldKeys.add(queued)) this.gather(queued)
+    const delay = this.delayed.delayOf(queued.received)
+    if (delay > 0) { for (const message of unpack([queued])) this.holdBack(message, delay) }
+    else if (!this.heldKeys.add(queued)) this.gather(queued)
   }
 
   private gather(queued: Queued): void {
@@ -121,28 +119,16 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     if (this.parked.size > 0) this.parked.get(queued)?.restore()
   }
 
-  private holdIfEarly(message: Queued): boolean {
-    const { consumer: { clock }, timers } = this.deps
-    const at = Uint64.toNumber(message.received.metadata[0].deliverAtTime)
-    const left = at === 0 ? 0 : at - clock.currentTimeMillisUnsafe()
-    if (left <= 0) return false
-    const { singleActive } = this.settings
-    if (singleActive || left > maxEarlyMillis) {
-      this.deps.consumer.traps.onEarly(message.received, singleActive)
-      return false
-    }
-    const due = timers.now + left
-    this.early.push({ message, due })
-    timers.setAt(this.releaseDue, due)
-    return true
-  }
-
-  private readonly releaseDue = (now: number): void => {
-    const early = this.early.sort((a, b) => a.due - b.due)
-    for (const { due, message } of early) if (due <= now) this.gather(message)
-    this.early = early.filter(({ due }) => due > now)
-    this.deps.timers.setAt(this.releaseDue, this.early[0]?.due)
-    this.onReadEnd()
+  /** A parked message's bytes count only when it is due, or they would stop the permits until then. */
+  private holdBack(message: Undecoded, millis: number): void {
+    const parked = this.parked.get(message)
+    this.parked.delete(message)
+    this.permits.countParked(-(parked?.heldBytes ?? 0))
+    this.delayed.hold(message, millis, parked !== undefined, (due) => {
+      if (parked !== undefined) this.parked.set(due, parked)
+      this.permits.countParked(parked?.heldBytes ?? 0)
+      this.gather(due)
+    })
   }
 
   onReadEnd(): void {
@@ -197,7 +183,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     const { consumer: { holds }, position, session } = this.deps
     // A non-durable subscription doesn't redeliver what the consumer has taken, so its holds go on.
     holds.putBackAll(session, (received) => position.willBeRedelivered(received) || session.hasLost(received))
-    const held = this.early.splice(0).map(({ message }) => message).concat(this.heldKeys.takeAll())
+    const held = [...this.delayed.takeAll(), ...this.heldKeys.takeAll()]
     const all = unpack([
       ...(keepsQueue ? [] : this.deps.consumer.queue.clear(this.deps.session)),
       ...(this.aside ?? []),
@@ -218,6 +204,11 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     }
     this.permits.giveBack(permits, bytes)
     return all
+  }
+
+  /** Frees the session's share of the consumer's budget. */
+  stop(): void {
+    this.delayed.takeAll()
   }
 
   // ---- subscribing ---------------------------------------------------------------------------------------------
@@ -303,10 +294,9 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     const all = [
       ...this.aside ?? [],
       ...this.gathered,
-      ...this.early.map(({ message }) => message),
       ...this.heldKeys.messages
     ]
-    return all.reduce((sum, queued) => sum + (queued._tag === "Batch" ? queued.length : 1), 0)
+    return all.reduce((sum, queued) => sum + (queued._tag === "Batch" ? queued.length : 1), this.delayed.count)
   }
 
   /** Puts the messages that were held back into the receiver queue again, for example because a seek has failed. */

@@ -82,7 +82,11 @@ export class Seal extends EndWatch<Deps> {
         "segment_holds_back",
         baseTopic,
         `${baseTopic}: the sealed segment ${segment} has had a backlog of subscription ${subscribe.subscription} for ` +
-          `${secondsToWarn} s, and later messages of its keys wait for that; acknowledge its last messages without waiting for more`
+          `${secondsToWarn} s, and later messages of its keys wait for that; ${
+            this.deps.consumer.holds.heldKeys().length > 0
+              ? "a failed message may hold it, so look at heldKeys"
+              : "acknowledge its last messages without waiting for more"
+          }`
       )
     }
   }

@@ -1,0 +1,117 @@
+/**
+ * Holds back the messages that arrive before their delivery time. A broker delays messages only on Shared and Key_Shared, and even
+ * there it sends them up to one timer tick early, by default a second.
+ */
+import * as Uint64 from "../../../Protocol/uint64.ts"
+import * as PulsarError from "../../../PulsarError.ts"
+import type { DeliveredEntry } from "../../messages/deliveredEntry.ts"
+import type { Undecoded } from "../../messages/messageQueue.ts"
+import { bytesOfObjects } from "../../order/budget.ts"
+import { SessionComponent } from "../sessionComponent.ts"
+import type { FlowControl } from "./flowControl.ts"
+
+/** If a broker that should delay a message sends it earlier than this, its delays are off or the clocks differ. */
+const maxEarlyMillis = 5000
+/** Node's timers can't wait for a month. */
+const longestSleepMillis = 86_400_000
+
+interface Deps {
+  readonly permits: FlowControl
+  readonly fail: (error: PulsarError.PulsarError) => void
+  /** Called after messages have become due. */
+  readonly onReleased: () => void
+}
+
+interface Held {
+  readonly message: Undecoded
+  readonly dueAt: number
+  /** What it counts against the budget. Undefined for a message that waits only a moment, and keeps its permit. */
+  readonly bytes: number | undefined
+  readonly release: (message: Undecoded) => void
+}
+
+export class DelayedMessages extends SessionComponent<Deps> {
+  /** Sorted by due time, and then by arrival. */
+  private held: Array<Held> = []
+
+  get count(): number {
+    return this.held.length
+  }
+
+  /** The milliseconds for which an entry's messages must be held back, or 0. */
+  delayOf(received: DeliveredEntry): number {
+    const { deliverAtTime, publishTime } = received.metadata[0]
+    const at = Uint64.toNumber(deliverAtTime)
+    if (at === 0 || this.settings.ignoresDelays) return 0
+    const { consumer: { clock, traps } } = this.deps
+    const { isPersistent, singleActive } = this.settings
+    const left = at - clock.currentTimeMillisUnsafe()
+    if (left <= 0) return 0
+    if (!singleActive && left <= maxEarlyMillis) return left
+    // A message without a delay is early only if the producer's clock is ahead.
+    if (at <= Uint64.toNumber(publishTime)) return 0
+    if (singleActive && isPersistent) return left
+    traps.onEarly(received)
+    return 0
+  }
+
+  /** Calls `release` when the message is due. */
+  hold(message: Undecoded, millis: number, isParked: boolean, release: Held["release"]): void {
+    const { held, deps: { consumer: { holds: { budget } }, timers } } = this
+    let bytes: number | undefined
+    if (this.settings.singleActive) {
+      if (budget.isFullOfDelayed) return this.deps.fail(this.refusal)
+      message = this.outOfQueue(message, isParked)
+      budget.addDelayed(bytes = message.keptBytes + bytesOfObjects, 1)
+    }
+    const dueAt = timers.now + millis
+    held.splice(held.findLastIndex((other) => other.dueAt <= dueAt) + 1, 0, { message, dueAt, bytes, release })
+    this.wakeAt(dueAt)
+  }
+
+  /** Frees a message's share of the receiver queue, so that later ones arrive while it waits. */
+  private outOfQueue(message: Undecoded, isParked: boolean): Undecoded {
+    const { batchIndex, heldBytes, permits, received } = message
+    const { consumer: { memory }, position: { cursor } } = this.deps
+    received.ackGuard?.spare(received, batchIndex)
+    // A non-durable subscription must go back for it after a reconnect, although later messages were delivered.
+    cursor.want(received.entries)
+    if (received.session.canReadAgain) received.streamed?.readAgain()
+    if (received.chunk !== undefined) memory.free(received)
+    message.permits = message.heldBytes = 0
+    this.deps.permits.giveBack(permits, heldBytes)
+    return isParked || message._tag === "Incomplete" ? message : message.compacted()
+  }
+
+  private get refusal(): PulsarError.PulsarError {
+    const { bytes, messages } = this.deps.consumer.holds.budget.delayed
+    return PulsarError.notAllowed(
+      "receive",
+      `${messages} delayed messages with ${bytes} bytes wait in this consumer's memory, which holds no more. Brokers delay ` +
+        `messages only on Shared and Key_Shared, so set type: "shared" or "keyShared". To get them at once, set delays: "ignore"`,
+      this.settings.topic
+    )
+  }
+
+  private wakeAt(dueAt: number | undefined): void {
+    const { timers } = this.deps
+    if (dueAt !== undefined) timers.setAt(this.releaseDue, Math.min(dueAt, timers.now + longestSleepMillis))
+  }
+
+  private readonly releaseDue = (now: number): void => {
+    const notDue = this.held.findIndex(({ dueAt }) => dueAt > now)
+    for (const { message, release } of this.take(notDue < 0 ? this.held.length : notDue)) release(message)
+    this.wakeAt(this.held[0]?.dueAt)
+    this.deps.onReleased()
+  }
+
+  private take(count: number): ReadonlyArray<Held> {
+    const taken = this.held.splice(0, count)
+    for (const { bytes } of taken) if (bytes !== undefined) this.deps.consumer.holds.budget.addDelayed(-bytes, -1)
+    return taken
+  }
+
+  takeAll(): ReadonlyArray<Undecoded> {
+    return this.take(this.held.length).map(({ message }) => message)
+  }
+}
