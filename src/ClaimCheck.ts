@@ -14,6 +14,7 @@ import { NodeInspectSymbol } from "effect/Inspectable"
 import * as Option from "effect/Option"
 import * as Stream from "effect/Stream"
 import { randomUUID } from "node:crypto"
+import { isBareAvro } from "./ClaimCheck/avroLookalikes.ts"
 import * as Content from "./ClaimCheck/content.ts"
 import {
   type ClaimCheckError,
@@ -30,12 +31,13 @@ import { fetchAhead, fetchObject, mismatch } from "./ClaimCheck/fetching.ts"
 import * as Framing from "./ClaimCheck/framing.ts"
 import * as StoreCalls from "./ClaimCheck/storeCalls.ts"
 import { ClaimCheckStore, type Store } from "./ClaimCheckStore.ts"
-import type { ByteSource, Codec, DecodeContext, Unsent } from "./Codec.ts"
+import { bytes as bytesCodec, type ByteSource, type Codec, type DecodeContext, type Unsent } from "./Codec.ts"
 import { checkCodec } from "./Codec/arguments.ts"
 import { type FindClaim, withClaimFinder } from "./Codec/claimFinder.ts"
 import { guardedEncodeStream, needsNoCopy, ownIfSmall, valueFor } from "./Codec/memory/callerBytes.ts"
 import { hold } from "./Codec/memory/heldBytes.ts"
 import { wrapWithRules } from "./Codec/registry/topicRules.ts"
+import { asUnframed, decodeRaw } from "./Codec/unfetchedClaim.ts"
 import { asPlain } from "./internal/bytes.ts"
 import { immediateExit } from "./internal/effectInternals.ts"
 import { runDetached } from "./internal/runDetached.ts"
@@ -367,11 +369,15 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
     const framed = Framing.parse(bytes)
     const decode = (value: Uint8Array) => {
       unframedOf(context)?.push(value)
-      return this.delegate.decode(value, context)
+      return this.delegate.decode(asUnframed(value), context)
     }
-    if (framed._tag === "Inline") return decode(framed.bytes)
+    const unlessBare = (error: DecodeError) => {
+      const writer = context?.schema ?? (context?.schemaVersion === undefined ? this.schemaInfo : undefined)
+      return isBareAvro(bytes, framed, writer) ? codecEffect(decode(bytes)) : Exit.fail(error)
+    }
+    if (framed._tag === "Inline") return Effect.catchEager(codecEffect(decode(framed.bytes)), unlessBare)
     const undecodable = (cause: ClaimCheckError) => new DecodeError({ message: cause.message, cause })
-    if (framed._tag === "Foreign") return Exit.fail(undecodable(framingError(framed)))
+    if (framed._tag === "Foreign") return unlessBare(undecodable(framingError(framed)))
     return findStore(this.options, framed.key, "the value is the object").pipe(
       Effect.flatMap((store) => fetchObject(store, framed.key, this.timeout)),
       Effect.mapError(undecodable),
@@ -464,6 +470,14 @@ export const wrap = <A, I = A>(codec: Codec<A, I>, options: Options = {}): Claim
   wrapWithRules(checkCodec("ClaimCheck.wrap", "the codec", codec), (delegate) => new Wrapped(delegate, options))
 
 /**
+ * A codec that passes each payload through with its frame, and fetches nothing. Use it to consume for {@link getStream}, or to forward
+ * messages. `Codec.bytes` refuses a claim, because its key is not the value.
+ *
+ * @category constructors
+ */
+export const frames: Codec<Uint8Array> = { ...bytesCodec, decode: decodeRaw }
+
+/**
  * The options of {@link putStream} and {@link getStream}.
  *
  * @category models
@@ -475,7 +489,7 @@ export interface StreamOptions {
 
 /**
  * Writes a stream to the store, and returns the payload of the message that refers to the object. Send that payload
- * unchanged, with `Codec.bytes` or with `Codec.encoded` of the topic's codec. A producer with a claim check does both
+ * unchanged, with {@link frames} or with `Codec.encoded` of the topic's codec. A producer with a claim check does both
  * steps in `sendStream`.
  *
  * If the store supports streaming, the stream is not buffered in memory.
@@ -498,7 +512,7 @@ export const putStream = <E, R>(
 
 /**
  * Reads a message's encoded value as a stream, whether the value is in the store, inline in the message, or was sent
- * without a claim check. The payload may itself be a stream, as from a consumer with `assembly: "stream"`. If the object
+ * without a claim check. Consume with the codec {@link frames}. The payload may itself be a stream, as from a consumer with `assembly: "stream"`. If the object
  * doesn't match its key, the stream fails at its end, so don't trust the bytes before the stream has ended.
  *
  * @category streaming

@@ -18,6 +18,7 @@ import type { StandardSchemaV1 } from "effect/StandardSchema"
 import { checkCodec, isCodec, isEffectSchema, isStandardSchema, refuse } from "./Codec/arguments.ts"
 import { type Auto, autoDecoder } from "./Codec/auto.ts"
 import { type AvroDefinition, type AvroOptions, makeAvro } from "./Codec/avro/codec.ts"
+import { decodeRaw, isClaim, unlessClaim } from "./Codec/unfetchedClaim.ts"
 import { claimFinderOf, withClaimFinder } from "./Codec/claimFinder.ts"
 import { type JsonOptions, makeJson } from "./Codec/json/codec.ts"
 import { isPairKey, type KeyValue, type KeyValueOptions, makeKeyValue, saysSeparated } from "./Codec/keyValue.ts"
@@ -117,7 +118,8 @@ export const make = <A>(options: MakeOptions<A>): Codec<A> => {
 }
 
 /**
- * Passes bytes through unchanged. It registers no schema, so it works on every topic.
+ * Passes bytes through unchanged. It registers no schema, so it works on every topic. A message that holds only the key of a claim
+ * check is undecodable.
  *
  * @category constructors
  */
@@ -128,7 +130,7 @@ export const bytes: Codec<Uint8Array> = make({
       ? Effect.succeed(value)
       : Effect.fail(new EncodeError({ message: `expected a Uint8Array, got ${typeof value}` }))
   ),
-  decode: (bytes) => bytes === null ? Effect.fail(tombstone) : Effect.succeed(bytes),
+  decode: (bytes) => bytes === null ? Effect.fail(tombstone) : unlessClaim(bytes),
   canDecode: () => true
 })
 
@@ -719,12 +721,13 @@ export interface Encoded {
 
 const encodedAsTopic: Codec<Uint8Array> = {
   ...bytes,
+  decode: decodeRaw,
   autoProduce: {
     from: "topic",
     // With the separated key/value encoding, the payload holds only the value. Pass a null key, so that it is decoded that
     // way.
     check: (value, schema) =>
-      value instanceof Uint8Array
+      value instanceof Uint8Array && !isClaim(value)
         ? Effect.flatMapEager(auto.decode(value, { schema, key: saysSeparated(schema) ? null : undefined }), (read) => {
           try {
             return Effect.succeed(lenientCheckOf(schema)(read.value))
@@ -816,5 +819,5 @@ export const withoutSchema = <A, I = A>(codec: Codec<A, I>): Codec<A, I> => ({
  */
 export const encoded = <A, I = A>(codec: Codec<A, I>): Codec<Uint8Array | null> => {
   const { canDecode, contentType, schemaInfo } = checkCodec("Codec.encoded", "the codec", codec)
-  return { ...nullable(bytes), contentType, schemaInfo, canDecode }
+  return { ...nullable({ ...bytes, decode: decodeRaw }), contentType, schemaInfo, canDecode }
 }

@@ -102,7 +102,7 @@ const byHand = async () => {
     return value
   }
   const client = new Promises.Client({ serviceUrl })
-  const consumer = await client.subscribe({ topic: Topic.make(job.topic, { codec: Codec.bytes }), subscription })
+  const consumer = await client.subscribe({ topic: Topic.make(job.topic, { codec: ClaimCheck.frames }), subscription })
   const fetching: Array<{ message: Message.Message<Uint8Array>; value: Promise<Uint8Array>; length: number }> = []
   const handleOldest = async () => {
     const { message, value } = fetching.shift()!

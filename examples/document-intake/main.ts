@@ -41,7 +41,7 @@ import { createHash } from "node:crypto"
 /** The sender's end: whatever is large is stored. */
 const outgoing = Topic.make("documents", { codec: ClaimCheck.wrap(Codec.bytes) })
 /** The worker's end: the messages as they are, since it streams what they claim. */
-const incoming = Topic.make("documents", { codec: Codec.bytes })
+const incoming = Topic.make("documents", { codec: ClaimCheck.frames })
 
 class Intake extends Context.Service<Intake, Producer.Producer<Uint8Array>>()("intake/Intake") {
   static readonly layer = Producer.layer(this, { topic: outgoing })

@@ -7,6 +7,7 @@
  */
 import * as Effect from "effect/Effect"
 import { createHash } from "node:crypto"
+import { keyPattern } from "../Codec/unfetchedClaim.ts"
 
 export interface Content {
   /** The SHA-256 digest of the object, in lower-case hex. */
@@ -14,14 +15,12 @@ export interface Content {
   readonly length: number
 }
 
-const pattern = /^sha256-([0-9a-f]{64})-(0|[1-9]\d{0,14})(?:-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})?$/
-
 export const keyOf = ({ length, sha256 }: Content, uuid?: string): string =>
   `sha256-${sha256}-${length}${uuid === undefined ? "" : `-${uuid}`}`
 
 /** Extracts the digest and the length from a key. Returns undefined for a key in another format. */
 export const parse = (key: string): Content | undefined => {
-  const match = pattern.exec(key)
+  const match = keyPattern.exec(key)
   return match === null ? undefined : { sha256: match[1], length: Number(match[2]) }
 }
 

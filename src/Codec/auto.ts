@@ -15,6 +15,7 @@ import { spendOnMessage } from "./protobuf/measure.ts"
 import { rootShapeOf } from "./protobuf/nativeSchema.ts"
 import { readMessage } from "./protobuf/wire.ts"
 import { type DecodeContext, perSchema, type SchemaInfo, type SchemaType } from "./schemaInfo.ts"
+import { unlessClaim } from "./unfetchedClaim.ts"
 
 /**
  * A message's value, with the type and the schema that its writer used.
@@ -91,7 +92,8 @@ export const autoDecoder = (
       return pairDecoder(decodeValue, decodeValue, saysSeparated(schema))(bytes, context)
     }
     if (bytes === null) return Effect.fail(tombstone)
-    if (schema === undefined) return Effect.succeed(bytes)
+    const plain = unlessClaim(bytes)
+    if (schema === undefined || plain._tag === "Failure") return plain
     try {
       return byType.get(schema.type)?.(bytes) ?? readerOf(schema)(bytes, new Budget(bytes, maxSize))
     } catch (thrown) {

@@ -7,6 +7,7 @@
 import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
+import { identity } from "effect/Function"
 import * as Scheduler from "effect/Scheduler"
 import * as Scope from "effect/Scope"
 import * as ChunkAssembler from "../Chunking/chunkAssembler.ts"
@@ -136,7 +137,7 @@ export const open = Effect.fnUntraced(function*<A>(
     queue,
     sessions: () => sessions.all,
     letters,
-    decoder: streaming ? asByteStream : decoderOf(selection.codecs, context, settings),
+    decoder: (streaming ? asByteStream : identity)(decoderOf(selection.codecs, context, settings)),
     clock,
     context,
     runFork,

@@ -91,7 +91,7 @@ export interface StreamOptions extends
    * Zstandard and zlib are decompressed as you read.
    * A message with LZ4 or Snappy, or one that stays encrypted, is always assembled, within the limits of `chunks`.
    *
-   * The topic's codec must be `Codec.bytes`, and the subscription durable. `ackCumulative` and `deliverIncomplete` are
+   * The topic's codec must be `Codec.bytes` or `ClaimCheck.frames`, and the subscription durable. `ackCumulative` and `deliverIncomplete` are
    * unavailable.
    *
    * A handler waits for a slow producer, and for a broken upload until it expires. With an ordering, later

@@ -9,6 +9,7 @@ import { hostname } from "node:os"
 import * as ChunkAssembly from "../Chunking/reducer.ts"
 import type { Part } from "../Client/parts.ts"
 import * as Codec from "../Codec.ts"
+import { decodeRaw } from "../Codec/unfetchedClaim.ts"
 import { faultOf } from "../Codec/registry/registration.ts"
 import type * as Encryption from "../Encryption.ts"
 import { pairsOf } from "../internal/properties.ts"
@@ -204,8 +205,8 @@ export const settingsOf = <A>(
     const fault = schemaInfo && faultOf(schemaInfo)
     if (fault !== undefined) return invalid(fault)
   }
-  if (streaming && Array.from(codecs.values()).some((codec: unknown) => codec !== Codec.bytes)) {
-    return invalid("assembly is \"stream\", where the bytes are the value; the topic's codec has to be Codec.bytes")
+  if (streaming && Array.from(codecs.values()).some(({ decode }) => decode !== Codec.bytes.decode && decode !== decodeRaw)) {
+    return invalid("assembly is \"stream\", where the bytes are the value; the topic's codec has to be Codec.bytes or ClaimCheck.frames")
   }
   if (streaming && !durable) return invalid("assembly is \"stream\", which needs a durable subscription")
   if (streaming && options.deliverIncomplete) {

@@ -24,6 +24,7 @@ export {
   ClaimStoreError,
   defaultThreshold,
   describe,
+  frames,
   keyOf,
   lengthOf,
   parse

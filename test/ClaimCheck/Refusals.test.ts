@@ -23,7 +23,7 @@ const stage = Effect.fnUntraced(function*(fails: (value: string) => boolean, err
 
   const consume = Effect.fnUntraced(function*(options: Partial<Consumer.Options<string>>) {
     const seen: Array<string> = []
-    const dead = yield* Consumer.make({ topic: Topic.make("t-s-DLQ", { codec: Codec.bytes }), subscription: "s" })
+    const dead = yield* Consumer.make({ topic: Topic.make("t-s-DLQ", { codec: ClaimCheck.frames }), subscription: "s" })
     const consumer = yield* Consumer.make<string>({
       topic,
       subscription: "s",

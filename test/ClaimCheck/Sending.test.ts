@@ -68,7 +68,7 @@ describe("sending with a claim check", () => {
   it.effect("with assembly: stream, getStream reads both chunked and claimed values", () =>
     Effect.gen(function*() {
       const { broker, consumer: make, memory, producer: producerOf } = yield* stage({}, { threshold: 100_000 })
-      const bytes = Topic.make("t", { codec: Codec.bytes })
+      const bytes = Topic.make("t", { codec: ClaimCheck.frames })
       const consumer = yield* make(Consumer.make({ topic: bytes, subscription: "s", assembly: "stream" }))
       const producer = yield* producerOf({ sending: "auto" })
       const values = [filled(90_000, 1), filled(200_000, 2)]

@@ -18,7 +18,7 @@ const pieceBytes = 50_000
 
 await Effect.gen(function*() {
   const name = `big-stream-${randomUUID()}`
-  const consumer = yield* Consumer.make({ topic: Topic.make(name, { codec: Codec.bytes }), subscription: "s" })
+  const consumer = yield* Consumer.make({ topic: Topic.make(name, { codec: ClaimCheck.frames }), subscription: "s" })
   const producer = yield* Producer.make({ topic: Topic.make(name, { codec: ClaimCheck.wrap(Codec.bytes) }) })
   const [sent, received] = [createHash("sha256"), createHash("sha256")]
   const before = process.memoryUsage.rss()

@@ -28,7 +28,7 @@ const shownOf = (
     log += `${message} ${Cause.pretty(cause)} ${inspect(cause, { depth: 9 })}\n`
   })
   return Effect.gen(function*() {
-    const dead = yield* Consumer.make({ topic: Topic.make("t-s-DLQ", { codec: Codec.bytes }), subscription: "s" })
+    const dead = yield* Consumer.make({ topic: Topic.make("t-s-DLQ", { codec: ClaimCheck.frames }), subscription: "s" })
     const consumer = yield* Consumer.make({
       topic: Topic.make("t", { codec: Codec.withoutSchema(read) }),
       subscription: "s",

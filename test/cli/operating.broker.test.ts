@@ -32,7 +32,7 @@ const fieldsOf = (message: Message.Envelope) => ({
   isChunked: message.isChunked
 })
 
-const raw = (name: string) => Topic.make(name, { codec: Codec.nullable(Codec.bytes) })
+const raw = (name: string) => Topic.make(name, { codec: Codec.nullable(ClaimCheck.frames) })
 const stored = (name: string) =>
   Effect.scoped(Effect.flatMap(
     Reader.make({ topic: raw(name), start: "earliest" }),

@@ -149,7 +149,7 @@ export const observing = (name: string, getBroker: () => Broker) =>
         const claimed = Topic.make(plain.name, { codec: ClaimCheck.wrap(Codec.string, { threshold: "1 KiB" }) })
         const consumer = yield* Consumer.make({ topic: claimed, subscription: "s" })
         const streaming = yield* Consumer.make({
-          topic: Topic.make(plain.name, { codec: Codec.bytes }),
+          topic: Topic.make(plain.name, { codec: ClaimCheck.frames }),
           subscription: "t",
           assembly: "stream"
         })

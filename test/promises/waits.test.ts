@@ -211,7 +211,7 @@ describe("a message has the options of its call", () => {
     options.properties.page = "2"
     options.eventTime.setTime(3e12)
     await sent
-    const [{ eventTime, properties }] = await broker.messages(Topic.make("files", { codec: Codec.bytes }))
+    const [{ eventTime, properties }] = await broker.messages(Topic.make("files", { codec: ClaimCheck.frames }))
     assert.deepStrictEqual([properties, Number(eventTime)], [{ page: "1" }, 2e12])
   })
 })

@@ -346,7 +346,7 @@ class Resolver {
   }
 
   /** Skips a value, even one that JavaScript can't represent. */
-  private skip(type: Type): Read {
+  skip(type: Type): Read {
     switch (type.kind) {
       case "int":
       case "long":
@@ -386,6 +386,9 @@ export const makeReader = (read: Read, offset: number): MessageReader => (bytes,
   const value = read(input)
   return input.remaining === 0 ? value : mismatch(`${input.remaining} bytes are left behind the value`)
 }
+
+/** Makes a reader that only checks that the bytes are one value of the type. */
+export const makeSkipper = (type: Type, doubts: Doubts): MessageReader => makeReader(new Resolver(doubts).skip(type), 0)
 
 /** The fields at which reading messages of the writer's type would fail. */
 export const findingsOf = (writer: Type, reader: Type, doubts: Doubts): ReadonlyArray<Finding> => {

@@ -13,6 +13,7 @@ import type { DecodeContext, SchemaInfo } from "../../Codec.ts"
 import { type Claim, claimFinderOf } from "../../Codec/claimFinder.ts"
 import * as CodecRun from "../../Codec/codecRun.ts"
 import { onTopic } from "../../Codec/doubts.ts"
+import { unfetchedClaim } from "../../Codec/unfetchedClaim.ts"
 import { isOfClaimCheck } from "../../internal/errors/loggedError.ts"
 import { type KeepsUnframed, unframed } from "../../internal/unframedBytes.ts"
 import type { Envelope, Message } from "../../Message.ts"
@@ -31,12 +32,13 @@ export interface Decoder<A> {
   readonly possibleClaimOf: (message: Envelope) => Pick<Claim, "length"> | undefined
 }
 
-/** Wraps a complete payload in a Stream. */
-export const asByteStream: Decoder<any> = {
-  decode: ({ payload }) => Exit.succeed(payload === null ? Stream.empty : Stream.succeed(payload)),
+/** Wraps a complete payload in a Stream, if its codec of bytes takes it. */
+export const asByteStream = ({ decode }: Decoder<any>): Decoder<any> => ({
+  decode: (message) =>
+    message.payload === null ? Exit.succeed(Stream.empty) : Effect.mapEager(decode(message), Stream.succeed),
   claimOf: undefined,
   possibleClaimOf: () => undefined
-}
+})
 
 const notStreamed = `the message has no stream; subscribe with assembly: "stream", or read message.payload`
 
@@ -92,7 +94,7 @@ class MessageContext implements DecodeContext, KeepsUnframed {
 
 /** Names the likely cause if a codec has failed on a claim check's frame, and no claim check has looked at that frame. */
 const explainFrame = (message: Message<never>, error: PulsarError.DecodeError): PulsarError.DecodeError => {
-  const isWrapped = (message.unframed?.length ?? 0) > 0 || isOfClaimCheck(error)
+  const isWrapped = (message.unframed?.length ?? 0) > 0 || isOfClaimCheck(error) || error === unfetchedClaim
   return isWrapped || Framing.parse(message.payload!)._tag === "Foreign" ? error : new PulsarError.DecodeError({
     message: `the message begins like a claim check, so its codec may lack ClaimCheck.wrap: ${error.message}`,
     cause: error.cause

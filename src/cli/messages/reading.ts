@@ -14,7 +14,7 @@ import * as Topic from "../../Topic.ts"
 import * as TopicName from "../../TopicName.ts"
 import { fewPartitions, type Share, sideBySide } from "./sideBySide.ts"
 
-export const rawTopic = (name: string) => Topic.make(name, { codec: Codec.nullable(Codec.bytes) })
+export const rawTopic = (name: string) => Topic.make(name, { codec: Codec.encoded(Codec.bytes) })
 
 /**
  * Options that never block: nothing waits for a decryption key. The limits on chunks are lifted, because the commands take incomplete
