@@ -1,5 +1,5 @@
 /**
- * Receives claims with 40 ms in front of the broker and the bucket, beside the same job by hand with the AWS SDK:
+ * Receives and sends claims with 40 ms in front of the broker and the bucket, beside the same job by hand with the AWS SDK:
  *
  *     node bench/claims.ts [--rounds 3] [--only PATTERN]
  *
@@ -11,7 +11,7 @@ import { parseArgs } from "node:util"
 import { startBroker } from "../test/pulsar/broker.ts"
 import { cached, run } from "../test/pulsar/cache.ts"
 import { startSeaweed } from "../test/servers/seaweed.ts"
-import { atDistance, fill, unpackBaseline } from "./claimsRun.ts"
+import { atDistance, fill } from "./claimsRun.ts"
 import type { Job } from "./drivers/claims.ts"
 import { type Figures, runDriver } from "./table.ts"
 
@@ -25,18 +25,34 @@ const sdk = await cached(`aws-sdk-${sdkVersion}`, async (cwd) => {
   await run("npm", ["install", "--ignore-scripts", `@aws-sdk/client-s3@${sdkVersion}`], { cwd })
 })
 
-/** A row that fetches one object at a time gets the backlog `few`. */
+/** A row that fetches one object at a time gets the backlog `few`, and one that sends gets the numbers of `sent`. */
 const workloads = [
-  { name: "100 kB", size: 100e3, objects: 100, many: { count: 3000, warmUp: 500 }, few: { count: 150, warmUp: 30 } },
-  { name: "20 MB", size: 20e6, objects: 8, many: { count: 70, warmUp: 10 }, few: { count: 35, warmUp: 5 } }
+  {
+    name: "100 kB",
+    size: 100e3,
+    objects: 100,
+    many: { count: 6000, warmUp: 1000 },
+    few: { count: 150, warmUp: 30 },
+    sent: { count: 2000, warmUp: 400 }
+  },
+  {
+    name: "20 MB",
+    size: 20e6,
+    objects: 8,
+    many: { count: 70, warmUp: 10 },
+    few: { count: 35, warmUp: 5 },
+    sent: { count: 20, warmUp: 4 }
+  }
 ]
 
-const rows: ReadonlyArray<{ label: string; job: Partial<Job>; backlog: "many" | "few"; checkout?: string }> = [
+const rows: ReadonlyArray<{ label: string; job: Partial<Job>; backlog: "many" | "few" | "sent" }> = [
   { label: "by hand, with the AWS SDK", job: { way: "by hand", sdk }, backlog: "many" },
+  { label: "by hand, 64 at once", job: { way: "by hand", sdk, atOnce: 64 }, backlog: "many" },
   { label: "`run`", job: {}, backlog: "many" },
   { label: "`run` with promises", job: { way: "promises" }, backlog: "many" },
   { label: "`run`, `decodeConcurrency: 1`", job: { options: { decodeConcurrency: 1 } }, backlog: "few" },
-  { label: "0.6.0, `run` with promises", job: { way: "promises" }, backlog: "few", checkout: unpackBaseline() }
+  { label: "sending by hand, with the AWS SDK", job: { way: "sending by hand", sdk }, backlog: "sent" },
+  { label: "sending with `sink`", job: { way: "sink" }, backlog: "sent" }
 ]
 
 const format = (value: number) => value.toLocaleString("en", { maximumSignificantDigits: 3 })
@@ -69,17 +85,17 @@ try {
     const sizes = Array<number>(objects).fill(size)
     const backlogs = {
       many: await fill(servers, sizes, counts.many.count),
-      few: await fill(servers, sizes, counts.few.count)
+      few: await fill(servers, sizes, counts.few.count),
+      sent: await fill(servers, [], 0)
     }
     for (let round = 0; round < Number(values.rounds); round++) {
-      for (const { backlog, checkout, job, label, runs } of results) {
-        const before = link.counts.bytesDown
-        const figures = await runDriver(
-          await link.workerOf(backlogs[backlog], { ...job, ...counts[backlog] }, checkout)
-        )
-        const fetched = (link.counts.bytesDown - before) / backlogs[backlog].bytes
-        if (figures === undefined || fetched < 1 || fetched > 1.02) {
-          throw new Error(`${label} has fetched ${fetched} of the backlog`)
+      for (const { backlog, job, label, runs } of results) {
+        const bytes = () => link.counts[backlog === "sent" ? "bytesUp" : "bytesDown"]
+        const before = bytes()
+        const figures = await runDriver(await link.workerOf(backlogs[backlog], { ...job, ...counts[backlog], size }))
+        const moved = (bytes() - before) / (counts[backlog].count * size)
+        if (figures === undefined || moved < 1 || moved > 1.02) {
+          throw new Error(`${label} has moved ${moved} of the objects`)
         }
         runs.push(figures)
       }

@@ -8,7 +8,6 @@ import { pathToFileURL } from "node:url"
 import { crc32 } from "node:zlib"
 import { ClaimCheck, Client, Codec, Topic } from "../src/promises.ts"
 import { admin } from "../test/pulsar/admin.ts"
-import { unpack } from "../test/released/history.ts"
 import type { S3Server } from "../test/servers/s3.ts"
 import type { Job } from "./drivers/claims.ts"
 import { startByteLink, startLink } from "./link.ts"
@@ -20,13 +19,6 @@ const roundTripMillis = 40
 export interface Servers {
   readonly broker: { readonly serviceUrl: string; readonly adminUrl: string }
   readonly bucket: S3Server
-}
-
-/** Gives a folder with the sources of 0.6.0, the last release that reads nothing ahead. It needs git's history. */
-export const unpackBaseline = (): string => {
-  const folder = join(root, ".cache/released/claims")
-  unpack(root, "fb49be1b", folder)
-  return folder
 }
 
 export type Backlog = Awaited<ReturnType<typeof fill>>
@@ -63,13 +55,13 @@ export const atDistance = async ({ broker, bucket }: Servers, megabits?: number)
   return {
     bucketUrl,
     counts: toBucket.counts,
-    /** Makes a subscription to the whole backlog, and gives the command of a worker for it, with the sources in `checkout`. */
-    workerOf: async ({ messages, topic }: Backlog, job: Partial<Job> = {}, checkout = root): Promise<Command> => {
+    /** Makes a subscription to the whole backlog, and gives the command of a worker for it. */
+    workerOf: async ({ messages, topic }: Backlog, job: Partial<Job> = {}): Promise<Command> => {
       const subscription = randomUUID()
       await admin(broker.adminUrl).createSubscription(topic, subscription, "earliest")
       const servers = { serviceUrl: toBroker.url, bucketUrl, credentials: bucket.accounts.service }
       const whole: Job = { way: "run", ...servers, topic, subscription, count: messages.length, ...job }
-      const hook = pathToFileURL(join(checkout, "scripts/from-sources.ts")).href
+      const hook = pathToFileURL(join(root, "scripts/from-sources.ts")).href
       return [process.execPath, "--import", hook, join(root, "bench/drivers/claims.ts"), JSON.stringify(whole)]
     },
     [Symbol.dispose]: () => [toBroker, toBucket].forEach(({ close }) => close())

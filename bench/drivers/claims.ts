@@ -1,20 +1,19 @@
 /**
- * The worker of `bench/claims.ts` and of the suite `s3`. Its argument is a `Job` as JSON. It handles a backlog of claims, and prints
+ * The worker of `bench/claims.ts` and of the suite `s3`. Its argument is a `Job` as JSON. It handles a backlog of claims or sends some, and prints
  * one JSON line, whose times run from the end of the warm-up to the last message.
  */
-import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
-import { Deferred, Effect, Layer } from "effect"
-import { ClaimCheck, Codec, Consumer, type Message, NodeTransport, PulsarClient, Topic } from "effect-pulsar"
+import { Deferred, Effect, Layer, Stream } from "effect"
+import { ClaimCheck, Codec, Consumer, type Message, NodeTransport, Producer, PulsarClient, Topic } from "effect-pulsar"
 import * as Promises from "effect-pulsar/promises"
 import * as S3ClaimStore from "effect-pulsar/S3ClaimStore"
 import assert from "node:assert/strict"
-import { createHash } from "node:crypto"
+import { createHash, randomBytes } from "node:crypto"
 import { readFileSync, writeSync } from "node:fs"
 import { createRequire } from "node:module"
 import { crc32 } from "node:zlib"
 
 export interface Job {
-  readonly way: "run" | "promises" | "by hand"
+  readonly way: "run" | "promises" | "by hand" | "sink" | "sending by hand"
   readonly serviceUrl: string
   readonly topic: string
   readonly subscription: string
@@ -26,6 +25,10 @@ export interface Job {
   /** Prints each message's index and CRC-32. The first message may then be any. */
   readonly isListing?: boolean
   readonly options?: { readonly decodeConcurrency?: number }
+  /** The size of the values to send. */
+  readonly size?: number
+  /** The most requests of a job by hand. Default 16. */
+  readonly atOnce?: number
   /** The folder in which the AWS SDK is installed. */
   readonly sdk?: string
 }
@@ -36,7 +39,8 @@ const { bucketUrl, count, credentials, serviceUrl, subscription, warmUp = 0 } = 
 let next = job.isListing ? undefined : 0
 /** The heap and the buffers, including garbage. Unlike the RSS, it leaves out what the allocator keeps of freed memory. */
 let peak_allocated_mb = 0
-let start = { at: performance.now(), cpu: process.cpuUsage() }
+const now = () => ({ at: performance.now(), cpu: process.cpuUsage() })
+let start = now()
 
 /** Checks the order. Returns whether this is the last message. */
 const handle = ({ properties }: Pick<Message.Message<unknown>, "properties">, value: Uint8Array): boolean => {
@@ -49,20 +53,27 @@ const handle = ({ properties }: Pick<Message.Message<unknown>, "properties">, va
     const { external, heapUsed } = process.memoryUsage()
     peak_allocated_mb = Math.max(peak_allocated_mb, (external + heapUsed) / 2 ** 20)
   }
-  if (next === warmUp) start = { at: performance.now(), cpu: process.cpuUsage() }
-  if (next < count) return false
+  if (next === warmUp) start = now()
+  if (next === count) report()
+  return next === count
+}
+
+const report = () => {
   const { system, user } = process.cpuUsage(start.cpu)
   // `maxRSS` begins at the size of the parent process, which has written the objects.
   const peak_rss_mb = Number(/VmHWM:\s*(\d+)/.exec(readFileSync("/proc/self/status", "utf8"))![1]) / 1024
   const msgs_per_s = (count - warmUp) / (performance.now() - start.at) * 1000
   console.log(JSON.stringify({ msgs_per_s, cpu_s: (system + user) / 1e6, peak_rss_mb, peak_allocated_mb }))
-  return true
 }
 
-const withEffect = () => {
-  const agent = NodeHttpClient.layerAgentOptions({ keepAlive: true, timeout: 4000 })
-  const http = Layer.provide(NodeHttpClient.layerNodeHttpNoAgent, agent)
-  return Effect.gen(function*() {
+const services = () =>
+  Layer.merge(
+    Layer.provide(PulsarClient.layer({ serviceUrl }), NodeTransport.layer),
+    S3ClaimStore.layer({ bucketUrl, credentials })
+  )
+
+const withEffect = () =>
+  Effect.gen(function*() {
     const topic = Topic.make(job.topic, { codec: ClaimCheck.wrap(Codec.bytes) })
     const consumer = yield* Consumer.make({ topic, subscription, ...job.options })
     const done = yield* Deferred.make<void>()
@@ -70,15 +81,7 @@ const withEffect = () => {
       Effect.suspend(() => handle(message, message.value) ? Deferred.succeed(done, undefined) : Effect.void)
     )
     yield* Effect.raceFirst(loop, Deferred.await(done))
-  }).pipe(
-    Effect.scoped,
-    Effect.provide([
-      Layer.provide(PulsarClient.layer({ serviceUrl }), NodeTransport.layer),
-      Layer.provide(S3ClaimStore.layer({ bucketUrl, credentials }), http)
-    ]),
-    Effect.runPromise
-  )
-}
+  }).pipe(Effect.scoped, Effect.provide(services()), Effect.runPromise)
 
 const withPromises = async () => {
   const store = await Promises.ClaimCheck.s3Store({ bucketUrl, credentials })
@@ -88,13 +91,20 @@ const withPromises = async () => {
   await consumer.run((message) => void (handle(message, message.value) && client.close()))
 }
 
-/** The limits of reading ahead, by default. */
-const ahead = { messages: 16, bytes: 64 * 1024 * 1024 }
+/** The bytes are the default of `maxReceiveBytes` and of `memoryLimit`. */
+const ahead = { messages: job.atOnce ?? 16, bytes: 64 * 1024 * 1024 }
+
+const { origin, pathname } = new URL(bucketUrl)
+
+const openSdk = () => {
+  const sdk = createRequire(`${job.sdk}/`)("@aws-sdk/client-s3")
+  const requestHandler = { httpAgent: { maxSockets: ahead.messages } }
+  const options = { endpoint: origin, region: "us-east-1", forcePathStyle: true, credentials, requestHandler }
+  return { ...sdk, s3: new sdk.S3Client(options) }
+}
 
 const byHand = async () => {
-  const { GetObjectCommand, S3Client } = createRequire(`${job.sdk}/`)("@aws-sdk/client-s3")
-  const { origin, pathname } = new URL(bucketUrl)
-  const s3 = new S3Client({ endpoint: origin, region: "us-east-1", forcePathStyle: true, credentials })
+  const { GetObjectCommand, s3 } = openSdk()
   const get = async (Key: string): Promise<Uint8Array> => {
     const { Body } = await s3.send(new GetObjectCommand({ Bucket: pathname.slice(1), Key }))
     const value = await Body.transformToByteArray()
@@ -123,4 +133,56 @@ const byHand = async () => {
   s3.destroy()
 }
 
-await { "run": withEffect, "promises": withPromises, "by hand": byHand }[job.way]()
+const noise = randomBytes(job.way === "sink" || job.way === "sending by hand" ? job.size! : 0)
+
+/** Each value is another, so that no two puts can be joined. */
+const valueAt = (index: number): Uint8Array => {
+  const value = Buffer.from(noise)
+  value.writeUInt32BE(index)
+  return value
+}
+
+const withSink = () =>
+  Effect.gen(function*() {
+    const { sink } = yield* Producer.make({ topic: Topic.make(job.topic, { codec: ClaimCheck.wrap(Codec.bytes) }) })
+    const send = (from: number, to: number) => Stream.run(Stream.map(Stream.range(from, to - 1, 1), valueAt), sink)
+    yield* send(0, warmUp)
+    start = now()
+    yield* send(warmUp, count)
+    report()
+  }).pipe(Effect.scoped, Effect.provide(services()), Effect.runPromise)
+
+const sendByHand = async () => {
+  const { PutObjectCommand, s3 } = openSdk()
+  const client = new Promises.Client({ serviceUrl })
+  const producer = await client.createProducer({ topic: Topic.make(job.topic, { codec: ClaimCheck.frames }) })
+  const put = async (Body: Uint8Array) => {
+    const Key = `sha256-${createHash("sha256").update(Body).digest("hex")}-${Body.length}`
+    await s3.send(new PutObjectCommand({ Bucket: pathname.slice(1), Key, Body }))
+    return Buffer.concat([Buffer.of(0xac, 1, 1), Buffer.from(Key)])
+  }
+  const send = async (from: number, to: number) => {
+    const [storing, sending] = [[] as Array<Promise<Uint8Array>>, [] as Array<Promise<unknown>>]
+    const sendOldest = async () => void sending.push(producer.send(await storing.shift()!))
+    for (let index = from; index < to; index++) {
+      while (storing.length >= ahead.messages || storing.length * noise.length >= ahead.bytes) await sendOldest()
+      storing.push(put(valueAt(index)))
+    }
+    while (storing.length > 0) await sendOldest()
+    await Promise.all(sending)
+  }
+  await send(0, warmUp)
+  start = now()
+  await send(warmUp, count)
+  report()
+  await client.close()
+  s3.destroy()
+}
+
+await {
+  "run": withEffect,
+  "promises": withPromises,
+  "by hand": byHand,
+  "sink": withSink,
+  "sending by hand": sendByHand
+}[job.way]()

@@ -10,7 +10,7 @@
  * Three more have 40 ms in front of the broker and of SeaweedFS:
  *
  * - `kill` kills three `run` workers in turn. Every file must arrive whole.
- * - `narrow` sends and receives at 250 KB/s, beside 0.6.0, for which it needs git's history. All must arrive with both.
+ * - `narrow` sends and receives at 250 KB/s. All must arrive with the default limits.
  * - `backlog` receives 100 and 1,000 claims of 20 MB. Without garbage, the peak of the heap and buffers must be the same, within 5 MB.
  *
  * It uses the broker of PULSAR_URL and PULSAR_ADMIN_URL, or starts one.
@@ -40,7 +40,7 @@ const root = join(import.meta.dirname, "../..")
 type Run = (server: S3Server, env: NodeJS.ProcessEnv) => Promise<void>
 
 const memory: Run = async (server, env) => {
-  for (const [bytes, http] of [["200e6", "node"], ["1e9", "node"], ["1e9", "fetch"]]) {
+  for (const [bytes, http] of [["200e6", "own"], ["1e9", "own"], ["1e9", "fetch"]]) {
     const args = [join(root, "test/ClaimCheck/bigStream.ts"), JSON.stringify(server), env["PULSAR_URL"]!, bytes, http]
     const { stdout } = await run(process.execPath, args, { env })
     console.log(stdout.trim())

@@ -3,7 +3,6 @@
  *
  *     node bigStream.ts SERVER_AS_JSON SERVICE_URL BYTES [node|fetch]
  */
-import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
 import { Effect, Layer, Logger, Stream } from "effect"
 import { FetchHttpClient } from "effect/http"
 import { createHash, randomBytes, randomUUID } from "node:crypto"
@@ -40,7 +39,7 @@ await Effect.gen(function*() {
     Layer.provide(PulsarClient.layer({ serviceUrl }), NodeTransport.layer),
     Layer.provide(
       S3ClaimStore.layer({ bucketUrl: `${endpoint}/claims`, prefix: "env=prod/", credentials: accounts.service }),
-      http === "fetch" ? FetchHttpClient.layer : NodeHttpClient.layerNodeHttp
+      http === "fetch" ? FetchHttpClient.layer : Layer.empty
     )
   )),
   Effect.provideService(Logger.LogToStderr, true),

@@ -1,21 +1,17 @@
 /**
  * The runs of `scripts/soak/s3.ts` that have 40 ms in front of the broker and the bucket.
  */
-import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
 import { Effect, Stream } from "effect"
 import assert from "node:assert/strict"
 import { spawn } from "node:child_process"
 import { randomBytes } from "node:crypto"
 import { once } from "node:events"
-import { join } from "node:path"
 import { createInterface } from "node:readline"
-import { atDistance, type Backlog, fill, type Servers, unpackBaseline } from "../../bench/claimsRun.ts"
+import { atDistance, type Backlog, fill, type Servers } from "../../bench/claimsRun.ts"
 import type { Command, Figures } from "../../bench/table.ts"
-import type * as Index from "../../src/index.ts"
-import type * as S3 from "../../src/S3ClaimStore.ts"
+import { ClaimCheck, type ClaimCheckStore, Codec } from "../../src/index.ts"
+import { layer } from "../../src/S3ClaimStore.ts"
 import { adminRequest } from "../servers/s3.ts"
-
-const root = join(import.meta.dirname, "../..")
 
 type Peaks = Pick<Figures, "peak_rss_mb"> & { readonly peak_allocated_mb: number }
 
@@ -59,28 +55,25 @@ export const kill = async (servers: Servers) => {
   console.log(`after 3 kills all 400 files have arrived whole, with ${handled.length - 400} repeats`)
 }
 
-/** 250 KB/s, the least for which the manual needs no other time limits. */
+/** 250 KB/s. */
 const megabits = 2
 
-const receiveSlowly = async (servers: Servers, backlog: Backlog, checkout: string) => {
+const receiveSlowly = async (servers: Servers, backlog: Backlog) => {
   using link = await atDistance(servers, megabits)
-  const { indexes } = await work(await link.workerOf(backlog, { isListing: true }, checkout), backlog)
+  const { indexes } = await work(await link.workerOf(backlog, { isListing: true }), backlog)
   assert.deepEqual(indexes, allOf(backlog))
   return `${(link.counts.bytesDown / backlog.bytes).toFixed(2)} times their bytes`
 }
 
-const sendSlowly = async (servers: Servers, value: Buffer, isStream: boolean, checkout: string) => {
+const sendSlowly = async (servers: Servers, value: Buffer, isStream: boolean) => {
   using link = await atDistance(servers, megabits)
-  const { ClaimCheck, Codec }: typeof Index = await import(join(checkout, "src/index.ts"))
-  const { layer }: typeof S3 = await import(join(checkout, "src/S3ClaimStore.ts"))
   const [{ accounts, endpoint }, prefix] = [servers.bucket, `${crypto.randomUUID()}/`]
   const pieces = Stream.map(Stream.range(0, value.length / 1e5 - 1, 1), (i) => value.subarray(i * 1e5, (i + 1) * 1e5))
-  const send: Effect.Effect<Uint8Array | null, unknown, Index.ClaimCheckStore.ClaimCheckStore> = isStream
+  const send: Effect.Effect<Uint8Array | null, unknown, ClaimCheckStore.ClaimCheckStore> = isStream
     ? ClaimCheck.putStream(pieces)
     : ClaimCheck.wrap(Codec.bytes).encode(value)
   const claim = await send.pipe(
     Effect.provide(layer({ bucketUrl: link.bucketUrl, prefix, credentials: accounts.service })),
-    Effect.provide(NodeHttpClient.layerNodeHttp),
     Effect.runPromise
   )
   const stored = await adminRequest("GET", `${endpoint}/claims/${prefix}${ClaimCheck.keyOf(claim)}`)
@@ -89,21 +82,19 @@ const sendSlowly = async (servers: Servers, value: Buffer, isStream: boolean, ch
 }
 
 export const narrow = async (servers: Servers) => {
-  // The small objects open the window. Side by side, the large ones would all exceed the claim check's timeout.
+  // The small objects open the window. Side by side, the large ones take longer than the claim check's timeout.
   const backlog = await fill(servers, [...Array(20).fill(70e3), ...Array(17).fill(1.2e6), 70e3], 38)
   const [value, stream] = [randomBytes(12e6), randomBytes(20e6)]
-  const transfers: Record<string, (checkout: string) => Promise<string>> = {
-    "38 messages arrive": (checkout) => receiveSlowly(servers, backlog, checkout),
-    "a value of 12 MB is stored": (checkout) => sendSlowly(servers, value, false, checkout),
-    "a stream of 20 MB is stored": (checkout) => sendSlowly(servers, stream, true, checkout)
+  const transfers: Record<string, () => Promise<string>> = {
+    "38 messages arrive": () => receiveSlowly(servers, backlog),
+    "a value of 12 MB is stored": () => sendSlowly(servers, value, false),
+    "a stream of 20 MB is stored": () => sendSlowly(servers, stream, true)
   }
-  const runs = Object.entries({ "0.6.0": unpackBaseline(), "today": root }).flatMap(([version, checkout]) =>
-    Object.entries(transfers).map(async ([title, transfer]) => {
-      const since = performance.now()
-      const bytes = await transfer(checkout)
-      console.log(`${version}: ${title} in ${Math.round((performance.now() - since) / 1000)} s, with ${bytes}`)
-    })
-  )
+  const runs = Object.entries(transfers).map(async ([title, transfer]) => {
+    const since = performance.now()
+    const bytes = await transfer()
+    console.log(`${title} in ${Math.round((performance.now() - since) / 1000)} s, with ${bytes}`)
+  })
   assert.deepEqual((await Promise.allSettled(runs)).filter(({ status }) => status === "rejected"), [])
 }
 
