@@ -243,7 +243,7 @@ export interface Hooks {
    * Gets what the reader leaves out, in place of the warning and the error. A read calls it after the earlier messages of that
    * partition, and before it emits a later one or ends.
    */
-  readonly onOmitted?: (omission: Omission) => void
+  readonly onOmitted?: ((omission: Omission) => void) | undefined
 }
 
 /** @internal */

@@ -8,7 +8,7 @@ import { Budget } from "../Codec/memory/decodeLimit.ts"
 import { perSchema, type SchemaInfo } from "../Codec/schemaInfo.ts"
 import type { Framed } from "./framing.ts"
 
-const skipperOf = perSchema(({ data }) => makeSkipper(parseType(data), new Doubts("ClaimCheck", true)))
+const skipperOf = perSchema(({ data }) => makeSkipper(parseType(data), new Doubts("ClaimCheck")))
 
 const parses = (bytes: Uint8Array, writer: SchemaInfo): boolean => {
   try {

@@ -9,7 +9,8 @@ export const keyPattern = /^sha256-([0-9a-f]{64})-(0|[1-9]\d{0,14})(?:-[0-9a-f]{
 
 /** Whether a payload is the header of `ClaimCheck/framing.ts` and such a key. Short binary values can look like a claim with another. */
 export const isClaim = (bytes: Uint8Array): boolean =>
-  bytes[0] === 0xac && bytes[1] === 1 && bytes[2] === 1 && bytes.length < 200 && keyPattern.test(asBuffer(bytes).toString("latin1", 3))
+  bytes[0] === 0xac && bytes[1] === 1 && bytes[2] === 1 && bytes.length < 200 &&
+  keyPattern.test(asBuffer(bytes).toString("latin1", 3))
 
 /** The values of claim checks that are claims themselves. */
 const unframed = new WeakSet<Uint8Array>()

@@ -180,7 +180,15 @@ const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.
     lookup: internals.lookup,
     assembler,
     runFork,
-    schemas: { cache, isNeeded, backoff: internals.backoff, operationTimeout: internals.operationTimeout },
+    schemas: {
+      cache,
+      isNeeded,
+      anyConnection: Effect.suspend(() =>
+        Effect.flatMap(internals.lookup.anyBroker, (broker) => internals.pool.get(broker))
+      ),
+      backoff: internals.backoff,
+      operationTimeout: internals.operationTimeout
+    },
     queue,
     holds: shared.holds,
     memory,

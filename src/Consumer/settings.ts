@@ -9,8 +9,8 @@ import { hostname } from "node:os"
 import * as ChunkAssembly from "../Chunking/reducer.ts"
 import type { Part } from "../Client/parts.ts"
 import * as Codec from "../Codec.ts"
-import { decodeRaw } from "../Codec/unfetchedClaim.ts"
 import { faultOf } from "../Codec/registry/registration.ts"
+import { decodeRaw } from "../Codec/unfetchedClaim.ts"
 import type * as Encryption from "../Encryption.ts"
 import { pairsOf } from "../internal/properties.ts"
 import { largestUncompressedSize } from "../Protocol/compression.ts"
@@ -205,8 +205,13 @@ export const settingsOf = <A>(
     const fault = schemaInfo && faultOf(schemaInfo)
     if (fault !== undefined) return invalid(fault)
   }
-  if (streaming && Array.from(codecs.values()).some(({ decode }) => decode !== Codec.bytes.decode && decode !== decodeRaw)) {
-    return invalid("assembly is \"stream\", where the bytes are the value; the topic's codec has to be Codec.bytes or ClaimCheck.frames")
+  if (
+    streaming &&
+    Array.from(codecs.values()).some(({ decode }) => decode !== Codec.bytes.decode && (decode as unknown) !== decodeRaw)
+  ) {
+    return invalid(
+      "assembly is \"stream\", where the bytes are the value; the topic's codec has to be Codec.bytes or ClaimCheck.frames"
+    )
   }
   if (streaming && !durable) return invalid("assembly is \"stream\", which needs a durable subscription")
   if (streaming && options.deliverIncomplete) {

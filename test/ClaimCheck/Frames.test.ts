@@ -54,7 +54,9 @@ describe("Avro from before the claim check", () => {
 
   it.effect("is decoded whole if it is no frame, or if the inside doesn't parse", () =>
     Effect.gen(function*() {
-      for (const row of [{ id: 86, more: 5, name: "a" }, { id: 86, more: 0, name: "abc" }, { id: 86, more: -1, name: "" }]) {
+      for (
+        const row of [{ id: 86, more: 5, name: "a" }, { id: 86, more: 0, name: "abc" }, { id: 86, more: -1, name: "" }]
+      ) {
         const payload = (yield* avro.encode(row))!
         assert.deepStrictEqual([...payload.subarray(0, 2)], [0xac, 1])
         assert.deepStrictEqual(yield* ClaimCheck.wrap(avro).decode(payload, context), row)
@@ -67,7 +69,9 @@ describe("Avro from before the claim check", () => {
       const numbers = Codec.avro(Numbers)
       const store = yield* ClaimCheckStore.makeMemory
       const causeOf = (...bytes: Array<number>) =>
-        Effect.flip(ClaimCheck.wrap(numbers, { store }).decode(Uint8Array.of(0xac, 1, ...bytes), { schema: numbers.schemaInfo }))
+        Effect.flip(
+          ClaimCheck.wrap(numbers, { store }).decode(Uint8Array.of(0xac, 1, ...bytes), { schema: numbers.schemaInfo })
+        )
       assert.include((yield* causeOf(0, 14, 0)).message, "greater than 50")
       assert.include((yield* causeOf(1, 0x41)).message, "not in the store")
       assert.include((yield* causeOf(9, 9)).message, "not a claim check")

@@ -1,5 +1,5 @@
 import { assert, describe } from "@effect/vitest"
-import { Effect, Schema } from "effect"
+import { Effect, Schema, Stream } from "effect"
 import { mkdirSync } from "node:fs"
 import { markOf } from "../../src/ClaimCheck/fileSystemStore.ts"
 import { Codec, Consumer, Producer, Reader, Topic } from "../../src/index.ts"
@@ -42,6 +42,19 @@ const splitTopic = Effect.fnUntraced(function*(broker: ScalableBroker) {
 export const commands: Suite = (title, getBroker) =>
   describe(title, () => {
     const { test } = testsOn(getBroker)
+
+    test("a message has its schema after its sealed segment has closed", (broker) =>
+      Effect.gen(function*() {
+        const { name, topic } = yield* splitTopic(broker)
+        const reader = yield* Reader.make({ topic: Topic.make(name, { codec: Codec.bytes }), start: "earliest" })
+        const messages = yield* Stream.runCollect(reader.messagesToEnd)
+        assert.strictEqual((yield* messages[0].schema)?.type, topic.codec.schemaInfo!.type)
+        const lines = yield* cliOf(broker).json(`read ${name} --last 20`)
+        assert.deepStrictEqual(
+          lines.map((line) => [line.schema?.type, line.valueError]),
+          Array.from({ length: 20 }, () => ["STRING", undefined])
+        )
+      }))
 
     test("a topic is created, split, merged and deleted, each with a plan", (broker) =>
       Effect.gen(function*() {

@@ -13,14 +13,13 @@ import * as ClaimCheck from "../../ClaimCheck.ts"
 import * as ClaimCheckStore from "../../ClaimCheckStore.ts"
 import type { Envelope } from "../../Message.ts"
 import { compareEntries } from "../../MessageId.ts"
-import * as Reader from "../../Reader.ts"
 import { isScalable } from "../../TopicName.ts"
 import * as Warnings from "../../Warnings.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import { isMeant, parseId } from "../input/values.ts"
 import { type ExcludeEntries, failIfDamaged } from "../messages/omissions.ts"
-import { compactedOnly, readerOptions, topicOf } from "../messages/reading.ts"
+import { compactedOnly, openImpatient, topicOf } from "../messages/reading.ts"
 import * as Errors from "../output/errors.ts"
 import * as Output from "../output/output.ts"
 import { orphans } from "./claimOrphans.ts"
@@ -104,7 +103,8 @@ const line = ({ key, kind, messageId, problem, size, stored }: Shown): string =>
     ...(problem === null ? [] : [problem])
   ].join("\t")
 
-const askedAtOnce = 16
+/** The store's queue decides how many of these requests run. */
+const askedAtOnce = 128
 
 const runShow = Effect.fnUntraced(
   function*(input: Command.Command.Config.Infer<typeof showFlags>, exclude: ExcludeEntries) {
@@ -117,7 +117,7 @@ const runShow = Effect.fnUntraced(
     const start = isScalable(input.topic) ? undefined : wanted
     // The command has its own error for an id that the topic lacks.
     const opened = Effect.provide(
-      Reader.make(readerOptions(source, start ?? "earliest", true)),
+      Effect.map(openImpatient(source, start ?? "earliest", true), ({ reader }) => reader),
       Warnings.silence("id_beyond_end")
     )
     const reader = yield* unlessMissing(source.topic, opened)

@@ -10,7 +10,7 @@ import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as Stdio from "effect/Stdio"
 import * as Stream from "effect/Stream"
-import * as Codec from "../../Codec.ts"
+import * as ClaimCheck from "../../ClaimCheck.ts"
 import * as Consumer from "../../Consumer.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
@@ -30,6 +30,7 @@ import * as Inbox from "./inbox.ts"
 import { fieldsOf } from "./jsonLine.ts"
 import { makePrinter } from "./printer.ts"
 import { rawTopic } from "./reading.ts"
+import { messageRowOf } from "./rows.ts"
 
 const flags = {
   topic: Flags.topic,
@@ -64,7 +65,7 @@ const flags = {
   json: Flags.toggle(
     "json",
     "Write one JSON object a line: messageId, key, properties, publishTime, eventTime, redeliveryCount, size, chunks, " +
-      "schema, value, and text, or base64 when the message is not UTF-8; with --output, file replaces the content"
+      "schema, value or claim, and text, or base64 when the message is not UTF-8; with --output, file replaces the content"
   ),
   ...Flags.connection
 }
@@ -122,7 +123,7 @@ const receive = Effect.fnUntraced(function*(input: Input) {
   const count = Option.getOrUndefined(input.count)
   const toTerminal = yield* stdio.stdoutIsTerminal
   const inbox = Option.isSome(input.output) ? yield* Inbox.make(input.output.value) : undefined
-  const write = yield* makePrinter(input.json)
+  const printer = yield* makePrinter(input.json)
   const progress = yield* Progress.make({
     verb: "receiving",
     shared: toTerminal && (inbox === undefined || input.json),
@@ -162,12 +163,13 @@ const receive = Effect.fnUntraced(function*(input: Input) {
     const print = (messages: ReadonlyArray<Received>) => {
       // Only the write to standard output can be interrupted. The messages then stay unacknowledged, and are redelivered.
       return Effect.uninterruptibleMask((restore) =>
-        restore(write(messages)).pipe(
-          Effect.andThen(consumer.ackAll(messages)),
-          Effect.andThen(Effect.sync(() => {
-            for (const message of messages) done(message, message.payload?.length ?? 0)
-          }))
-        )
+        restore(Effect.flatMap(Effect.forEach(messages, (it) => messageRowOf(it, printer.isDescribed)), printer.print))
+          .pipe(
+            Effect.andThen(consumer.ackAll(messages)),
+            Effect.andThen(Effect.sync(() => {
+              for (const message of messages) done(message, message.payload?.length ?? 0)
+            }))
+          )
       )
     }
     yield* Stream.runForEachArray(upToCount(consumer.messages), print)
@@ -181,7 +183,7 @@ const receive = Effect.fnUntraced(function*(input: Input) {
         watched(Consumer.make({
           ...options,
           createTopic,
-          topic: Topic.make(input.topic, { codec: Codec.bytes }),
+          topic: Topic.make(input.topic, { codec: ClaimCheck.frames }),
           assembly: "stream",
           reuseBuffers: true
         })))
@@ -236,6 +238,7 @@ export const consume = Command.make(
       "The text of a message may hold line feeds: with --json each line is exactly one message.",
     [
       payloadNote,
+      "--output refuses a message of a claim check, and leaves it unacknowledged.",
       "A missing topic is created with a warning, unless you pass --no-create.",
       "A damaged entry is discarded with a warning, which doesn't change the exit code."
     ]

@@ -9,6 +9,7 @@ import * as Path from "effect/Path"
 import type { PlatformError } from "effect/PlatformError"
 import * as Stream from "effect/Stream"
 import { randomUUID } from "node:crypto"
+import * as Framing from "../../ClaimCheck/framing.ts"
 import { syncFolder } from "../../ClaimCheck/syncFolder.ts"
 import type { ByteStream } from "../../Consumer.ts"
 import type { Message } from "../../Message.ts"
@@ -30,6 +31,12 @@ export interface Inbox {
     restore: <A, E>(effect: Effect.Effect<A, E>) => Effect.Effect<A, E>
   ) => Effect.Effect<{ readonly file: string; readonly size: number }, Errors.Failure | PulsarError>
 }
+
+const framed = ({ messageId }: Message<ByteStream>) =>
+  Errors.failure(
+    `message ${messageId} begins with the frame of a claim check, so its bytes are not the file; ` +
+      "receive it with ClaimCheck.wrap in a program, or without --output as it is"
+  )
 
 const maxSuffix = 100_000
 
@@ -127,6 +134,7 @@ export const make = Effect.fnUntraced(function*(
       const write = restore(Effect.scoped(Effect.gen(function*() {
         const open = yield* Effect.mapError(fs.open(temporary, { flag: "wx" }), cantWrite)
         yield* Stream.runForEach(message.value, (bytes) => {
+          if (size === 0 && Framing.parse(bytes)._tag !== "Foreign") return Effect.fail(framed(message))
           size += bytes.length
           return Effect.mapError(open.writeAll(bytes), cantWrite)
         })

@@ -81,7 +81,8 @@ const knownFields: ReadonlySet<string> = new Set([
     "chunks",
     "schemaVersion",
     "value",
-    "valueError"
+    "valueError",
+    "claim"
   ]
 ])
 

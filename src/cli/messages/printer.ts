@@ -4,14 +4,14 @@
 import * as Effect from "effect/Effect"
 import * as Stdio from "effect/Stdio"
 import { constants, isUtf8 } from "node:buffer"
-import * as Codec from "../../Codec.ts"
+import * as Framing from "../../ClaimCheck/framing.ts"
 import { jsonNumber } from "../../Codec/plainData.ts"
-import type { Envelope } from "../../Message.ts"
 import { formatId } from "../input/values.ts"
 import * as Errors from "../output/errors.ts"
 import * as Output from "../output/output.ts"
 import { size } from "../output/progress.ts"
-import { contentOf, fieldsOf, timeOf } from "./jsonLine.ts"
+import { contentOf, timeOf } from "./jsonLine.ts"
+import { decodeRow, type MessageRow } from "./rows.ts"
 
 const lineFeed = Buffer.from("\n")
 
@@ -37,45 +37,34 @@ function asJson(this: Record<string, unknown>, key: string, value: unknown): unk
 
 export const formatValue = (value: unknown): string => JSON.stringify(value, asJson)
 
-const keyOf = ({ hasNullKey, sentKey }: Envelope) => hasNullKey ? null : sentKey
-
 /** Formats a message as a JSON line. One that its schema can't decode keeps its bytes, and gets the field `valueError`. */
-const jsonLine = Effect.fnUntraced(function*(message: Envelope) {
-  const { payload } = message
-  if ((payload?.length ?? 0) * 1.4 > constants.MAX_STRING_LENGTH) {
-    return yield* Errors.failure(`message ${message.messageId} is too large for a line of JSON; use consume --output`)
-  }
-  const found = yield* Effect.result(message.schema)
-  if (found._tag === "Failure" && found.failure.isRetryable) return yield* found.failure
-  const schema = found._tag === "Success" ? found.success : undefined
-  const line = { ...fieldsOf(message, schema), ...contentOf(payload) }
-  if (found._tag === "Failure") return JSON.stringify({ ...line, valueError: found.failure.message })
-  if (schema === undefined || payload === null) return JSON.stringify(line)
-  return yield* Effect.match(Codec.auto.decode(payload, { schema, key: keyOf(message) }), {
-    onSuccess: ({ value }) => formatValue({ ...line, value }),
-    onFailure: ({ message }) => JSON.stringify({ ...line, valueError: message })
-  })
-})
+const jsonLine = ({ described, messageId, payload }: MessageRow) =>
+  (payload?.length ?? 0) * 1.4 > constants.MAX_STRING_LENGTH
+    ? Effect.fail(Errors.failure(`message ${messageId} is too large for a line of JSON; use consume --output`))
+    : Effect.map(decodeRow(payload, described!), (content) => {
+      const line = { ...described!.fields, ...contentOf(payload), ...content }
+      return "value" in content ? formatValue(line) : JSON.stringify(line)
+    })
 
-/** The value of a message with a binary schema as JSON, or else its bytes, both safe for a terminal. */
-const shownOf = Effect.fnUntraced(function*(message: Envelope, payload: Uint8Array) {
-  const schema = yield* Effect.orElseSucceed(message.schema, () => undefined)
-  if (schema === undefined || schema.type === "STRING" || schema.type === "JSON") return forTerminal(payload)
-  return yield* Effect.match(Codec.auto.decode(payload, { schema, key: keyOf(message) }), {
-    onSuccess: ({ value }) => Buffer.from(Output.escapeControls(formatValue(value))),
-    onFailure: () => forTerminal(payload)
+/** A claim's key, the value of a message with a binary schema as JSON, or else its bytes, all safe for a terminal. */
+const shownOf = ({ described }: MessageRow, payload: Uint8Array) =>
+  Effect.map(decodeRow(payload, described!), (content) => {
+    if (content.claim !== undefined) return Buffer.from(`<claim of ${content.claim}>`)
+    const isText = described!.fields.schema?.type === "STRING" || described!.fields.schema?.type === "JSON"
+    if ("value" in content && !isText) return Buffer.from(Output.escapeControls(formatValue(content.value)))
+    const framed = Framing.parse(payload)
+    return forTerminal(framed._tag === "Inline" && isUtf8(framed.bytes) ? framed.bytes : payload)
   })
-})
 
-const detailsOf = ({ key, messageId, producerName, publishTime }: Envelope): string =>
+const detailsOf = ({ key, messageId, producerName, publishTime }: MessageRow): string =>
   [formatId(messageId), timeOf(publishTime), key, producerName].map((text) => `${Output.escapeControls(text || "-")}\t`)
     .join("")
 
-/** Returns a function that prints messages, and succeeds when the operating system has accepted all their bytes. */
+/** `print` succeeds when the operating system has accepted all bytes of the rows. `isDescribed` says which rows it needs. */
 export const makePrinter = Effect.fnUntraced(function*(json: boolean, details = false) {
   const isTerminal = yield* (yield* Stdio.Stdio).stdoutIsTerminal
   const write = yield* Output.stdoutWriter
-  return Effect.fnUntraced(function*(messages: ReadonlyArray<Envelope>) {
+  const print = Effect.fnUntraced(function*(messages: ReadonlyArray<MessageRow>) {
     const parts: Array<Uint8Array> = []
     for (const message of messages) {
       if (json) {
@@ -90,4 +79,5 @@ export const makePrinter = Effect.fnUntraced(function*(json: boolean, details = 
     }
     yield* write(Buffer.concat(parts))
   })
+  return { print, isDescribed: json || isTerminal }
 })

@@ -9,9 +9,12 @@ import { fromPairs } from "../../internal/properties.ts"
 import type { Delivery, Envelope } from "../../Message.ts"
 import * as MessageId from "../../MessageId.ts"
 import * as PulsarClient from "../../PulsarClient.ts"
+import type { PulsarError } from "../../PulsarError.ts"
 import * as Reader from "../../Reader.ts"
 import * as Topic from "../../Topic.ts"
 import * as TopicName from "../../TopicName.ts"
+import { OnOmitted } from "./omissions.ts"
+import type { Row } from "./rows.ts"
 import { fewPartitions, type Share, sideBySide } from "./sideBySide.ts"
 
 export const rawTopic = (name: string) => Topic.make(name, { codec: Codec.encoded(Codec.bytes) })
@@ -45,7 +48,7 @@ export interface Look extends Share {
 
 type Start = Reader.Position | ((partition: { readonly topic: string; readonly partition: number }) => Reader.Position)
 
-export const readerOptions = (look: Look, start: Start, inclusive = false) => ({
+const readerOptions = (look: Look, start: Start, inclusive = false) => ({
   ...patientOptions(look.timeout),
   // Create only a non-persistent topic, which exists only while it is in use.
   createTopic: !TopicName.isPersistent(look.topic),
@@ -54,12 +57,19 @@ export const readerOptions = (look: Look, start: Start, inclusive = false) => ({
   receiverQueueSize: look.receiverQueueSize,
   maxReceiveBytes: look.maxReceiveBytes,
   readCompacted: look.compacted,
-  // The commands find what is left out in the warnings.
   onMissed: "skip" as const,
   onUndecodable: "skip" as const,
   start,
   inclusive
 })
+
+/** Opens any reader of a command, so that the command learns of all that it leaves out. */
+const makeReader = (options: Reader.Options<Uint8Array | null>) =>
+  OnOmitted.use((onOmitted) => Reader.makeWithInternals(options, { onOmitted }))
+
+/** Opens a reader that gives a message without all its chunks as `Incomplete`, after the look's timeout. */
+export const openImpatient = (...[look, start, inclusive]: Parameters<typeof readerOptions>) =>
+  makeReader(readerOptions(look, start, inclusive))
 
 /** The bytes of unfinished messages that are held. It is high, because a broker may refuse the second reading of the others. */
 const maxPendingChunkBytes = 512 * 1024 * 1024
@@ -70,7 +80,7 @@ const maxPendingChunkBytes = 512 * 1024 * 1024
  */
 export const openReader = Effect.fnUntraced(function*(look: Look, start: Start, inclusive = false) {
   const options = readerOptions(look.follow === true ? look : { ...look, timeout: 0 }, start, inclusive)
-  const { patientDeliveries, reader, sessions } = yield* Reader.makeWithInternals({
+  const { patientDeliveries, reader, sessions } = yield* makeReader({
     ...options,
     chunks: { ...options.chunks, maxPendingChunkBytes }
   })
@@ -177,18 +187,20 @@ const inOrder = <A>(all: Timed<A>): Timed<A> => all.sort((a, b) => a.time - b.ti
 export const byTime = <A>(partitions: ReadonlyArray<ReadonlyArray<A>>, timeOf: (item: A) => number): Array<A> =>
   inOrder(partitions.flatMap((items, index) => timed(items, index, timeOf))).map(({ item }) => item)
 
-type Raw = Delivery<Uint8Array | null>
+/** Makes the row of a message that is wanted. */
+type Choose = (message: Delivery<unknown>) => Effect.Effect<Row, PulsarError> | undefined
 
 const lastOfPartition = Effect.fnUntraced(
-  function*(look: Look, end: MessageId.MessageId, count: number, isWanted: (message: Raw) => boolean) {
-    let found: Array<Raw> = []
+  function*(look: Look, end: MessageId.MessageId, count: number, choose: Choose) {
+    let found: Array<Row> = []
     const readFrom = (messages: ReturnType<typeof readAll>) => {
       found = []
-      return Stream.runForEach(messages, (message) =>
-        Effect.sync(() => {
-          const isCounted = message.isComplete && MessageId.compareEntries(message.messageId, end) <= 0
-          if (isCounted && isWanted(message) && found.push(message) >= 2 * count) found = found.slice(-count)
-        }))
+      return Stream.runForEach(messages, (message) => {
+        const row = MessageId.compareEntries(message.messageId, end) <= 0 ? choose(message) : undefined
+        return row === undefined ? Effect.void : Effect.map(row, (row) => {
+          if (found.push(row) >= 2 * count) found = found.slice(-count)
+        })
+      })
     }
     let firstLedger: bigint | undefined
     for (const start of isEmpty(end) ? [] : startsBefore(end, count)) {
@@ -216,13 +228,13 @@ export const lastMessages = Effect.fnUntraced(function*(
   look: Look,
   ends: ReadonlyArray<TopicMessageId>,
   count: number,
-  isWanted: (message: Raw) => boolean
+  choose: Choose
 ) {
-  let found: Timed<Raw> = []
+  let found: Timed<Row> = []
   const width = yield* sideBySide(
     [...ends.entries()],
     ([index, { messageId, topic }], share) =>
-      Effect.map(lastOfPartition({ ...look, ...share, topic }, messageId, count, isWanted), (own) => {
+      Effect.map(lastOfPartition({ ...look, ...share, topic }, messageId, count, choose), (own) => {
         for (const one of timed(own, index, ({ publishTime }) => publishTime)) found.push(one)
         if (found.length >= 2 * count) found = inOrder(found).slice(-count)
       })
@@ -231,8 +243,8 @@ export const lastMessages = Effect.fnUntraced(function*(
 })
 
 /** As `lastMessages`, on a scalable topic. A reader can't start at an id there, so this takes all messages. */
-export const lastOfSegments = Effect.fnUntraced(function*<E>(wanted: Stream.Stream<Raw, E>, count: number) {
-  let found: Array<Raw> = []
+export const lastOfSegments = Effect.fnUntraced(function*<E>(wanted: Stream.Stream<Row, E>, count: number) {
+  let found: Array<Row> = []
   const last = () =>
     byTime(
       [...Map.groupBy(found, ({ messageId }) => messageId.segment)].sort(([a], [b]) => a - b).map(([, own]) => own),
@@ -240,7 +252,7 @@ export const lastOfSegments = Effect.fnUntraced(function*<E>(wanted: Stream.Stre
     ).slice(-count)
   yield* Stream.runForEach(wanted, (message) =>
     Effect.sync(() => {
-      if (message.isComplete && found.push(message) >= 2 * count) found = last()
+      if (found.push(message) >= 2 * count) found = last()
     }))
   return last()
 })

@@ -13,15 +13,12 @@ import type { Delivery } from "../../Message.ts"
 import { comparePositions } from "../../MessageId.ts"
 import { isNotFound } from "../../PulsarAdmin.ts"
 import * as PulsarClient from "../../PulsarClient.ts"
-import * as Reader from "../../Reader.ts"
 import * as TopicName from "../../TopicName.ts"
 import { topicText } from "../../Warnings/commandText.ts"
 import { fullName } from "../output/table.ts"
-import { type Look, readerOptions } from "./reading.ts"
+import { type Look, openImpatient } from "./reading.ts"
 
-const open = (look: Look, start: "earliest" | "latest") => Reader.makeWithInternals(readerOptions(look, start))
-
-type Opened = Effect.Success<ReturnType<typeof open>>
+type Opened = Effect.Success<ReturnType<typeof openImpatient>>
 
 /** The last message and the mark-delete position of each of a reader's partitions. */
 const positionsOf = ({ sessions }: Opened, { timeout }: Look) =>
@@ -48,7 +45,7 @@ const allPartitionsOf = Effect.fnUntraced(function*(topic: string) {
 
 /** A reader of all stored messages of a topic. */
 export const openWhole = Effect.fnUntraced(function*(look: Look) {
-  const opened = yield* open(look, "earliest")
+  const opened = yield* openImpatient(look, "earliest")
   const { deliveriesToEnd } = opened.reader
   return {
     topic: look.topic,
@@ -60,7 +57,9 @@ export const openWhole = Effect.fnUntraced(function*(look: Look) {
      */
     finish: Effect.fnUntraced(function*<E>(use: (delivery: Delivery<unknown>) => Effect.Effect<void, E>) {
       if (!TopicName.isPersistent(look.topic)) return [`${look.topic} stores no messages that could be read`]
-      const ends = yield* Effect.scoped(Effect.flatMap(open(look, "latest"), (atEnd) => positionsOf(atEnd, look)))
+      const ends = yield* Effect.scoped(
+        Effect.flatMap(openImpatient(look, "latest"), (atEnd) => positionsOf(atEnd, look))
+      )
       const markAtEnd = new Map(ends.map(({ mark, topic }) => [topic, mark]))
       const findUnread = Effect.map(positionsOf(opened, look), (all) =>
         all.filter(({ last, mark, topic }) => {

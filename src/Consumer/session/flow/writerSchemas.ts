@@ -8,6 +8,8 @@ import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type * as Fiber from "effect/Fiber"
 import * as Random from "effect/Random"
+import type * as Scope from "effect/Scope"
+import type { Connection } from "../../../Client/connection/connection.ts"
 import { versionOf } from "../../../Client/schemas/schemas.ts"
 import * as Backoff from "../../../Client/sessions/backoff.ts"
 import { identityOf, type SchemaInfo } from "../../../Codec/schemaInfo.ts"
@@ -31,6 +33,8 @@ export interface SchemaSettings {
   readonly cache: SchemaCache
   /** Whether a codec of this session needs the producer's schema to decode a message. */
   readonly isNeeded: boolean
+  /** A connection to any broker, for the messages of a sealed segment, whose session closes before they are handled. */
+  readonly anyConnection: Effect.Effect<Connection, PulsarError.PulsarError, Scope.Scope>
   readonly backoff: Backoff.Backoff
   readonly operationTimeout: Duration.Duration
 }
@@ -126,7 +130,13 @@ export class WriterSchemas extends SessionComponent<SchemaSettings> implements S
       Effect.suspend(() => {
         const { answer } = this.sourceOf(entry)
         if (answer !== undefined) return Effect.succeed(answer)
-        return withTimeLimit(this.awaitAnswer(entry), this.deps.operationTimeout, "getSchema", this.topic)
+        const asked = Effect.catch(this.awaitAnswer(entry), (ended) => {
+          const source = this.sourceOf(entry)
+          return this.settings.segment >= 0 && source instanceof SchemaVersion
+            ? Effect.scoped(Effect.flatMap(this.deps.anyConnection, (connection) => source.ask(connection)))
+            : Effect.fail(ended)
+        })
+        return withTimeLimit(asked, this.deps.operationTimeout, "getSchema", this.topic)
       }),
       ({ error, schema }) =>
         error === undefined ? Effect.succeed(schema) : Effect.fail(PulsarError.make("getSchema", error, this.topic))
