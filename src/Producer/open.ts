@@ -12,6 +12,7 @@ import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { CurrentTransaction } from "../Transaction/openTransaction.ts"
 import { type Checked, longestClose } from "./options.ts"
+import { checkingIds } from "./passedOnIds.ts"
 import { awaitedCleanups } from "./pipeline/outerWaits.ts"
 import { makeSender } from "./prepareMessage.ts"
 import type { Producer } from "./producer.ts"
@@ -53,7 +54,10 @@ export const openProducer = Effect.fnUntraced(function*<A>(
   yield* traps.onOpened(codec)
   const fitted = yield* fittedOpenCodec(settings.topic, codec, sessions[0])
   yield* settings.spool.checkFolder(settings.topic)
-  const plain = yield* makeSender(fitted, settings, sessions, traps, cleanups, segments)
+  const plain = checkingIds(
+    settings.baseTopic,
+    yield* makeSender(fitted, settings, sessions, traps, cleanups, segments)
+  )
   const calls = settings.tracing ?? internals.tracing
     ? traceSends(settings.baseTopic, () => internals.clusters.link.cluster.serviceUrl, plain)
     : plain

@@ -11,6 +11,7 @@ import { LoggedError } from "../internal/errors/loggedError.ts"
 import { withTimeLimit } from "../internal/withTimeLimit.ts"
 import type { Envelope } from "../Message.ts"
 import * as O from "../options/rules.ts"
+import { forgetPassedOn } from "../Producer/passedOnIds.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { logHandlerFailure } from "../Warnings/log.ts"
 import { overrunWatcher } from "../Warnings/overrunningHandler.ts"
@@ -105,6 +106,7 @@ export const toEffectHandler = Effect.fnUntraced(function*<Input extends Envelop
   const watchOverrun = yield* overrunWatcher(call.topic)
 
   const callOnce = (input: Input, attempt: number): Effect.Effect<unknown, unknown> => {
+    if (attempt > 1) messagesOf(input).forEach(forgetPassedOn)
     // Each attempt gets its own array, because the handler may empty it.
     const work = (context: HandlerContext) => handler(Array.isArray(input) ? [...input] as never : input, context)
     const holdKeys = (running: Promise<unknown>) => {

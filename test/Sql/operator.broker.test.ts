@@ -7,7 +7,7 @@ import { Clock, Deferred, Duration, Effect, Fiber, Latch, Layer, Option, Stream 
 import { TestClock } from "effect/testing"
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { ClaimCheck, ClaimCheckStore, Codec, Consumer, Producer, Topic } from "../../src/index.ts"
+import { ClaimCheck, ClaimCheckStore, Codec, Producer, Topic } from "../../src/index.ts"
 import * as SqlInbox from "../../src/SqlInbox.ts"
 import * as SqlOutbox from "../../src/SqlOutbox.ts"
 import { wakeOn } from "../../src/SqlOutbox/wakeOn.ts"
@@ -251,7 +251,7 @@ besidePostgres("operating an outbox and an inbox", ({ api, test }) => {
       const [input, output] = [textTopic(), textTopic()]
       const [ofInput, consumer] = [yield* subscribe(input), yield* subscribe(output)]
       yield* (yield* Producer.make({ topic: input })).send("order", { properties: { OUTBOX_ID: "17" } })
-      const options = Consumer.sentWith(yield* ofInput.receive)
+      const options = { properties: (yield* ofInput.receive).properties }
       yield* (yield* Producer.make({ topic: output })).sendAll(["invoice", "parcel", "invoice"], options)
       const messages = yield* receiveN(consumer, 3)
       const [inbox, log] = [yield* SqlInbox.make({ name: "n" }), logs()]

@@ -14,6 +14,7 @@ import type { Properties } from "../../internal/properties.ts"
 import { muteIfPromise } from "../../internal/userResult.ts"
 import type { Envelope } from "../../Message.ts"
 import { paddingIn } from "../../options/topicNames.ts"
+import { markPassedOn } from "../../Producer/passedOnIds.ts"
 import * as Compression from "../../Protocol/compression.ts"
 import type { LetterReason } from "../../Telemetry.ts"
 import * as TopicName from "../../TopicName.ts"
@@ -230,6 +231,8 @@ export const failureProperties = (
  * keeps the `INCOMPLETE_*` properties, so that a part of a message never passes for the whole. A producer warns when
  * you send those properties.
  *
+ * It keeps `OUTBOX_ID` too. So within one attempt at the message, a producer refuses a second, different value for the same topic.
+ *
  * @category conversions
  */
 export const sentWith = (message: Envelope): Letter => ({
@@ -237,7 +240,10 @@ export const sentWith = (message: Envelope): Letter => ({
   ...(message.hasNullKey ? { nullKey: true } : undefined),
   orderingKey: message.orderingKey,
   eventTime: message.eventTime,
-  properties: Object.fromEntries(Object.entries(message.properties).filter(([name]) => !added.has(name)))
+  properties: markPassedOn(
+    message,
+    Object.fromEntries(Object.entries(message.properties).filter(([name]) => !added.has(name)))
+  )
 })
 
 /**
