@@ -10,6 +10,7 @@ import * as Schedule from "effect/Schedule"
 import type * as Scope from "effect/Scope"
 import type { SqlClient } from "effect/sql/SqlClient"
 import type { SqlError } from "effect/sql/SqlError"
+import type { Settings } from "./Consumer/settings.ts"
 import { metered } from "./internal/meter.ts"
 import { counter } from "./internal/metricNames.ts"
 import type { Message } from "./Message.ts"
@@ -19,7 +20,7 @@ import { defaultLimit, outsideTransaction, within, withoutSpans } from "./Sql/ba
 import { foreignCondition, inTransaction } from "./Sql/foreignTransaction.ts"
 import { createTable, idProperty, openTable, reasonOf, tableRule } from "./Sql/table.ts"
 import { poolerAdvice, warnOfWaits } from "./Sql/warnings.ts"
-import { makeEarlyEnd } from "./SqlInbox/earlyEnd.ts"
+import { withoutCommit } from "./SqlInbox/commitGuard.ts"
 import { layout, makeIds, storedForm } from "./SqlInbox/ids.ts"
 import { Payloads } from "./SqlInbox/payloads.ts"
 import { CurrentTransaction } from "./Transaction/openTransaction.ts"
@@ -31,7 +32,10 @@ import { logWarning } from "./Warnings/log.ts"
  * @category models
  */
 export interface Options<A = unknown> {
-  /** The inbox's name. Inboxes of the same name share their record of handled ids, so give each subscription its own. */
+  /**
+   * The inbox's name. Inboxes of the same name share their record of handled ids, so give each subscription its own. An inbox refuses
+   * the messages of a second durable subscription of a topic.
+   */
   readonly name: string
   /** The table's name, as `name` or `schema.name`. Several inboxes can share a table. Default `"pulsar_inbox"`. */
   readonly table?: string | undefined
@@ -53,6 +57,8 @@ export interface Options<A = unknown> {
  *
  * A handler that succeeds has handled its messages. To get a message again, let the handler fail. Don't call `nack`,
  * `reconsumeLater` or `deadLetter` inside it, because its writes would commit, and it would be called again for the message.
+ *
+ * A handler's own `COMMIT` fails, and so does an inbox inside a Pulsar transaction.
  *
  * A duplicate waits for the transaction that handles its first copy, and a long wait causes the warning `database_slow`. An inbox
  * warns when a skipped message has another payload than the first message with its id. That check covers at least its last
@@ -125,10 +131,9 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
 ): Effect.fn.Return<SqlInbox<A>, PulsarError.PulsarError | SqlError, SqlClient | Scope.Scope> {
   const { id: ownIdOf, keep, name, table } = yield* O.check(rules, options, { operation: "SqlInbox" })
   const sql = yield* openTable(layout, table)
-  const { deleteOld, forget, record, remove } = makeIds(sql, table, name)
+  const { deleteOld, forget, record } = makeIds(sql, table, name)
   const subject = `the inbox ${name}`
   const withAdvice = poolerAdvice(subject)
-  const earlyEnd = makeEarlyEnd(sql, subject)
   const payloads = new Payloads()
   let duplicates = 0
   yield* metered({ inbox: name }, (meter) => meter.counter(duplicatesCounter, () => duplicates))
@@ -155,17 +160,32 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
     return Effect.fail(PulsarError.invalidConfig("SqlInbox", problem, message.topic))
   }
 
-  let hasWarnedOfTransaction = false
-  const warnOfPulsarTransaction = Effect.flatMap(CurrentTransaction, (transaction) => {
-    if (transaction === undefined || hasWarnedOfTransaction) return Effect.void
-    hasWarnedOfTransaction = true
-    return logWarning(
-      "inbox_in_transaction",
-      undefined,
-      `${subject} runs inside a Pulsar transaction, and commits first. After an abort it skips the redelivery, and the ` +
-        "handler's sends are lost. Use run or runBatches, and send through an outbox"
+  const refusePulsarTransaction = Effect.flatMap(
+    CurrentTransaction,
+    (transaction) =>
+      transaction === undefined ? Effect.void : PulsarError.invalidConfig(
+        "SqlInbox",
+        `${subject} runs inside a Pulsar transaction, whose abort would lose the handler's sends; ` +
+          "use run or runBatches, and send through an outbox"
+      )
+  )
+
+  /** The subscription that this inbox serves on each topic. A reader has none, because its name changes with each start. */
+  const subscriptions = new Map<string, string>()
+  const requireOneSubscription = (message: Message<A>) => {
+    // An application's test may pass a message that no consumer has received.
+    const settings = message.received?.session.settings as Settings | undefined
+    if (settings?.positionKind !== "durable") return Effect.void
+    const { baseTopic, subscribe: { subscription } } = settings
+    const served = subscriptions.get(baseTopic) ?? subscription
+    subscriptions.set(baseTopic, served)
+    return served === subscription ? Effect.void : PulsarError.invalidConfig(
+      "SqlInbox",
+      `${subject} serves the subscription ${served}, and would skip the same messages for ${subscription}; ` +
+        `give ${subscription} an inbox with another name`,
+      baseTopic
     )
-  })
+  }
 
   let isIdChecked = ownIdOf === undefined
   const warnOfMessageId = (id: string, { messageId, topic }: Message<A>) => {
@@ -190,27 +210,24 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
     Effect.fnUntraced(function*(messages) {
       const ids = yield* Effect.forEach(messages, idOf)
       const all = messages.map((message, index) => ({ id: ids[index], message }))
-      yield* warnOfPulsarTransaction
+      yield* refusePulsarTransaction
+      for (const message of messages) yield* requireOneSubscription(message)
       if (!isIdChecked && all.length > 0) yield* warnOfMessageId(ids[0], messages[0])
       const skipped = yield* withAdvice(warnOfWaits(subject, (waitsFor) => {
-        let afterFailure: Effect.Effect<void> = Effect.void
         const handleFresh = Effect.gen(function*() {
           yield* waitsFor(`the id ${ids[0]}${ids.length > 1 ? " and others" : ""}; ${heldId}`)
-          const { fresh, transactionId } = yield* record(ids)
+          const fresh = yield* record(ids)
           yield* waitsFor(undefined)
           const { first = [], later = [] } = Object.groupBy(all, ({ id }) => fresh.delete(id) ? "first" : "later")
           for (const { id, message } of first) payloads.remember(id, message.payload)
           const isForeign = (yield* foreignCondition) !== undefined
-          if (first.length > 0) {
-            yield* Effect.tapCause(Effect.suspend(() => handler(first.map(({ message }) => message))), () => {
-              const failed = first.map(({ id }) => id)
-              afterFailure = earlyEnd.repair(transactionId, remove(failed))
-              // The owner of a foreign transaction may catch the handler's error, and commit.
-              return isForeign ? Effect.ignore(forget(failed)) : Effect.void
-            })
-          }
-          yield* waitsFor("its commit; a synchronous standby may be down")
-          if (first.length > 0 && !isForeign) yield* earlyEnd.check(transactionId)
+          const handle = Effect.suspend(() => handler(first.map(({ message }) => message))).pipe(
+            Effect.tap(waitsFor("its commit; a synchronous standby may be down")),
+            withoutCommit(sql),
+            // The owner of a foreign transaction may catch the handler's error, and commit.
+            Effect.tapCause(() => isForeign ? Effect.ignore(forget(first.map(({ id }) => id))) : Effect.void)
+          )
+          yield* first.length > 0 ? handle : waitsFor("its commit")
           // These will be redelivered although their handler has succeeded, and must not be skipped then.
           const declined = first.filter(({ message }) => message.isDeclined)
           if (declined.length > 0) yield* forget(declined.map(({ id }) => id))
@@ -218,7 +235,7 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
         })
         return Effect.andThen(
           waitsFor("a connection; the pool may be too small, or the database mute"),
-          Effect.tapCause(inTransaction(sql)(handleFresh), () => afterFailure)
+          inTransaction(sql)(handleFresh)
         )
       }))
       duplicates += skipped.length

@@ -27,7 +27,7 @@ import { briefAfterClose, untilClosed } from "./SqlOutbox/closing.ts"
 import { relay, type RelayOptions } from "./SqlOutbox/relay.ts"
 import { watchRollbacks } from "./SqlOutbox/rollbacks.ts"
 import { layout, metadataProblem, rowOf } from "./SqlOutbox/row.ts"
-import { makeRows } from "./SqlOutbox/rows.ts"
+import { locate, makeRows } from "./SqlOutbox/rows.ts"
 import { wakeRelays } from "./SqlOutbox/running.ts"
 import { remove, type RemovedRow, waiting, type WaitingOptions, type WaitingRow } from "./SqlOutbox/waitingRows.ts"
 import type { Topic } from "./Topic.ts"
@@ -48,7 +48,10 @@ export type { RemovedRow, WaitingOptions, WaitingRow } from "./SqlOutbox/waiting
 export interface Options<A, Read = A> {
   /** The topic to publish to. It must be persistent. */
   readonly topic: Topic<Read, A>
-  /** The table's name, as `name` or `schema.name`. Several topics can share a table. Default `"pulsar_outbox"`. */
+  /**
+   * The table's name, as `name` or `schema.name`. Several topics can share a table. A call fails if its transaction's `search_path` or
+   * database leads to another table of that name. Default `"pulsar_outbox"`.
+   */
   readonly table?: string | undefined
   /**
    * Properties to add to every message, evaluated at each `send`. If a name occurs twice, the message's own property wins,
@@ -209,22 +212,9 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
     )
   }
   const sql = yield* openTable(layout, table)
-  const rows = makeRows(sql, table, topic)
+  const rows = makeRows(sql, table, topic, yield* locate(sql, table))
   const subject = `${topic}: the outbox`
   const withAdvice = poolerAdvice(subject)
-
-  const home = yield* rows.location
-  let hasWarnedOfLocation = false
-  const warnOfLocation = (other: unknown) => {
-    if (other === undefined || hasWarnedOfLocation) return Effect.void
-    hasWarnedOfLocation = true
-    return logWarning(
-      "outbox_other_table",
-      topic,
-      `${subject} has written to ${table} in ${other}, and its relay reads only the table in ${home}. Unless another relay ` +
-        `serves that table, give the option table as "schema.name", and use a transaction in the outbox's database`
-    )
-  }
 
   const onRollback = yield* watchRollbacks(sql)
   const reportRollback = (payloads: Progress["payloads"]) => (isCertain: boolean) => {
@@ -279,9 +269,7 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
           Effect.fnUntraced(function*(some) {
             yield* waitsFor(`an insert into ${table}, which may be locked`)
             progress.insertsBegun++
-            const inserted = yield* rows.insert(some, home, watched.length > 0)
-            yield* warnOfLocation(inserted.other)
-            return inserted.transaction
+            return yield* rows.insert(some, watched.length > 0)
           })
         )))
       if (transaction !== undefined) yield* onRollback(transaction, reportRollback(watched))

@@ -14,15 +14,21 @@ import type { SqlError } from "effect/sql/SqlError"
 import type { Fragment } from "effect/sql/Statement"
 import { refusal } from "./table.ts"
 
-const Condition = Context.Reference<Effect.Effect<Fragment | undefined, SqlError>>(
-  "effect-pulsar/Sql/ForeignTransaction",
-  {
-    defaultValue: () => Effect.undefined
-  }
-)
+interface Foreign {
+  readonly condition: Effect.Effect<Fragment, SqlError>
+  /** The transaction's id. Undefined if the database hasn't told it. */
+  readonly id: Effect.Effect<string | undefined>
+}
+
+export const ForeignTransaction = Context.Reference<Foreign | undefined>("effect-pulsar/Sql/ForeignTransaction", {
+  defaultValue: () => undefined
+})
 
 /** The condition that a statement runs in the foreign transaction. Undefined in one of Effect's. */
-export const foreignCondition = Effect.flatten(Condition)
+export const foreignCondition = Effect.flatMap(
+  ForeignTransaction,
+  (foreign): Effect.Effect<Fragment | undefined, SqlError> => foreign?.condition ?? Effect.undefined
+)
 
 export const notInTransaction = Effect.suspend(() =>
   refusal("there is no open SQL transaction; pass the transaction and not the pool, and await this call before it ends")
@@ -38,7 +44,8 @@ export const joinTransaction = (sql: SqlClient, connection: Connection) => <A, E
       Fiber.join(asked),
       ([[id]]) => sql`txid_current_if_assigned() = ${String(id)}::bigint`
     )
-    return yield* Effect.provideService(work, Condition, condition)
+    const id = Effect.map(Fiber.await(asked), (exit) => exit._tag === "Success" ? String(exit.value[0][0]) : undefined)
+    return yield* Effect.provideService(work, ForeignTransaction, { condition, id })
   }).pipe(Effect.provideService(sql.transactionService, [connection, 0]))
 
 /**

@@ -4,7 +4,6 @@
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type { SqlClient } from "effect/sql/SqlClient"
-import type { Fragment } from "effect/sql/Statement"
 import { Buffer } from "node:buffer"
 import { createHash } from "node:crypto"
 import { inIndexOrder, ownTransaction } from "../Sql/backgroundQuery.ts"
@@ -42,20 +41,9 @@ export const makeIds = (sql: SqlClient, table: string, inbox: string) => {
   const isOpen = Effect.map(foreignCondition, (condition) => condition ?? sql`true`)
   const setOf = (ids: ReadonlyArray<string>) => sql`json_array_elements_text(${JSON.stringify(ids)}::text::json)`
 
-  /** Fails unless all ids are gone. It is a SELECT, because TypeORM gives the result of a DELETE in another form. */
-  const remove = Effect.fnUntraced(function*(ids: ReadonlyArray<string>, condition: Fragment = sql`true`) {
-    const { length } = yield* sql`
-      WITH deleted AS (
-        DELETE FROM ${from} WHERE name = ${name} AND id = ANY (ARRAY(SELECT ${setOf(ids)})) AND ${condition} RETURNING 1
-      ) SELECT 1 FROM deleted`.unprepared
-    if (length !== ids.length) yield* notDeleted(length, ids.length)
-  })
-
   return {
-    remove,
-
     /**
-     * Inserts the ids, and returns those that were not in the table yet, with the transaction's id if there are any. They are
+     * Inserts the ids, and returns those that were not in the table yet. They are
      * sorted, so that two transactions can't deadlock. They return in hex, because a parser could take an id for JSON or a date.
      */
     record: Effect.fnUntraced(function*(ids: ReadonlyArray<string>) {
@@ -64,16 +52,24 @@ export const makeIds = (sql: SqlClient, table: string, inbox: string) => {
         INSERT INTO ${from} (name, id)
         SELECT ${name}::text, id FROM ${setOf([...asked].sort())} AS id WHERE ${yield* isOpen}
         ON CONFLICT (name, id) DO NOTHING
-        RETURNING 'x' || encode(convert_to(id, 'UTF8'), 'hex') AS id, txid_current()::text AS transaction`.values
+        RETURNING 'x' || encode(convert_to(id, 'UTF8'), 'hex') AS id`.values
       const fresh = new Set(rows.map(([id]) => Buffer.from(String(id).slice(1), "hex").toString()))
-      if ([...fresh].every((id) => asked.has(id))) return { fresh, transactionId: String(rows[0]?.[1]) }
+      if ([...fresh].every((id) => asked.has(id))) return fresh
       return yield* refusal(
         `${table} has returned an id that the inbox didn't insert; look for a trigger or a parser that changes it`
       )
     }),
 
-    /** Deletes ids that this transaction has recorded. */
-    forget: (ids: ReadonlyArray<string>) => Effect.flatMap(isOpen, (condition) => remove(ids, condition)),
+    /** Deletes ids that this transaction has recorded. It is a SELECT, because TypeORM gives the result of a DELETE in another form. */
+    forget: Effect.fnUntraced(function*(ids: ReadonlyArray<string>) {
+      const { length } = yield* sql`
+        WITH deleted AS (
+          DELETE FROM ${from} WHERE name = ${name} AND id = ANY (ARRAY(SELECT ${
+        setOf(ids)
+      })) AND ${yield* isOpen} RETURNING 1
+        ) SELECT 1 FROM deleted`.unprepared
+      if (length !== ids.length) yield* notDeleted(length, ids.length)
+    }),
 
     /** Deletes the oldest of the ids that are older than `keep`. Gives whether there may be more. */
     deleteOld: (keep: Duration.Duration) =>

@@ -4,6 +4,7 @@
 import * as Context from "effect/Context"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
+import { ForeignTransaction } from "../Sql/foreignTransaction.ts"
 
 /** A call of `send`. A fiber that its codec starts may outlive it. */
 export interface Call {
@@ -20,25 +21,44 @@ export const ForeignLevel = Context.Reference<object | undefined>("effect-pulsar
   defaultValue: () => undefined
 })
 
+/** A call in the list of its level's running calls. */
+interface Place {
+  before: Place | undefined
+  behind?: Place | undefined
+  /** One object of the application can serve several transactions, as a pool's client does. */
+  readonly transactionId: Effect.Effect<string | undefined>
+  readonly ended: Deferred.Deferred<void>
+}
+
+const awaitEarlier = Effect.fnUntraced(function*(place: Place) {
+  for (let other = place.before; other !== undefined; other = other.before) {
+    if ((yield* place.transactionId) === (yield* other.transactionId)) yield* Deferred.await(other.ended)
+  }
+})
+
 export const makeCallOrder = () => {
-  /** For each transaction level, an effect that waits for all its calls so far. */
-  const lines = new WeakMap<object, Effect.Effect<void>>()
+  /** The last running call of each transaction level. */
+  const lasts = new WeakMap<object, Place | undefined>()
 
   /** Starts `work` at once. Its argument `turn` waits for the end of the level's earlier calls. */
   return <A, E, R>(ownLevel: object, work: (turn: Effect.Effect<void>) => Effect.Effect<A, E, R>) =>
     Effect.uninterruptibleMask((restore) =>
       Effect.withFiber<A, E, R>((fiber) => {
         const level = fiber.getRef(ForeignLevel) ?? ownLevel
-        let earlier = lines.get(level) ?? Effect.void
-        const [call, ended] = [{ isOver: false }, Deferred.makeUnsafe<void>()]
+        const transactionId = fiber.getRef(ForeignTransaction)?.id ?? Effect.undefined
+        const place: Place = { before: lasts.get(level), transactionId, ended: Deferred.makeUnsafe() }
+        if (place.before !== undefined) place.before.behind = place
+        lasts.set(level, place)
+        const call = { isOver: false }
         // The outer call may await this one, and so would all calls behind it.
-        const isInner = fiber.getRef(OuterCall)?.isOver === false
-        const turn = isInner ? Effect.void : Effect.map(earlier, () => void (earlier = Effect.void))
-        lines.set(level, Deferred.await(ended))
+        const turn = fiber.getRef(OuterCall)?.isOver === false ? Effect.void : awaitEarlier(place)
         const leave = Effect.sync(() => {
           call.isOver = true
-          // If the call ends before its turn, those behind it wait for those before it.
-          Deferred.doneUnsafe(ended, earlier)
+          const { before, behind } = place
+          if (before !== undefined) before.behind = behind
+          if (behind !== undefined) behind.before = before
+          else lasts.set(level, before)
+          Deferred.doneUnsafe(place.ended, Effect.void)
         })
         return Effect.ensuring(restore(Effect.provideService(work(turn), OuterCall, call)), leave)
       })

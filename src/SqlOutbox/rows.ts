@@ -44,7 +44,17 @@ const listedBytes = 16 * 1024
 
 export type Rows = ReturnType<typeof makeRows>
 
-export const makeRows = (sql: SqlClient, table: string, topic: string) => {
+/** Where the table's name leads on the current connection, as `database.schema`. */
+const locationOf = (sql: SqlClient, table: string) =>
+  sql`(
+    SELECT current_database() || '.' || relnamespace::regnamespace::text FROM pg_class WHERE oid = ${table}::text::regclass::oid
+  )`
+
+export const locate = (sql: SqlClient, table: string) =>
+  Effect.map(sql`SELECT ${locationOf(sql, table)}`.valuesUnprepared, ([[it]]) => String(it))
+
+/** `home` is the table's location at the start. Another `search_path` or database can have a table of the same name. */
+export const makeRows = (sql: SqlClient, table: string, topic: string, home: string) => {
   const from = sql.literal(table)
   const oid = sql`${table}::text::regclass::oid`
   const lockKey = sql`${oid}::int, ${createHash("sha256").update(topic).digest().readInt32BE()}::int`
@@ -81,25 +91,27 @@ export const makeRows = (sql: SqlClient, table: string, topic: string) => {
       set_config('tcp_user_timeout', ${millis}, true)`
   }
 
-  /** Fails if row security hides all rows, which would look like an empty outbox. Gives whether it may hide some. */
+  const location = locationOf(sql, table)
+  const refuseLocation = (other: string) =>
+    refusal(
+      `${table} means the table in ${other} here, but the outbox has the one in ${home}, which its relay reads; ` +
+        `give each table its own outbox with the option table as "schema.name", and use transactions of its database`
+    )
+
+  /** Fails for another table, and if row security hides all rows. Both would look like an empty outbox. Gives whether it may hide some. */
   const mayHideRows = Effect.flatMap(
-    sql<{ visible: "all" | "some" | "none" }>`
-      SELECT CASE WHEN NOT row_security_active(${oid}) THEN 'all'
+    sql<{ visible: "all" | "some" | "none"; location: string }>`
+      SELECT ${location} AS location, CASE WHEN NOT row_security_active(${oid}) THEN 'all'
         WHEN bool_or(polpermissive AND open) AND bool_and(polpermissive OR open) THEN 'all'
         WHEN bool_or(polpermissive) THEN 'some' ELSE 'none' END AS visible
       FROM pg_policy, unnest(polroles) AS role, coalesce(pg_get_expr(polqual, polrelid) = 'true', false) AS open
       WHERE polrelid = ${oid} AND polcmd IN ('r', '*') AND polqual IS NOT NULL
         AND CASE WHEN role = 0 THEN true ELSE pg_has_role(role, 'USAGE') END`.unprepared,
-    ([{ visible }]) =>
-      visible === "none"
+    ([{ location, visible }]) =>
+      location !== home ? refuseLocation(location) : visible === "none"
         ? refusal("row security hides all rows; give this role a policy for SELECT, and a relay's one for DELETE too")
         : Effect.succeed(visible === "some")
   )
-
-  /** Where the table's name leads on the current connection, as `database.schema`. */
-  const location = sql`(
-    SELECT current_database() || '.' || relnamespace::regnamespace::text FROM pg_class WHERE oid = ${oid}
-  )`
 
   const isReadOnly = sql`current_setting('transaction_read_only')::boolean AS readonly`
   const refuseReadOnly = (who: string) =>
@@ -114,23 +126,22 @@ export const makeRows = (sql: SqlClient, table: string, topic: string) => {
     /** The latest count of a relay or a monitor of this outbox. */
     lastCount: undefined as Count | undefined,
 
-    location: Effect.map(sql`SELECT ${location}`.valuesUnprepared, ([[it]]) => String(it)),
-
-    /** Gives the location of the table that has got the rows, if that is not `home`, and the transaction's name if it is watched. */
-    insert: Effect.fnUntraced(function*(rows: Arr.NonEmptyReadonlyArray<Row>, home: string, isWatched: boolean) {
-      const isOpen = yield* foreignCondition
-      const valuesOf = (it: Row) => sql`(${it.format}::smallint, ${it.options}, ${it.schema}, ${it.payload}::bytea)`
-      const source = isOpen === undefined ? sql.insert(Arr.map(rows, (row) => ({ topic, ...row }))) : sql`
-        (topic, format, options, schema, payload)
-        SELECT ${topic}::text, * FROM (VALUES ${sql.csv(rows.map(valuesOf))}) AS sent WHERE ${isOpen}`
-      const inserted = yield* sql`
-        INSERT INTO ${from} ${source}
-        RETURNING nullif(${location}, ${home}::text) AS location, ${
-        sql.literal(isWatched ? transactionName : "NULL")
-      } AS name`.values
-      if (isOpen !== undefined && inserted.length === 0) return yield* notInTransaction
-      const [other, transaction] = (inserted[0] ?? []).map((it) => it == null ? undefined : String(it))
-      return { other, transaction }
+    /** Gives the transaction's name if it is watched. */
+    insert: Effect.fnUntraced(function*(rows: Arr.NonEmptyReadonlyArray<Row>, isWatched: boolean) {
+      const isOpen = (yield* foreignCondition) ?? sql`true`
+      const valuesOf = (it: Row) =>
+        sql`(${it.format}::smallint, ${it.options}::text, ${it.schema}::text, ${it.payload}::bytea)`
+      const [inserted] = yield* sql`
+        INSERT INTO ${from} (topic, format, options, schema, payload)
+        SELECT ${topic}::text, * FROM (VALUES ${sql.csv(rows.map(valuesOf))}) AS sent
+        WHERE ${isOpen} AND ${location} = ${home}::text
+        RETURNING ${sql.literal(isWatched ? transactionName : "NULL")} AS name`.values
+      if (inserted !== undefined) return isWatched ? String(inserted[0]) : undefined
+      const [found] = yield* sql`SELECT ${location} AS location WHERE ${isOpen}`.valuesUnprepared
+      if (found === undefined) return yield* notInTransaction
+      return yield* found[0] === home
+        ? refusal(`${table} has taken no row; look for a trigger that drops it`)
+        : refuseLocation(String(found[0]))
     }),
 
     /**

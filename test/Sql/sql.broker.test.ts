@@ -14,7 +14,6 @@ import { run } from "../pulsar/cache.ts"
 import { until } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
 import { start } from "../support/memoryClient.ts"
-import { contentOf, pipeline } from "../Transaction/support.ts"
 import { overlappingSends } from "./overlappingSends.ts"
 import { startProcess, storm } from "./storm.ts"
 import { assertRefused, besidePostgres, drained, limitedTopic, logged, subscribe, valuesOf, withId } from "./suite.ts"
@@ -407,29 +406,6 @@ besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
       }
     )
 
-    test("in runTransactions it warns, because an abort loses the handler's sends, though not its outbox rows", function*() {
-      const { broker, client } = yield* start()
-      const { consumer, feed, input, output, producer } = yield* Effect.provideService(
-        pipeline(),
-        PulsarClient.PulsarClient,
-        client
-      )
-      const inbox = yield* SqlInbox.make<string>({ name: "n", id: ({ value }) => value })
-      const outbox = yield* SqlOutbox.make({ topic: output })
-      const handler = inbox.onceAll(() =>
-        Effect.map(
-          Effect.all([outbox.send("row"), producer.send("sent"), producer.flush]),
-          () => broker.abortTransactions()
-        )
-      )
-      const log = logs()
-      yield* Effect.andThen(feed("a"), Effect.forkScoped(log.within(consumer.runTransactions(handler))))
-      yield* until(Effect.sync(() => broker.backlog(input.name, "s")), (entries) => entries === 0)
-      assert.isEmpty(yield* Effect.provideService(contentOf(output), PulsarClient.PulsarClient, client))
-      assert.strictEqual(yield* count("pulsar_outbox"), 1)
-      assert.lengthOf(log.lines.filter((line) => line.includes("the inbox n runs inside a Pulsar transaction")), 1)
-    })
-
     test("warns once of an id that is made of the message id", function*() {
       const topic = textTopic()
       const consumer = yield* subscribe(topic)
@@ -548,22 +524,8 @@ besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
     assert.deepStrictEqual(log.lines, [])
   })
 
-  test("a handler that ends the inbox's transaction loses no work", function*(sql) {
-    const [inbox, log] = [yield* SqlInbox.make({ name: "a" }), logs()]
-    const handle = (statement: string, end: Effect.Effect<void, string>) =>
-      inbox.once(() => Effect.andThen(sql.unsafe(statement), end))(withId("1"))
-    assert.include(String(yield* Effect.flip(handle("ROLLBACK", Effect.void))), "has rolled back")
-    for (const end of [Effect.fail("no credit"), Effect.die("a bug")]) {
-      assert.isTrue(Exit.isFailure(yield* Effect.exit(handle("COMMIT", end))))
-      assert.strictEqual(yield* count("pulsar_inbox"), 0)
-    }
-    yield* log.within(handle("COMMIT", Effect.void))
-    assert.strictEqual(yield* count("pulsar_inbox"), 1)
-    assert.include(log.lines.join(), "has committed the inbox's transaction")
-  })
-
-  test("an outbox warns of another search_path, and tells its codec of a refused insert", function*(sql) {
-    const [told, log] = [[] as Array<boolean>, logs()]
+  test("an outbox tells its codec of a refused insert", function*(sql) {
+    const told: Array<boolean> = []
     const codec: Codec.Codec<string> = {
       ...Codec.string,
       onUnsent: (_, { isCertain }) => Effect.sync(() => told.push(isCertain))
@@ -572,9 +534,8 @@ besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
     const send = sql.withTransaction(Effect.andThen(sql`SET LOCAL search_path = tenant`, outbox.send("a")))
     yield* Effect.andThen(sql`CREATE SCHEMA tenant`, Effect.flip(send))
     yield* sql.unsafe(SqlOutbox.createTableSql({ table: "tenant.pulsar_outbox" }))
-    yield* log.within(send)
-    assert.deepStrictEqual(told, [true])
-    assert.match(log.lines.join(), /\.tenant, and its relay reads only the table in \w+\.public/)
+    yield* Effect.flip(send)
+    assert.deepStrictEqual(told, [true, true])
   })
 
   test("an outbox tells its codec of a rollback, also after the scope of its making", function*(sql) {

@@ -161,6 +161,13 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
       assert.strictEqual(await count("pulsar_outbox"), 0)
     })
 
+    it("a COMMIT inside join fails", async () => {
+      const { count, inbox, pool } = await setUp()
+      const work: Work = (tx, run) => inbox.join(tx, withId("1"), () => run(write).then(() => run("COMMIT")))
+      await expect(libraries[name](pool).transact(work)).rejects.toThrow()
+      assert.deepStrictEqual([await count("effects"), await count("pulsar_inbox")], [0, 0])
+    })
+
     it("five concurrent duplicates have one effect, also after failures that were caught", async () => {
       const { count, inbox, pool } = await setUp()
       const [{ transact }, message] = [libraries[name](pool), withId("1")]
@@ -194,28 +201,12 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
   })
 
   it("a handler's own COMMIT doesn't make its redelivery a duplicate", async () => {
-    const { codes, count, inbox, pool } = await setUp()
+    const { count, inbox } = await setUp()
     const script = `-- note\nBEGIN; ${write}; COMMIT`
     await expect(inbox.once((_, { db }) => db.query(script).then(fail))(withId("1"), context)).rejects.toThrow(
       "use inbox.join"
     )
     assert.strictEqual(await count("effects"), 0)
-    await expect(libraries.pg(pool).transact((tx, run) => inbox.join(tx, withId("1"), () => run(script).then(fail))))
-      .rejects.toThrow("no credit")
-    assert.strictEqual(await count("pulsar_inbox"), 0)
-    assert.include(codes, "inbox_committed_early")
-  })
-
-  it("a send into another schema's table stays, and warns once", async () => {
-    const { codes, count, outbox, pool } = await setUp()
-    await pool.query(`CREATE SCHEMA tenant; ${await createTableSql("outbox", { table: "tenant.pulsar_outbox" })}`)
-    for (const [path, warnings] of [["public, tenant", 0], ["tenant", 1], ["tenant", 1]] as const) {
-      await libraries.pg(pool).transact((tx, run) =>
-        run(`SET LOCAL search_path = ${path}`).then(() => outbox.send(tx, "a"))
-      )
-      assert.lengthOf(codes.filter((code) => code === "outbox_other_table"), warnings)
-    }
-    assert.strictEqual(await count("tenant.pulsar_outbox"), 2)
   })
 
   it("a failed send removes its claim check's object, unless its row may commit", async () => {
