@@ -60,6 +60,7 @@ const orphansFlags = {
   dryRun,
   subscriptionPrefix: Flags.subscriptionPrefix,
   delete: Flags.toggle("delete", "Delete what is listed. Needs --older-than"),
+  onlyTheseTopics: Flags.toggle("only-these-topics", "State that no other topic uses the store"),
   json: Flags.toggle("json", "Write one JSON object a line: key, size, putAt, deleted"),
   ...Flags.connection
 }
@@ -144,7 +145,11 @@ const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Ma
       `pass --unframed-until ${timeOf(doubt.publishTime)}`
     ]
   })
-  return [...letterTopics.failures(), ...unreadable, ...withheld.flat(), ...unread, ...unclear]
+  const others = input.delete && !input.onlyTheseTopics ? letterTopics.doubtOfOthers() : undefined
+  const unnamed = others === undefined
+    ? []
+    : [`${others}; name each topic that uses the store, and if the others don't, pass --only-these-topics`]
+  return [...letterTopics.failures(), ...unreadable, ...withheld.flat(), ...unread, ...unnamed, ...unclear]
 })
 
 const refuseUnsafe = Effect.fnUntraced(function*(input: OrphansInput) {
@@ -230,6 +235,8 @@ export const orphans = Command.make(
       "The command fails at an encrypted message, because it can't see which object that message needs.",
       "If the command can't read a dead letter or retry topic that you didn't name, it warns, and --delete deletes " +
       "nothing.",
+      "--delete needs --only-these-topics if the namespaces of the given topics have other topics, or can't be " +
+      "listed. The command sees neither other namespaces nor topic:// topics.",
       "--delete deletes nothing if a given topic is empty, because its name may be mistyped. The dead letter and " +
       "retry topics of a given topic may be empty.",
       "--delete deletes nothing unless it has read every message. A damaged entry prevents that. So does a " +

@@ -2,6 +2,7 @@
 import * as Effect from "effect/Effect"
 import { letterInfo } from "../../Consumer.ts"
 import type { Envelope } from "../../Message.ts"
+import { systemTopic } from "../../PulsarAdmin/topics.ts"
 import { PulsarClient } from "../../PulsarClient.ts"
 import { baseOf, namespaceIn } from "../../TopicName.ts"
 import { fullName } from "../output/table.ts"
@@ -19,12 +20,18 @@ export const makeLetterTopics = Effect.fnUntraced(function*(topics: ReadonlyArra
   const given = topics.map(wholeName)
   const listable = new Set(given.map(namespaceIn))
   const failures: Array<string> = []
+  const others = new Set<string>()
 
   const has = (topic: string): boolean => topics.some((source) => isLetterTopicOf(topic, source))
 
   const listIn = Effect.fnUntraced(function*(namespace: string) {
     const list = yield* Effect.result(lookup.topics({ namespace, isPersistent: true, expression: ".*" }))
-    if (list._tag === "Success") return list.success.topics.filter(has)
+    if (list._tag === "Success") {
+      for (const name of list.success.topics.map(wholeName)) {
+        if (!given.includes(name) && !has(name) && !systemTopic.test(name)) others.add(name)
+      }
+      return list.success.topics.filter(has)
+    }
     listable.delete(namespace)
     const problem = `can't look for dead letter and retry topics in ${namespace}: ${list.failure.reason.message}`
     // A role may read topics without the permission to list them. Any other failure leaves the list unknown.
@@ -38,6 +45,13 @@ export const makeLetterTopics = Effect.fnUntraced(function*(topics: ReadonlyArra
     /** Lists those that exist now. A partitioned topic is listed as its partitions. */
     list: Effect.suspend(() => Effect.map(Effect.forEach([...listable], listIn), (lists) => lists.flat())),
     isListable: (topic: string): boolean => listable.has(namespaceIn(wholeName(topic))),
+    /** Why a topic that is not read may share the store. Undefined if the lists show none. */
+    doubtOfOthers: (): string | undefined => {
+      const unlisted = given.map(namespaceIn).find((namespace) => !listable.has(namespace))
+      if (unlisted !== undefined) return `the topics of ${unlisted} can't be listed`
+      const [first] = others
+      return first && `${first}${others.size > 1 ? ` and ${others.size - 1} more topics are` : " is"} not named`
+    },
     failures: (): ReadonlyArray<string> => failures,
     /** Whether a message comes from a topic that was not given. `orders-eu-app-DLQ` may belong to `orders` or to `orders-eu`. */
     isOfOtherTopic: (message: Envelope): boolean => {

@@ -52,7 +52,9 @@ const flags = {
     "The input is JSON, to be encoded by the topic's latest schema. With --json: the field value of each line"
   ),
   empty: Flag.Boolean("empty").pipe(
-    Flag.withDescription("Send empty standard input as an empty message without a warning; --no-empty fails instead"),
+    Flag.withDescription(
+      "Send empty standard input as an empty message without a warning; --no-empty fails instead, also for a file"
+    ),
     Flag.optional
   ),
   summary: Flags.toggle("summary", "At the end write one JSON object: topic, messages, bytes, messageIds"),
@@ -158,19 +160,14 @@ const copyingOf = (input: Input): Producer.SendingOptions => {
 const emptyInput = (what: string) =>
   Errors.failure(`${what} is empty, so nothing was sent; for an empty message pass --message "" without --no-empty`)
 
-/** Refuses or warns about empty input, which is often the output of a failed job. */
-const admitEmpty = Effect.fnUntraced(function*({ empty, key }: Input) {
-  if (Option.isSome(key)) {
-    return yield* Errors.failure(
-      "standard input is empty, and an empty message would delete its key on a compacted topic, so nothing was sent; " +
-        `to delete the key on purpose pass --message "" ${flagText("--key", key.value)}`
-    )
-  }
-  if (Option.contains(empty, false)) return yield* emptyInput("standard input")
-  if (Option.isNone(empty)) {
-    yield* Effect.logWarning("standard input is empty, so an empty message is sent; pass --no-empty to fail instead")
-  }
-})
+const refusesEmpty = ({ empty, key }: Input) => Option.isSome(key) || Option.contains(empty, false)
+
+/** Empty input is often the output of a failed job. */
+const refuseEmpty = ({ key }: Input, what: string) =>
+  Option.isNone(key) ? emptyInput(what) : Errors.failure(
+    `${what} is empty, and an empty message would delete its key on a compacted topic, so nothing was sent; ` +
+      `to delete the key on purpose pass --message "" ${flagText("--key", key.value)}`
+  )
 
 const isBlank = (line: Uint8Array): boolean => line.every((byte) => byte === 0x20 || byte === 0x09 || byte === 0x0d)
 
@@ -350,15 +347,26 @@ const sendBytes = Effect.fnUntraced(function*(
         ))
     }
     const value = yield* wholeInput
-    if (value.length === 0) yield* admitEmpty(input)
+    if (value.length === 0 && refusesEmpty(input)) return yield* refuseEmpty(input, "standard input")
+    if (value.length === 0 && Option.isNone(input.empty)) {
+      yield* Effect.logWarning("standard input is empty, so an empty message is sent; pass --no-empty to fail instead")
+    }
     yield* sendAll([value])
   }
+  // Only reading shows whether a pipe is empty, and a pipe can be read only once.
+  const readEarly = new Map<Files.Found, Uint8Array>()
+  for (const file of refusesEmpty(input) ? files.filter(({ size }) => size === 0) : []) {
+    const bytes = yield* Files.read(file)
+    if (bytes.length === 0) return yield* refuseEmpty(input, file.path)
+    readEarly.set(file, bytes)
+  }
+  const read = (file: Files.Found) => readEarly.has(file) ? Effect.succeed(readEarly.get(file)!) : Files.read(file)
   // A file must be read whole if it is compressed, or if the topic is non-persistent and so has no chunking.
   const streams = input.compression === "none" && TopicName.isPersistent(input.topic)
   for (const group of Files.groups(files)) {
     state.subject = group[0].name
     if (streams && group[0].size > Files.groupBytes) yield* sendFile(group[0])
-    else yield* sendAll(yield* Effect.forEach(group, Files.read, { concurrency: 8 }), group)
+    else yield* sendAll(yield* Effect.forEach(group, read, { concurrency: 8 }), group)
   }
 })
 
@@ -420,7 +428,7 @@ export const produce = Command.make("produce", flags, (input) => Client.run("pro
       "Lines that have already been read are sent together, up to 4 MiB. If a send fails, the error says which lines " +
       "are sent, and which may be.",
       "Empty input is sent as an empty message, with a warning. With --lines nothing is sent. With --no-empty, " +
-      "--json or --key the command fails.",
+      "--json or --key the command fails. With --no-empty or --key it also fails for an empty file.",
       "--encode reads UTF-8 and UTF-16. It refuses a value that doesn't fit the schema, and an object that fits " +
       "several branches of a union. For a JSON schema it checks the fields' names and whole numbers. PROTOBUF schemas lack field " +
       "numbers, so only PROTOBUF_NATIVE works.",

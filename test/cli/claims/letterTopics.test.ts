@@ -26,17 +26,28 @@ const prepare = Effect.gen(function*() {
   return { broker, claim, clean, list: run(["claim", "orphans", "docs", ...flags]), objects }
 }).pipe(Effect.provide(NodeServices.layer))
 
-it.live("a refused list of topics only warns, unless a given topic is missing, and a failed list deletes nothing", () =>
+it.live("without a list of the topics, only --only-these-topics deletes, and not if a given topic is missing", () =>
   Effect.gen(function*() {
     const { broker, clean, objects } = yield* prepare
     broker.on("GET_TOPICS_OF_NAMESPACE", 1, TestBroker.replyError("MetadataError", "down"))
     assertFailure(yield* clean("-q"), 1, /nothing was deleted: can't look for dead letter .*down/)
     broker.on("GET_TOPICS_OF_NAMESPACE", "always", TestBroker.replyError("AuthorizationError", "no"))
     assertFailure(yield* clean("docs-typo-DLQ", "-q"), 1, /docs-typo-DLQ has no messages/)
+    assertFailure(yield* clean("-q"), 1, /nothing was deleted: .*public\/default.* pass --only-these-topics/)
     assert.lengthOf(objects(), 1)
-    const { code, stderr } = yield* clean()
+    const { code, stderr } = yield* clean("--only-these-topics")
     assert.match(stderr, /warn: can't look for dead letter and retry topics in public\/default/)
     assert.deepStrictEqual([code, objects()], [0, []])
+  }))
+
+it.live("a topic that is not named prevents a deletion, until it is named or declared to use another store", () =>
+  Effect.gen(function*() {
+    const { broker, claim, clean, objects } = yield* prepare
+    broker.publishRaw("scans", {}, claim)
+    broker.publishRaw("__change_events", {}, inline)
+    assertFailure(yield* clean("-q"), 1, /nothing was deleted: .*scans.* pass --only-these-topics/)
+    assert.deepStrictEqual([(yield* clean("scans")).code, objects().length], [0, 1])
+    assert.deepStrictEqual([(yield* clean("--only-these-topics")).code, objects().length], [0, 0])
   }))
 
 it.live("a dead letter topic that appears during the scan keeps its object", () =>
