@@ -47,13 +47,15 @@ export type SchemaCompatibility =
   | "FULL"
   | "FULL_TRANSITIVE"
 
-/** The policies that namespaces and topics have in common. When you read them, times are `Duration`s and sizes are bytes. */
+type RetentionSize<Size> = [Size] extends [number] ? Extract<ByteSize.Input, `${string} MiB`> : Size
+
+/** The policies that namespaces and topics have in common. When you read them, times are `Duration`s, and sizes other than a retention's are bytes. */
 export interface Policies<Time = Duration.Duration, Size = number> {
   /**
    * How long, and up to what size, acknowledged messages are kept. Rounded up to minutes and MiB. An omitted limit means
-   * no limit.
+   * no limit. The size needs a unit, and is read as a text like `"1024 MiB"`.
    */
-  readonly retention?: { readonly time?: Time | undefined; readonly size?: Size | undefined }
+  readonly retention?: { readonly time?: Time | undefined; readonly size?: RetentionSize<Size> | undefined }
   /** The age at which the broker acknowledges a message by itself, rounded up to seconds. Zero means never. */
   readonly ttl?: Time
   /** The limit on a subscription's backlog in bytes, and what the broker does when it is exceeded. */
@@ -85,8 +87,8 @@ export interface TopicPolicies<Time = Duration.Duration, Size = number> extends 
 }
 
 /**
- * Changes of policies. `null` removes a policy. A policy that is left out stays as it is. Give times a unit: a bare number means
- * milliseconds, and gets a warning.
+ * Changes of policies. `null` removes a policy. A policy that is left out stays as it is. A time, and the size of
+ * a retention, needs a unit unless it is 0 or `Infinity`.
  */
 export type Changes<P> = { readonly [Name in keyof P]?: P[Name] | null | undefined }
 /** Changes of a namespace's policies. See {@link Changes}. */
@@ -367,8 +369,7 @@ export interface Subscriptions {
   readonly expire: (topic: string, subscription: string, olderThan: Duration.Input) => Call
   /**
    * Moves the subscription to a position, which makes its consumers reconnect. A message id moves only its own partition.
-   * Refuses an id of another topic. A time in the future drops the backlog, and logs a warning if it is more than a minute
-   * ahead. An id before all stored messages moves to the earliest message, with a warning.
+   * Refuses a time more than a minute ahead, an id that is not among the topic's stored entries, and an id that the role can't check.
    */
   readonly reset: (topic: string, subscription: string, to: Position) => Call
   /** The oldest messages of the backlog, one by default. Nothing is acknowledged or created. */

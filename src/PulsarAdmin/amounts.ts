@@ -7,7 +7,6 @@ import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import * as O from "../options/rules.ts"
 import type { PulsarError } from "../PulsarError.ts"
-import { logWarning } from "../Warnings/log.ts"
 import type { Call } from "./admin.ts"
 import { invalid } from "./rest.ts"
 
@@ -15,6 +14,14 @@ const maxInt = 0x7fff_ffff
 
 export const countOf = (name: string, value: number, least: number): Call<number> =>
   Effect.catch(Effect.fromResult(O.read(O.required(O.integer(least, maxInt)), value, name)), invalid)
+
+/** Refuses a number that this package would read in one unit, and Pulsar's own tools in another. */
+export const requireUnit = (name: string, input: unknown, theirs: string, ours: string): Call =>
+  typeof input === "number" && input > 0 && input < Infinity
+    ? invalid(
+      `${name} is ${input} without a unit; write "${input} ${theirs}" as Pulsar's tools count, or "${input} ${ours}"`
+    )
+    : Effect.void
 
 /**
  * Converts a time to whole units of the admin API. It rounds up, so that the broker deletes nothing too early. `endless`
@@ -26,21 +33,12 @@ export const timeOf = Effect.fnUntraced(function*(
   unitMillis: number,
   endless: number
 ): Effect.fn.Return<number, PulsarError> {
+  yield* requireUnit(name, input, unitMillis === 1000 ? "seconds" : "minutes", "millis")
   const fits = (millis: number) => millis === Infinity || (millis >= 0 && millis / unitMillis <= maxInt)
   const time = O.read(O.required(O.durationWhere("Duration.infinity or a duration of 0 or more", fits)), input, name)
   if (time._tag === "Failure") return yield* invalid(time.failure)
   const millis = Duration.toMillis(time.success)
-  if (millis === Infinity) return endless
-  if (typeof input === "number" && input > 0) {
-    const unit = unitMillis === 1000 ? "seconds" : "minutes"
-    yield* logWarning(
-      "admin_bare_number",
-      undefined,
-      `${name} is the bare number ${input}, which means milliseconds, while Pulsar's own tools count ${unit}; ` +
-        `write "${input} ${unit}" or "${input} millis"`
-    )
-  }
-  return Math.ceil(millis / unitMillis)
+  return millis === Infinity ? endless : Math.ceil(millis / unitMillis)
 })
 
 /** Converts a size to whole units of the admin API, rounded up. `Infinity` becomes -1. */

@@ -7,7 +7,7 @@ import * as Equal from "effect/Equal"
 import * as Schema from "effect/Schema"
 import { withTimeLimit } from "../internal/withTimeLimit.ts"
 import type { Call, NamespaceChanges, NamespacePolicies, TopicChanges, TopicPolicies } from "./admin.ts"
-import { countOf, sizeOf, timeOf } from "./amounts.ts"
+import { countOf, requireUnit, sizeOf, timeOf } from "./amounts.ts"
 import * as Answers from "./answers.ts"
 import { isConflict } from "./errors.ts"
 import { concurrency, decode, invalid, type Rest } from "./rest.ts"
@@ -53,13 +53,14 @@ const table: { readonly [Name in keyof Inputs]: Policy<Inputs[Name]> } = {
         return yield* invalid("retention has a time, a size, or both, like { time: \"7 days\" }")
       }
       const minutes = yield* timeOf("retention.time", retention.time ?? Infinity, 60_000, -1)
+      yield* requireUnit("retention.size", retention.size, "MiB", "B")
       const size = yield* sizeOf("retention.size", retention.size ?? Infinity, mebibyte)
       // A broker accepts zero retention only if time and size are both zero. So if either is zero, send zero for both.
       return { retentionTimeInMinutes: size && minutes, retentionSizeInMB: minutes && size }
     }),
     decode: reading(Answers.Retention, ({ retentionSizeInMB: size, retentionTimeInMinutes: time }) => ({
       ...(time >= 0 && { time: Duration.minutes(time) }),
-      ...(size >= 0 && { size: size * mebibyte })
+      ...(size >= 0 && { size: `${size} MiB` })
     }))
   },
   ttl: {

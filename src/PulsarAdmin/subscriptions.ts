@@ -10,7 +10,6 @@ import * as MessageId from "../MessageId.ts"
 import { isEnd } from "../MessageId/entryOrder.ts"
 import { choiceOf, dateTimeAdvice, durationOf, refusalOf } from "../options/rules.ts"
 import * as PulsarError from "../PulsarError.ts"
-import { logWarning } from "../Warnings/log.ts"
 import { timeUnitText } from "../Warnings/timeUnit.ts"
 import type { Call, PeekedMessage, Subscriptions, TopicStats } from "./admin.ts"
 import { countOf, timeOf } from "./amounts.ts"
@@ -38,6 +37,10 @@ const resolve = Effect.fnUntraced(function*(position: Position) {
     })
   const inOtherUnit = timeUnitText("the position", millis, now)
   if (inOtherUnit !== undefined) return yield* invalid(inOtherUnit)
+  if (isFuture(millis, now)) {
+    const time = new Date(millis).toJSON() ?? millis
+    return yield* invalid(`${time} is in the future; check the clock, or give "latest" to pass over all messages`)
+  }
   return Number.isSafeInteger(millis) && millis >= 0
     ? millis
     : yield* invalid(
@@ -54,15 +57,6 @@ const bodyOf = (id: MessageId.MessageId) => {
     ...(id.batchIndex > 0 && { batchIndex: id.batchIndex })
   }
 }
-
-/** Warns of a time that lies in the future. */
-const warnOfTime = Effect.fnUntraced(function*(millis: number) {
-  const now = yield* Clock.currentTimeMillis
-  if (!isFuture(millis, now)) return
-  const time = new Date(millis).toJSON() ?? millis
-  const message = `${time} is in the future, so the backlog is dropped; check the clock, or move to "latest"`
-  yield* logWarning("admin_future_time", undefined, message)
-})
 
 /** The largest backlog whose messages a broker is asked to count. The entry limit is the broker's own default. */
 export const countable = { entries: 10_000, bytes: 64 * 1024 * 1024 }
@@ -107,24 +101,12 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
     const storage = yield* Effect.catchIf(
       rest.get(Answers.InternalStats, `${part.path}/internalStats`),
       isNotAllowed,
-      () =>
-        Effect.as(
-          logWarning(
-            "admin_id_unchecked",
-            part.topic,
-            `the role may not check whether message id ${id} is on ${part.topic}`
-          ),
-          undefined
-        )
+      () => invalid(`this role may not check that message id ${id} is on this topic; give its publish time instead`)
     )
-    const place = storage && locate(storage, id)
+    const place = locate(storage, id)
     if (place === "elsewhere") return yield* invalid(`message id ${id} is not on this topic`)
     if (place === "before") {
-      yield* logWarning(
-        "admin_id_not_found",
-        part.topic,
-        `message ${id} is deleted or on another topic; the subscription moves to the start of ${part.topic}`
-      )
+      return yield* invalid(`message ${id} is deleted or on another topic; for the oldest message give "earliest"`)
     }
   })
 
@@ -279,15 +261,11 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
       "reset",
       Effect.fnUntraced(function*({ on, topic }, position) {
         const to = yield* resolve(position)
-        if (typeof to === "number") yield* warnOfTime(to)
         yield* reset(topic, on, to)
       }),
       Effect.fnUntraced(function*(topic, name, position) {
         const to = yield* resolve(position)
-        if (typeof to === "number") {
-          yield* warnOfTime(to)
-          return yield* scalable.seek(topic, name, to)
-        }
+        if (typeof to === "number") return yield* scalable.seek(topic, name, to)
         if (!isEnd(to)) {
           return yield* invalid("a subscription of a scalable topic moves to a time or an end, not to an id")
         }

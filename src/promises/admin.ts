@@ -18,10 +18,14 @@ import { loggingContext, type LogOptions, logRules } from "./logging.ts"
 import { type InMillis, inMillis } from "./millis.ts"
 import { withoutTraceHeaders } from "./tracing.ts"
 
-/** Calls of the Effect API as functions that give promises. A duration in a result is milliseconds. */
+/** The calls whose result `setPolicies` takes again, and which so keep the unit of each time. */
+const withUnits = ["policies", "retention"] as const
+type Result<Name, A> = InMillis<A, Name extends typeof withUnits[number] ? `${number} millis` | number : number>
+
+/** Calls of the Effect API as functions that give promises. A duration in a result is milliseconds, in a policy as `"5000 millis"`. */
 export type Calls<Group> = {
   readonly [K in keyof Group]: Group[K] extends Core.Call<infer A> ? () => Promise<InMillis<A>>
-    : Group[K] extends (...args: infer Args) => Core.Call<infer A> ? (...args: Args) => Promise<InMillis<A>>
+    : Group[K] extends (...args: infer Args) => Core.Call<infer A> ? (...args: Args) => Promise<Result<K, A>>
     : Calls<Group[K]>
 }
 
@@ -50,14 +54,15 @@ export const make = async (options: AdminOptions & LogOptions): Promise<PulsarAd
   const core = Context.get(services, Core.PulsarAdmin)
 
   // A member is an Effect, a function or a group of them. `Calls` states the types that this walk keeps.
-  const toPromises = (member: any): unknown =>
+  const toPromises = (member: any, name?: string): unknown =>
     Effect.isEffect(member)
       ? toPromises(() => member)
       : typeof member !== "function"
       ? Record.map(member, toPromises)
       : async (...args: ReadonlyArray<unknown>) => {
         if (life.isClosing) throw life.closedError("admin")
-        return inMillis(await life.interruptibly("admin", Effect.provide(member(...args) as Core.Call, services)))
+        const result = await life.interruptibly("admin", Effect.provide(member(...args) as Core.Call, services))
+        return inMillis(result, withUnits.some((it) => it === name))
       }
   const close = () => life.close()
   const calls = toPromises({ ...Struct.pick(core, names), diagnose: Core.diagnose }) as PulsarAdmin

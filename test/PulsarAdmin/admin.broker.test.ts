@@ -88,7 +88,7 @@ describe.skipIf("missing" in broker)("PulsarAdmin on a real broker", () => {
     const limits = (gibibytes: number, days: number) =>
       [
         ["backlogQuota", { size: gibibytes * 2 ** 30, policy: "producer_exception" }],
-        ["retention", { size: (gibibytes + 1) * 2 ** 30, time: Duration.days(days + 1) }],
+        ["retention", { size: `${(gibibytes + 1) * 1024} MiB` as "1 MiB", time: Duration.days(days + 1) }],
         ["backlogAgeQuota", { age: Duration.days(days), policy: "producer_exception" }]
       ] as const
     for (const [calls, name] of [[namespaces, namespace], [topics, topic]] as const) {

@@ -1,6 +1,6 @@
 /** The admin client on TestBroker, and against servers that misbehave. */
 import { assert, describe, it } from "@effect/vitest"
-import { Config, ConfigProvider, Effect, Layer, Logger, Redacted } from "effect"
+import { Config, ConfigProvider, Effect, Layer, Redacted } from "effect"
 import { FetchHttpClient } from "effect/http"
 import { once } from "node:events"
 import { readFileSync } from "node:fs"
@@ -9,6 +9,7 @@ import * as Https from "node:https"
 import type { AddressInfo } from "node:net"
 import { inspect } from "node:util"
 import * as Auth from "../../src/Auth.ts"
+import * as Promises from "../../src/promises.ts"
 import * as PulsarAdmin from "../../src/PulsarAdmin.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import type * as Transport from "../../src/Transport.ts"
@@ -39,17 +40,6 @@ describe("PulsarAdmin on TestBroker", () => {
         assert.match((yield* Effect.flip(admin.subscriptions.peek("t", "s"))).message, /properties.*Reader/)
       }
     }))
-
-  it.effect("warns of a time without a unit", () =>
-    Effect.gen(function*() {
-      const { namespaces } = yield* PulsarAdmin.PulsarAdmin
-      const warnings: Array<unknown> = []
-      yield* Effect.provide(
-        Effect.forEach([3600, "1 hour", 0] as const, (ttl) => namespaces.setPolicies("public/default", { ttl })),
-        Logger.layer([Logger.make(({ message }) => warnings.push(message))])
-      )
-      assert.match(warnings.join("\n"), /^ttl is the bare number 3600, which means milliseconds.*"3600 seconds".*$/)
-    }).pipe(Effect.provide(TestBroker.layer())))
 })
 
 type Reply = readonly [status: number, body?: string, headers?: Record<string, string>] | "hang up" | "silence"
@@ -294,3 +284,22 @@ it.live.skipIf(lacksOpenssl())(
       assert.isEmpty(plain.seen)
     })
 )
+
+it.live("with promises, a bare number is refused, and what policies returns can be set again", () =>
+  Effect.flatMap(TestBroker.make({ adminPort: 0 }), ({ adminUrl }) =>
+    Effect.promise(async () => {
+      await using admin = await Promises.PulsarAdmin.make({ adminUrl: adminUrl! })
+      const { topics } = admin
+      for (const name of ["a", "b"]) await topics.create(name)
+      assert.include(await topics.setPolicies("a", { ttl: 3600 }).catch(String), `write "3600 seconds"`)
+      const backlogAgeQuota = { age: Infinity, policy: "producer_exception" } as const
+      await topics.setPolicies("a", {
+        ttl: "3600 seconds",
+        retention: { time: "1 day", size: "20 GiB" },
+        backlogAgeQuota
+      })
+      const retention = { time: "86400000 millis", size: "20480 MiB" } as const
+      await topics.setPolicies("b", await topics.policies("a"))
+      await topics.setPolicies("b", { retention: await topics.retention("a") })
+      assert.deepStrictEqual(await topics.policies("b"), { ttl: "3600000 millis", retention, backlogAgeQuota })
+    })))

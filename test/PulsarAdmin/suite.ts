@@ -1,6 +1,6 @@
 /** The admin client on any broker. TestBroker and a real Pulsar both run these tests. */
 import { assert, it } from "@effect/vitest"
-import { Duration, Effect, type Layer, Logger, Schema, type Scope } from "effect"
+import { Duration, Effect, type Layer, Schema, type Scope } from "effect"
 import { randomUUID } from "node:crypto"
 import * as Codec from "../../src/Codec.ts"
 import * as Consumer from "../../src/Consumer.ts"
@@ -162,7 +162,7 @@ export const suite = (layer: Layer.Layer<Services, unknown>): void => {
     const common = {
       backlogQuota: { size: 1 << 20, policy: "producer_exception" },
       backlogAgeQuota: { age: Duration.hours(1), policy: "consumer_backlog_eviction" },
-      retention: { time: Duration.days(1), size: 1 << 30 },
+      retention: { time: Duration.days(1), size: "1024 MiB" },
       ttl: Duration.hours(2),
       deduplication: true,
       schemaCompatibility: "FORWARD",
@@ -220,20 +220,47 @@ export const suite = (layer: Layer.Layer<Services, unknown>): void => {
     assert.deepStrictEqual([(yield* schemas.versions(plus)).length, (yield* schemas.versions(blank)).length], [0, 1])
   })
 
-  test("reset refuses an id of another topic, and warns of a time in the future", function*({ subscriptions }, topic) {
+  test("refuses a number whose unit Pulsar's tools count otherwise", function*({ subscriptions, topics }, topic) {
+    yield* subscriptions.create(topic, "s")
+    const policy = "producer_exception"
+    const mistakes = [
+      [topics.setPolicies(topic, { ttl: 3600 }), `"3600 seconds"`],
+      [topics.setPolicies(topic, { retention: { time: 60 } }), `"60 minutes"`],
+      [topics.setPolicies(topic, { deduplication: true, retention: { size: 20480 } }), `"20480 MiB"`],
+      [topics.setPolicies(topic, { backlogAgeQuota: { age: 60, policy } }), `"60 seconds"`],
+      [subscriptions.expire(topic, "s", 3600), `"3600 seconds"`]
+    ] as const
+    for (const [call, advice] of mistakes) assert.include((yield* Effect.flip(call)).message, `write ${advice}`)
+    assert.deepStrictEqual(yield* topics.policies(topic), {})
+    yield* topics.setPolicies(topic, { ttl: "3600 seconds", retention: { time: "60 minutes", size: "20480 MiB" } })
+    const retention = { time: Duration.hours(1), size: "20480 MiB" } as const
+    assert.deepStrictEqual(yield* topics.policies(topic), { ttl: Duration.hours(1), retention })
+    yield* topics.setPolicies(topic, { ttl: 0, retention: { time: Infinity, size: Infinity } })
+    assert.deepStrictEqual(yield* topics.policies(topic), { ttl: Duration.zero, retention: {} })
+  })
+
+  test("reset refuses an id of another topic, and a time in the future", function*({ subscriptions }, topic) {
+    const [older] = yield* send(`${topic}-older`, ["c"])
     yield* subscriptions.create(topic, "s")
     const [own] = yield* send(topic, ["a", "b"])
     const [foreign] = yield* send(`${topic}-other`, ["c"])
-    const beyond = new MessageId((own as MessageId).ledgerId, 3n)
-    for (const to of [foreign as MessageId, beyond]) {
-      yield* assertRefused(subscriptions.reset(topic, "s", to), ({ reason }) => reason._tag === "InvalidConfigError")
+    const [beyond, future] = [new MessageId((own as MessageId).ledgerId, 3n), new Date("2062-12-25")]
+    const mistakes = [[foreign, "not on this"], [beyond, "not on this"], [older, `"earliest"`], [future, `"latest"`]]
+    for (const [to, words] of mistakes as Array<[MessageId | Date, string]>) {
+      for (const call of [subscriptions.reset(topic, "s", to), subscriptions.create(topic, "new", { at: to })]) {
+        assert.include((yield* Effect.flip(call)).message, words)
+      }
     }
-    assert.strictEqual(yield* subscriptions.backlog(topic, "s"), 2)
-    const warnings: Array<unknown> = []
-    const logger = Logger.layer([Logger.make(({ message }) => warnings.push(message))])
-    yield* Effect.provide(subscriptions.reset(topic, "s", new Date("2062-12-25")), logger)
-    assert.match(`${warnings}`, /2062-12-25\S+ is in the future, so the backlog is dropped/)
-    assert.strictEqual(yield* subscriptions.backlog(topic, "s"), 0)
+    assert.deepStrictEqual([yield* subscriptions.backlog(topic, "s"), yield* subscriptions.list(topic)], [2, ["s"]])
+    // Retained for the moves back.
+    yield* subscriptions.create(topic, "keeper", { at: "earliest" })
+    // A clock may be a little ahead.
+    for (
+      const [to, backlog] of [["latest", 0], ["earliest", 2], [Date.now() + 30_000, 0], [own as MessageId, 2]] as const
+    ) {
+      yield* subscriptions.reset(topic, "s", to)
+      assert.strictEqual(yield* subscriptions.backlog(topic, "s"), backlog)
+    }
   })
 
   test("creating a subscription doesn't move an existing cursor", function*({ subscriptions, topics }, topic) {

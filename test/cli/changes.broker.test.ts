@@ -189,14 +189,6 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     assert.match(`${yield* cli("subscriptions", name)}`, /^s +None +1 .* 1000 +[\d.]+ KiB +\d+s +no consumer$/m)
   })
 
-  test("a reset to a future time drops the backlog, and says so", function*({ subscriptions }, name) {
-    yield* subscriptions.create(name, "s")
-    yield* send(name, ["a", "b"])
-    const { code, stderr, stdout } = yield* attempt("reset", name, "-s", "s", "--to", "2062-12-25", "-y")
-    assert.match(stderr, /s loses 2 entries[^]*in the future, so the backlog is dropped[^]*warn: .* is in the future/)
-    assert.deepStrictEqual([code, `${stdout}`], [0, "done; the backlog is 0 entries\n"])
-  })
-
   test(
     "compacted messages can be read, and commands don't delete them or their claim-check objects",
     function*({ subscriptions }, name) {

@@ -128,7 +128,7 @@ describe.skipIf(missing)("with promises", () => {
     assert.include(await admin.tenants.list(), "public")
     assert.isTrue(PulsarAdmin.isAlreadyThere(await rejectionOf(admin.topics.create(name))))
     await admin.topics.setPolicies(name, { ttl: "1 hour" })
-    assert.deepStrictEqual(await admin.topics.policies(name), { ttl: 3_600_000 })
+    assert.deepStrictEqual(await admin.topics.policies(name), { ttl: "3600000 millis" })
     assert.strictEqual(await admin.subscriptions.backlog(name, "s"), 0)
     assert.isTrue(Object.values(await admin.topics.terminate(name)).every(MessageId.isMessageId))
     assert.isNotEmpty(await admin.diagnose(name))

@@ -112,6 +112,16 @@ const countMessages = <E>(entries: Stream.Stream<Numbered, E>) =>
 const shiftedTo = (to: Move["to"], firstKept: EntryId | undefined, dropped: number): Move["to"] =>
   isMessageId(to) ? new MessageId(firstKept!.ledgerId, firstKept!.entryId, to.partition) : { entries: dropped }
 
+const requireStored = (id: MessageId, partition: string, storage: PulsarAdmin.InternalStats | undefined) => {
+  const problem = {
+    here: undefined,
+    elsewhere: `message id ${id} is not on ${partition}; check --to`,
+    before: `message ${id} is deleted or on another topic; for the oldest message pass --to earliest`,
+    unknown: `this role may not check that message id ${id} is on ${partition}; pass its publish time to --to`
+  }[storage === undefined ? "unknown" : locate(storage, id)]
+  return problem === undefined ? Effect.void : Errors.usage(problem)
+}
+
 interface Subject {
   readonly partition: string
   readonly subscription: string
@@ -131,15 +141,14 @@ const planPartition = Effect.fnUntraced(
       undefined :
       (yield* Effect.catchIf(topics.internalStats(partition), PulsarAdmin.isNotAllowed, () => Effect.undefined))
         ?.[partition]
-    const place = storage && isMessageId(to) ? locate(storage, to) : "here"
-    if (place === "elsewhere") return yield* Errors.usage(`message id ${to} is not on ${partition}; check --to`)
+    if (isMessageId(to)) yield* requireStored(to, partition, storage)
 
     const cursor = cursorOf(storage, subscription)
     const unacknowledged = cursor && unacknowledgedOf(storage!, cursor)
     const asked = unacknowledged && (yield* cutOf(partition, storage!, unacknowledged, move))
     if (storage === undefined || unacknowledged === undefined || asked === undefined) {
       const dropped = to === "latest" ? stats.subscriptions[subscription].msgBacklog : to === "earliest" ? 0 : null
-      return { partition, place, to, dropped, messages: null, repeated: rewinds && to !== "latest" ? null : 0 }
+      return { partition, to, dropped, messages: null, repeated: rewinds && to !== "latest" ? null : 0 }
     }
 
     /** Streams the entries from the first one of `due` at or after `start`. */
@@ -181,7 +190,6 @@ const planPartition = Effect.fnUntraced(
     })
     return {
       partition,
-      place,
       to: cut === asked ? to : shiftedTo(to, firstKept, dropped),
       dropped,
       messages: dropped === 0 ? 0 : isExact ? yield* countByReading : yield* countByBroker,

@@ -65,8 +65,6 @@ const detailsOf = (
   return [
     subscription === compactionSubscription && "the topic loses compacted messages permanently",
     plan.loss,
-    move.to instanceof Date && isFuture(move.to.getTime(), Date.now()) &&
-    "the time is in the future, so the backlog is dropped",
     plan.to !== move.to && "the given position is inside a chunked message, so the move takes that message whole",
     plan.cutsMessage && cutNote,
     !plan.seesChunks && stats.msgChunkPublished && typeof move.to !== "string" &&
@@ -74,8 +72,6 @@ const detailsOf = (
     plan.dropped.entries !== 0 && hasOpenTransaction(stats) &&
     "a transaction is open, so the loss may include messages that read does not show",
     move.rewinds && `${subscription} gets ${describeAmount({ entries: plan.repeated, messages: null })} again`,
-    plan.parts.some(({ place }) => place === "before") &&
-    "the id is older than all stored messages: its message is deleted, or it is of another topic",
     isMessageId(move.to) && move.to.batchIndex > 0 &&
     "the earlier messages of the id's batch are lost too, if the broker has batch index acknowledgement",
     clients > 0 && `${counted(clients, "consumer is", "consumers are")} connected; consumers ${onConsumers}`
@@ -117,6 +113,11 @@ const change = <To extends Move["to"]>(command: "reset" | "skip" | "unsubscribe"
     const { subscription, topic } = input
     yield* protectSystem(subscription, input.allowSystem)
     if (isMessageId(intent.move.to)) yield* requireClassic(topic, "--to with an id", "give a time")
+    if (intent.move.to instanceof Date && isFuture(intent.move.to.getTime(), Date.now())) {
+      return yield* Errors.usage(
+        "--to is in the future; check the time and its zone, or pass --to latest to drop the backlog"
+      )
+    }
     const stats = yield* statsWith(topic, subscription)
     const backlogBefore = stats.subscriptions[subscription].msgBacklog
     const plan = yield* withEntries(
@@ -156,8 +157,8 @@ export const reset = Command.make("reset", {
         "A move to an id ends at the boundary of a chunked message instead of between its chunks. If other messages " +
         "lie between the chunks, the command warns instead. A move by time also warns if it separates a message's " +
         "chunks.",
-        "An id of another topic is refused. A time more than a minute in the future drops the backlog, and an id " +
-        "before all stored messages moves to the earliest message. Both get a warning.",
+        "The command refuses a time more than a minute in the future, the id of a deleted message or of another " +
+        "topic, and an id that your role may not check.",
         "On a compacted topic, the plan may be unable to say which messages a reset to a time affects."
       ]
     )),

@@ -16,7 +16,7 @@ import * as Errors from "../output/errors.ts"
 import { withNotes } from "../output/help.ts"
 import * as Output from "../output/output.ts"
 import { table } from "../output/table.ts"
-import { type Changes, formatPolicy, parsePolicy, policyHelp } from "./policyText.ts"
+import { bytesOf, type Changes, formatPolicy, parsePolicy, policyHelp } from "./policyText.ts"
 import { lossesOf } from "./topicChanges.ts"
 
 const flags = {
@@ -39,17 +39,19 @@ const targetOf = ({ name, namespace }: Input, { namespaces, topics }: PulsarAdmi
     ? { level: "topic" as const, name: name.value, calls: topics }
     : { level: "namespace" as const, name: Option.getOrThrow(namespace), calls: namespaces }
 
-const withMillis = (value: unknown): unknown =>
+const inNumbers = (value: unknown): unknown =>
   Duration.isDuration(value)
     ? Duration.toMillis(value)
     : typeof value === "object" && value !== null
-    ? Object.fromEntries(Object.entries(value).map(([key, one]) => [key, withMillis(one)]))
+    ? Object.fromEntries(
+      Object.entries(value).map(([key, one]) => [key, key === "size" ? bytesOf(one) : inNumbers(one)])
+    )
     : value
 
 const show = Effect.fnUntraced(function*(input: Input) {
   const { calls, level, name } = targetOf(input, yield* PulsarAdmin.PulsarAdmin)
   const all = yield* calls.policies(name)
-  if (input.json) return yield* Output.printJson([withMillis(all)])
+  if (input.json) return yield* Output.printJson([inNumbers(all)])
   const rows = Object.entries(all).map(([policy, value]) => [policy, formatPolicy(value)])
   const inherited = `those of the ${level === "topic" ? "namespace" : "broker"} apply`
   yield* Output.print(rows.length === 0 ? [`no policy is set; ${inherited}`] : table(["POLICY", "VALUE"], rows))
@@ -89,7 +91,7 @@ const change = (input: Input) =>
     return {
       summary: `change the policies of ${level} ${name}`,
       details: [...steps.map(({ text }) => text), ...expiring, ...warningsOf(changes)],
-      facts: { [level]: name, changes: withMillis(changes) },
+      facts: { [level]: name, changes: inNumbers(changes) },
       act: Effect.tapError(applyInOrder(steps, apply), warnOfPart),
       check: Effect.map(calls.policies(name), (after) =>
         Object.entries(changes).filter(([policy, value]) =>

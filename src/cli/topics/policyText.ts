@@ -1,6 +1,7 @@
 /**
  * Policies as people type and read them. Pure.
  */
+import * as ByteSize from "effect/ByteSize"
 import * as Duration from "effect/Duration"
 import type { NamespaceChanges, QuotaPolicy, TopicChanges, TopicPolicies } from "../../PulsarAdmin.ts"
 import { parseDuration, parseSize } from "../input/values.ts"
@@ -37,7 +38,11 @@ const quota = (field: string, read: (text: string) => unknown) => (text: string)
 const retention = (text: string) => {
   if (text === "unlimited") return {}
   const parts = text.split(",").map((part) => part.trim())
-    .map((part) => time(part) === undefined ? ["size", bytes(part)] : ["time", time(part)])
+    .map((part) =>
+      time(part) === undefined
+        ? ["size", bytes(part) === undefined ? undefined : `${bytes(part)} B`]
+        : ["time", time(part)]
+    )
   const limits = Object.fromEntries(parts)
   return Object.values(limits).filter((limit) => limit !== undefined).length === parts.length ? limits : undefined
 }
@@ -64,9 +69,13 @@ export const parsePolicy = (text: string): readonly [name: string, value: unknow
   return value === undefined ? undefined : [name, value]
 }
 
+/** A policy's size in bytes. That of a retention is a text. */
+export const bytesOf = (size: unknown): number =>
+  typeof size === "number" ? size : Number(ByteSize.fromInputUnsafe(size as ByteSize.Input))
+
 /** Whether a retention keeps anything. A missing limit is no limit. */
 export const keepsMessages = ({ size, time = Duration.infinity }: NonNullable<TopicPolicies["retention"]>): boolean =>
-  size !== 0 && !Duration.isZero(time)
+  size !== "0 MiB" && !Duration.isZero(time)
 
 export const formatPolicy = (value: unknown): string =>
   value === undefined || value === null
@@ -75,6 +84,6 @@ export const formatPolicy = (value: unknown): string =>
     ? Duration.format(value)
     : typeof value === "object"
     ? Object.entries(value).map(([key, one]) =>
-      `${key} ${key === "size" && Number.isFinite(one) ? size(one) : formatPolicy(one)}`
+      `${key} ${key === "size" && one !== Infinity ? size(bytesOf(one)) : formatPolicy(one)}`
     ).join(", ") || "unlimited"
     : String(value)
