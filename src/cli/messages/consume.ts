@@ -198,11 +198,11 @@ const receive = Effect.fnUntraced(function*(input: Input) {
             return true
           })
         ).pipe(
-          Effect.catchReason(
-            "PulsarError",
-            "IncompleteError",
-            ({ message }) => Effect.as(Effect.logWarning(`${message}; waiting for its redelivery`), false)
-          )
+          Effect.catchReasons("PulsarError", {
+            IncompleteError: ({ message }) => Effect.as(Effect.logWarning(`${message}; waiting for its redelivery`), false),
+            // The consumer has settled a message that it can't decompress.
+            DecodeError: ({ message }) => Effect.as(Effect.logWarning(message), false)
+          })
         )
       const saved = Stream.filter(Stream.mapEffect(consumer.messages, save), (isSaved) => isSaved)
       yield* Stream.runDrain(upToCount(saved))
@@ -240,7 +240,7 @@ export const consume = Command.make(
       payloadNote,
       "--output refuses a message of a claim check, and leaves it unacknowledged.",
       "A missing topic is created with a warning, unless you pass --no-create.",
-      "A damaged entry is discarded with a warning, which doesn't change the exit code."
+      "A damaged entry gets a warning, which doesn't change the exit code."
     ]
   )),
   Command.withExamples([
