@@ -58,9 +58,8 @@ describe("what is logged", () => {
     Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker
       const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", deliverIncomplete: true })
-      const text = yield* Producer.make({ topic: Topic.make("t", { codec: Codec.withoutSchema(Codec.string) }) })
       const deliveries = yield* Effect.forkChild(Stream.runCollect(Stream.take(consumer.deliveries, 2)))
-      yield* text.send("secret value of a customer")
+      broker.publishRaw("t", {}, "secret value of a customer")
       const chunk = { uuid: "u", chunkId: 0, numChunksFromMsg: 2, totalChunkMsgSize: 20 }
       broker.publishRaw("t", chunk, "secret beginning")
       yield* TestClock.adjust("2 minutes")

@@ -7,7 +7,7 @@ type Known = Readonly<Record<string, { readonly allowed?: string }>>
 /** Options that exist elsewhere. `beside` is an option of the object in which people look for them. */
 const misplaced: ReadonlyArray<readonly [key: RegExp, beside: string, advice: string]> = [
   [/^(concurrency|ordering|onfailure|retry)$/, "nackDelay", "it is an option of the consumer's run"],
-  [/^(message)?listener$/, "nackDelay", "pass the handler to the consumer's run"],
+  [/^(message)?listener$/, "nackDelay", "pass the handler to consumer.run"],
   [/^(maxredelivercount|retrytopic)$/, "deadLetter", "it is an option within deadLetter"],
   [/^(codec|schema)$/, "topic", "give the topic its codec, with Topic.make(name, { codec })"]
 ]

@@ -537,11 +537,11 @@ describe("Auth: OAuth 2", () => {
       Effect.sync(() => {
         const answer = request.url.endsWith("/token")
           ? { access_token: `t${++issued.count}`, expires_in: 86_400 }
-          : { token_endpoint: "http://issuer/token" }
+          : { token_endpoint: "https://issuer/token" }
         return HttpClientResponse.fromWeb(request, new Response(JSON.stringify(answer)))
       })
     )
-    const options = { issuerUrl: "http://issuer", clientId: "me", clientSecret: Redacted.make(secret) }
+    const options = { issuerUrl: "https://issuer", clientId: "me", clientSecret: Redacted.make(secret) }
     return { issued, auth: yield* Effect.provideService(Auth.oauth2(options), HttpClient.HttpClient, http) }
   })
 

@@ -125,15 +125,13 @@ describe.each([["fetch", FetchHttpClient.layer], ["Node's client", NodeHttpClien
         )
       }).pipe(Effect.provide([http, NodeFileSystem.layer])))
 
-    it.live("warns once if the configuration names another issuer, or the token is not a bearer token", () =>
+    it.live("accepts a configuration that names another issuer, and a token of another type", () =>
       Effect.gen(function*() {
         const warnings: Array<string> = []
         const logger = Logger.layer([Logger.make(({ message }) => warnings.push(String(message)))])
-        yield* Effect.provide(fetchToken((yield* startIssuer()).url), logger)
-        assert.isEmpty(warnings)
         const { url } = yield* startIssuer({}, { issuer: "https://other.example", token_type: "DPoP" })
         yield* Effect.provide(fetchToken(url), logger)
-        assert.match(warnings.join("\n"), /^.*https:\/\/other\.example.*\n.*DPoP.*$/)
+        assert.isEmpty(warnings)
       }))
   }
 )

@@ -30,7 +30,7 @@ describe("messageProperties", () => {
     Effect.gen(function*() {
       const deadLetter = { maxRedeliverCount: 3, topic: "dead", retryTopic: "retry" }
       const observe = (name: string) =>
-        Consumer.make({ topic: Topic.make(name, { codec: Codec.string }), subscription: "o" })
+        Consumer.make({ topic: Topic.make(name, { codec: Codec.string }), subscription: "o", delays: "ignore" })
       const observers = [yield* observe("dead"), yield* observe("retry")]
       const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", deadLetter })
       yield* (yield* Producer.make({ topic })).sendAll(["a", "b"])

@@ -12,7 +12,7 @@ export const everyWayOfSending = Effect.gen(function*() {
   const dead = textTopic()
   const letters = yield* Consumer.make({ topic: dead, subscription: "s" })
   const retry = Topic.make(`${topic.name}-retry`, { codec: topic.codec })
-  const retried = yield* Consumer.make({ topic: retry, subscription: "observer" })
+  const retried = yield* Consumer.make({ topic: retry, subscription: "observer", delays: "ignore" })
   const consumer = yield* Consumer.make({
     topic,
     subscription: "s",

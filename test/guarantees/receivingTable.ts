@@ -53,7 +53,11 @@ const cellOf = (broker: TestBroker.TestBroker, way: Way, { create, parts, topic 
     publish,
     send,
     grow: () => create(broker, ++size),
-    backlog: () => subscribedOn(broker).reduce((sum, part) => sum + broker.backlog(part, "s"), 0),
+    backlog: () =>
+      subscribedOn(broker).filter((part) => !part.endsWith("/dead")).reduce(
+        (sum, part) => sum + broker.backlog(part, "s"),
+        0
+      ),
     peer: (options?: Partial<Options>) => Consumer.make<string>({ ...common, ...options }),
     /** Starts the consumer, which handles "good" and then fails on "bad". */
     start: Effect.fnUntraced(

@@ -1,6 +1,16 @@
 /** Plays a history with the whole client, on TestBroker or on Pulsar. */
 import { Cause, Clock, Effect, Exit, Fiber, Logger, References, Schedule, Scope, Semaphore, Stream } from "effect"
-import { Codec, Consumer, Producer, PulsarClient, PulsarError, Reader, Topic, Warnings } from "../../src/index.ts"
+import {
+  ClaimCheck,
+  Codec,
+  Consumer,
+  Producer,
+  PulsarClient,
+  PulsarError,
+  Reader,
+  Topic,
+  Warnings
+} from "../../src/index.ts"
 import { Transport } from "../../src/Transport.ts"
 import type { Broker } from "../conformance/broker.ts"
 import { ownRegistry } from "../support/metrics.ts"
@@ -32,7 +42,7 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
   const application = applicationOf(history, record, clock)
   const input = Topic.make(stage.topic, { codec: application.codec })
   const output = Topic.make(`${stage.topic}-out`, { codec: Codec.string })
-  const letters = Topic.make(`${stage.topic}-letters`, { codec: Codec.bytes })
+  const letters = Topic.make(`${stage.topic}-letters`, { codec: ClaimCheck.frames })
   const hasOutput = history.loop === "runTransactions"
 
   if (history.partitions > 0) yield* Effect.promise(() => stage.createPartitionedTopic(input.name, history.partitions))

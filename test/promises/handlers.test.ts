@@ -108,7 +108,7 @@ describe("an async handler", () => {
     await rejects(consumer.run(() => {}, { concurrency: 0 }), "InvalidConfigError", /concurrency is 0/)
     await rejects(client.subscribe({ ...work, listener() {} } as never), "InvalidConfigError", /consumer.run/)
     const ported = { ...work, subscriptionInitialPosition: "Earliest" }
-    await rejects(client.subscribe(ported), "InvalidConfigError", /use initialPosition/)
+    await rejects(client.subscribe(ported), "InvalidConfigError", /write initialPosition/)
   })
 })
 

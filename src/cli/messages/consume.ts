@@ -199,7 +199,8 @@ const receive = Effect.fnUntraced(function*(input: Input) {
           })
         ).pipe(
           Effect.catchReasons("PulsarError", {
-            IncompleteError: ({ message }) => Effect.as(Effect.logWarning(`${message}; waiting for its redelivery`), false),
+            IncompleteError: ({ message }) =>
+              Effect.as(Effect.logWarning(`${message}; waiting for its redelivery`), false),
             // The consumer has settled a message that it can't decompress.
             DecodeError: ({ message }) => Effect.as(Effect.logWarning(message), false)
           })

@@ -168,7 +168,7 @@ describe.skipIf(noOpenssl)("TLS", () => {
       assert.deepStrictEqual(asked, ["good", "bad", "bad", "good"])
     }))
 
-  it.live("TLS certificates and keys are read in any file encoding, as text and through tlsFiles", () =>
+  it.live("TLS certificates and keys are read through tlsFiles in any encoding, and as text unless it was misread", () =>
     Effect.gen(function*() {
       const broker = yield* tlsBroker({ clientCa: text.ca })
       const [cas, certs, keys] = [text.ca, text.clientCert, text.clientKey].map(pemForms)
@@ -177,14 +177,17 @@ describe.skipIf(noOpenssl)("TLS", () => {
       const save = (path: string, bytes: Uint8Array) => Effect.promise(() => writeFile(path, bytes))
       const connect = (tls: PulsarClient.Options["tls"]) =>
         Effect.flatten(attempt(broker.tlsServiceUrl!, { tls, operationTimeout: "10 seconds" }))
+      const utf8 = certs.filter((cert) => !cert.includes(0))
       for (let i = 0; i < cas.length; i++) {
-        yield* connect({ ca: String(cas[i]), cert: String(certs[i]), key: Redacted.make(String(keys[i])) })
+        const asText = connect({ ca: String(cas[i]), cert: String(certs[i]), key: Redacted.make(String(keys[i])) })
+        if (!certs[i].includes(0)) yield* asText
+        else assert.include((yield* Effect.flip(asText)).message, "not read in its own encoding")
         yield* Effect.all([save(paths.ca, cas[i]), save(paths.cert, certs[i]), save(paths.key, keys[i])])
         yield* connect(fromFiles)
       }
       yield* save(paths.ca, new X509Certificate(text.ca).raw)
       yield* connect(fromFiles)
-      assert.strictEqual(broker.commands.filter(({ type }) => type === "PRODUCER").length, cas.length * 2 + 1)
+      assert.strictEqual(broker.commands.filter(({ type }) => type === "PRODUCER").length, cas.length + utf8.length + 1)
     }).pipe(Effect.provide(NodeFileSystem.layer)))
 
   it.live("a CA certificate that is commented out in tls.ca is not trusted", () =>

@@ -16,7 +16,11 @@ it.effect.each([500, 1])(
       const values = new Array<string>(keys).fill("x".repeat(100))
       const entries = keys === 1 ? 600 : 345
       for (let entry = 0; entry < entries; entry++) batch(values, {}, (at) => ({ partitionKey: `key ${at}` }))
-      const measure = () => (broker.clearLog(), heldMemory())
+      const measure = () => {
+        broker.clearLog()
+        const { buffers, heap } = heldMemory()
+        return buffers + heap
+      }
       const [waiting, queued, full] = yield* Effect.scoped(Effect.gen(function*() {
         const consumer = yield* consumeAs(Codec.bytes, { maxReceiveBytes, nackDelay: "1 hour", receiverQueueSize: 20 })
         let calls = 0
@@ -29,10 +33,9 @@ it.effect.each([500, 1])(
         }
         return [(yield* consumer.heldKeys)[0].waiting, yield* consumer.queuedBytes, measure()] as const
       }))
-      yield* settle
-      // The close frees what the consumer kept, and leaves the compiled code and the broker's state.
-      const closed = measure()
-      const freed = full.buffers + full.heap - closed.buffers - closed.heap - queued
+      // The close frees what the consumer kept, and leaves the compiled code and the broker's state. V8 may let go a little later.
+      const closed = Math.min(...yield* Effect.replicateEffect(Effect.map(settle, measure), 3))
+      const freed = full - closed - queued
       assert.isTrue(waiting > 200 && waiting < entries - 1, `${waiting} wait`)
       assert.isTrue(freed > maxReceiveBytes / 2 && freed < 2 * maxReceiveBytes, `${freed} bytes`)
     })

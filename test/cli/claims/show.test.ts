@@ -24,10 +24,10 @@ const showing = Effect.fnUntraced(function*(count: number) {
     method === "GET" ? response.writeHead(400).end() : waiting.set(Number(url!.slice(3)), response))
   const env = { PULSAR_URL: broker.serviceUrl, AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" }
   const { ended } = yield* begin(["claim", "show", "t", "--store", `${url}/b`], { env })
-  /** Answers 16 requests, the last one first. An object's size is its number. */
-  const answer = Effect.fnUntraced(function*(refused?: number) {
-    yield* until(() => waiting.size >= 16)
-    assert.strictEqual(waiting.size, 16)
+  /** Answers the open requests once there are so many, the last one first. An object's size is its number. */
+  const answer = Effect.fnUntraced(function*(open: number, refused?: number) {
+    yield* until(() => waiting.size >= open)
+    assert.strictEqual(waiting.size, open)
     for (const [size, response] of [...waiting].sort(([a], [b]) => b - a)) {
       waiting.delete(size)
       const headers = { "content-length": size, etag: "\"e\"", "last-modified": new Date(0).toUTCString() }
@@ -39,10 +39,10 @@ const showing = Effect.fnUntraced(function*(count: number) {
   return { answer, ended }
 })
 
-it.live("claim show asks for 16 objects at once, and prints in the topic's order", () =>
+it.live("claim show asks for 16 objects at once and then for more, and prints in the topic's order", () =>
   Effect.gen(function*() {
     const { answer, ended } = yield* showing(48)
-    yield* Effect.repeat(answer(), { times: 2 })
+    yield* Effect.andThen(answer(16), answer(32))
     const { code, stderr, stdout } = yield* ended
     assert.deepStrictEqual([code, stderr, sizesIn(stdout)], [0, "", Array.from({ length: 48 }, (_, i) => i)])
   }))
@@ -50,7 +50,7 @@ it.live("claim show asks for 16 objects at once, and prints in the topic's order
 it.live("claim show prints all lines before an object that fails, and none after it", () =>
   Effect.gen(function*() {
     const { answer, ended } = yield* showing(16)
-    yield* answer(5)
+    yield* answer(16, 5)
     const { code, stderr, stdout } = yield* ended
     assert.deepStrictEqual([code, sizesIn(stdout)], [1, [0, 1, 2, 3, 4]])
     assert.include(stderr, "400")

@@ -33,7 +33,7 @@ export interface SchemaSettings {
   readonly cache: SchemaCache
   /** Whether a codec of this session needs the producer's schema to decode a message. */
   readonly isNeeded: boolean
-  /** A connection to any broker, for the messages of a sealed segment, whose session closes before they are handled. */
+  /** A connection to any broker, for messages whose session has closed before they are handled, as that of a sealed segment does. */
   readonly anyConnection: Effect.Effect<Connection, PulsarError.PulsarError, Scope.Scope>
   readonly backoff: Backoff.Backoff
   readonly operationTimeout: Duration.Duration
@@ -132,7 +132,7 @@ export class WriterSchemas extends SessionComponent<SchemaSettings> implements S
         if (answer !== undefined) return Effect.succeed(answer)
         const asked = Effect.catch(this.awaitAnswer(entry), (ended) => {
           const source = this.sourceOf(entry)
-          return this.settings.segment >= 0 && source instanceof SchemaVersion
+          return source instanceof SchemaVersion
             ? Effect.scoped(Effect.flatMap(this.deps.anyConnection, (connection) => source.ask(connection)))
             : Effect.fail(ended)
         })

@@ -297,11 +297,8 @@ describe("telemetry", () => {
         { received_chunks: 1, num_chunks: 3 },
         "queue_full"
       ])
-      assert.deepStrictEqual(of("bad").at(-1), [
-        "ConsumerChunkDiscarded",
-        { received_chunks: 2, num_chunks: 2 },
-        "undecodable"
-      ])
+      // A message that can't be decompressed stays in the backlog.
+      assert.deepStrictEqual(of("bad").map(([tag]) => tag), ["ConsumerChunkReceived", "ConsumerChunkReceived"])
       chunk("late", 0, abc)
       yield* TestClock.adjust("2 seconds")
       assert.deepStrictEqual(of("late").at(-1), [

@@ -286,7 +286,7 @@ describe("a producer that sends on", () => {
 
 describe("no evidence of death is", () => {
   /** The message arrives although `between` and five minutes lie in its middle. Both its consumer and a rescuer must judge so. */
-  const isNoEvidence = (title: string, between: (world: World) => unknown, head: Metadata = own(5)) => {
+  const isNoEvidence = (title: string, between: (world: World) => unknown, head: Metadata = own(5), left = 0) => {
     for (const isHeld of [true, false]) {
       test(`${title}, ${isHeld ? "for its consumer" : "after its consumer's kill"}`, function*(world) {
         world.put("a", 0, 3, head)
@@ -297,7 +297,7 @@ describe("no evidence of death is", () => {
         world.put("a", 3, 6, head)
         yield* Effect.sleep("2 minutes")
         assert.include(world.names(), "a")
-        assert.deepStrictEqual([world.warnings("message_abandoned"), world.backlog()], [[], 0])
+        assert.deepStrictEqual([world.warnings("message_abandoned"), world.backlog()], [[], left])
       })
     }
   }
@@ -320,10 +320,15 @@ describe("no evidence of death is", () => {
     small("b", successor)
     put("a", 0, 3, own(5))
   })
-  isNoEvidence("a reading with a damaged entry", ({ broker, small }) => {
-    broker.publishRaw(topic.name, {}, "damaged", { corrupt: true })
-    small("b", successor)
-  })
+  isNoEvidence(
+    "a reading with a damaged entry",
+    ({ broker, small }) => {
+      broker.publishRaw(topic.name, {}, "damaged", { corrupt: true })
+      small("b", successor)
+    },
+    own(5),
+    1
+  )
 
   test("a later message, if the broker refuses the reading", function*({ backlog, broker, put, small, worker }) {
     yield* worker()
