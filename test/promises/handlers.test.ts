@@ -107,7 +107,7 @@ describe("an async handler", () => {
     await rejects(consumer.run(() => {}, { retry: {} as never }), "InvalidConfigError", /retry.times is missing/)
     await rejects(consumer.run(() => {}, { concurrency: 0 }), "InvalidConfigError", /concurrency is 0/)
     await rejects(client.subscribe({ ...work, listener() {} } as never), "InvalidConfigError", /consumer.run/)
-    const ported = { ...work, subscriptionInitialPosition: "Earliest" }
+    const ported = { ...work, initialPosition: undefined, subscriptionInitialPosition: "Earliest" }
     await rejects(client.subscribe(ported), "InvalidConfigError", /write initialPosition/)
   })
 })
