@@ -35,6 +35,12 @@ describe("a consumer without the claim check", () => {
     assert.strictEqual((yield* Stream.runCollect(Stream.take(consumer.deliveries, 1)))[0]._tag, "Undecodable")
   })
 
+  test("the test broker gives the frame for a topic's name", function*({ broker }) {
+    const { claim } = yield* claimed
+    broker.publishRaw(topicName, {}, claim)
+    assert.deepStrictEqual((yield* broker.messages(topicName)).map(({ value }) => value), [new Uint8Array(claim)])
+  })
+
   it.effect("gets the frame from the codecs that pass payloads on, and a value that only resembles a claim", () =>
     Effect.gen(function*() {
       const { claim, codec } = yield* claimed

@@ -166,7 +166,7 @@ const urlsOf = (target: BrokerUrls | string) =>
     ? { url: target, tlsUrl: target.startsWith("pulsar+ssl") ? target : undefined }
     : { url: target.serviceUrl, tlsUrl: target.tlsServiceUrl }
 
-const anyBytes: Readable<unknown>["codec"] = Codec.nullable(Codec.bytes)
+const anyBytes: Readable<unknown>["codec"] = Codec.encoded(Codec.bytes)
 
 /** A topic or its name. */
 export type TopicOrName = Readable<unknown> | string
