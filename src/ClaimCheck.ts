@@ -104,7 +104,7 @@ export type Options =
      *
      * A stream's source has no time limit, and neither has the wrapped codec's `encodeStream`, which may read it.
      *
-     * The producer's `sendTimeout` starts when the value is stored.
+     * The producer's `sendTimeout` starts when the value and the earlier ones are stored.
      */
     readonly timeout?: Duration.Input | undefined
   }

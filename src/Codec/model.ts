@@ -29,7 +29,7 @@ export interface Codec<A, I = A> {
   readonly encode: (value: I) => Effect.Effect<Uint8Array | null, EncodeError>
   /**
    * Whether `encode` limits its own duration, for example by a timeout on a service that it calls. The producer's
-   * `sendTimeout` then starts when `encode` ends. Default `false`: it starts when `send` is called.
+   * `sendTimeout` then starts when `encode` has ended for this send and the earlier ones. Default `false`: it starts when `send` is called.
    */
   readonly hasOwnTimeout?: boolean | undefined
   /** @internal Set if `encode` may put a value into a store, which a producer's `encryption` doesn't cover. */

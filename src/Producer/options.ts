@@ -232,7 +232,8 @@ export type Options<A, Read = A> = SendingOptions & {
    * that `Clusters.failover` takes to switch. A send with several parts (chunks, a stream, a `sendAll`) times out only when none of its parts has made progress for this long.
    *
    * It includes encoding and time without a connection. A batch is as old as its oldest message. For a codec with
-   * `hasOwnTimeout`, like a claim check, it counts from the end of encoding. The timeout can fire up to a second late.
+   * `hasOwnTimeout`, like a claim check, it counts from when this value and all earlier ones are encoded. The timeout can be off by
+   * up to a second.
    *
    * A chunked or streamed send doesn't time out while the socket keeps taking its bytes. A spooled message, and the
    * sends after it, don't time out while an earlier send makes progress.

@@ -111,7 +111,7 @@ export interface Producer<A> {
   ) => Effect.Effect<SendReceipt, PulsarError.PulsarError | E, R>
   /**
    * A Sink that sends its input in order, with up to `maxPendingMessages` in flight. It stops pulling at the client's
-   * `memoryLimit`, and its send timeout restarts with each receipt. It fails with the first failed send.
+   * `memoryLimit`, and its send timeout restarts with each receipt of the partition. It fails with the first failed send.
    *
    * What a stopped sink has stored is a beginning of its Stream, or with partitions a beginning of each partition's
    * share. A send that fails after a wait, in a codec, a store, `messageProperties` or the broker, can still leave a hole.

@@ -7,7 +7,8 @@ import { execFileSync, spawnSync } from "node:child_process"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { ClaimCheck, ClaimCheckStore, Codec, Reader, Topic } from "../../src/index.ts"
+import { ClaimCheck, ClaimCheckStore, Codec, Producer, Reader, Topic } from "../../src/index.ts"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { test } from "../guarantees/support.ts"
 import { logs } from "../support/logs.ts"
 import { topicName } from "../support/memoryClient.ts"
@@ -99,6 +100,42 @@ describe.each(Object.entries(stores))("%s", (_, storeOf) => {
       yield* link.run(Effect.all([ways.put(link, store, 5000, values[0]), ways.get(link, store, 5000, values[0])]))
       assert.strictEqual(reading, 40)
     }))
+})
+
+describe("sends behind a value that is being stored", () => {
+  const values = [...valuesOf(1, 1e6), ...valuesOf(1, 10), ...valuesOf(1, 70_000)]
+  const producerOf = (store: ClaimCheckStore.Store) =>
+    Producer.make({ topic: Topic.make(topicName, { codec: ClaimCheck.wrap(Codec.bytes, { store }) }), batching: false })
+
+  const sendings = {
+    send: (producer: Producer.Producer<Uint8Array>) =>
+      Effect.forEach(values, (value) => producer.send(value), { concurrency: "unbounded" }),
+    sink: (producer: Producer.Producer<Uint8Array>) =>
+      Stream.run(Stream.rechunk(Stream.fromArray(values), 1), producer.sink)
+  }
+  for (const [name, sending] of Object.entries(sendings)) {
+    test(`outlast sendTimeout, in their order: ${name}`, function*({ broker }) {
+      const link = new NarrowLink(20_000, 1000)
+      const [, seconds] = yield* link.run<unknown, unknown, never>(sending(yield* producerOf(yield* link.bucket)))
+      assert.isAbove(seconds, 45)
+      assert.deepStrictEqual(
+        broker.entries(topicName).map(({ payload }) => ClaimCheck.lengthOf(ClaimCheck.keyOf(payload) ?? "")),
+        [1e6, undefined, 70_000]
+      )
+    })
+  }
+
+  test("go on when a dead store has failed that value, and then have their own timeout", function*({ broker }) {
+    const link = new NarrowLink(0, 1000)
+    const producer = yield* producerOf(link.ownStore)
+    broker.on("SEND", 1, TestBroker.delay("1 hour"))
+    const [errors, seconds] = yield* link.run(
+      Effect.forEach(values.slice(0, 2), (value) => Effect.flip(producer.send(value)), { concurrency: 2 })
+    )
+    assert.deepStrictEqual(errors.map(({ reason }) => reason._tag), ["EncodeError", "TimeoutError"])
+    assert.closeTo(seconds, 90, 3)
+    yield* TestClock.adjust("1 hour")
+  })
 })
 
 describe("readers of the S3 store", () => {

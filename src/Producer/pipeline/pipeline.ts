@@ -541,7 +541,7 @@ export class SendPipeline {
   /** Fails the sends that have timed out. The session's timer calls it periodically, and says whether its bytes flow. */
   sweep(isFlowing = false): void {
     const { deps, state } = this
-    creditProgress(state, isFlowing ? deps.now() : -Infinity)
+    creditProgress(state, deps.now(), isFlowing)
     // A pause comes first, or the timeout would blame the broker or the stream for it.
     state.pauses.look(deps.now())
     const hasPaused = failPaused(deps, state)

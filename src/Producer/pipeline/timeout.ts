@@ -8,10 +8,12 @@ import type { Deps, SendState } from "./state.ts"
 
 /**
  * Restarts the timeouts that depend on more than a send's own receipts. Flowing bytes are progress for a chunked or streamed message.
- * All progress of the pipeline counts for a spooled message or a sink's send, and for the sends behind it.
+ * All progress of the pipeline counts for a spooled message or a sink's send, and for the sends behind it. No time counts
+ * behind a value whose codec has its own timeout, as while a claim check stores it.
  */
-export const creditProgress = (state: SendState, flowedAt: number): void => {
-  if (flowedAt > -Infinity) {
+export const creditProgress = (state: SendState, now: number, isFlowing: boolean): void => {
+  const flowedAt = isFlowing ? now : -Infinity
+  if (isFlowing) {
     state.pauses.onProgress(flowedAt)
     for (const message of [state.current, ...Array.from(state.pending, ({ unbatched }) => unbatched)]) {
       if (message !== undefined && (message.isChunked || message.source !== undefined)) {
@@ -19,8 +21,10 @@ export const creditProgress = (state: SendState, flowedAt: number): void => {
       }
     }
   }
-  let isPatient = false
+  let [isPatient, isBehindCodec] = [false, false]
   for (const group of state.sends.all) {
+    if (group.progressedAt === Infinity) isBehindCodec ||= group.waiting > 0
+    else if (isBehindCodec) group.progressedAt = now
     isPatient ||= group.isPatient || group.items?.[0]?.source?.isSpooled === true
     // A codec that hangs must still time out.
     if (isPatient && group.items !== undefined) {
