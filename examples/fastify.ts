@@ -21,7 +21,7 @@ const billing = await pulsar.subscribe({
   subscription: "billing",
   type: "keyShared",
   initialPosition: "earliest",
-  deadLetter: { maxRedeliverCount: 3, initialSubscription: "review" }
+  deadLetter: { maxRedeliverCount: 3 }
 })
 const orders = await pulsar.createProducer({ topic })
 

@@ -47,7 +47,7 @@ class Inbox extends Context.Service<Inbox, Consumer.Consumer<Consumer.ByteStream
     initialPosition: "earliest",
     assembly: "stream",
     nackDelay: "5 seconds",
-    deadLetter: { topic: deadFiles.name, maxRedeliverCount: 2, initialSubscription: "support" },
+    deadLetter: { topic: deadFiles.name, maxRedeliverCount: 2 },
     // A killed server leaves the first chunks of a file, which would stay in the backlog.
     chunks: { onIncomplete: "deadLetter" }
   })
@@ -56,14 +56,15 @@ class Inbox extends Context.Service<Inbox, Consumer.Consumer<Consumer.ByteStream
 class Letters extends Context.Service<Letters, Consumer.Consumer<Consumer.ByteStream>>()("drop/Letters") {
   static readonly layer = Consumer.layer(this, {
     topic: deadFiles,
-    subscription: "support",
+    // The workers have given the dead letter topic a subscription of their own name.
+    subscription: "drop",
     type: "failover",
     initialPosition: "earliest",
     assembly: "stream",
     // A killed worker can leave half a dead letter. Its file is still on the first topic, and gets a new one.
     // "ack" would remove that half too, but also the whole letters that lack room behind it.
     chunks: { onIncomplete: "deadLetter" },
-    deadLetter: { topic: `${topicName}-scraps`, initialSubscription: "support" }
+    deadLetter: { topic: `${topicName}-scraps` }
   })
 }
 
@@ -113,7 +114,6 @@ const nameOf = ({ properties }: File) => properties["filename"] ?? randomUUID()
 const worker = Inbox.use((inbox) =>
   inbox.run((file) => write(file, nameOf(file), file.properties["sha256"]), {
     concurrency: 4,
-    ordering: "none",
     onFailure: (error) => error._tag === "WrongChecksum" ? "deadLetter" : "nack",
     drainTimeout: "20 seconds"
   })

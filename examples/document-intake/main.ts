@@ -54,8 +54,7 @@ class Documents extends Context.Service<Documents, Consumer.Consumer<Uint8Array>
     type: "shared",
     initialPosition: "earliest",
     nackDelay: "10 seconds",
-    // Letters are kept for whoever looks after them.
-    deadLetter: { maxRedeliverCount: 3, initialSubscription: "operator" }
+    deadLetter: { maxRedeliverCount: 3 }
   })
 }
 

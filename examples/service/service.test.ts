@@ -19,7 +19,7 @@ const order = { id: "1", customer: "c7", cents: 950 }
 const post = (body: object) =>
   Effect.map(HttpClient.post("/orders", { body: HttpBody.jsonUnsafe(body) }), ({ status }) => status)
 
-/** Starts the worker with a bank that always gives one answer. The queue gets the id of each try. */
+/** Starts the worker with a bank that runs `answer` at each try. The queue gets the id of each try. */
 const startWorker = Effect.fnUntraced(function*(answer: Effect.Effect<void, BankUnavailable | CardDeclined>) {
   const tries = yield* Queue.unbounded<string>()
   const bank = Payments.of({ charge: ({ id }) => Effect.andThen(Queue.offer(tries, id), answer) })
@@ -27,8 +27,8 @@ const startWorker = Effect.fnUntraced(function*(answer: Effect.Effect<void, Bank
   return tries
 })
 
-const deadLetter = Consumer.make({ topic: deadOrders, subscription: "support", initialPosition: "earliest" }).pipe(
-  Effect.flatMap((support) => support.receive),
+const deadLetter = Consumer.make({ topic: deadOrders, subscription: "billing" }).pipe(
+  Effect.flatMap((letters) => letters.receive),
   Effect.scoped
 )
 
@@ -47,6 +47,18 @@ it.effect("refuses a wrong order", () =>
     const broker = yield* TestBroker.TestBroker
     assert.strictEqual(yield* post({ ...order, cents: -1 }), 400)
     assert.isEmpty(broker.entries("shop-orders"))
+  }).pipe(Effect.provide(app)))
+
+it.effect("lets a customer's later order wait for a retry, while other customers go on", () =>
+  Effect.gen(function*() {
+    let calls = 0
+    const tries = yield* startWorker(Effect.suspend(() => ++calls === 1 ? new BankUnavailable() : Effect.void))
+    yield* post(order)
+    yield* post({ ...order, id: "2" })
+    yield* post({ ...order, id: "3", customer: "c8" })
+    assert.deepStrictEqual(yield* Queue.takeN(tries, 2), ["1", "3"])
+    yield* TestClock.adjust("2 seconds")
+    assert.deepStrictEqual(yield* Queue.takeN(tries, 2), ["1", "2"])
   }).pipe(Effect.provide(app)))
 
 it.effect("writes a dead letter after four tries", () =>

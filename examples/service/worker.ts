@@ -1,5 +1,6 @@
 /**
- * The worker charges each order. It tries a failed order again, and writes a hopeless order to the dead letter topic.
+ * The worker charges each customer's orders one after another. While it tries a failed order again, that customer's later orders
+ * wait, and other customers go on. A hopeless order goes to the dead letter topic.
  */
 import { Context, Effect } from "effect"
 import { Consumer } from "effect-pulsar"
@@ -10,12 +11,13 @@ export class Billing extends Context.Service<Billing, Consumer.Consumer<Order>>(
   static readonly layer = Consumer.layer(this, {
     topic: orders,
     subscription: "billing",
-    type: "shared",
+    // Several instances share the customers, which are the messages' keys.
+    type: "keyShared",
     initialPosition: "earliest",
     // The pauses are 1, 4 and 16 seconds.
     nackBackoff: { min: "1 second", max: "1 minute", multiplier: 4 },
-    // A broker deletes the letters of a topic that has no subscription.
-    deadLetter: { maxRedeliverCount: 3, initialSubscription: "support" }
+    // Without a limit, an order that never succeeds would hold up its customer for ever.
+    deadLetter: { maxRedeliverCount: 3 }
   })
 }
 
@@ -23,9 +25,9 @@ export class Billing extends Context.Service<Billing, Consumer.Consumer<Order>>(
 export const worker = Effect.gen(function*() {
   const billing = yield* Billing
   const payments = yield* Payments
+  // A charge ends within the 10 seconds that a shutdown gives it.
   yield* billing.run((message) => Effect.timeout(payments.charge(message.value), "8 seconds"), {
     concurrency: 16,
-    onFailure: (error) => error._tag === "CardDeclined" ? "deadLetter" : "nack",
-    drainTimeout: "10 seconds"
+    onFailure: (error) => error._tag === "CardDeclined" ? "deadLetter" : "nack"
   })
 })

@@ -268,12 +268,8 @@ try {
   )
 
   assert(cut > 0, "the server's kill has come too late")
-  for (const [name, subscription] of [[topic, "drop"], [`${topic}-dead`, "support"]]) {
-    await until(
-      `the backlog of ${subscription}`,
-      async () => (await subscriptionOf(name, subscription))?.msgBacklog === 0,
-      1000
-    )
+  for (const name of [topic, `${topic}-dead`]) {
+    await until(`the backlog of ${name}`, async () => (await subscriptionOf(name, "drop"))?.msgBacklog === 0, 1000)
   }
   say(`the backlog is 0, and the dead letters are ${Fs.readdirSync(dead).join(", ")}`)
   for (const upload of uploads) {

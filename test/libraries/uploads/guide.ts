@@ -145,7 +145,7 @@ export const testGuide = () =>
         const { filesLike, launch, name, sendFirstChunk } = await setUp()
         const { breakOff, client } = await sendFirstChunk()
         const topic = Topic.make(`${name}-work-DLQ`, { codec: Codec.bytes })
-        const letters = await client.subscribe({ topic, subscription: "support" })
+        const letters = await client.subscribe({ topic, subscription: "work" })
         launch(worker)
         await waitUntil(() => filesLike(/\.part$/).length > 0)
         breakOff()

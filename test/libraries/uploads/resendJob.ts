@@ -9,7 +9,7 @@ import { admin } from "../../pulsar/admin.ts"
 import { until } from "../../support/eventually.ts"
 import { broker, home, root } from "./support.ts"
 
-type Job = (from: string, to: string) => Effect.Effect<void, unknown, PulsarClient.PulsarClient | Scope.Scope>
+type Job = (from: string, to: string, subscription: string) => Effect.Effect<void, unknown, PulsarClient.PulsarClient | Scope.Scope>
 
 const loadJob = async (): Promise<Job> => {
   const [job] = /^const resend = [^]*?^\}\)$/m.exec(readFileSync(join(root, "docs/redelivery-reference.md"), "utf8"))!
@@ -26,7 +26,7 @@ export const testResendJob = () =>
       Effect.gen(function*() {
         const api = admin(broker().adminUrl)
         const topic = Topic.make(`persistent://public/default/resent-${randomUUID()}`, { codec: Codec.bytes })
-        const deadLetter = { topic: `${topic.name}-dead`, initialSubscription: "support" }
+        const deadLetter = { topic: `${topic.name}-dead` }
         const chunks = { onIncomplete, expireIncompleteAfter: 5000 }
         const worker = yield* Consumer.make({ topic, subscription: "work", type: "shared", deadLetter, chunks })
         const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 1000 })
@@ -37,10 +37,10 @@ export const testResendJob = () =>
         yield* until(() => api.backlog(topic.name, "work"), (entries) => entries === file.numBrokerMessages)
         yield* worker.deadLetter(file)
 
-        yield* Effect.forkScoped((yield* Effect.promise(loadJob))(deadLetter.topic, topic.name))
+        yield* Effect.forkScoped((yield* Effect.promise(loadJob))(deadLetter.topic, topic.name, "work"))
         const resent = yield* Effect.tap(worker.receive, (message) => worker.ack(message))
         assert.deepStrictEqual([file.value.length, resent.value.length], [3000, 3000])
-        yield* until(() => api.backlog(deadLetter.topic, "support"), (left) => left === (onIncomplete ? 1 : 0))
+        yield* until(() => api.backlog(deadLetter.topic, "work"), (left) => left === (onIncomplete ? 1 : 0))
       }).pipe(
         Effect.scoped,
         Effect.provide(Layer.provide(PulsarClient.layer({ serviceUrl: broker().serviceUrl }), NodeTransport.layer))
