@@ -171,7 +171,7 @@ const replaceSearch = (file) => {
 
 /** A guide comes before the reference, that before the names of the API, and those before the pages about the project. */
 const weightOf = ({ kind, name, parent = name }, text) => {
-  if (/^(Changelog|Contributing|Verification|Results|Architecture|Protocol)/.test(parent)) return 0.5
+  if (/^(Changelog|Contributing|Verification|Results|Architecture|The watch|Protocol)/.test(parent)) return 0.5
   if (kind !== ReflectionKind.Document) return 0.75
   if (parent === name) return /reference|^Warnings/i.test(name) ? 1 : 1.1
   return text === "" || /reference|^Warnings|^Command line|^Broker issues|^Coming from/i.test(parent) ? 0.85 : 1

@@ -8,7 +8,7 @@ export const cureForUnfinished = (settings: Settings, head: EntryId): string => 
   const { baseTopic, partition, positionKind, subscribe, topic } = settings
   if (positionKind !== "durable") return "It is delivered if its producer finishes it"
   const ifGone =
-    "Its chunks stay in the backlog until its producer finishes it, or sends a later message with effect-pulsar 0.3.0 or newer. " +
+    "Its chunks stay in the backlog until its producer finishes it, or sends a later message with effect-pulsar. " +
     "If that producer is gone or has given it up,"
   const option = `set chunks.onIncomplete to "deadLetter"`
   if (isScalable(baseTopic)) {
