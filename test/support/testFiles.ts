@@ -61,6 +61,7 @@ export const costly = [
   "test/interop/javaReaders.broker.test.ts",
   "test/interop/letters.broker.test.ts",
   "test/interop/peers.broker.test.ts",
+  "test/interop/traps.broker.test.ts",
   // Storms and generated cases.
   "test/Codec/generated/",
   "test/Codec/memory/",

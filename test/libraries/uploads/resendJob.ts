@@ -9,7 +9,11 @@ import { admin } from "../../pulsar/admin.ts"
 import { until } from "../../support/eventually.ts"
 import { broker, home, root } from "./support.ts"
 
-type Job = (from: string, to: string, subscription: string) => Effect.Effect<void, unknown, PulsarClient.PulsarClient | Scope.Scope>
+type Job = (
+  from: string,
+  to: string,
+  subscription: string
+) => Effect.Effect<void, unknown, PulsarClient.PulsarClient | Scope.Scope>
 
 const loadJob = async (): Promise<Job> => {
   const [job] = /^const resend = [^]*?^\}\)$/m.exec(readFileSync(join(root, "docs/redelivery-reference.md"), "utf8"))!
