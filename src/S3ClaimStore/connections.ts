@@ -4,6 +4,7 @@
 import * as Effect from "effect/Effect"
 import * as FetchHttpClient from "effect/http/FetchHttpClient"
 import * as HttpClient from "effect/http/HttpClient"
+import { setHeader } from "effect/http/HttpClientRequest"
 import * as Option from "effect/Option"
 
 export interface Connections {
@@ -28,11 +29,20 @@ const withoutTraceHeaders = HttpClient.transformResponse(
   Effect.provideService(HttpClient.TracerPropagationEnabled, false)<any, any, never>
 )
 
+/** If undici finds no global dispatcher of its own version, loading it replaces that of `fetch`, which may have a proxy or certificates. */
+const loadUndici = async () => {
+  const [ofFetch, ofUndici] = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`))
+  // Node sets its dispatcher at the first use of such a class.
+  void new Headers()
+  const [kept, isReplaced] = [Reflect.get(globalThis, ofFetch), !(ofUndici in globalThis)]
+  const undici = await import("@effect/platform-node/Undici")
+  if (isReplaced) Reflect.set(globalThis, ofFetch, kept)
+  return undici
+}
+
 const withUndici = Effect.promise(async (): Promise<Connections> => {
-  const [{ Dispatcher, makeUndici, UndiciOptions }, { Agent, EnvHttpProxyAgent }] = await Promise.all([
-    import("@effect/platform-node/NodeHttpClient"),
-    import("@effect/platform-node/Undici")
-  ])
+  const { Dispatcher, makeUndici, UndiciOptions } = await import("@effect/platform-node/NodeHttpClient")
+  const { Agent, EnvHttpProxyAgent } = await loadUndici()
   // Node's own `fetch` follows the proxy variables under the same condition.
   const Pool = process.env["NODE_USE_ENV_PROXY"] === "1" ? EnvHttpProxyAgent : Agent
   const open = () => {
@@ -55,9 +65,18 @@ const withUndici = Effect.promise(async (): Promise<Connections> => {
   }
 })
 
-/** Bun replaces undici with a stub. */
+/** Bun replaces undici with a stub. Its pool can't be closed, so requests bypass it for a while. */
 const withFetch = Effect.provide(
-  HttpClient.HttpClient.useSync((client) => asGiven(withoutTraceHeaders(client))),
+  HttpClient.HttpClient.useSync((client): Connections => {
+    const pooled = withoutTraceHeaders(client)
+    const unpooled = HttpClient.mapRequest(pooled, setHeader("connection", "close"))
+    let bypassUntil = 0
+    return {
+      client: () => performance.now() < bypassUntil ? unpooled : pooled,
+      takesStreams: false,
+      renew: () => void (bypassUntil = performance.now() + 10_000)
+    }
+  }),
   FetchHttpClient.layer
 )
 

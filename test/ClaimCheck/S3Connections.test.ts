@@ -9,6 +9,7 @@ import { onTestFinished, vi } from "vitest"
 import * as Index from "../../src/index.ts"
 import { ClaimCheck, Codec } from "../../src/promises.ts"
 import * as S3ClaimStore from "../../src/S3ClaimStore.ts"
+import { run } from "../pulsar/cache.ts"
 
 const credentials = { accessKeyId: "a", secretAccessKey: "b" }
 const value = Buffer.from("value")
@@ -70,6 +71,16 @@ describe("the S3 store's connections", () => {
       assert.deepStrictEqual([String(await store.get("a")), proxy.sockets.length > 0], ["value", isUsed])
     }
   )
+
+  it("loading undici leaves the dispatcher that the application has given to fetch", async () => {
+    const program = `
+      import { ClaimCheck } from ${JSON.stringify(import.meta.resolve("../../src/promises.ts"))}
+      const name = Symbol.for("undici.globalDispatcher.1")
+      const own = globalThis[name] = { dispatch: () => false }
+      await ClaimCheck.s3Store(${JSON.stringify({ bucketUrl: (await serve()).bucketUrl, credentials })})
+      console.log(globalThis[name] === own)`
+    assert.strictEqual((await run(process.execPath, ["--input-type=module", "-e", program])).stdout, "true\n")
+  })
 
   it("the Layer needs no set-up, keeps its connections, and closes them at its end", async () => {
     const { bucketUrl, sockets } = await serve()

@@ -63,7 +63,7 @@ const project = (name: string, files: Readonly<Record<string, string | object>>)
 const install = async (folder: string, packages: ReadonlyArray<string>, settings: object = {}) => {
   mkdirSync(folder)
   writeFileSync(join(folder, "package.json"), JSON.stringify({ type: "module", ...settings }))
-  cpSync(join(import.meta.dirname, "smoke.ts"), join(folder, "smoke.ts"))
+  for (const name of ["smoke.ts", "bucket.ts"]) cpSync(join(import.meta.dirname, name), join(folder, name))
   await run(folder, "npm", "install", ...packages)
 }
 
@@ -200,6 +200,14 @@ describe.skipIf(isSkipped)("without the peers of peers", () => {
     )
     await assertReadme(withoutPeers, process.execPath)
   })
+})
+
+it.skipIf(isSkipped).concurrent.each([
+  ["node"],
+  ["bun", "--no-install"],
+  ["deno", "run", "--allow-all"]
+])("on %s the S3 store leaves a closed connection and a sick node", async (name, ...flags) => {
+  assert.strictEqual(await run(fromTarball, tool(name), ...flags, "bucket.ts"), "closed\nsick")
 })
 
 describe.skipIf(isSkipped).concurrent("the smoke test", () => {
