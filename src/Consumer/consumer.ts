@@ -201,7 +201,7 @@ export interface Consumer<out A> {
    * - a message that another consumer received
    * - the deserialized id of a chunked message, which names only the first and the last chunk (`nack` refuses it too,
    *   but `ackCumulative` and `seek` accept it)
-   * - the id of a message in a batch, without `batchIndexAck`
+   * - the id of a message in a batch, without `batchIndexAck`, unless that message has failed or waits in an ordered loop
    * - the id of a partition that this consumer doesn't read
    * - an id without its topic, if the consumer reads several topics (pass `{ topic, messageId }`)
    *
@@ -341,7 +341,7 @@ export interface Consumer<out A> {
   readonly lastMessageIds: Effect.Effect<ReadonlyArray<TopicMessageId>, PulsarError.PulsarError>
   /**
    * The keys whose later messages wait for a failed one, the oldest first. To skip such a message, pass its `HeldKey` to `ack`.
-   * Messages without a key hold up nothing, and are not listed.
+   * A handler that still runs holds its key even then. Messages without a key hold up nothing, and are not listed.
    */
   readonly heldKeys: Effect.Effect<ReadonlyArray<HeldKey>>
   /** The bytes in the receiver queue, metadata included. */

@@ -179,6 +179,8 @@ export interface PeekedMessage {
   /** The chunk's index and the number of chunks, if the payload is only one chunk of a message. */
   readonly chunk: { readonly index: number; readonly count: number } | undefined
   /** @internal */
+  readonly deliverAt?: number | undefined
+  /** @internal */
   readonly chunkUuid?: string | undefined
   /** Whether the message is encrypted. If so, `payload` is the encrypted entry, which may be a whole batch. */
   readonly isEncrypted: boolean

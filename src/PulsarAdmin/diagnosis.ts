@@ -232,7 +232,7 @@ export const diagnose = Effect.fnUntraced(function*(
         (yield* surveyorOf(topics).survey(partition, subscription, stored, { deadline, wantsAll: needsAll(own) }))
       if (survey !== undefined) {
         const { first } = survey.tally
-        const oldest = first && { messages: first.messages, isChunk: first.chunk !== undefined }
+        const oldest = first && { ...first, isChunk: first.chunk !== undefined }
         judgement = judge(subscription, { ...evidence, oldest })
         if (own.durable) judgement = judgeChunks(judgement, { name: subscription, topic: partition }, evidence, survey)
       }

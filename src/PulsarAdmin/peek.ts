@@ -61,6 +61,7 @@ export const messagesOf = (
     properties: propertiesOf(headers),
     publishTime: Date.parse(header("publish-time") ?? "") || 0,
     eventTime: Date.parse(header("event-time") ?? "") || undefined,
+    deliverAt: Date.parse(header("deliver-at-time") ?? "") || undefined,
     chunk: chunks > 1 ? { index: Number(header("chunk-id") ?? header("property-chunk-id")), count: chunks } : undefined,
     ...(chunks > 1 && { chunkUuid: header("uuid") }),
     isEncrypted: header("is-encrypted") === "true" || header("base64-encryption-param") !== undefined

@@ -59,7 +59,9 @@ export interface Evidence {
   /** The subscription's cursor from the internal statistics. It is fetched only if {@link needsCursor} says so. */
   readonly cursor: CursorStats | undefined
   /** The oldest unacknowledged entry. Reading it downloads the entry, so that is done only if {@link needsSurvey} says so. */
-  readonly oldest?: { readonly messages: number; readonly isChunk: boolean } | undefined
+  readonly oldest?:
+    | { readonly messages: number; readonly isChunk: boolean; readonly deliverAt?: number | undefined }
+    | undefined
   readonly now: number
   readonly stalledAfterMillis: number
   /** Since when the subscription is known to have had consumers. */
@@ -163,11 +165,14 @@ const judgeMovedKeys = (subscription: SubscriptionStats): Judgement | undefined 
 }
 
 const judgeStill = (evidence: Evidence, quietSince: number): Judgement => {
-  const { consumedSince, cursor, partition, subscription } = evidence
+  const { consumedSince, cursor, oldest, partition, subscription } = evidence
   const { consumers } = subscription
   if (subscription.earliestMsgPublishTimeInBacklog > quietSince) return unknown("the backlog is too young to judge")
   const movedKeys = judgeMovedKeys(subscription)
   if (movedKeys !== undefined) return movedKeys
+  if (!isShared(subscription) && (oldest?.deliverAt ?? 0) > quietSince) {
+    return unknown("the oldest entry is a delayed message, which the consumer may keep until it is due")
+  }
 
   const active = consumers.find(({ consumerName }) => consumerName === subscription.activeConsumerName) ?? consumers[0]
   const hasRead = (cursor?.numberOfEntriesSinceFirstNotAckedMessage ?? Infinity) > 1

@@ -104,6 +104,12 @@ describe.skipIf("missing" in broker).concurrent("the diagnosis on a real broker"
     })
   }
 
+  test("a delayed message that an Exclusive consumer keeps raises no alarm", function*(_, name) {
+    yield* Effect.forkScoped((yield* Consumer.make({ topic: texts(name), subscription })).run(() => Effect.void))
+    yield* (yield* Producer.make({ topic: texts(name) })).send("x", { deliverAfter: "1 hour" })
+    assert.match((yield* assertNoAlarm(name)).at(-1)!.message, /delayed message/)
+  })
+
   test("a chunked message that arrives slowly raises no alarm", function*(_, name) {
     yield* Effect.forkScoped((yield* Consumer.make({ topic: texts(name), subscription })).run(() => Effect.void))
     const producer = yield* Producer.make({ topic: texts(name), sending: "chunk", maxMessageSize: 1000 })

@@ -342,12 +342,15 @@ export class MessageDelivery<A> implements MessageHolder {
     const isDead = stateOf(delivery) === State.deadLetteringDetached
     const fate = isDead ? "sent to the dead letter topic" : choice === "ack" || !isPersistent ? "dropped" : "nacked"
     const basis = !isOverruled ? `option ${option}` : isOfStore ? "its store has failed" : "the message may be valid"
+    const text = fate === "nacked" && this.holds.holdsUp(delivery)
+      ? `is undecodable: ${why}; it will be tried again, and later messages wait for it`
+      : `is skipped: ${why}; it is ${fate}`
     this.holds.release(delivery)
     runFork(
       logWarning(
         "message_skipped",
         delivery.topic,
-        `${delivery.topic}: message ${delivery.messageId} is skipped: ${why}; it is ${fate} (${basis})`
+        `${delivery.topic}: message ${delivery.messageId} ${text} (${basis})`
       )
     )
   }

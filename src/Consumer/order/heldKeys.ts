@@ -35,9 +35,10 @@ export const heldKeyOf = ({ failures, heldSince = 0, lane, message }: Ticket, no
 /** The text for a consumer that takes no more messages. It names no key, because a key can be personal data. */
 export const heldUpText = (
   { attempts, messageId, topic, waiting }: HeldKey,
-  { bytes, maxBytes, messages }: Budget,
+  { bytes, delayed, maxBytes, messages }: Budget,
   subscription: string
 ): string =>
-  `${topic}: subscription ${subscription} takes no more messages, because ${messages} with ${bytes} bytes wait for failed ones, ` +
+  `${topic}: subscription ${subscription} takes no more messages, because ${messages} with ${bytes} bytes have failed or wait, ` +
+  (delayed.messages > 0 ? `${delayed.messages} of them for their delivery time, ` : "") +
   `and the limits are ${maxWaitingMessages} and maxReceiveBytes (${maxBytes}). Message ${messageId} has failed ${attempts} times, and ` +
   `holds up ${waiting}; mend the cause, or end its attempts with deadLetter: { maxRedeliverCount } or onFailure`

@@ -18,7 +18,7 @@ import {
   type Session,
   stateOf
 } from "../messages/deliveredEntry.ts"
-import { type MessageHolder, MessageIndex } from "../messages/messageIndex.ts"
+import { type MessageHolder, MessageIndex, messageKeyOf } from "../messages/messageIndex.ts"
 import type { MessageQueue, Undecoded } from "../messages/messageQueue.ts"
 import { Event, isClaimed, isFinal, State } from "../messages/messageState.ts"
 import type { ConsumerSession } from "../session/interfaces.ts"
@@ -476,8 +476,13 @@ export class Holds implements Holding, MessageHolder, Owner {
 
   // ---- observing -----------------------------------------------------------------------------------------------
 
+  /** A failed message is found during its next attempt too, so that an operator can settle it at any time. */
   find(key: string): ReadonlyArray<Envelope> {
-    return this.index.find(key)
+    const found = [...this.index.find(key)]
+    for (const { message, status } of this.held) {
+      if (status === "taken" && messageKeyOf(message) === key) found.push(message)
+    }
+    return found
   }
 
   /** The held keys of a session or of all, the oldest first. */

@@ -25,9 +25,11 @@ export const byPeeks = (topics: Topics, partition: string): Source =>
   Effect.fnUntraced(function*(ids, visit) {
     for (const id of ids) {
       const messages = yield* topics.peek(partition, id)
-      const { chunk, chunkUuid: uuid = "", publishTime = 0 } = messages.at(0) ?? {}
+      const { chunk, chunkUuid: uuid = "", deliverAt, publishTime = 0 } = messages.at(0) ?? {}
       const bytes = messages.reduce((sum, { payload }) => sum + (payload?.length ?? 0), 0)
-      if (visit({ id, bytes, messages: messages.length, publishTime, chunk: chunk && { ...chunk, uuid } })) return
+      if (
+        visit({ id, bytes, messages: messages.length, publishTime, deliverAt, chunk: chunk && { ...chunk, uuid } })
+      ) return
     }
   })
 
@@ -51,6 +53,7 @@ export const byClient = (client: Internals, topic: string, subscription: string)
         bytes,
         messages: Math.max(1, metadata.numMessagesInBatch),
         publishTime: Uint64.toNumber(metadata.publishTime),
+        deliverAt: Uint64.toNumber(metadata.deliverAtTime),
         chunk: isChunk(metadata) ? { uuid, index, count } : undefined
       })
     }))

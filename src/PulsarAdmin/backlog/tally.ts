@@ -7,6 +7,7 @@ export interface Entry {
   /** The number of messages: those of a batch, 0 for a marker, or else 1. */
   readonly messages: number
   readonly publishTime: number
+  readonly deliverAt?: number | undefined
   readonly chunk: { readonly uuid: string; readonly index: number; readonly count: number } | undefined
 }
 

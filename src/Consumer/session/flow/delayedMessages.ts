@@ -24,6 +24,8 @@ interface Deps {
 
 interface Held {
   readonly message: Undecoded
+  /** Its delivery time, by the wall clock and by the monotonic one. */
+  readonly at: number
   readonly dueAt: number
   /** What it counts against the budget. Undefined for a message that waits only a moment, and keeps its permit. */
   readonly bytes: number | undefined
@@ -31,7 +33,7 @@ interface Held {
 }
 
 export class DelayedMessages extends SessionComponent<Deps> {
-  /** Sorted by due time, and then by arrival. */
+  /** Sorted by delivery time, and then by arrival. `dueAt` would mix equal times up, because it comes from two rounded clocks. */
   private held: Array<Held> = []
 
   get count(): number {
@@ -65,7 +67,8 @@ export class DelayedMessages extends SessionComponent<Deps> {
       budget.addDelayed(bytes = message.keptBytes + bytesOfObjects, 1)
     }
     const dueAt = timers.now + millis
-    held.splice(held.findLastIndex((other) => other.dueAt <= dueAt) + 1, 0, { message, dueAt, bytes, release })
+    const at = Uint64.toNumber(message.received.metadata[0].deliverAtTime)
+    held.splice(held.findLastIndex((other) => other.at <= at) + 1, 0, { message, at, dueAt, bytes, release })
     this.wakeAt(dueAt)
   }
 

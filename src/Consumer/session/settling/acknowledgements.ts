@@ -18,9 +18,12 @@ import {
   entriesOf,
   halfKnown,
   isHalfKnown,
-  type Receipt
+  type Receipt,
+  stateOf
 } from "../../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../../messages/deliveryLog.ts"
+import { idKeyOf } from "../../messages/messageIndex.ts"
+import { State } from "../../messages/messageState.ts"
 import { covers, type Marks } from "../acknowledging/ackedDuplicates.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
@@ -135,6 +138,9 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
     const { batchIndex, batchSize } = id
     if (isHalfKnown(id)) return `${id} was deserialized: ${halfKnown}; acknowledge with the message itself`
     if (batchIndex < 0 || batchSize === 1 || (this.settings.batchIndexAck && batchSize > 0)) return undefined
+    // The id of a `HeldKey` stands for a message that the consumer has.
+    const held = this.deps.consumer.holds.find(idKeyOf(this.settings.topic, id))
+    if (held.some((message) => stateOf(message) !== State.void)) return undefined
     const why = this.settings.batchIndexAck
       ? "it doesn't tell the batch's size"
       : "without batchIndexAck the broker acknowledges whole batches only"

@@ -1,10 +1,11 @@
 /** The broker delays nothing on Exclusive and Failover, so the consumer does. */
 import { assert, describe } from "@effect/vitest"
-import { Effect, Fiber, Stream } from "effect"
+import { Clock, Effect, Fiber, Stream } from "effect"
+import { TestClock } from "effect/testing"
 import { Codec, Consumer, Reader, Topic } from "../../../../src/index.ts"
 import { fork, test } from "../../../guarantees/support.ts"
-import { assertAllAcked, pass, rest, settle } from "../../../support/consuming.ts"
-import { topic, topicName } from "../../../support/memoryClient.ts"
+import { assertAllAcked, pass, rest, settle, stageOf } from "../../../support/consuming.ts"
+import { clientOf, topic, topicName } from "../../../support/memoryClient.ts"
 
 const same = assert.deepStrictEqual
 const inSeconds = (seconds: number) => ({ deliverAtTime: 1000 * seconds, partitionKey: "k" })
@@ -44,6 +45,20 @@ describe("a delayed message on Exclusive", () => {
       same(yield* Effect.andThen(pass(6), rest(consumer)), ["b", "later"])
     })
   }
+
+  test("keeps its place among those of the same time, although the wall clock has no fractions", function*(stage) {
+    const clock = yield* Clock.Clock
+    const rounded = () => Math.floor(clock.currentTimeMillisUnsafe() / 1000) * 1000
+    const coarse: Clock.Clock = Object.assign(Object.create(clock), { currentTimeMillisUnsafe: rounded })
+    const client = yield* Effect.provideService(clientOf([stage.broker]), Clock.Clock, coarse)
+    const consumer = yield* Effect.provideService(stageOf(stage.broker, client).consume(), Clock.Clock, coarse)
+    for (const [value, millis] of [["first", 900], ["second", 200]] as const) {
+      yield* TestClock.adjust(millis)
+      stage.plain(value, inSeconds(6))
+      yield* settle
+    }
+    same(yield* Effect.andThen(pass(7), rest(consumer)), ["first", "second"])
+  })
 
   test("is dropped by a seek", function*({ consume, plain }) {
     plain("later", inSeconds(6))
