@@ -123,6 +123,7 @@ class Call {
   /** When the silence began, apart from any progress. Waits that are not the call's fault move it on. */
   since: number
   isWaitingForSource = false
+  isWaitingForCall = false
   /** The size of the object that the store is finishing. */
   finishing = 0
   lastFailure: string | undefined
@@ -167,10 +168,9 @@ class Call {
   }
 
   private progressAt(): number {
-    // Later calls may hold the places that this one waits for.
-    if (this.places.size > 0 && ![...this.places].some(({ began }) => began !== undefined)) {
-      return this.transfers.movedAt
-    }
+    // Later calls may hold the places that this one waits for, or do its work.
+    const isQueued = this.places.size > 0 && ![...this.places].some(({ began }) => began !== undefined)
+    if (isQueued || this.isWaitingForCall) return this.transfers.movedAt
     let at = Math.max(this.movedAt, this.inheritedAt)
     for (let call = this.older; call !== undefined; call = call.older) at = Math.max(at, call.movedAt, call.inheritedAt)
     return at
@@ -192,6 +192,14 @@ export const fromSource = <A, E, R>(source: Stream.Stream<A, E, R>): Stream.Stre
         )
       })
     ))
+
+/** Waits for another call, which may be a later one, as for a place. */
+export const behindCall = <A, E>(wait: Effect.Effect<A, E>): Effect.Effect<A, E> =>
+  CurrentCall.use((call) => {
+    const since = call.now()
+    call.isWaitingForCall = true
+    return Effect.ensuring(wait, Effect.sync(() => (call.isWaitingForCall = false, call.waited(call.now() - since))))
+  })
 
 /** Gives the call the time in which a store finishes an object of this size. */
 export const finishing = (length: number): Effect.Effect<void> =>

@@ -5,6 +5,7 @@ import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import { Buffer } from "node:buffer"
+import { behindCall } from "../ClaimCheck/transfers.ts"
 import type { S3Failure } from "./failure.ts"
 
 export const makeSharedPut = () => {
@@ -22,9 +23,8 @@ export const makeSharedPut = () => {
     Effect.uninterruptibleMask((restore) => {
       const other = running.get(name)
       if (other !== undefined && Buffer.compare(other.content, content) === 0) {
-        return restore(
-          Effect.flatMap(Deferred.await(other.isDone), (isDone) => isDone ? Effect.void : join(name, content, write))
-        )
+        const ended = behindCall(Deferred.await(other.isDone))
+        return restore(Effect.flatMap(ended, (isDone) => isDone ? Effect.void : join(name, content, write)))
       }
       const own = { content, isDone: Deferred.makeUnsafe<boolean, S3Failure>() }
       running.set(name, own)

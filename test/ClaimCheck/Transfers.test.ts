@@ -1,7 +1,7 @@
 /** A transfer that makes progress doesn't fail, however many share a store. */
 import * as NodeServices from "@effect/platform-node/NodeServices"
 import { assert, describe, it } from "@effect/vitest"
-import { Context, Effect, Exit, FileSystem, Layer, Schema, Stream } from "effect"
+import { Clock, Context, Effect, Exit, FileSystem, Layer, Schema, Stream } from "effect"
 import { TestClock } from "effect/testing"
 import { execFileSync, spawnSync } from "node:child_process"
 import { mkdtempSync, rmSync } from "node:fs"
@@ -102,6 +102,28 @@ describe.each(Object.entries(stores))("%s", (_, storeOf) => {
     }))
 })
 
+it.effect("a stream waits for a later put of the same bytes, while the calls between them move", () =>
+  Effect.gen(function*() {
+    const link = new NarrowLink(100_000, 1000)
+    const [store, values] = [yield* link.bucket, valuesOf(40, 100_000)]
+    const late = ClaimCheck.putStream(Stream.fromEffect(Effect.delay(Effect.succeed(values[39]), 2000)), {
+      timeout: 15_000
+    })
+    const puts = Effect.delay(failuresOf(values, (value) => ways.put(link, store, 15_000, value)), 1000)
+    const [[, failures]] = yield* link.run(
+      Effect.all([Effect.provideService(late, ClaimCheckStore.ClaimCheckStore, store), puts], { concurrency: 2 })
+    )
+    assert.deepStrictEqual([failures, link.requests], [0, 40])
+  }))
+
+it.effect("on a dead store, puts of the same bytes fail within twice the timeout", () =>
+  Effect.gen(function*() {
+    const link = new NarrowLink(0, 1000)
+    const [store, values] = [yield* link.bucket, Array(5).fill(valuesOf(1, 100_000)[0])]
+    const [failures, seconds] = yield* link.run(failuresOf(values, (value) => ways.put(link, store, 15_000, value)))
+    assert.deepStrictEqual([failures, seconds <= 30], [5, true])
+  }))
+
 describe("sends behind a value that is being stored", () => {
   const values = [...valuesOf(1, 1e6), ...valuesOf(1, 10), ...valuesOf(1, 70_000)]
   const producerOf = (store: ClaimCheckStore.Store) =>
@@ -188,12 +210,14 @@ it.effect.prop(
       const link = Object.assign(new NarrowLink(bytesPerSecond, 1000), { mostServed })
       const stalled = new Set<string>()
       link.stalls = (key) => link.requests % stallsEvery === 0 && !stalled.has(key) && !!stalled.add(key)
-      const store = yield* link.bucket
+      const [store, since] = [yield* link.bucket, yield* Clock.currentTimeMillis]
       yield* Effect.forkChild(Effect.delay(Effect.sync(() => link.bytesPerSecond = 0), diesAfter * 1000))
-      const calls = failuresOf(valuesOf(callers, 50_000), (value) => ways[way](link, store, 60_000, value))
-      const [failures, seconds] = yield* link.run(calls)
+      const failedAt: Array<number> = []
+      const note = Effect.map(Clock.currentTimeMillis, (now) => void failedAt.push((now - since) / 1000))
+      const call = (value: Uint8Array) => Effect.onError(ways[way](link, store, 60_000, value), () => note)
+      const [, seconds] = yield* link.run(failuresOf(valuesOf(callers, 50_000), call))
       assert.isAtMost(seconds, diesAfter + 120)
-      if (failures > 0) assert.isAtLeast(seconds, diesAfter + 30)
+      assert.isAtLeast(Math.min(...failedAt), diesAfter + 30)
     }),
   { arbitrary: { runs: Number(process.env["HISTORIES"] ?? 25) } }
 )
