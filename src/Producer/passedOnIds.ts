@@ -6,8 +6,8 @@
  */
 import * as Effect from "effect/Effect"
 import { isDeepStrictEqual } from "node:util"
-import type { Envelope } from "../Message.ts"
 import * as PulsarError from "../PulsarError.ts"
+import { unlessCommitted } from "../Transaction/openTransaction.ts"
 import type { SendOptions } from "./options.ts"
 import type { Producer } from "./producer.ts"
 
@@ -17,13 +17,14 @@ const Passed = Symbol("effect-pulsar/Producer/Passed")
 /** The values that have gone out with a message's options, by topic and id. */
 type Values = Map<string, { readonly value: unknown; sends: number }>
 type Properties = Readonly<Record<string, string>> & { readonly [Passed]?: () => Values }
+type Received = { readonly redeliveryCount: number }
 
-const attempts = new WeakMap<Envelope, { readonly count: number; readonly values: Values }>()
+const attempts = new WeakMap<Received, { readonly count: number; readonly values: Values }>()
 
-/** For a retry that the message doesn't count. */
-export const forgetPassedOn = (message: Envelope): void => void attempts.delete(message)
+/** For an attempt that the message doesn't count, such as the call with a half of its group. */
+export const forgetPassedOn = (message: Received): void => void attempts.delete(message)
 
-export const markPassedOn = (message: Envelope, properties: Properties): Properties => {
+export const markPassedOn = (message: Received, properties: Properties): Properties => {
   if (properties["OUTBOX_ID"] === undefined) return properties
   const count = message.redeliveryCount
   if (attempts.get(message)?.count !== count) attempts.set(message, { count, values: new Map() })
@@ -36,43 +37,47 @@ const isMarked = (options: SendOptions | undefined) => (options?.properties as P
 type Calls<A> = Pick<Producer<A>, "send" | "sendAll" | "sendStream">
 
 export const checkingIds = <A>(topic: string, calls: Calls<A>): Calls<A> => {
+  /** `send` passes each message to `take`, which throws for a second value. So `sendAll` sends nothing, as if its function had thrown. */
   const checked = <B>(
-    values: ReadonlyArray<A>,
-    options: ReadonlyArray<SendOptions | undefined>,
-    send: Effect.Effect<B, PulsarError.PulsarError>
-  ) => {
-    const undo: Array<() => unknown> = []
-    const take = Effect.suspend(() => {
-      for (const [index, value] of values.entries()) {
-        const { OUTBOX_ID: id, [Passed]: valuesOf }: Properties = options[index]?.properties ?? {}
-        if (id === undefined || valuesOf === undefined) continue
+    send: (take: (value: A, options: SendOptions) => SendOptions) => Effect.Effect<B, PulsarError.PulsarError>
+  ) =>
+    Effect.suspend(() => {
+      const taken: Array<() => unknown> = []
+      let refusal: PulsarError.PulsarError | undefined
+      const take = (value: A, options: SendOptions) => {
+        const { OUTBOX_ID: id, [Passed]: valuesOf }: Properties = options?.properties ?? {}
+        if (id === undefined || valuesOf === undefined) return options
         const [passed, key] = [valuesOf(), `${topic} ${id}`]
         const first = passed.get(key) ?? { value, sends: 0 }
         if (!isDeepStrictEqual(first.value, value)) {
           const problem =
             `two different messages have the OUTBOX_ID ${id} from sentWith, so an inbox would drop the second; ` +
             "send them through an outbox, or give each its own OUTBOX_ID"
-          return PulsarError.invalidConfig("send", problem, topic)
+          throw refusal = PulsarError.invalidConfig("send", problem, topic)
         }
         passed.set(key, first)
         first.sends++
-        undo.push(() => --first.sends === 0 && passed.delete(key))
+        taken.push(() => --first.sends === 0 && passed.delete(key))
+        return options
       }
-      return send
+      // A send that has failed or was aborted may be replaced by another value.
+      const undo = Effect.sync(() => taken.splice(0).forEach((one) => one()))
+      return Effect.matchCauseEffect(Effect.suspend(() => send(take)), {
+        onSuccess: (sent) => Effect.as(taken.length > 0 ? unlessCommitted(() => undo) : Effect.void, sent),
+        onFailure: (cause) => Effect.andThen(undo, refusal ? Effect.fail(refusal) : Effect.failCause(cause))
+      })
     })
-    // A failed send may be replaced by another value.
-    return Effect.tapError(take, () => Effect.sync(() => undo.splice(0).forEach((one) => one())))
-  }
 
   return {
     sendStream: calls.sendStream,
     send: (value, options) =>
-      isMarked(options) ? checked([value], [options], calls.send(value, options)) : calls.send(value, options),
+      isMarked(options) ? checked((take) => calls.send(value, take(value, options!))) : calls.send(value, options),
     sendAll: (values, options) =>
-      typeof options !== "function" && !isMarked(options) ? calls.sendAll(values, options) : Effect.suspend(() => {
-        const each = values.map((value, index) => typeof options === "function" ? options(value, index) : options)
-        const send = calls.sendAll(values, (_, index) => each[index]!)
-        return each.some(isMarked) ? checked(values, each, send) : send
-      })
+      typeof options !== "function" && !isMarked(options) ?
+        calls.sendAll(values, options) :
+        checked((take) =>
+          calls.sendAll(values, (value, index) =>
+            take(value, typeof options === "function" ? options(value, index) : options!))
+        )
   }
 }

@@ -1,7 +1,7 @@
 /** An inbox takes two messages with one OUTBOX_ID for duplicates, and `sentWith` copies that property. */
 import { assert, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { Codec, Consumer, Producer, Topic } from "../../src/index.ts"
+import { Codec, Consumer, Producer, Topic, Transaction } from "../../src/index.ts"
 import * as Promises from "../../src/promises.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 
@@ -69,6 +69,43 @@ it.live.each(["shared", "exclusive"] as const)(
       assert.deepStrictEqual(outcomes, ["Success", "Success", "Success"])
     }).pipe(Effect.provide(TestBroker.layer()))
 )
+
+it.live("each call of runBatches may send another value, also for a half of a failed group", () =>
+  Effect.gen(function*() {
+    const consumer = yield* Consumer.make({ topic: text("in"), subscription: "s" })
+    yield* (yield* Producer.make({ topic: text("in") })).sendAll(
+      ["a", "b"],
+      (id) => ({ properties: { OUTBOX_ID: id } })
+    )
+    const producer = yield* Producer.make({ topic: text("out") })
+    const outcomes: Array<string> = []
+    const done = Promise.withResolvers<void>()
+    yield* Effect.forkScoped(consumer.runBatches((messages) =>
+      Effect.flatMap(
+        Effect.exit(producer.send(`call ${outcomes.length}`, Consumer.sentWith(messages[0]))),
+        ({ _tag }) => outcomes.push(`${messages.length} ${_tag}`) < 2 ? Effect.fail("no") : Effect.sync(done.resolve)
+      )
+    ))
+    yield* Effect.promise(() => done.promise)
+    assert.deepStrictEqual(outcomes.slice(0, 2), ["2 Success", "1 Success"])
+  }).pipe(Effect.provide(TestBroker.layer())))
+
+it.live("an aborted transaction takes no id, and a committed one does", () =>
+  Effect.gen(function*() {
+    const { consumer, producer } = yield* prepare(withId)
+    const options = Consumer.sentWith(yield* consumer.receive)
+    yield* Effect.flip(Transaction.withTransaction(Effect.andThen(producer.send("first", options), Effect.fail("no"))))
+    yield* Transaction.withTransaction(producer.send("second", options))
+    assert.include((yield* Effect.flip(producer.send("third", options))).message, "OUTBOX_ID 17")
+  }).pipe(Effect.provide(TestBroker.layer())))
+
+it.live("sendAll reads each result of its function before it asks for the next", () =>
+  Effect.gen(function*() {
+    const consumer = yield* Consumer.make({ topic: text("out"), subscription: "s" })
+    const [producer, refilled] = [yield* Producer.make({ topic: text("out") }), { key: "" }]
+    yield* producer.sendAll(["a", "b"], (key) => Object.assign(refilled, { key }))
+    assert.deepStrictEqual((yield* Effect.replicateEffect(consumer.receive, 2)).map(({ key }) => key), ["a", "b"])
+  }).pipe(Effect.provide(TestBroker.layer())))
 
 it.live("with promises a second value is refused, but not that of a retry", () =>
   Effect.flatMap(TestBroker.make(), ({ serviceUrl }) =>

@@ -231,7 +231,8 @@ export const failureProperties = (
  * keeps the `INCOMPLETE_*` properties, so that a part of a message never passes for the whole. A producer warns when
  * you send those properties.
  *
- * It keeps `OUTBOX_ID` too. So within one attempt at the message, a producer refuses a second, different value for the same topic.
+ * It keeps `OUTBOX_ID` too. So within one attempt at the message, `send` and `sendAll` refuse a second, different value for the same
+ * topic. `sendStream` can't compare its bytes.
  *
  * @category conversions
  */

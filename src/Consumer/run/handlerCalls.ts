@@ -11,6 +11,7 @@ import { tagOf } from "../../internal/errors/errorText.ts"
 import { cleanCause, errorLine, LoggedError } from "../../internal/errors/loggedError.ts"
 import { handlerEffect, muteIfPromise } from "../../internal/userResult.ts"
 import type { Envelope, Message } from "../../Message.ts"
+import { forgetPassedOn } from "../../Producer/passedOnIds.ts"
 import { logError, logHandlerFailure, logLazily } from "../../Warnings/log.ts"
 import { type LetterWriter, missingTopicFor } from "../deadLetter/writer.ts"
 import type { MessageDelivery } from "../delivery/delivery.ts"
@@ -77,6 +78,7 @@ export class HandlerCalls<A, E> {
   ): Effect.Effect<unknown, F, R> {
     return Effect.suspend(() => {
       const since = this.start()
+      messages.forEach(forgetPassedOn)
       // Pass a copy, because the handler may sort or empty its array.
       return Effect.ensuring(
         Effect.suspend(() => handlerEffect(handler([...messages]))),

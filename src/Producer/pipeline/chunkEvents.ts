@@ -1,9 +1,9 @@
 /** Emits a producer's telemetry events about chunked messages. Without a listener it creates no events. */
-import * as ChunkTelemetry from "../Chunking/chunkTelemetry.ts"
-import { shownNameOf } from "../Client/parts.ts"
-import type { Emit } from "../Telemetry.ts"
-import type { Settings } from "./options.ts"
-import type { UnbatchedMessage } from "./unbatchedMessage.ts"
+import * as ChunkTelemetry from "../../Chunking/chunkTelemetry.ts"
+import { shownNameOf } from "../../Client/parts.ts"
+import type { Emit } from "../../Telemetry.ts"
+import type { Settings } from "../options.ts"
+import type { UnbatchedMessage } from "../unbatchedMessage.ts"
 
 export class ChunkEvents {
   private readonly settings: Settings
