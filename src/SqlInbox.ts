@@ -10,6 +10,7 @@ import * as Schedule from "effect/Schedule"
 import type * as Scope from "effect/Scope"
 import type { SqlClient } from "effect/sql/SqlClient"
 import type { SqlError } from "effect/sql/SqlError"
+import { noteRefusal } from "./Consumer/messages/loopRefusals.ts"
 import type { Settings } from "./Consumer/settings.ts"
 import { metered } from "./internal/meter.ts"
 import { counter } from "./internal/metricNames.ts"
@@ -17,7 +18,7 @@ import type { Message } from "./Message.ts"
 import * as O from "./options/rules.ts"
 import * as PulsarError from "./PulsarError.ts"
 import { defaultLimit, outsideTransaction, within, withoutSpans } from "./Sql/backgroundQuery.ts"
-import { foreignCondition, inTransaction } from "./Sql/foreignTransaction.ts"
+import { inTransaction } from "./Sql/foreignTransaction.ts"
 import { createTable, idProperty, openTable, reasonOf, tableRule } from "./Sql/table.ts"
 import { poolerAdvice, warnOfWaits } from "./Sql/warnings.ts"
 import { withoutCommit } from "./SqlInbox/commitGuard.ts"
@@ -58,7 +59,8 @@ export interface Options<A = unknown> {
  * A handler that succeeds has handled its messages. To get a message again, let the handler fail. Don't call `nack`,
  * `reconsumeLater` or `deadLetter` inside it, because its writes would commit, and it would be called again for the message.
  *
- * A handler's own `COMMIT` fails, and so does an inbox inside a Pulsar transaction.
+ * A handler's own `COMMIT` fails. The inbox refuses to work inside a Pulsar transaction, or for a second subscription of a topic. That
+ * `InvalidConfigError` also ends `run`, `runBatches` or `runTransactions`, so that no message becomes a dead letter.
  *
  * A duplicate waits for the transaction that handles its first copy, and a long wait causes the warning `database_slow`. An inbox
  * warns when a skipped message has another payload than the first message with its id. That check covers at least its last
@@ -160,31 +162,23 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
     return Effect.fail(PulsarError.invalidConfig("SqlInbox", problem, message.topic))
   }
 
-  const refusePulsarTransaction = Effect.flatMap(
-    CurrentTransaction,
-    (transaction) =>
-      transaction === undefined ? Effect.void : PulsarError.invalidConfig(
-        "SqlInbox",
-        `${subject} runs inside a Pulsar transaction, whose abort would lose the handler's sends; ` +
-          "use run or runBatches, and send through an outbox"
-      )
-  )
+  const inPulsarTransaction =
+    `${subject} runs inside a Pulsar transaction, whose abort would lose the handler's sends; ` +
+    "use run or runBatches, and send through an outbox"
 
   /** The subscription that this inbox serves on each topic. A reader has none, because its name changes with each start. */
   const subscriptions = new Map<string, string>()
-  const requireOneSubscription = (message: Message<A>) => {
+  const secondSubscription = (message: Message<A>) => {
     // An application's test may pass a message that no consumer has received.
     const settings = message.received?.session.settings as Settings | undefined
-    if (settings?.positionKind !== "durable") return Effect.void
+    if (settings?.positionKind !== "durable") return undefined
     const { baseTopic, subscribe: { subscription } } = settings
     const served = subscriptions.get(baseTopic) ?? subscription
     subscriptions.set(baseTopic, served)
-    return served === subscription ? Effect.void : PulsarError.invalidConfig(
-      "SqlInbox",
-      `${subject} serves the subscription ${served}, and would skip the same messages for ${subscription}; ` +
-        `give ${subscription} an inbox with another name`,
-      baseTopic
-    )
+    return served === subscription ?
+      undefined :
+      `${subject} serves the subscription ${served}, and would skip the same ` +
+      `messages for ${subscription}; give ${subscription} an inbox with another name`
   }
 
   let isIdChecked = ownIdOf === undefined
@@ -208,10 +202,12 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
 
   const onceAll: SqlInbox<A>["onceAll"] = (handler) =>
     Effect.fnUntraced(function*(messages) {
+      const mistake = (yield* CurrentTransaction) ? inPulsarTransaction : messages.map(secondSubscription).find(Boolean)
+      if (mistake) {
+        return yield* noteRefusal(messages, PulsarError.invalidConfig("SqlInbox", mistake, messages[0]?.topic))
+      }
       const ids = yield* Effect.forEach(messages, idOf)
       const all = messages.map((message, index) => ({ id: ids[index], message }))
-      yield* refusePulsarTransaction
-      for (const message of messages) yield* requireOneSubscription(message)
       if (!isIdChecked && all.length > 0) yield* warnOfMessageId(ids[0], messages[0])
       const skipped = yield* withAdvice(warnOfWaits(subject, (waitsFor) => {
         const handleFresh = Effect.gen(function*() {
@@ -220,12 +216,9 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
           yield* waitsFor(undefined)
           const { first = [], later = [] } = Object.groupBy(all, ({ id }) => fresh.delete(id) ? "first" : "later")
           for (const { id, message } of first) payloads.remember(id, message.payload)
-          const isForeign = (yield* foreignCondition) !== undefined
           const handle = Effect.suspend(() => handler(first.map(({ message }) => message))).pipe(
             Effect.tap(waitsFor("its commit; a synchronous standby may be down")),
-            withoutCommit(sql),
-            // The owner of a foreign transaction may catch the handler's error, and commit.
-            Effect.tapCause(() => isForeign ? Effect.ignore(forget(first.map(({ id }) => id))) : Effect.void)
+            withoutCommit(sql, forget(first.map(({ id }) => id)))
           )
           yield* first.length > 0 ? handle : waitsFor("its commit")
           // These will be redelivered although their handler has succeeded, and must not be skipped then.

@@ -47,6 +47,17 @@ besidePostgres("mistakes with an outbox or an inbox", ({ broker, postgres, test 
       assert.deepStrictEqual(handled, ["billing", "mail"])
     })
 
+    test("ends the run of a second subscription, whose messages stay out of its retry topic", function*() {
+      const [topic, inbox] = [textTopic(), yield* SqlInbox.make({ name: "billing" })]
+      const billing = yield* Consumer.make({ topic, subscription: "billing" })
+      const deadLetter = { maxRedeliverCount: 3, retryTopic: `${topic.name}-again` }
+      const mail = yield* Consumer.make({ topic, subscription: "mail", type: "shared", deadLetter })
+      yield* (yield* Producer.make({ topic })).send("a", { properties: { OUTBOX_ID: "1" } })
+      yield* inbox.once(() => Effect.void)(yield* billing.receive)
+      const run = mail.run(inbox.once(() => Effect.void), { onFailure: () => ({ reconsumeLater: 1 }) })
+      yield* assertRefused(Effect.timeout(run, "20 seconds"), "InvalidConfigError", "an inbox with another name")
+    })
+
     test("serves the subscriptions of other topics, and any readers", function*() {
       const [inbox, handled] = [
         yield* SqlInbox.make<string>({ name: "n", id: ({ value }) => value }),
@@ -72,15 +83,12 @@ besidePostgres("mistakes with an outbox or an inbox", ({ broker, postgres, test 
         client
       )
       const inbox = yield* SqlInbox.make<string>({ name: "n", id: ({ value }) => value })
-      const [outbox, log] = [yield* SqlOutbox.make({ topic: output }), logs()]
+      const outbox = yield* SqlOutbox.make({ topic: output })
       const handler = inbox.onceAll(() => outbox.send("row"))
       const isDone = until(Effect.sync(() => broker.backlog(input.name, "s")), (entries) => entries === 0)
       yield* feed("a")
-      yield* Effect.raceAllFirst([
-        log.within(consumer.runTransactions(handler)),
-        logged(log, /use run or runBatches/),
-        isDone
-      ])
+      const run = Effect.timeout(consumer.runTransactions(handler), "20 seconds")
+      yield* assertRefused(run, "InvalidConfigError", "use run or runBatches")
       assert.deepStrictEqual([yield* count("pulsar_inbox"), yield* count("pulsar_outbox")], [0, 0])
       yield* Effect.raceFirst(consumer.runBatches(handler), isDone)
       assert.deepStrictEqual([yield* count("pulsar_inbox"), yield* count("pulsar_outbox")], [1, 1])
@@ -112,6 +120,14 @@ besidePostgres("mistakes with an outbox or an inbox", ({ broker, postgres, test 
 
     test("fails a handler's own COMMIT, and allows savepoints and other inboxes", function*() {
       yield* endsNoTransaction
+    })
+
+    test("logs the cure for a handler's own COMMIT", function*(sql) {
+      const [topic, inbox, log] = [textTopic(), yield* SqlInbox.make({ name: "n" }), logs()]
+      const consumer = yield* subscribe(topic)
+      yield* (yield* Producer.make({ topic })).send("order", { properties: { OUTBOX_ID: "1" } })
+      yield* Effect.raceFirst(log.within(consumer.run(inbox.once(() => sql`COMMIT`))), logged(log, /handler failed/))
+      assert.include(log.lines.join(), "use a savepoint")
     })
 
     describe.skipIf(isMissing(pgbouncerProgram, noPgbouncer))("behind PgBouncer", () => {
@@ -151,14 +167,13 @@ besidePostgres("mistakes with an outbox or an inbox", ({ broker, postgres, test 
     const context = { attempt: 1, signal: new AbortController().signal }
     const setUp = async (serviceUrl = broker.serviceUrl) => {
       const pool = new Pool({ connectionString: await Effect.runPromise(newDatabase(postgres().url)) })
-      const lines: Array<string> = []
-      const client = new Promises.Client({ serviceUrl, logger: (line) => lines.push(inspect(line, { depth: 9 })) })
+      const client = new Promises.Client({ serviceUrl, logger: () => {} })
       const db: PoolClient = await pool.connect()
       onTestFinished(() => client.close().then(() => (db.release(), pool.end())))
       await pool.query("CREATE TABLE payments ()")
       const inbox = await client.createInbox({ pool, name: "n" })
       const count = async (table: string) => (await pool.query(`SELECT FROM ${table}`)).rowCount
-      return { client, count, db, inbox, lines, pool }
+      return { client, count, db, inbox, pool }
     }
 
     it("a COMMIT inside join fails, and the owner's commit after a failure passes", async () => {
@@ -175,6 +190,16 @@ besidePostgres("mistakes with an outbox or an inbox", ({ broker, postgres, test 
       assert.deepStrictEqual([await count("payments"), await count("pulsar_inbox")], [1, 3])
     })
 
+    it("the owner can't commit the id of a failed join that the inbox couldn't delete", async () => {
+      const { count, db, inbox } = await setUp()
+      await db.query("CREATE SCHEMA tenant; CREATE TABLE tenant.pulsar_inbox (LIKE pulsar_inbox)")
+      await db.query("BEGIN")
+      const work = () => db.query("SET LOCAL search_path = tenant").then(() => Promise.reject(new Error("no credit")))
+      await expect(inbox.join(db, withId("1"), work)).rejects.toThrow("no credit")
+      await expect(db.query("COMMIT")).rejects.toThrow("must not commit")
+      assert.strictEqual(await count("pulsar_inbox"), 0)
+    })
+
     it("a join that outlives its rollback leaves the client's next transaction sound", async () => {
       const { count, db, inbox } = await setUp()
       await db.query("BEGIN")
@@ -189,17 +214,21 @@ besidePostgres("mistakes with an outbox or an inbox", ({ broker, postgres, test 
       const scope = Scope.makeUnsafe()
       onTestFinished(() => Effect.runPromise(Scope.close(scope, Exit.void)))
       const { serviceUrl } = await Effect.runPromise(Scope.provide(TestBroker.make(), scope))
-      const [{ client, count, inbox, lines }, topic] = [await setUp(serviceUrl), textTopic()]
-      const subscribe = (subscription: string) => client.subscribe({ topic, subscription, type: "shared" })
+      const [{ client, count, db, inbox }, topic] = [await setUp(serviceUrl), textTopic()]
+      const subscribe = (subscription: string) =>
+        client.subscribe({ topic, subscription, type: "shared", nackDelay: 1 })
       const [billing, mail] = [await subscribe("billing"), await subscribe("mail")]
       await (await client.createProducer({ topic })).send("a", { properties: { OUTBOX_ID: "1" } })
-      billing.runTransactions(inbox.onceAll(() => {})).catch(() => {})
-      await vi.waitUntil(() => lines.join().includes("use run or runBatches"), 20_000)
+      await db.query("BEGIN")
+      for (const handler of [inbox.onceAll(() => {}), (all: never) => inbox.joinAll(db, all, () => {})]) {
+        await rejects(billing.runTransactions(handler as never), "InvalidConfigError", /use run or runBatches/)
+      }
+      await db.query("COMMIT")
       assert.strictEqual(await count("pulsar_inbox"), 0)
       const [first, handle] = [await mail.receive(), inbox.once(() => {})]
       await handle(first, context)
       const audit = await client.subscribe({ topic, subscription: "audit", initialPosition: "earliest" })
-      await rejects(handle(await audit.receive(), context) as Promise<void>, "InvalidConfigError", /another name/)
+      await rejects(audit.run(handle), "InvalidConfigError", /another name/)
     })
 
     it("an outbox refuses another search_path, and another database", async () => {

@@ -14,8 +14,8 @@ import type { PulsarError } from "../../PulsarError.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import type { Limits } from "../delivery/gather.ts"
 import { raise, stateOf } from "../messages/deliveredEntry.ts"
+import { refusalAmong } from "../messages/loopRefusals.ts"
 import { Event, State } from "../messages/messageState.ts"
-import { splitAmong } from "../messages/splitBatch.ts"
 import type { RunOptions } from "../options.ts"
 import { inFailedSpan } from "../tracing.ts"
 import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold, inTurn } from "./groupLoop.ts"
@@ -51,8 +51,8 @@ export const batchJobs = <A, E, R>(
       for (const { batchIndex, received } of handled) received.ack(batchIndex, Event.handled)
       return []
     }
-    const split = splitAmong(messages)
-    if (split !== undefined) return yield* split
+    const refusal = refusalAmong(messages)
+    if (refusal !== undefined) return yield* refusal
     const { cause } = exit
     if (messages.length === 1) return yield* Effect.as(calls.fail(messages[0], cause), [])
     suspects.addSpent(messages)

@@ -4,8 +4,8 @@ import * as Effect from "effect/Effect"
 import { handlerEffect } from "../../internal/userResult.ts"
 import type { Message } from "../../Message.ts"
 import { raise } from "../messages/deliveredEntry.ts"
+import { refusalAmong } from "../messages/loopRefusals.ts"
 import { Event } from "../messages/messageState.ts"
-import { splitAmong } from "../messages/splitBatch.ts"
 import type { RunOptions } from "../options.ts"
 import { traceHandler } from "../tracing.ts"
 import { HandlerCalls, type LoopDeps, start } from "./handlerCalls.ts"
@@ -43,7 +43,7 @@ export const messageJobs = <A, E, R>(
         // Also reached when the handler interrupts itself, which counts as a failure. Not reached when `run` is interrupted.
         onFailure: (cause: Cause.Cause<E>) => {
           const message = end()
-          return splitAmong([message]) ?? Effect.flatMap(calls.fail(message, cause), goOn)
+          return refusalAmong([message]) ?? Effect.flatMap(calls.fail(message, cause), goOn)
         }
       }
       const handle = Effect.matchCauseEffect(call, outcomes)

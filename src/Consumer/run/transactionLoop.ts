@@ -15,6 +15,7 @@ import { logError, logWarning } from "../../Warnings/log.ts"
 import { isSpent } from "../delivery/delivery.ts"
 import type { Limits } from "../delivery/gather.ts"
 import { type DeliveredEntry, raise, stateOf } from "../messages/deliveredEntry.ts"
+import { refusalAmong } from "../messages/loopRefusals.ts"
 import { Event, State } from "../messages/messageState.ts"
 import type { Settlement } from "../settlement.ts"
 import { inFailedSpan } from "../tracing.ts"
@@ -166,7 +167,7 @@ class TransactionLoop<A, R> {
       const { cause, step } = setback
       const error = Cause.squash(cause)
       if (step === "begin" && isPulsarError(error) && isFinal(error)) return yield* error
-      if (step === "handler" && isHandlersFault(setback)) return cause
+      if (step === "handler" && isHandlersFault(setback)) return yield* refusalAmong(tried) ?? Effect.succeed(cause)
       messages = yield* this.committable(tried)
       if (error === noLongerHeld) continue
       // The commit was refused because some messages were acknowledged elsewhere, or the handler nacked a part of a batch.

@@ -18,8 +18,8 @@ import type { Outcome } from "../../../Transaction/commands.ts"
 import type { AckParticipant, OpenTransaction } from "../../../Transaction/openTransaction.ts"
 import { ofAnotherCluster } from "../../errors.ts"
 import { ackSetOf, allOf, type DeliveredEntry, entriesOf, raise } from "../../messages/deliveredEntry.ts"
+import { noteRefusal } from "../../messages/loopRefusals.ts"
 import { Event } from "../../messages/messageState.ts"
-import { noteSplit } from "../../messages/splitBatch.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
 import type { AbortedMessages, AckWait } from "../interfaces.ts"
@@ -134,9 +134,7 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
         const message = `the transaction acknowledges ${messages.size} of the ${received.batchSize} messages in the ` +
           `batch of ${id}; use runTransactions, which acknowledges whole batches, or set batchIndexAck here and ` +
           "acknowledgmentAtBatchIndexLevelEnabled on the brokers"
-        const refusal = notAllowed("ack", message, this.topic)
-        noteSplit(messages.values(), refusal)
-        return Effect.fail(refusal)
+        return Effect.fail(noteRefusal(messages.values(), notAllowed("ack", message, this.topic)))
       }
     }
     return Effect.void
