@@ -206,7 +206,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
       yield* codec.encode("never sent")
       for (const file of Object.keys(filesIn(path))) Fs.utimesSync(join(path, file), new Date(0), new Date(0))
 
-      yield* cli("claim", "orphans", name, "--store", path, "--older-than", "1h", "--delete")
+      yield* cli("claim", "orphans", name, "--store", path, "--older-than", "1h", "--delete", "--only-these-topics")
       assert.sameMembers(Object.values(filesIn(path)), ["a", "b"].map(sha256))
       const keysOf = (output: Buffer) => jsonLines(output).map(({ key }) => key)
       const plain = yield* attempt("read", name, "--json")

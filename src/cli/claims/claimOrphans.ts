@@ -145,7 +145,7 @@ const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Ma
       `pass --unframed-until ${timeOf(doubt.publishTime)}`
     ]
   })
-  const others = input.delete && !input.onlyTheseTopics ? letterTopics.doubtOfOthers() : undefined
+  const others = input.delete && !input.onlyTheseTopics ? yield* letterTopics.doubtOfOthers : undefined
   const unnamed = others === undefined
     ? []
     : [`${others}; name each topic that uses the store, and if the others don't, pass --only-these-topics`]
@@ -236,7 +236,7 @@ export const orphans = Command.make(
       "If the command can't read a dead letter or retry topic that you didn't name, it warns, and --delete deletes " +
       "nothing.",
       "--delete needs --only-these-topics if the namespaces of the given topics have other topics, or can't be " +
-      "listed. The command sees neither other namespaces nor topic:// topics.",
+      "listed. The command doesn't see other namespaces, and can't read a topic:// topic.",
       "--delete deletes nothing if a given topic is empty, because its name may be mistyped. The dead letter and " +
       "retry topics of a given topic may be empty.",
       "--delete deletes nothing unless it has read every message. A damaged entry prevents that. So does a " +

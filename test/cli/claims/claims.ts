@@ -59,9 +59,12 @@ const age = (file: string, hours: number) => {
 
 const linesOf = (out: Buffer) => out.toString().split("\n").slice(0, -1)
 
+/** Other tests have topics in the same namespace. */
+const deleting = ["--older-than", "1h", "--delete", "--only-these-topics"]
+
 const deleteOrphans = (url: string, store: string, ...args: ReadonlyArray<string>) => {
   for (const file of objectsIn(store)) age(file, 5)
-  return run(["claim", "orphans", ...args, "--url", url, "--store", store, "-q", "--older-than", "1h", "--delete"])
+  return run(["claim", "orphans", ...args, "--url", url, "--store", store, "-q", ...deleting])
 }
 
 export const claims = (broker: Effect.Effect<Broker, never, Scope.Scope>): void => {
@@ -174,7 +177,7 @@ export const claims = (broker: Effect.Effect<Broker, never, Scope.Scope>): void 
         )
         assert.strictEqual(objectsIn(store).length, 4)
         const deleted = linesOf(
-          yield* runOk(["claim", "orphans", topic, other, ...quiet, "--older-than", "1h", "--delete", "--json"])
+          yield* runOk(["claim", "orphans", topic, other, ...quiet, ...deleting, "--json"])
         ).map((line) => JSON.parse(line))
         assert.deepStrictEqual(deleted.map(({ deleted, key, size }) => [key, size, deleted]), [[old, 300, true]])
         assert.deepStrictEqual(
@@ -196,19 +199,7 @@ export const claims = (broker: Effect.Effect<Broker, never, Scope.Scope>): void 
         yield* producer.send((yield* Codec.keyValue(Codec.string, claimed).encode({ key: "k", value: "paired" }))!)
         yield* claimed.encode("never sent")
         for (const file of objectsIn(path)) age(file, 5)
-        const orphans = [
-          "claim",
-          "orphans",
-          topic,
-          "--url",
-          url,
-          "--store",
-          path,
-          "-q",
-          "--older-than",
-          "1h",
-          "--delete"
-        ]
+        const orphans = ["claim", "orphans", topic, "--url", url, "--store", path, "-q", ...deleting]
         assert.match(
           `${yield* runOk([...orphans, "--dry-run"])}`,
           /^This would delete 1 object from .*\n {2}- they hold 10 B/
