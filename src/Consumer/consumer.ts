@@ -313,7 +313,8 @@ export interface Consumer<out A> {
    * The seek also moves the other consumers of the subscription. They may get a few earlier messages, if the position
    * is inside a batch or between the chunks of another message.
    *
-   * Fails with an `InvalidConfigError` for an invalid position or an id beyond the topic's end, a `TimeoutError`, or the broker's error. The consumer
+   * Fails with an `InvalidConfigError` for an invalid position, an id beyond the topic's end, or on a durable subscription a time more
+   * than a minute ahead. It can also fail with a `TimeoutError`, or the broker's error. The consumer
    * then continues at its old position, except on partitions that have already moved. But after a time-out the broker
    * may still carry out the seek, so seek again.
    *

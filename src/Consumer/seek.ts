@@ -15,6 +15,7 @@ import * as O from "../options/rules.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
+import { futureText, isFuture } from "../Warnings/timeUnit.ts"
 import type { Consumer } from "./consumer.ts"
 import type { UnsettledMessages } from "./delivery/unsettledMessages.ts"
 import { closedError, terminatedError } from "./errors.ts"
@@ -134,6 +135,10 @@ export const seekCallsOf = Effect.fnUntraced(
           const now = clock.currentTimeMillisUnsafe()
           const moves = movesOf(sessions.ofTopics, to, inclusive, now, hasSeveral)
           if (moves._tag === "Failure") return Effect.fail(PulsarError.invalidConfig("seek", moves.failure, topic))
+          for (const { session, to } of moves.success) {
+            if (session.settings.positionKind !== "durable" || to._tag !== "Time" || !isFuture(to.millis, now)) continue
+            return Effect.fail(PulsarError.invalidConfig("seek", futureText(to.millis), topic))
+          }
           if (sessions.isOver) return Effect.fail(terminatedError("seek", topic))
           const limit = internals.operationTimeout
           // Stop delivery on all partitions first. Otherwise one partition could deliver an old message while another is

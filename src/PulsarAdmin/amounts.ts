@@ -33,7 +33,12 @@ export const timeOf = Effect.fnUntraced(function*(
   unitMillis: number,
   endless: number
 ): Effect.fn.Return<number, PulsarError> {
-  yield* requireUnit(name, input, unitMillis === 1000 ? "seconds" : "minutes", "millis")
+  yield* requireUnit(
+    name,
+    typeof input === "bigint" ? Number(input) : input,
+    unitMillis === 1000 ? "seconds" : "minutes",
+    "millis"
+  )
   const fits = (millis: number) => millis === Infinity || (millis >= 0 && millis / unitMillis <= maxInt)
   const time = O.read(O.required(O.durationWhere("Duration.infinity or a duration of 0 or more", fits)), input, name)
   if (time._tag === "Failure") return yield* invalid(time.failure)

@@ -77,6 +77,3 @@ export const unacknowledgedOf = (
 /** Whether the broker has yet to read a stored entry for this cursor. */
 export const hasUnread = (storage: Storage, cursor: CursorStats | undefined): boolean =>
   positionsIn(cursor?.readPosition ?? "").some((next) => countBefore(storage, next) < countStored(storage))
-
-/** Whether no message can have this publish time yet. The clock that the time came from may be a minute ahead. */
-export const isFuture = (millis: number, now: number): boolean => millis > now + 60_000

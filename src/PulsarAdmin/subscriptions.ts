@@ -10,9 +10,9 @@ import * as MessageId from "../MessageId.ts"
 import { isEnd } from "../MessageId/entryOrder.ts"
 import { choiceOf, dateTimeAdvice, durationOf, refusalOf } from "../options/rules.ts"
 import * as PulsarError from "../PulsarError.ts"
-import { timeUnitText } from "../Warnings/timeUnit.ts"
+import { futureText, isFuture, timeUnitText } from "../Warnings/timeUnit.ts"
 import type { Call, PeekedMessage, Subscriptions, TopicStats } from "./admin.ts"
-import { countOf, timeOf } from "./amounts.ts"
+import { countOf, requireUnit, timeOf } from "./amounts.ts"
 import * as Answers from "./answers.ts"
 import { isAlreadyThere, isConflict, isNotAllowed, isNotFound } from "./errors.ts"
 import { onTopic, partsOf, type ScalableTarget, segmentOf, type Target } from "./names.ts"
@@ -20,7 +20,7 @@ import { checkCounting, checkDelete, checkNewSubscription } from "./optionRules.
 import { fail, invalid, noSubscription, type Rest } from "./rest.ts"
 import { scalableStatsOf } from "./scalableStats.ts"
 import { makeScalableSubscriptions } from "./scalableSubscriptions.ts"
-import { isFuture, locate } from "./storage.ts"
+import { locate } from "./storage.ts"
 import { countPartitions, eachPartition, eachStoredPartition, peekAt, statsOf } from "./topics.ts"
 
 /** A position as a message id, or as milliseconds since 1970. */
@@ -28,6 +28,7 @@ const resolve = Effect.fnUntraced(function*(position: Position) {
   const end = choiceOf(["earliest", "latest"], position)
   if (end !== undefined) return MessageId[end]
   if (MessageId.isMessageId(position)) return position
+  yield* requireUnit("ago", Object(position).ago, "seconds", "millis")
   const now = yield* Clock.currentTimeMillis
   const millis = typeof position === "number" || position instanceof Date
     ? Math.ceil(Number(position))
@@ -37,10 +38,7 @@ const resolve = Effect.fnUntraced(function*(position: Position) {
     })
   const inOtherUnit = timeUnitText("the position", millis, now)
   if (inOtherUnit !== undefined) return yield* invalid(inOtherUnit)
-  if (isFuture(millis, now)) {
-    const time = new Date(millis).toJSON() ?? millis
-    return yield* invalid(`${time} is in the future; check the clock, or give "latest" to pass over all messages`)
-  }
+  if (isFuture(millis, now)) return yield* invalid(futureText(millis))
   return Number.isSafeInteger(millis) && millis >= 0
     ? millis
     : yield* invalid(

@@ -1,5 +1,5 @@
 /**
- * Recognises a time since 1970 that was given in another unit than milliseconds. Pure.
+ * Recognises a time since 1970 that was given in another unit than milliseconds, or that lies in the future. Pure.
  */
 
 /** In seconds these are the years 2001 to 2286, and in milliseconds the first months of 1970. */
@@ -26,6 +26,13 @@ export const timeUnitText = (name: string, millis: number, now: number): string 
   return unit &&
     `${name} looks like ${unit}, and as milliseconds means a time after the year 30000; divide it by ${divisor}`
 }
+
+/** Whether no message can have this publish time yet. The clock that the time came from may be a minute ahead. */
+export const isFuture = (millis: number, now: number): boolean => isReal(now) && millis > now + 60_000
+
+/** The text for moving a subscription to such a time, which would drop its backlog. */
+export const futureText = (millis: number): string =>
+  `${new Date(millis).toJSON() ?? millis} is in the future; check the clock, or give "latest" to pass over all messages`
 
 /** A delivery time with the same effect, which no producer refuses. It is for a stored message, whose sender can't be told. */
 export const sendableTime = (millis: number, now: number): number =>

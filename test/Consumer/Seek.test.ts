@@ -75,6 +75,19 @@ describe("seek", () => {
       assert.deepStrictEqual(seeksOf(broker).slice(0, 2), [{ entry: 6, left: [] }, { entry: 5, left: [] }])
     }))
 
+  it.effect("seek refuses a time in the future, which would drop the backlog", () =>
+    Effect.gen(function*() {
+      yield* TestClock.setTime(Date.UTC(2026, 0, 1))
+      const { broker, consume, plain } = yield* stage()
+      const consumer = yield* consume()
+      plain("a")
+      const refusal = yield* Effect.flip(seeking(consumer, new Date("2026-01-01T02:00Z")))
+      assert.match(refusal.message, /is in the future.*"latest"/)
+      assert.strictEqual(broker.backlog(topicName, "s"), 1)
+      for (const to of [new Date("2026-01-01T00:00:30Z"), "latest"] as const) yield* seeking(consumer, to)
+      assert.strictEqual(broker.backlog(topicName, "s"), 0)
+    }))
+
   it.effect("seek accepts a Date, milliseconds or { ago }", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()

@@ -40,6 +40,13 @@ describe("PulsarAdmin on TestBroker", () => {
         assert.match((yield* Effect.flip(admin.subscriptions.peek("t", "s"))).message, /properties.*Reader/)
       }
     }))
+
+  it.effect("on a TestClock, a real date is no time in the future", () =>
+    Effect.gen(function*() {
+      const { subscriptions } = yield* PulsarAdmin.PulsarAdmin
+      yield* subscriptions.create("t", "s", { at: new Date("2024-01-01") })
+      assert.deepStrictEqual(yield* subscriptions.list("t"), ["s"])
+    }).pipe(Effect.provide(TestBroker.layer())))
 })
 
 type Reply = readonly [status: number, body?: string, headers?: Record<string, string>] | "hang up" | "silence"

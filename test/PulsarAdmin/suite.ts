@@ -228,10 +228,14 @@ export const suite = (layer: Layer.Layer<Services, unknown>): void => {
       [topics.setPolicies(topic, { retention: { time: 60 } }), `"60 minutes"`],
       [topics.setPolicies(topic, { deduplication: true, retention: { size: 20480 } }), `"20480 MiB"`],
       [topics.setPolicies(topic, { backlogAgeQuota: { age: 60, policy } }), `"60 seconds"`],
-      [subscriptions.expire(topic, "s", 3600), `"3600 seconds"`]
+      [topics.setPolicies(topic, { ttl: 3600n }), `"3600 seconds"`],
+      [subscriptions.expire(topic, "s", 3600), `"3600 seconds"`],
+      [subscriptions.reset(topic, "s", { ago: 3600 }), `"3600 seconds"`],
+      [subscriptions.create(topic, "new", { at: { ago: 3600 } }), `"3600 seconds"`]
     ] as const
     for (const [call, advice] of mistakes) assert.include((yield* Effect.flip(call)).message, `write ${advice}`)
     assert.deepStrictEqual(yield* topics.policies(topic), {})
+    yield* subscriptions.reset(topic, "s", { ago: "3600 seconds" })
     yield* topics.setPolicies(topic, { ttl: "3600 seconds", retention: { time: "60 minutes", size: "20480 MiB" } })
     const retention = { time: Duration.hours(1), size: "20480 MiB" } as const
     assert.deepStrictEqual(yield* topics.policies(topic), { ttl: Duration.hours(1), retention })

@@ -1,10 +1,15 @@
 /** Commands that would lose messages by a slip. Each is refused, and the command that follows the advice passes. */
 import { assert, it } from "@effect/vitest"
 import * as Effect from "effect/Effect"
+import { once } from "node:events"
 import { writeFileSync } from "node:fs"
+import { createServer, request } from "node:http"
+import type { AddressInfo } from "node:net"
 import { join } from "node:path"
+import * as MessageId from "../../src/MessageId.ts"
+import * as PulsarAdmin from "../../src/PulsarAdmin.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
-import { assertFailure, folder, run, runOk } from "./runCli.ts"
+import { assertFailure, folder, jsonLines, run, runOk } from "./runCli.ts"
 
 const prepare = Effect.map(TestBroker.make({ adminPort: 0 }), (broker) => {
   broker.publishRaw("older", {}, "a")
@@ -47,6 +52,45 @@ it.live("reset refuses a future time and an id before the topic's messages, also
       assert.strictEqual((yield* run(reset(to, "--yes"))).code, 0)
       assert.strictEqual(broker.backlog("t", "s"), backlog)
     }
+  }))
+
+/** A gateway for a role that may move a subscription, but not read a topic's internal statistics. */
+const withoutInternalStats = (adminUrl: string) =>
+  Effect.acquireRelease(
+    Effect.sync(() =>
+      createServer((asked, reply) => {
+        if (asked.url!.includes("internalStats")) return void reply.writeHead(403).end(`{"reason":"not authorized"}`)
+        const { headers, method } = asked
+        asked.pipe(request(adminUrl + asked.url, { headers, method }, (answer) => {
+          answer.pipe(reply.writeHead(answer.statusCode!, answer.headers))
+        }))
+      }).listen(0, "127.0.0.1")
+    ),
+    (server) => Effect.sync(() => server.close().closeAllConnections())
+  ).pipe(
+    Effect.tap((server) => Effect.promise(() => once(server, "listening"))),
+    Effect.map((server) => `http://127.0.0.1:${(server.address() as AddressInfo).port}`)
+  )
+
+it.live("a role that can't check an id is refused, and resets to the message's publish time", () =>
+  Effect.gen(function*() {
+    const { broker, command } = yield* prepare
+    broker.publishRaw("t", { publishTime: Date.now() - 60_000 }, "a")
+    broker.publishRaw("t", { publishTime: Date.now() }, "b")
+    const { messageId, publishTime } = jsonLines(yield* runOk(command("read", "--json")))[1]
+    const adminUrl = yield* withoutInternalStats(broker.adminUrl!)
+    const reset = (to: string) => run(command("reset", "-s", "s", "--to", to, "--yes", "--admin-url", adminUrl))
+    assertFailure(yield* reset(messageId), 2, /may not check.*pass its publish time/)
+    yield* Effect.gen(function*() {
+      const { subscriptions } = yield* PulsarAdmin.PulsarAdmin
+      const id = yield* Effect.fromResult(MessageId.fromString(messageId))
+      assert.match((yield* Effect.flip(subscriptions.reset("t", "s", id))).message, /may not check.*publish time/)
+      assert.strictEqual(broker.backlog("t", "s"), 2)
+      yield* subscriptions.reset("t", "s", new Date(publishTime))
+      assert.strictEqual(broker.backlog("t", "s"), 1)
+      yield* subscriptions.reset("t", "s", "earliest")
+    }).pipe(Effect.provide(PulsarAdmin.layer({ adminUrl })), Effect.provide(PulsarAdmin.layerHttpClient()))
+    assert.deepStrictEqual([(yield* reset(publishTime)).code, broker.backlog("t", "s")], [0, 1])
   }))
 
 it.live("policies takes and shows a retention's size, in JSON as bytes", () =>
