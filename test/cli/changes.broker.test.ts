@@ -189,6 +189,28 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     assert.match(`${yield* cli("subscriptions", name)}`, /^s +None +1 .* 1000 +[\d.]+ KiB +\d+s +no consumer$/m)
   })
 
+  test("claim orphans deletes if it is given each topic of the namespace", function*({ namespaces, topics }) {
+    const [namespace, path] = [`public/claims-${randomBytes(6).toString("hex")}`, yield* folder]
+    const [documents, scans] = [`${namespace}/documents`, `${namespace}/scans`]
+    const store = ClaimCheckStore.make(
+      yield* Effect.provide(FileSystemStore.make({ folder: path }), NodeServices.layer)
+    )
+    const codec = ClaimCheck.wrap(Codec.string, { threshold: 0, store })
+    yield* namespaces.create(namespace)
+    yield* topics.create(scans, { partitions: 2 })
+    // The broker keeps this policy in a topic of its own.
+    yield* topics.setPolicies(scans, { ttl: "1 day" })
+    for (const name of [documents, scans]) {
+      yield* (yield* Producer.make({ topic: Topic.make(name, { codec }) })).send(name)
+    }
+    yield* codec.encode("never sent")
+    for (const file of Object.keys(filesIn(path))) Fs.utimesSync(join(path, file), 0, 0)
+    const clean = ["claim", "orphans", "--store", path, "--older-than", "1h", "--delete", "-q", documents]
+    assertFailure(yield* attempt(...clean), 1, /nothing was deleted: \S+scans is not named/)
+    yield* runOk([...clean, scans], { env })
+    assert.sameMembers(Object.values(filesIn(path)), [documents, scans].map(sha256))
+  })
+
   test(
     "compacted messages can be read, and commands don't delete them or their claim-check objects",
     function*({ subscriptions }, name) {
