@@ -279,10 +279,13 @@ export class Settlement {
     const id = isAlone ? named : named?.messageId
     if (!MessageId.isMessageId(id)) return "neither a message nor a message id"
     // An id without a topic refers to the main topic, unless a handler or a Stream holds a message of the retry topic with
-    // that id.
+    // that id. A `HeldKey` can name the retry topic.
     const { all, ofTopics } = this.deps.sessions
-    const retry = isAlone && all.length > ofTopics.length
-      ? all.find((session) => this.settings.isOfRetry(session.settings) && this.messagesOf(session, id).length > 0)
+    const retry = all.length > ofTopics.length
+      ? all.find((session) =>
+        this.settings.isOfRetry(session.settings) && (isAlone || shownNameOf(session.settings) === named.topic) &&
+        this.messagesOf(session, id).length > 0
+      )
       : undefined
     if (retry !== undefined) return retry
     if (isAlone && this.settings.hasSeveral) return Topics.withoutTopic(id)

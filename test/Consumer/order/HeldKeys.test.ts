@@ -37,6 +37,23 @@ describe("an acknowledgement frees a held key", () => {
       }))
   }
 
+  it.effect("of the retry topic, whose lanes are its own", () =>
+    Effect.gen(function*() {
+      const { broker, consume, send } = yield* keyed()
+      const consumer = yield* consume({ deadLetter: { retryTopic: true }, nackDelay: "1 hour" })
+      const { calls, handler } = script({ a1: Infinity })
+      send("a1")
+      yield* Effect.forkScoped(
+        consumer.run(handler, { onFailure: (_, { topic }) => topic.endsWith("RETRY") ? "nack" : { reconsumeLater: 1 } })
+      )
+      yield* after(3000, 12)
+      send("a2")
+      yield* after(1000, 4)
+      const [held] = yield* consumer.heldKeys
+      yield* Effect.andThen(consumer.ack(held), after(1000, 4))
+      same([calls, yield* consumer.heldKeys, broker.backlog(held.topic, "s")], [["a1!", "a1!", "a2"], [], 0])
+    }))
+
   it.effect("while the next attempt is being decoded", () =>
     Effect.gen(function*() {
       const { broker, consumeAs, send } = yield* keyed()
