@@ -58,7 +58,11 @@ const real = (
 ): Primitive<number> => ({
   size,
   write: (value, view) =>
-    typeof value === "number" ? set(view, value) as undefined : `expected a number, got ${typeof value}`,
+    typeof value !== "number"
+      ? `expected a number, got ${typeof value}`
+      : size === 4 && Number.isFinite(value) && !Number.isFinite(Math.fround(value))
+      ? `expected a number in the range of a float, got ${value}`
+      : set(view, value) as undefined,
   read
 })
 

@@ -4,10 +4,22 @@
 import { isNearMiss } from "../internal/nearestName.ts"
 import type { Doubts } from "./doubts.ts"
 import { mismatch } from "./mismatch.ts"
+import { ownField, type PlainObject } from "./plainData.ts"
+
+/** A service sends the same further keys with every value. But keys may also be data, and have no end. */
+const maxRemembered = 100
 
 /** An object may have more keys than its message on purpose. But a misspelt key would send the field's default for its value. */
-export const checkUnknownKey = (typeName: string, key: string, absent: ReadonlyArray<string>, doubts: Doubts): void => {
-  const meant = absent.find((name) => isNearMiss(key, name))
-  if (meant !== undefined) mismatch(`${typeName} has no field ${key}; write ${meant}, or leave the key out`)
-  doubts.warn(`${typeName} has no field ${key}, so that key is not sent`)
+export const unknownKeyCheckOf = (typeName: string, names: ReadonlyArray<string>, fieldOf = ownField) => {
+  const known = new Map<string, { readonly near: ReadonlyArray<string>; readonly warning: string }>()
+  return (value: PlainObject, key: string, doubts: Doubts): void => {
+    const judged = known.get(key) ?? {
+      near: names.filter((name) => isNearMiss(key, name)),
+      warning: `${typeName} has no field ${key}, so that key is not sent`
+    }
+    if (known.size < maxRemembered) known.set(key, judged)
+    const meant = judged.near.find((name) => fieldOf(value, name) === undefined)
+    if (meant !== undefined) mismatch(`${typeName} has no field ${key}; write ${meant}, or leave the key out`)
+    doubts.warn(judged.warning)
+  }
 }

@@ -24,17 +24,19 @@ const contextOf = ({ options: { key, nullKey }, schema }: EncodedMessage): Codec
   key: nullKey ? null : key
 })
 
-/** Sends the bytes as they are, under `sent`, unless a value doesn't fit one of the topic's Java classes. */
-const unchanged = (sent: Codec.SchemaInfo, { versions }: History): Fit => {
-  if (!versions.some((stored) => hasJavaClasses(sent, stored))) return (it) => Effect.succeed({ ...it, schema: sent })
-  const check = classCheckOf(sent, versions)
-  return (message) =>
-    Effect.matchEffect(Codec.auto.decode(message.payload, contextOf(message)), {
-      // A tombstone or a claim has no value that Java would read.
-      onFailure: () => Effect.void,
-      onSuccess: ({ value }) => Effect.try({ try: () => check(value), catch: (thrown) => new Error(problemOf(thrown)) })
-    }).pipe(Effect.as({ ...message, schema: sent }))
-}
+/** Sends the bytes as they are, under `sent`, unless `check` refuses their value. */
+const checking = (check: (value: unknown) => void, sent: Codec.SchemaInfo | undefined, read = sent): Fit => (message) =>
+  Effect.matchEffect(Codec.auto.decode(message.payload, { ...contextOf(message), schema: message.schema ?? read }), {
+    // A tombstone or a claim has no value that Java would read.
+    onFailure: () => Effect.void,
+    onSuccess: ({ value }) => Effect.try({ try: () => check(value), catch: (thrown) => new Error(problemOf(thrown)) })
+  }).pipe(Effect.as({ ...message, schema: sent }))
+
+/** A row has passed its own definition, so only the topic's further Java classes need a check. */
+const unchanged = (sent: Codec.SchemaInfo, { versions }: History): Fit =>
+  versions.some((stored) => hasJavaClasses(sent, stored))
+    ? checking(classCheckOf(sent, versions), sent)
+    : (it) => Effect.succeed({ ...it, schema: sent })
 
 const encodingAgain = Effect.fnUntraced(function*<A>(topic: string, codec: Codec.Codec<A>, fitted: Codec.Codec<A>) {
   const decode = CodecRun.decoder(codec, onTopic(yield* Effect.context<never>(), topic))
@@ -64,8 +66,9 @@ const fitOf = Effect.fnUntraced(
       return !isOwn || verdict._tag === "Refuse" ? Infinity : verdict._tag === "ReadMore" ? verdict.upTo : 0
     })
     if (schema === undefined) {
-      if (isOwn) yield* codecBy(topic, codec, history)
-      return Effect.succeed satisfies Fit
+      const isChecked = isOwn && (yield* codecBy(topic, codec, history)) !== codec
+      const [latest] = history.versions
+      return isChecked ? checking(classCheckOf(latest), undefined, latest) : Effect.succeed satisfies Fit
     }
     if (isStored(schema, history.versions)) return unchanged(schema, history)
     const verdict = judge(codec, history)

@@ -43,10 +43,14 @@ const distance = (from: string, to: string): number => {
 
 const maxTypos = (name: string): number => Math.min(2, name.length >> 2)
 
-/** Whether a key is a typo or another spelling of a name. Other digits make another name, as with `line1` and `line2`. */
+/**
+ * Whether a key is one typo away from a name, or another spelling of it. Two edits make another name, as with `minPrice` and
+ * `maxPrice`. So do other digits, and another letter in a short word, as with `date` and `data`.
+ */
 export const isNearMiss = (key: string, name: string): boolean => {
   const [given, meant] = [key, name].map((it) => it.toLowerCase().replace(/[\s_-]/g, ""))
-  const typos = maxTypos(given.length > meant.length ? meant : given)
+  const isReplaced = given.length === meant.length && [...given].sort().join() !== [...meant].sort().join()
+  const typos = Number(Math.min(given.length, meant.length) >= (isReplaced ? 6 : 4))
   return Math.abs(given.length - meant.length) <= typos && given.replace(/\D/g, "") === meant.replace(/\D/g, "") &&
     distance(given, meant) <= typos
 }

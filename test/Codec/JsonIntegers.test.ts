@@ -1,6 +1,6 @@
-/** A JSON codec refuses a number that Java can't read as the definition's `int` or `long`. */
+/** A JSON codec refuses a value for which Java would read another number. */
 import { assert, it } from "@effect/vitest"
-import { Effect, Schema } from "effect"
+import { BigDecimal, Effect, Schema } from "effect"
 import { Codec } from "../../src/index.ts"
 import { logged } from "../Warnings/support.ts"
 
@@ -10,7 +10,17 @@ const standard = (type: unknown) =>
   Codec.standard(Schema.toStandardSchemaV1(Schema.Struct({ n: Schema.Unknown })), definitionOf(type))
 const renamed = Schema.Struct({ m: Schema.Finite }).pipe(Schema.encodeKeys({ m: "n" }))
 
-const cases: ReadonlyArray<readonly [string, () => Codec.Codec<any>, fits: unknown, unfit: unknown]> = [
+const jsonOf = (n: Schema.Codec<any, any>, type: unknown) => () => Codec.json(Schema.Struct({ n }), definitionOf(type))
+const lacking = /n: the definition needs a value here/
+
+const cases: ReadonlyArray<readonly [string, () => Codec.Codec<any>, fits: unknown, unfit: unknown, why?: RegExp]> = [
+  ["a decimal's text", jsonOf(Schema.BigDecimal, "long"), { n: BigDecimal.make(19n, 0) }, {
+    n: BigDecimal.make(1999n, 2)
+  }],
+  ["a bigint's text", jsonOf(Schema.BigInt, "long"), { n: 2n ** 63n - 1n }, { n: 2n ** 63n }],
+  ["an absent number", jsonOf(Schema.optionalKey(Schema.Finite), "double"), { n: 0 }, {}, lacking],
+  ["null for a boolean", jsonOf(Schema.NullOr(Schema.Boolean), "boolean"), { n: false }, { n: null }, lacking],
+  ["a Standard Schema's null", () => standard("long"), { n: 0 }, { n: null }, lacking],
   ["a fraction", () => Codec.json(plain, definitionOf("int")), { n: 1 }, { n: 1.5 }],
   ["a large int", () => Codec.json(plain, definitionOf("int")), { n: -(2 ** 31) }, { n: 2 ** 31 }],
   ["a long", () => Codec.json(plain, definitionOf("long")), { n: 3e9 }, { n: 1e19 }],
@@ -31,14 +41,22 @@ const cases: ReadonlyArray<readonly [string, () => Codec.Codec<any>, fits: unkno
 
 // A codec that is used often writes with generated code.
 for (const uses of [1, 2000]) {
-  for (const [name, make, fits, unfit] of cases) {
+  for (const [name, make, fits, unfit, why = /n: a number doesn't fit the definition's (int|long)/] of cases) {
     it.effect(`${name} is refused, after ${uses} fitting values`, () =>
       logged(Effect.fnUntraced(function*({ lines }) {
         const codec = make()
         for (let i = 0; i < uses; i++) yield* codec.encode(fits)
         assert.isEmpty(lines)
         const { message } = yield* Effect.flip(codec.encode(unfit))
-        assert.match(message, /n: a number doesn't fit the definition's (int|long)/)
+        assert.match(message, why)
       })))
   }
 }
+
+it.effect("a field may be absent if Java reads null or has a default for it", () => {
+  const fields = [{ name: "n", type: "long" }, { name: "note", type: "string" }, { name: "m", type: "int", default: 3 }]
+  return Effect.map(
+    Codec.json(plain, { definition: { type: "record", name: "R", fields } }).encode({ n: 1 }),
+    (bytes) => assert.strictEqual(Buffer.from(bytes!).toString(), `{"n":1}`)
+  )
+})

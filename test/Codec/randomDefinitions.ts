@@ -190,8 +190,9 @@ export const randomValue = (random: Random, model: Model, depth = 0): unknown =>
     case "double":
       return pick(random, [5, -2.5, 0.125])
     case "string":
-    case "uuid":
       return pick(random, ["", "RED", "1.5", "ünï 😀"])
+    case "uuid":
+      return pick(random, ["123e4567-e89b-12d3-a456-426614174000", "00000000-0000-0000-0000-000000000000"])
     case "bytes":
       return bytes(random(4))
     case "decimal":

@@ -65,6 +65,22 @@ describe.skipIf(missing)("a Java reader", () => {
       `{"x":19.99}`,
       "x=19"
     ],
+    [
+      "a fraction of a codec without a definition",
+      "json:Counter",
+      Codec.standard(z.object({ x: z.number() })),
+      { x: 19.99 },
+      `{"x":19.99}`,
+      "x=19"
+    ],
+    [
+      "a Standard Schema's misspelt field",
+      "json:Sum",
+      Codec.standard(z.object({ a: z.number(), bb: z.number() }), { register: false }),
+      { a: 1, bb: 2 },
+      `{"a":1,"bb":2}`,
+      "a=1 b=0"
+    ],
     ["a misspelt key", "json:Sum", Codec.encodedAs("topic"), Buffer.from(`{"a":1,"bb":2}`), `{"a":1,"bb":2}`, "a=1 b=0"]
   ]
   for (const [title, kind, codec, value, json, inJava] of refusals) {
@@ -118,9 +134,10 @@ describe.skipIf(missing)("a Java reader", () => {
         "skip",
         name,
         "-s",
-        "golden",
+        "java-pair-jsr310-Moment",
         "--id",
         JSON.parse(saved[0]).messageId.split(":").slice(0, 3).join(":"),
+        "--yes",
         "--quiet"
       ], { env })
       yield* runOk(["produce", name, "--json", "--encode", "--quiet"], { env, stdin: saved[0] })

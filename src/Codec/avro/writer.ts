@@ -7,7 +7,7 @@ import { isWhole, literalsOf } from "../effectSchema/members.ts"
 import { inField, mismatch, pathTo } from "../mismatch.ts"
 import { hasFields, ownField } from "../plainData.ts"
 import { markOf, placesOf } from "../unions/unionCases.ts"
-import { checkUnknownKey } from "../unknownKeys.ts"
+import { unknownKeyCheckOf } from "../unknownKeys.ts"
 import { Output } from "./binary.ts"
 import { checkDefault, encodeDefault } from "./defaults.ts"
 import type { ValueChecks } from "./javaClasses.ts"
@@ -210,12 +210,12 @@ const writeRecord = (type: RecordType, scope: Scope, path: string): Write => {
   // Look for keys that the record's definition lacks only if there is no Effect Schema, because a schema has already dropped
   // them.
   const names = type.member === undefined ? new Set(type.fields.map(({ name }) => name)) : undefined
+  const checkKey = unknownKeyCheckOf(type.name, [...names ?? []], Reflect.get)
   const write: Write = (output, record) => {
     if (!hasFields(record)) return expected(`a record ${type.name}`, record)
     if (names !== undefined) {
       for (const key in record) {
-        if (names.has(key) || record[key] === undefined) continue
-        checkUnknownKey(type.name, key, [...names].filter((name) => record[name] === undefined), doubts)
+        if (!names.has(key) && record[key] !== undefined) checkKey(record, key, doubts)
       }
     }
     output.enter()

@@ -48,7 +48,7 @@ import { generateJsonWriter } from "./generatedWriter.ts"
 import { jsonTypeOf, jsonTypesOf } from "./generic.ts"
 import { hasRiskyNumber, jsonText, parseExactly, spendOnJson } from "./text.ts"
 import { timeConflictsOf } from "./timeConflicts.ts"
-import { valueCheckOf } from "./valueCheck.ts"
+import { type Level, valueCheckOf } from "./valueCheck.ts"
 
 /**
  * How a JSON codec describes itself to the broker, and which JSON it writes.
@@ -224,10 +224,14 @@ export const makeJson = <A, I>(
     return Effect.fail(new EncodeError({ message: `the value doesn't fit its schema${note}: ${cause}`, cause }))
   }
 
-  const encodeBy = (type: Type | undefined, readers?: Versions) => {
-    // A derived definition has a `long` only where the schema itself demands a safe integer.
-    const values = type && valueCheckOf(type, jsonTypesOf(readers), !javaForms && (isDefined || annotations.length > 0))
+  // A derived definition has a `long` only where the schema itself demands a safe integer. `toJavaForms` has checks of its own.
+  const level: Level = javaForms ? "classes" : isDefined ? "names" : annotations.length > 0 ? "integers" : "classes"
 
+  const encodeBy = (
+    type: Type | undefined,
+    readers?: Versions,
+    values = type && valueCheckOf(type, jsonTypesOf(readers), level)
+  ) => {
     /** Effect's own conversion to text starts a fiber, so it only describes a value for which this gives undefined. */
     const textOf = (json: Schema.Json): string | undefined => {
       values?.check(json)
@@ -382,6 +386,7 @@ export const makeJson = <A, I>(
       if (finding !== undefined) throw inField(finding.path, new Mismatch(finding.message))
       return { encode: encodeBy(typeOf(stored), readers), schemaInfo: stored }
     },
+    checkedBy: (values) => ({ encode: encodeBy(own, [], values) }),
     unitConflicts: mayHaveTimes ? unitConflicts : undefined,
     inUnitsOf: own && ((_stored, _versions, readers) => ({ encode: encodeBy(own, readers) }))
   })

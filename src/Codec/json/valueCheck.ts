@@ -1,12 +1,13 @@
 /**
- * Refuses a value of a JSON message that doesn't fit its `int`, its `long` or its Java class. Brokers don't validate messages,
- * and Java cuts off a fraction or throws.
+ * Refuses a value of a JSON message that Java would read as another one. Brokers don't validate messages, and Java cuts off a
+ * fraction, takes 0 for a missing number, or throws.
  */
 import { type Readers, valueChecksOf } from "../avro/javaClasses.ts"
-import { partsOf, type Type } from "../avro/type.ts"
+import { decimalPattern } from "../avro/logicalTypes.ts"
+import { type Field, partsOf, type Type } from "../avro/type.ts"
 import type { Shape } from "../generated/shape.ts"
 import { inField, mismatch } from "../mismatch.ts"
-import type { PlainObject } from "../plainData.ts"
+import { exactNumber, isWholeNumber, type PlainObject } from "../plainData.ts"
 import { onlyBranchOf, typeAt } from "./javaForms.ts"
 
 type Check = (json: unknown) => void
@@ -22,24 +23,39 @@ const integerCheckOf = (kind: "int" | "long"): Check => {
   const limit = kind === "int" ? 2 ** 31 : 2 ** 63
   const problem = `a number doesn't fit the definition's ${kind}, so Java would read another one or fail; ` +
     "send a whole number in its range, or widen the definition"
-  return (json) => {
-    const fits = typeof json === "number" || typeof json === "bigint"
+  const fits = (json: unknown): boolean =>
+    typeof json === "number" || typeof json === "bigint"
       ? (typeof json === "bigint" || Number.isInteger(json)) && json >= -limit && json < limit
+      : typeof json === "string" && decimalPattern.test(json)
+      ? isWholeNumber(json) && fits(exactNumber(json))
       : json !== "NaN" && json !== "Infinity" && json !== "-Infinity"
-    if (!fits) mismatch(problem)
-  }
+  return (json) => void (fits(json) || mismatch(problem))
 }
 
-/** Undefined if there is nothing to check. Without `checksIntegers`, the schema itself demands what the definition does. */
-export const valueCheckOf = (root: Type, readers: Readers, checksIntegers = true): ValueCheck | undefined => {
+const missing = "the definition needs a value here, or Java would read 0 or false. " +
+  "If Java's JSON has another name for this field, use a codec that neither has nor takes a definition"
+
+const isPrimitive = ({ default: fallback, type }: Field): boolean =>
+  fallback === undefined && ["boolean", "int", "long", "float", "double"].includes(type.kind) &&
+  !("unit" in type && type.unit)
+
+/**
+ * Each level includes those before it. `"classes"` is enough where the schema itself demands what the definition does. `"names"`
+ * is for a definition that the user has chosen, because Java's annotations can give fields other names in JSON.
+ */
+export type Level = "classes" | "integers" | "names"
+
+/** Undefined if there is nothing to check. */
+export const valueCheckOf = (root: Type, readers: Readers, level: Level): ValueCheck | undefined => {
   const classChecks = valueChecksOf(root, readers)
   // A time doesn't count, because Java's JSON has it as seconds with a fraction.
   const isInteger = (type: Type) =>
-    checksIntegers && (type.kind === "int" || type.kind === "long") && type.unit === undefined
+    level !== "classes" && (type.kind === "int" || type.kind === "long") && type.unit === undefined
+  const neededIn = (type: Type) => level === "names" && type.kind === "record" ? type.fields.filter(isPrimitive) : []
   const isChecked = (outer: Type): boolean => {
     const types = new Set([outer])
     for (const type of types) {
-      if (isInteger(type) || classChecks.has(type)) return true
+      if (isInteger(type) || classChecks.has(type) || neededIn(type).length > 0) return true
       for (const part of partsOf(type)) types.add(part)
     }
     return false
@@ -65,19 +81,25 @@ export const valueCheckOf = (root: Type, readers: Readers, checksIntegers = true
       }
     }
     if (!records.has(type)) {
-      const fields: Array<{ readonly name: string; readonly check: Check }> = []
+      const fields: Array<{ readonly name: string; readonly isNeeded: boolean; readonly check: Check | undefined }> = []
       // Register the record before its fields, which may refer to it.
       records.set(type, (json) => {
         let i = 0
         try {
-          for (; json != null && i < fields.length; i++) fields[i].check((json as PlainObject)[fields[i].name])
+          // Java has JSON of its own for some classes, such as a text for a `UUID`.
+          for (; typeof json === "object" && json !== null && i < fields.length; i++) {
+            const { check, isNeeded, name } = fields[i]
+            const part = (json as PlainObject)[name]
+            if (part != null) check?.(part)
+            else if (isNeeded && !Array.isArray(json)) mismatch(missing)
+          }
         } catch (thrown) {
           throw inField(fields[i].name, thrown)
         }
       })
-      for (const { name, type: part } of type.fields) {
-        const check = checkOf(part)
-        if (check !== undefined) fields.push({ name, check })
+      for (const field of type.fields) {
+        const [check, isNeeded] = [checkOf(field.type), neededIn(type).includes(field)]
+        if (check !== undefined || isNeeded) fields.push({ name: field.name, isNeeded, check })
       }
     }
     return records.get(type)
@@ -88,7 +110,10 @@ export const valueCheckOf = (root: Type, readers: Readers, checksIntegers = true
     if (type === undefined || !isChecked(type)) return true
     switch (shape.kind) {
       case "struct":
-        return shape.fields.every((field) => isLikeJson(field.shape, typeAt(type, field.name)))
+        return shape.fields.every((field) => isLikeJson(field.shape, typeAt(type, field.name))) &&
+          neededIn(type).every(({ name }) =>
+            shape.fields.some((field) => field.name === name && field.shape.kind !== "delegated")
+          )
       case "list":
         return type.kind === "array" && isLikeJson(shape.item, type.items)
       case "union":

@@ -5,9 +5,10 @@
 import type { Field, Type } from "protobufjs"
 import protobuf from "protobufjs/minimal.js"
 import type { Doubts } from "../doubts.ts"
+import { memoize } from "../effectSchema/members.ts"
 import { inField, maxDepth, mismatch, tooDeep } from "../mismatch.ts"
-import { hasFields, isObject, ownField, type PlainObject, setOwn } from "../plainData.ts"
-import { checkUnknownKey } from "../unknownKeys.ts"
+import { hasFields, isObject, type PlainObject, setOwn } from "../plainData.ts"
+import { unknownKeyCheckOf } from "../unknownKeys.ts"
 import { camelCase } from "./descriptors.ts"
 import { type FieldType, integerRanges, wireTypes } from "./wire.ts"
 
@@ -23,6 +24,9 @@ const checkedItem = (field: Field, value: unknown, doubts: Doubts, depth: number
   }
   // protobufjs writes a lone surrogate in a short text as invalid UTF-8.
   if (type === "string" && typeof value === "string") return value.toWellFormed()
+  if (type === "float" && Number.isFinite(value) && !Number.isFinite(Math.fround(value as number))) {
+    mismatch(`${value} is out of the range of float`)
+  }
   if (!Object.hasOwn(integerRanges, type) || (typeof value !== "number" && typeof value !== "bigint")) return value
   checkRange(type, value)
   if (typeof value === "number") return value
@@ -79,6 +83,9 @@ const isZero = (value: unknown): boolean =>
   value == null || Object.is(value, 0) || value === false || (value as ArrayLike<unknown>).length === 0 ||
   (isObject(value) && value.low === 0 && value.high === 0)
 
+/** Only own fields count as present, because a decoded message inherits the defaults of its absent ones. */
+const keyCheckOf = memoize((type: Type) => unknownKeyCheckOf(type.name, Object.keys(type.fields)))
+
 /** A copy of the value that the library encodes without loss. */
 export const checkedMessage = (type: Type, value: unknown, doubts: Doubts, depth = 0): PlainObject => {
   if (depth > maxDepth) tooDeep()
@@ -99,14 +106,7 @@ export const checkedMessage = (type: Type, value: unknown, doubts: Doubts, depth
       mismatch(`${type.name} has no field ${key}; protobufjs calls it ${meant}`)
     }
     // protobufjs's `toObject` adds a key that names the chosen member of a oneof, so that key is allowed.
-    if (Object.hasOwn(type.oneofs ?? {}, key)) continue
-    // A decoded message inherits the defaults of its absent fields.
-    checkUnknownKey(
-      type.name,
-      key,
-      Object.keys(type.fields).filter((name) => ownField(value, name) === undefined),
-      doubts
-    )
+    if (!Object.hasOwn(type.oneofs ?? {}, key)) keyCheckOf(type)(value, key, doubts)
   }
   // protobufjs also reads inherited fields, such as the getters of a class.
   for (const field of type.fieldsArray) {

@@ -46,7 +46,7 @@ export const classCheckOf = (schema: SchemaInfo, readers: ReadonlyArray<SchemaIn
   }
   const type = schema.type === "JSON" || schema.type === "AVRO" ? jsonTypeOf(schema.data) : undefined
   if (type === undefined) return () => {}
-  if (schema.type === "JSON") return valueCheckOf(type, jsonTypesOf(alike))?.check ?? (() => {})
+  if (schema.type === "JSON") return valueCheckOf(type, jsonTypesOf(alike), "integers")?.check ?? (() => {})
   const checks = valueChecksOf(type, alike.flatMap(({ data }) => unlessBroken(() => [parseType(data)])))
   return checks.size === 0 ? () => {} : makeWriter(type, makeWriteOf(new Doubts(""), false, checks))
 }

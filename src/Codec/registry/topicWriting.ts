@@ -2,6 +2,8 @@
  * Decides by which definition a producer writes, given the topic's versions, and finds what Java readers would misread.
  */
 import { Buffer } from "node:buffer"
+import { jsonTypesOf } from "../json/generic.ts"
+import { valueCheckOf } from "../json/valueCheck.ts"
 import type { Codec } from "../model.ts"
 import { perSchema, type SchemaInfo } from "../schemaInfo.ts"
 import { sourcesOf } from "./fieldHistory.ts"
@@ -191,7 +193,10 @@ export const decideWriting = <A>(codec: Codec<A>, versions: ReadonlyArray<Schema
     return { codec, obstacles: [], misreadings: [], times: [] }
   }
   if (own === undefined) {
-    return { codec, obstacles: schemalessConflictsOf(codec.contentType, latest), misreadings: [], times: [] }
+    const [values] = jsonTypesOf([latest]).map((type) => valueCheckOf(type, [], "integers"))
+    const checked = values && rules?.checkedBy?.(values)
+    const obstacles = schemalessConflictsOf(codec.contentType, latest)
+    return { codec: checked ? { ...codec, encode: checked.encode } : codec, obstacles, misreadings: [], times: [] }
   }
   // Search all schema versions for the topic's time units: the latest may have a plain number where an earlier one names the
   // unit.

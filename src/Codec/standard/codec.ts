@@ -14,7 +14,7 @@ import { Doubts } from "../doubts.ts"
 import { jsonTypeOf, jsonTypesOf } from "../json/generic.ts"
 import { jsonText, sizeOfJson, spendOnJson } from "../json/text.ts"
 import { definedTimeConflictsOf } from "../json/timeConflicts.ts"
-import { valueCheckOf } from "../json/valueCheck.ts"
+import { type ValueCheck, valueCheckOf } from "../json/valueCheck.ts"
 import { Budget, sizes } from "../memory/decodeLimit.ts"
 import { makeEncode } from "../memory/pooledEncoding.ts"
 import { failDecoding, failEncoding, mismatch, problemOf, tombstone } from "../mismatch.ts"
@@ -37,8 +37,9 @@ import { makeValidate } from "./validation.ts"
 export interface StandardOptions extends DecodeLimit {
   /**
    * The Avro definition of the schema's input, as an object or as the text of an `.avsc` file. It is registered as a
-   * `JSON` schema, which Java's `Schema.JSON` needs. A send fails for a value that doesn't fit an `int`, a `long` or a Java class.
-   * Default: none, so nothing is registered.
+   * `JSON` schema, which Java's `Schema.JSON` needs. A send fails for a value that doesn't fit an `int`, a `long` or a Java
+   * class, or lacks a required number or boolean. Default: none, so nothing is registered. A topic's own definition then still checks
+   * whole numbers and Java classes.
    */
   readonly definition?: Readonly<Record<string, unknown>> | string | undefined
   /**
@@ -129,8 +130,11 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Chec
 
   const encodeBy = (info: SchemaInfo | undefined, readers?: Versions) => {
     const type = info && jsonTypeOf(info.data)
-    const values = type && valueCheckOf(type, jsonTypesOf(readers))
-    return makeEncode((value: I) =>
+    return encodeWith(type && valueCheckOf(type, jsonTypesOf(readers), "names"))
+  }
+
+  const encodeWith = (values: ValueCheck | undefined) =>
+    makeEncode((value: I) =>
       faults.length > 0 ? refusal(faults) : write(value, (written) => {
         const encoding = written.conversions.some((it) => inheritedFields(schema, it).length > 0)
           ? storeWithGetters(written)
@@ -146,7 +150,6 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Chec
         })
       })
     )
-  }
 
   const decode = (bytes: Uint8Array | null): Effect.Effect<A, DecodeError> => {
     if (bytes === null) return Effect.fail(tombstone)
@@ -182,6 +185,7 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Chec
       return [warningAt("", "a Standard Schema can't be compared with a definition; only decoding tells")]
     },
     writeBy: (stored, readers) => (requireJson(stored), { encode: encodeBy(stored, readers) }),
+    checkedBy: (values) => ({ encode: encodeWith(values) }),
     inUnitsOf: schemaInfo && ((_stored, _versions, readers) => ({ encode: encodeBy(schemaInfo, readers) })),
     unitConflicts: schemaInfo &&
       ((stored) =>

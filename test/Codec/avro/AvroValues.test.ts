@@ -182,6 +182,11 @@ describe("Codec.avro", () => {
     assert.lengthOf(warningsOf(send, send), 3)
   })
 
+  it.each([["minPrice", "maxPrice"], ["createdBy", "createdAt"], ["customer", "customerId"], ["date", "data"]])(
+    "the key %s is no misspelling of the absent field %s",
+    (key, field) => assert.strictEqual(encode(Codec.avro(recordOf({ [field]: ["null", "int"] })), { [key]: 1 }), "00")
+  )
+
   it("a whole number that would lose digits as a float is refused", () => {
     const definition = recordOf({ x: ["null", "float"] })
     const codec = Codec.avro(x(Schema.Int), { definition })

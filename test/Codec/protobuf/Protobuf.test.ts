@@ -116,6 +116,12 @@ describe("a protobufjs type", () => {
     )
   })
 
+  it("a protobufjs codec refuses a number that a float would make infinite", () => {
+    const codec = Codec.protobufNative(typeOf("float x = 1;"))
+    assert.include(whyNotEncoded(codec, { x: 1e300 }), "x: 1e+300 is out of the range of float")
+    assert.strictEqual(encode(codec, { x: Infinity }), "0d0000807f")
+  })
+
   it("a protobufjs codec accepts a bigint", () => {
     const value = { big: -(2n ** 63n), counts: { 1: 2n ** 64n - 1n } }
     assert.deepInclude(decode(Codec.auto, encode(codec, value), codec.schemaInfo).value, value)

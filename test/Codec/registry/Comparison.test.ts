@@ -50,6 +50,26 @@ const recordOf = (fields: Record<string, unknown>, jsr310 = false): Codec.Schema
 const micros = { type: "long", logicalType: "timestamp-micros" }
 const date = Schema.NullOr(Schema.Date)
 
+describe("JSON without a schema is checked by the topic's definition", () => {
+  const loose = Schema.Struct({ x: Schema.Finite })
+  const codecs: Record<string, Codec.Codec<any>> = {
+    "a Standard Schema": Codec.standard(Schema.toStandardSchemaV1(loose)),
+    "a schema without a definition": Codec.nullable(Codec.json(loose, { definition: false })),
+    "Codec.withoutSchema": Codec.withoutSchema(Codec.json(loose))
+  }
+  for (const [title, codec] of Object.entries(codecs)) {
+    test(title, function*(broker) {
+      // Java's JSON may have another name for y, so its absence proves nothing.
+      yield* register(Codec.json(Schema.Struct({ x: Schema.Int, y: Schema.Int })).schemaInfo!)
+      const producer = yield* Producer.make({ topic: { name, codec }, batching: false })
+      yield* producer.send({ x: 19 })
+      const { message } = yield* Effect.flip(producer.send({ x: 19.99 }))
+      assert.include(message, "x: a number doesn't fit the definition's long")
+      assert.lengthOf(commandsOf(broker, "GET_SCHEMA"), 1)
+    })
+  }
+})
+
 describe("a failed read of the topic's schema", () => {
   /** A client whose token function throws at its first call. */
   const withBadToken = <A, E>(broker: TestBroker.TestBroker, body: Effect.Effect<A, E, Services>) => {

@@ -113,6 +113,14 @@ describe("a relay", () => {
     assert.include(yield* whyHeld(codec, { x: 40_000 }), "the topic's short")
   })
 
+  test("holds JSON without a schema that doesn't fit the topic's", [
+    Codec.json(Schema.Struct({ x: Schema.Int })).schemaInfo!
+  ], function*() {
+    const codec = Codec.standard(z.object({ x: z.number() }))
+    assert.isUndefined((yield* relayed(codec, { x: 19 })).schema)
+    assert.include(yield* whyHeld(codec, { x: 19.99 }), "x: a number doesn't fit the definition's long")
+  })
+
   test("holds JSON for an Avro topic", [price.schema], function*() {
     assert.include(yield* whyHeld(Codec.standard(z.number()), 1), "sends JSON without a schema")
   })

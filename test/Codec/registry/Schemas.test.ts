@@ -81,6 +81,7 @@ describe("schemas", () => {
         [Codec.int64, 2n ** 63n],
         [Codec.int64, 1],
         [Codec.float, "x"],
+        [Codec.float, 1e300],
         [Codec.boolean, 1],
         [Codec.date, new Date(NaN)],
         [Codec.timestamp, 5],
