@@ -11,6 +11,7 @@ import type * as Config from "effect/Config"
 import type * as Context from "effect/Context"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import * as Latch from "effect/Latch"
 import * as Layer from "effect/Layer"
 import * as Result from "effect/Result"
 import type * as Scope from "effect/Scope"
@@ -255,6 +256,8 @@ export const makeWithInternals = <A>(
   Effect.flatMap(PulsarClient, (client) =>
     Supervisor.allOrNothing(Effect.provideService(open(options, hooks), PulsarClient, client)))
 
+const isVoid = ({ received }: Delivery<unknown>): boolean => (received.session as ConsumerSession).position.isVoid(received)
+
 const rules = O.struct<Options<unknown>>()({
   ...receivingRules,
   start: O.required({
@@ -331,7 +334,17 @@ const open = Effect.fnUntraced(function*<A>(
   const { connection, topic } = consumer
   const limit = internals.operationTimeout
   const reading: Reading = isScalable ? new ScalableReading(segments, topic, limit) : classicReading(consumer, sessions)
-  const { checkpoint, horizon, seek } = reading
+  const { checkpoint, horizon } = reading
+
+  // From the call of a seek on, no read hands over a message of the old position, unless the seek fails.
+  let seeks = 0
+  const afterSeeks = Latch.makeUnsafe(true)
+  const seek: Reading["seek"] = (to, options) =>
+    Effect.acquireUseRelease(
+      Effect.sync(() => seeks++ === 0 && afterSeeks.closeUnsafe()),
+      () => reading.seek(to, options),
+      () => Effect.sync(() => --seeks === 0 && afterSeeks.openUnsafe())
+    )
 
   /** Fetches the last message id of each partition that has messages. */
   const lastIds = Effect.suspend(() => Targets.askForAll(sessions, limit))
@@ -489,11 +502,13 @@ const open = Effect.fnUntraced(function*<A>(
     let taken: Message<A> | undefined
     let deliveries: ReadonlyArray<Delivery<A>> = []
     const take: Effect.Effect<Message<A>, PulsarError.PulsarError | Cause.Done> = Effect.suspend(() => {
+      if (seeks > 0) return Effect.andThen(afterSeeks.await, take)
       const error = reports.isEmpty ? undefined : reports.makeDue(deliveries)
       if (error !== undefined) return Effect.fail(error)
       const [delivery] = deliveries
       if (delivery === undefined) return Effect.flatMap(takeUpTo(1, (it) => deliveries = it), () => take)
       deliveries = []
+      if (isVoid(delivery)) return take
       const admitted = admitDecoded(delivery)
       if (admitted === undefined) return take
       return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed(taken = admitted)
@@ -581,6 +596,7 @@ const open = Effect.fnUntraced(function*<A>(
       const pull: Effect.Effect<readonly [B, ...Array<B>], PulsarError.PulsarError | Cause.Done> = Effect.suspend(
         () => {
           while (true) {
+            if (seeks > 0) return Effect.andThen(afterSeeks.await, pull)
             const error = reports.isEmpty ? undefined : reports.makeDue(taken.slice(at))
             if (error !== undefined) return Effect.fail(error)
             if (needsTargets()) return Effect.andThen(findTargets, pull)
@@ -590,9 +606,8 @@ const open = Effect.fnUntraced(function*<A>(
             if (toEnd && isDone()) return finish
             if (at >= taken.length) break
             const delivery = taken[at++]
-            const session = delivery.received.session as ConsumerSession
-            if (session.position.isVoid(delivery.received)) continue
-            emitted.set(session, delivery.messageId)
+            if (isVoid(delivery)) continue
+            emitted.set(delivery.received.session as ConsumerSession, delivery.messageId)
             const admitted = admit(delivery)
             if (admitted === undefined) continue
             return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed([admitted] as const)

@@ -46,6 +46,19 @@ export const reading: Suite = (title, getBroker) =>
         assert.deepStrictEqual(log.codes(), [])
       })))
 
+    test("no message of the old position follows the call of a seek", (broker) =>
+      Effect.gen(function*() {
+        const topic = yield* scalableTopic(broker, 1)
+        const producer = yield* Producer.make({ topic })
+        yield* producer.sendAll([..."abcd"])
+        const reader = yield* Reader.make({ topic, start: "earliest" })
+        yield* reader.readNext
+        const seeking = yield* Effect.forkChild(reader.seek("latest"), { startImmediately: true })
+        const next = yield* Effect.forkChild(reader.readNext, { startImmediately: true })
+        yield* Effect.andThen(Fiber.join(seeking), producer.send("new"))
+        assert.strictEqual((yield* Fiber.join(next)).value, "new")
+      }))
+
     test("a checkpoint beyond a segment's end hides no new message", (broker) =>
       logged(Effect.fnUntraced(function*(log) {
         const topic = yield* scalableTopic(broker, 1)

@@ -60,7 +60,6 @@ describe.each(["succeeds", "is refused"] as const)("a slow seek that %s", (outco
 
   for (const kind of ["consumer", "reader"] as const) {
     for (const isAwaited of [true, false]) {
-      if (kind === "reader" && !isAwaited) continue
       test(
         `stops a ${kind}'s for await, whose body ${isAwaited ? "awaits" : "only starts"} it`,
         function*({ batch, broker }) {
