@@ -150,7 +150,7 @@ export const make = Effect.fnUntraced(function*<A>(
   }, { positionOf: (deps) => new ViewPosition(deps, signs) })
   const { connection, topic } = source.reader
   const table = new Table<A>()
-  const follower = new Follower(source, table, signs, onUndecodable)
+  const follower = new Follower(source, table, signs, onUndecodable, Boolean(options.encryption))
   yield* follower.load
   yield* Effect.forkScoped(follower.follow)
   yield* Effect.forkScoped(follower.retryRefused)

@@ -1,7 +1,8 @@
 /** What a reader or view does about messages that it can't give. conformance/ledgerEnds.ts has the trimmed ones. */
 import { assert, describe } from "@effect/vitest"
-import { Effect, Fiber, Schema, Stream } from "effect"
-import { Codec, type PulsarError, Reader, TableView, Topic } from "../src/index.ts"
+import { Effect, Fiber, Redacted, Schema, Stream } from "effect"
+import { generateKeyPairSync } from "node:crypto"
+import { Codec, Encryption, Producer, type PulsarError, Reader, TableView, Topic } from "../src/index.ts"
 import type * as TestBroker from "../src/testing/TestBroker.ts"
 import { numbers, readAll } from "./conformance/continuity.ts"
 import { fork, pass, test } from "./guarantees/support.ts"
@@ -165,3 +166,30 @@ describe("a view whose latest message of a key is undecodable", () => {
     assert.strictEqual(yield* failureOf(TableView.make({ topic: accounts })), "DecodeError")
   })
 })
+
+for (const when of ["loads", "follows"] as const) {
+  test(`a value that is decrypted late doesn't replace a newer one while a view ${when}`, function*() {
+    const { privateKey, publicKey } = generateKeyPairSync("ec", {
+      namedCurve: "P-256",
+      publicKeyEncoding: { type: "spki", format: "pem" },
+      privateKeyEncoding: { type: "pkcs8", format: "pem" }
+    })
+    const keys = Encryption.fromPem({ publicKeys: { k: publicKey }, privateKeys: { k: Redacted.make(privateKey) } })
+    let asked = 0
+    const flaky: typeof keys = {
+      ...keys,
+      privateKey: (...args) => asked++ === 0 ? Effect.die("down") : keys.privateKey(...args)
+    }
+    const open = fork(TableView.make({ topic, encryption: { keys: flaky } }))
+    const early = when === "follows" ? yield* Effect.tap(open, pass(1)) : undefined
+    const sealing = yield* Producer.make({ topic, encryption: { keyNames: ["k"], keys } })
+    yield* sealing.sendAll(["active", "active"], (_, i) => ({ key: "ab"[i] }))
+    yield* (yield* Producer.make({ topic, batching: false })).send("blocked", { key: "a" })
+    const opening = early ?? (yield* open)
+    yield* pass(70)
+    assert.deepStrictEqual(Object.fromEntries(yield* (yield* Fiber.join(opening)).entries), {
+      a: "blocked",
+      b: "active"
+    })
+  })
+}

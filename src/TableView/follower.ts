@@ -13,7 +13,7 @@ import * as Latch from "effect/Latch"
 import { isStoreOutage } from "../ClaimCheck/errors.ts"
 import { Completion } from "../internal/completion.ts"
 import type { Envelope, Message } from "../Message.ts"
-import { comparePositions, type EntryId } from "../MessageId.ts"
+import { comparePositions, type EntryId, type MessageId } from "../MessageId.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type * as Reader from "../Reader.ts"
 import { logError, logWarning } from "../Warnings/log.ts"
@@ -51,13 +51,17 @@ export class Follower<A> {
   private isReloading = false
   private isOver = false
   private hasWarnedOfKeyless = false
+  /** The place of each key's newest message, if one that couldn't be decrypted at first can come after later ones. */
+  private readonly newest: Map<string, { readonly topic: string; readonly id: MessageId }> | undefined
 
   constructor(
     source: Reader.Internals<Value<A>>,
     table: Table<A>,
     signs: Signs,
-    onUndecodable: Follower<A>["onUndecodable"]
+    onUndecodable: Follower<A>["onUndecodable"],
+    mayComeLate: boolean
   ) {
+    this.newest = mayComeLate ? new Map() : undefined
     this.onUndecodable = onUndecodable
     this.source = source
     this.table = table
@@ -90,7 +94,16 @@ export class Follower<A> {
     return new Unreadable(PulsarError.make("read", reason, this.source.reader.topic))
   }
 
-  private read(use: (message: Envelope, value: Value<A> | Unreadable) => void, toEnd: boolean) {
+  private isOvertaken({ key, messageId: id, received: { topic } }: Envelope): boolean {
+    if (this.newest === undefined || key === undefined) return false
+    const newest = this.newest.get(key)
+    if (newest?.topic === topic && comparePositions(id, newest.id) < 0) return true
+    this.newest.set(key, { topic, id })
+    return false
+  }
+
+  private read(apply: (message: Envelope, value: Value<A> | Unreadable) => void, toEnd: boolean) {
+    const use: typeof apply = (message, value) => this.isOvertaken(message) ? undefined : apply(message, value)
     return this.source.forEach((message: Message<Value<A>>) => use(message, message.value), (unreadable, why) => {
       if (this.onUndecodable === "fail") return false
       const standIn = this.standIn(unreadable.messageId, why, "error" in unreadable ? unreadable.error : undefined)
@@ -217,6 +230,7 @@ export class Follower<A> {
   /** The only seek of a view. Its sessions don't resume by themselves on another cluster. */
   private readonly rewind = Effect.gen({ self: this }, function*() {
     for (const position of this.stored) position.beforeReload()
+    this.newest?.clear()
     yield* this.source.reader.seek("earliest")
   })
 
