@@ -62,15 +62,17 @@ export const beyondEnd = (title: string, getBroker: () => Broker) =>
 
     for (const [place, idIn, fitting] of ids) {
       for (const [name, open] of Object.entries(fitting)) {
-        test(`${name} at ${place} warns, and hides no new message`, () =>
+        test(`${name} at ${place} warns, and hides no message`, () =>
           logged(Effect.fnUntraced(function*(log) {
             const topic = textTopic()
             const producer = yield* Producer.make({ topic, batching: {} })
             const next = yield* open(topic, idIn(idOf(yield* producer.send("old")).ledgerId))
             yield* producer.sendAll(["a", "b", "c"])
             yield* (yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 600 })).send("d".repeat(1000))
-            assert.deepStrictEqual(yield* take(next, 4), ["a", "b", "c", "d".repeat(1000)])
-            assert.deepStrictEqual(log.codes().filter((code) => code === "id_beyond_end"), ["id_beyond_end"])
+            const isStart = !(name in durableWays)
+            const all = [...isStart ? ["old"] : [], "a", "b", "c", "d".repeat(1000)]
+            assert.deepStrictEqual(yield* take(next, all.length), all)
+            assert.include(log.codes(), isStart ? "topic_replaced" : "id_beyond_end")
           })))
       }
     }

@@ -59,7 +59,7 @@ export const reading: Suite = (title, getBroker) =>
         assert.strictEqual((yield* Fiber.join(next)).value, "new")
       }))
 
-    test("a checkpoint beyond a segment's end hides no new message", (broker) =>
+    test("a checkpoint beyond a segment's end hides no message", (broker) =>
       logged(Effect.fnUntraced(function*(log) {
         const topic = yield* scalableTopic(broker, 1)
         const producer = yield* Producer.make({ topic })
@@ -67,9 +67,9 @@ export const reading: Suite = (title, getBroker) =>
         const reader = yield* Reader.make({ topic, start: Checkpoint.make(new Map([[0, beyond]])) })
         const checkpoint = yield* reader.checkpoint
         yield* producer.send("new")
-        assert.deepStrictEqual(yield* valuesOf(reader.messagesToEnd), ["new"])
-        assert.deepStrictEqual(yield* readFrom(topic, checkpoint), ["new"])
-        assert.deepStrictEqual(log.codes(), ["id_beyond_end"])
+        assert.deepStrictEqual(yield* valuesOf(reader.messagesToEnd), ["old", "new"])
+        assert.deepStrictEqual(yield* readFrom(topic, checkpoint), ["old", "new"])
+        assert.deepStrictEqual(log.codes(), ["topic_replaced"])
       })))
 
     // A real broker does this at about one seal in 200 that meets a write.

@@ -121,10 +121,9 @@ export class Subscribing extends SessionComponent<Deps> {
     const needsNewCursor = isInherited || this.judgeStaleRead(answer)
     if (!isInherited) {
       const isBeyondEnd = position.unchecked !== undefined && answer !== undefined &&
-        // If the broker refuses to confirm its answer, that stands.
         (yield* Effect.orElseSucceed(
           liesBeyondEnd(subscription.askerOn(connection), position.unchecked.after, answer),
-          () => true
+          () => "unconfirmed" as const
         ))
       const suspectsTrim = from !== undefined && answer !== undefined && position.reader?.suspectsTrim(answer)
       const trimMark = suspectsTrim
@@ -174,12 +173,25 @@ export class Subscribing extends SessionComponent<Deps> {
     return isLocal ? afterEntry(mark).from : undefined
   }
 
+  /**
+   * Whether a start beyond the end counts as another topic's id, which says nothing about the stored messages. Unconfirmed, it may lie
+   * behind an open transaction. Then only a part that a reader opens later goes back, for its messages since the reader's start.
+   */
+  private startsAtForeignId(isConfirmed: boolean): boolean {
+    const { deps: { position: { cursor, unchecked }, subscription }, settings: { isLate, mayStartInEmptyLedger } } =
+      this
+    if (subscription.subscribedOn !== undefined) return false
+    return isConfirmed && cursor.isLocal
+      ? isEntry(unchecked!.after) || !mayStartInEmptyLedger
+      : isLate && isEntry(unchecked!.after)
+  }
+
   /** Acts on the verdicts of `Continuity` and `LostCursor`. Returns false if the session must subscribe again. */
   private accept(
     connection: Connection,
     from: EntryId | undefined,
     answer: Last | undefined,
-    isBeyondEnd: boolean,
+    isBeyondEnd: boolean | "unconfirmed",
     trimMark: EntryId | undefined
   ): boolean {
     const { acks, consumer: { onReset }, position, redelivery, seeking, subscription, subscription: { wasCutOff } } =
@@ -194,9 +206,7 @@ export class Subscribing extends SessionComponent<Deps> {
     const isLastCompacted = position.readsCompacted || BrokerVersion.isBefore(serverVersion, "3.2")
     const isBackAtStart = answer !== undefined && position.continuity.isBackAtStart(answer)
     const verdict = position.continuity.onSubscribed({ answer, from, isLastCompacted, broker: brokerOf(connection) })
-    // A part that a reader opens later may have got messages since the reader's start, so it must not begin at its end.
-    const isLateStart = this.settings.isLate && subscription.subscribedOn === undefined
-    if (verdict === "otherTopic" || (isBeyondEnd && isLateStart && isEntry(position.unchecked!.after))) {
+    if (verdict === "otherTopic" || (isBeyondEnd && this.startsAtForeignId(isBeyondEnd === true))) {
       seeking.onTopicReplaced()
       // A non-durable subscribe has begun at an id of the old topic.
       return !position.cursor.isLocal

@@ -118,7 +118,7 @@ const runShow = Effect.fnUntraced(
     // The command has its own error for an id that the topic lacks.
     const opened = Effect.provide(
       Effect.map(openImpatient(source, start ?? "earliest", true), ({ reader }) => reader),
-      Warnings.silence("id_beyond_end")
+      Warnings.silence("id_beyond_end", "topic_replaced")
     )
     const reader = yield* unlessMissing(source.topic, opened)
     const isNotPast = ({ messageId }: Envelope) =>

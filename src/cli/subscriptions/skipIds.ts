@@ -51,7 +51,7 @@ const findMessages = Effect.fnUntraced(function*(input: Input, backlog: Backlog,
     { ...input, topic, receiverQueueSize: 10 },
     id.batchIndex < 0 ? id : entryOf(id),
     true
-  ).pipe(Effect.provide(Warnings.silence("id_beyond_end")))
+  ).pipe(Effect.provide(Warnings.silence("id_beyond_end", "topic_replaced")))
   const found = yield* reader.deliveriesToEnd.pipe(
     Stream.takeWhile(({ messageId }) => compareEntries(messageId.firstChunk ?? messageId, id) <= 0),
     Stream.filter((message) => message.isComplete && isMeant(id, message.messageId) && isWaiting(backlog, message)),

@@ -43,10 +43,10 @@ test(
   }
 )
 
-test("an inclusive start at the first entry of a later ledger warns before any message", function*({ broker, log }) {
+test("an inclusive start at the first entry of a later ledger skips no stored message", function*({ broker, log }) {
   broker.publishRaw(topic.name, {}, "old")
-  yield* Reader.make({ topic, start: new MessageId.MessageId(1000n, 0n), inclusive: true })
-  assert.deepStrictEqual(log.codes(), ["id_beyond_end"])
+  const reader = yield* Reader.make({ topic, start: new MessageId.MessageId(1000n, 0n), inclusive: true })
+  assert.deepStrictEqual([log.codes(), (yield* reader.readNext).value], [["topic_replaced"], "old"])
 })
 
 /** A paused consumer, and the id of a stored message that it knows nothing of. */
