@@ -93,6 +93,8 @@ export interface Settings extends Part {
   readonly ackGroupSize: number
   /** Whether incomplete chunked messages go to the dead letter topic, and not to the application. */
   readonly writesIncomplete: boolean
+  /** Whether a stream that can't be decompressed is acknowledged. */
+  readonly dropsDamaged: boolean
   /** Whether chunked messages are delivered as streams, from their first chunk on. */
   readonly streaming: boolean
   /** Whether each byte array of a streamed message is valid only until the application pulls the next one. */
@@ -279,6 +281,7 @@ export const settingsOf = <A>(
     batchIndexAck: options.batchIndexAck,
     ackGroupMillis: Math.max(0, Duration.toMillis(Duration.min(ackGrouping.maxDelay, longestGathering))),
     ackGroupSize: ackGrouping.maxMessages,
+    dropsDamaged: options.onUndecodable === "ack",
     writesIncomplete: options.chunks?.onIncomplete === "deadLetter" && !options.deliverIncomplete,
     restartsEarly: options.chunks?.stallTimeout === undefined,
     rescueMillis: rescueMillis > 0 && rescueMillis < Infinity ? rescueMillis : undefined,

@@ -166,12 +166,13 @@ export class OpenMessage implements StreamEvents {
     )
   }
 
-  /** A damaged message is discarded like an assembled one, once all its chunks have arrived. */
+  /** A damaged message can be discarded only once all its chunks have arrived. */
   private onUnreadable(cause: CompressionError): PulsarError.PulsarError {
     const { received, streamed } = this
     if (cause.isUnsupported) received.raise(-1, Event.nack)
-    else if (streamed.isComplete || cause.reason === "NoMemory") received.session.onUnread(received, cause)
-    else {
+    else if (streamed.isComplete || cause.reason === "NoMemory" || !this.deps.settings.dropsDamaged) {
+      received.session.onUnread(received, cause)
+    } else {
       this.damage = cause
       received.skip(-1)
     }

@@ -357,13 +357,13 @@ export class EntryReader extends SessionComponent<Deps> {
   }
 
   /**
-   * Handles a message that fails to decompress after it has left the queue: it is redelivered if memory was short, and a stream is
-   * otherwise discarded as damaged. Its permits are already free.
+   * Handles a message that fails to decompress after it has left the queue: it is redelivered, unless it is a damaged stream and
+   * `onUndecodable` is `"ack"`. Its permits are already free.
    */
   onUnread(received: DeliveredEntry, error: Compression.CompressionError): void {
     if (this.deps.position.isVoid(received)) return
-    if (error.reason === "NoMemory") {
-      this.warnNoMemory(notDecompressed(this.settings), error)
+    if (error.reason === "NoMemory") this.warnNoMemory(notDecompressed(this.settings), error)
+    if (error.reason === "NoMemory" || !this.settings.dropsDamaged) {
       received.ackGuard?.spare(received, -1)
       return void received.raise(-1, Event.nack)
     }

@@ -1,6 +1,7 @@
 /** Compressed messages that are decompressed while they are read. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Stream } from "effect"
+import { TestClock } from "effect/testing"
 import { constants, deflateSync, zstdCompressSync } from "node:zlib"
 import { Codec, Consumer, PulsarClient, Topic } from "../../../../src/index.ts"
 import { compress, toWire } from "../../../../src/Protocol/compression.ts"
@@ -70,9 +71,9 @@ describe.each(["zlib", "zstd"] as const)("a streamed message with %s", (type) =>
         assert.isNull(message.payload)
       }))
 
-    it.effect("is discarded if it is damaged, but not for a second stream", () =>
+    it.effect(`is discarded with "ack" if it is damaged, but not for a second stream`, () =>
       Effect.gen(function*() {
-        const { broker, consumer } = yield* setUp()
+        const { broker, consumer } = yield* setUp({ onUndecodable: "ack" })
         for (const bytes of [Buffer.concat([wire, wire]), noise(wire.length)]) {
           broker.publishRaw(topic.name, metadata, bytes)
           assert.strictEqual(
@@ -105,11 +106,15 @@ describe.each(["zlib", "zstd"] as const)("a streamed message with %s", (type) =>
     }))
 
   it.effect.each(["damaged", "longer", "shorter"] as const)(
-    "fails and is discarded whole if it is %s",
+    `fails and is discarded whole with "ack" if it is %s`,
     (fault) =>
       Effect.gen(function*() {
         const size = { damaged: plain.length, longer: 1000, shorter: plain.length + 1 }[fault]
-        const { broker, consumer, put } = yield* setUp({}, fault === "damaged" ? noise(packed.length) : packed, size)
+        const { broker, consumer, put } = yield* setUp(
+          { onUndecodable: "ack" },
+          fault === "damaged" ? noise(packed.length) : packed,
+          size
+        )
         const ids = [0, 1, 2]
         put(...ids.splice(0, fault === "shorter" ? 3 : 1))
         let read = 0
@@ -121,6 +126,21 @@ describe.each(["zlib", "zstd"] as const)("a streamed message with %s", (type) =>
         put(...ids)
         yield* settle
         assert.deepStrictEqual(complaintsOf(broker).flatMap(([entries]) => entries), [0, 1, 2])
+      })
+  )
+
+  it.effect.each([1, 3])(
+    "stays in the backlog and comes again if it is damaged in %s entries",
+    (entries) =>
+      Effect.gen(function*() {
+        const { broker, consumer, put } = yield* setUp({ nackDelay: 1000 }, noise(packed.length))
+        if (entries === 3) put(0, 1, 2)
+        else broker.publishRaw(topic.name, { compression: toWire(type), uncompressedSize: 9e6 }, noise(1000))
+        for (let attempt = 0; attempt < 2; attempt++) {
+          const { reason } = yield* Effect.flip(Stream.runDrain((yield* consumer.receive).value))
+          yield* Effect.andThen(settle, TestClock.adjust("2 seconds"))
+          assert.deepStrictEqual([reason._tag, broker.backlog(topic.name, "s")], ["DecodeError", entries])
+        }
       })
   )
 
