@@ -16,6 +16,7 @@ import * as Stream from "effect/Stream"
 import { randomUUID } from "node:crypto"
 import { isBareAvro } from "./ClaimCheck/avroLookalikes.ts"
 import * as Content from "./ClaimCheck/content.ts"
+import { Encrypting, notCovered } from "./ClaimCheck/encrypting.ts"
 import {
   type ClaimCheckError,
   ClaimDigestError,
@@ -325,10 +326,13 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
     // The store reads the bytes later. Meanwhile the wrapped codec may reuse its buffer, and the caller a small one.
     const stored = isCallers ? ownIfSmall(bytes) : new Uint8Array(bytes)
     hold(stored.length)
-    return Effect.mapBoth(this.store(stored), {
-      onFailure: notStored,
-      onSuccess: (key) => remember(Framing.claim(key))
-    })
+    return Effect.andThen(
+      this.mayStore,
+      Effect.mapBoth(this.store(stored), {
+        onFailure: notStored,
+        onSuccess: (key) => remember(Framing.claim(key))
+      })
+    )
   }
 
   private frameStream<E, R>(value: ByteSource<E, R>): Effect.Effect<ByteSource<E, R> | Uint8Array, E | EncodeError, R> {
@@ -337,14 +341,22 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
       const head = Framing.inline(new Uint8Array(0))
       return Effect.succeed({ bytes: Stream.concat(Stream.succeed(head), bytes), length: head.length + length })
     }
-    return findStore(this.options, "", `a value of ${length} bytes is to be stored`).pipe(
-      Effect.mapError(notStored),
+    return this.mayStore.pipe(
+      Effect.andThen(
+        Effect.mapError(findStore(this.options, "", `a value of ${length} bytes is to be stored`), notStored)
+      ),
       Effect.flatMap((store) =>
         StoreCalls.write({ operation: "put", key: "", timeout: this.timeout }, store, bytes, this.keyOf, notStored)
       ),
       Effect.map(Framing.claim)
     )
   }
+
+  private readonly mayStore = Effect.flatMap(
+    Encrypting,
+    (isEncrypting) =>
+      isEncrypting && !this.options.encrypted ? Effect.fail(new EncodeError({ message: notCovered })) : Effect.void
+  )
 
   private readonly keyOf = (content: Content.Content): string =>
     Content.keyOf(content, this.options.keys === "unique" ? randomUUID() : undefined)

@@ -256,7 +256,8 @@ export const makeWithInternals = <A>(
   Effect.flatMap(PulsarClient, (client) =>
     Supervisor.allOrNothing(Effect.provideService(open(options, hooks), PulsarClient, client)))
 
-const isVoid = ({ received }: Delivery<unknown>): boolean => (received.session as ConsumerSession).position.isVoid(received)
+const isVoid = ({ received }: Delivery<unknown>): boolean =>
+  (received.session as ConsumerSession).position.isVoid(received)
 
 const rules = O.struct<Options<unknown>>()({
   ...receivingRules,

@@ -10,10 +10,9 @@ import { shownNameOf } from "../Client/parts.ts"
 import { recordOf } from "../internal/properties.ts"
 import type { Envelope } from "../Message.ts"
 import * as MessageId from "../MessageId.ts"
-import * as O from "../options/rules.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { CurrentTransaction, type OpenTransaction, useOutside } from "../Transaction/openTransaction.ts"
-import { type LetterWriter, missingTopicFor, wholeMillis } from "./deadLetter/writer.ts"
+import { type LetterWriter, missingTopicFor } from "./deadLetter/writer.ts"
 import type { Returns } from "./delivery/delivery.ts"
 import { closedError, ofAnotherCluster } from "./errors.ts"
 import { stateOf } from "./messages/deliveredEntry.ts"
@@ -127,10 +126,10 @@ export class Settlement {
     properties?: Readonly<Record<string, string>>
   ): Settled =>
     this.writeLetter("reconsumeLater", message, (letters) => {
-      const duration = O.read(O.required(O.timeLeft), delay, "delay")
-      return duration._tag === "Failure"
-        ? Effect.fail(PulsarError.invalidConfig("reconsumeLater", duration.failure, this.settings.topic))
-        : letters.reconsumeLater(message, wholeMillis(duration.success), recordOf(properties))
+      const millis = letters.millisOf(delay, "delay")
+      return typeof millis === "string"
+        ? Effect.fail(PulsarError.invalidConfig("reconsumeLater", millis, this.settings.topic))
+        : letters.reconsumeLater(message, millis, recordOf(properties))
     })
 
   /**

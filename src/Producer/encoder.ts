@@ -19,6 +19,7 @@ import { parentProperty, propertiesOf } from "../Tracing.ts"
 import { fieldsOf, keyGivenTwice, type SendOptions } from "./options.ts"
 import { encodedAtOnce } from "./partitionFanOut.ts"
 import { keptCall } from "./payloadGuard.ts"
+import { incompleteRefusal } from "./pipeline/refusals.ts"
 
 /**
  * A message that is encoded and not sent yet. A producer with `Codec.encodedAs("message")` sends it as
@@ -129,6 +130,8 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
   ): Effect.fn.Return<EncodedMessage, PulsarError.PulsarError> {
     const fields = fieldsOf(options ?? {}, clock)!
     if (typeof fields === "string") return yield* invalid(fields)
+    const incomplete = incompleteRefusal(fields, topic)
+    if (incomplete !== undefined) return yield* invalid(incomplete)
     const codecKey = encodeKey?.(value)
     if (codecKey instanceof PulsarError.EncodeError) return yield* fail(codecKey)
     if (codecKey !== undefined && fields.partitionKey !== undefined) return yield* invalid(keyGivenTwice)

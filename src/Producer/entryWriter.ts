@@ -217,6 +217,12 @@ export class EntryWriter {
     return split._tag === "Failure" ? this.tooLarge(size, split.failure.limit, split.failure.message) : undefined
   }
 
+  /** Whether a payload that has passed `checkSize` is sent in chunks. */
+  needsChunks(size: number, fields: Fields | undefined, item?: Item): boolean {
+    return !this.fitsOneEntry(size, fields) &&
+      size > (this.chunkSizeOf(this.metadataOf(fields, 0, item, this.dataKey)) as number)
+  }
+
   private fitsOneEntry(size: number, fields: Fields | undefined): boolean {
     const limit = Math.min(this.maxMessageSize, this.settings.maxMessageSize ?? Infinity)
     return size + encodedSize(fields) + this.allowance <= limit

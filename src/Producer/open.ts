@@ -51,7 +51,6 @@ export const openProducer = Effect.fnUntraced(function*<A>(
   // Before the sessions, so that it closes after them: their close fails the last sends.
   const cleanups = yield* awaitedCleanups(longestClose(settings), internals)
   const { board, segments, sessions } = yield* openSessions(settings, traps, combined)
-  yield* traps.onOpened(codec)
   const fitted = yield* fittedOpenCodec(settings.topic, codec, sessions[0])
   yield* settings.spool.checkFolder(settings.topic)
   const plain = checkingIds(

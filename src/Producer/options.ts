@@ -4,6 +4,7 @@
 import type * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import { notCovered } from "../ClaimCheck/encrypting.ts"
 import { type Part, partOf, updateIntervalRule } from "../Client/parts.ts"
 import type { AutoProduce } from "../Codec/model.ts"
 import { faultOf } from "../Codec/registry/registration.ts"
@@ -20,7 +21,7 @@ import { pulsar, type Schema } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
 import type { Topic } from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
-import { timeUnitText } from "../Warnings/timeUnit.ts"
+import { isTimeAsDelay, timeUnitText } from "../Warnings/timeUnit.ts"
 import type { Fields } from "./pipeline/pendingSend.ts"
 import * as Router from "./router.ts"
 import { Spool } from "./spool/spool.ts"
@@ -484,6 +485,9 @@ export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): 
   if (odd !== undefined) return O.refusalOf(`properties.${odd.key}`, odd.value, "text")
   const delay = deliverAfter === undefined ? undefined : O.read(O.required(O.timeLeft), deliverAfter, "deliverAfter")
   if (delay?._tag === "Failure") return delay.failure
+  if (delay !== undefined && isTimeAsDelay(Duration.toMillis(delay.success), clock.currentTimeMillisUnsafe())) {
+    return "deliverAfter is a time since 1970, and would delay the message by decades; use deliverAt"
+  }
   const deliverAtTime = delay !== undefined
     ? clock.currentTimeMillisUnsafe() + Duration.toMillis(delay.success)
     : deliverAt === undefined
@@ -680,8 +684,7 @@ export const checkStore = (
 ): Effect.Effect<void, PulsarError.PulsarError> =>
   storesValues !== "plain" || !encryption ? Effect.void : PulsarError.invalidConfig(
     operation,
-    "the option encryption doesn't cover the values that the claim check stores; " +
-      "encrypt them in the store or in the wrapped codec, and then give ClaimCheck.wrap the option encrypted: true",
+    notCovered,
     topic
   )
 

@@ -12,6 +12,7 @@ import * as Fiber from "effect/Fiber"
 import * as Random from "effect/Random"
 import type * as Stream from "effect/Stream"
 import * as ChunkSplitter from "../Chunking/chunkSplitter.ts"
+import { underEncryption } from "../ClaimCheck/encrypting.ts"
 import { bytes as bytesCodec, type Codec } from "../Codec.ts"
 import * as CodecRun from "../Codec/codecRun.ts"
 import { onTopic } from "../Codec/doubts.ts"
@@ -45,6 +46,7 @@ import { holding } from "./pipeline/holding.ts"
 import { type Cleanups, endOf, untilClosed, withDetachedCleanup } from "./pipeline/outerWaits.ts"
 import type { Fields, Item, Resume, SendReceipt } from "./pipeline/pendingSend.ts"
 import type { SendPipeline } from "./pipeline/pipeline.ts"
+import { incompleteRefusal, makeCompactionCheck, noDelay } from "./pipeline/refusals.ts"
 import type { Producer } from "./producer.ts"
 import * as Router from "./router.ts"
 import type { Segments } from "./segments/segments.ts"
@@ -123,6 +125,11 @@ export const makeSender = Effect.fnUntraced(
     ): ProducerSession | PulsarError.PulsarError => {
       const refusal = transaction && refusalIn(transaction, fields)
       if (refusal !== undefined) return refusal
+      const incomplete = fields && incompleteRefusal(fields, settings.topic)
+      if (incomplete !== undefined) return invalid(incomplete)
+      if (!settings.isPersistent && (fields?.deliverAtTime ?? 0) > clock.currentTimeMillisUnsafe()) {
+        return invalid(noDelay)
+      }
       if (segments !== undefined && fields !== undefined) {
         if (fields.sequenceId !== undefined) return invalid(noSequenceIdOnSegments)
         traps.onFields(fields)
@@ -140,8 +147,9 @@ export const makeSender = Effect.fnUntraced(
     }
 
     const context = yield* Effect.context<never>()
+    const services = underEncryption(onTopic(context, settings.topic), codec, settings.encrypted)
     const mayReuseBuffer = codec.encode !== bytesCodec.encode && pooledFormOf(codec.encode) === undefined
-    const runCodec = CodecRun.encoder(codec, onTopic(context, settings.topic), fail)
+    const runCodec = CodecRun.encoder(codec, services, fail)
     const encode: typeof runCodec = codec.encode === bytesCodec.encode
       ? runCodec
       : (value, kept) => runCodec(valueFor(codec, value), kept)
@@ -154,7 +162,7 @@ export const makeSender = Effect.fnUntraced(
       : encode
     const encodeStream = CodecRun.streamEncoder(
       { ...codec, encodeStream: guardedEncodeStream(codec) },
-      onTopic(context, settings.topic),
+      services,
       fail
     )
 
@@ -177,6 +185,27 @@ export const makeSender = Effect.fnUntraced(
       }
     }
 
+    const checkCompaction = yield* makeCompactionCheck(settings)
+    const accept: Accept = ({ entries, settings: { topic } }, size, item) => {
+      const [{ fields }, streamed] = [item, item.source && item]
+      const tooLarge = entries.checkSize(size, fields, streamed)
+      if (tooLarge !== undefined) return Exit.fail(tooLarge)
+      if (streamed === undefined) protect(item)
+      return checkCompaction !== undefined && fields?.partitionKey !== undefined &&
+          entries.needsChunks(size, fields, streamed)
+        ? Effect.mapEager(checkCompaction(topic), () => item)
+        : item
+    }
+
+    const prepare = (session: ProducerSession, bytes: Uint8Array | null, fields: Fields | undefined): Prepared =>
+      isTransferred(bytes)
+        ? Exit.fail(
+          PulsarError.make("send", new PulsarError.EncodeError({ message: transferred }), session.settings.topic)
+        )
+        : session.entries.placement(bytes === null ? 0 : bytes.length, fields) === "batch"
+        ? { payload: bytes, fields, alone: undefined, protection: undefined }
+        : prepareUnbatched(session, bytes, fields, accept)
+
     /** Prepares a message for its session, at once if its bytes and properties are there. */
     const itemOf = (
       session: ProducerSession,
@@ -191,7 +220,6 @@ export const makeSender = Effect.fnUntraced(
       }
       const exit = autoProduce === undefined && added === undefined ? immediateExit(encoded) : undefined
       if (exit?._tag !== "Success") return itemLater(session, value, fields, encoded, added)
-      traps.onPayload(exit.value)
       return prepare(session, exit.value, fields)
     }
 
@@ -200,7 +228,6 @@ export const makeSender = Effect.fnUntraced(
       // The topic's schema may have to be fetched before the value is checked against it.
       const value = autoProduce?.from === "topic" ? ownIfSmall(given) : given
       return Effect.flatMapEager(encoded, (payload) => {
-        traps.onPayload(payload)
         if (added !== undefined) {
           return keepAcross(
             added,
@@ -359,11 +386,8 @@ export const makeSender = Effect.fnUntraced(
         }
         const session = sessionFor(fields, transaction)
         if (session instanceof PulsarError.PulsarError) return Effect.fail(session)
-        const itemWith = (fields: Fields | undefined): Effect.Effect<Item, PulsarError.PulsarError> => {
-          const item: Item = { payload: new Uint8Array(0), fields, alone: uncompressedSize, source }
-          const tooLarge = session.entries.checkSize(length, fields, item)
-          return tooLarge === undefined ? Exit.succeed(item) : Exit.fail(tooLarge)
-        }
+        const itemWith = (fields: Fields | undefined) =>
+          effectOf(accept(session, length, { payload: new Uint8Array(0), fields, alone: uncompressedSize, source }))
         const item = added === undefined
           ? itemWith(fields)
           : Effect.flatMapEager(added, (pairs) => itemWith(addProperties(fields ?? noFields, pairs)))
@@ -428,22 +452,24 @@ export const makeSender = Effect.fnUntraced(
 
 const effectOf = (prepared: Prepared) => isItem(prepared) ? Exit.succeed(prepared) : prepared
 
-const prepare = (session: ProducerSession, bytes: Uint8Array | null, fields: Fields | undefined): Prepared =>
-  isTransferred(bytes)
-    ? Exit.fail(PulsarError.make("send", new PulsarError.EncodeError({ message: transferred }), session.settings.topic))
-    : session.entries.placement(bytes === null ? 0 : bytes.length, fields) === "batch"
-    ? { payload: bytes, fields, alone: undefined, protection: undefined }
-    : prepareUnbatched(session, bytes, fields)
+/** Checks an unbatched message whose payload has this size on the wire. */
+type Accept = (session: ProducerSession, size: number, item: Item) => Prepared
 
-const prepareUnbatched = (session: ProducerSession, bytes: Uint8Array | null, fields: Fields | undefined): Prepared => {
+const prepareUnbatched = (
+  session: ProducerSession,
+  bytes: Uint8Array | null,
+  fields: Fields | undefined,
+  accept: Accept
+): Prepared => {
   const { settings } = session
   const size = bytes === null ? 0 : bytes.length
-  const finish = (payload: Uint8Array | null): Prepared => {
-    const error = session.entries.checkSize(payload === null ? 0 : payload.length, fields)
-    return error === undefined
-      ? protect({ payload, fields, alone: size, protection: payload === bytes ? undefined : "own" })
-      : Exit.fail(error)
-  }
+  const finish = (payload: Uint8Array | null) =>
+    accept(session, payload?.length ?? 0, {
+      payload,
+      fields,
+      alone: size,
+      protection: payload === bytes ? undefined : "own"
+    })
   if (bytes === null || size === 0 || settings.compression === "none") return finish(bytes)
   if (size < asyncCompressionBytes) return finish(Compression.compress(settings.compression, bytes))
   const plain = protect({ payload: bytes, fields, alone: size })

@@ -4,7 +4,7 @@
 import type { PulsarError } from "../PulsarError.ts"
 
 /** The rare events that may show a mistake of the application. */
-export type News = "firstReceipt" | "duplicate" | "storedOutOfOrder" | "chunksWithKey"
+export type News = "firstReceipt" | "duplicate" | "storedOutOfOrder"
 
 export class SendStats {
   /** The number of messages that have received a receipt. */

@@ -3,13 +3,7 @@
  */
 import type * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
-import * as Deferred from "effect/Deferred"
-import * as Effect from "effect/Effect"
-import type * as Scope from "effect/Scope"
-import * as Framing from "../ClaimCheck/framing.ts"
-import { findAdminService } from "../Client/adminServices.ts"
 import { shownNameOf } from "../Client/parts.ts"
-import type { Codec } from "../Codec.ts"
 import type { Internals } from "../PulsarClient.ts"
 import type { Code } from "../Warnings/codes.ts"
 import { Once } from "../Warnings/once.ts"
@@ -19,9 +13,6 @@ import type { Fields } from "./pipeline/pendingSend.ts"
 import type { ProducerSession } from "./session.ts"
 import type { News } from "./stats.ts"
 
-/** The property that marks a dead letter with only a part of a chunked message. */
-const incompleteMark = "INCOMPLETE_REASON"
-
 /** True for the producers of a consumer's dead letters and retry messages. */
 export const WritesLetters = Context.Reference("effect-pulsar/Producer/WritesLetters", { defaultValue: () => false })
 
@@ -30,11 +21,6 @@ export class SendTraps {
   private readonly internals: Internals
   private readonly clock: Clock.Clock
   private readonly once: Once
-  /** The partition of the first chunked message with a key. */
-  private readonly chunksWithKey = Deferred.makeUnsafe<string>()
-  private readonly writesLetters: boolean
-  /** Whether an encrypting producer has a codec that may use a store without saying so. */
-  private mayHideClaims = false
   private hasKeys = false
   private hasOwnIds = false
 
@@ -47,59 +33,14 @@ export class SendTraps {
     this.settings = settings
     this.internals = internals
     this.clock = clock
-    this.writesLetters = Context.get(context, WritesLetters)
     this.once = new Once(internals.traps, settings.topic, context)
   }
 
-  /** Only the admin API shows compaction. No send waits for its answer, or fails without one. */
-  onOpened(codec: Pick<Codec<unknown>, "autoProduce" | "storesValues">): Effect.Effect<void, never, Scope.Scope> {
-    // A copy of an encoded message is not the one that has stored its value.
-    this.mayHideClaims = this.settings.encrypted && !this.writesLetters &&
-      (codec.storesValues ?? codec.autoProduce) === undefined
-    const text =
-      "a chunked message has a key, and the topic is compacted. Compaction keeps only its last chunk, so the key " +
-      "loses its value; send large values with a claim check, or to another topic"
-    return Effect.flatMap(
-      findAdminService("isCompacted"),
-      (isCompacted) =>
-        isCompacted === undefined ? Effect.void : Deferred.await(this.chunksWithKey).pipe(
-          Effect.flatMap(isCompacted),
-          Effect.map((isSo) => isSo && this.warn("chunks_on_compacted", text)),
-          Effect.ignore,
-          Effect.forkScoped
-        )
-    )
-  }
-
   /** Called for each message that has send options or a key. */
-  onFields({ deliverAtTime, eventTime, orderingKey, partitionKey, properties, sequenceId }: Fields): void {
-    if (!this.writesLetters && properties?.some(({ key }) => key === incompleteMark) === true) {
-      this.warn(
-        "incomplete_letter_sent",
-        `a message has the property ${incompleteMark}, so it holds only a part of a chunked message, which consumers can take for ` +
-          "the whole; don't resend a dead letter whose letterInfo has isIncomplete"
-      )
-    }
+  onFields({ deliverAtTime, eventTime, orderingKey, partitionKey, sequenceId }: Fields): void {
     if ((partitionKey ?? orderingKey) !== undefined) this.hasKeys = true
     if (eventTime !== undefined || deliverAtTime !== undefined) this.onTimes(eventTime, deliverAtTime)
-    if (deliverAtTime !== undefined && !this.settings.isPersistent) {
-      this.warn(
-        "topic_not_persistent",
-        "a delivery time has no effect, because a non-persistent topic stores nothing; use a persistent topic"
-      )
-    }
     if (sequenceId !== undefined) this.hasOwnIds = true
-  }
-
-  onPayload(payload: Uint8Array | null): void {
-    if (!this.mayHideClaims || payload === null) return
-    if (!Framing.isMarked(payload) || this.once.isDone("claim_not_encrypted")) return
-    if (Framing.parse(payload)._tag !== "Claim") return
-    this.warn(
-      "claim_not_encrypted",
-      "the option encryption covers only the key of a claim check, and not the value in the store; " +
-        "encrypt in the store or in the inner codec, and then silence this warning"
-    )
   }
 
   onLastSequenceId(sessions: ReadonlyArray<ProducerSession>): void {
@@ -125,9 +66,6 @@ export class SendTraps {
     switch (news) {
       case "firstReceipt":
         return void this.internals.traps.sentTo.set(shownNameOf(settings), true)
-      case "chunksWithKey":
-        // Yield, because the request must not begin in the middle of the pipeline's step.
-        return void Deferred.doneUnsafe(this.chunksWithKey, Effect.as(Effect.yieldNow, settings.topic))
       case "duplicate": {
         if (!settings.isPersistent) {
           return this.warn(

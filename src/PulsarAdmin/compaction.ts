@@ -1,4 +1,4 @@
-/** Finds out whether a topic is compacted, for a producer's warning. */
+/** Finds out whether a topic is compacted, before a producer sends chunks with a key. */
 import * as Effect from "effect/Effect"
 import * as TopicName from "../TopicName.ts"
 import type { Call } from "./admin.ts"

@@ -38,13 +38,10 @@ export const futureText = (millis: number): string =>
 export const sendableTime = (millis: number, now: number): number =>
   timeUnitText("", millis, now) === undefined ? millis : millis < now ? 0 : lastDate
 
-/** The warning for a delivery time that comes from a mix-up of `deliverAt` and `deliverAfter`. */
-export const mixUpText = (deliverAt: number, now: number): string | undefined => {
-  if (!isReal(now)) return undefined
-  if (deliverAt > 0 && deliverAt < firstSeconds) {
-    return "deliverAt looks like a delay, and means a time in 1970, so the message is delivered at once; use deliverAfter"
-  }
-  return Math.abs(deliverAt - 2 * now) < year
-    ? "deliverAfter looks like a time, and delays the message by decades; use deliverAt"
+export const isTimeAsDelay = (delay: number, now: number): boolean => isReal(now) && Math.abs(delay - now) < year
+
+/** The warning for a `deliverAt` that may be meant as `deliverAfter`. */
+export const mixUpText = (deliverAt: number, now: number): string | undefined =>
+  isReal(now) && deliverAt > 0 && deliverAt < firstSeconds
+    ? "deliverAt looks like a delay, and means a time in 1970, so the message is delivered at once; use deliverAfter"
     : undefined
-}

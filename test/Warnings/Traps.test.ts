@@ -4,14 +4,10 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Clock, Data, Effect, Layer, Redacted, Schema } from "effect"
 import { TestClock } from "effect/testing"
-import { generateKeyPairSync } from "node:crypto"
 import {
   Auth,
-  ClaimCheck,
-  ClaimCheckStore,
   Codec,
   Consumer,
-  Encryption,
   Producer,
   PulsarClient,
   TableView,
@@ -297,13 +293,8 @@ describe("traps of a producer", () => {
 
   it("time_in_other_unit: a mix-up of deliverAt and deliverAfter", () => {
     assert.include(mixUpText(60_000, in2026), "use deliverAfter")
-    assert.include(mixUpText(in2026 + (in2026 + 60_000), in2026), "use deliverAt")
     for (const at of [0, in2026 - 1, in2026 + 1e11]) assert.isUndefined(mixUpText(at, in2026))
     assert.isUndefined(mixUpText(60_000, 0))
-  })
-
-  trap("topic_not_persistent", "a delay", function*(isWrong) {
-    yield* (yield* Producer.make({ topic: isWrong ? volatile : topic })).send("a", { deliverAfter: "1 hour" })
   })
 
   trap("sequence_id_not_rising", "row ids in commit order, but not a replay", function*(isWrong) {
@@ -346,18 +337,6 @@ describe("traps of a producer", () => {
     }))
     if (isWrong) broker.on("SEND", 1, receipt)
     yield* (yield* Producer.make({ topic: volatile })).send("a")
-  })
-
-  trap("claim_not_encrypted", "a codec that hides its claim check", function*(isWrong) {
-    const key = generateKeyPairSync("ec", { namedCurve: "P-256" }).publicKey.export({
-      type: "spki",
-      format: "pem"
-    }) as string
-    const encryption = { keyNames: ["key"] as const, keys: Encryption.fromPem({ publicKeys: { key } }) }
-    const { decode, encode } = ClaimCheck.wrap(Codec.string, { threshold: 10 })
-    const documents = Topic.make("documents", { codec: Codec.make({ decode, encode }) })
-    const producer = yield* Producer.make({ topic: documents, encryption })
-    yield* Effect.provide(producer.send(isWrong ? "a long secret" : "short"), ClaimCheckStore.layerMemory)
   })
 })
 

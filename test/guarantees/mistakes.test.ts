@@ -1,6 +1,6 @@
 /** Certain mistakes are refused before any harm. Each error's advice is followed, and then the program works. */
 import { assert, describe, it } from "@effect/vitest"
-import { Clock, Effect, Fiber, Layer } from "effect"
+import { Clock, Effect, Fiber, Layer, Stream } from "effect"
 import { TestClock } from "effect/testing"
 import { generateKeyPairSync } from "node:crypto"
 import {
@@ -72,6 +72,49 @@ describe("a time in another unit", () => {
     })
   )
 })
+
+it.effect(
+  "a time as a delay is refused, and a delay of a century is not",
+  program(function*(log, broker) {
+    const today = Effect.provideService(Clock.Clock, yield* clockAt(in2026))
+    const producer = yield* today(Producer.make({ topic }))
+    const encoder = yield* today(Producer.makeEncoder({ topic }))
+    const consumer = yield* today(Consumer.make({ topic, subscription: "s", deadLetter: { retryTopic: true } }))
+    const time = in2026 + 60_000
+    assert.match(yield* refusalOf(producer.send("a", { deliverAfter: time })), /use deliverAt$/)
+    assert.match(yield* refusalOf(encoder.encodeAll(["a"], { deliverAfter: time })), /use deliverAt$/)
+    yield* producer.send("a")
+    const message = yield* consumer.receive
+    assert.match(yield* refusalOf(consumer.reconsumeLater(message, time)), /subtract the present time$/)
+    yield* consumer.reconsumeLater(message, time - in2026)
+    for (const options of [{ deliverAt: time }, { deliverAt: 2 * time }, { deliverAfter: "36500 days" }] as const) {
+      yield* producer.send("b", options)
+    }
+    assert.deepStrictEqual([broker.entries(topicName).length, log.lines], [4, []])
+  })
+)
+
+it.effect(
+  "a delay is refused on a non-persistent topic, unless it is over",
+  program(function*(log) {
+    const volatile = Topic.make("non-persistent://public/default/t", { codec: Codec.string })
+    const consumer = yield* Consumer.make({ topic: volatile, subscription: "s" })
+    const producer = yield* Producer.make({ topic: volatile })
+    assert.include(yield* refusalOf(producer.send("early", { deliverAfter: "1 hour" })), "use a persistent topic")
+    yield* producer.send("due", { deliverAfter: 0 })
+    assert.deepStrictEqual([(yield* consumer.receive).value, log.lines], ["due", []])
+  })
+)
+
+it.effect(
+  "an outbox refuses an incomplete dead letter",
+  program(function*() {
+    const encoder = yield* Producer.makeEncoder({ topic })
+    const properties = { INCOMPLETE_REASON: "damaged" }
+    assert.include(yield* refusalOf(encoder.encodeAll(["a"], { properties })), "isIncomplete")
+    yield* encoder.encodeAll(["a"], { properties: { ...properties, REAL_TOPIC: "persistent://public/default/other" } })
+  })
+)
 
 describe("a send's own sequence id", () => {
   const replay = Effect.fnUntraced(function*(
@@ -182,6 +225,32 @@ describe("encryption with a claim check", () => {
       }) as () => Effect.Effect<void, unknown>
     )
   }
+
+  it.effect.each([false, true])(
+    "that a codec hides stores a value only if it is encrypted: %s",
+    (encrypted) =>
+      program(function*(log) {
+        const memory = yield* Effect.provide(ClaimCheckStore.ClaimCheckStore, ClaimCheckStore.layerMemory)
+        let puts = 0
+        const store: typeof memory = {
+          ...memory,
+          putStream: (...args) => (puts++, memory.putStream(...args)),
+          put: (...args) => (puts++, memory.put(...args))
+        }
+        const { decode, encode, encodeStream } = ClaimCheck.wrap(Codec.bytes, { threshold: 10, store, encrypted })
+        const hiding = Topic.make("t", { codec: Codec.make({ decode, encode, encodeStream }) })
+        const producer = yield* Producer.make({ topic: hiding, encryption })
+        const secret = Buffer.from("a long secret")
+        for (
+          const send of [producer.send(secret), producer.sendStream(Stream.make(secret), { length: secret.length })]
+        ) {
+          if (encrypted) yield* send
+          else assert.include((yield* Effect.flip(send)).message, "encrypted: true")
+        }
+        assert.deepStrictEqual([puts, log.lines], [encrypted ? 2 : 0, []])
+        yield* Effect.flatMap(Producer.make({ topic: hiding }), (it) => it.send(secret))
+      })()
+  )
 })
 
 it.effect.each([[undefined, true], ["30 seconds", false]] as const)(

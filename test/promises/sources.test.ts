@@ -219,21 +219,24 @@ describe("a producer warns", () => {
     await client.createProducer({ topic, spooling: { folder: import.meta.dirname } })
     assert.deepStrictEqual(codes(), ["spool_folder_unusable", "spool_folder_unusable"])
   })
+})
 
-  it("when the application resends an incomplete dead letter, which keeps its marks", async () => {
-    const { broker, client, codes, producer, send } = await open({ maxMessageSize: 1000 })
-    const dead = Topic.make("dead", { codec: Codec.bytes })
-    const letters = await client.subscribe({ topic: dead, subscription: "s" })
-    const chunks = { onIncomplete: "deadLetter", expireIncompleteAfter: 50 } as const
-    const files = await client.subscribe({ topic, subscription: "s", deadLetter: { topic: "dead" }, chunks })
-    await rejects(send(Buffer.alloc(1500), { length: 3000 }), "StreamError")
-    await broker.advance("1 second")
-    const letter = await letters.receive()
-    assert.notInclude(codes(), "incomplete_letter_sent")
-    await producer.send(letter.value, sentWith(letter))
-    assert.isTrue(letterInfo(await files.receive()).isIncomplete)
-    assert.include(codes(), "incomplete_letter_sent")
-  })
+it("an incomplete dead letter can't be resent, but can be copied to another topic", async () => {
+  const { broker, client, producer, send } = await open({ maxMessageSize: 1000 })
+  const [dead, archive] = ["dead", "archive"].map((name) => Topic.make(name, { codec: Codec.bytes }))
+  const letters = await client.subscribe({ topic: [dead, archive], subscription: "s" })
+  const chunks = { onIncomplete: "deadLetter", expireIncompleteAfter: 50 } as const
+  await client.subscribe({ topic, subscription: "s", deadLetter: { topic: "dead" }, chunks })
+  await rejects(send(Buffer.alloc(1500), { length: 3000 }), "StreamError")
+  await broker.advance("1 second")
+  const letter = await letters.receive()
+  const { properties, value } = letter
+  const copier = await client.createProducer({ topic: archive })
+  await rejects(producer.send(value, sentWith(letter)), "InvalidConfigError")
+  await rejects(producer.send(value, { properties }), "InvalidConfigError")
+  await rejects(copier.send(value, sentWith(letter)), "InvalidConfigError")
+  await copier.send(value, { properties })
+  assert.isTrue(letterInfo(await letters.receive()).isIncomplete)
 })
 
 it("a test's clock doesn't outrun the decompression of a poison file", async () => {

@@ -228,8 +228,8 @@ export const failureProperties = (
 /**
  * Returns a message's key, ordering key, event time and properties as options for a producer's `send`. For a dead
  * letter or retry message it leaves out the properties that the consumer added about origin, retries and failure. It
- * keeps the `INCOMPLETE_*` properties, so that a part of a message never passes for the whole. A producer warns when
- * you send those properties.
+ * keeps the `INCOMPLETE_*` properties, so that a part of a message never passes for the whole. A producer refuses
+ * them with these options.
  *
  * It keeps `OUTBOX_ID` too. So within one attempt at the message, `send` and `sendAll` refuse a second, different value for the same
  * topic. `sendStream` can't compare its bytes.

@@ -38,6 +38,7 @@ import * as TopicName from "../../TopicName.ts"
 import * as Transaction from "../../Transaction.ts"
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
 import { logError } from "../../Warnings/log.ts"
+import { isTimeAsDelay } from "../../Warnings/timeUnit.ts"
 import { type DeliveredEntry, raise, type Receipt, stateOf } from "../messages/deliveredEntry.ts"
 import { copiesKeyOf } from "../messages/messageIndex.ts"
 import { Event, State, step } from "../messages/messageState.ts"
@@ -223,8 +224,18 @@ export class LetterWriter {
   unfit(action: LetterAction): string | undefined {
     if (action === "deadLetter") return undefined
     if (this.retryTopic === undefined) return noRetryTopic
-    const delay = O.read(O.required(O.timeLeft), action.reconsumeLater, "reconsumeLater")
-    return delay._tag === "Failure" ? delay.failure : undefined
+    const millis = this.millisOf(action.reconsumeLater, "reconsumeLater")
+    return typeof millis === "string" ? millis : undefined
+  }
+
+  /** The delay of a retry message. A string says what is wrong. */
+  millisOf(given: Duration.Input, name: string): number | string {
+    const delay = O.read(O.required(O.timeLeft), given, name)
+    if (delay._tag === "Failure") return delay.failure
+    const millis = wholeMillis(delay.success)
+    return isTimeAsDelay(millis, this.deps.clock.currentTimeMillisUnsafe())
+      ? `${name} is a time since 1970, and would delay the message by decades; subtract the present time`
+      : millis
   }
 
   /** Whether the action would write the message to the dead letter topic, and not to the retry topic. */
@@ -513,7 +524,7 @@ export class LetterWriter {
 const delayed = (effect: Effect.Effect<void>, millis: number) => millis > 0 ? Effect.delay(effect, millis) : effect
 
 /** Rounds a delay up to whole milliseconds. */
-export const wholeMillis = (duration: Duration.Duration): number => Math.max(0, Math.ceil(Duration.toMillis(duration)))
+const wholeMillis = (duration: Duration.Duration): number => Math.max(0, Math.ceil(Duration.toMillis(duration)))
 
 const payloadOf = ({ payload, received }: Envelope) => received.storedPayload ?? payload
 

@@ -430,9 +430,6 @@ export class SendPipeline {
     group.next++
     this.state.limits.takeSlot()
     this.deps.events.started(unbatched)
-    if (unbatched.isChunked && unbatched.item.fields?.partitionKey !== undefined) {
-      this.state.stats.onNews?.("chunksWithKey")
-    }
     if (source === undefined) this.pushNext(unbatched, now)
     if (!unbatched.isWritten) this.state.current = unbatched
     return true
