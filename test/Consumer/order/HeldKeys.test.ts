@@ -49,9 +49,10 @@ describe("an acknowledgement frees a held key", () => {
       yield* after(3000, 12)
       send("a2")
       yield* after(1000, 4)
+      same(calls, ["a1!", "a1!", "a2"])
       const [held] = yield* consumer.heldKeys
       yield* Effect.andThen(consumer.ack(held), after(1000, 4))
-      same([calls, yield* consumer.heldKeys, broker.backlog(held.topic, "s")], [["a1!", "a1!", "a2"], [], 0])
+      same([yield* consumer.heldKeys, broker.backlog(held.topic, "s")], [[], 0])
     }))
 
   it.effect("while the next attempt is being decoded", () =>

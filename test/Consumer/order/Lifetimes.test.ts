@@ -83,6 +83,18 @@ describe("a hold", () => {
 })
 
 describe("the budget has room again", () => {
+  it.effect("after a hold has ended", () =>
+    Effect.gen(function*() {
+      const { consume, send } = yield* keyed()
+      const { calls, handler } = script({ a1: 1, a2: 1, a3: 1 })
+      yield* Effect.forkScoped((yield* consume({ maxReceiveBytes: 5000 })).run(handler))
+      for (const round of [1, 2, 3]) {
+        send(`a${round}`, `b${round}`)
+        yield* after(2000, 2)
+        same(calls.splice(0), [`a${round}!`, `b${round}`, `a${round}`])
+      }
+    }))
+
   test("after a delayed message is due", function*({ consume, plain }) {
     const consumer = yield* consume({ maxReceiveBytes: 1000 })
     for (const deliverAtTime of [2000, 6000]) {
