@@ -148,7 +148,7 @@ const judgeMoving = (evidence: Evidence, quietSince: number): Judgement => {
   return judgements.find(({ state }) => state !== "unknown") ?? judgements.at(0) ?? ok
 }
 
-/** By default, a broker reads no further on Key_Shared once it withholds this many entries. */
+/** By default, a broker reads no further on Key_Shared once it withholds this many entries. Pulsar 5.0 allows twice as many. */
 const lookAheadLimit = ({ consumers }: SubscriptionStats): number => Math.min(2000 * consumers.length, 20_000)
 
 /** Judges a Key_Shared subscription whose consumers could all take more, if keys that have moved use up the broker's look-ahead. */
@@ -158,7 +158,8 @@ const judgeMovedKeys = (subscription: SubscriptionStats): Judgement | undefined 
   const haveRoom = consumers.every(({ availablePermits }) => availablePermits > 0)
   return holders.length === 0 || !haveRoom || msgInReplay < lookAheadLimit(subscription) ? undefined : {
     state: "notDelivering",
-    message: `the broker has stopped all keys, because it withholds ${msgInReplay} entries of keys that have moved ` +
+    message:
+      `the broker may have stopped all keys, because it withholds ${msgInReplay} entries of keys that have moved ` +
       `to another consumer; they wait for unacknowledged messages of ${holders.map(nameOf).join(" and ")}; mend or ` +
       `skip those messages, or stop ${holders.length === 1 ? "that consumer" : "those consumers"} without a replacement`
   }

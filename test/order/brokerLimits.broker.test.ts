@@ -80,7 +80,8 @@ describe.skipIf("missing" in broker).concurrent("a held key on a real broker", (
       ]),
       ([moved, { subscriptions }]) => moved.length === subscriptions.s.msgInReplay
     )
-    const later = Array.from({ length: 5000 }, (_, i) => `${moved[i % moved.length].key}:later`)
+    // They exceed the limit of Pulsar 5.0 for two consumers, and fit into one consumer's budget.
+    const later = Array.from({ length: 8700 }, (_, i) => `${moved[i % moved.length].key}:later`)
     yield* producer.sendAll([...later, "healthy:1"], keyOf)
     const { findings: [{ cause, message }] } = yield* until(
       PulsarAdmin.diagnose(name, { stalledAfter: "1 second" }),
