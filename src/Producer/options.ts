@@ -676,7 +676,7 @@ export const commonSettingsOf = (
   })
 }
 
-/** Refuses a codec that would put the values of an encrypting producer into a store in clear. */
+/** @internal Refuses a codec that would put the values of an encrypting producer into a store in clear. */
 export const checkStore = (
   { storesValues }: Pick<Topic<unknown>["codec"], "storesValues">,
   encryption: unknown,

@@ -71,6 +71,7 @@ export type {
   ScriptContext
 } from "./internal/script.ts"
 export type { SentMessage } from "./internal/sentMessages.ts"
+export type { TopicOrName } from "./internal/verbs.ts"
 
 /**
  * The property that marks an object as a {@link TestBroker}.

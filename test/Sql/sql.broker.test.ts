@@ -97,7 +97,7 @@ besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
       yield* Effect.gen(function*() {
         const sql = yield* SqlClient.SqlClient
         const topic = Topic.make(`${topicName()}'; -- "x"`, { codec: Codec.nullable(Codec.string) })
-        const consumer = yield* subscribe(topic)
+        const consumer = yield* Consumer.make({ topic, subscription: "s", delays: "ignore" })
         const messageProperties = { a: "outbox", b: "outbox" }
         const outbox = yield* SqlOutbox.make({ topic, table: `public.out "box"; -- $1 '`, messageProperties })
         const [key, orderingKey] = [Uint8Array.of(0, 255), Uint8Array.of(1, 0)]

@@ -358,7 +358,9 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
       const handled: typeof originals = []
       yield* Effect.forkScoped(consumer.run(Effect.fnUntraced(function*(message) {
         if (message.properties.kind === "claimed") assert.include(words, yield* claims.decode(message.payload))
-        handled.push(fieldsOf(message))
+        const { ORIGIN_MESSAGE_ID, ...properties } = message.properties
+        assert.isString(ORIGIN_MESSAGE_ID)
+        handled.push({ ...fieldsOf(message), properties })
       })))
       if (!isFull) {
         assert.lengthOf(yield* json("letters", "resend", dlq, "--error", "no keyed", "--yes"), each)

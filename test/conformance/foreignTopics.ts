@@ -18,7 +18,6 @@ import {
   versionOf,
   write
 } from "../Codec/topics.ts"
-import { logs } from "../support/logs.ts"
 import type { Broker } from "./broker.ts"
 import { isBefore, testOn, topicName } from "./support.ts"
 
@@ -94,7 +93,9 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
         yield* write(name, codec, { key: "k", value: { x: 2.5 } })
         assert.deepStrictEqual(yield* read(name, codec, 1), [{ key: "k", value: { x: 2.5 } }])
         const own: typeof taking = { ...taking, encode: (value) => taking.encode(value) }
-        assert.include((yield* Effect.flip(write(name, own, { x: 1 }))).message, "give it the option definition")
+        const other = topicName()
+        yield* write(other, Codec.avro(recordOf({ x: "float" })))
+        assert.include((yield* Effect.flip(write(other, own, { x: 1 }))).message, "give it the option definition")
       }, Effect.provide(ClaimCheckStore.layerMemory))
     )
 
@@ -170,10 +171,12 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
         assert.strictEqual(yield* countVersions(name), before + 1)
         assert.deepStrictEqual(((yield* read(name, Codec.auto, 4))[3] as Codec.Auto).value, { x: 5n, note: "n" })
         assert.deepStrictEqual((yield* read(name, Codec.avro(wider), 4)).slice(2), [value, value])
-        const [log, other] = [logs(), topicName()]
+        const other = topicName()
         yield* register(other, local)
-        yield* log.within(write(other, Codec.avro(wider, { jsr310: false })))
-        assert.match(log.lines.join(), /^Warn: .*x: the topic has local-timestamp-millis/)
+        assert.include(
+          yield* refusalOf(other, Codec.avro(wider, { jsr310: false })),
+          "x: the topic has local-timestamp-millis"
+        )
       })
     )
 
@@ -195,12 +198,13 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "a JSON producer is warned that Java takes its milliseconds for seconds",
+      "a JSON producer is refused if Java would take its milliseconds for seconds",
       Effect.fnUntraced(function*() {
-        const [name, log] = [topicName(), logs()]
+        const name = topicName()
         yield* register(name, withFields(optional("x", { type: "long", logicalType: "timestamp-micros" })), "JSON")
-        yield* log.within(write(name, Codec.json(x(Schema.NullOr(Schema.DateFromMillis)))))
-        assert.match(log.lines.join(), /^Warn: .*x: the schema has a plain number.*register: false/)
+        const schema = x(Schema.NullOr(Schema.DateFromMillis))
+        assert.match(yield* refusalOf(name, Codec.json(schema)), /x: the schema has a plain number.*register: false/)
+        yield* write(name, Codec.json(schema, { register: false }), { x: new Date(5) })
       })
     )
 

@@ -103,8 +103,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
               const messages = yield* receiveN(consumer, expected.length)
               for (const [i, message] of messages.entries()) {
                 assert.isTrue(Buffer.from(expected[i]).equals(message.value), `${kind} ${round} ${i}`)
-                // Where one consumer gets everything, brokers don't count.
-                assert.strictEqual(message.redeliveryCount, type === "shared" ? round : 0, kind)
+                assert.strictEqual(message.redeliveryCount, round, kind)
                 assert.strictEqual(message.numBrokerMessages, kind === "chunked" ? 3 : 1)
               }
               if (round === rounds) {
@@ -117,7 +116,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
               // The entry is what comes again; what is acknowledged of a batch isn't handed over again.
               expected = [sent[wanted]]
               yield* eventually("queued", () => Effect.runPromise(consumer.queuedBytes), (n) => n > 0)
-              const after = way.after(type === "shared" ? round : 0)
+              const after = way.after(round)
               assert.isAtLeast(Date.now() - received, after, `${kind} came early`)
             }
             yield* consumer.flushAcks

@@ -267,7 +267,9 @@ export const settling = (name: string, getBroker: () => Broker) =>
         const again = yield* consumer.receive
         assert.lengthOf(again.value, 300_000)
         structuredClone(again.value, { transfer: [again.value.buffer as ArrayBuffer] })
-        assert.include((yield* Effect.flip(consumer.deadLetter(again))).message, "transferred")
+        const dead = Topic.make(`${topic.name}-s-DLQ`, { codec: topic.codec })
+        yield* consumer.deadLetter(again)
+        assert.lengthOf((yield* (yield* Consumer.make({ topic: dead, subscription: "s" })).receive).value, 300_000)
       }))
 
     for (const batching of [false, undefined] as const) {

@@ -1,5 +1,5 @@
 /**
- * The programs of the last release's docs that break on purpose. A release empties this list.
+ * The programs of the last release's docs that break on purpose. A release empties these lists.
  */
 export interface Break {
   /** Places in the last release, as the failed test prints them: `"docs/PAGE.md:LINE"` or `"examples/NAME"`. */
@@ -16,4 +16,9 @@ export const breaks: ReadonlyArray<Break> = [
     error: /no exported member 'TelemetryEvent'/,
     upgradeStep: "Write `Telemetry.Event`."
   }
+]
+
+/** Upgrade steps that are applied before the run, to programs that would otherwise wait until their time limit. */
+export const upgrades: ReadonlyArray<{ readonly file: string; readonly from: string; readonly to: string }> = [
+  { file: "examples/document-intake/main.ts", from: "{ codec: Codec.bytes }", to: "{ codec: ClaimCheck.frames }" }
 ]

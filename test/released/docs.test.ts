@@ -13,7 +13,7 @@ import { noPostgres, postgresProgram, startPostgres } from "../servers/postgres.
 import { readSamples } from "../stored/sample.ts"
 import { type Block, blocksIn, typeErrors } from "../support/codeBlocks.ts"
 import { isMissing } from "../support/skipping.ts"
-import { breaks } from "./breaks.ts"
+import { breaks, upgrades } from "./breaks.ts"
 import { lastRelease, unpack, whyUnavailable } from "./history.ts"
 
 const root = join(import.meta.dirname, "../..")
@@ -81,6 +81,11 @@ const isUnchanged = (example: string) =>
 /** Unpacks the release, puts today's sources in the place of its own, and gives the programs that have changed since. */
 const prepare = (): ReadonlyArray<Program> => {
   unpack(root, lastRelease, folder)
+  for (const { file, from, to } of upgrades) {
+    const code = readFileSync(join(folder, file), "utf8")
+    assert.include(code, from)
+    writeFileSync(join(folder, file), code.replace(from, to))
+  }
   const textOf = ({ code, kind, place }: Block) => `${place.startsWith("README")} ${kind} ${code}`
   const today = new Set(blocksIn(root).map(textOf))
   const blocks = blocksIn(folder)

@@ -55,7 +55,7 @@ describe.skipIf("missing" in broker).concurrent("a topic in use", () => {
       assert.include(first, { originTopic: name, originSubscription: "s", originMessageId: e, reason: "requested" })
       assert.deepStrictEqual(yield* change("letters", "drop", dlq, "--id", first.messageId, "-y"), [first])
       assert.deepStrictEqual(yield* json("letters", dlq), [second])
-      yield* change("letters", "resend", dlq, "-y")
+      yield* change("letters", "resend", dlq, "--all-subscriptions", "-y")
       assert.strictEqual(yield* take(consumer, 3), "abf")
       yield* isEmptied(name)
     })
