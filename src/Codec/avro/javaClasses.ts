@@ -20,7 +20,13 @@ const range = (name: string, least: number, most: number): JavaClass => ({
 
 const text = (name: string, pattern: RegExp): JavaClass => ({ name, holds: (value) => pattern.test(String(value)) })
 
-const uuid = /^[\da-f]{1,8}(?:-[\da-f]{1,4}){3}-[\da-f]{1,12}$/i
+/** Java also takes shorter groups. The usual form comes first and is spelled out, because V8 is slow at counted repetitions. */
+const uuid = new RegExp(
+  `^(?:${
+    [8, 4, 4, 4, 12].map((n) => "[\\da-f]".repeat(n)).join("-")
+  }|[\\da-f]{1,8}(?:-[\\da-f]{1,4}){3}-[\\da-f]{1,12})$`,
+  "i"
+)
 
 const classes = new Map<string, JavaClass>([
   ["int java.lang.Byte", range("byte", -0x80, 0x7f)],
