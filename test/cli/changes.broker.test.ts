@@ -389,7 +389,8 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     const reset = (to: unknown) => attempt("reset", name, "-s", "s", "--to", `${to}`)
     assertFailure(yield* reset(ids[4]), 2, /s loses 2 entries.*; s gets 0 entries again/)
     assertFailure(yield* reset(ids[1]), 2, /s loses 0 entries; s gets 1 entry again/)
-    assertFailure(yield* reset(older), 2, /s loses 0 entries; s gets 2 entries again; .* of another topic/)
+    assertFailure(yield* reset(older), 2, /deleted or on another topic.*--to earliest/)
+    assertFailure(yield* reset("earliest"), 2, /s loses 0 entries; s gets 2 entries again/)
     assert.strictEqual(yield* subscriptions.backlog(name, "s"), 3)
   })
 
