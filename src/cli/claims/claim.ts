@@ -14,11 +14,10 @@ import * as ClaimCheckStore from "../../ClaimCheckStore.ts"
 import type { Envelope } from "../../Message.ts"
 import { compareEntries } from "../../MessageId.ts"
 import { isScalable } from "../../TopicName.ts"
-import * as Warnings from "../../Warnings.ts"
 import * as Client from "../client.ts"
 import * as Flags from "../input/flags.ts"
 import { isMeant, parseId } from "../input/values.ts"
-import { type ExcludeEntries, failIfDamaged } from "../messages/omissions.ts"
+import { atTypedId, type ExcludeEntries, failIfDamaged } from "../messages/omissions.ts"
 import { compactedOnly, openImpatient, topicOf } from "../messages/reading.ts"
 import * as Errors from "../output/errors.ts"
 import * as Output from "../output/output.ts"
@@ -115,14 +114,15 @@ const runShow = Effect.fnUntraced(
     const source = wanted === undefined ? input : { ...input, topic: topicOf(input.topic, wanted) }
     // A reader of a scalable topic can't start at an id, and its ids don't rise.
     const start = isScalable(input.topic) ? undefined : wanted
-    // The command has its own error for an id that the topic lacks.
-    const opened = Effect.provide(
-      Effect.map(openImpatient(source, start ?? "earliest", true), ({ reader }) => reader),
-      Warnings.silence("id_beyond_end", "topic_replaced")
+    const open = unlessMissing(
+      source.topic,
+      Effect.map(openImpatient(source, start ?? "earliest", true), ({ reader }) => reader)
     )
-    const reader = yield* unlessMissing(source.topic, opened)
+    const { isLacking, opened: reader } = start === undefined
+      ? { isLacking: () => false, opened: yield* open }
+      : yield* atTypedId(open)
     const isNotPast = ({ messageId }: Envelope) =>
-      start === undefined || compareEntries(messageId.firstChunk ?? messageId, start) <= 0
+      start === undefined || (!isLacking() && compareEntries(messageId.firstChunk ?? messageId, start) <= 0)
     const messages = Stream.filter(
       reader === undefined
         ? Stream.empty

@@ -4,6 +4,7 @@ import * as Effect from "effect/Effect"
 import type { Envelope } from "../../Message.ts"
 import { compareEntries } from "../../MessageId.ts"
 import type { Omission } from "../../Reader/omissions.ts"
+import { silence } from "../../Warnings.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import * as Errors from "../output/errors.ts"
 import { counted } from "../output/table.ts"
@@ -22,6 +23,21 @@ export const withOmissions = Effect.fnUntraced(function*<E, R>(read: Effect.Effe
     if (omission.why !== "incomplete") omissions.add(textOf(omission))
   })
   return [...omissions, ...reasons]
+})
+
+/**
+ * For a reader that starts at an id from the user. If the topic lacks that id, the reader goes to the first message, and `isLacking`
+ * says so from its first read on. The command has its own error for that.
+ */
+export const atTypedId = Effect.fnUntraced(function*<A, E, R>(open: Effect.Effect<A, E, R>) {
+  const runFork = Effect.runForkWith(yield* Effect.context<never>())
+  const report = (yield* OnOmitted) ?? ((it: Omission) => runFork(logWarning(it.code, it.topic, textOf(it))))
+  let isLacking = false
+  const opened = yield* open.pipe(
+    Effect.provideService(OnOmitted, (it) => void (it.code === "topic_replaced" ? isLacking = true : report(it))),
+    Effect.provide(silence("id_beyond_end"))
+  )
+  return { opened, isLacking: () => isLacking }
 })
 
 export type Entry = Pick<Envelope, "topic" | "messageId">

@@ -11,7 +11,6 @@ import type { Envelope } from "../../Message.ts"
 import { compareEntries, type MessageId } from "../../MessageId.ts"
 import * as PulsarAdmin from "../../PulsarAdmin.ts"
 import * as TopicName from "../../TopicName.ts"
-import * as Warnings from "../../Warnings.ts"
 import { carryOut, type Choices } from "../change.ts"
 import * as Client from "../client.ts"
 import type { AdminConnection } from "../input/flags.ts"
@@ -19,6 +18,7 @@ import { formatId, isMeant } from "../input/values.ts"
 import { defaultKeeper } from "../letters/letterList.ts"
 import { lookAtTarget } from "../letters/resendPlan.ts"
 import { type Copy, copyOf, makeLetterCopier } from "../messages/copies.ts"
+import { atTypedId } from "../messages/omissions.ts"
 import { openReader, topicOf } from "../messages/reading.ts"
 import * as Errors from "../output/errors.ts"
 import { counted, fullName, shortName } from "../output/table.ts"
@@ -46,14 +46,13 @@ interface Found {
 /** Finds the messages that a typed id refers to: one message, or a whole batch. */
 const findMessages = Effect.fnUntraced(function*(input: Input, backlog: Backlog, id: MessageId) {
   const topic = topicOf(fullName(input.topic), id)
-  // The command has its own error for an id that the topic lacks.
-  const reader = yield* openReader(
+  const { isLacking, opened: reader } = yield* atTypedId(openReader(
     { ...input, topic, receiverQueueSize: 10 },
     id.batchIndex < 0 ? id : entryOf(id),
     true
-  ).pipe(Effect.provide(Warnings.silence("id_beyond_end", "topic_replaced")))
+  ))
   const found = yield* reader.deliveriesToEnd.pipe(
-    Stream.takeWhile(({ messageId }) => compareEntries(messageId.firstChunk ?? messageId, id) <= 0),
+    Stream.takeWhile(({ messageId }) => !isLacking() && compareEntries(messageId.firstChunk ?? messageId, id) <= 0),
     Stream.filter((message) => message.isComplete && isMeant(id, message.messageId) && isWaiting(backlog, message)),
     Stream.mapEffect((message) =>
       Effect.map(
