@@ -187,7 +187,7 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
           ["consume", "read T", "read T -s s", "consume T -s s -n1", "letters T -s s --quiet"],
           ["consume", `claim show T --store ${store}`, `claim orphans T --store ${store}`],
           ["consume", `skip T -s s --id ${ids[1]} -y`],
-          ["both", `skip T -s s --id ${ids[2]} --dead-letter -y`, "letters resend T-s-DLQ -y"],
+          ["both", `skip T -s s --id ${ids[2]} --dead-letter -y`, "letters resend T-s-DLQ --all-subscriptions -y"],
           ["consume", `letters drop T -s s --id ${ids[3]} -y`],
           ["consume", "skip T -s s --older-than 1h -y", "skip T -s s --all -y", "reset T -s s --to earliest -y"],
           ["consume", "unsubscribe T -s s -y"],

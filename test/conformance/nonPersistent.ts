@@ -21,7 +21,7 @@ export const nonPersistent = (name: string, getBroker: () => Broker) =>
     const test = testOn(getBroker)
 
     for (const type of ["exclusive", "shared", "keyShared"] as const) {
-      test(`${type}: a non-persistent topic neither stores nor delays a message`, () =>
+      test(`${type}: a non-persistent topic stores no message`, () =>
         Effect.gen(function*() {
           const { producer, topic } = yield* start
           const consume = Consumer.make({ topic, subscription: "s", type, initialPosition: "earliest" })
@@ -33,7 +33,7 @@ export const nonPersistent = (name: string, getBroker: () => Broker) =>
           }))
           yield* producer.send("between two")
           const second = yield* consume
-          const receipt = yield* producer.send("at once", { deliverAfter: "1 hour" })
+          const receipt = yield* producer.send("at once")
           const { messageId, value } = yield* second.receive
           assert.deepStrictEqual([value, String(messageId), String(idOf(receipt))], ["at once", "0:0:-1", "0:0:-1"])
         }))

@@ -8,6 +8,7 @@ import { compress, toWire } from "../../../../src/Protocol/compression.ts"
 import { decompressStream } from "../../../../src/Protocol/streamCompression.ts"
 import { ZstdFrames } from "../../../../src/Protocol/zstdFrames.ts"
 import { complaintsOf, settle } from "../../../support/consuming.ts"
+import { eventually } from "../../../support/eventually.ts"
 import { assertSame, bytesTopic as topic, noise, start } from "../../../support/producing.ts"
 
 const plain = noise(1_500_000).fill(7, 900_000)
@@ -141,6 +142,24 @@ describe.each(["zlib", "zstd"] as const)("a streamed message with %s", (type) =>
           yield* Effect.andThen(settle, TestClock.adjust("2 seconds"))
           assert.deepStrictEqual([reason._tag, broker.backlog(topic.name, "s")], ["DecodeError", entries])
         }
+      })
+  )
+
+  it.live.each(["exclusive", "shared", "keyShared"] as const)(
+    "that is damaged doesn't hold up other keys on %s",
+    (kind) =>
+      Effect.gen(function*() {
+        const options = { type: kind, nackDelay: 50, deadLetter: { maxRedeliverCount: 1 } }
+        const { broker, consumer, put } = yield* setUp(options, noise(packed.length))
+        put(0, 1, 2)
+        let attempts = 0
+        const read: Array<number> = []
+        yield* Effect.forkScoped(consumer.run(({ key, value }) => {
+          if (key === undefined && ++attempts === 3) broker.publishRaw(topic.name, { partitionKey: "k" }, "next")
+          return Effect.map(bytesOf(value), ({ length }) => read.push(length))
+        }))
+        yield* eventually("the next message", () => read.length > 0 && broker.backlog(topic.name, "s") === 3)
+        assert.deepStrictEqual(read, [4])
       })
   )
 
