@@ -96,6 +96,9 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
         const other = topicName()
         yield* write(other, Codec.avro(recordOf({ x: "float" })))
         assert.include((yield* Effect.flip(write(other, own, { x: 1 }))).message, "give it the option definition")
+        const defined = Codec.avro(x(Schema.Finite), { register: false, definition: recordOf({ x: "float" }) })
+        yield* write(other, { ...defined, encode: (value) => defined.encode(value) } as typeof defined, { x: 1.5 })
+        assert.deepStrictEqual(yield* read(other, taking, 1), [{ x: 1.5 }])
       }, Effect.provide(ClaimCheckStore.layerMemory))
     )
 

@@ -155,7 +155,8 @@ export const schemalessConflictsOf = (contentType: string, stored: SchemaInfo): 
   const [, format, types] = readersOf.find(([pattern]) => pattern.test(contentType)) ?? []
   if (read === undefined || types === undefined || types.includes(read.type)) return []
   const advice = format === "Avro" && read.type === "AVRO"
-    ? "leave out Codec.withoutSchema, and set register: false to register nothing"
+    ? "leave out Codec.withoutSchema, and set register: false to register nothing; " +
+      "inside a codec of your own, give it the option definition"
     : "use a codec of the topic's type, or another topic"
   return [
     errorAt(

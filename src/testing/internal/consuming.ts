@@ -163,7 +163,9 @@ const onSubscribe: Handler = (connection, command) => {
       isFromEarliest && subscribe.readCompacted && !subscribe.durable && topic.log.compacted !== undefined &&
       subscription.consumers.length === 0
     ) {
+      const position = subscription.markPosition
       subscription.cursor.reset(startMark(topic.log, subscribe, broker.now()))
+      subscription.markAlias = { index: subscription.cursor.mark, position }
     }
     if (
       topic.hasLostLastId && !subscribe.durable && subscribe.startMessageId == null && subscribe.initialPosition !== 1
