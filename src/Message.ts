@@ -15,10 +15,11 @@ import type { SchemaInfo } from "./Codec.ts"
 import type { DeliveredEntry } from "./Consumer/messages/deliveredEntry.ts"
 import type { EncryptionContext } from "./Encryption.ts"
 import { contextOf } from "./Encryption/encryptionContext.ts"
-import { asBuffer, standalone } from "./internal/bytes.ts"
+import { asBuffer, isTransferred, standalone } from "./internal/bytes.ts"
 import { fromPairs, propertyBytes } from "./internal/properties.ts"
 import { MessageId } from "./MessageId.ts"
 import { BatchView } from "./Protocol/batchView.ts"
+import { crc32c } from "./Protocol/checksum.ts"
 import type { MessageMetadata, SingleMessageMetadata } from "./Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "./Protocol/uint64.ts"
 import type { DecodeError, PulsarError } from "./PulsarError.ts"
@@ -55,7 +56,8 @@ export class Envelope {
    * for long or pass it to a worker thread. Transferring a buffer that is shared, or comes from Snappy, is refused.
    * After a transfer the payload is empty, so a dead letter or the next attempt reads it from the topic again.
    *
-   * Don't change the bytes, because an ordered loop's next attempt, a dead letter and a retry message use them.
+   * Don't change the bytes, because a dead letter or retry message is written from them. An ordered loop notices a change through a
+   * value that shares them, as that of `Codec.bytes` does, and reads the payload from the topic again.
    */
   payload: Uint8Array | null
   /**
@@ -75,6 +77,8 @@ export class Envelope {
   isReady = false
   /** @internal The bytes that a claim check has fetched, or has found inline. */
   declare unframed?: Array<Uint8Array>
+  /** @internal The payload's checksum from before its codec ran, if the value may share the payload's bytes. */
+  declare checksum?: number
 
   /** @internal */
   constructor(
@@ -101,26 +105,35 @@ export class Envelope {
 
   /** @internal Returns a copy of this message that carries a decode error in place of a value. */
   undecodable(error: DecodeError): UndecodableMessage {
-    const { batchIndex, isReady, ownSequenceId, payload, received } = this
+    const { batchIndex, ownSequenceId, payload, received } = this
     const message = new UndecodableMessage(received, batchIndex, payload, this.source, ownSequenceId, 0)
-    return Object.assign(message, { error, isReady }, this.unframed && { unframed: this.unframed })
+    return Object.assign(this.describe(message), { error }, this.unframed && { unframed: this.unframed })
   }
 
   /** @internal Returns a copy of this message without its decoded value, so that the value can be garbage collected. */
   undecoded(): Message<never> {
     const { batchIndex, ownSequenceId, payload, received } = this
-    const message = new Message<never>(received, batchIndex, payload, this.source, ownSequenceId, 0)
-    message.isReady = this.isReady
-    return message
+    return this.describe(new Message<never>(received, batchIndex, payload, this.source, ownSequenceId, 0))
   }
 
   /** @internal Like `undecoded`, but also copies the payload out of a buffer that it shares with other messages. */
   compacted(): Message<never> {
     const { batchIndex, ownSequenceId, payload, received, single } = this
     const bytes = payload === null ? null : standalone(payload)
-    const message = new Message<never>(received, batchIndex, bytes, single, ownSequenceId, 0)
-    message.isReady = this.isReady
-    return message
+    return this.describe(new Message<never>(received, batchIndex, bytes, single, ownSequenceId, 0))
+  }
+
+  /** Gives a copy of this message what is known about the payload. */
+  private describe<M extends Envelope>(copy: M): M {
+    copy.isReady = this.isReady
+    if (this.checksum !== undefined) copy.checksum = this.checksum
+    return copy
+  }
+
+  /** @internal Whether the application has transferred the payload's buffer to another thread, or has changed its bytes. */
+  get hasLostPayload(): boolean {
+    const { checksum, payload } = this
+    return isTransferred(payload) || (checksum !== undefined && checksum !== crc32c(payload!))
   }
 
   /** @internal The buffer that this message keeps alive, which other messages may share. */

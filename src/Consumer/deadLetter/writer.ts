@@ -23,7 +23,6 @@ import * as Scope from "effect/Scope"
 import { randomUUID } from "node:crypto"
 import type * as Codec from "../../Codec.ts"
 import type { SchemaInfo } from "../../Codec/schemaInfo.ts"
-import { isTransferred } from "../../internal/bytes.ts"
 import { Completion } from "../../internal/completion.ts"
 import type { Properties } from "../../internal/properties.ts"
 import { makeRunFork, type RunFork } from "../../internal/runFork.ts"
@@ -440,7 +439,7 @@ export class LetterWriter {
   ): Effect.Effect<void, PulsarError.PulsarError> {
     const { kind, target } = addressed
     const letter = { ...addressed.letter, properties: { ...why, ...addressed.letter.properties } }
-    const renewing = isTransferred(message.payload)
+    const renewing = message.hasLostPayload
       ? (message.received.session as ConsumerSession).renew(message.undecoded())
       : undefined
     const send = (whole = message) =>

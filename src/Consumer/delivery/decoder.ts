@@ -9,7 +9,7 @@ import * as Exit from "effect/Exit"
 import * as Stream from "effect/Stream"
 import * as Content from "../../ClaimCheck/content.ts"
 import * as Framing from "../../ClaimCheck/framing.ts"
-import type { DecodeContext, SchemaInfo } from "../../Codec.ts"
+import type { Codec, DecodeContext, SchemaInfo } from "../../Codec.ts"
 import { type Claim, claimFinderOf } from "../../Codec/claimFinder.ts"
 import * as CodecRun from "../../Codec/codecRun.ts"
 import { onTopic } from "../../Codec/doubts.ts"
@@ -17,6 +17,7 @@ import { unfetchedClaim } from "../../Codec/unfetchedClaim.ts"
 import { isOfClaimCheck } from "../../internal/errors/loggedError.ts"
 import { type KeepsUnframed, unframed } from "../../internal/unframedBytes.ts"
 import type { Envelope, Message } from "../../Message.ts"
+import { crc32c } from "../../Protocol/checksum.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import type * as Topic from "../../Topic.ts"
 import * as TopicName from "../../TopicName.ts"
@@ -101,10 +102,16 @@ const explainFrame = (message: Message<never>, error: PulsarError.DecodeError): 
   })
 }
 
+/** The formats whose values share no bytes with their payload. */
+const copiedFormats = /^(text\/|application\/(json|avro))/
+
 const decoderWith = <A>(codec: Topic.Readable<A>["codec"], services: Context.Context<never>): Decode<A> => {
   const run = CodecRun.decoder(codec, services)
+  const mayShareBytes = !copiedFormats.test((codec as Partial<Codec<A>>).contentType ?? "")
   const decode = (message: Message<never>, schema?: SchemaInfo) => {
     const { payload } = message
+    // An ordered loop's next attempt decodes this payload again, so it must notice if the codec or the handler changes it.
+    if (mayShareBytes && payload !== null && message.received.session.holds.hasLoop) message.checksum = crc32c(payload)
     // An earlier attempt may have fetched the value.
     message.unframed?.splice(0)
     const decoded = run(payload, new MessageContext(message, schema))

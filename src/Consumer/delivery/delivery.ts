@@ -12,7 +12,6 @@ import * as Effect from "effect/Effect"
 import { isStoreOutage } from "../../ClaimCheck/errors.ts"
 import { isRefusedAlone } from "../../ClaimCheck/refusals.ts"
 import { isUnfinishedStep } from "../../Codec/mismatch.ts"
-import { isTransferred } from "../../internal/bytes.ts"
 import { decodeErrorText } from "../../internal/errors/loggedError.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import type { RunFork } from "../../internal/runFork.ts"
@@ -453,8 +452,8 @@ export class MessageDelivery<A> implements MessageHolder {
   }
 }
 
-/** Whether a payload can't be read again, because it was streamed or its buffer was transferred to another thread. */
-export const isSpent = ({ payload, received }: Envelope): boolean =>
-  received.streamed?.isBegun === true || isTransferred(payload)
+/** Whether a payload can't be read again, because it was streamed, transferred to another thread, or changed. */
+export const isSpent = (message: Envelope): boolean =>
+  message.received.streamed?.isBegun === true || message.hasLostPayload
 
 const isMessage = <A>(delivery: Delivery<A>): delivery is Message<A> => delivery._tag === "Message"

@@ -3,7 +3,6 @@
  */
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
-import { isTransferred } from "../../internal/bytes.ts"
 import { immediateExit, isEffect } from "../../internal/effectInternals.ts"
 import type { Delivery, Envelope, Message } from "../../Message.ts"
 import * as Compression from "../../Protocol/compression.ts"
@@ -59,9 +58,9 @@ const damaged = (message: Envelope, damage: string) => {
   return message.undecodable(new DecodeError({ message: `the entry is damaged: ${damage}` }))
 }
 
-/** Prepares a message whose codec has run before. If that has transferred the payload to another thread, the broker must redeliver it. */
+/** Prepares a message whose codec has run before. If that has transferred or changed the payload, the broker must redeliver it. */
 export const prepareAgain = <A>(message: Message<never>, decode: Decode<A>, settings: Settings): Prepared<A> =>
-  isTransferred(message.payload) ? void raise(message, Event.nack) : prepare(message, decode, settings)
+  message.hasLostPayload ? void raise(message, Event.nack) : prepare(message, decode, settings)
 
 const setWhole = <M extends Envelope>(message: M, payload: Uint8Array): M => {
   const { received } = message
@@ -75,7 +74,7 @@ const setWhole = <M extends Envelope>(message: M, payload: Uint8Array): M => {
 export const canDecodeAhead = (message: Envelope, { maxUncompressedSize }: Settings): boolean => {
   const metadata = message.received.metadata[0]
   return message._tag === "Message" && message.received.damage === undefined && metadata.encryptionKeys.length === 0 &&
-    !isTransferred(message.payload) &&
+    !message.hasLostPayload &&
     !Compression.isAboveLimit(metadata, maxUncompressedSize)
 }
 

@@ -104,6 +104,7 @@ export interface Keeper {
 
 /** What a message asks of its consumer's ordered loops. `Holds` describes each member. */
 export interface Holding {
+  readonly hasLoop: boolean
   keeps(received: DeliveredEntry, batchIndex: number): boolean
   retriesOf(message: EntryMessage): number
   pauseAfterRelease(message: EntryMessage, millis: number): void

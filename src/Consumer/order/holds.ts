@@ -449,6 +449,11 @@ export class Holds implements Holding, MessageHolder, Owner {
 
   // ---- giving back ---------------------------------------------------------------------------------------------
 
+  /** Whether an ordered loop runs. */
+  get hasLoop(): boolean {
+    return this.loops > 0
+  }
+
   /** Counts a loop until the result is called. When the last one stops, its messages go back to the receiver queue. */
   join(): () => void {
     this.loops++

@@ -7,7 +7,6 @@ import type * as Scope from "effect/Scope"
 import { progressOf } from "../../Chunking/progress.ts"
 import type { ConsumerView } from "../../Client/observing/inspectorViews.ts"
 import { SessionState } from "../../Client/sessions/sessionState.ts"
-import { isTransferred } from "../../internal/bytes.ts"
 import type { RunFork } from "../../internal/runFork.ts"
 import type { Message } from "../../Message.ts"
 import type { CompressionError } from "../../Protocol/compression.ts"
@@ -288,7 +287,7 @@ class WiredSession implements ConsumerSession {
   }
 
   renew(message: Message<never>): Effect.Effect<Message<never> | undefined> | undefined {
-    const payload = isTransferred(message.payload) ? readAgain(message, this.stored, this.settings) : undefined
+    const payload = message.hasLostPayload ? readAgain(message, this.stored, this.settings) : undefined
     const schema = this.schemas.askAgain(message.received)
     return schema === undefined ? payload : Effect.andThen(schema, payload ?? Effect.succeed(message))
   }

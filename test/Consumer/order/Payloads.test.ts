@@ -183,6 +183,26 @@ describe.each(["exclusive", "keyShared"] as const)("on %s, the topic", (type) =>
       assertAllAcked(broker)
     }))
 
+  it.effect("gives the sent bytes again after a handler has changed them, also to the dead letter", () =>
+    Effect.gen(function*() {
+      const { broker, consumeAs, send } = yield* keyed()
+      send("a1")
+      send("a2")
+      const read: Array<string> = []
+      const consumer = yield* consumeAs(Codec.bytes, {
+        type,
+        nackDelay: 1000,
+        deadLetter: { maxRedeliverCount: 2, topic: "dead" }
+      })
+      yield* Effect.forkScoped(consumer.run(({ value }) => {
+        if (read.push(text(value)) > 3) return Effect.void
+        value.reverse().fill(120, 1)
+        return Effect.fail("the database is down")
+      }))
+      yield* Effect.all([settle, after(5000, 10)])
+      same([read, broker.entries("dead").map(({ payload }) => text(payload))], [["a1", "a1", "a1", "a2"], ["a1"]])
+    }))
+
   it.effect("gives a transferred payload again", () =>
     Effect.gen(function*() {
       const { broker, chunk, consumeAs, send } = yield* keyed()
