@@ -9,7 +9,7 @@ import * as CodecRun from "../Codec/codecRun.ts"
 import { onTopic } from "../Codec/doubts.ts"
 import { problemOf } from "../Codec/mismatch.ts"
 import { classCheckOf } from "../Codec/registry/definitionCheck.ts"
-import { absentFieldsOf, hasJavaClasses } from "../Codec/registry/misreadings.ts"
+import { absentFieldsOf, hasJavaClasses, payloadSchemaOf } from "../Codec/registry/misreadings.ts"
 import { isStored } from "../Codec/registry/topicWriting.ts"
 import { type History, judge, whenToJudge } from "../Codec/registry/verdict.ts"
 import { identityOf } from "../Codec/schemaInfo.ts"
@@ -67,8 +67,8 @@ const fitOf = Effect.fnUntraced(
     })
     if (schema === undefined) {
       const isChecked = isOwn && (yield* codecBy(topic, codec, history)) !== codec
-      const [latest] = history.versions
-      return isChecked ? checking(classCheckOf(latest), undefined, latest) : Effect.succeed satisfies Fit
+      const read = isChecked ? payloadSchemaOf(history.versions[0]) : undefined
+      return read ? checking(classCheckOf(read), undefined, read) : Effect.succeed satisfies Fit
     }
     if (isStored(schema, history.versions)) return unchanged(schema, history)
     const verdict = judge(codec, history)
@@ -89,7 +89,7 @@ const fitOf = Effect.fnUntraced(
   }
 )
 
-/** Only a success is remembered, so a held row leaves as soon as the topic has a schema for it. */
+/** A row that is held discards what is known of its schema, so it leaves as soon as the topic has a schema for it. */
 export const makeFitting = Effect.fnUntraced(function*<A>(topic: string, codec: Codec.Codec<A>) {
   const client = yield* PulsarClient
   const isJudged = whenToJudge(codec) !== "never"
@@ -100,7 +100,7 @@ export const makeFitting = Effect.fnUntraced(function*<A>(topic: string, codec: 
     for (const message of messages) {
       const key = message.schema && identityOf(message.schema)
       if (!known.has(key)) known.set(key, yield* fitOf(topic, codec, message.schema))
-      fitted.push(yield* known.get(key)!(message))
+      fitted.push(yield* Effect.tapError(known.get(key)!(message), () => Effect.sync(() => known.delete(key))))
     }
     return fitted
   }, Effect.provideService(PulsarClient, client))

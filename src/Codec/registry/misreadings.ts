@@ -146,12 +146,13 @@ const readersOf: ReadonlyArray<readonly [contentType: RegExp, format: string, ty
 
 export const hasKnownFormat = (contentType: string): boolean => readersOf.some(([pattern]) => pattern.test(contentType))
 
+/** The schema by which Java decodes a payload that names none. The payload of a separated pair is only its value. */
+export const payloadSchemaOf = (stored: SchemaInfo): SchemaInfo | undefined =>
+  stored.type === "KEY_VALUE" && saysSeparated(stored) ? unlessBroken(() => [splitSchema(stored).value])[0] : stored
+
 /** A broker takes any bytes from a producer without a schema, and Java decodes them by the topic's. */
 export const schemalessConflictsOf = (contentType: string, stored: SchemaInfo): ReadonlyArray<Finding> => {
-  // The payload of a separated pair is only its value.
-  const read = stored.type === "KEY_VALUE" && saysSeparated(stored)
-    ? unlessBroken(() => [splitSchema(stored).value])[0]
-    : stored
+  const read = payloadSchemaOf(stored)
   const [, format, types] = readersOf.find(([pattern]) => pattern.test(contentType)) ?? []
   if (read === undefined || types === undefined || types.includes(read.type)) return []
   const advice = format === "Avro" && read.type === "AVRO"

@@ -14,6 +14,7 @@ import {
   jsr310ConflictsAmong,
   lacksJsr310,
   namedUnitConflictsOf,
+  payloadSchemaOf,
   schemalessConflictsOf
 } from "./misreadings.ts"
 import { meanTheSame } from "./registration.ts"
@@ -193,7 +194,7 @@ export const decideWriting = <A>(codec: Codec<A>, versions: ReadonlyArray<Schema
     return { codec, obstacles: [], misreadings: [], times: [] }
   }
   if (own === undefined) {
-    const [values] = jsonTypesOf([latest]).map((type) => valueCheckOf(type, [], "integers"))
+    const [values] = jsonTypesOf([payloadSchemaOf(latest)]).map((type) => valueCheckOf(type, [], "integers"))
     const checked = values && rules?.checkedBy?.(values)
     const obstacles = schemalessConflictsOf(codec.contentType, latest)
     return { codec: checked ? { ...codec, encode: checked.encode } : codec, obstacles, misreadings: [], times: [] }

@@ -45,6 +45,7 @@ const whyHeld = (...args: Parameters<typeof relayed>) => Effect.map(Effect.flip(
 const at = { x: new Date(1_700_000_000_123) }
 const [dated, inMillis] = [avro(Schema.Date)(), encode(avro(Schema.Date, defined(millis))(), at)]
 const wider = Codec.avro(Schema.Struct({ x: Schema.NullOr(Schema.Date), y: Schema.optionalKey(Schema.String) }))
+const counted = Codec.json(Schema.Struct({ x: Schema.Int }))
 
 describe("a relay", () => {
   test("encodes a time again in the topic's unit", [jsr310.schema], function*() {
@@ -113,8 +114,24 @@ describe("a relay", () => {
     assert.include(yield* whyHeld(codec, { x: 40_000 }), "the topic's short")
   })
 
-  test("holds JSON without a schema that doesn't fit the topic's", [
-    Codec.json(Schema.Struct({ x: Schema.Int })).schemaInfo!
+  test("holds JSON without a schema that doesn't fit the topic's", [counted.schemaInfo!], function*() {
+    const codec = Codec.standard(z.object({ x: z.number() }))
+    assert.isUndefined((yield* relayed(codec, { x: 19 })).schema)
+    assert.include(yield* whyHeld(codec, { x: 19.99 }), "x: a number doesn't fit the definition's long")
+  })
+
+  test("sends a held value once the topic's definition allows it", [
+    Codec.json(Schema.Struct({ x: Schema.optionalKey(Schema.Int) })).schemaInfo!
+  ], function*() {
+    const codec = Codec.standard(z.object({ x: z.number() }))
+    const [fit, rows] = [yield* makeFitting(name, codec), yield* rowsOf(codec, { x: 19.99 })]
+    assert.include(String(yield* Effect.flip(fit(rows))), "widen the definition")
+    yield* register(Codec.json(Schema.Struct({ y: Schema.optionalKey(Schema.Int) })).schemaInfo!)
+    assert.deepStrictEqual(yield* fit(rows), rows)
+  })
+
+  test("holds such JSON where it is the value of a separated pair", [
+    separated(Codec.string, counted).schemaInfo!
   ], function*() {
     const codec = Codec.standard(z.object({ x: z.number() }))
     assert.isUndefined((yield* relayed(codec, { x: 19 })).schema)
