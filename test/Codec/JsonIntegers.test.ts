@@ -60,3 +60,22 @@ it.effect("a field may be absent if Java reads null or has a default for it", ()
     (bytes) => assert.strictEqual(Buffer.from(bytes!).toString(), `{"n":1}`)
   )
 })
+
+it.effect("a required field may have a name that Java's JSON gives it, and its value is still checked", () =>
+  Effect.gen(function*() {
+    const fields = [{ name: "totalCents", type: "long" }, { name: "isActive", type: "boolean" }]
+    const codecOf = (...more: ReadonlyArray<unknown>) =>
+      Codec.standard(Schema.toStandardSchemaV1(Schema.Unknown), {
+        definition: { type: "record", name: "R", fields: [...fields, ...more] }
+      })
+    const whyRefused = (value: unknown, codec = codecOf()) => Effect.map(Effect.flip(codec.encode(value)), String)
+    for (const name of ["total_cents", "TOTAL_CENTS", "total-cents", "totalcents", "TotalCents"]) {
+      for (const flag of ["active", "Active", "is_active"]) yield* codecOf().encode({ [name]: 5, [flag]: false })
+    }
+    assert.include(yield* whyRefused({ total_cents: 19.99, active: true }), "totalCents: a number doesn't fit")
+    assert.include(yield* whyRefused({ total_cent: 5, active: true }), "totalCents: the definition needs a value")
+    assert.include(
+      yield* whyRefused({ totalCents: 5, active: true }, codecOf({ name: "active", type: "boolean" })),
+      "isActive: the definition needs a value"
+    )
+  }))

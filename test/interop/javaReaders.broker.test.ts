@@ -96,6 +96,17 @@ describe.skipIf(missing)("a Java reader", () => {
   }
 
   test(
+    "reads fields by other names than its definition has, so those are not refused",
+    Effect.fnUntraced(function*() {
+      const [{ name, show }, value] = [yield* topicOf("json:Account"), { total_cents: 5, active: true }]
+      const Account = z.object({ total_cents: z.number(), active: z.boolean() })
+      yield* write(name, Codec.standard(Account, { register: false }), value)
+      yield* write(name, Codec.encodedAs("topic"), Buffer.from(JSON.stringify(value)))
+      assert.deepStrictEqual(yield* show(2), ["totalCents=5 state=open", "totalCents=5 state=open"])
+    })
+  )
+
+  test(
     "reads the time of an outbox's row",
     Effect.fnUntraced(function*() {
       const [{ name, show }, codec] = [yield* topicOf("jsr310:Moment"), avro(Schema.Date)()]

@@ -17,7 +17,7 @@ import {
 import { branchesOf, type Field, type RecordType, source, type Type, unitOf } from "../avro/type.ts"
 import type { Member } from "../effectSchema/members.ts"
 import { mismatch } from "../mismatch.ts"
-import { isWholeNumber, jsonNumber } from "../plainData.ts"
+import { isWholeNumber, jsonNumber, ownField, type PlainObject } from "../plainData.ts"
 import { digitsOf } from "./text.ts"
 
 const nanosPerSecond = 1000n * nanosPerMilli
@@ -36,6 +36,23 @@ export const fieldAt = (type: Type | undefined, key: string): Field | undefined 
   if (!fieldsByName.has(type)) fieldsByName.set(type, new Map(type.fields.map((field) => [field.name, field])))
   return fieldsByName.get(type)!.get(key)
 }
+
+/**
+ * The other keys that a field may have in Java's JSON, which no definition shows. Jackson drops the "is" of a boolean's getter, and
+ * has strategies for the case of all names.
+ */
+export const otherKeysOf = (record: Type, { name, type }: Field): ReadonlyArray<string> => {
+  const isFlag = onlyBranchOf(type)?.kind === "boolean" && /^is[A-Z]/.test(name)
+  const keys = [name, ...isFlag ? [name[2].toLowerCase() + name.slice(3)] : []].flatMap((base) => {
+    const snake = base.replace(/([a-z\d])([A-Z])/g, "$1_$2").toLowerCase()
+    const capital = base.charAt(0).toUpperCase() + base.slice(1)
+    return [base, capital, base.toLowerCase(), snake, snake.toUpperCase(), snake.replaceAll("_", "-")]
+  })
+  return [...new Set(keys)].filter((key) => fieldAt(record, key) === undefined)
+}
+
+export const partAtAny = (json: PlainObject, keys: ReadonlyArray<string>): unknown =>
+  keys.reduce<unknown>((found, key) => found ?? ownField(json, key), undefined)
 
 /** A key for an error's path. Only a field's name is shown, because the key of a map is data. */
 export const shownKey = (type: Type | undefined, key: string): string => fieldAt(type, key) === undefined ? "*" : key

@@ -8,9 +8,16 @@ import { type Field, partsOf, type Type } from "../avro/type.ts"
 import type { Shape } from "../generated/shape.ts"
 import { inField, mismatch } from "../mismatch.ts"
 import { exactNumber, isWholeNumber, type PlainObject } from "../plainData.ts"
-import { onlyBranchOf, typeAt } from "./javaForms.ts"
+import { onlyBranchOf, otherKeysOf, partAtAny, typeAt } from "./javaForms.ts"
 
 type Check = (json: unknown) => void
+
+interface FieldCheck {
+  readonly name: string
+  readonly check: Check | undefined
+  /** Where else to look for a field that needs a value. Undefined for one that doesn't. */
+  readonly otherKeys: ReadonlyArray<string> | undefined
+}
 
 export interface ValueCheck {
   /** Throws a `Mismatch`. */
@@ -81,25 +88,26 @@ export const valueCheckOf = (root: Type, readers: Readers, level: Level): ValueC
       }
     }
     if (!records.has(type)) {
-      const fields: Array<{ readonly name: string; readonly isNeeded: boolean; readonly check: Check | undefined }> = []
+      const fields: Array<FieldCheck> = []
       // Register the record before its fields, which may refer to it.
       records.set(type, (json) => {
         let i = 0
         try {
           // Java has JSON of its own for some classes, such as a text for a `UUID`.
           for (; typeof json === "object" && json !== null && i < fields.length; i++) {
-            const { check, isNeeded, name } = fields[i]
-            const part = (json as PlainObject)[name]
+            const { check, name, otherKeys } = fields[i]
+            const part = (json as PlainObject)[name] ?? (otherKeys && partAtAny(json as PlainObject, otherKeys))
             if (part != null) check?.(part)
-            else if (isNeeded && !Array.isArray(json)) mismatch(missing)
+            else if (otherKeys !== undefined && !Array.isArray(json)) mismatch(missing)
           }
         } catch (thrown) {
           throw inField(fields[i].name, thrown)
         }
       })
       for (const field of type.fields) {
-        const [check, isNeeded] = [checkOf(field.type), neededIn(type).includes(field)]
-        if (check !== undefined || isNeeded) fields.push({ name: field.name, isNeeded, check })
+        const check = checkOf(field.type)
+        const otherKeys = neededIn(type).includes(field) ? otherKeysOf(type, field) : undefined
+        if (check !== undefined || otherKeys !== undefined) fields.push({ name: field.name, check, otherKeys })
       }
     }
     return records.get(type)

@@ -7,7 +7,7 @@ import { parseType, takesNull, type Type } from "../avro/type.ts"
 import { makeWriteOf, makeWriter } from "../avro/writer.ts"
 import { Doubts } from "../doubts.ts"
 import { jsonTypeOf, jsonTypesOf } from "../json/generic.ts"
-import { fieldAt, onlyBranchOf } from "../json/javaForms.ts"
+import { fieldAt, onlyBranchOf, otherKeysOf, partAtAny } from "../json/javaForms.ts"
 import { valueCheckOf } from "../json/valueCheck.ts"
 import { splitSchema } from "../keyValue.ts"
 import { inField, mismatch } from "../mismatch.ts"
@@ -62,9 +62,12 @@ const checkFields = (json: unknown, declared: Type | undefined, allowsOtherKeys:
   // Java describes a class for any JSON, such as `Object`, as a record without fields.
   if (type?.kind !== "record" || type.fields.length === 0) return
   const other = allowsOtherKeys ? undefined : Object.keys(json).find((key) => fieldAt(type, key) === undefined)
-  if (other !== undefined) mismatch(`${type.name} has no field ${other}`)
+  if (other !== undefined) {
+    mismatch(`${type.name} has no field ${other}; if Java's JSON has this name, leave out --encode`)
+  }
   for (const field of type.fields) {
-    const value = ownField(json, field.name)
+    const own = ownField(json, field.name)
+    const value = own !== undefined || takesNull(field.type) ? own : partAtAny(json, otherKeysOf(type, field))
     const isMissing = value === null || (value === undefined && field.default === undefined)
     within(
       field.name,

@@ -164,7 +164,7 @@ describe("a producer on a Java service's topic", () => {
           words
         )
       }
-      assert.lengthOf(yield* write(name, codec, Buffer.from(`{"total":5,"note":1}`)), 1)
+      assert.lengthOf(yield* write(name, codec, Buffer.from(`{"total":5,"note":1}`), Buffer.from(`{"Total":5}`)), 2)
     }
   )
 

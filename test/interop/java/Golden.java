@@ -1,3 +1,4 @@
+import com.fasterxml.jackson.annotation.JsonProperty;
 import java.io.BufferedReader;
 import java.io.ByteArrayOutputStream;
 import java.io.InputStreamReader;
@@ -109,6 +110,13 @@ public final class Golden {
     public static class Small { public short x; public String y; }
     public static class SmallMoment { public short x; public Instant y; }
     public static class Sum { public int a; public int b; }
+    public static class Account {
+        @JsonProperty("total_cents") public long totalCents;
+        private boolean isActive;
+        public boolean isActive() { return isActive; }
+        public void setActive(boolean active) { isActive = active; state = active ? "open" : "closed"; }
+        public String state;
+    }
     public static class Letter { public char x; public String y; }
     public static class Reference { public UUID x; }
     public static class Amount { public BigDecimal x; }
