@@ -19,14 +19,14 @@ export { annotation, type Warning } from "./Warnings/log.ts"
  * Provide the layer as you would a log level: to the whole program, or to the layer of one producer or consumer. An inner
  * `silence` adds to an outer one.
  *
- * @example An audit log that wants delayed messages at once
+ * @example A consumer whose topics are created later
  * ```ts
  * import { Effect } from "effect"
  * import { Codec, Consumer, Topic, Warnings } from "effect-pulsar"
  *
- * const topic = Topic.make("reminders", { codec: Codec.string })
+ * const topic = Topic.matching("audit-.*", { codec: Codec.string })
  *
- * const audit = Consumer.make({ topic, subscription: "audit" }).pipe(Effect.provide(Warnings.silence("delay_ignored")))
+ * const audit = Effect.provide(Consumer.make({ topic, subscription: "audit" }), Warnings.silence("pattern_matches_nothing"))
  * ```
  *
  * @category layers

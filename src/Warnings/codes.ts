@@ -1,6 +1,6 @@
 /**
  * The codes of all warnings and errors. docs/warnings.md explains each under its name. Applications filter and alert by them, so
- * never rename or remove one.
+ * never rename one, and list a removed one in the changelog.
  */
 
 /**

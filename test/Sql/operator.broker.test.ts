@@ -305,7 +305,7 @@ besidePostgres("operating an outbox and an inbox", ({ api, test }) => {
     })
   })
 
-  test("rows are stored as release ae51ba5 stores them, and its rows are relayed", function*(sql) {
+  test("rows are stored as the samples of format 1, and those are relayed", function*(sql) {
     const released = readFileSync(join(import.meta.dirname, "format1.json"), "utf8")
     const topic = sampleTopic(topicName())
     const [consumer, outbox] = [yield* subscribe(topic), yield* SqlOutbox.make({ topic })]

@@ -1,5 +1,5 @@
 /**
- * Messages with every option. `format1.json` has the rows that release ae51ba5 stores for them. `npm run verify -- outbox` confirms them for the last release.
+ * Messages with every option. `format1.json` has their rows in the table's format 1. `npm run verify -- outbox` confirms them for the last release.
  */
 import { Effect } from "effect"
 import { SqlClient } from "effect/sql"

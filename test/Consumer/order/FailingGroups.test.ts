@@ -1,4 +1,4 @@
-/** What the random histories of test/order have found in `runBatches` and `runTransactions`. */
+/** The order and the attempts of groups that fail or time out in `runBatches` and `runTransactions`. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import * as Codec from "../../../src/Codec.ts"
