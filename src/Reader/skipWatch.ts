@@ -141,7 +141,8 @@ export class SkipWatch extends Component<Deps> {
       const text = `the broker has deleted messages before the reader got them, up to ${keyOf(lost)} at least`
       return onMissed(reached, `${text}; raise the retention`, true)
     }
-    const doubt = this.suspect?.doubt ?? this.doubtAfter(reached, mark)
+    // At a ledger's start no entry has arrived, so none is unread.
+    const doubt = this.suspect?.doubt ?? (isEntry(reached) ? this.doubtAfter(reached, mark) : this.lag)
     if (lost === undefined && !isEntry(mark) && doubt !== Doubt.strong) return
     onMissed(reached, "the broker has deleted messages that the reader may not have read; raise the retention", false)
   }

@@ -202,6 +202,17 @@ export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () =
         ))
     }
 
+    test("a reader that waits for a topic's first message doesn't warn after an unload", () =>
+      logged((log) =>
+        Effect.gen(function*() {
+          const { closeLedger, put, topic, trimClosed } = yield* keptTable([])
+          const reader = yield* Reader.make({ topic, start: "earliest" })
+          yield* Effect.all([closeLedger(reader), trimClosed, closeLedger(reader), put(["first"])])
+          assert.deepStrictEqual(yield* readN(reader, 1), ["first"])
+          assert.notInclude(log.codes(), "reader_missed_messages")
+        })
+      ))
+
     for (const way of ["readNext", "messagesToEnd"]) {
       test(`${way} gives the whole queue after an outage in which the topic was trimmed, and then fails once`, (broker) =>
         Effect.gen(function*() {
