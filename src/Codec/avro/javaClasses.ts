@@ -20,13 +20,21 @@ const range = (name: string, least: number, most: number): JavaClass => ({
 
 const text = (name: string, pattern: RegExp): JavaClass => ({ name, holds: (value) => pattern.test(String(value)) })
 
-/** Java also takes shorter groups. The usual form comes first and is spelled out, because V8 is slow at counted repetitions. */
-const uuid = new RegExp(
-  `^(?:${
-    [8, 4, 4, 4, 12].map((n) => "[\\da-f]".repeat(n)).join("-")
-  }|[\\da-f]{1,8}(?:-[\\da-f]{1,4}){3}-[\\da-f]{1,12})$`,
-  "i"
-)
+const dash = 0x2d
+const hexDigits = Uint8Array.from({ length: 128 }, (_, code) => Number(/[\da-f]/i.test(String.fromCharCode(code))))
+
+/** Counts the digits by a table, because a pattern branches at each one, and so takes twice as long for random digits. */
+const isUsualUuid = (text: string): boolean => {
+  if (text.length !== 36) return false
+  let digits = 0
+  for (let i = 0; i < 36; i++) digits += hexDigits[text.charCodeAt(i)]
+  return digits === 32 && text.charCodeAt(8) === dash && text.charCodeAt(13) === dash &&
+    text.charCodeAt(18) === dash && text.charCodeAt(23) === dash
+}
+
+/** Java also takes shorter groups. */
+const isUuid = (text: string): boolean =>
+  isUsualUuid(text) || /^[\da-f]{1,8}(?:-[\da-f]{1,4}){3}-[\da-f]{1,12}$/i.test(text)
 
 const classes = new Map<string, JavaClass>([
   ["int java.lang.Byte", range("byte", -0x80, 0x7f)],
@@ -34,7 +42,7 @@ const classes = new Map<string, JavaClass>([
   ["int java.lang.Character", range("char", 0, 0xffff)],
   ["string java.math.BigInteger", text("BigInteger", /^[+-]?\d+$/)],
   ["string java.math.BigDecimal", text("BigDecimal", /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i)],
-  ["string uuid", { name: "UUID", holds: (value) => typeof value !== "string" || uuid.test(value) }]
+  ["string uuid", { name: "UUID", holds: (value) => typeof value !== "string" || isUuid(value) }]
 ])
 
 const utf8String: JavaClass = { name: "String", holds: (value) => !(value instanceof Uint8Array) || isUtf8(value) }

@@ -14,7 +14,7 @@ import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import { commandsOf } from "../../support/consuming.ts"
 import { logs } from "../../support/logs.ts"
 import { Int32, writerOf } from "../golden.ts"
-import { read, storeVersions, write } from "../topics.ts"
+import { read, storeVersions, subscribe, write } from "../topics.ts"
 import {
   avro,
   cents,
@@ -104,6 +104,26 @@ describe("a producer on a Java service's topic", () => {
   test("a generated writer checks values too", uuid, function*() {
     const values = Array.from({ length: 2000 }, () => ({ x: "1-1-1-1-1" }))
     assert.include(yield* whyRefused(name, asText(), ...values, { x: "1" }), "the topic's UUID")
+  })
+
+  test("a UUID is refused for a wrong character in any place", uuid, function*() {
+    const valid = "123E4567-e89b-12d3-a456-426614174000"
+    assert.lengthOf(yield* write(name, asText(), { x: valid }), 1)
+    for (let i = 0; i < valid.length; i++) {
+      for (const wrong of ["g", "ü", valid[i] === "-" ? "0" : "-"]) {
+        const x = valid.slice(0, i) + wrong + valid.slice(i + 1)
+        assert.include(yield* whyRefused(name, asText(), { x }), "the topic's UUID")
+      }
+    }
+  })
+
+  test("a dead letter keeps a schema for which a producer is refused", price, function*() {
+    assert.include(yield* whyRefused(name, asText()), "the topic has a decimal")
+    const consumer = yield* subscribe("source", asText(), { deadLetter: { topic: name } })
+    yield* write("source", asText(), { x: "19.99" })
+    yield* consumer.deadLetter(yield* consumer.receive)
+    assert.deepStrictEqual(yield* read(name, asText(), 1), [{ x: "19.99" }])
+    assert.lengthOf(yield* TopicSchema.versions(name), 2)
   })
 
   const narrow = Codec.protobufNative(messageOf("shop", "M", "int32 n = 1;"))
