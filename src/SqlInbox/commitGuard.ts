@@ -14,6 +14,8 @@ import { reasonOf, refusal, sqlStateOf } from "../Sql/table.ts"
 const [inFailedTransaction, noSuchCursor] = ["25P02", "34000"]
 
 const advice = "the handler of an inbox must not commit; use a savepoint in place of its BEGIN and COMMIT"
+const ended = "the handler has ended the inbox's transaction, or has run CLOSE ALL; " +
+  "let it fail or use a savepoint in place of ROLLBACK, and close its cursors by name"
 /** PostgreSQL's error quotes the text that is no number. */
 const failingQuery = `SELECT advice::int FROM unnest(ARRAY['${advice}']) AS advice`
 const isOfGuard = (error: unknown) => isSqlError(error) && reasonOf(Cause.fail(error)).includes(advice)
@@ -33,7 +35,7 @@ export const withoutCommit =
       const run = (statement: string) => sql.unsafe(statement).unprepared
       const closeOwn = Effect.catch(run(`CLOSE ${name}`), (error) =>
         sqlStateOf(error) === noSuchCursor
-          ? refusal("the handler has ended the inbox's transaction; let it fail instead, or use a savepoint")
+          ? refusal(ended)
           // The commit reports a statement that has failed earlier.
           : sqlStateOf(error) === inFailedTransaction
           ? Effect.void

@@ -108,11 +108,14 @@ besidePostgres("mistakes with an outbox or an inbox", ({ broker, postgres, test 
       for (const handler of [paying("ROLLBACK"), Effect.ignore(paying("COMMIT"))]) {
         assert.include(String(yield* Effect.flip(handle(handler))), "has ended the inbox's transaction")
       }
+      assert.include(String(yield* Effect.flip(handle(paying("CLOSE ALL")))), "close its cursors by name")
       assert.isTrue(Exit.isFailure(yield* Effect.exit(handle(Effect.ignore(paying("SELECT 1 / 0"))))))
       // A failed handler leaves an outer transaction able to commit.
       yield* sql.withTransaction(Effect.flip(handle(Effect.fail("no credit"))))
       yield* handle(Effect.all([
         Effect.ignore(sql.withTransaction(paying("SELECT 1 / 0"))),
+        sql`DECLARE own CURSOR FOR SELECT 1`,
+        sql`CLOSE own`,
         other.once(() => sql.withTransaction(sql.unsafe(pay)))(withId("1"))
       ]))
       assert.deepStrictEqual([yield* count("payments"), yield* count("pulsar_inbox")], [1, 2])
