@@ -459,7 +459,7 @@ const open = Effect.fnUntraced(function*<A>(
         }
         if (onIncomplete === "redeliver") {
           void runFork(
-            logWarning("reader_redelivers", topic, `${topic}: message ${messageId} will be redelivered: ${why}`)
+            logWarning("message_incomplete", topic, `${topic}: message ${messageId} will be redelivered: ${why}`)
           )
           return void messageDelivery.nack(delivery)
         }

@@ -16,6 +16,7 @@ import * as Topic from "../src/Topic.ts"
 import * as TopicName from "../src/TopicName.ts"
 import { commandsOf, settle, stageOf, valuesOf } from "./support/consuming.ts"
 import { clientOf, topicName } from "./support/memoryClient.ts"
+import { logged } from "./Warnings/support.ts"
 
 const numbers = (count: number, from = 0) => Array.from({ length: count }, (_, i) => String(from + i))
 const abc = ["a", "b", "c"]
@@ -205,6 +206,18 @@ describe("the end of a topic", () => {
       assert.isDefined(reading.pollUnsafe())
       assert.deepStrictEqual(yield* Fiber.join(reading), ["a", "b"])
     }))
+
+  it.effect("with \"redeliver\" an incomplete message has the warning that it has on a consumer", () =>
+    logged((log) =>
+      Effect.gen(function*() {
+        const { chunk, plain, read } = yield* start()
+        const reader = yield* read({ chunks: { maxChunkedMessageSize: 2, onIncomplete: "redeliver" } })
+        for (const id of [0, 1, 2]) chunk("u", id, abc)
+        plain("a")
+        assert.strictEqual((yield* reader.readNext).value, "a")
+        assert.include(log.codes(), "message_incomplete")
+      })
+    ))
 
   it.effect("reading one partition to its end excludes messages that are published meanwhile", () =>
     Effect.gen(function*() {

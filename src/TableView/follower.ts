@@ -297,7 +297,7 @@ export class Follower<A> {
     this.answer(waiting, Exit.fail(error))
     if (!this.isOutdated) return
     yield* logWarning(
-      "view_not_reread",
+      "view_behind",
       error.topic,
       `${error.topic}: the table view could not be read anew, trying again`,
       error

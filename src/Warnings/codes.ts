@@ -101,11 +101,9 @@ export const codes = [
   "segment_left_unsettled",
   // Readers and table views
   "reader_missed_messages",
-  "reader_redelivers",
   "first_chunk_missing",
   "view_without_keys",
   "view_keys_missing",
-  "view_not_reread",
   "view_behind",
   "view_failed",
   // Transactions

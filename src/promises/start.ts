@@ -29,7 +29,7 @@ export interface OwnOptions extends LogOptions {
   readonly tracing?: OpenTelemetry | undefined
   /**
    * How to reach the admin API. Consumers need it to protect a scalable subscription, and for `chunks.unloadOnStall`. Producers need it
-   * for the warning `chunks_on_compacted`. Default: none.
+   * to refuse chunks with a key on a compacted topic. Default: none.
    */
   readonly admin?: AdminOptions | undefined
 }
