@@ -11,6 +11,7 @@ import { Resource } from "./resource.ts"
 /** The options of `client.createProducer`. `A` is the type that is sent, and `Read` the type that consumers get. */
 export type ProducerOptions<A, Read = A> = Plain<Core.Options<A, Read>>
 
+/** @inline */
 type Bytes = AsyncIterable<Uint8Array> | Blob | ReadableStream<Uint8Array> | Request | Uint8Array
 
 type Abortable = {
