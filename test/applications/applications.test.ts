@@ -131,7 +131,9 @@ const live = Effect.fnUntraced(function*(application: Application, broker: TestB
         break
       case "chunked":
         // A Shared subscription loses its way in chunks when permits run out (docs/chunking.md).
-        if (type !== "shared") { for (let i = 0; i < 2; i++) yield* send(single, 250, { sequenceId: 0 }) }
+        if (type === "shared") break
+        // On partitions, a send with its own id needs a key.
+        for (let i = 0; i < 2; i++) yield* send(single, 250, { sequenceId: 0, key: partitions > 0 ? "k" : undefined })
         break
       case "flush":
         yield* fork(batched.flush)

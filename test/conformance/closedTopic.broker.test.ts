@@ -18,10 +18,10 @@ const isSkipped = because(!process.env["PULSAR_TEST_VERSION"], "it repeats a rac
 const kinds = ["exclusive", "failover", "shared", "keyShared", "reader"] as const
 const rounds = 30
 
-/** Succeeds with the effect that takes the next message. */
+/** Succeeds with the effect that takes the next message. A deletion can take the first message before a reader gets it. */
 const subscribe = (topic: Topic.Topic<string>, type: typeof kinds[number], subscription: string) =>
   type === "reader"
-    ? Effect.map(Reader.make({ topic, subscription, start: "earliest" }), ({ readNext }) => readNext)
+    ? Effect.map(Reader.make({ topic, subscription, start: "earliest", onMissed: "skip" }), ({ readNext }) => readNext)
     : Effect.map(Consumer.make({ topic, type, subscription, initialPosition: "earliest" }), ({ receive }) => receive)
 
 const send = (topic: Topic.Topic<string>, value: string) =>

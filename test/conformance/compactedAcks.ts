@@ -8,7 +8,7 @@ import type { Admin } from "../pulsar/admin.ts"
 import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
 import { values } from "./continuity.ts"
-import { acksStored, receiveN, testOn, topicName } from "./support.ts"
+import { acksStored, isBefore, receiveN, testOn, topicName } from "./support.ts"
 
 export const compactedAcks = (name: string, getBroker: () => Broker, getAdmin: () => Admin) =>
   describe(name, () => {
@@ -39,7 +39,10 @@ export const compactedAcks = (name: string, getBroker: () => Broker, getAdmin: (
         yield* acksStored(broker, topic.name)
         yield* Effect.promise(() => broker.unload(topic.name))
         yield* put("b3")
-        assert.deepStrictEqual(values(yield* receiveN(consumer, 1)), ["b3"])
+        // Pulsar 5 moves the mark into its new ledger, and then takes the subscription for a new one (docs/broker-issues.md).
+        const [first] = values(yield* receiveN(consumer, 1))
+        if (first === "b3" || (yield* isBefore("5.0.0"))) return assert.strictEqual(first, "b3")
+        assert.deepStrictEqual([first, ...values(yield* receiveN(consumer, 3))], ["a2", "c1", "b2", "b3"])
       }))
 
     test("an acknowledgement by id doesn't undo a seek", () =>

@@ -361,12 +361,17 @@ class Play {
       [...ourReads, given.consumer.ours, given.reader.ours, Object.keys(ourView), Object.keys(views.ours)].flat().length
   }
 
-  /** Both clients seek to a position that the topic doesn't have. The result compares what they get up to the last message. */
+  /**
+   * Both clients seek to a position that the topic doesn't have. The result compares what they get up to the last message.
+   * The position lies before the end, because this client refuses one beyond it.
+   */
   private async seekToAbsent() {
     const part = this.stored.at(-1)?.part ?? this.operator.parts[0]
     const entries = this.stored.filter((message) => message.part === part).map(({ last }) => last)
     const [first, last] = [entries.at(0)?.[0] ?? 1, entries.at(-1)?.[0] ?? 1]
-    const absent: ReadonlyArray<Position> = [[last, 10_000], [last + 1_000_000, 3], [first, 10_000], [0, 10_000]]
+    const absent: ReadonlyArray<Position> = [first - 1, last - 1, Math.min(first, last - 1), 0].map((
+      ledger
+    ) => [ledger, 10_000])
     const to = absent[(this.history.seed + this.lastNumber) % absent.length]
     const reads = await onBoth((side) => this.sides[side].seek(part, to))
     return async (ends: ReadonlyArray<Sent>, readable: ReadonlySet<number>) => {
