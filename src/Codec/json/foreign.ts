@@ -150,6 +150,7 @@ export class ForeignReader {
     if (!isRounded || !losesDigits(digits) || (this.isDefined && [type, Forms.onlyBranchOf(own)].some(isDouble))) {
       return number
     }
+    if (anyOf(members) !== undefined) mismatch(`${tooManyDigits}, or Codec.standard, which gives it as text`)
     // In a tuple or an untagged union the number's schema is unknown here. It refuses a bigint, unless it drops the key.
     return takesNumbers ? mismatch(tooManyDigits) : members.length === 0 ? BigInt(digits) : number
   }
