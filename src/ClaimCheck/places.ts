@@ -2,7 +2,7 @@
  * The queue of one store and direction: which requests may run, and how that limit adapts. It is plain state, without timers.
  *
  * The limit is in bytes, because small objects that arrive quickly don't show that the link carries as many large ones. It doubles
- * with each round of quick requests. Once it has been halved, it grows by one request a round.
+ * with each round of quick requests. Once it has been halved, or if they are only fair, it grows by one request a round.
  */
 import * as Effect from "effect/Effect"
 import { Completion } from "../internal/completion.ts"
@@ -28,7 +28,7 @@ export interface Place {
 }
 
 /** What a request has shown of the store's load. */
-export type Sign = "quick" | "crowded" | "stalled" | "none"
+export type Sign = "quick" | "fair" | "crowded" | "stalled" | "none"
 
 export class Places {
   /** The weight of the running requests. */
@@ -51,6 +51,14 @@ export class Places {
     return place
   }
 
+  /**
+   * Judges a running request that has used this share of its time limit. It is quick if twice as many would be far from the limit, and
+   * fair if one more would be. Only more requests show whether the time goes to the link or to a distant store.
+   */
+  signOf({ weight }: Place, share: number): Sign {
+    return share < 1 / 4 ? "quick" : share * (1 + weight / this.load) < 2 / 3 ? "fair" : "none"
+  }
+
   /** Ends a request, whether it runs or waits. */
   leave(place: Place, sign: Sign): void {
     const { began, weight } = place
@@ -58,7 +66,7 @@ export class Places {
     // A place that is given up stays in `waiting` until it is the first, so that thousands can leave at once.
     place.turn.resolve(Effect.succeed(false))
     if (began !== undefined) {
-      if (sign === "quick") this.grow(weight, Math.max(began.load, this.load))
+      if (sign === "quick" || sign === "fair") this.grow(sign, weight, Math.max(began.load, this.load))
       // Requests that were throttled together have shown one excess.
       if (sign === "stalled" || (sign === "crowded" && began.halvings === this.halvings)) {
         this.limit = Math.max(leastWeight, Math.min(this.limit, sign === "stalled" ? this.load : Infinity) / 2)
@@ -75,9 +83,9 @@ export class Places {
   }
 
   /** A limit that wasn't used has shown nothing, so it grows to at most twice the `load`. */
-  private grow(weight: number, load: number): void {
+  private grow(sign: Sign, weight: number, load: number): void {
     const limit = Math.max(this.limit, weight)
-    const step = this.halvings === 0 ? weight : weight * weight / limit
+    const step = sign === "quick" && this.halvings === 0 ? weight : weight * weight / limit
     this.limit = Math.max(this.limit, Math.min(limit + step, 2 * load, this.bounds.maxBytes))
   }
 

@@ -22,7 +22,7 @@ import { warnOfStall } from "../Warnings/stalledStream.ts"
 import { type Content, parse } from "./content.ts"
 import { ClaimStoreError, isStoreOutage, type StoreError } from "./errors.ts"
 import { shown } from "./framing.ts"
-import { Places, type Sign } from "./places.ts"
+import { type Place, Places, type Sign } from "./places.ts"
 import type { Store } from "./store.ts"
 import { CallTimeout, fromSource, limitsToFinish, type Settings, Transfers } from "./transfers.ts"
 
@@ -109,7 +109,7 @@ const inTurn = <A, E, R>(
     if (!ownQueues.has(store)) ownQueues.set(store, { up: new OwnQueue(), down: new OwnQueue() })
     const queue = ownQueues.get(store)![isUp(call.operation) ? "up" : "down"]
     let sign: Sign = "none"
-    const run = Effect.gen(function*() {
+    const run = Effect.fnUntraced(function*(place: Place) {
       const [beganAt, endedBefore] = [monotonicMillis(clock), queue.ended]
       const result = yield* Effect.timeoutOption(Effect.result(work), call.timeout)
       if (result._tag === "None") {
@@ -120,14 +120,14 @@ const inTurn = <A, E, R>(
       queue.ended++
       const share = (monotonicMillis(clock) - beganAt) / Duration.toMillis(call.timeout)
       if (result.value._tag === "Failure") sign = isStoreOutage(result.value.failure) ? "crowded" : "none"
-      else sign = share < 1 / 4 ? "quick" : share > 1 / 2 ? "stalled" : "none"
+      else sign = share > 1 / 2 ? "stalled" : queue.signOf(place, share)
       return yield* Effect.fromResult(result.value)
     })
     const dismissed = () =>
       failure(call, `took more than ${Duration.format(call.timeout)} for an earlier call, and ended no other`)
     return Effect.acquireUseRelease(
       Effect.sync(() => queue.enter(0, bytes)),
-      ({ turn }) => Effect.flatMap(turn.await, (isTurn) => isTurn ? run : Effect.fail(dismissed())),
+      (place) => Effect.flatMap(place.turn.await, (isTurn) => isTurn ? run(place) : Effect.fail(dismissed())),
       (place) => Effect.sync(() => queue.leave(place, sign))
     )
   })

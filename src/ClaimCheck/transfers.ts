@@ -262,9 +262,9 @@ export class Attempt {
     else this.heard()
   }
 
-  /** Whether twice as many requests would still be far from a time limit. */
-  wasQuick(patience = Infinity): boolean {
-    return this.longestSilence < Math.min(patience, this.call.timeout) / 4
+  /** How much of the nearest time limit its longest silence has used. */
+  shareOfLimit(patience = Infinity): number {
+    return this.longestSilence / Math.min(patience, this.call.timeout)
   }
 }
 
@@ -301,7 +301,7 @@ export const request = <A, E, R>(
         const transient = failure._tag === "Some" ? transientOf?.(failure.value) : undefined
         if (failure._tag === "None" || transient === undefined) {
           attempt.moved()
-          leave(Exit.isSuccess(exit) && attempt.wasQuick(patience) ? "quick" : "none")
+          leave(Exit.isSuccess(exit) && place !== undefined ? places.signOf(place, attempt.shareOfLimit(patience)) : "none")
           return exit
         }
         call.lastFailure = (failure.value as Error).message

@@ -77,6 +77,25 @@ describe.each(Object.entries(stores))("%s", (_, storeOf) => {
       }))
   }
 
+  it.effect("gets more and more calls at once if each takes nearly a third of the timeout, however many run", () =>
+    Effect.gen(function*() {
+      const link = Object.assign(new NarrowLink(1e9), { latencyMillis: 800 })
+      const [store, values] = [yield* storeOf(link), valuesOf(100, 200_000)]
+      const [failures, seconds] = yield* link.run(failuresOf(values, (value) => ways.put(link, store, 3000, value)))
+      assert.strictEqual(failures, 0)
+      assert.isBelow(seconds, 20)
+    }))
+
+  for (const share of [0.1, 0.15, 0.2, 0.3, 0.45]) {
+    it.effect(`loses no call on a link that needs ${share} of the timeout for each object`, () =>
+      Effect.gen(function*() {
+        const link = new NarrowLink(200_000 / (share * 3))
+        const [store, values] = [yield* storeOf(link), valuesOf(40, 200_000)]
+        const [failures] = yield* link.run(failuresOf(values, (value) => ways.put(link, store, 3000, value)))
+        assert.deepStrictEqual([failures, link.requests], [0, 40])
+      }))
+  }
+
   it.effect("one object that hangs fails alone, although later calls go on", () =>
     Effect.gen(function*() {
       const link = new NarrowLink(300_000, 1000)

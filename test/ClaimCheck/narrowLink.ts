@@ -18,6 +18,8 @@ export class NarrowLink {
   mostServed = Infinity
   /** Whether the next request is never answered. */
   stalls = (_key: string) => false
+  /** How long a put takes after its last byte, however many run. */
+  latencyMillis = 0
   requests = 0
   mostAtOnce = 0
   bytesPerSecond: number
@@ -42,10 +44,11 @@ export class NarrowLink {
   }
 
   private carry(key: string, left: number): Effect.Effect<void> {
+    const rest = this.latencyMillis > 0 ? Effect.sleep(this.latencyMillis) : Effect.void
     return Effect.callback((resume) =>
       this.stalls(key)
         ? Effect.void
-        : Effect.sync(this.begin({ left, onBytes: () => {}, onEnd: () => resume(Effect.void) }))
+        : Effect.sync(this.begin({ left, onBytes: () => {}, onEnd: () => resume(rest) }))
     )
   }
 
