@@ -301,7 +301,9 @@ export const request = <A, E, R>(
         const transient = failure._tag === "Some" ? transientOf?.(failure.value) : undefined
         if (failure._tag === "None" || transient === undefined) {
           attempt.moved()
-          leave(Exit.isSuccess(exit) && place !== undefined ? places.signOf(place, attempt.shareOfLimit(patience)) : "none")
+          leave(
+            Exit.isSuccess(exit) && place !== undefined ? places.signOf(place, attempt.shareOfLimit(patience)) : "none"
+          )
           return exit
         }
         call.lastFailure = (failure.value as Error).message

@@ -4,8 +4,10 @@
  * Every write stores a random mark with its object. If the answer is lost, the mark tells whether the write has happened.
  */
 import * as Effect from "effect/Effect"
+import * as Fiber from "effect/Fiber"
 import { Buffer } from "node:buffer"
 import { finishing } from "../ClaimCheck/transfers.ts"
+import { useRunDetached } from "../internal/runDetached.ts"
 import { type Bucket, isObject, type Reader } from "./bucket.ts"
 import { makeCleanUp } from "./cleanUp.ts"
 import { lengthIn } from "./download.ts"
@@ -115,8 +117,17 @@ export const makeWrites = (bucket: Bucket) => {
     ).pipe(
       Effect.tap(({ uploadId }) => Effect.sync(() => openId = uploadId)),
       Effect.tapError(({ isInDoubt }) => Effect.sync(() => hasUnknownId ||= isInDoubt === true)),
-      // Only the answer has the id with which the upload can be aborted.
-      Effect.uninterruptible,
+      // Only the answer has the id with which the upload can be aborted, so an interruption waits for it as long as for a clean-up.
+      (asking) =>
+        useRunDetached(
+          asking,
+          (fiber) =>
+            Effect.onInterrupt(Fiber.join(fiber), () =>
+              Effect.timeoutOrElse(Fiber.await(fiber), {
+                duration: bucket.settings.requestTimeout,
+                orElse: () => Effect.sync(() => hasUnknownId = true)
+              }))
+        ),
       (attempt) => bucket.queued(start, attempt, { isUnderWay: () => isUnderWay })
     )
 

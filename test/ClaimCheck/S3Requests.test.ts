@@ -4,7 +4,7 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { AwsV4Signer } from "aws4fetch"
-import { Config, Effect, Fiber, Redacted, Semaphore, Stream, Tracer } from "effect"
+import { Config, Duration, Effect, Fiber, Redacted, Semaphore, Stream, Tracer } from "effect"
 import { HttpClient, type HttpClientRequest, HttpClientResponse } from "effect/http"
 import { TestClock } from "effect/testing"
 import { inspect } from "node:util"
@@ -215,6 +215,16 @@ describe("the S3 store's time limits", () => {
       }
     }))
 })
+
+it.effect("an interrupted upload waits only one requestTimeout for its id, however often its start has stalled", () =>
+  Effect.gen(function*() {
+    let starts = 0
+    const store = yield* storeWith(() => Effect.suspend(() => (starts++, Effect.never)))
+    const upload = yield* Effect.forkChild(logs().within(store.put("a", Buffer.alloc(9e6))))
+    yield* inSteps(Effect.repeat(Effect.sleep("1 second"), { until: () => starts === 3 }), () => true)
+    const [time] = yield* inSteps(Effect.timed(Fiber.interrupt(upload)), () => true)
+    assert.closeTo(Duration.toSeconds(time), 10, 1)
+  }))
 
 it.effect("the S3 store gives an object's own bytes, whatever length its key states", () =>
   Effect.gen(function*() {
