@@ -12,6 +12,7 @@ const unexported = [
   "Change",
   "SizeOption",
   "Abortable",
+  "Bytes",
   "AckRecord",
   "AckSet"
 ]

@@ -29,6 +29,7 @@ export const keywords = {
   },
   "Consuming": {
     "": "subscribe handler listener earliest",
+    "Order": "ordering fifo sequential concurrency",
     "Receive and acknowledge manually": "commit offset poll wait",
     "Stop a consumer": "graceful shutdown drain"
   },
@@ -44,8 +45,7 @@ export const keywords = {
     "Unsubscribe": "delete"
   },
   "Redelivery, retries and dead letters": {
-    "": "retries attempts",
-    "Negative acknowledgement": "requeue reject",
+    "": "retries attempts requeue reject",
     "Dead letters": "queue poison"
   },
   "Readers and table views": {
