@@ -64,6 +64,9 @@ export const startOurs = async (library: Library, serviceUrl: string, pair: KeyP
   })
   const topicOf = (name: string) => Topic.make(name, { codec: Codec.nullable(Codec.string) })
   const reading = (name: string) => ({ topic: topicOf(name), encryption: { keys }, partitionUpdateInterval: 1000 })
+  // Java's readers and views go on after what they can't read. By default ours fail there, which would end the comparison.
+  const viewGoesOn = { onUndecodable: "skip" } as const
+  const readerGoesOn = { onMissed: "skip", chunks: { onIncomplete: "ack" } } as const
 
   const connect = async (transport: Layer.Layer<Current.Transport.Transport>) => {
     const scope = Scope.makeUnsafe()
@@ -128,8 +131,8 @@ export const startOurs = async (library: Library, serviceUrl: string, pair: KeyP
           batchIndexAck,
           ackReceipt: true
         }),
-        Reader.make({ ...options, subscription: names.reader, start: "earliest", readCompacted }),
-        TableView.make(reading(topic)).pipe(
+        Reader.make({ ...options, ...readerGoesOn, subscription: names.reader, start: "earliest", readCompacted }),
+        TableView.make({ ...reading(topic), ...viewGoesOn }).pipe(
           Effect.provideService(References.CurrentLoggers, new Set([logger])),
           Effect.provideService(References.MinimumLogLevel, "Warn")
         )
@@ -166,7 +169,7 @@ export const startOurs = async (library: Library, serviceUrl: string, pair: KeyP
         const start = after === undefined
           ? "earliest"
           : Result.getOrThrow(MessageId.fromBytes(Buffer.from(after, "hex")))
-        const reader = yield* Reader.make({ ...reading(topic), start, readCompacted })
+        const reader = yield* Reader.make({ ...reading(topic), ...readerGoesOn, start, readCompacted })
         return (yield* Stream.runCollect(reader.messagesToEnd)).map(contentOf)
       }))),
 
@@ -182,7 +185,9 @@ export const startOurs = async (library: Library, serviceUrl: string, pair: KeyP
 
     newView: async (topic) =>
       Object.fromEntries(
-        await direct.run(Effect.scoped(Effect.flatMap(TableView.make(reading(topic)), (view) => view.entries)))
+        await direct.run(
+          Effect.scoped(Effect.flatMap(TableView.make({ ...reading(topic), ...viewGoesOn }), (view) => view.entries))
+        )
       ),
     close: direct.close
   }
