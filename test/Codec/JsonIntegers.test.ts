@@ -21,6 +21,14 @@ const cases: ReadonlyArray<readonly [string, () => Codec.Codec<any>, fits: unkno
   ["an absent number", jsonOf(Schema.optionalKey(Schema.Finite), "double"), { n: 0 }, {}, lacking],
   ["null for a boolean", jsonOf(Schema.NullOr(Schema.Boolean), "boolean"), { n: false }, { n: null }, lacking],
   ["a Standard Schema's null", () => standard("long"), { n: 0 }, { n: null }, lacking],
+  ["an absent Int", jsonOf(Schema.optionalKey(Schema.Int), "long"), { n: 0 }, {}, lacking],
+  ["an Int for an int", jsonOf(Schema.Int, "int"), { n: 0 }, { n: 2 ** 31 }],
+  [
+    "a fraction in a list of structs",
+    jsonOf(Schema.Array(plain), { type: "array", items: { ...definitionOf("long").definition, name: "Item" } }),
+    { n: [{ n: 1 }] },
+    { n: [{ n: 1.5 }] }
+  ],
   ["a fraction", () => Codec.json(plain, definitionOf("int")), { n: 1 }, { n: 1.5 }],
   ["a large int", () => Codec.json(plain, definitionOf("int")), { n: -(2 ** 31) }, { n: 2 ** 31 }],
   ["a long", () => Codec.json(plain, definitionOf("long")), { n: 3e9 }, { n: 1e19 }],

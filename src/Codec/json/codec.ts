@@ -48,7 +48,7 @@ import { generateJsonWriter } from "./generatedWriter.ts"
 import { jsonTypeOf, jsonTypesOf } from "./generic.ts"
 import { hasRiskyNumber, jsonText, parseExactly, spendOnJson } from "./text.ts"
 import { timeConflictsOf } from "./timeConflicts.ts"
-import { type Level, valueCheckOf } from "./valueCheck.ts"
+import { type Level, type ValueCheck, valueCheckOf } from "./valueCheck.ts"
 
 /**
  * How a JSON codec describes itself to the broker, and which JSON it writes.
@@ -250,15 +250,16 @@ export const makeJson = <A, I>(
       )
       return makeEncode((value: A) => writeFaults().length > 0 ? refusal(writeFaults()) : encode(value))
     }
-    let isLikeJson: boolean | undefined
+    let ofValues: { readonly check: ValueCheck["check"] | undefined } | undefined
     return makeEncode((value: A): Effect.Effect<string | Uint8Array, EncodeError> => {
       try {
         if (writeFaults().length > 0) return refusal(writeFaults())
         const bytes = writeGenerated(value)
         if (bytes !== gaveUp) {
           if (values !== undefined) {
-            isLikeJson ??= values.takesValuesOf(shapeOf(steps().ast, "write"))
-            values.check(isLikeJson ? value : parse(utf8.decode(bytes)))
+            ofValues ??= { check: values.ofValues(shapeOf(steps().ast, "write")) }
+            if (ofValues.check === undefined) values.check(parse(utf8.decode(bytes)))
+            else ofValues.check(value)
           }
           return doubts.logBefore(Effect.succeed(bytes))
         }

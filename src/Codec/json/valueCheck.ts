@@ -5,7 +5,8 @@
 import { type Readers, valueChecksOf } from "../avro/javaClasses.ts"
 import { decimalPattern } from "../avro/logicalTypes.ts"
 import { type Field, partsOf, type Type } from "../avro/type.ts"
-import type { Shape } from "../generated/shape.ts"
+import { isWhole } from "../effectSchema/members.ts"
+import type { Field as ShapeField, Shape } from "../generated/shape.ts"
 import { inField, mismatch } from "../mismatch.ts"
 import { exactNumber, isWholeNumber, type PlainObject } from "../plainData.ts"
 import { onlyBranchOf, otherKeysOf, partAtAny, typeAt } from "./javaForms.ts"
@@ -22,8 +23,11 @@ interface FieldCheck {
 export interface ValueCheck {
   /** Throws a `Mismatch`. */
   readonly check: Check
-  /** Whether the values of a shape have the checked parts just as their JSON has them, so that `check` can take the value. */
-  readonly takesValuesOf: (shape: Shape) => boolean
+  /**
+   * The check of a shape's valid values, without what the shape has already checked. Undefined unless the values have the checked
+   * parts just as their JSON has them.
+   */
+  readonly ofValues: (shape: Shape) => Check | undefined
 }
 
 const integerCheckOf = (kind: "int" | "long"): Check => {
@@ -69,11 +73,15 @@ export const valueCheckOf = (root: Type, readers: Readers, level: Level): ValueC
   }
   const records = new Map<Type, Check>()
 
-  const checkOf = (declared: Type | undefined): Check | undefined => {
+  const isAssured = (type: Type, { isOptional, shape }: ShapeField): boolean =>
+    !isOptional && (shape.kind === "number" || shape.kind === "boolean") && !classChecks.has(type) &&
+    (!isChecked(type) || (type.kind === "long" && isWhole(shape.ast)))
+
+  const checkOf = (declared: Type | undefined, shape?: Shape): Check | undefined => {
     const type = onlyBranchOf(declared)
     if (type === undefined || !isChecked(type)) return undefined
     if (type.kind === "array" || type.kind === "map") {
-      const check = checkOf(partsOf(type)[0])
+      const check = checkOf(partsOf(type)[0], shape?.kind === "list" ? shape.item : undefined)
       return check && ((json) => (Array.isArray(json) ? json : Object.values(json ?? {})).forEach(check))
     }
     if (type.kind !== "record") {
@@ -87,30 +95,33 @@ export const valueCheckOf = (root: Type, readers: Readers, level: Level): ValueC
         if (json != null && !(type.kind === "int" && typeof json === "string")) ofClass(json)
       }
     }
-    if (!records.has(type)) {
-      const fields: Array<FieldCheck> = []
-      // Register the record before its fields, which may refer to it.
-      records.set(type, (json) => {
-        let i = 0
-        try {
-          // Java has JSON of its own for some classes, such as a text for a `UUID`.
-          for (; typeof json === "object" && json !== null && i < fields.length; i++) {
-            const { check, name, otherKeys } = fields[i]
-            const part = (json as PlainObject)[name] ?? (otherKeys && partAtAny(json as PlainObject, otherKeys))
-            if (part != null) check?.(part)
-            else if (otherKeys !== undefined && !Array.isArray(json)) mismatch(missing)
-          }
-        } catch (thrown) {
-          throw inField(fields[i].name, thrown)
+    const known = shape?.kind === "struct" ? shape.fields : undefined
+    if (known === undefined && records.has(type)) return records.get(type)
+    const fields: Array<FieldCheck> = []
+    const checkRecord: Check = (json) => {
+      let i = 0
+      try {
+        // Java has JSON of its own for some classes, such as a text for a `UUID`.
+        for (; typeof json === "object" && json !== null && i < fields.length; i++) {
+          const { check, name, otherKeys } = fields[i]
+          const part = (json as PlainObject)[name] ?? (otherKeys && partAtAny(json as PlainObject, otherKeys))
+          if (part != null) check?.(part)
+          else if (otherKeys !== undefined && !Array.isArray(json)) mismatch(missing)
         }
-      })
-      for (const field of type.fields) {
-        const check = checkOf(field.type)
-        const otherKeys = neededIn(type).includes(field) ? otherKeysOf(type, field) : undefined
-        if (check !== undefined || otherKeys !== undefined) fields.push({ name: field.name, check, otherKeys })
+      } catch (thrown) {
+        throw inField(fields[i].name, thrown)
       }
     }
-    return records.get(type)
+    // Register the record before its fields, which may refer to it. A shape has no cycles.
+    if (known === undefined) records.set(type, checkRecord)
+    for (const field of type.fields) {
+      const declared = known?.find(({ name }) => name === field.name)
+      if (declared !== undefined && isAssured(field.type, declared)) continue
+      const check = checkOf(field.type, declared?.shape)
+      const otherKeys = neededIn(type).includes(field) ? otherKeysOf(type, field) : undefined
+      if (check !== undefined || otherKeys !== undefined) fields.push({ name: field.name, check, otherKeys })
+    }
+    return checkRecord
   }
 
   const isLikeJson = (shape: Shape, declared: Type | undefined): boolean => {
@@ -132,5 +143,5 @@ export const valueCheckOf = (root: Type, readers: Readers, level: Level): ValueC
   }
 
   const check = checkOf(root)
-  return check && { check, takesValuesOf: (shape) => isLikeJson(shape, root) }
+  return check && { check, ofValues: (shape) => isLikeJson(shape, root) ? checkOf(root, shape) : undefined }
 }
