@@ -189,8 +189,9 @@ export interface Options<A> {
    * Whether to read the compacted topic, which has only the last message of each key. Needs Exclusive or Failover.
    * Default false.
    *
-   * Acknowledgements also take what compaction has removed out of the backlog, until the consumer first acknowledges in a transaction.
-   * Don't mix both kinds: after a crash during a commit, a plain acknowledgement can cover that transaction's messages.
+   * Acknowledgements also take what compaction has removed out of the backlog, until the consumer starts `runTransactions` or
+   * acknowledges in a transaction. Don't mix both kinds: like `ackCumulative`, an earlier plain acknowledgement can cover the messages of a
+   * transaction that a crash has left open.
    */
   readonly readCompacted?: boolean | undefined
   /**

@@ -61,6 +61,10 @@ export class Settlement {
     this.deps = deps
   }
 
+  expectTransactions(): void {
+    for (const { settling } of this.deps.sessions.all) settling.expectTransactions()
+  }
+
   readonly ackAll = (messages: Iterable<Named>): Settled =>
     Effect.withFiber((fiber) => {
       const transaction = fiber.getRef(CurrentTransaction)

@@ -6,6 +6,7 @@ import { Deferred, Effect, Exit, Fiber, Schema, Scope, Stream } from "effect"
 import {
   Codec,
   Consumer,
+  type Message,
   NodeTransport,
   Producer,
   PulsarClient,
@@ -459,6 +460,40 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       })
     }
 
+    test(
+      "with readCompacted, runTransactions doesn't pass a message that another transaction holds",
+      function*(broker) {
+        const { consumer, consumerOptions, feed, input } = yield* pipeline({ type: "failover", readCompacted: true })
+        const wire = yield* tap(broker.serviceUrl, { serviceUrl: broker.clientUrl })
+        const elsewhere = Effect.provideService(PulsarClient.PulsarClient, wire.client)
+        yield* feed("held", "skipped")
+        yield* receiveN(consumer, 2)
+        const rivalScope = yield* Scope.fork(yield* Effect.scope)
+        const rival = yield* elsewhere(
+          Scope.provide(Consumer.make({ ...consumerOptions, startPaused: true }), rivalScope)
+        )
+        yield* consumer.redeliverUnacknowledged
+        const { messageId } = yield* consumer.receive
+        const held = wire.hold("ACK_RESPONSE")
+        const holding = yield* Effect.forkChild(outcomeOf(elsewhere(committed(rival.ack(messageId)))))
+        yield* held
+        yield* consumer.redeliverUnacknowledged
+        const skipped = yield* Deferred.make<void>()
+        const handler = (messages: ReadonlyArray<Message.Message<string>>) =>
+          Transaction.outside(consumer.ackAll(messages)).pipe(
+            Effect.andThen(consumer.flushAcks),
+            Effect.andThen(Deferred.succeed(skipped, undefined)),
+            Effect.andThen(Effect.never)
+          )
+        const loop = yield* Effect.forkChild(consumer.runTransactions(handler, { concurrency: 2, ordering: "none" }))
+        yield* Deferred.await(skipped)
+        yield* Fiber.interrupt(loop)
+        yield* Scope.close(rivalScope, Exit.void)
+        assert.notStrictEqual(yield* Fiber.join(holding), "ok")
+        assert.strictEqual(yield* Effect.promise(() => broker.backlog(input.name, "s")), 1)
+      }
+    )
+
     test("a non-persistent topic is refused, and the transaction goes on", function*(_, wire) {
       const { output, producer } = yield* pipeline()
       const topic = Topic.make(`non-${output.name}`, { codec: Codec.string })
@@ -569,12 +604,14 @@ export const transactions = (name: string, getBroker: () => Broker) =>
         const { consumer, feed, input, output, producer, source } = yield* pipeline()
         yield* shape === "a batch" ? source.sendAll(["a", "later", "b"]) : feed("a", "later", "b")
         let nacks = 0
-        yield* Effect.forkScoped(consumer.runTransactions((messages) =>
-          Effect.forEach(messages, (message) =>
-            message.value === "later" && nacks++ === 0
-              ? consumer.nack(message)
-              : Effect.asVoid(producer.send(message.value)))
-        ))
+        yield* Effect.forkScoped(
+          consumer.runTransactions((messages) =>
+            Effect.forEach(messages, (message) =>
+              message.value === "later" && nacks++ === 0
+                ? consumer.nack(message)
+                : Effect.asVoid(producer.send(message.value)))
+          )
+        )
         yield* allAcked(broker, input.name)
         assert.sameMembers(yield* contentOf(output), ["a", "b", "later"])
       })
@@ -583,12 +620,14 @@ export const transactions = (name: string, getBroker: () => Broker) =>
     test("a message that failed only together with a nacked one is not dead-lettered", function*(broker) {
       const { consumer, input, output, producer, source } = yield* pipeline({ deadLetter })
       yield* source.sendAll(["good", "bad"])
-      yield* Effect.forkScoped(consumer.runTransactions((messages) =>
-        Effect.forEach(messages, (message): Effect.Effect<unknown, unknown> =>
-          message.value === "bad"
-            ? Effect.andThen(consumer.nack(message), Effect.fail("bad"))
-            : producer.send(message.value))
-      ))
+      yield* Effect.forkScoped(
+        consumer.runTransactions((messages) =>
+          Effect.forEach(messages, (message): Effect.Effect<unknown, unknown> =>
+            message.value === "bad"
+              ? Effect.andThen(consumer.nack(message), Effect.fail("bad"))
+              : producer.send(message.value))
+        )
+      )
       yield* allAcked(broker, input.name)
       assert.deepStrictEqual([yield* contentOf(output), yield* lettersOf(input)], [["good"], ["bad"]])
     })
@@ -597,17 +636,14 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       const { input, output, producer, source } = yield* pipeline()
       const codec = Codec.make({
         ...Codec.string,
-        decode: (bytes) =>
-          Effect.delay(Codec.string.decode(bytes), 1)
+        decode: (bytes) => Effect.delay(Codec.string.decode(bytes), 1)
       })
       const consumer = yield* Consumer.make({
         topic: Topic.make(input.name, { codec }),
         subscription: "slow",
         type: "shared"
       })
-      const loop = Effect.forkScoped(consumer.runTransactions((messages) =>
-        producer.sendAll(valuesOf(messages))
-      ))
+      const loop = Effect.forkScoped(consumer.runTransactions((messages) => producer.sendAll(valuesOf(messages))))
       yield* Effect.all([loop, loop])
       yield* source.sendAll(numbered(6))
       yield* allAcked(broker, input.name, "slow")
@@ -640,9 +676,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
             yield* earlier.ack(yield* earlier.receive)
           }))
           yield* consumer.resume
-          yield* Effect.forkScoped(consumer.runTransactions((all) =>
-            producer.sendAll(all.map(({ value }) => value))
-          ))
+          yield* Effect.forkScoped(consumer.runTransactions((all) => producer.sendAll(all.map(({ value }) => value))))
           yield* allAcked(broker, input.name)
           assert.deepStrictEqual(yield* contentOf(output), numbered(4).slice(batchIndexAck ? 1 : 0))
         }

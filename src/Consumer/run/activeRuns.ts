@@ -149,6 +149,7 @@ export class Runs<A> {
       const names = [...this.names, this.deps.letters?.retryTopic].filter((name) => name !== undefined)
       const kinds = new Set(names.map((name) => TopicName.isScalable(name.replace(/^\^/, ""))))
       if (kinds.size > 1) return this.invalid("runTransactions", bothKinds)
+      settlement.expectTransactions()
       const limits = this.limitsOf(options)
       const { concurrency, ordering = this.defaultOrdering } = options
       const own = {
