@@ -3,7 +3,7 @@ import { assert, describe } from "@effect/vitest"
 import { Effect, Fiber, Redacted, Schema, Stream } from "effect"
 import { generateKeyPairSync } from "node:crypto"
 import { Codec, Encryption, Producer, type PulsarError, Reader, TableView, Topic } from "../src/index.ts"
-import type * as TestBroker from "../src/testing/TestBroker.ts"
+import * as TestBroker from "../src/testing/TestBroker.ts"
 import { numbers, readAll } from "./conformance/continuity.ts"
 import { fork, pass, test } from "./guarantees/support.ts"
 import { topic } from "./support/memoryClient.ts"
@@ -193,3 +193,24 @@ for (const when of ["loads", "follows"] as const) {
     })
   })
 }
+
+test(
+  "a queued message is delivered once, although the broker sends it again after a reconnect",
+  function*({ broker, plain }) {
+    for (const value of "abc") plain(value)
+    const reader = yield* Reader.make({ topic, start })
+    yield* pass(1)
+    broker.on(
+      "SUBSCRIBE",
+      1,
+      TestBroker.run(({ handle }) => {
+        Object.assign(broker.commands.at(-1)!.command.subscribe!, { startMessageId: null, initialPosition: 1 })
+        handle()
+      })
+    )
+    broker.dropConnections()
+    yield* Effect.all([pass(1), pass(1)])
+    plain("d")
+    assert.deepStrictEqual(yield* readAll(reader), [..."abcd"])
+  }
+)

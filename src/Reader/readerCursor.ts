@@ -21,7 +21,7 @@ export class ReaderCursor extends Cursor {
    */
   gap: Gap | undefined
   /** False once the receiver queue has got a message that doesn't follow the others, or that a resubscribe must bring again. */
-  keepsQueue = true
+  private isQueueInOrder = true
   /** The last entry that was passed to the receiver queue, and not dropped there. */
   private queued: EntryId | undefined
   /** The entries that awaited redelivery when the reader last subscribed, and that have not arrived since. */
@@ -39,7 +39,21 @@ export class ReaderCursor extends Cursor {
 
   onQueueCleared(): void {
     this.queued = undefined
-    this.keepsQueue = true
+    this.isQueueInOrder = true
+  }
+
+  /**
+   * Whether a resubscribe that must bring these entries again leaves the receiver queue as it is. It doesn't if it goes back into the
+   * queued messages, as for overlapping chunked ones, because the session acknowledges the chunks that it gets twice.
+   */
+  keepsQueue(needed: ReadonlyArray<EntryId>): boolean {
+    const { queued } = this
+    return this.isQueueInOrder &&
+      (queued === undefined || [...needed, ...this.wanted.values()].every((entry) => compareEntries(entry, queued) > 0))
+  }
+
+  override isQueued(entry: EntryId): boolean {
+    return this.queued !== undefined && compareEntries(entry, this.queued) <= 0 && !this.hasTaken(entry)
   }
 
   get hasQueued(): boolean {
@@ -48,7 +62,7 @@ export class ReaderCursor extends Cursor {
 
   onQueued(received: DeliveredEntry): void {
     const { chunk, entries } = received
-    if (this.wanted.size > 0 || (chunk?.complete === false && chunk.reason !== "expired")) this.keepsQueue = false
+    if (this.wanted.size > 0 || (chunk?.complete === false && chunk.reason !== "expired")) this.isQueueInOrder = false
     this.queued = further(this.queued, lastOf(entries))
   }
 

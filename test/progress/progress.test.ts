@@ -5,4 +5,7 @@ import { historyOf } from "./history.ts"
 /** In this rare history, orphans reach a Shared consumer only after it has waited behind another one. */
 const rare = 3356
 
-for (const seed of new Set([...seeds(count), rare])) check("history", seed, historyOf)
+/** In these, a reader reconnects with queued messages, and goes back for the first chunks of later ones. */
+const rereading = [844, 4660]
+
+for (const seed of new Set([...seeds(count), rare, ...rereading])) check("history", seed, historyOf)

@@ -64,7 +64,8 @@ export class Epochs extends SessionComponent<Deps> {
     const firstHeld = epoch < movedAt ? undefined : entryReader.firstHeld
     const held = earlier === undefined ? firstHeld : MessageId.firstOf([earlier, firstHeld ?? earlier])
     continuity.onReached(cursor.furthest)
-    const forgotten = this.begin(buffer.hasMoved, reader?.cursor.keepsQueue === true && !buffer.isSetAside)
+    const keepsQueue = !buffer.isSetAside && reader?.cursor.keepsQueue(buffer.gatheredFrom.concat(held ?? [])) === true
+    const forgotten = this.begin(buffer.hasMoved, keepsQueue)
     // Don't resume at queued messages that are already acknowledged. The application may have acknowledged them after a Stream
     // put them back. Nor at void ones, which would undo the seek.
     return cursor.resumeFrom(forgotten.filter((message) => !isFinal(stateOf(message))), held)

@@ -103,6 +103,8 @@ export class AckSender extends SessionComponent {
    */
   addDropped(entries: ReadonlyArray<MessageId.EntryId>): void {
     const { cursor, passesUnsettled } = this.deps.position
+    // An acknowledgement counts for all copies, so it would take a queued message from a reader.
+    if (cursor.isQueued(MessageId.lastOf(entries))) return
     if (!passesUnsettled || cursor.acks.covers(entries)) this.addEntries(entries)
   }
 

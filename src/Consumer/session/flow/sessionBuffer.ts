@@ -6,7 +6,7 @@
  * seek they are set aside.
  */
 import type { Connection } from "../../../Client/connection/connection.ts"
-import { compareEntries } from "../../../MessageId.ts"
+import { compareEntries, type EntryId, firstOf } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { slotsFor } from "../../keyShared.ts"
 import type { Session } from "../../messages/deliveredEntry.ts"
@@ -171,6 +171,11 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
       ? -1
       : this.gathered.findIndex(({ received }) => compareEntries(received.entries.at(-1)!, gap.first) >= 0)
     return count < 0 ? this.gathered.length : count
+  }
+
+  /** The first entry of each message that waits to enter the receiver queue. */
+  get gatheredFrom(): ReadonlyArray<EntryId> {
+    return this.gathered.map(({ received }) => firstOf(received.entries))
   }
 
   /** Whether all of the session's messages have been passed to the receiver queue. */

@@ -135,6 +135,11 @@ export class Cursor {
       (isUpTo(last, batchIndex, this.dropped) && !this.isWanted(entries))
   }
 
+  /** Whether an entry's message may still wait in the receiver queue after a resubscribe. Only a reader keeps its queue. */
+  isQueued(_entry: EntryId): boolean {
+    return false
+  }
+
   /** On Shared and Key_Shared: whether an entry was delivered before the last resubscribe, and awaits no redelivery. */
   wasDelivered(entry: EntryId): boolean {
     return EntrySet.has(this.deliveredBefore, entry) && !this.isWanted([entry])

@@ -44,8 +44,8 @@ export interface ReaderHooks {
   readonly cursor: Cursor & {
     /** Messages from `gap.first` on must wait, because the broker may have skipped earlier ones. */
     readonly gap: { readonly first: EntryId } | undefined
-    /** Whether a resubscribe leaves the session's messages in the receiver queue. */
-    readonly keepsQueue: boolean
+    /** Whether a resubscribe that must bring these entries again leaves the session's messages in the receiver queue. */
+    keepsQueue(needed: ReadonlyArray<EntryId>): boolean
     /** Whether the receiver queue has got messages since it was last cleared. */
     readonly hasQueued: boolean
     onQueued(received: DeliveredEntry): void
