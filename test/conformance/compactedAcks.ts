@@ -8,11 +8,13 @@ import type { Admin } from "../pulsar/admin.ts"
 import { eventually } from "../support/eventually.ts"
 import type { Broker } from "./broker.ts"
 import { values } from "./continuity.ts"
-import { acksStored, isBefore, receiveN, testOn, topicName } from "./support.ts"
+import { acksStored, isBefore, needs, receiveN, testOn, topicName } from "./support.ts"
 
 export const compactedAcks = (name: string, getBroker: () => Broker, getAdmin: () => Admin) =>
   describe(name, () => {
     const test = testOn(getBroker)
+
+    const needsPosition = needs("3.0", "each subscribe reads the compacted topic from its start")
 
     /** A value's letter is its key. Compaction removes `a1` and `b1` before the subscription has read anything. */
     const stage = Effect.gen(function*() {
@@ -36,6 +38,7 @@ export const compactedAcks = (name: string, getBroker: () => Broker, getAdmin: (
         assert.deepStrictEqual(values(messages), ["a2", "c1", "b2"])
         for (const message of messages) yield* consumer.ack(message)
         yield* backlogBecomes(0)
+        yield* needsPosition
         yield* acksStored(broker, topic.name)
         yield* Effect.promise(() => broker.unload(topic.name))
         yield* put("b3")
@@ -64,6 +67,7 @@ export const compactedAcks = (name: string, getBroker: () => Broker, getAdmin: (
           yield* consumer.ackAll([b2, a2])
         }))
         yield* backlogBecomes(1)
+        yield* needsPosition
         const consumer = yield* subscribe
         const [c1] = yield* receiveN(consumer, 1)
         assert.strictEqual(c1.value, "c1")

@@ -95,6 +95,8 @@ describe.skipIf("missing" in given)("a topic that rolls over", () => {
           if (isCompacted && ledger % 4 === 3) yield* compact
         }
         assertSame(yield* Fiber.join(following), sent)
+        // A refresh interrupts the view's read, which then decodes the messages again that it had taken.
+        yield* eventually("the view's last message", () => ofView.calls.count >= total)
         yield* view.refresh
         assert.deepStrictEqual([ofView.calls.count, ofReader.calls.count], [total, total])
         assert.deepStrictEqual(log.codes().filter((code) => code !== "acks_unconfirmed"), [])
