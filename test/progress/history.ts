@@ -47,6 +47,8 @@ export interface History {
   readonly startsAfter: number
   /** Whether the broker has the faults of Pulsar 4.0.8 on Shared. The consumers then have `rescueAfter`, except in a pool. */
   readonly strandsChunks: boolean
+  /** Leaves `rescueAfter` at its default outside a pool too. */
+  readonly hasDefaultRescue?: boolean
   /** Whether the consumers have the option that removes the chunks of a killed producer. */
   readonly removesByAge: boolean
   /** A pool of workers needs no order. In a `"tight"` one, a slow handler fills its worker's queue. */

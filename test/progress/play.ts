@@ -29,6 +29,8 @@ export interface Arrival {
   readonly bytes: Uint8Array
   readonly redeliveryCount: number
   readonly at: number
+  /** How many rescues have begun until then. */
+  readonly rescues: number
 }
 
 export class Record {
@@ -57,7 +59,7 @@ export const isBeforeStart = ({ before }: Record, partition: number, entry: Mess
 }
 
 const topic = Topic.make(topicName, { codec: Codec.bytes })
-const patience = "10 minutes"
+const patience = "30 minutes"
 
 const write = Effect.fnUntraced(function*(sends: ReadonlyArray<Send>, record: Record) {
   const producer = yield* Producer.make({ topic, sending: "chunk", sendTimeout: 0, lazyPartitions: true })
@@ -180,14 +182,15 @@ export const play = Effect.fnUntraced(function*(history: History, record: Record
   }
   const handle = Effect.fnUntraced(function*(message: Envelope, bytes: Uint8Array, queued: Effect.Effect<number>) {
     const { properties: { name }, redeliveryCount, topic } = message
-    record.arrivals.push({ name, topic, bytes, redeliveryCount, at: yield* Clock.currentTimeMillis })
+    const rescues = log.codes().filter((code) => code === "message_rescued").length
+    record.arrivals.push({ name, topic, bytes, redeliveryCount, rescues, at: yield* Clock.currentTimeMillis })
     if (handlerMillis > 0) yield* Effect.sleep(handlerMillis)
     record.mostQueuedBytes = Math.max(record.mostQueuedBytes, yield* queued)
   })
 
   const chunks = {
     ...limits.chunks,
-    rescueAfter: strandsChunks && pool === undefined ? "20 seconds" : undefined,
+    rescueAfter: strandsChunks && pool === undefined && !history.hasDefaultRescue ? "20 seconds" : undefined,
     onIncomplete: removesByAge ? "deadLetter" : undefined
   } as const
   const work = Effect.fnUntraced(

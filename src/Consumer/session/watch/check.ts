@@ -60,7 +60,7 @@ export interface Watching {
   readonly isBlocked: boolean
   /** The uuid of the message whose chunks a rescue is reading. */
   readonly rescuing: string | undefined
-  /** Whether this consumer may have the oldest message. The broker counts none that is rescued, or acknowledged in a transaction. */
+  /** Whether this consumer may have the oldest message, or will soon rescue it. The broker counts none that is rescued, or acknowledged in a transaction. */
   readonly hasOldest: boolean
   /** The uuids of this consumer's unfinished messages that must not expire: their next chunk is stored, or they are skipped. */
   readonly withheld: ReadonlyArray<string>

@@ -16,7 +16,7 @@ import type { MessageMetadata } from "../../../../Protocol/PulsarApiGenerated.js
 import * as Limits from "../../chunks/limits.ts"
 import { SessionComponent } from "../../sessionComponent.ts"
 import type { Check, CheckDeps, Sight } from "../check.ts"
-import { type Finding, OldestMessage } from "./oldestMessage.ts"
+import { type Finding, OldestMessage, type Overdue } from "./oldestMessage.ts"
 import { Received } from "./received.ts"
 import type { Taken } from "./rescue.ts"
 import { Search } from "./search.ts"
@@ -38,8 +38,8 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
   private readonly tails = new Tails(this.deps, this.deps)
   private readonly unloading = new Unloading(this.deps, this.deps)
   private readonly reports = new StallReports(this.deps, this.deps)
-  /** The beginning of a standstill that goes on after a resubscribe. */
-  private resumed: Beginning | undefined
+  /** The beginning of a standstill that goes on after a resubscribe, and the messages that were overdue then. */
+  private resumed: { readonly beginning: Beginning; readonly overdue: Overdue | undefined } | undefined
   /** Whether `want` was called since the last look. */
   private isWanted = false
   private arrivalsAtLook = 0
@@ -69,9 +69,10 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
     this.received.remove(entries)
   }
 
-  /** Keeps the standstill's time, or each period of silence would postpone the rescue. */
+  /** Keeps the times that the messages have waited, or each period of silence would postpone their rescue. */
   onIdleResubscribe(): void {
-    this.resumed = this.standstill?.beginning
+    const { message: { overdue }, standstill } = this
+    this.resumed = standstill && { beginning: standstill.beginning, overdue }
   }
 
   forgetEpoch(): void {
@@ -83,7 +84,8 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
   private beginStandstill(now: Beginning): Standstill {
     const { resumed } = this
     this.resumed = undefined
-    const beginning = resumed !== undefined && comparePositions(resumed.mark, now.mark) === 0 ? resumed : now
+    if (resumed !== undefined && !isBefore(now.mark, resumed.beginning.mark)) this.message.overdue = resumed.overdue
+    const beginning = resumed !== undefined && comparePositions(resumed.beginning.mark, now.mark) === 0 ? resumed.beginning : now
     return new Standstill(this.deps, { ...this.deps, beginning })
   }
 
@@ -140,6 +142,7 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
 
       const standstill = this.standstill ??= this.beginStandstill({ since: timers.now, mark, last })
       standstill.seenMillis = timers.now - standstill.since
+      standstill.isRescueNear = false
       this.message.noteHeld(standstill)
       const holdersShow = shared !== undefined && BrokerVersion.strandsChunks(connection.serverVersion)
       if (holdersShow) yield* standstill.holder.show(connection, last)
@@ -216,6 +219,7 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
       if (isOver || oldest === undefined) return "lookAgain"
       if (mayBeWithheld && this.message.isElsewhere(oldest, scene)) {
         const finding = this.message.findingOf(oldest, scene, yield* Clock.currentTimeMillis)
+        standstill.isRescueNear = rescues && !standstill.holder.isUnknown && Verdicts.isRescueNear(finding)
         yield* this.carryOut(Verdicts.judgeOldest(finding), finding, scene)
         if (Verdicts.explainsStall(finding)) return "lookAgain"
       }

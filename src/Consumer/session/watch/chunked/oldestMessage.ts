@@ -22,12 +22,14 @@ export interface Finding extends Verdicts.Oldest {
   readonly mayBeBlocked: boolean
 }
 
+export type Overdue = Pick<Finding, "first" | "end" | "since">
+
 export class OldestMessage extends SessionComponent<CheckDeps & { readonly received: Received }> {
   /**
    * A consumer that dies leaves all the messages that it had open, and they need not wait one by one. Those that begin up to `first`,
    * and end up to `end`, have waited as long as a message that this consumer has rescued.
    */
-  private overdue: Pick<Finding, "first" | "end" | "since"> | undefined
+  overdue: Overdue | undefined
 
   /** Notes that this consumer holds the oldest message, unless that has stopped here for lack of a chunk. */
   noteHeld(standstill: Standstill): void {

@@ -54,6 +54,8 @@ export class Standstill extends SessionComponent<CheckDeps & { readonly beginnin
   isReadByPeer = false
   /** Whether the broker has refused the latest reading. */
   isRefused = false
+  /** Whether the latest look has found that this consumer will soon rescue the oldest message, unless a holder shows it. */
+  isRescueNear = false
   isOver = false
   /** How long it had lasted at the latest look. Its end may be noticed much later. */
   seenMillis = 0

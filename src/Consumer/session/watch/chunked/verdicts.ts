@@ -165,6 +165,10 @@ export const judgeOldest = (oldest: Oldest): OldestAction => {
   return kind !== "small" && waited >= Limits.stalledMillis ? "stalled" : "wait"
 }
 
+/** Whether the rescue would be late if the search for a holder began anew, which takes up to two looks longer than its grace. */
+export const isRescueNear = ({ kind, rescueAfter = Infinity, waited }: Oldest): boolean =>
+  kind === "whole" && waited + Limits.holder.graceMillis + 2 * Limits.lookMillis >= rescueAfter
+
 /** Whether the oldest message explains a stall, or soon may. A delayed one has waited for a negative time. */
 export const explainsStall = ({ kind, waited }: Oldest): boolean =>
   waited >= 0 && kind !== "small" && kind !== "unfinished"
