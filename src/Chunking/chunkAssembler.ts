@@ -131,7 +131,7 @@ export interface ChunkOptions {
    *   that message is acknowledged.
    * - The other consumers have received no chunk yet, and the subscription has delayed, slow or failing messages. They
    *   then search for chunks less often.
-   * - Several messages are withheld. Each can take the whole time again.
+   * - Several messages are withheld. Each further one takes half a minute, and can take the whole time again.
    * - The other consumers are paused or have full queues. Such a consumer rescues only while its handlers keep taking
    *   messages from its queue. That can delay the rescue by the time of three handler calls.
    */

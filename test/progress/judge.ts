@@ -4,7 +4,8 @@ import { type Arrival, bytesOf, isBeforeStart, type Record } from "./play.ts"
 
 /** The time that a message may take beyond the work of the handlers. Undisturbed, it is far below `nackDelay` and the expiry. */
 const delayOf = (
-  { consumers, hasDefaultRescue, isStreamed, partitions, pool, startsAfter, strandsChunks, troubles, way, writers }: History
+  { consumers, hasDefaultRescue, isStreamed, partitions, pool, startsAfter, strandsChunks, troubles, way, writers }:
+    History
 ): number => {
   const mishap = writers.flat().find((send) => send.mishap !== undefined)?.mishap
   const isResent = writers.flat().some(({ twist }) => twist === "lostReceipt" || twist === "aborted")

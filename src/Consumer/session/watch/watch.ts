@@ -60,7 +60,8 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
 
   get hasOldest(): boolean {
     const standstill = this.oldest?.standstill
-    return standstill !== undefined && (standstill.hasLock || standstill.isRescueNear || standstill.holder.own !== undefined)
+    return standstill !== undefined &&
+      (standstill.hasLock || standstill.isRescueNear || standstill.holder.own !== undefined)
   }
 
   get rescues(): boolean {

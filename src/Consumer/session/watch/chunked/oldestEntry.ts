@@ -85,7 +85,9 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
     const { resumed } = this
     this.resumed = undefined
     if (resumed !== undefined && !isBefore(now.mark, resumed.beginning.mark)) this.message.overdue = resumed.overdue
-    const beginning = resumed !== undefined && comparePositions(resumed.beginning.mark, now.mark) === 0 ? resumed.beginning : now
+    const beginning = resumed !== undefined && comparePositions(resumed.beginning.mark, now.mark) === 0
+      ? resumed.beginning
+      : now
     return new Standstill(this.deps, { ...this.deps, beginning })
   }
 
