@@ -352,7 +352,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     assert.deepStrictEqual(yield* stored(dlq), ["a", "b"])
     // Neither another subscription's letter nor an acknowledged one keeps this message.
     yield* skip("t", `${a}`)
-    yield* admin.subscriptions.skipAll(dlq, "letters")
+    yield* admin.subscriptions.skipAll(dlq, "s")
     yield* admin.subscriptions.reset(name, "t", "earliest")
     yield* skip("t", `${a}`)
     assert.deepStrictEqual(yield* stored(dlq), ["a", "b", "a", "a"])

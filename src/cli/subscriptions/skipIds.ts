@@ -15,7 +15,6 @@ import { carryOut, type Choices } from "../change.ts"
 import * as Client from "../client.ts"
 import type { AdminConnection } from "../input/flags.ts"
 import { formatId, isMeant } from "../input/values.ts"
-import { defaultKeeper } from "../letters/letterList.ts"
 import { lookAtTarget } from "../letters/resendPlan.ts"
 import { type Copy, copyOf, makeLetterCopier } from "../messages/copies.ts"
 import { atTypedId } from "../messages/omissions.ts"
@@ -175,13 +174,14 @@ const planLetters = Effect.fnUntraced(function*(input: Input, found: ReadonlyArr
     ? yield* withoutWaiting({ ...input, topic }, target.everywhere, all)
     : all
   const known = all.length - letters.length
+  // A consumer creates this name too. Another one would leave a second backlog of the same letters.
   const keep = PulsarAdmin.PulsarAdmin.use(({ subscriptions }) =>
-    subscriptions.create(topic, defaultKeeper, { at: "earliest" })
+    subscriptions.create(topic, subscription, { at: "earliest" })
   )
   return {
     topic,
     detail: `${shortName(topic)} gets ${counted(letters.length, "letter")}, for ` +
-      (isKept ? target.subscriptions.join(", ") : `the new subscription ${defaultKeeper}`) +
+      (isKept ? target.subscriptions.join(", ") : `the new subscription ${subscription}`) +
       (known === 0 ? "" : `; ${counted(known, "message has", "messages have")} a dead letter there already`),
     send: Effect.gen(function*() {
       if (letters.length === 0) return

@@ -47,10 +47,11 @@ describe.skipIf("missing" in broker).concurrent("a topic in use", () => {
 
       const dlq = `${name}-s-DLQ`
       const deadLetter = ["skip", name, "-s", "s", "--id", e, "--id", f, "--dead-letter"]
-      assert.match(yield* planOf(...deadLetter), /-s-DLQ gets 2 letters, for the new subscription letters/)
+      assert.match(yield* planOf(...deadLetter), /-s-DLQ gets 2 letters, for the new subscription s\b/)
       assert.isFalse(yield* admin.topics.exists(dlq))
       yield* change(...deadLetter, "-y")
       assert.deepStrictEqual([yield* waiting(name), yield* waiting(name, "other")], ["ab", "abcdef"])
+      assert.deepStrictEqual(Object.keys((yield* admin.topics.stats(dlq)).subscriptions), ["s"])
       const [first, second] = yield* json("letters", dlq)
       assert.include(first, { originTopic: name, originSubscription: "s", originMessageId: e, reason: "requested" })
       assert.deepStrictEqual(yield* change("letters", "drop", dlq, "--id", first.messageId, "-y"), [first])
