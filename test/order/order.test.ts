@@ -2,7 +2,10 @@
 import { assert, it } from "@effect/vitest"
 import { checkOnTestBroker } from "./check.ts"
 
-for (let seed = 0; seed < 30; seed++) {
+/** In these, a Failover peer comes and goes within the broker's delay, so the active consumer gets its messages twice. */
+const rewound = [2042, 2605]
+
+for (const seed of [...new Array(30).keys(), ...rewound]) {
   it(`history ${seed}`, async () => {
     const faults = await checkOnTestBroker(seed)
     if (faults !== undefined) assert.fail(faults)

@@ -53,6 +53,8 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
     const { position } = this.deps
     if (!isActive && this.isChosen) position.lostEpoch = position.epoch
     if (!isActive) this.stepDown()
+    // If a peer was chosen for less than the failover delay, the broker only repeats this notice, and sends everything again.
+    else if (this.isChosen) this.reader.onRewound = () => this.stepDown()
     this.deps.subscription.isActive = this.isChosen = isActive
     this.reportActive()
   }

@@ -21,6 +21,7 @@ import { fateOn } from "../../errors.ts"
 import { allOf, type Arrived, DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
 import { Event } from "../../messages/messageState.ts"
 import { QueuedBatch, weightOf } from "../../messages/queuedBatch.ts"
+import { covers } from "../acknowledging/ackedDuplicates.ts"
 import { ChunkReceiver } from "../chunks/chunkReceiver.ts"
 import type { SharedChunks } from "../chunks/sharedChunks.ts"
 import type { Found } from "../chunks/storedChunks.ts"
@@ -100,6 +101,8 @@ type Whole = Omit<Arrived, "checksum">
 
 export class EntryReader extends SessionComponent<Deps> {
   firstArrived: MessageId.EntryId | undefined
+  /** Called before the next entry is read, if that has arrived before. It is set while the broker may have rewound unasked. */
+  onRewound: (() => void) | undefined
   /** The entries that have arrived damaged, and not whole since. */
   private readonly askedAgain = EntrySet.makeMutable()
   readonly decryption: Decryption = new Decryption(this.deps, { ...this.deps, reader: this })
@@ -111,6 +114,10 @@ export class EntryReader extends SessionComponent<Deps> {
     if (position.continuity.contradicts(entry)) {
       this.skipEntry(command, body)
       return subscription.connection && subscription.resubscribe(subscription.connection)
+    }
+    if (this.onRewound !== undefined) {
+      if (covers(position.cursor.furthest, entry)) this.onRewound()
+      this.onRewound = undefined
     }
     position.onArrived(entry)
     ackSender.unconfirmed.compacted?.onArrived(entry)
@@ -386,7 +393,7 @@ export class EntryReader extends SessionComponent<Deps> {
 
   /** The broker redelivers the entries that wait for decryption or assembly, so they are dropped. */
   forgetEpoch(): void {
-    this.firstArrived = undefined
+    this.firstArrived = this.onRewound = undefined
     this.deps.chunks.forgetEpoch()
     this.deps.watch.forgetEpoch()
     for (const { cost, weight } of this.decryption.forgetEpoch()) this.deps.buffer.permits.giveBack(cost, weight)
