@@ -12,6 +12,9 @@
  * message that has ended, or run on two workers at once. The repeats then keep the order too. They may leave out messages, but never
  * one whose repeat has just failed. A rewind between a transaction's acknowledgement and its commit also lets later output overtake,
  * because the broker hides the acknowledged message until the transaction aborts.
+ *
+ * On Key_Shared a rewind can leave two workers with a copy of one message each. The first acknowledgement frees the key, and nobody tells
+ * the other worker, which goes on with its copy. If their transactions conflict over a part of a batch, the rest comes again later.
  */
 import { timeLimitMillis } from "./application.ts"
 import type { History, Send } from "./history.ts"
@@ -46,6 +49,15 @@ function* faultsOfKey(history: History, record: Record, sends: ReadonlyArray<Sen
     )
   const isRewound = (from: number, to: number) =>
     record.happenings.some((it) => rewinds(history, it) && it.from <= to && from <= it.to + noticeMillis)
+  const isCopy = ({ send, start, worker }: Attempt) =>
+    history.type === "keyShared" &&
+    attempts.some((it) =>
+      it.send === send && it.worker !== worker && it.start.tick < start.tick &&
+      isRewound(it.start.millis, start.millis)
+    )
+  const mayBeInConflict = ({ place }: Send) =>
+    history.loop === "runTransactions" && history.batchIndexAck &&
+    attempts.some((it) => it.send.place === place - 1 && isCopy(it))
 
   for (const [i, call] of calls.entries()) {
     const [first] = call
@@ -54,7 +66,8 @@ function* faultsOfKey(history: History, record: Record, sends: ReadonlyArray<Sen
       const before = call.slice(0, at).map(({ send }) => send)
       if (before.some((send) => send.place >= attempt.send.place)) yield `group: ${attempt.send.name} is out of order`
       const open = sends.slice(0, attempt.send.place).find((send) =>
-        !before.includes(send) && !isLetterBy(send, attempt) && !isCondemnedBy(send, attempt) &&
+        !before.includes(send) && !mayBeInConflict(send) && !isLetterBy(send, attempt) &&
+        !isCondemnedBy(send, attempt) &&
         !attempts.some((other) => other.send === send && hasEnded(other) && isOver(other, attempt))
       )
       if (open !== undefined) yield `overtaking: ${attempt.send.name} starts before ${open.name} has ended`
@@ -64,7 +77,8 @@ function* faultsOfKey(history: History, record: Record, sends: ReadonlyArray<Sen
       const isRetry = history.timeLimit === "ackTimeout" && first.start.millis - start.millis > timeLimitMillis / 2 &&
         call.at(-1)!.send.place <= other.at(-1)!.send.place
       if (isOver(other[0], first) || isRetry) continue
-      if (worker === first.worker || !isRewound(start.millis, first.start.millis)) {
+      const isOfRewind = isRewound(start.millis, first.start.millis) || [...call, ...other].some(isCopy)
+      if (worker === first.worker || !isOfRewind) {
         yield `overlap: ${call.at(-1)!.send.name} starts while ${send.name} runs on ${worker}`
       }
     }
@@ -72,6 +86,7 @@ function* faultsOfKey(history: History, record: Record, sends: ReadonlyArray<Sen
     const previous = calls[i - 1]
     if (previous === undefined) continue
     if (isRewound(previous[0].start.millis, first.start.millis)) continue
+    if (previous[0].worker !== first.worker && (isCopy(first) || isCopy(previous[0]))) continue
     // A success counts only with its commit, which a handler doesn't see. The output shows it.
     if (history.loop === "runTransactions") continue
     const due = previous.find(({ outcome }) => outcome !== "ok" && outcome !== "dropped")
@@ -86,7 +101,7 @@ function* faultsOfKey(history: History, record: Record, sends: ReadonlyArray<Sen
   const committed = record.output.flatMap((name) => sends.find((send) => send.name === name) ?? [])
   const wasHidden = (send: Send) => {
     const starts = attempts.flatMap((it) => it.send === send && hasEnded(it) ? it.start.millis : [])
-    return starts.length > 1 && isRewound(starts[0], starts.at(-1)!)
+    return mayBeInConflict(send) || (starts.length > 1 && isRewound(starts[0], starts.at(-1)!))
   }
   const early = committed.find(({ place }, i) => committed.slice(i).some((it) => it.place < place && !wasHidden(it)))
   if (early !== undefined) yield `output: ${early.name} is committed before an earlier message`
