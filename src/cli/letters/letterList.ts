@@ -49,9 +49,6 @@ export const choice = {
 
 export type Choice = Command.Command.Config.Infer<typeof choice> & { readonly timeout: number }
 
-/** The name of the subscription that a command creates on a dead letter topic that has none. */
-export const defaultKeeper = "letters"
-
 /** Finds the subscription whose backlog holds the dead letters (the keeper). Undefined if the topic has none. */
 export const findKeeper = Effect.fnUntraced(function*({ subscription: given, topic }: Choice) {
   const { topics } = yield* PulsarAdmin.PulsarAdmin

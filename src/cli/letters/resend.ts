@@ -22,7 +22,7 @@ import * as Errors from "../output/errors.ts"
 import { withNotes } from "../output/help.ts"
 import * as Output from "../output/output.ts"
 import { counted } from "../output/table.ts"
-import { choice, chooseLetters, defaultKeeper, findKeeper, isStranger, isUnchosen, warnOfDoubts } from "./letterList.ts"
+import { choice, chooseLetters, findKeeper, isStranger, isUnchosen, warnOfDoubts } from "./letterList.ts"
 import { candidatesOf, lookAtTarget, planResend, type Route } from "./resendPlan.ts"
 
 const resendFlags = {
@@ -119,7 +119,9 @@ const resendLetters = Effect.fnUntraced(function*(input: ResendInput, exclude: E
   )
   const { deliveries, going, receiversOf, refusals, staying } = planResend(letters, route, new Map(targets))
 
-  const subscription = keeper?.subscription ?? Option.getOrElse(input.subscription, () => defaultKeeper)
+  // A consumer creates a subscription of its own name here. Beside another name, it would hold the resent letters again.
+  const failed = letters.find(({ originSubscription }) => originSubscription !== null)?.originSubscription
+  const subscription = keeper?.subscription ?? Option.getOrElse(input.subscription, () => failed ?? "letters")
   const unsent = new Map(going.map(({ letter, topic }) => [String(letter.messageId), topic]))
   const sent = () => going.length - unsent.size
   /** The dead letters that are still unacknowledged after the resend. Undefined until the result has been checked. */
@@ -183,8 +185,8 @@ export const resend = Command.make(
         "the copies.",
         "--to-retry sends to TOPIC-SUBSCRIPTION-RETRY, or to --to. It also works for dead letters of the Java and Go " +
         "clients. The copy keeps the properties that name its origin, and its retry count begins at 0.",
-        "If the dead letter topic has no subscription, the command creates one named letters, to remember what it has " +
-        "sent.",
+        "If the dead letter topic has no subscription, the command creates one to remember what it has sent. It is " +
+        "named after the subscription that failed, or letters if that is unknown.",
         "A dead letter stays if the target has no subscription, retention or compaction that would keep the copy. " +
         "Only a tenant admin can see the retention. Create a subscription with subscribe, or pass --force.",
         "A dead letter stays if the filters select only a part of its batch, because a broker may forget the " +

@@ -162,4 +162,20 @@ describe.skipIf("missing" in broker).concurrent("a topic in use", () => {
       assert.strictEqual(yield* take(yield* Consumer.make({ topic: texts(name), subscription: "other" }), 3), "bef")
     }
   )
+
+  test("letters resend and a later consumer create one subscription on the dead letter topic", function*(admin, name) {
+    const dlq = `${name}-s-DLQ`
+    const deadLetterNext = Effect.fnUntraced(function*(deadLetter: { readonly initialSubscription?: false }) {
+      const consumer = yield* Consumer.make({ topic: texts(name), subscription: "s", deadLetter })
+      yield* consumer.deadLetter(yield* consumer.receive)
+    }, Effect.scoped)
+    yield* admin.topics.create(name)
+    yield* admin.subscriptions.create(name, "s")
+    yield* send(name, ["a", "b"])
+    yield* deadLetterNext({ initialSubscription: false })
+    yield* change("letters", "resend", dlq, "-y")
+    yield* deadLetterNext({})
+    assert.deepStrictEqual(Object.keys((yield* admin.topics.stats(dlq)).subscriptions), ["s"])
+    assert.strictEqual(yield* waiting(dlq), "b")
+  })
 })
