@@ -246,8 +246,9 @@ export class MessageDelivery<A> implements MessageHolder {
     if (message.received.streamed?.isLost === true || this.deps.letters?.attachIfInFlight(message) === true) {
       return false
     }
-    return !isSpent(message) || this.decodings.isUnderWay(message) || this.unseen.has(message) ||
-      !this.redeliverIfSpent(message)
+    if (!isSpent(message) || this.decodings.isUnderWay(message) || this.unseen.has(message)) return true
+    if (!this.holds.renewAfterRelease(message)) raise(message, Event.nack)
+    return false
   }
 
   /**

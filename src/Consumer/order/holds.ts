@@ -59,6 +59,8 @@ export class Holds implements Holding, MessageHolder, Owner {
   /** Those whose handlers still run after an ack timeout, and those whose message another attempt has settled. */
   private readonly lateAttempts = new Map<EntryMessage, Ticket>()
   private readonly needless = new WeakSet<Envelope>()
+  /** The entries that the topic has not given again. */
+  private readonly unread = new WeakSet<DeliveredEntry>()
   private readonly changed = new Set<Ticket>()
   private readonly pauses: Pauses<Ticket>
   private readonly timers: Timers
@@ -218,6 +220,17 @@ export class Holds implements Holding, MessageHolder, Owner {
       this.past.add(message)
       return false
     })
+  }
+
+  /**
+   * Has the payload of a taken message read again after its release, as when a stopped loop has left it transferred. No handler has
+   * failed, so that uses no attempt. Returns false if no ordered loop keeps the message.
+   */
+  renewAfterRelease({ batchIndex, received, redeliveryCount }: Envelope): boolean {
+    if (!this.keeps(received, batchIndex)) return false
+    const millis = this.unread.has(received) ? this.settings.retryDelayOf(redeliveryCount) : 0
+    this.ticketOf(received, batchIndex)!.pauseMillis = millis
+    return true
   }
 
   /** Leaves a message to the broker's redelivery. */
@@ -398,6 +411,7 @@ export class Holds implements Holding, MessageHolder, Owner {
     const goOn = (renewed: Message<unknown> | undefined) => {
       if (ticket.status !== "paused" || ticket.message !== message) return
       if (renewed === undefined) {
+        this.unread.add(message.received)
         // Only a resubscribe gets the payload again, and keeps the order.
         this.putBackAll(session)
         return session.resubscribe()

@@ -1,6 +1,6 @@
 /** What an ordered loop keeps of the messages that fail or wait, and where it gets what it hasn't kept. */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Schema, Stream } from "effect"
+import { Effect, Fiber, Schema, Stream } from "effect"
 import * as ClaimCheck from "../../../src/ClaimCheck.ts"
 import * as Codec from "../../../src/Codec.ts"
 import * as Consumer from "../../../src/Consumer.ts"
@@ -218,5 +218,24 @@ describe.each(["exclusive", "keyShared"] as const)("on %s, the topic", (type) =>
       }))
       yield* Effect.all([settle, after(5000, 10)])
       same([read, redeliveriesOf(broker), anewOf(broker)], [[...new Array(3).fill(parts.join("")), "a2"], [], []])
+    }))
+
+  it.effect("gives a transferred payload to the next loop at once, and that uses no attempt", () =>
+    Effect.gen(function*() {
+      const { chunk, consumeAs } = yield* keyed()
+      const parts = ["a".repeat(5000), "b".repeat(5000)]
+      for (const at of [0, 1]) chunk("u", at, parts, { partitionKey: "a" })
+      const calls: Array<readonly [number, number]> = []
+      const consumer = yield* consumeAs(Codec.bytes, { type, nackDelay: "1 hour" })
+      const loop = consumer.run(({ redeliveryCount, value }) => {
+        calls.push([redeliveryCount, value.length])
+        structuredClone(value, { transfer: [value.buffer as ArrayBuffer] })
+        return Effect.fail("the worker has died")
+      })
+      for (let i = 0; i < 3; i++) {
+        const running = yield* Effect.forkScoped(loop)
+        yield* Effect.andThen(after(1000, 4), Fiber.interrupt(running))
+      }
+      same(calls, [[0, 10_000], [1, 10_000], [2, 10_000]])
     }))
 })
