@@ -37,8 +37,8 @@ export type Handler<Input> = (input: Input, context: HandlerContext) => unknown
  * among its messages.
  *
  * The retries end when the consumer has lost the message: after a seek, a takeover on Failover, a lost connection or an unsubscribe. That is no
- * failure, so `onFailure` is not called. A redelivery begins with attempt 1, and so does the rest of a group. The retries go on if nothing
- * would redeliver the message, as after a reconnect of a non-durable consumer.
+ * failure, so `onFailure` is not called. A redelivery begins with attempt 1, and so do the rest of a group and a message that a stopped loop
+ * has put back. The retries go on if nothing would redeliver the message, as after a reconnect of a non-durable consumer.
  *
  * Without an ordering, and on a non-persistent topic, the handler keeps its worker during the pause:
  *

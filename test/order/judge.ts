@@ -123,13 +123,24 @@ function* faultsOfMessage(history: History, record: Record, send: Send) {
     // A failed group uses an attempt too. So do a failed fetch and a transaction's failed batch, which no handler sees.
     const used = attempts.filter(({ outcome }) => outcome !== "ok").length + undecoded
     const seesAll = history.payloads !== "claims" && loop !== "runTransactions"
-    if (failures === 0 || (seesAll && used <= limit)) {
+    // The dead letter breaks off the call that has met the ack timeout, which is a failure all the same.
+    const hasTimedOut = send.flaw === "overruns" && history.timeLimit === "ackTimeout" &&
+      attempts.some(({ end, start }) =>
+        end !== undefined && end.millis - start.millis >= timeLimitMillis &&
+        record.attempts.filter((other) => other.start === start).length === 1
+      )
+    if ((failures === 0 && !hasTimedOut) || (seesAll && used <= limit)) {
       yield `letter: ${name} is a dead letter after ${failures} failures of its own`
     }
   }
   const isCountedOnce = !record.happenings.some(({ kind }) => kind !== "stop" && kind !== "join") &&
     !record.happenings.some((it) => rewinds(history, it))
-  if (loop === "run" && isCountedOnce && failures > (limit + 1) * (retries + 1)) {
+  // The option `retry` belongs to one loop, so the next loop begins with attempt 1.
+  const stops = record.happenings.filter(({ from, kind, target }) =>
+    kind === "stop" && attempts.some(({ start, worker }) => worker === target && start.millis <= from) &&
+    from <= attempts.at(-1)!.start.millis
+  )
+  if (loop === "run" && isCountedOnce && failures > (limit + 1) * (retries + 1) + stops.length * retries) {
     yield `limit: ${name} has failed ${failures} times`
   }
 }
