@@ -256,8 +256,10 @@ export class Silence extends SessionComponent<Deps> implements Check {
   private nudge(idle: IdlePeriod, last: EntryId, holdsNothing: boolean, connection: Connection): void {
     const { buffer, position: { lostCursor }, subscription, timers, watch } = this.deps
     const { singleActive, subscribe } = this.settings
-    // The smaller the window, the more often permits run out. With streamed chunks it is a single one.
-    const isUrgent = subscribe.subType === keyShared && BrokerVersion.overlooksPermits(connection.serverVersion)
+    // The smaller the window, the more often permits run out. With streamed chunks it is a single one. A Failover broker can overlook
+    // it just after a takeover, and a session that holds a message has no other remedy.
+    const isUrgent = singleActive ||
+      (subscribe.subType === keyShared && BrokerVersion.overlooksPermits(connection.serverVersion))
     const isGranted = buffer.permits.raise({ _tag: "Nudged", isUrgent }) > 0
     if (idle.nudges + 1 !== nudgesToResubscribe || !watch.hasOldest) idle.nudges++
     const isLastResort = idle.nudges === nudgesToResubscribe

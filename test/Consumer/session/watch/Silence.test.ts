@@ -113,6 +113,21 @@ describe("a silent broker", () => {
       }))
   }
 
+  it.effect("a Failover broker that overlooks the only permit is woken, although the consumer holds a message", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* stage()
+      let flows = 0
+      broker.on("FLOW", "always", TestBroker.drop, { where: () => ++flows === 2 })
+      broker.on("CONSUMER_STATS", "always", permitsAndBacklog)
+      const consumer = yield* consume({ type: "failover", receiverQueueSize: 1 })
+      plain("a")
+      plain("b")
+      yield* pass(2)
+      assert.strictEqual((yield* consumer.receive).value, "a")
+      yield* pass(45)
+      assert.deepStrictEqual(yield* rest(consumer), ["b"])
+    }))
+
   for (const type of ["exclusive", "shared"] as const) {
     it.effect(`${type}: an undeliverable backlog logs one warning`, () =>
       Effect.gen(function*() {
