@@ -358,8 +358,9 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
       const handled: typeof originals = []
       yield* Effect.forkScoped(consumer.run(Effect.fnUntraced(function*(message) {
         if (message.properties.kind === "claimed") assert.include(words, yield* claims.decode(message.payload))
-        const { ORIGIN_MESSAGE_ID, ...properties } = message.properties
+        const { ORIGIN_MESSAGE_ID, ORIGIN_MESSAGE_IDY_TIME, ...properties } = message.properties
         assert.isString(ORIGIN_MESSAGE_ID)
+        assert.strictEqual(ORIGIN_MESSAGE_IDY_TIME, ORIGIN_MESSAGE_ID)
         handled.push({ ...fieldsOf(message), properties })
       })))
       if (!isFull) {
