@@ -389,6 +389,7 @@ export class Holds implements Holding, MessageHolder, Owner {
 
   private pause(ticket: Ticket, millis: number): void {
     ticket.status = "paused"
+    if (ticket.lane !== undefined) ticket.lane.isBehind = true
     if (ticket.failures++ === 0 && this.settings.streaming) {
       for (let one: Ticket | undefined = ticket; one !== undefined; one = one.next) this.dropChunks(one)
     }
@@ -451,9 +452,7 @@ export class Holds implements Holding, MessageHolder, Owner {
   private wake(): void {
     const { queue } = this.deps
     if (this.isWakeScheduled || !queue.isWatched) return
-    if (this.lanes.ready.length + this.lanes.returned.length === 0 && queue.isEmpty && queue.ending === undefined) {
-      return
-    }
+    if (!this.lanes.hasOffers && queue.isEmpty && queue.ending === undefined) return
     this.isWakeScheduled = true
     queueMicrotask(() => {
       this.isWakeScheduled = false

@@ -11,6 +11,8 @@ export interface Lane<P> {
   first: P
   last: P
   size: number
+  /** Whether one of its messages has failed since the lane was last empty. */
+  isBehind: boolean
 }
 
 /** A message's place. One without a lane waits for no other. */
@@ -54,6 +56,8 @@ export class Lanes<P extends Place> {
   readonly returned = new Fifo<P>()
   /** The places whose wait has ended. Like `returned`, it may have places that can no longer start. */
   readonly ready = new Fifo<P>()
+  /** Like `ready`, for the lanes that catch up after a failure. */
+  readonly behind = new Fifo<P>()
 
   get(name: string | undefined): Lane<P> | undefined {
     return name === undefined ? undefined : this.byName.get(name)
@@ -61,7 +65,7 @@ export class Lanes<P extends Place> {
 
   add(place: P, name: string | undefined): void {
     if (name === undefined) return
-    const lane = place.lane = this.byName.get(name) ?? { name, first: place, last: place, size: 0 }
+    const lane = place.lane = this.byName.get(name) ?? { name, first: place, last: place, size: 0, isBehind: false }
     if (lane.size++ === 0) return void this.byName.set(name, lane)
     place.previous = lane.last
     lane.last = lane.last.next = place
@@ -86,12 +90,20 @@ export class Lanes<P extends Place> {
     const first = startOf(place)
     if (first === undefined || first.isOffered) return
     first.isOffered = true
-    to.push(first)
+    const list = to === this.ready && first.lane?.isBehind === true ? this.behind : to
+    list.push(first)
+  }
+
+  get hasOffers(): boolean {
+    return this.ready.length + this.returned.length + this.behind.length > 0
+  }
+
+  private isOwn(list: Fifo<P>): boolean {
+    return list === this.ready || list === this.returned || list === this.behind
   }
 
   clearLists(): void {
-    if (this.ready.length > 0) this.ready.clear()
-    if (this.returned.length > 0) this.returned.clear()
+    if (this.hasOffers) { for (const list of [this.ready, this.returned, this.behind]) list.clear() }
   }
 
   /** The first place of a list that may start. It stays in the list until it has started. */
@@ -99,7 +111,7 @@ export class Lanes<P extends Place> {
     for (let place; (place = list.peek()) !== undefined; list.shift()) {
       const first = startOf(place, group)
       if (first !== undefined) return first
-      if (list === this.ready || list === this.returned) place.isOffered = false
+      if (this.isOwn(list)) place.isOffered = false
     }
     return undefined
   }
@@ -107,6 +119,6 @@ export class Lanes<P extends Place> {
   /** Removes the place that `firstOf` has found, so that it doesn't keep its turn for a later attempt. */
   shift(list: Fifo<P>): void {
     const place = list.shift()!
-    if (list === this.ready || list === this.returned) place.isOffered = false
+    if (this.isOwn(list)) place.isOffered = false
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Chooses the next message for one ordered loop: a waiting one whose turn has come, or the next of the receiver queue whose key is
- * free. The two kinds take turns, so keys that catch up don't hold up the others.
+ * free. The two kinds take turns. Keys that catch up after a failure get fewer turns, so that they don't hold up the others.
  *
  * Queued messages of busy keys move into their lanes, which frees their permits. That happens only while a worker looks for a
  * message, and within the budget.
@@ -28,6 +28,12 @@ interface Deps {
   readonly plain: Source
 }
 
+/**
+ * While other messages can start, keys that catch up get one turn after this many. With every second turn, the other keys would fall
+ * behind if they need more than half of the workers.
+ */
+const turnsOfOthers = 7
+
 export class OrderedSource implements Source, Taker {
   readonly laneOf: LaneName
   /** The group that is being collected. */
@@ -44,6 +50,7 @@ export class OrderedSource implements Source, Taker {
   private lane: string | undefined
   private isClear = false
   private prefersNew = false
+  private turnsUntilBehind = 0
   private stopHandlers: ((isNeedless: (messages: ReadonlyArray<Envelope>) => boolean) => void) | undefined
 
   constructor(settings: Settings, deps: Deps) {
@@ -91,9 +98,10 @@ export class OrderedSource implements Source, Taker {
     const { lanes } = holds
     while (this.rest.length > 0 && this.rest.peek()!.status !== "waiting") this.rest.shift()
     if (this.rest.length > 0) return this.choose(this.rest.peek()!, this.rest)
-    return this.firstOf(lanes.returned) ?? (this.prefersNew ? this.peekNew() : undefined) ??
+    return this.firstOf(lanes.returned) ?? (this.turnsUntilBehind === 0 ? this.firstOf(lanes.behind) : undefined) ??
+      (this.prefersNew ? this.peekNew() : undefined) ??
       (this.group && this.firstOf(this.group)) ?? this.firstOf(lanes.ready) ??
-      (this.prefersNew ? undefined : this.peekNew())
+      (this.prefersNew ? undefined : this.peekNew()) ?? this.firstOf(lanes.behind)
   }
 
   private choose(ticket: Ticket, list: Fifo<Ticket> | undefined): Undecoded {
@@ -152,6 +160,9 @@ export class OrderedSource implements Source, Taker {
       this.pending = undefined
       return true
     }
+    this.turnsUntilBehind = ticket !== undefined && list === holds.lanes.behind
+      ? turnsOfOthers
+      : Math.max(0, this.turnsUntilBehind - 1)
     if (ticket === undefined) {
       const message = queue.peek()!
       if (!plain.shift()) return false
@@ -192,7 +203,7 @@ export class OrderedSource implements Source, Taker {
     const { holds, holds: { lanes } } = this.deps
     if (holds.size === 0) return [...queued]
     const next: Array<Undecoded> = []
-    for (const list of [this.rest, lanes.ready]) {
+    for (const list of [this.rest, lanes.ready, lanes.behind]) {
       for (const ticket of list) {
         if (next.length === count) break
         if (list === this.rest ? ticket.isDue : startOf(ticket) === ticket) next.push(ticket.message as Message<never>)

@@ -466,7 +466,7 @@ describe("other keys go on", () => {
       assert.lengthOf(commandsOf(broker, "FLOW"), 1)
     }))
 
-  it.effect("in turns with a key that catches up", () =>
+  it.effect("with seven of eight turns, while a key catches up", () =>
     Effect.gen(function*() {
       const { consume, send } = yield* keyed()
       const consumer = yield* consume()
@@ -477,9 +477,10 @@ describe("other keys go on", () => {
         consumer.run((it) => Effect.andThen(handler(it), it.value === "a1" ? Deferred.await(mayGoOn) : Effect.void))
       )
       yield* after(1000)
-      send("b1", "c1", "d1")
+      const others = [..."bcdefghijk"].map((key) => `${key}1`)
+      send(...others)
       yield* Effect.all([settle, Deferred.succeed(mayGoOn, undefined), settle])
-      same(calls, ["a1!", "a1", "b1", "a2", "c1", "a3", "d1", "a4", "a5"])
+      same(calls, ["a1!", "a1", ...others.slice(0, 7), "a2", ...others.slice(7), "a3", "a4", "a5"])
     }))
 
   it.effect("with ordering by partition, however long the failing partition's backlog is", () =>
