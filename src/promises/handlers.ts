@@ -109,9 +109,8 @@ export const toEffectHandler = Effect.fnUntraced(function*<Input extends Envelop
     if (attempt > 1) messagesOf(input).forEach(forgetPassedOn)
     // Each attempt gets its own array, because the handler may empty it.
     const work = (context: HandlerContext) => handler(Array.isArray(input) ? [...input] as never : input, context)
-    const holdKeys = (running: Promise<unknown>) => {
-      for (const message of messagesOf(input)) message.received.session.holds.holdUntil(message, running)
-    }
+    const holdKeys = (running: Promise<unknown>) =>
+      messagesOf(input).forEach((message) => message.received.session.holds.holdUntil(message, running))
     if (timeout === undefined) return fromAsync(work, attempt, holdKeys)
     let running: Promise<unknown> | undefined
     const once = fromAsync((context) => running = Promise.resolve(work(context)), attempt, holdKeys)
@@ -141,8 +140,7 @@ export const toEffectHandler = Effect.fnUntraced(function*<Input extends Envelop
         })
     )
   // An ordered loop calls the handler anew for each retry.
-  const retriesOf = (most: number, message: Envelope) =>
-    Math.max(most, message.received.session.holds.retriesOf(message))
+  const retriesOf = (most: number, it: Envelope) => Math.max(most, it.received.session.holds.retriesOf(it))
   return (input: Input) => handle(input, retry === undefined ? 1 : 1 + messagesOf(input).reduce(retriesOf, 0))
 })
 
