@@ -42,9 +42,9 @@ export const compactedAcks = (name: string, getBroker: () => Broker, getAdmin: (
         yield* acksStored(broker, topic.name)
         yield* Effect.promise(() => broker.unload(topic.name))
         yield* put("b3")
-        // Pulsar 5 moves the mark into its new ledger, and then takes the subscription for a new one (docs/broker-issues.md).
+        // Pulsar 4.2 and 5 move the mark into the new ledger, and then take the subscription for a new one (docs/broker-issues.md).
         const [first] = values(yield* receiveN(consumer, 1))
-        if (first === "b3" || (yield* isBefore("5.0.0"))) return assert.strictEqual(first, "b3")
+        if (first === "b3" || (yield* isBefore("4.2"))) return assert.strictEqual(first, "b3")
         assert.deepStrictEqual([first, ...values(yield* receiveN(consumer, 3))], ["a2", "c1", "b2", "b3"])
       }))
 
