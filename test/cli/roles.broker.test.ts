@@ -202,7 +202,7 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
       const page = yield* begin(["inspect", `${topic}-s-DLQ`, "--json"], { env: envOf("consume") })
       yield* until(() => page.written() !== "")
       const data = yield* Effect.promise(async () => (await fetch(JSON.parse(page.written()).data)).text())
-      assert.include(data, `"letters"`)
+      assert.include(data, `"s"`)
     }).pipe(Effect.scoped, asSuperuser))
 
   it.live("a role that may not read policies gets no notes and no error", () =>

@@ -463,6 +463,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
     test(
       "with readCompacted, runTransactions doesn't pass a message that another transaction holds",
       function*(broker) {
+        yield* needs("3.0", "priorityLevel can't keep the rival passive")
         const { consumer, consumerOptions, feed, input } = yield* pipeline({ type: "failover", readCompacted: true })
         const wire = yield* tap(broker.serviceUrl, { serviceUrl: broker.clientUrl })
         const elsewhere = Effect.provideService(PulsarClient.PulsarClient, wire.client)
@@ -470,7 +471,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
         yield* receiveN(consumer, 2)
         const rivalScope = yield* Scope.fork(yield* Effect.scope)
         const rival = yield* elsewhere(
-          Scope.provide(Consumer.make({ ...consumerOptions, startPaused: true }), rivalScope)
+          Scope.provide(Consumer.make({ ...consumerOptions, priorityLevel: 1 }), rivalScope)
         )
         yield* consumer.redeliverUnacknowledged
         const { messageId } = yield* consumer.receive
