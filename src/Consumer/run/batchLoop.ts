@@ -18,7 +18,16 @@ import { refusalAmong } from "../messages/loopRefusals.ts"
 import { Event, State } from "../messages/messageState.ts"
 import type { RunOptions } from "../options.ts"
 import { inFailedSpan } from "../tracing.ts"
-import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold, inTurn } from "./groupLoop.ts"
+import {
+  type Group,
+  type GroupDeps,
+  type GroupJob,
+  groupJobs,
+  halve,
+  hold,
+  holdAfterFailure,
+  inTurn
+} from "./groupLoop.ts"
 import { failedOn, HandlerCalls, loggable } from "./handlerCalls.ts"
 import { Suspects } from "./suspects.ts"
 import type { Jobs } from "./workerPool.ts"
@@ -56,7 +65,7 @@ export const batchJobs = <A, E, R>(
     const { cause } = exit
     if (messages.length === 1) return yield* Effect.as(calls.fail(messages[0], cause), [])
     suspects.addSpent(messages)
-    const open = new Set(hold(deps, messages))
+    const open = new Set(holdAfterFailure(deps, messages))
     // Nack the messages that the failed handler left in an open transaction or a dead letter write. If that transaction or
     // write fails too, nothing else would redeliver them.
     for (const message of messages) if (!open.has(message) && !holds.isPast(message)) raise(message, Event.nack)

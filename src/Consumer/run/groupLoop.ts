@@ -91,8 +91,15 @@ export const hold = <A>({ messageDelivery }: LoopDeps<A>, messages: Group<A>): G
   messages.filter((message) => {
     if (messageDelivery.holds.isPast(message)) return false
     raise(message, Event.hold)
-    return stateOf(message) === State.held && !messageDelivery.redeliverIfSpent(message)
+    return stateOf(message) === State.held
   })
+
+/**
+ * Like `hold`, after a failed call. It nacks the messages whose payloads the call may have spent. Before a call that would be wrong,
+ * because a codec may spend a payload to make its value.
+ */
+export const holdAfterFailure = <A>(deps: LoopDeps<A>, messages: Group<A>): Group<A> =>
+  hold(deps, messages).filter((message) => !deps.messageDelivery.redeliverIfSpent(message))
 
 /**
  * Splits a failed group of messages in two, and calls `attempt` on each half in order. `attempt` returns the messages that

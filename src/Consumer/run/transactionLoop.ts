@@ -19,7 +19,16 @@ import { refusalAmong } from "../messages/loopRefusals.ts"
 import { Event, State } from "../messages/messageState.ts"
 import type { Settlement } from "../settlement.ts"
 import { inFailedSpan } from "../tracing.ts"
-import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold, inTurn } from "./groupLoop.ts"
+import {
+  type Group,
+  type GroupDeps,
+  type GroupJob,
+  groupJobs,
+  halve,
+  hold,
+  holdAfterFailure,
+  inTurn
+} from "./groupLoop.ts"
 import { HandlerCalls, loggable, reportError } from "./handlerCalls.ts"
 import { InputOrder } from "./inputOrder.ts"
 import { Suspects } from "./suspects.ts"
@@ -231,7 +240,7 @@ class TransactionLoop<A, R> {
         Effect.sync(() => isHandlersFault({ step, cause }) && this.onHandlersFault(good, cause))
       ),
       // An abort restarts the messages' ack timeout. Suspend it again, because they wait for the next attempt.
-      Effect.onError(() => Effect.sync(() => hold(this.deps, all))),
+      Effect.onError(() => Effect.sync(() => (step === "begin" ? hold : holdAfterFailure)(this.deps, all))),
       Effect.matchCause({ onSuccess: () => undefined, onFailure: (cause) => ({ step, cause }) })
     )
   }
