@@ -80,6 +80,33 @@ describe("Producer: one key in an entry", () => {
       })
   )
 
+  it.effect("with zstd, mixKeys stores small values of many keys in a tenth of the bytes", () =>
+    Effect.gen(function*() {
+      const values = Array.from(
+        { length: 500 },
+        (_, id) =>
+          JSON.stringify({
+            id,
+            note: "please leave it at the door",
+            state: "paid",
+            currency: "EUR",
+            country: "Netherlands",
+            carrier: "parcel service"
+          })
+      )
+      const storedBytes = Effect.fnUntraced(function*(batching: Producer.Options<string>["batching"]) {
+        const { broker, producer } = yield* start()
+        const it = yield* producer({ topic: textTopic, compression: "zstd", batching })
+        const sending = it.sendAll(values, (_, i) => ({ key: `customer-${i}` }))
+        yield* Effect.all([sending, it.flush], { concurrency: 2 })
+        assert.deepStrictEqual((yield* broker.messages(textTopic)).map(({ value }) => value), values)
+        return broker.entries(textTopic.name).reduce((sum, { payload }) => sum + payload.length, 0)
+      })
+      const apart = yield* storedBytes(undefined)
+      assert.isAbove(apart, values.join("").length / 2)
+      assert.isBelow(yield* storedBytes({ mixKeys: true }), apart / 10)
+    }))
+
   it.effect("sends within one batch delay get their own answers, also around a refusal", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
