@@ -13,13 +13,13 @@ import type { IncompleteReason } from "./Chunking/reducer.ts"
 import { shownNameOf } from "./Client/parts.ts"
 import type { SchemaInfo } from "./Codec.ts"
 import type { DeliveredEntry } from "./Consumer/messages/deliveredEntry.ts"
+import { type EntrySum, hasChanged, ownSum, type PayloadSum } from "./Consumer/messages/payloadSum.ts"
 import type { EncryptionContext } from "./Encryption.ts"
 import { contextOf } from "./Encryption/encryptionContext.ts"
 import { asBuffer, isTransferred, standalone } from "./internal/bytes.ts"
 import { fromPairs, propertyBytes } from "./internal/properties.ts"
 import { MessageId } from "./MessageId.ts"
 import { BatchView } from "./Protocol/batchView.ts"
-import { crc32c } from "./Protocol/checksum.ts"
 import type { MessageMetadata, SingleMessageMetadata } from "./Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "./Protocol/uint64.ts"
 import type { DecodeError, PulsarError } from "./PulsarError.ts"
@@ -77,8 +77,10 @@ export class Envelope {
   isReady = false
   /** @internal The bytes that a claim check has fetched, or has found inline. */
   declare unframed?: Array<Uint8Array>
+  /** @internal The checksum of the entry that the payload is a view of. Copies of the message lack it. */
+  entrySum: EntrySum | undefined
   /** @internal The payload's checksum from before its codec ran, if the value may share the payload's bytes. */
-  declare checksum?: number
+  checksum: PayloadSum | undefined
 
   /** @internal */
   constructor(
@@ -126,14 +128,14 @@ export class Envelope {
   /** Gives a copy of this message what is known about the payload. */
   private describe<M extends Envelope>(copy: M): M {
     copy.isReady = this.isReady
-    if (this.checksum !== undefined) copy.checksum = this.checksum
+    if (this.checksum !== undefined) copy.checksum = ownSum(this.payload!, this.checksum)
     return copy
   }
 
   /** @internal Whether the application has transferred the payload's buffer to another thread, or has changed its bytes. */
   get hasLostPayload(): boolean {
     const { checksum, payload } = this
-    return isTransferred(payload) || (checksum !== undefined && checksum !== crc32c(payload!))
+    return isTransferred(payload) || (checksum !== undefined && hasChanged(payload!, checksum))
   }
 
   /** @internal The buffer that this message keeps alive, which other messages may share. */

@@ -70,6 +70,8 @@ export interface Entry {
   readonly brokerEntryMetadata: BrokerEntryMetadata | undefined
   /** The CRC-32C of metadata and payload, if the entry has one. */
   readonly checksum?: number | undefined
+  /** The bytes that were found to have that checksum. */
+  readonly checked?: Uint8Array | undefined
 }
 
 /** The field of `BaseCommand` that belongs to each command number. */
@@ -117,6 +119,7 @@ export const decodeEntry = (body: Uint8Array | undefined, verify = true): Result
   if (body === undefined) return malformed("no entry behind the command")
   let at = 0
   let checksum: number | undefined
+  let checked: Uint8Array | undefined
   let brokerEntryMetadata: BrokerEntryMetadata | undefined
   try {
     if (body.length >= 6 && ((body[0] << 8) | body[1]) === brokerMetadataMagic) {
@@ -128,7 +131,7 @@ export const decodeEntry = (body: Uint8Array | undefined, verify = true): Result
     if (body.length - at >= 6 && ((body[at] << 8) | body[at + 1]) === checksumMagic) {
       const expected = checksum = readU32(body, at + 2)
       at += 6
-      const actual = verify ? crc32c(body.subarray(at)) : expected
+      const actual = verify ? crc32c(checked = body.subarray(at)) : expected
       if (actual !== expected) {
         return Result.fail(
           new EntryError({
@@ -146,7 +149,7 @@ export const decodeEntry = (body: Uint8Array | undefined, verify = true): Result
     shareRepeated(metadata)
     const start = at + size
     const payload = new Uint8Array(body.buffer, body.byteOffset + start, body.length - start)
-    return Result.succeed({ metadata, payload, brokerEntryMetadata, checksum })
+    return Result.succeed({ metadata, payload, brokerEntryMetadata, checksum, checked })
   } catch (cause) {
     return malformed((cause as Error).message)
   }

@@ -111,7 +111,9 @@ const decoderWith = <A>(codec: Topic.Readable<A>["codec"], services: Context.Con
   const decode = (message: Message<never>, schema?: SchemaInfo) => {
     const { payload } = message
     // An ordered loop's next attempt decodes this payload again, so it must notice if the codec or the handler changes it.
-    if (mayShareBytes && payload !== null && message.received.session.holds.hasLoop) message.checksum = crc32c(payload)
+    if (mayShareBytes && payload !== null && message.received.session.holds.hasLoop) {
+      message.checksum = message.entrySum ?? crc32c(payload)
+    }
     // An earlier attempt may have fetched the value.
     message.unframed?.splice(0)
     const decoded = run(payload, new MessageContext(message, schema))

@@ -247,7 +247,7 @@ export class MessageDelivery<A> implements MessageHolder {
       return false
     }
     if (!isSpent(message) || this.decodings.isUnderWay(message) || this.unseen.has(message)) return true
-    if (!this.holds.renewAfterRelease(message)) raise(message, Event.nack)
+    this.holds.renew(message)
     return false
   }
 

@@ -7,8 +7,6 @@ import { immediateExit, isEffect } from "../../internal/effectInternals.ts"
 import type { Delivery, Envelope, Message } from "../../Message.ts"
 import * as Compression from "../../Protocol/compression.ts"
 import { DecodeError } from "../../PulsarError.ts"
-import { raise } from "../messages/deliveredEntry.ts"
-import { Event } from "../messages/messageState.ts"
 import { keepingHead } from "../messages/payloadHead.ts"
 import type { Checked } from "../settings.ts"
 import { leavePacked } from "./packedPayload.ts"
@@ -58,9 +56,9 @@ const damaged = (message: Envelope, damage: string) => {
   return message.undecodable(new DecodeError({ message: `the entry is damaged: ${damage}` }))
 }
 
-/** Prepares a message whose codec has run before. If that has transferred or changed the payload, the broker must redeliver it. */
+/** Prepares a message whose codec has run before. If that has transferred or changed the payload, it must be got again. */
 export const prepareAgain = <A>(message: Message<never>, decode: Decode<A>, settings: Settings): Prepared<A> =>
-  message.hasLostPayload ? void raise(message, Event.nack) : prepare(message, decode, settings)
+  message.hasLostPayload ? void message.received.session.holds.renew(message) : prepare(message, decode, settings)
 
 const setWhole = <M extends Envelope>(message: M, payload: Uint8Array): M => {
   const { received } = message

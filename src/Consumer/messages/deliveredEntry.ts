@@ -21,6 +21,7 @@ import type { ClusterHistory } from "./clusterHistory.ts"
 import type { CumulativeAckGuard } from "./cumulativeAck.ts"
 import type { DeliveryList, Link } from "./deliveryLog.ts"
 import { type Action, Event, isClaimed, isFinal, isUnsettled, State, step } from "./messageState.ts"
+import type { EntrySum } from "./payloadSum.ts"
 import type { SchemaSource } from "./schemaCache.ts"
 import type { StoredPayload } from "./storedChunk.ts"
 import type { StreamedMessage } from "./streamedMessage.ts"
@@ -33,6 +34,7 @@ export interface Arrived {
   readonly payload: Uint8Array
   readonly brokerEntryMetadata: BrokerEntryMetadata | undefined
   readonly checksum: number | undefined
+  readonly entrySum?: EntrySum | undefined
   readonly cost: number
   /** The bytes that the entry counts against `maxReceiveBytes`. */
   readonly weight: number
@@ -107,6 +109,7 @@ export interface Holding {
   readonly hasLoop: boolean
   keeps(received: DeliveredEntry, batchIndex: number): boolean
   retriesOf(message: EntryMessage): number
+  renew(message: EntryMessage): void
   pauseAfterRelease(message: EntryMessage, millis: number): void
   holdUntil(message: EntryMessage, running: PromiseLike<unknown>): void
 }

@@ -6,6 +6,7 @@ import { propertyBytes } from "../../internal/properties.ts"
 import { Message } from "../../Message.ts"
 import type { BatchView } from "../../Protocol/batchView.ts"
 import type { DeliveredEntry } from "./deliveredEntry.ts"
+import type { EntrySum } from "./payloadSum.ts"
 
 /**
  * The bytes that an entry or a batched message counts against `maxReceiveBytes`: its wire size, plus the overhead of
@@ -23,12 +24,20 @@ export class QueuedBatch {
    * until the first message is taken.
    */
   private readonly sharedBytes: number
+  private readonly entrySum: EntrySum | undefined
   private taken = 0
   private next: Message<never> | undefined
   /** The messages after `next` that `upcoming` has created. */
   private later: Array<Message<never>> | undefined
 
-  constructor(received: DeliveredEntry, view: BatchView, indexes: ReadonlyArray<number>, sharedBytes: number) {
+  constructor(
+    received: DeliveredEntry,
+    view: BatchView,
+    indexes: ReadonlyArray<number>,
+    sharedBytes: number,
+    entrySum: EntrySum | undefined
+  ) {
+    this.entrySum = entrySum
     this.received = received
     this.view = view
     this.indexes = indexes
@@ -81,6 +90,7 @@ export class QueuedBatch {
     const source = received.batchSize === 1 ? view.metadataAt(index) : view
     const message = new Message<never>(received, index, payload, source, view.sequenceIdAt(index), 1)
     message.heldBytes = this.weightAt(at)
+    message.entrySum = this.entrySum
     return message
   }
 

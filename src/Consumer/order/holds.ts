@@ -223,14 +223,14 @@ export class Holds implements Holding, MessageHolder, Owner {
   }
 
   /**
-   * Has the payload of a taken message read again after its release, as when a stopped loop has left it transferred. No handler has
-   * failed, so that uses no attempt. Returns false if no ordered loop keeps the message.
+   * Gets a taken message again whose payload is spent before its attempt, as when a stopped loop has left it transferred. An ordered loop
+   * reads it from the topic after its release, which uses no attempt. Any other message is nacked.
    */
-  renewAfterRelease({ batchIndex, received, redeliveryCount }: Envelope): boolean {
-    if (!this.keeps(received, batchIndex)) return false
+  renew(message: Envelope): void {
+    const { batchIndex, received, redeliveryCount } = message
+    if (!this.keeps(received, batchIndex)) return void raise(message, Event.nack)
     const millis = this.unread.has(received) ? this.settings.retryDelayOf(redeliveryCount) : 0
     this.ticketOf(received, batchIndex)!.pauseMillis = millis
-    return true
   }
 
   /** Leaves a message to the broker's redelivery. */

@@ -50,6 +50,8 @@ export const startOf = <P extends Place>(place: P, group?: object): P | undefine
   return isBlocked ? undefined : siblings.find(({ isOver }) => !isOver)
 }
 
+const isFilled = ({ length }: Fifo<unknown>): boolean => length > 0
+
 export class Lanes<P extends Place> {
   private readonly byName = new Map<string, Lane<P>>()
   /** The places that were given back unused. They start before all others. */
@@ -58,6 +60,7 @@ export class Lanes<P extends Place> {
   readonly ready = new Fifo<P>()
   /** Like `ready`, for the lanes that catch up after a failure. */
   readonly behind = new Fifo<P>()
+  private readonly lists = [this.returned, this.ready, this.behind]
 
   get(name: string | undefined): Lane<P> | undefined {
     return name === undefined ? undefined : this.byName.get(name)
@@ -95,15 +98,11 @@ export class Lanes<P extends Place> {
   }
 
   get hasOffers(): boolean {
-    return this.ready.length + this.returned.length + this.behind.length > 0
-  }
-
-  private isOwn(list: Fifo<P>): boolean {
-    return list === this.ready || list === this.returned || list === this.behind
+    return this.lists.some(isFilled)
   }
 
   clearLists(): void {
-    if (this.hasOffers) { for (const list of [this.ready, this.returned, this.behind]) list.clear() }
+    for (const list of this.lists) if (isFilled(list)) list.clear()
   }
 
   /** The first place of a list that may start. It stays in the list until it has started. */
@@ -111,7 +110,7 @@ export class Lanes<P extends Place> {
     for (let place; (place = list.peek()) !== undefined; list.shift()) {
       const first = startOf(place, group)
       if (first !== undefined) return first
-      if (this.isOwn(list)) place.isOffered = false
+      if (this.lists.includes(list)) place.isOffered = false
     }
     return undefined
   }
@@ -119,6 +118,6 @@ export class Lanes<P extends Place> {
   /** Removes the place that `firstOf` has found, so that it doesn't keep its turn for a later attempt. */
   shift(list: Fifo<P>): void {
     const place = list.shift()!
-    if (this.isOwn(list)) place.isOffered = false
+    if (this.lists.includes(list)) place.isOffered = false
   }
 }

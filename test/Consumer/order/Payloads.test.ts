@@ -9,7 +9,7 @@ import * as Producer from "../../../src/Producer.ts"
 import * as PulsarClient from "../../../src/PulsarClient.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import * as Topic from "../../../src/Topic.ts"
-import { anewOf, assertAllAcked, redeliveriesOf, settle } from "../../support/consuming.ts"
+import { anewOf, assertAllAcked, commandsOf, redeliveriesOf, settle } from "../../support/consuming.ts"
 import { DistantStore } from "../../support/distantStore.ts"
 import { logs } from "../../support/logs.ts"
 import { clientOf, topicName } from "../../support/memoryClient.ts"
@@ -201,6 +201,65 @@ describe.each(["exclusive", "keyShared"] as const)("on %s, the topic", (type) =>
       }))
       yield* Effect.all([settle, after(5000, 10)])
       same([read, broker.entries("dead").map(({ payload }) => text(payload))], [["a1", "a1", "a1", "a2"], ["a1"]])
+    }))
+
+  it.effect.each([100, 5000, 200_000])(
+    "gives only the changed ones again of a batch with messages of %i bytes",
+    (size) =>
+      Effect.gen(function*() {
+        const { batch, broker, consumeAs } = yield* keyed()
+        const sent = ["a", "b"].map((key) => key.repeat(size))
+        batch(sent, {}, (index) => ({ partitionKey: sent[index][0] }))
+        const read: Array<string> = []
+        const consumer = yield* consumeAs(Codec.bytes, { type })
+        yield* Effect.forkScoped(consumer.run(({ key, redeliveryCount, value }) => {
+          read.push(text(value))
+          if (key === "b" && redeliveryCount === 1) value.fill(0)
+          return redeliveryCount < 2 ? Effect.fail("down") : Effect.void
+        }))
+        const readings = () => commandsOf(broker, "SUBSCRIBE").length - 1
+        yield* after(1500, 3)
+        same(readings(), 0)
+        yield* after(5000, 10)
+        same([read, readings()], [[...sent, ...sent, ...sent], 1])
+      })
+  )
+
+  it.effect.each([10, 5000])(
+    "gives the sent %i bytes again after a change in the first attempt, alone or in a batch",
+    (size) =>
+      Effect.gen(function*() {
+        const { batch, consumeAs, plain } = yield* keyed()
+        const sent = ["a", "b", "c"].map((key) => key.repeat(size))
+        plain(sent[0])
+        batch(sent.slice(1))
+        const read: Array<string> = []
+        const consumer = yield* consumeAs(Codec.bytes, { type })
+        yield* Effect.forkScoped(consumer.run(({ redeliveryCount, value }) => {
+          read.push(text(value))
+          value.fill(0)
+          return redeliveryCount === 0 ? Effect.fail("down") : Effect.void
+        }))
+        yield* after(5000, 10)
+        same(read.sort(), [...sent, ...sent].sort())
+      })
+  )
+
+  it.effect("is not needed for a group whose codec changes the payloads in place", () =>
+    Effect.gen(function*() {
+      const { broker, consumeAs, send } = yield* keyed()
+      send("a1", "a2", "b1")
+      const codec = { ...Codec.bytes, decode: (bytes: Uint8Array | null) => Effect.succeed(bytes!.reverse()) }
+      const read: Array<string> = []
+      const consumer = yield* consumeAs(codec, { type })
+      yield* Effect.forkScoped(consumer.runBatches((messages) =>
+        Effect.sync(() => {
+          read.push(...messages.map(({ value }) => text(value)))
+        })
+      ))
+      yield* after(500, 5)
+      same(read, ["1a", "2a", "1b"])
+      assertAllAcked(broker)
     }))
 
   it.effect("gives a transferred payload again", () =>

@@ -36,7 +36,7 @@ export const readAgain = Effect.fnUntraced(function*(
   const payload = plain === undefined || batchSize === 0
     ? plain
     : Result.getOrUndefined(BatchView.read(plain, batchSize))?.payloadAt(batchIndex)
-  return payload && Object.assign(message.undecoded(), { payload, isReady: true })
+  return payload && Object.assign(message.undecoded(), { payload, isReady: true, checksum: undefined })
 })
 
 /** Unlike a pooled Buffer, the result has a buffer of its own, which the application can transfer again. */

@@ -20,6 +20,7 @@ import * as PulsarError from "../../../PulsarError.ts"
 import { fateOn } from "../../errors.ts"
 import { allOf, type Arrived, DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
 import { Event } from "../../messages/messageState.ts"
+import { entrySumOf } from "../../messages/payloadSum.ts"
 import { QueuedBatch, weightOf } from "../../messages/queuedBatch.ts"
 import { covers } from "../acknowledging/ackedDuplicates.ts"
 import { ChunkReceiver } from "../chunks/chunkReceiver.ts"
@@ -147,7 +148,8 @@ export class EntryReader extends SessionComponent<Deps> {
     if (this.deps.shared?.admit(entry, metadata, payload.length, command.redeliveryCount, endsGrant) === false) {
       return buffer.permits.giveBack(cost)
     }
-    this.open({ command, entry, metadata, payload, brokerEntryMetadata, checksum, cost, weight })
+    const entrySum = entrySumOf(decoded.success)
+    this.open({ command, entry, metadata, payload, brokerEntryMetadata, checksum, entrySum, cost, weight })
   }
 
   /** The damage may have happened on the way, so the broker is asked for the entry once more. */
@@ -266,7 +268,9 @@ export class EntryReader extends SessionComponent<Deps> {
       if (damage !== undefined) received.damage = damage
       if (cursor.isDropped(received.entries, -1)) return this.drop(received.entries, cost)
       const bytes = metadata.nullValue ? null : payload
-      return buffer.addMessage(new Message<never>(received, -1, bytes, undefined, -1, cost), weight)
+      const message = new Message<never>(received, -1, bytes, undefined, -1, cost)
+      message.entrySum = arrived.entrySum
+      return buffer.addMessage(message, weight)
     }
     if (batchSize > 1 && this.settings.receiverQueueSize === 0) return this.refuseBatch(batchSize)
     if (this.settings.batchIndexAck && !cursor.isLocal) ackSender.duplicates.onBatchArrived(entry)
@@ -325,7 +329,7 @@ export class EntryReader extends SessionComponent<Deps> {
         position.cursor.acks.covers(received.entries)
     )
     if (batchSize > 1) forbidTransfer(body.success.buffer)
-    buffer.addBatch(new QueuedBatch(received, messages.success, wanted, weight - payload.length))
+    buffer.addBatch(new QueuedBatch(received, messages.success, wanted, weight - payload.length, arrived.entrySum))
     if (cost > wanted.length) buffer.permits.giveBack(cost - wanted.length)
     if (received.isDone) session.acks.acknowledge(received)
   }
