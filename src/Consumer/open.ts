@@ -227,6 +227,7 @@ export const open = Effect.fnUntraced(function*<A>(
     client: internals,
     messageDelivery,
     running: runs.running,
+    runs,
     traps
   })
   const poison = new PoisonMessages({ clock, runFork, ackTimeoutOf: settings.ackTimeoutOf })

@@ -78,7 +78,7 @@ interface Shared {
   readonly queue: MessageQueue
   readonly holds: Holds
   readonly letters: LetterWriter | undefined
-  readonly runs: Pick<Runs<unknown>, "countHandlers" | "oldestHandled">
+  readonly runs: Pick<Runs<unknown>, "countHandlers" | "hasRunTransactions" | "oldestHandled">
   readonly log: DeliveryLog
   readonly traps: ReceiveTraps
 }
@@ -194,6 +194,7 @@ const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.
     memory,
     log: shared.log,
     traps: shared.traps,
+    runs: shared.runs,
     letters,
     stallCure,
     idleChecks: internals.idleChecks,

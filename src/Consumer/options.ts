@@ -189,9 +189,8 @@ export interface Options<A> {
    * Whether to read the compacted topic, which has only the last message of each key. Needs Exclusive or Failover.
    * Default false.
    *
-   * Acknowledgements also take what compaction has removed out of the backlog, until the consumer starts `runTransactions` or
-   * acknowledges in a transaction. Don't mix both kinds: like `ackCumulative`, an earlier plain acknowledgement can cover the messages of a
-   * transaction that a crash has left open.
+   * Acknowledgements also take what compaction has removed out of the backlog, as `ackCumulative` would. The messages of a transaction that a
+   * crash has left open look the same. So only `runTransactions` may acknowledge in transactions, and it leaves the removed ones in the backlog.
    */
   readonly readCompacted?: boolean | undefined
   /**

@@ -46,6 +46,7 @@ interface Deps {
   readonly messageDelivery: Returns
   /** The messages whose handlers are running. */
   readonly running: MessageHolder
+  readonly runs: { readonly hasRunTransactions: boolean }
 }
 
 type Settled = Effect.Effect<void, PulsarError.PulsarError>
@@ -59,10 +60,6 @@ export class Settlement {
   constructor(settings: Settings, deps: Deps) {
     this.settings = settings
     this.deps = deps
-  }
-
-  expectTransactions(): void {
-    for (const { settling } of this.deps.sessions.all) settling.expectTransactions()
   }
 
   readonly ackAll = (messages: Iterable<Named>): Settled =>
@@ -163,7 +160,7 @@ export class Settlement {
       if (typeof session === "string") return this.notAllowed(operation, session)
       const refusal = transaction.refusal(operation, this.deps.client, shownNameOf(session.settings))
       if (refusal !== undefined) return Effect.fail(refusal)
-      const wrong = session.settings.transactionRefusal ?? unfitForTransaction(session, named)
+      const wrong = session.settings.transactionRefusal ?? unfitForTransaction(session, named, this.deps.runs)
       if (wrong !== undefined) return this.notAllowed(operation, wrong)
       sessions.push(session)
     }
@@ -312,9 +309,12 @@ const idOf = (named: Named): MessageId.MessageId => MessageId.isMessageId(named)
 const isForeign = ({ position: { history } }: ConsumerSession, named: Named): boolean =>
   isMessage(named) ? history.isForeign(named.received.epoch) : history.isForeignId(idOf(named))
 
-const unfitForTransaction = (session: ConsumerSession, named: Named): string | undefined => {
-  if (!session.settings.subscribe.durable) {
-    return `only a durable subscription can take part in a transaction; ${useOutside}`
+const unfitForTransaction = (session: ConsumerSession, named: Named, runs: Deps["runs"]): string | undefined => {
+  const { durable, readCompacted } = session.settings.subscribe
+  if (!durable) return `only a durable subscription can take part in a transaction; ${useOutside}`
+  if (readCompacted && !runs.hasRunTransactions) {
+    return "with readCompacted, the next consumer would take the messages of a crashed transaction for removed ones, and lose " +
+      "them; use runTransactions, or leave out readCompacted"
   }
   if (!isMessage(named)) return session.settling.unfitForAck(idOf(named))
   return named.received.streamed?.isComplete === false && session.chunks.restOf(named.received) === undefined

@@ -471,7 +471,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
         yield* receiveN(consumer, 2)
         const rivalScope = yield* Scope.fork(yield* Effect.scope)
         const rival = yield* elsewhere(
-          Scope.provide(Consumer.make({ ...consumerOptions, priorityLevel: 1 }), rivalScope)
+          Scope.provide(Consumer.make({ ...consumerOptions, priorityLevel: 1, readCompacted: false }), rivalScope)
         )
         yield* consumer.redeliverUnacknowledged
         const { messageId } = yield* consumer.receive
@@ -494,6 +494,22 @@ export const transactions = (name: string, getBroker: () => Broker) =>
         assert.strictEqual(yield* Effect.promise(() => broker.backlog(input.name, "s")), 1)
       }
     )
+
+    test("with readCompacted, only runTransactions acknowledges in a transaction", function*(broker) {
+      const { consumer, feed, input, move, output, producer } = yield* pipeline({
+        type: "exclusive",
+        readCompacted: true
+      })
+      yield* feed("a")
+      const message = yield* consumer.receive
+      const error = yield* Effect.flip(committed(move(message)))
+      assert.strictEqual(error.reason._tag, "NotAllowedError")
+      assert.match(error.message, /use runTransactions, or leave out readCompacted/)
+      yield* consumer.redeliverUnacknowledged
+      yield* Effect.forkScoped(consumer.runTransactions((messages) => producer.sendAll(valuesOf(messages))))
+      yield* eventually("backlog", () => broker.backlog(input.name, "s"), (n) => n === 0)
+      assert.deepStrictEqual(yield* contentOf(output), ["a"])
+    })
 
     test("a non-persistent topic is refused, and the transaction goes on", function*(_, wire) {
       const { output, producer } = yield* pipeline()

@@ -67,6 +67,7 @@ interface PoolOptions {
 }
 
 export class Runs<A> {
+  hasRunTransactions = false
   readonly running = new RunningMessages<A>()
   private readonly options: CheckedOptions
   private readonly topic: string
@@ -149,7 +150,7 @@ export class Runs<A> {
       const names = [...this.names, this.deps.letters?.retryTopic].filter((name) => name !== undefined)
       const kinds = new Set(names.map((name) => TopicName.isScalable(name.replace(/^\^/, ""))))
       if (kinds.size > 1) return this.invalid("runTransactions", bothKinds)
-      settlement.expectTransactions()
+      this.hasRunTransactions = true
       const limits = this.limitsOf(options)
       const { concurrency, ordering = this.defaultOrdering } = options
       const own = {

@@ -81,8 +81,6 @@ export interface Settling {
   acknowledgeUpToId(id: MessageId): AckWait | undefined
   /** Nacks for the application. */
   declineId(id: MessageId): void
-  /** Stops acknowledging what compaction has removed, because the entries that an open transaction holds look the same. */
-  expectTransactions(): void
   acknowledgeIn(transaction: OpenTransaction, message: Envelope | MessageId, returns: AbortedMessages): AckWait | void
   flushAcks(): void
   /** With `isAttempt`, it raises the redelivery count of the messages that the application has. */

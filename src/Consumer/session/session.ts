@@ -217,11 +217,9 @@ class WiredSession implements ConsumerSession {
       acknowledgeId: (id) => acks.acknowledgeId(id),
       acknowledgeUpToId: (id) => acks.acknowledgeUpToId(id),
       declineId: (id) => redelivery.declineId(id),
-      expectTransactions: () => void (ackSender.unconfirmed.compacted = undefined),
       acknowledgeIn: (transaction, message, returns) => {
         let own = transaction.acks.get(this) as TransactionAcks | undefined
         if (own === undefined) {
-          this.settling.expectTransactions()
           own = new TransactionAcks(core, { ackSender, acks, chunks: this.chunks, redelivery, returns, transaction })
           transaction.acks.set(this, own)
         }

@@ -35,6 +35,7 @@ export interface ConsumerDeps {
   readonly holds: Holds
   readonly memory: ChunkMemory
   readonly traps: ReceiveTraps
+  readonly runs: { readonly hasRunTransactions: boolean }
   readonly stallCure: StallCure | undefined
   readonly idleChecks: boolean
   readonly letters: LetterWriter | undefined

@@ -28,7 +28,9 @@ export class AckSender extends SessionComponent {
     this.settings.ackGroupSize,
     () => new Completion(),
     this.settings.isPersistent,
-    this.settings.positionKind === "durable" && this.settings.subscribe.readCompacted ? new CompactedMark() : undefined
+    this.settings.positionKind === "durable" && this.settings.subscribe.readCompacted
+      ? new CompactedMark(this.deps.consumer.runs)
+      : undefined
   )
   readonly duplicates = this.unconfirmed.duplicates
   readonly idChecks = new IdChecks(this.deps, {})

@@ -43,7 +43,7 @@ export class UnconfirmedAcks<Receipt> {
    */
   private earlier: CumulativeAckGuard | undefined
   /** Only a durable subscription with `readCompacted` has it. */
-  compacted: CompactedMark | undefined
+  readonly compacted: CompactedMark | undefined
   readonly duplicates: AckedDuplicates
   private readonly groupSize: number
   private readonly makeReceipt: () => Receipt
