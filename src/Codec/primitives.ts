@@ -8,6 +8,9 @@
  * has four digits, or a sign and more digits.
  */
 
+/** Whether a finite number would become infinite in a float. */
+export const overflowsFloat = (value: number): boolean => Number.isFinite(value) && !Number.isFinite(Math.fround(value))
+
 /** One primitive type: its size in bytes, and how it is written and read. `write` returns an error text on failure. */
 export interface Primitive<A> {
   readonly size: number
@@ -60,7 +63,7 @@ const real = (
   write: (value, view) =>
     typeof value !== "number"
       ? `expected a number, got ${typeof value}`
-      : size === 4 && Number.isFinite(value) && !Number.isFinite(Math.fround(value))
+      : size === 4 && overflowsFloat(value)
       ? `expected a number in the range of a float, got ${value}`
       : set(view, value) as undefined,
   read

@@ -6,6 +6,7 @@ import type { Doubts } from "../doubts.ts"
 import { isWhole, literalsOf } from "../effectSchema/members.ts"
 import { inField, mismatch, pathTo } from "../mismatch.ts"
 import { hasFields, ownField } from "../plainData.ts"
+import { overflowsFloat } from "../primitives.ts"
 import { markOf, placesOf } from "../unions/unionCases.ts"
 import { unknownKeyCheckOf } from "../unknownKeys.ts"
 import { Output } from "./binary.ts"
@@ -127,7 +128,7 @@ const writeInteger = (type: IntegerType): Write => {
 const writeFloat = ({ member }: Type): Write => {
   const isCount = member !== undefined && isWhole(member.wire)
   return (output, value) => {
-    if (typeof value !== "number" || Number.isFinite(Math.fround(value)) !== Number.isFinite(value)) {
+    if (typeof value !== "number" || overflowsFloat(value)) {
       return expected("a number in the range of a float", value)
     }
     if (isCount && Math.fround(value) !== value) mismatch("a whole number loses digits in a float; use a long")

@@ -8,6 +8,7 @@ import type { Doubts } from "../doubts.ts"
 import { memoize } from "../effectSchema/members.ts"
 import { inField, maxDepth, mismatch, tooDeep } from "../mismatch.ts"
 import { hasFields, isObject, type PlainObject, setOwn } from "../plainData.ts"
+import { overflowsFloat } from "../primitives.ts"
 import { unknownKeyCheckOf } from "../unknownKeys.ts"
 import { camelCase } from "./descriptors.ts"
 import { type FieldType, integerRanges, wireTypes } from "./wire.ts"
@@ -24,7 +25,7 @@ const checkedItem = (field: Field, value: unknown, doubts: Doubts, depth: number
   }
   // protobufjs writes a lone surrogate in a short text as invalid UTF-8.
   if (type === "string" && typeof value === "string") return value.toWellFormed()
-  if (type === "float" && Number.isFinite(value) && !Number.isFinite(Math.fround(value as number))) {
+  if (type === "float" && overflowsFloat(value as number)) {
     mismatch(`${value} is out of the range of float`)
   }
   if (!Object.hasOwn(integerRanges, type) || (typeof value !== "number" && typeof value !== "bigint")) return value
