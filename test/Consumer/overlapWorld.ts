@@ -12,7 +12,7 @@ import { type Log, logged } from "../Warnings/support.ts"
 export const from = { topic, subscription: "s", initialPosition: "earliest" } as const
 export const bytes = Topic.make(topic.name, { codec: Codec.bytes })
 export const roomForOne = { chunks: { maxPendingChunkedMessages: 1 } }
-const temporary = {
+export const temporary = {
   where: ({ command }: TestBroker.ReceivedCommand) => isTemporary(command.subscribe?.subscription ?? "")
 }
 export const thrice = (name: string) => name.repeat(3)

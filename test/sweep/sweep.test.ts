@@ -15,7 +15,7 @@ const always: Readonly<Record<string, RegExp>> = {
   "termination-announced-early": /^GET_LAST_MESSAGE_ID (error|pause40)/,
   "read-terminated": /^MESSAGE pause4$/,
   "read-terminated-compacted": /^MESSAGE pause4$/,
-  "read-terminated-last": /^MESSAGE (cut|pause4)$/,
+  "read-terminated-last": /^(MESSAGE (cut|pause4)|SUBSCRIBE notReady)$/,
   "read-terminated-old-broker": /^MESSAGE pause4$/,
   "read-replaced-topic": /^GET_LAST_MESSAGE_ID (error|pause6)/
 }

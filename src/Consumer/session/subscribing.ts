@@ -4,6 +4,7 @@ import * as Effect from "effect/Effect"
 import * as BrokerVersion from "../../Client/brokerVersion.ts"
 import type { Connection } from "../../Client/connection/connection.ts"
 import * as ServerError from "../../Client/connection/serverError.ts"
+import { orFail } from "../../Client/inquiry/answer.ts"
 import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
 import { liesBeyondEnd, uncompactedTrimOf } from "../../Client/inquiry/storedEntries.ts"
 import { autoConsume, withStoredEquivalent } from "../../Client/schemas/schemas.ts"
@@ -121,10 +122,7 @@ export class Subscribing extends SessionComponent<Deps> {
     const needsNewCursor = isInherited || this.judgeStaleRead(answer)
     if (!isInherited) {
       const isBeyondEnd = position.unchecked !== undefined && answer !== undefined &&
-        (yield* Effect.orElseSucceed(
-          liesBeyondEnd(subscription.askerOn(connection), position.unchecked.after, answer),
-          () => "unconfirmed" as const
-        ))
+        (yield* this.checkId(connection, position.unchecked.after, answer))
       const suspectsTrim = from !== undefined && answer !== undefined && position.reader?.suspectsTrim(answer)
       const trimMark = suspectsTrim
         ? yield* uncompactedTrimOf(subscription.askerOn(connection), from, answer.last)
@@ -138,6 +136,23 @@ export class Subscribing extends SessionComponent<Deps> {
     }
     subscription.leave()
     subscription.subscribeAfterLeave(connection)
+  }
+
+  /**
+   * Whether an id lies beyond the topic's end. A session that goes on without knowing gives up the id, so it does that only after a
+   * refusal that will last. Any other failure ends this subscribe, and the next one checks again.
+   */
+  private checkId(connection: Connection, id: EntryId, answer: Last) {
+    const { subscription } = this.deps
+    return liesBeyondEnd(subscription.askerOn(connection), id, answer).pipe(
+      Effect.catchIf(
+        ({ error, isFinal }) => isFinal || ServerError.isTopicFull(error),
+        () => Effect.succeed("unconfirmed" as const)
+      ),
+      orFail,
+      // Close the consumer on the broker, or the next subscribe would fail as busy.
+      Effect.onError(() => Effect.sync(() => subscription.sessionState.leave()))
+    )
   }
 
   /** Whether to take a new cursor after a seek. Another consumer would keep the old one alive, and no answer shows whether there is one. */

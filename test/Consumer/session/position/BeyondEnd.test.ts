@@ -5,7 +5,7 @@ import { Consumer, MessageId, Producer, Reader, Transaction } from "../../../../
 import * as TestBroker from "../../../../src/testing/TestBroker.ts"
 import { idOf } from "../../../conformance/support.ts"
 import { topic } from "../../../support/memoryClient.ts"
-import { test } from "../../overlapWorld.ts"
+import { temporary, test } from "../../overlapWorld.ts"
 
 test("an id beyond the end hides nothing if the broker doesn't name the last message", function*({ broker }) {
   const producer = yield* Producer.make({ topic })
@@ -16,16 +16,52 @@ test("an id beyond the end hides nothing if the broker doesn't name the last mes
   assert.strictEqual((yield* reader.readNext).value, "new")
 })
 
-test("an id in a batch behind an open transaction is not beyond the end", function*({ log }) {
-  const producer = yield* Producer.make({ topic, batching: {} })
-  const reader = yield* Transaction.withTransaction(Effect.gen(function*() {
-    yield* producer.send("open")
-    const [first] = yield* Transaction.outside(producer.sendAll(["a", "b"]))
-    return yield* Reader.make({ topic, start: idOf(first) })
-  }))
-  assert.strictEqual((yield* reader.readNext).value, "b")
-  assert.deepStrictEqual(log.codes(), [])
-})
+/** What can happen to the temporary subscription that checks an id. None of it says anything about the id. */
+const mishaps: Record<string, (broker: TestBroker.TestBroker) => unknown> = {
+  "an answered check": () => {},
+  "a cut during the check": (broker) => broker.on("SUBSCRIBE", 1, TestBroker.closeSocket, temporary),
+  "checks that fail for a while": (broker) =>
+    [1, 2, 3].map((nth) => broker.on("SUBSCRIBE", nth, TestBroker.replyError("ServiceNotReady"), temporary))
+}
+
+for (const [name, befall] of Object.entries(mishaps)) {
+  test(`an id in a batch behind an open transaction is not beyond the end, after ${name}`, function*({ broker, log }) {
+    const producer = yield* Producer.make({ topic, batching: {} })
+    befall(broker)
+    const reader = yield* Transaction.withTransaction(Effect.gen(function*() {
+      yield* producer.send("open")
+      const [first] = yield* Transaction.outside(producer.sendAll(["a", "b"]))
+      return yield* Reader.make({ topic, start: idOf(first) })
+    }))
+    assert.strictEqual((yield* reader.readNext).value, "b")
+    assert.notInclude(log.codes(), "id_beyond_end")
+  })
+
+  test(`a start beyond the end skips no stored message, after ${name}`, function*({ broker }) {
+    const producer = yield* Producer.make({ topic })
+    const start = new MessageId.MessageId(idOf(yield* producer.send("old")).ledgerId, 9n)
+    befall(broker)
+    const reader = yield* Reader.make({ topic, start })
+    yield* producer.send("new")
+    assert.strictEqual((yield* reader.readNext).value, "old")
+  })
+}
+
+for (
+  const [error, text] of [
+    ["NotAllowedError", "not allowed"],
+    ["ConsumerBusy", "Topic reached max consumers limit"]
+  ] as const
+) {
+  test(`a start whose check is refused for good with ${error} warns, and hides nothing`, function*({ broker, log }) {
+    const producer = yield* Producer.make({ topic })
+    const start = new MessageId.MessageId(idOf(yield* producer.send("old")).ledgerId, 9n)
+    broker.on("SUBSCRIBE", "always", TestBroker.replyError(error, text), temporary)
+    const reader = yield* Reader.make({ topic, start })
+    yield* producer.send("new")
+    assert.deepStrictEqual([log.codes(), (yield* reader.readNext).value], [["id_beyond_end"], "new"])
+  })
+}
 
 test(
   "ackAll leaves out only the ids beyond the end, and goes on if the broker doesn't answer",
