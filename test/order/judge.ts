@@ -4,7 +4,8 @@
  * A message has *ended* when its handler has succeeded, `onFailure` has dropped it, or it is a dead letter. Whatever happens:
  *
  * - No handler starts before all earlier messages of its key have ended, or stand before it in the same group.
- * - A worker never has a key in two calls at once, except that it retries a message beside the call that has met the ack timeout.
+ * - A worker never has a key in two calls at once, except that it retries messages beside their calls that have met the ack timeout.
+ *   If a late call lacks some of the retried messages, its own must stand before them in the retry.
  * - Every message ends, and only one that has used up its own attempts is a dead letter.
  * - The committed output of `runTransactions` has each message once, and each key in order.
  *
@@ -30,6 +31,8 @@ export interface Fault {
 type Call = ReadonlyArray<Attempt>
 
 const hasEnded = ({ outcome }: Attempt) => outcome === "ok" || outcome === "late" || outcome === "dropped"
+
+const isAmong = (some: Call, all: Call) => some.every(({ send }) => all.some((it) => it.send === send))
 
 const rewinds = ({ type }: History, { kind }: Happening) =>
   kind === "leave" || kind === "kill" || kind === "cut" || kind === "unload" || (kind === "join" && type === "failover")
@@ -72,11 +75,16 @@ function* faultsOfKey(history: History, record: Record, sends: ReadonlyArray<Sen
       )
       if (open !== undefined) yield `overtaking: ${attempt.send.name} starts before ${open.name} has ended`
     }
-    for (const other of calls.slice(0, i)) {
+    const running = calls.slice(0, i).filter(([it]) => !isOver(it, first))
+    const late = running.filter(([{ start }]) =>
+      history.timeLimit === "ackTimeout" && first.start.millis - start.millis > timeLimitMillis / 2
+    )
+    const ownLate = late.flat().filter(({ worker }) => worker === first.worker)
+    const isRetryBeside = (other: Call) =>
+      call.at(-1)!.send.place <= other.at(-1)!.send.place || (isAmong(other, call) && isAmong(call, ownLate))
+    for (const other of running) {
       const [{ send, start, worker }] = other
-      const isRetry = history.timeLimit === "ackTimeout" && first.start.millis - start.millis > timeLimitMillis / 2 &&
-        call.at(-1)!.send.place <= other.at(-1)!.send.place
-      if (isOver(other[0], first) || isRetry) continue
+      if (late.includes(other) && isRetryBeside(other)) continue
       const isOfRewind = isRewound(start.millis, first.start.millis) || [...call, ...other].some(isCopy)
       if (worker === first.worker || !isOfRewind) {
         yield `overlap: ${call.at(-1)!.send.name} starts while ${send.name} runs on ${worker}`
