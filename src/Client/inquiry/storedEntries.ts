@@ -6,6 +6,7 @@ import * as Effect from "effect/Effect"
 import { earliest, type EntryId, isEntry } from "../../MessageId.ts"
 import { isBefore, isEnd, next } from "../../MessageId/entryOrder.ts"
 import * as BrokerVersion from "../brokerVersion.ts"
+import { isTopicFull } from "../connection/serverError.ts"
 import type { Answer } from "./answer.ts"
 import type { Last } from "./consumerQuestions.ts"
 import { openProbe, probe } from "./probe.ts"
@@ -41,11 +42,22 @@ export const uncompactedTrimOf = Effect.fnUntraced(function*(asker: Asker, from:
 
 /**
  * Whether an id lies beyond the topic's end. The last id of an answer is too early behind an open transaction, on a compacted or
- * terminated topic and on a segment, so a new subscription confirms it.
+ * terminated topic and on a segment, so a new subscription confirms it. The result is `"unconfirmed"` only if the broker will keep
+ * refusing that subscription. Any other failure says nothing about the id, and is worth another attempt.
  */
-export const liesBeyondEnd = (asker: Asker, id: EntryId, { last, mark = last }: Last): Answer<boolean> =>
+export const liesBeyondEnd = (
+  asker: Asker,
+  id: EntryId,
+  { last, mark = last }: Last
+): Answer<boolean | "unconfirmed"> =>
   isBefore(last, id) && isBefore(mark, id)
-    ? Effect.map(markOf(asker), (end) => isBefore(end, id))
+    ? markOf(asker).pipe(
+      Effect.map((end) => isBefore(end, id)),
+      Effect.catchIf(
+        ({ error, isFinal }) => isFinal || isTopicFull(error),
+        () => Effect.succeed("unconfirmed" as const)
+      )
+    )
     : Effect.succeed(false)
 
 /** The number of entries in this ledger and all later ones. */

@@ -72,17 +72,17 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
     const { position, subscription } = this.deps
     const id = TopicPosition.ifAtId(to)?.after
     if (id === undefined || position.continuity.hasReached(id)) return Effect.void
-    const ask = (connection: Connection) =>
-      orFail(
-        Effect.flatMap(subscription.last(connection), (it) => liesBeyondEnd(subscription.askerOn(connection), id, it))
-      )
     const message = `the position after ${id} lies beyond the topic's end, so the id is of another topic or cluster; ` +
       `seek to that message's publish time, or to "latest"`
-    const check = Effect.flatMap(
-      Effect.orElseSucceed(subscription.ask(ask), () => false),
-      (isBeyond) =>
-        isBeyond ? Effect.fail(PulsarError.invalidConfig("seek", message, this.settings.topic)) : Effect.void
-    )
+    const check = Effect.gen({ self: this }, function*() {
+      // A broker that can't read the last entry names none. A seek must work there, because it leads past such an entry.
+      const answer = yield* Effect.option(subscription.ask((connection) => orFail(subscription.last(connection))))
+      if (answer._tag === "None") return
+      const isBeyond = yield* subscription.ask((connection) =>
+        orFail(liesBeyondEnd(subscription.askerOn(connection), id, answer.value))
+      )
+      if (isBeyond === true) yield* Effect.fail(PulsarError.invalidConfig("seek", message, this.settings.topic))
+    })
     return this.asOperation("seek", limit, check)
   }
 

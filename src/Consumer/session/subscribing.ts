@@ -138,20 +138,13 @@ export class Subscribing extends SessionComponent<Deps> {
     subscription.subscribeAfterLeave(connection)
   }
 
-  /**
-   * Whether an id lies beyond the topic's end. A session that goes on without knowing gives up the id, so it does that only after a
-   * refusal that will last. Any other failure ends this subscribe, and the next one checks again.
-   */
+  /** Whether an id lies beyond the topic's end. A failure ends this subscribe, and the next one checks again. */
   private checkId(connection: Connection, id: EntryId, answer: Last) {
     const { subscription } = this.deps
-    return liesBeyondEnd(subscription.askerOn(connection), id, answer).pipe(
-      Effect.catchIf(
-        ({ error, isFinal }) => isFinal || ServerError.isTopicFull(error),
-        () => Effect.succeed("unconfirmed" as const)
-      ),
-      orFail,
+    return Effect.onError(
+      orFail(liesBeyondEnd(subscription.askerOn(connection), id, answer)),
       // Close the consumer on the broker, or the next subscribe would fail as busy.
-      Effect.onError(() => Effect.sync(() => subscription.sessionState.leave()))
+      () => Effect.sync(() => subscription.sessionState.leave())
     )
   }
 

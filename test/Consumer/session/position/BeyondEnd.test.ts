@@ -45,6 +45,15 @@ for (const [name, befall] of Object.entries(mishaps)) {
     yield* producer.send("new")
     assert.strictEqual((yield* reader.readNext).value, "old")
   })
+
+  test(`a seek beyond the end fails and keeps the backlog, after ${name}`, function*({ broker }) {
+    const consumer = yield* Consumer.make({ topic, subscription: "s", startPaused: true })
+    const producer = yield* Producer.make({ topic })
+    const id = new MessageId.MessageId(idOf(yield* producer.send("old")).ledgerId, 9n)
+    befall(broker)
+    const { _tag } = yield* Effect.exit(consumer.seek(id))
+    assert.deepStrictEqual([_tag, broker.backlog(topic.name, "s")], ["Failure", 1])
+  })
 }
 
 for (
