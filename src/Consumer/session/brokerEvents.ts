@@ -54,9 +54,18 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
     if (!isActive && this.isChosen) position.lostEpoch = position.epoch
     if (!isActive) this.stepDown()
     // If a peer was chosen for less than the failover delay, the broker only repeats this notice, and sends everything again.
-    else if (this.isChosen) this.reader.onRewound = () => this.stepDown()
+    else if (this.isChosen) this.reader.onRewound = () => this.onRewound()
     this.deps.subscription.isActive = this.isChosen = isActive
     this.reportActive()
+  }
+
+  /**
+   * The broker repeats the entries whose acknowledgements it hadn't got yet, which would take a key back to older messages. A new
+   * subscribe comes after all acknowledgements. A non-durable session drops repeats by itself.
+   */
+  private onRewound(): void {
+    this.stepDown()
+    if (this.settings.positionKind === "durable") this.deps.epochs.resubscribe()
   }
 
   onClosed({ assignedBrokerServiceUrl, assignedBrokerServiceUrlTls }: CommandCloseConsumer): void {

@@ -116,3 +116,21 @@ describe("the budget has room again", () => {
     assert.include(yield* Effect.andThen(after(15_000, 3), rest(consumer)), "later")
   })
 })
+
+describe("a Failover peer that comes and goes within the broker's delay", () => {
+  it.effect("takes no key back to a message whose acknowledgement was still unsent", () =>
+    Effect.gen(function*() {
+      const { broker, consume, send } = yield* keyed()
+      const consumer = yield* consume({ type: "failover", priorityLevel: 1, ackGrouping: { maxDelay: "1 minute" } })
+      const { calls, handler } = script()
+      yield* Effect.forkScoped(consumer.run(handler))
+      send("a1", "a2")
+      yield* after(2000, 4)
+      yield* Effect.scoped(consume({ type: "failover", priorityLevel: 0 }))
+      yield* after(3000, 6)
+      send("a3")
+      yield* after(60_000)
+      same(calls, ["a1", "a2", "a3"])
+      assertAllAcked(broker)
+    }))
+})

@@ -119,6 +119,7 @@ export class EntryReader extends SessionComponent<Deps> {
     if (this.onRewound !== undefined) {
       if (covers(position.cursor.furthest, entry)) this.onRewound()
       this.onRewound = undefined
+      if (subscription.isOutdated(command)) return this.skipEntry(command, body)
     }
     position.onArrived(entry)
     ackSender.unconfirmed.compacted?.onArrived(entry)
