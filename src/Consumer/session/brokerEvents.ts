@@ -35,7 +35,7 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
 
   stopListening(connection: Connection): void {
     connection.handlers.removeConsumer(this.settings.consumerId, this)
-    this.isChosen = false
+    this.isChosen = this.reader.isPassive = false
     this.reportActive()
   }
 
@@ -56,6 +56,7 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
     // If a peer was chosen for less than the failover delay, the broker only repeats this notice, and sends everything again.
     else if (this.isChosen) this.reader.onRewound = () => this.onRewound()
     this.deps.subscription.isActive = this.isChosen = isActive
+    this.reader.isPassive = !isActive && this.settings.positionKind === "durable"
     this.reportActive()
   }
 

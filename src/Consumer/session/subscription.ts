@@ -293,7 +293,7 @@ export class Subscription extends Component<Deps> {
   resubscribe(connection: Connection): void {
     if (this.connection !== connection) return
     this.deps.position.onDisconnected()
-    this.sessionState.leave()
+    this.leave()
     this.subscribeAfterLeave(connection)
   }
 

@@ -2,6 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { Codec, Consumer, PulsarAdmin, Topic } from "../../../src/index.ts"
+import { CommandType } from "../../../src/Protocol/frame.ts"
 import { test } from "../../guarantees/support.ts"
 import { assertAllAcked, rest } from "../../support/consuming.ts"
 import { topicName } from "../../support/memoryClient.ts"
@@ -131,6 +132,27 @@ describe("a Failover peer that comes and goes within the broker's delay", () => 
       send("a3")
       yield* after(60_000)
       same(calls, ["a1", "a2", "a3"])
+      assertAllAcked(broker)
+    }))
+})
+
+describe("a passive Failover consumer", () => {
+  it.effect("handles no later message that the broker sends before it rewinds", () =>
+    Effect.gen(function*() {
+      const { broker, consume, send } = yield* keyed()
+      const consumer = yield* consume({ type: "failover" })
+      send("a1")
+      yield* after(2000, 4)
+      // The broker's read position is past a1, as after a peer that has left.
+      const [connection] = broker.connections
+      const activeConsumerChange = { consumerId: connection.consumers[0], isActive: false }
+      connection.send({ type: CommandType.ACTIVE_CONSUMER_CHANGE, activeConsumerChange })
+      yield* after(1)
+      const { calls, handler } = script()
+      yield* Effect.forkScoped(consumer.run(handler))
+      send("a2", "a3", "a4")
+      yield* after(3000, 6)
+      same(calls, ["a1", "a2", "a3", "a4"])
       assertAllAcked(broker)
     }))
 })

@@ -104,6 +104,11 @@ export class EntryReader extends SessionComponent<Deps> {
   firstArrived: MessageId.EntryId | undefined
   /** Called before the next entry is read, if that has arrived before. It is set while the broker may have rewound unasked. */
   onRewound: (() => void) | undefined
+  /**
+   * Whether the broker has declared this consumer of a durable subscription passive. If the active one leaves during a dispatch, the
+   * broker reads on for this one before it rewinds, and may then send nothing more (seen on 4.0.8). So an entry means a resubscribe.
+   */
+  isPassive = false
   /** The entries that have arrived damaged, and not whole since. */
   private readonly askedAgain = EntrySet.makeMutable()
   readonly decryption: Decryption = new Decryption(this.deps, { ...this.deps, reader: this })
@@ -112,7 +117,7 @@ export class EntryReader extends SessionComponent<Deps> {
     const { ackSender, buffer, position, subscription } = this.deps
     if (subscription.isOutdated(command)) return this.skipEntry(command, body)
     const entry = MessageId.entryFromProto(command.messageId)
-    if (position.continuity.contradicts(entry)) {
+    if (this.isPassive || position.continuity.contradicts(entry)) {
       this.skipEntry(command, body)
       return subscription.connection && subscription.resubscribe(subscription.connection)
     }
