@@ -240,8 +240,15 @@ class TransactionLoop<A, R> {
         Effect.sync(() => isHandlersFault({ step, cause }) && this.onHandlersFault(good, cause))
       ),
       // An abort restarts the messages' ack timeout. Suspend it again, because they wait for the next attempt.
-      Effect.onError(() => Effect.sync(() => (step === "begin" ? hold : holdAfterFailure)(this.deps, all))),
-      Effect.matchCause({ onSuccess: () => undefined, onFailure: (cause) => ({ step, cause }) })
+      Effect.onError(() => Effect.sync(() => hold(this.deps, all))),
+      Effect.matchCause({
+        onSuccess: () => undefined,
+        // A stopped loop doesn't get here, so it uses no attempt for a spent payload.
+        onFailure: (cause) => {
+          if (step !== "begin") holdAfterFailure(this.deps, all)
+          return { step, cause }
+        }
+      })
     )
   }
 

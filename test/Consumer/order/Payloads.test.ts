@@ -298,3 +298,24 @@ describe.each(["exclusive", "keyShared"] as const)("on %s, the topic", (type) =>
       same(calls, [[0, 10_000], [1, 10_000], [2, 10_000]])
     }))
 })
+
+describe("a stopped runTransactions", () => {
+  it.effect("uses no attempt for a payload that its handler has changed", () =>
+    Effect.gen(function*() {
+      const { consumeAs, send } = yield* keyed()
+      send("a1")
+      const calls: Array<string> = []
+      const consumer = yield* consumeAs(Codec.bytes, { nackDelay: "1 hour" })
+      const loop = consumer.runTransactions(([{ redeliveryCount, value }]) => {
+        calls.push(`${Buffer.from(value)}:${redeliveryCount}`)
+        value.fill(0)
+        return Effect.never
+      }, { timeout: "1 hour" })
+      for (let i = 0; i < 2; i++) {
+        const running = yield* Effect.forkScoped(loop)
+        yield* after(2000, 4)
+        yield* Effect.all([Fiber.interrupt(running), after(60_000, 4)], { concurrency: 2 })
+      }
+      same(calls, ["a1:0", "a1:0"])
+    }))
+})
