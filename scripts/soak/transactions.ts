@@ -35,6 +35,18 @@ const [messages, faults, kills, seed] = [values.messages, values.faults, values.
 const types = (["shared", "failover"] as const).filter((type) => (values.type ?? type) === type)
 if (types.length === 0) throw new Error(`${values.type} is neither shared nor failover`)
 
+/** The open transactions of the coordinator and of a topic, and how far the topic's subscription has read. */
+const describe = async (adminUrl: string, topic: string) => {
+  const paths = [
+    `v3/transactions/transactionBufferStats/${topic}?lowWaterMarks=true`,
+    "v3/transactions/coordinatorStats",
+    "v3/transactions/slowTransactions/1",
+    `v2/persistent/${topic}/internalStats`
+  ]
+  const answers = paths.map(async (path) => `${path}: ${await (await fetch(`${adminUrl}/admin/${path}`)).text()}`)
+  return (await Promise.all(answers)).join("\n")
+}
+
 const started = Date.now()
 for (const type of types) {
   const log = (line: string) => console.log(`${((Date.now() - started) / 1000).toFixed(1)} s, ${type}: ${line}`)
@@ -49,6 +61,7 @@ for (const type of types) {
     const ours = await Effect.runPromise(moveUnderFire({
       ...ofPulsar(broker.serviceUrl, broker.adminUrl),
       moveCoordinators: () => admin(broker.adminUrl).unloadNamespace("pulsar/system"),
+      describe: (topic) => describe(broker.adminUrl, topic.replace("persistent://", "")),
       kill: () => broker.kill().then(() => broker.restart())
     }, { type, messages, faults, kills, seed, chaos: values.chaos, log }))
     log(ours.outcomes.join(", "))

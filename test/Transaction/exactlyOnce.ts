@@ -18,6 +18,8 @@ export interface Target {
   readonly moveCoordinators: () => Promise<void>
   /** Kills the broker and starts it again. */
   readonly kill?: () => Promise<void>
+  /** What the broker says of the transactions on a topic, for a failure's message. */
+  readonly describe?: (topic: string) => Promise<string>
 }
 
 export interface Options {
@@ -155,7 +157,11 @@ const run = Effect.fnUntraced(function*(target: Target, options: Options) {
     Effect.repeat({ until: () => read.at(-1) === lastValue }),
     Effect.timeoutOrElse({
       duration: "1 minute",
-      orElse: () => Effect.die(`the reader is blocked after ${read.length}`)
+      orElse: () =>
+        Effect.flatMap(
+          Effect.promise(async () => target.describe?.(output.name)),
+          (state = "") => Effect.die(`the reader is blocked after ${read.length}\n${state}`)
+        )
     })
   )
   if (new Set(reported).size < reported.length) {
