@@ -23,6 +23,10 @@ export class Suspects {
     this.add(messages.filter(isSpent))
   }
 
+  delete(message: Envelope): boolean {
+    return this.keys.size > 0 && this.keys.delete(keyOf(message))
+  }
+
   has(message: Envelope): boolean {
     return this.keys.size > 0 && this.keys.has(keyOf(message))
   }

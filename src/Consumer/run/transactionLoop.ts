@@ -75,6 +75,8 @@ class TransactionLoop<A, R> {
   private readonly calls: HandlerCalls<A, unknown>
   private readonly order: InputOrder | undefined
   private readonly suspects = new Suspects()
+  /** The batches whose last attempt has failed and spent their payloads, so that the search for bad messages needs the next delivery. */
+  private readonly unsearched = new Suspects()
 
   constructor(deps: Deps<A>, handler: (messages: Group<A>) => Effect.Effect<unknown, unknown, R>) {
     this.deps = deps
@@ -100,6 +102,7 @@ class TransactionLoop<A, R> {
     if (this.order !== undefined) yield* this.order.keep(new Set(group.map(({ received }) => received.session)))
     // The search for the bad messages belongs to this attempt, although it may run in a pause that the failure began.
     for (const message of group) letters?.onAttempt(message)
+    if (group.length > 0 && this.unsearched.delete(group[0])) return yield* this.tryEach(group)
     const cause = yield* this.commit(group, [])
     if (cause === undefined) return
     const messages = hold(this.deps, group)
@@ -129,6 +132,22 @@ class TransactionLoop<A, R> {
     for (const message of bad) this.deps.messageDelivery.nack(message)
     const others = hold(this.deps, messages)
     if (others.length > 0) yield* this.redeliver(others, again)
+  })
+
+  /** Like `findFailing` for payloads that last for one call. The good messages need yet another delivery. */
+  private readonly tryEach = Effect.fnUntraced({ self: this }, function*(this: TransactionLoop<A, R>, group: Group<A>) {
+    for (const message of group) {
+      const cause = yield* this.trial([message])
+      if (cause === undefined) continue
+      this.deps.messageDelivery.nack(message)
+      const isDead = stateOf(message) === State.deadLetteringDetached
+      yield* this.reportFailure(
+        [message],
+        cause,
+        isDead ? "it goes to the dead letter topic" : "it will be redelivered"
+      )
+    }
+    for (const message of hold(this.deps, group)) raise(message, Event.nack)
   })
 
   /**
@@ -257,6 +276,10 @@ class TransactionLoop<A, R> {
     this.suspects.addSpent(messages)
     // A payload that can't be read again is not held for another transaction, so its dead letter is written outside one.
     if (messages.length === 1 && isSpent(messages[0])) this.deps.messageDelivery.nack(messages[0])
+    // An entry that has failed before is alone in its group.
+    else if (messages.some((it) => this.deps.letters?.isExhausted(it)) && messages.some(isSpent)) {
+      this.unsearched.add(messages)
+    }
   }
 
   /**

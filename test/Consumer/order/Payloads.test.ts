@@ -9,6 +9,7 @@ import * as Producer from "../../../src/Producer.ts"
 import * as PulsarClient from "../../../src/PulsarClient.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import * as Topic from "../../../src/Topic.ts"
+import * as Transaction from "../../../src/Transaction.ts"
 import { anewOf, assertAllAcked, commandsOf, redeliveriesOf, settle } from "../../support/consuming.ts"
 import { DistantStore } from "../../support/distantStore.ts"
 import { logs } from "../../support/logs.ts"
@@ -319,3 +320,43 @@ describe("a stopped runTransactions", () => {
       same(calls, ["a1:0", "a1:0"])
     }))
 })
+
+describe.each(["exclusive", "shared"] as const)(
+  "on %s, runTransactions with a batch whose payloads are spent",
+  (type) => {
+    const outcome = Effect.fnUntraced(function*(fails: (values: ReadonlyArray<string>, call: number) => boolean) {
+      const { broker, consumeAs, sendBatch } = yield* keyed()
+      sendBatch("a1", "a2", "a3")
+      const consumer = yield* consumeAs(Codec.bytes, {
+        type,
+        nackDelay: 1000,
+        deadLetter: { maxRedeliverCount: 1, topic: "dead" }
+      })
+      const committed: Array<string> = []
+      let calls = 0
+      const loop = consumer.runTransactions((messages) => {
+        const values = messages.map(({ value }) => text(value))
+        for (const { value } of messages) value.fill(0)
+        return fails(values, ++calls)
+          ? Effect.fail("bad")
+          : Transaction.afterCommit(Effect.sync(() => committed.push(...values)))
+      }, { ordering: "key" })
+      yield* Effect.forkScoped(loop)
+      yield* after(15_000, 30)
+      assertAllAcked(broker)
+      return { committed, letters: broker.entries("dead").map(({ payload }) => text(payload)) }
+    })
+
+    it.effect("makes a dead letter of the bad message alone", () =>
+      Effect.map(
+        outcome((values) => values.includes("a2")),
+        (it) => same(it, { committed: ["a1", "a3"], letters: ["a2"] })
+      ))
+
+    it.effect("commits them all if none fails alone any more", () =>
+      Effect.map(
+        outcome((_, call) => call <= 2),
+        (it) => same(it, { committed: ["a1", "a2", "a3"], letters: [] })
+      ))
+  }
+)
