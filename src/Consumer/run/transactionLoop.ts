@@ -276,8 +276,8 @@ class TransactionLoop<A, R> {
     this.suspects.addSpent(messages)
     // A payload that can't be read again is not held for another transaction, so its dead letter is written outside one.
     if (messages.length === 1 && isSpent(messages[0])) this.deps.messageDelivery.nack(messages[0])
-    // An entry that has failed before is alone in its group.
-    else if (messages.some((it) => this.deps.letters?.isExhausted(it)) && messages.some(isSpent)) {
+    const isOneBatch = messages.length > 1 && messages.every(({ received }) => received === messages[0].received)
+    if (isOneBatch && messages.some((it) => this.deps.letters?.isExhausted(it)) && messages.some(isSpent)) {
       this.unsearched.add(messages)
     }
   }

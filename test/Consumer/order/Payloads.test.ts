@@ -327,6 +327,7 @@ describe.each(["exclusive", "shared"] as const)(
     const outcome = Effect.fnUntraced(function*(fails: (values: ReadonlyArray<string>, call: number) => boolean) {
       const { broker, consumeAs, sendBatch } = yield* keyed()
       sendBatch("a1", "a2", "a3")
+      broker.publishRaw("dead", {}, Buffer.from("older"))
       const consumer = yield* consumeAs(Codec.bytes, {
         type,
         nackDelay: 1000,
@@ -344,7 +345,7 @@ describe.each(["exclusive", "shared"] as const)(
       yield* Effect.forkScoped(loop)
       yield* after(15_000, 30)
       assertAllAcked(broker)
-      return { committed, letters: broker.entries("dead").map(({ payload }) => text(payload)) }
+      return { committed, letters: broker.entries("dead").slice(1).map(({ payload }) => text(payload)) }
     })
 
     it.effect("makes a dead letter of the bad message alone", () =>
