@@ -107,10 +107,11 @@ export const make = <A>(
           flight.messages += some.length
           if (flight.hasFailed) return Effect.void
           const call = new SinkCall(flight)
-          return Effect.map(call.stopping(Effect.provideService(sendAll(some), CurrentSinkCall, call)), () => {
+          return Effect.flatMap(call.stopping(Effect.provideService(sendAll(some), CurrentSinkCall, call)), () => {
             flight.messages -= some.length
             flight.bytes -= call.bytes
-            flight.changed.openUnsafe()
+            // `openUnsafe` would pull more input amid the receipts of one read, which causes more full garbage collections.
+            return flight.changed.open
           })
         })
       const send = (some: ReadonlyArray<A>) =>
