@@ -226,7 +226,6 @@ export const open = Effect.fnUntraced(function*<A>(
     letters,
     client: internals,
     messageDelivery,
-    running: runs.running,
     runs,
     traps
   })

@@ -44,9 +44,8 @@ interface Deps {
   readonly client: object
   readonly traps: ReceiveTraps
   readonly messageDelivery: Returns
-  /** The messages whose handlers are running. */
-  readonly running: MessageHolder
-  readonly runs: { readonly hasRunTransactions: boolean }
+  /** `running` has the messages whose handlers are running. */
+  readonly runs: { readonly running: MessageHolder; readonly hasRunTransactions: boolean }
 }
 
 type Settled = Effect.Effect<void, PulsarError.PulsarError>
@@ -259,11 +258,11 @@ export class Settlement {
 
   /** The deliveries with this id that the client holds. None on a non-persistent topic, where all ids are equal. */
   private messagesOf(session: ConsumerSession, id: MessageId.MessageId): ReadonlyArray<Envelope> {
-    const { letters, messageDelivery, running } = this.deps
+    const { letters, messageDelivery, runs } = this.deps
     const { isPersistent, topic } = session.settings
     if (!isPersistent || session.position.history.isForeignId(id)) return []
     const key = idKeyOf(topic, id)
-    const held = [...running.find(key), ...messageDelivery.find(key)]
+    const held = [...runs.running.find(key), ...messageDelivery.find(key)]
     const kept = held.length === 0 ? letters?.last.find(topic, id) : undefined
     return (kept === undefined ? held : [kept])
       .filter((message) => message.received.session === session && stateOf(message) !== State.void)
