@@ -91,13 +91,21 @@ export class Ledger {
    * before it has resubscribed.
    */
   async forgetting(fault: () => Promise<void>, topic?: string): Promise<void> {
-    const affected = () => [...this.consumers.values()].filter((book) => topic === undefined || book.topic === topic)
-    for (const book of affected()) {
+    this.forget(topic)
+    await fault()
+    for (const book of this.consumersOf(topic)) book.acknowledged.clear()
+  }
+
+  /** Notes that the broker may lose the acknowledgements of a topic, or of all, until their consumers have resubscribed. */
+  forget(topic?: string): void {
+    for (const book of this.consumersOf(topic)) {
       book.isOutdated = true
       book.acknowledged.clear()
     }
-    await fault()
-    for (const book of affected()) book.acknowledged.clear()
+  }
+
+  private consumersOf(topic: string | undefined): ReadonlyArray<ConsumerBook> {
+    return [...this.consumers.values()].filter((book) => topic === undefined || book.topic === topic)
   }
 
   subscribed(consumer: number): void {

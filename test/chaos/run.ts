@@ -453,6 +453,10 @@ const withBroker = async (
     if (event._tag !== "ConnectionStateChanged") return
     const { error, kind, state, topic } = event.attributes
     const { attempts, previous_ms } = event.measurements
+    // A reconnect without an error follows the broker's close. A restarted broker also unloads its topics unasked.
+    if (kind === "consumer" && state === "Reconnecting" && error === undefined) {
+      ledger.forget(topic.replace(/-partition-\d+$/, ""))
+    }
     log(`${elapsed()} s    ${state} ${kind} ${topic} after ${previous_ms} ms, attempt ${attempts} ${error ?? ""}`)
   }
   const took = await quiet(
