@@ -16,6 +16,7 @@ import { type LetterWriter, missingTopicFor } from "./deadLetter/writer.ts"
 import type { Returns } from "./delivery/delivery.ts"
 import { closedError, ofAnotherCluster } from "./errors.ts"
 import { stateOf } from "./messages/deliveredEntry.ts"
+import { noteRefusal } from "./messages/loopRefusals.ts"
 import { idKeyOf, type MessageHolder } from "./messages/messageIndex.ts"
 import { State } from "./messages/messageState.ts"
 import type { SubscriptionType } from "./options.ts"
@@ -158,12 +159,25 @@ export class Settlement {
       const session = this.sessionOf(named)
       if (typeof session === "string") return this.notAllowed(operation, session)
       const refusal = transaction.refusal(operation, this.deps.client, shownNameOf(session.settings))
-      if (refusal !== undefined) return Effect.fail(refusal)
-      const wrong = session.settings.transactionRefusal ?? unfitForTransaction(session, named, this.deps.runs)
+      if (refusal !== undefined) {
+        return transaction.isOpen
+          ? this.refuseLoop(session, named, refusal)
+          : Effect.fail(refusal)
+      }
+      const unfit = unfitForTransactions(session, this.deps.runs)
+      if (unfit !== undefined) {
+        return this.refuseLoop(session, named, PulsarError.notAllowed(operation, unfit, this.settings.topic))
+      }
+      const wrong = unfitForTransaction(session, named)
       if (wrong !== undefined) return this.notAllowed(operation, wrong)
       sessions.push(session)
     }
     return sessions
+  }
+
+  /** Fails for a mistake that every attempt would repeat. A loop that handles the message then fails, and makes no dead letter of it. */
+  private refuseLoop(session: ConsumerSession, named: Named, refusal: PulsarError.PulsarError): Settled {
+    return Effect.fail(noteRefusal(isMessage(named) ? [named] : this.messagesOf(session, idOf(named)), refusal))
   }
 
   private unfitForCumulative(message: Named): string | undefined {
@@ -308,13 +322,19 @@ const idOf = (named: Named): MessageId.MessageId => MessageId.isMessageId(named)
 const isForeign = ({ position: { history } }: ConsumerSession, named: Named): boolean =>
   isMessage(named) ? history.isForeign(named.received.epoch) : history.isForeignId(idOf(named))
 
-const unfitForTransaction = (session: ConsumerSession, named: Named, runs: Deps["runs"]): string | undefined => {
-  const { durable, readCompacted } = session.settings.subscribe
+/** Why no message of a session can take part in a transaction. */
+const unfitForTransactions = ({ settings }: ConsumerSession, runs: Deps["runs"]): string | undefined => {
+  const { subscribe: { durable, readCompacted }, transactionRefusal } = settings
+  if (transactionRefusal !== undefined) return transactionRefusal
   if (!durable) return `only a durable subscription can take part in a transaction; ${useOutside}`
   if (readCompacted && !runs.hasRunTransactions) {
     return "with readCompacted, the next consumer would take the messages of a crashed transaction for removed ones, and lose " +
       "them; use runTransactions, or leave out readCompacted"
   }
+  return undefined
+}
+
+const unfitForTransaction = (session: ConsumerSession, named: Named): string | undefined => {
   if (!isMessage(named)) return session.settling.unfitForAck(idOf(named))
   return named.received.streamed?.isComplete === false && session.chunks.restOf(named.received) === undefined
     ? "chunks of this message are still to come; in a transaction read its stream to the end first"

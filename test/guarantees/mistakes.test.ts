@@ -197,6 +197,27 @@ describe("a handler's own transaction that splits a batch", () => {
   }
 })
 
+describe("a handler's own transaction on a consumer that can't take part", () => {
+  const kinds = { "leave out readCompacted": { readCompacted: true }, "only a durable": { durable: false } }
+  for (const [advice, kind] of Object.entries(kinds)) {
+    for (const by of ["message", "id"]) {
+      it.effect(
+        `fails run without a dead letter, with ${Object.keys(kind)} and an acknowledgement by ${by}`,
+        program(function*(_, broker) {
+          const deadLetter = { maxRedeliverCount: 1 }
+          const consumer = yield* Consumer.make({ topic, subscription: "s", nackDelay: 1, deadLetter, ...kind })
+          yield* (yield* Producer.make({ topic })).send("a")
+          const loop = consumer.run((it) => Transaction.withTransaction(consumer.ack(by === "id" ? it.messageId : it)))
+          const running = yield* Effect.forkScoped(Effect.flip(loop))
+          yield* minutes(1)
+          assert.deepStrictEqual([broker.topics(), broker.backlog(topic, "s")], [[topicName], 1])
+          assert.include((yield* Fiber.join(running)).message, advice)
+        })
+      )
+    }
+  }
+})
+
 describe("encryption with a claim check", () => {
   const { publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" })
   const publicKeys = { key: publicKey.export({ type: "spki", format: "pem" }) as string }
