@@ -9,6 +9,7 @@ import type * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import type { RunFork } from "../../internal/runFork.ts"
 import type { Envelope, Message } from "../../Message.ts"
+import { type EntryId, firstOf } from "../../MessageId.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import {
   type DeliveredEntry,
@@ -54,6 +55,8 @@ export class Holds implements Holding, MessageHolder, Owner {
   private readonly index = new MessageIndex()
   /** The tickets that have failed, the oldest first. */
   private readonly held = new Set<Ticket>()
+  /** Those of a non-durable subscription, whose broker forgets them at a disconnect. */
+  private readonly nonDurable = new Set<Ticket>()
   /** The message objects of attempts that are over. */
   private readonly past = new WeakSet<Envelope>()
   /** Those whose handlers still run after an ack timeout, and those whose message another attempt has settled. */
@@ -68,10 +71,12 @@ export class Holds implements Holding, MessageHolder, Owner {
   private isWakeScheduled = false
   private reported: Ticket | undefined
   private readonly settings: Pick<Checked, "maxReceiveBytes" | "retryDelayOf" | "streaming" | "subscribe">
+  private readonly isDurable: boolean
   private readonly deps: Deps
 
   constructor(settings: Holds["settings"], deps: Deps) {
     this.settings = settings
+    this.isDurable = settings.subscribe.durable !== false
     this.deps = deps
     this.budget = new Budget(settings.maxReceiveBytes)
     this.timers = new Timers(deps.clock, deps.runFork)
@@ -101,6 +106,7 @@ export class Holds implements Holding, MessageHolder, Owner {
     ticket.group = taker.group
     message.received.setKeeper(message.batchIndex, ticket)
     this.lanes.add(ticket, lane)
+    if (!this.isDurable) this.nonDurable.add(ticket)
     this.size++
     this.taken++
     return ticket
@@ -362,6 +368,7 @@ export class Holds implements Holding, MessageHolder, Owner {
     if (status === "over") return
     if (status === "taken") this.leaveWorker(ticket)
     ticket.status = "over"
+    if (!this.isDurable) this.nonDurable.delete(ticket)
     if (ticket.failures > 0) this.pauses.cancel(ticket, ticket.dueAt)
     this.unkeep(ticket)
     this.deps.endDecoding(message, mayDecodeOn)
@@ -481,6 +488,15 @@ export class Holds implements Holding, MessageHolder, Owner {
         status !== "settling" && (session === undefined || received.session === session) && isWanted(received)
       )
     )
+  }
+
+  /** The first entry that a non-durable session has here, and that may need another attempt. */
+  firstEntryOf(session: Session): EntryId | undefined {
+    this.place()
+    const entries = [...this.nonDurable].flatMap(({ message, message: { received } }) =>
+      received.session === session && !session.hasLost(received) && !isFinal(stateOf(message)) ? received.entries : []
+    )
+    return entries.length === 0 ? undefined : firstOf(entries)
   }
 
   private putBack(tickets: ReadonlyArray<Ticket>): void {

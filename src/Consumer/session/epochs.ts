@@ -8,7 +8,8 @@ import type { Connection } from "../../Client/connection/connection.ts"
 import { askTwice } from "../../Client/inquiry/answer.ts"
 import * as MessageId from "../../MessageId.ts"
 import * as EntrySet from "../../MessageId/entrySet.ts"
-import { stateOf } from "../messages/deliveredEntry.ts"
+import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
+import { type Session, stateOf } from "../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../messages/deliveryLog.ts"
 import type { Undecoded } from "../messages/messageQueue.ts"
 import { isFinal } from "../messages/messageState.ts"
@@ -20,6 +21,7 @@ import type { Redelivery } from "./redelivering/redelivery.ts"
 import { SessionComponent } from "./sessionComponent.ts"
 
 interface Deps {
+  readonly session: Session
   readonly ackSender: AckSender
   readonly redelivery: Redelivery
   readonly buffer: SessionBuffer
@@ -62,13 +64,24 @@ export class Epochs extends SessionComponent<Deps> {
     const { buffer, entryReader, position: { continuity, cursor, epoch, movedAt, reader } } = this.deps
     // Chunks from before a seek are void.
     const firstHeld = epoch < movedAt ? undefined : entryReader.firstHeld
-    const held = earlier === undefined ? firstHeld : MessageId.firstOf([earlier, firstHeld ?? earlier])
+    const needed = [earlier, firstHeld, this.firstForPeer()].filter((entry) => entry !== undefined)
+    const held = needed.length === 0 ? undefined : MessageId.firstOf(needed)
     continuity.onReached(cursor.furthest)
     const keepsQueue = !buffer.isSetAside && reader?.cursor.keepsQueue(buffer.gatheredFrom.concat(held ?? [])) === true
     const forgotten = this.begin(buffer.hasMoved, keepsQueue)
     // Don't resume at queued messages that are already acknowledged. The application may have acknowledged them after a Stream
     // put them back. Nor at void ones, which would undo the seek.
     return cursor.resumeFrom(forgotten.filter((message) => !isFinal(stateOf(message))), held)
+  }
+
+  /**
+   * The first entry of the messages that an ordered loop retries from memory. A new non-durable cursor must include them, or a peer
+   * that takes over would never get them. Exclusive has no peer.
+   */
+  private firstForPeer(): MessageId.EntryId | undefined {
+    const { consumer: { holds }, position, session } = this.deps
+    const isExclusive = this.settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Exclusive
+    return position.passesUnsettled && !isExclusive ? holds.firstEntryOf(session) : undefined
   }
 
   /** Requests redelivery of all unacknowledged messages, queued ones included. */

@@ -189,6 +189,7 @@ class WiredSession implements ConsumerSession {
       delivered,
       entryReader,
       redelivery,
+      session: this,
       shared,
       onRedelivery
     })

@@ -1,6 +1,6 @@
 /** A failed message of `run` keeps its place, with default options. */
 import { assert, describe, it } from "@effect/vitest"
-import { Deferred, Effect, Fiber, Metric } from "effect"
+import { Deferred, Effect, Exit, Fiber, Metric, Scope } from "effect"
 import * as Codec from "../../../src/Codec.ts"
 import * as Consumer from "../../../src/Consumer.ts"
 import * as PulsarClient from "../../../src/PulsarClient.ts"
@@ -327,6 +327,34 @@ describe("the end of a hold", () => {
       yield* after(20_000, 4)
       same(calls, ["a1!", "b1", "a1", "a2", "a3"])
     }))
+
+  for (const type of ["failover", "keyShared"] as const) {
+    for (const [when, handlerMillis] of [["held", 0], ["still handled", 6000]] as const) {
+      it.effect(`a peer on a non-durable ${type} subscription gets a key that was ${when} during a reconnect`, () =>
+        Effect.gen(function*() {
+          const { broker, consume, send } = yield* keyed()
+          const options = { type, durable: false, nackDelay: "1 hour" } as const
+          const scope = yield* Scope.fork(yield* Effect.scope)
+          const first = yield* Scope.provide(consume(options), scope)
+          const { calls, handler } = script({ a1: 1 })
+          send("a1", "b1", "a2")
+          yield* Effect.forkScoped(
+            first.run((it) => Effect.delay(Effect.suspend(() => handler(it)), it.value === "a1" ? handlerMillis : 0), {
+              concurrency: 2
+            })
+          )
+          yield* after(1000)
+          broker.dropConnections()
+          yield* after(10_000, 20)
+          const [peer] = yield* Effect.all([consume(options), after(2000, 4)], { concurrency: 2 })
+          yield* Effect.forkScoped(peer.run(handler))
+          yield* Effect.all([Scope.close(scope, Exit.void), after(5000, 10)], { concurrency: 2 })
+          same([calls.filter((it) => it[0] === "a"), calls.filter((it) => it[0] === "b")], [["a1!", "a1", "a2"], [
+            "b1"
+          ]])
+        }))
+    }
+  }
 
   it.effect("the count survives the consumer's own resubscribes", () =>
     Effect.gen(function*() {
