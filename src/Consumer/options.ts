@@ -145,7 +145,8 @@ export interface Options<A> {
   readonly initialPosition?: "earliest" | "latest" | undefined
   /**
    * Whether the broker stores the subscription's position. A non-durable subscription is removed with its last
-   * consumer, and its acknowledgements matter only until then. Default true.
+   * consumer, and its acknowledgements matter only until then. If all consumers lose their connections, the first to return
+   * decides where it begins again, so a peer may not get the messages that another one leaves unsettled. Default true.
    */
   readonly durable?: boolean | undefined
   /**
