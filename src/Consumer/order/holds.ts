@@ -494,7 +494,7 @@ export class Holds implements Holding, MessageHolder, Owner {
   firstEntryOf(session: Session): EntryId | undefined {
     this.place()
     const entries = [...this.nonDurable].flatMap(({ message, message: { received } }) =>
-      received.session === session && !session.hasLost(received) && !isFinal(stateOf(message)) ? received.entries : []
+      received.session === session && !isFinal(stateOf(message)) ? received.entries : []
     )
     return entries.length === 0 ? undefined : firstOf(entries)
   }

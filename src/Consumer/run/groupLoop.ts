@@ -87,12 +87,17 @@ export const inTurn = <A>({ messageDelivery, order }: LoopDeps<A>, messages: Gro
   order === undefined ? messages : messageDelivery.holds.inTurn(messages)
 
 /** Suspends the ack timeout of messages that wait for another handler call. Returns those that still have to be handled. */
-export const hold = <A>({ messageDelivery }: LoopDeps<A>, messages: Group<A>): Group<A> =>
+export const hold = <A>({ messageDelivery, order }: LoopDeps<A>, messages: Group<A>): Group<A> =>
   messages.filter((message) => {
     if (messageDelivery.holds.isPast(message)) return false
     raise(message, Event.hold)
+    if (order !== undefined && stateOf(message) === State.held && isTakenOver(message)) raise(message, Event.nack)
     return stateOf(message) === State.held
   })
+
+/** Whether a peer has the message now. On a non-durable subscription that doesn't outdate it, and only a nack can bring it back. */
+const isTakenOver = ({ received, received: { session } }: Message<unknown>): boolean =>
+  received.epoch !== session.epoch && session.hasLost(received)
 
 /**
  * Like `hold`, after a failed call. It nacks the messages whose payloads the call may have spent. Before a call that would be wrong,

@@ -1,9 +1,10 @@
 /** The order and the attempts of groups that fail or time out in `runBatches` and `runTransactions`. */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Fiber } from "effect"
+import { Effect, Exit, Fiber, Scope } from "effect"
 import * as Codec from "../../../src/Codec.ts"
 import type { Message } from "../../../src/Message.ts"
-import { assertAllAcked } from "../../support/consuming.ts"
+import { assertAllAcked, receive, valuesOf } from "../../support/consuming.ts"
+import { logs } from "../../support/logs.ts"
 import { topicName } from "../../support/memoryClient.ts"
 import { after, keyed } from "./support.ts"
 
@@ -99,5 +100,40 @@ describe("runBatches after an ack timeout", () => {
   it.effect("starts the other half only when the retry of the late half has ended", () =>
     Effect.map(play([0, 2000, 2000], ["a1", "a2"], []), (log) => {
       same(log.slice(2), ["+a1", "+a1", "-a1", "-a1", "+a2", "-a2"])
+    }))
+})
+
+describe.each([true, false])("runBatches on Failover with durable: %s", (durable) => {
+  const takenOver = Effect.gen(function*() {
+    const { consume, send } = yield* keyed()
+    const options = { type: "failover", durable, nackDelay: 500 } as const
+    const consumer = yield* consume({ ...options, priorityLevel: 1 })
+    const calls: Array<string> = []
+    yield* after(2000)
+    send("a1", "a2", "a3", "a4")
+    yield* Effect.forkScoped(consumer.runBatches((messages) => {
+      calls.push(namesOf(messages))
+      return calls.length === 1 ? Effect.delay(Effect.fail("down"), 5000) : Effect.void
+    }))
+    yield* after(500, 2)
+    const scope = yield* Scope.fork(yield* Effect.scope)
+    const peer = yield* Scope.provide(consume({ ...options, priorityLevel: 0 }), scope)
+    yield* after(10_000, 20)
+    return { calls, peer, leave: Scope.close(scope, Exit.void) }
+  })
+
+  it.effect("leaves a group that fails after a takeover to the peer, and warns of nothing else", () =>
+    Effect.gen(function*() {
+      const log = logs()
+      const { calls, peer } = yield* log.within(takenOver)
+      same([calls, valuesOf(yield* receive(peer, 4))], [["a1 a2 a3 a4"], ["a1", "a2", "a3", "a4"]])
+      same(log.lines.filter((line) => !line.includes("handler failed")), [])
+    }))
+
+  it.effect("gets that group again if the peer leaves", () =>
+    Effect.gen(function*() {
+      const { calls, leave } = yield* takenOver
+      yield* Effect.all([leave, after(10_000, 20)], { concurrency: 2 })
+      same(calls.slice(1).join(" "), "a1 a2 a3 a4")
     }))
 })
