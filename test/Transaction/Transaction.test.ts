@@ -10,6 +10,7 @@ import { CommandType } from "../../src/Protocol/frame.ts"
 import * as Uint64 from "../../src/Protocol/uint64.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { receiveN, textTopic } from "../conformance/support.ts"
+import { settle } from "../support/consuming.ts"
 import { stepUntil } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
 import { clientOf } from "../support/memoryClient.ts"
@@ -200,6 +201,22 @@ describe("inside a transaction", () => {
     assert.isEmpty(sent(broker, "REDELIVER_UNACKNOWLEDGED_MESSAGES"))
     assert.strictEqual((yield* inTime(consumer.receive)).redeliveryCount, 1)
   })
+
+  for (const how of ["a resubscribe", "a lost connection"]) {
+    test(`after ${how}, an abort gives the broker time for an unanswered acknowledgement`, function*(broker) {
+      const { consumer, feed } = yield* pipeline({ type: "exclusive" })
+      yield* feed("a")
+      broker.on("ACK", 1, TestBroker.drop)
+      const working = yield* Effect.forkChild(outcomeOf(committed(consumer.ack(yield* consumer.receive))))
+      yield* stepUntil(Effect.yieldNow, () => sent(broker, "ACK").length === 1)
+      if (how === "a resubscribe") yield* consumer.redeliverUnacknowledged
+      else broker.dropConnections()
+      yield* Effect.replicateEffect(Effect.andThen(settle, TestClock.adjust(100)), 15)
+      assert.deepStrictEqual([sent(broker, "SUBSCRIBE").length > 1, sent(broker, "END_TXN")], [true, []])
+      assert.strictEqual(yield* inTime(Fiber.join(working)), "disconnected")
+      assert.strictEqual((yield* inTime(consumer.receive)).value, "a")
+    })
+  }
 
   test("a send without a receipt aborts the transaction, even if the work handles the error", function*(broker) {
     const topic = textTopic()

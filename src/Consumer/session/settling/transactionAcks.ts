@@ -8,6 +8,7 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import { Completion } from "../../../internal/completion.ts"
+import { sleepOnEitherClock } from "../../../internal/sleepOnEitherClock.ts"
 import type { Delivery, Envelope } from "../../../Message.ts"
 import * as MessageId from "../../../MessageId.ts"
 import * as EntrySet from "../../../MessageId/entrySet.ts"
@@ -43,6 +44,12 @@ interface Note {
 /** The broker may deliver such a message again, so committing its work now would commit it twice. */
 const movedBySeek = "a seek has moved the subscription since the message was received"
 
+/**
+ * How long an abort waits for the acknowledgements of a consumer that was cut off. While the broker opens the subscription's log of
+ * transactions, an abort overtakes them, and their messages are then withheld for good (seen on 4.0.8).
+ */
+const cutOffMillis = 3000
+
 const entriesOfNote = ({ id, readAhead, received }: Note) => {
   const known = received === undefined ? entriesOf(id) : allOf(received)
   return readAhead === undefined ? known : EntrySet.toArray(EntrySet.fromEntries([...known, ...readAhead]))
@@ -67,10 +74,7 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
   /** The checks of ids against the topic's end. The commit waits for them, even if the application has not. */
   private readonly idChecks: Array<AckWait> = []
   private lastNote: Note | undefined
-  /**
-   * Waits until the broker has answered all these acknowledgements, or the consumer is disconnected. Undefined until they
-   * are sent.
-   */
+  /** Waits until the broker has probably finished with these acknowledgements. Undefined until they are sent. */
   private answers: Effect.Effect<void> | undefined
 
   noteMessage(message: Envelope): void {
@@ -151,7 +155,7 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
     if (!this.transaction.mayWrite) return Effect.sync(() => this.transaction.doom("timeout", "its time is over"))
     // Send the pending non-transactional acknowledgements first, or the broker can't detect a conflict with them.
     this.deps.ackSender.flush()
-    return this.answers = this.send(connection)
+    return this.send(connection)
   })
 
   /** Marks the messages as committing, or returns why one from before a seek conflicts. The broker judges the others. */
@@ -205,7 +209,7 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
       slices(connection, this.idsOf(note)).map((messageId) => ({ messageId, note }))
     )
     let left = commands.length
-    if (left === 0) return Effect.void
+    if (left === 0) return this.answers = Effect.void
     const answered = new Completion()
     const ackType = pulsar.proto.CommandAck.AckType.Individual
     const requestIds = commands.map(({ messageId, note }) =>
@@ -214,18 +218,23 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
         ack: { consumerId, ackType, messageId, requestId, ...transaction.id }
       }), (exit) => {
         this.onAnswer(note, exit)
-        if (--left === 0) answered.resolve(Effect.void)
+        if (connection.lost === undefined && --left === 0) answered.resolve(Effect.void)
       })
     )
-    // Stop waiting when the consumer is disconnected or closed, because the broker then never answers its acknowledgements.
+    // Stop waiting when the consumer is disconnected or closed, because the broker may then never answer its acknowledgements.
     const { sessionState } = subscription
-    const lost = Effect.map(Effect.raceFirst(sessionState.untilLost(), sessionState.ended.await), () => {
-      for (const requestId of requestIds) connection.forget(requestId)
-      transaction.doom(
-        "disconnected",
-        `the consumer on ${topic} was cut off before its acknowledgements were confirmed`
-      )
-    })
+    const lost = Effect.map(
+      Effect.raceFirst(sessionState.untilLost(), sessionState.ended.await),
+      () =>
+        transaction.doom(
+          "disconnected",
+          `the consumer on ${topic} was cut off before its acknowledgements were confirmed`
+        )
+    )
+    this.answers = Effect.ensuring(
+      Effect.raceFirst(answered.await, Effect.andThen(lost, sleepOnEitherClock(cutOffMillis))),
+      Effect.sync(() => requestIds.forEach((requestId) => connection.forget(requestId)))
+    )
     return Effect.raceFirst(answered.await, lost)
   }
 
