@@ -83,7 +83,7 @@ export class OpenTransaction implements Closable {
   private state: "Open" | "Committing" | "Aborting" = "Open"
   /** The first reason why the transaction can no longer commit. */
   doomed: Failure | undefined
-  private readonly ended = new Completion()
+  readonly ended = new Completion()
 
   constructor(client: object, commands: Commands) {
     this.client = client

@@ -203,19 +203,28 @@ describe("inside a transaction", () => {
   })
 
   for (const how of ["a resubscribe", "a lost connection"]) {
-    test(`after ${how}, an abort gives the broker time for an unanswered acknowledgement`, function*(broker) {
-      const { consumer, feed } = yield* pipeline({ type: "exclusive" })
-      yield* feed("a")
-      broker.on("ACK", 1, TestBroker.drop)
-      const working = yield* Effect.forkChild(outcomeOf(committed(consumer.ack(yield* consumer.receive))))
-      yield* stepUntil(Effect.yieldNow, () => sent(broker, "ACK").length === 1)
-      if (how === "a resubscribe") yield* consumer.redeliverUnacknowledged
-      else broker.dropConnections()
-      yield* Effect.replicateEffect(Effect.andThen(settle, TestClock.adjust(100)), 15)
-      assert.deepStrictEqual([sent(broker, "SUBSCRIBE").length > 1, sent(broker, "END_TXN")], [true, []])
-      assert.strictEqual(yield* inTime(Fiber.join(working)), "disconnected")
-      assert.strictEqual((yield* inTime(consumer.receive)).value, "a")
-    })
+    for (const isFirst of [true, false]) {
+      const title = isFirst
+        ? "waits for an unanswered first acknowledgement, and so does the subscribe"
+        : "doesn't wait for a later one"
+      test(`after ${how}, an abort ${title}`, function*(broker) {
+        const { consumer, feed } = yield* pipeline({ type: "exclusive" })
+        yield* feed("a", "b")
+        const next = Effect.flatMap(consumer.receive, (message) => outcomeOf(committed(consumer.ack(message))))
+        if (!isFirst) yield* next
+        const counts = () => (["ACK", "END_TXN", "SUBSCRIBE"] as const).map((name) => sent(broker, name).length)
+        const before = counts()
+        broker.on("ACK", 1, TestBroker.drop)
+        const working = yield* Effect.forkChild(next)
+        yield* stepUntil(Effect.yieldNow, () => counts()[0] > before[0])
+        if (how === "a resubscribe") yield* consumer.redeliverUnacknowledged
+        else broker.dropConnections()
+        yield* Effect.replicateEffect(Effect.andThen(settle, TestClock.adjust(100)), 15)
+        assert.deepStrictEqual(counts().map((count, i) => count > before[i]), [true, !isFirst, !isFirst])
+        assert.strictEqual(yield* inTime(Fiber.join(working)), "disconnected")
+        assert.strictEqual((yield* inTime(consumer.receive)).value, isFirst ? "a" : "b")
+      })
+    }
   }
 
   test("a send without a receipt aborts the transaction, even if the work handles the error", function*(broker) {

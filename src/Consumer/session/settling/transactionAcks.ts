@@ -45,7 +45,7 @@ interface Note {
 const movedBySeek = "a seek has moved the subscription since the message was received"
 
 /**
- * How long an abort waits for the acknowledgements of a consumer that was cut off. While the broker opens the subscription's log of
+ * How long an abort waits for the first acknowledgements of a consumer that was cut off. While the broker opens the subscription's log of
  * transactions, an abort overtakes them, and their messages are then withheld for good (seen on 4.0.8).
  */
 const cutOffMillis = 3000
@@ -231,8 +231,10 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
           `the consumer on ${topic} was cut off before its acknowledgements were confirmed`
         )
     )
+    const isFirst = !subscription.hasTransactionLog
+    if (isFirst) subscription.firstTransactions.add(transaction.ended)
     this.answers = Effect.ensuring(
-      Effect.raceFirst(answered.await, Effect.andThen(lost, sleepOnEitherClock(cutOffMillis))),
+      Effect.raceFirst(answered.await, isFirst ? Effect.andThen(lost, sleepOnEitherClock(cutOffMillis)) : lost),
       Effect.sync(() => requestIds.forEach((requestId) => connection.forget(requestId)))
     )
     return Effect.raceFirst(answered.await, lost)
@@ -266,6 +268,7 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
       )
     }
     note.answer = error._tag === "Some" ? "conflict" : "accepted"
+    if (note.answer === "accepted") this.deps.subscription.hasTransactionLog = true
   }
 
   private doomForConflict(why: string): void {
@@ -273,6 +276,7 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
   }
 
   end(outcome: Outcome): void {
+    this.deps.subscription.firstTransactions.delete(this.transaction.ended)
     if (outcome === "committed") return this.deps.ackSender.applyCommitted(() => this.acknowledge())
     if (outcome === "aborted") this.taken.forEach(({ batchIndex, received }) => received.committing!.delete(batchIndex))
     if (this.answers !== undefined && !this.transaction.abandoned.isDone) this.giveBack()
