@@ -9,7 +9,6 @@ import type * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import type { RunFork } from "../../internal/runFork.ts"
 import type { Envelope, Message } from "../../Message.ts"
-import { type EntryId, firstOf } from "../../MessageId.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import {
   type DeliveredEntry,
@@ -490,13 +489,11 @@ export class Holds implements Holding, MessageHolder, Owner {
     )
   }
 
-  /** The first entry that a non-durable session has here, and that may need another attempt. */
-  firstEntryOf(session: Session): EntryId | undefined {
+  /** The messages that a non-durable session has here, and that may need another attempt. */
+  unsettledOf(session: Session): ReadonlyArray<Envelope> {
     this.place()
-    const entries = [...this.nonDurable].flatMap(({ message, message: { received } }) =>
-      received.session === session && !isFinal(stateOf(message)) ? received.entries : []
-    )
-    return entries.length === 0 ? undefined : firstOf(entries)
+    const messages = Array.from(this.nonDurable, ({ message }) => message)
+    return messages.filter((message) => message.received.session === session && !isFinal(stateOf(message)))
   }
 
   private putBack(tickets: ReadonlyArray<Ticket>): void {

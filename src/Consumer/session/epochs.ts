@@ -6,6 +6,7 @@ import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import type { Connection } from "../../Client/connection/connection.ts"
 import { askTwice } from "../../Client/inquiry/answer.ts"
+import type { Envelope } from "../../Message.ts"
 import * as MessageId from "../../MessageId.ts"
 import * as EntrySet from "../../MessageId/entrySet.ts"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
@@ -30,6 +31,8 @@ interface Deps {
   readonly delivered: DeliveryList
   readonly onRedelivery: () => void
 }
+
+const byPosition = (a: Envelope, b: Envelope): number => MessageId.Order(a.messageId, b.messageId)
 
 export class Epochs extends SessionComponent<Deps> {
   /** Whether a redelivery of all messages was requested while a SEEK was in flight. */
@@ -64,24 +67,29 @@ export class Epochs extends SessionComponent<Deps> {
     const { buffer, entryReader, position: { continuity, cursor, epoch, movedAt, reader } } = this.deps
     // Chunks from before a seek are void.
     const firstHeld = epoch < movedAt ? undefined : entryReader.firstHeld
-    const needed = [earlier, firstHeld, this.firstForPeer()].filter((entry) => entry !== undefined)
+    const retried = this.retriedBesidePeers()
+    const needed = [earlier, firstHeld, ...retried.flatMap(({ received }) => received.entries)]
+      .filter((entry) => entry !== undefined)
     const held = needed.length === 0 ? undefined : MessageId.firstOf(needed)
     continuity.onReached(cursor.furthest)
     const keepsQueue = !buffer.isSetAside && reader?.cursor.keepsQueue(buffer.gatheredFrom.concat(held ?? [])) === true
     const forgotten = this.begin(buffer.hasMoved, keepsQueue)
     // Don't resume at queued messages that are already acknowledged. The application may have acknowledged them after a Stream
     // put them back. Nor at void ones, which would undo the seek.
-    return cursor.resumeFrom(forgotten.filter((message) => !isFinal(stateOf(message))), held)
+    const again = forgotten.filter((message) => !isFinal(stateOf(message)))
+    // After a takeover, the messages that handlers still have must not be dropped as repeats, or later ones would overtake them.
+    const lost = retried.filter(({ received }) => this.deps.session.hasLost(received))
+    return cursor.resumeFrom(lost.length === 0 ? again : [...lost, ...again].sort(byPosition), held)
   }
 
   /**
-   * The first entry of the messages that an ordered loop retries from memory. A new non-durable cursor must include them, or a peer
+   * The messages that an ordered loop may retry from memory. A new non-durable cursor must include them, or a peer
    * that takes over would never get them. Exclusive has no peer.
    */
-  private firstForPeer(): MessageId.EntryId | undefined {
+  private retriedBesidePeers(): ReadonlyArray<Envelope> {
     const { consumer: { holds }, position, session } = this.deps
     const isExclusive = this.settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Exclusive
-    return position.passesUnsettled && !isExclusive ? holds.firstEntryOf(session) : undefined
+    return position.passesUnsettled && !isExclusive ? holds.unsettledOf(session) : []
   }
 
   /** Requests redelivery of all unacknowledged messages, queued ones included. */

@@ -104,7 +104,7 @@ describe("runBatches after an ack timeout", () => {
 })
 
 describe.each([true, false])("runBatches on Failover with durable: %s", (durable) => {
-  const takenOver = Effect.gen(function*() {
+  const takenOver = Effect.fnUntraced(function*(millis: number) {
     const { consume, send } = yield* keyed()
     const options = { type: "failover", durable, nackDelay: 500 } as const
     const consumer = yield* consume({ ...options, priorityLevel: 1 })
@@ -118,22 +118,25 @@ describe.each([true, false])("runBatches on Failover with durable: %s", (durable
     yield* after(500, 2)
     const scope = yield* Scope.fork(yield* Effect.scope)
     const peer = yield* Scope.provide(consume({ ...options, priorityLevel: 0 }), scope)
-    yield* after(10_000, 20)
-    return { calls, peer, leave: Scope.close(scope, Exit.void) }
+    yield* after(millis, 20)
+    return { calls, peer, send, leave: Scope.close(scope, Exit.void) }
   })
 
   it.effect("leaves a group that fails after a takeover to the peer, and warns of nothing else", () =>
     Effect.gen(function*() {
       const log = logs()
-      const { calls, peer } = yield* log.within(takenOver)
+      const { calls, peer } = yield* log.within(takenOver(10_000))
       same([calls, valuesOf(yield* receive(peer, 4))], [["a1 a2 a3 a4"], ["a1", "a2", "a3", "a4"]])
       same(log.lines.filter((line) => !line.includes("handler failed")), [])
     }))
 
-  it.effect("gets that group again if the peer leaves", () =>
-    Effect.gen(function*() {
-      const { calls, leave } = yield* takenOver
-      yield* Effect.all([leave, after(10_000, 20)], { concurrency: 2 })
-      same(calls.slice(1).join(" "), "a1 a2 a3 a4")
-    }))
+  for (const [when, millis] of [["after", 10_000], ["before", 2000]] as const) {
+    it.effect(`gets that group again, ahead of later messages, if the peer leaves ${when} the failure`, () =>
+      Effect.gen(function*() {
+        const { calls, leave, send } = yield* takenOver(millis)
+        send("a5")
+        yield* Effect.all([leave, after(10_000, 20)], { concurrency: 2 })
+        same(calls.slice(1).join(" "), "a1 a2 a3 a4 a5")
+      }))
+  }
 })
