@@ -16,6 +16,7 @@ import {
   settle,
   valuesOf
 } from "../../support/consuming.ts"
+import { stepUntil } from "../../support/eventually.ts"
 import { clientOf, topicName } from "../../support/memoryClient.ts"
 import { after, heldOf, keyed, script } from "./support.ts"
 
@@ -355,6 +356,20 @@ describe("the end of a hold", () => {
         }))
     }
   }
+
+  it.effect("a non-durable backlog drains after a reconnect with 4,500 waiting messages between acknowledged ones", () =>
+    Effect.gen(function*() {
+      const { broker, consume, send } = yield* keyed()
+      const consumer = yield* consume({ type: "failover", durable: false, nackDelay: "1 minute" })
+      const { calls, handler } = script({ a0: 1 })
+      for (let i = 0; i < 4500; i++) send(`a${i}`, `b${i}`)
+      yield* Effect.forkScoped(consumer.run(handler))
+      yield* stepUntil(after(10), () => calls.length === 4501)
+      broker.dropConnections()
+      yield* stepUntil(after(1000), () => calls.length === 9001)
+      yield* after(2000, 4)
+      assertAllAcked(broker)
+    }))
 
   it.effect("the count survives the consumer's own resubscribes", () =>
     Effect.gen(function*() {

@@ -24,16 +24,13 @@ import { isEnd, next } from "../../../MessageId/entryOrder.ts"
 import * as EntrySet from "../../../MessageId/entrySet.ts"
 import * as TopicPosition from "../../position.ts"
 import type { PositionKind } from "../../settings.ts"
-import { LocalAcks } from "./localAcks.ts"
+import { LocalAcks, maxRuns } from "./localAcks.ts"
 
 /** A queued message that was dropped before delivery, and must be read again. */
 export interface Forgotten {
   readonly messageId: MessageId
   readonly received: { readonly entries: ReadonlyArray<EntryId> }
 }
-
-/** The most ranges of delivered entries to remember on a Shared or Key_Shared subscription. */
-const maxRuns = 4000
 
 export class Cursor {
   /** Whether the session keeps the position, because the broker forgets it at a disconnect. */

@@ -5,8 +5,8 @@
 import { before, compareEntries, type EntryId, further } from "../../../MessageId.ts"
 import * as EntrySet from "../../../MessageId/entrySet.ts"
 
-/** The most ranges to remember of each kind. */
-const maxRuns = 4000
+/** The most ranges to remember of each kind. It exceeds the number of messages that can wait behind failed ones. */
+export const maxRuns = 10_000
 /** How far past a new cursor's start to look for the rest of a chunked message, in acknowledged entries. */
 const maxAhead = 10_000
 

@@ -10,17 +10,17 @@ describe("a non-durable consumer's acknowledgements", () => {
     "property: past the limits too, no unacknowledged entry is forgotten (Shared: %s)",
     (isShared) => {
       const [acks, random, held] = [new LocalAcks(isShared), seeded(1), new Set<number>()]
-      for (let n = 0; n < 40_000; n++) {
+      for (let n = 0; n < 100_000; n++) {
         acks.onArrived(entry(n))
         acks.onTaken([entry(n)])
         held.add(n)
         const other = n - random(50)
         if (held.delete(other)) acks.onAcknowledged([entry(other)])
       }
-      assert.isAbove(held.size, 10_000)
+      assert.isAbove(held.size, 25_000)
       assert.isEmpty([...held].map(entry).filter((it) => acks.covers([it]) || !EntrySet.has(acks.unacknowledged, it)))
       if (isShared) assert.strictEqual(acks.unacknowledged.size, held.size)
-      else assert.isBelow(acks.unacknowledged.runs.length, 4100)
+      else assert.isBelow(acks.unacknowledged.runs.length, 10_100)
     }
   )
 
