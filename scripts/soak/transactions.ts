@@ -47,6 +47,10 @@ const describe = async (adminUrl: string, topic: string) => {
   return (await Promise.all(answers)).join("\n")
 }
 
+/** The first and the last value show at which fault of the log they were moved. */
+const spanOf = (values: ReadonlyArray<number>) =>
+  values.length === 0 ? "0" : `${values.length} (${values.slice(0, 5)} to ${values.at(-1)})`
+
 const started = Date.now()
 for (const type of types) {
   const log = (line: string) => console.log(`${((Date.now() - started) / 1000).toFixed(1)} s, ${type}: ${line}`)
@@ -67,11 +71,7 @@ for (const type of types) {
     log(ours.outcomes.join(", "))
     const java = tally((await javaTransactions(["read", broker.serviceUrl, ours.output, lastValue])).flat(), messages)
     for (const [reader, { missing, repeated }] of Object.entries({ ours, java })) {
-      log(
-        `${reader}: ${missing.length} missing ${missing.slice(0, 5)}, ${repeated.length} repeated ${
-          repeated.slice(0, 5)
-        }`
-      )
+      log(`${reader}: missing ${spanOf(missing)}, repeated ${spanOf(repeated)}`)
       if (missing.length + repeated.length > 0) process.exitCode = 1
     }
   } finally {
