@@ -52,6 +52,9 @@ const requeueAfter = Duration.minutes(5)
 /** While the backlog quota is exceeded, the minimum time between the reconnects that waiting sends trigger. */
 const quotaPause = Duration.millis(250)
 
+const idsUsedMeanwhile = "another producer of this name has sent while this one was disconnected, so deduplication " +
+  "would drop the message's sequence id; send the message again"
+
 const unknownAccessMode = ({ serverVersion }: Connection, topic: string): PulsarError.PulsarError => {
   const message =
     `the broker (${serverVersion}) doesn't know this accessMode, and would let other producers write too; ` +
@@ -203,6 +206,9 @@ export class ProducerSession implements ProducerHandler {
     if (this.pipeline.receipts.onRefusal(Uint64.toNumber(command.sequenceId), command.error, error)) {
       return this.reopenIfDue()
     }
+    // A broker confirms a producer id that it still has without looking at the topic, which may be closed for good. After a damaged
+    // frame the producer is sound, and a close would hand its exclusive access to a waiting one.
+    if (command.error !== pulsar.proto.ServerError.ChecksumError) this.sessionState.leave()
     this.lose({ error }, true)
   }
 
@@ -322,15 +328,20 @@ export class ProducerSession implements ProducerHandler {
   }
 
   /**
-   * Skips the sequence ids that an earlier producer of this name used on the new cluster. Deduplication would drop
-   * them.
+   * Skips the sequence ids that another producer of this name has used: on the new cluster, or while this one was away. Deduplication
+   * would drop them.
    */
   private skipUsedIds(last: number): void {
-    if (last <= this.pipeline.sequenceIds.last || this.settings.initialSequenceId !== undefined) return
-    this.pipeline.failAll(
-      this.switched("that cluster's deduplication knows the sequence id, so send the message again")
+    const { isSwitching, pipeline, pipeline: { sequenceIds } } = this
+    // On the same cluster, an id that this producer has assigned may be that of its own entry, whose receipt was lost.
+    const isForeign = isSwitching ? last > sequenceIds.last : last >= sequenceIds.next
+    if (!isForeign || this.settings.initialSequenceId !== undefined) return
+    pipeline.failAll(
+      isSwitching
+        ? this.switched("that cluster's deduplication knows the sequence id, so send the message again")
+        : this.error(new PulsarError.ConnectionError({ message: idsUsedMeanwhile }))
     )
-    this.pipeline.sequenceIds.startAt(last, last)
+    sequenceIds.startAt(last, last)
   }
 
   private requestProducer(
@@ -462,7 +473,7 @@ export class ProducerSession implements ProducerHandler {
       const last = Uint64.toNumber(success.lastSequenceId)
       this.pipeline.sequenceIds.startAt(this.settings.initialSequenceId ?? last, last)
     }
-    if (this.isSwitching) this.skipUsedIds(Uint64.toNumber(success.lastSequenceId))
+    this.skipUsedIds(Uint64.toNumber(success.lastSequenceId))
     this.isSwitching = false
     this.pipeline.receipts.deduplicatesChunks = BrokerVersion.deduplicatesChunks(connection.serverVersion)
     this.pipeline.guard(() => this.pipeline.resending.limitTo(connection.maxMessageSize))
