@@ -14,7 +14,7 @@ import { choiceOf, dateTimeAdvice, durationOf } from "../options/rules.ts"
 import type { MessageIdDataInput } from "../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../Protocol/uint64.ts"
 import * as TopicName from "../TopicName.ts"
-import { timeUnitText } from "../Warnings/timeUnit.ts"
+import { positionTimeText } from "../Warnings/timeUnit.ts"
 
 /**
  * A position on a topic: one of its ends, a message id, or a publish time. A time is a `Date`, milliseconds since 1970,
@@ -139,8 +139,8 @@ export const resolve = (
   if (end !== undefined) return Result.succeed(ofMessage(MessageId[end], inclusive))
   if (MessageId.isMessageId(position)) return Result.succeed(ofMessage(position, inclusive))
   const millis = millisOf(position, now)
-  const inOtherUnit = timeUnitText("the position", millis, now)
-  if (inOtherUnit !== undefined) return Result.fail(inOtherUnit)
+  const slip = positionTimeText(position, millis, now)
+  if (slip !== undefined) return Result.fail(slip)
   return Number.isFinite(millis) && millis >= 0
     ? Result.succeed({ _tag: "Time", millis: Math.floor(millis) })
     : Result.fail(

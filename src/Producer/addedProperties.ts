@@ -7,7 +7,7 @@
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
-import { pairsOf, type Properties } from "../internal/properties.ts"
+import { pairsOf, type Properties, recordOf } from "../internal/properties.ts"
 import { evaluate, type MessageProperties } from "../options/messageProperties.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Fields } from "./pipeline/pendingSend.ts"
@@ -37,7 +37,7 @@ export const withAddedProperties = (
   const options = given.filter((option) => option !== undefined)
   if (options.length === 0) return undefined
   if (options.every((option) => typeof option !== "function")) {
-    const fixed = Effect.succeed(merged(options))
+    const fixed = Effect.succeed(merged(options.map(recordOf)))
     return (call) => call(fixed)
   }
   const all = Effect.forEach(options, (option) => evaluate(option, topic))

@@ -16,6 +16,7 @@ import * as PulsarError from "../PulsarError.ts"
 import type { Topic } from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
 import { parentProperty, propertiesOf } from "../Tracing.ts"
+import { meantOptions } from "./forwarding/receivedMessage.ts"
 import { fieldsOf, keyGivenTwice, type SendOptions } from "./options.ts"
 import { encodedAtOnce } from "./partitionFanOut.ts"
 import { keptCall } from "./payloadGuard.ts"
@@ -32,7 +33,9 @@ export interface EncodedMessage extends Encoded {
    * The validated send options, including any key that the codec derives from the value. `deliverAfter` is converted to
    * `deliverAt`, and times are in milliseconds.
    */
-  readonly options: SendOptions
+  readonly options: Omit<SendOptions, "properties"> & {
+    readonly properties?: Readonly<Record<string, string>> | undefined
+  }
 }
 
 /**
@@ -172,7 +175,13 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
     return yield* sideBySide(
       values,
       (value, index) =>
-        encodeOne(kept, value, typeof options === "function" ? options(value, index) : options, common, trace)
+        encodeOne(
+          kept,
+          value,
+          meantOptions(typeof options === "function" ? options(value, index) : options),
+          common,
+          trace
+        )
     )
   })
 

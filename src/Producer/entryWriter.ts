@@ -17,6 +17,7 @@ import * as Compression from "../Protocol/compression.ts"
 import * as Frame from "../Protocol/frame.ts"
 import { type MessageMetadata, type MessageMetadataInput, pulsar } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
+import { isPersistent } from "../TopicName.ts"
 import type { OpenTransaction } from "../Transaction/openTransaction.ts"
 import { progressedAtOf, type Range, type TakenBatch } from "./batch.ts"
 import { type PayloadEncryption, type Sealed, unseal } from "./encryption.ts"
@@ -240,7 +241,12 @@ export class EntryWriter {
   }
 
   tooLarge(size: number, limit: number, message?: string): PulsarError.PulsarError {
-    const hint = this.settings.chunking ? "" : "; send it in chunks (sending: \"chunk\" or \"auto\") or make it smaller"
+    const { chunking, topic } = this.settings
+    const hint = chunking
+      ? ""
+      : isPersistent(topic)
+      ? `; send it in chunks (sending: "chunk" or "auto") or make it smaller`
+      : `; make it smaller, or use a persistent topic with sending: "auto"`
     return this.errorOf(
       new PulsarError.MessageTooLargeError({
         message: message ?? `a payload of ${size} bytes is over the limit of ${limit} bytes${hint}`,

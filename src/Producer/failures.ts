@@ -66,9 +66,12 @@ export const wasOverTopicLimit = ({ reason }: PulsarError): boolean => reason.me
  * The error for an entry above the topic's size limit. It isn't split and resent: later entries may already be stored,
  * and deduplication would then drop the pieces.
  */
-export const overTopicLimit = ({ count, frame }: Entry, { chunking }: Pick<Settings, "chunking">): NotAllowedError => {
+export const overTopicLimit = (
+  { count, frame }: Entry,
+  { chunking, isPersistent }: Pick<Settings, "chunking" | "isPersistent">
+): NotAllowedError => {
   const size = `${entrySize(frame)} bytes with metadata`
-  const chunks = chunking ? advice.lowerChunkSize : advice.useChunks
+  const chunks = chunking ? advice.lowerChunkSize : isPersistent ? advice.useChunks : "make it smaller"
   return new NotAllowedError({
     message: count > 1
       ? `a batch of ${count} messages, ${size}, ${overLimit}; ${advice.lowerBatchSize}, or raise the limit`

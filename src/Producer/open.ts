@@ -11,6 +11,7 @@ import { withInspection } from "../internal/withInspection.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { CurrentTransaction } from "../Transaction/openTransaction.ts"
+import { takingMessages } from "./forwarding/receivedMessage.ts"
 import { type Checked, longestClose } from "./options.ts"
 import { checkingIds } from "./passedOnIds.ts"
 import { awaitedCleanups } from "./pipeline/outerWaits.ts"
@@ -57,9 +58,11 @@ export const openProducer = Effect.fnUntraced(function*<A>(
     settings.baseTopic,
     yield* makeSender(fitted, settings, sessions, traps, cleanups, segments)
   )
-  const calls = settings.tracing ?? internals.tracing
-    ? traceSends(settings.baseTopic, () => internals.clusters.link.cluster.serviceUrl, plain)
-    : plain
+  const calls = takingMessages(
+    settings.tracing ?? internals.tracing
+      ? traceSends(settings.baseTopic, () => internals.clusters.link.cluster.serviceUrl, plain)
+      : plain
+  )
 
   const { name } = sessions[0]
   const producer = withInspection<Producer<A>>({

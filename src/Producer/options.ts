@@ -21,7 +21,7 @@ import { pulsar, type Schema } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
 import type { Topic } from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
-import { isTimeAsDelay, timeUnitText } from "../Warnings/timeUnit.ts"
+import { deliveryTimeText, isTimeAsDelay } from "../Warnings/timeUnit.ts"
 import type { Fields } from "./pipeline/pendingSend.ts"
 import * as Router from "./router.ts"
 import { Spool } from "./spool/spool.ts"
@@ -281,6 +281,9 @@ export type Options<A, Read = A> = SendingOptions & {
   /**
    * Opens only the first partition at once, and each other at its first send, which waits for that. It needs `accessMode:
    * "shared"`. Default false.
+   *
+   * `lastSequenceId` knows only the open partitions. Once a producer with a `name` has given such an incomplete id, it refuses sends
+   * with their own `sequenceId`.
    */
   readonly lazyPartitions?: boolean | undefined
   /**
@@ -309,6 +312,8 @@ export type Options<A, Read = A> = SendingOptions & {
 /**
  * The metadata that one message carries besides its value.
  *
+ * A received message in their place means `Consumer.sentWith(message)`, so the copy gets a sequence id of its own.
+ *
  * Don't change the options until their send ends. A lone surrogate in a key or a property is sent as U+FFFD.
  *
  * @category models
@@ -326,7 +331,10 @@ export interface SendOptions {
    * unless `routing` is a function. The bytes of an ASCII text go to the partition of that text as a `key`.
    */
   readonly orderingKey?: Uint8Array | undefined
-  /** The message's properties: text values by name, which consumers read from `message.properties`. */
+  /**
+   * The message's properties: text values by name, which consumers read from `message.properties`. One with the value `undefined`
+   * counts as left out.
+   */
   readonly properties?: Readonly<Record<string, string>> | undefined
   /**
    * The time of the event that the message describes, as milliseconds since 1970 or a Date.
@@ -335,7 +343,8 @@ export interface SendOptions {
    */
   readonly eventTime?: number | Date | undefined
   /**
-   * Delays delivery until this time; see the consumer's option `delays`. Milliseconds since 1970, or a Date.
+   * Delays delivery until this time; see the consumer's option `delays`. Milliseconds since 1970, or a Date. A number that
+   * looks like a delay or like another unit is refused, and 0 means at once.
    *
    * For an Effect `DateTime`, pass `DateTime.toEpochMillis(time)`.
    */
@@ -442,6 +451,9 @@ const sendOptions: Record<keyof SendStreamOptions, { readonly allowed?: string }
   spool: {}
 }
 
+const spreadMessage =
+  "the options hold a spread message, which has lost its key and properties; write ...Consumer.sentWith(message)"
+
 export const keyGivenTwice = "the codec sets the message's key; leave out the option key"
 
 /**
@@ -452,6 +464,7 @@ export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): 
   if (options === undefined || options === null) return undefined
   for (const name in options) {
     if (name in sendOptions) continue
+    if ("received" in options && "batchIndex" in options) return spreadMessage
     const problems = unknownKeysOf(options, sendOptions)
     if (problems.length > 0) return problems.join(". ")
     break
@@ -496,8 +509,8 @@ export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): 
   const event = eventTime === undefined ? undefined : millisOf(eventTime)
   if (!isTime(event)) return O.refusalOf("eventTime", eventTime, aTime) + O.dateTimeAdvice(eventTime)
   if (delay === undefined && deliverAtTime !== undefined) {
-    const inOtherUnit = timeUnitText("deliverAt", deliverAtTime, clock.currentTimeMillisUnsafe())
-    if (inOtherUnit !== undefined) return inOtherUnit
+    const slip = deliveryTimeText(deliverAtTime, clock.currentTimeMillisUnsafe())
+    if (slip !== undefined) return slip
   }
   if (!isTime(deliverAtTime)) {
     return delay === undefined

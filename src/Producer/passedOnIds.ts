@@ -45,7 +45,7 @@ export const checkingIds = <A>(topic: string, calls: Calls<A>): Calls<A> => {
       const taken: Array<() => unknown> = []
       let refusal: PulsarError.PulsarError | undefined
       const take = (value: A, options: SendOptions) => {
-        const { OUTBOX_ID: id, [Passed]: valuesOf }: Properties = options?.properties ?? {}
+        const { OUTBOX_ID: id, [Passed]: valuesOf }: Properties = (options?.properties as Properties) ?? {}
         if (id === undefined || valuesOf === undefined) return options
         const [passed, key] = [valuesOf(), `${topic} ${id}`]
         const first = passed.get(key) ?? { value, sends: 0 }

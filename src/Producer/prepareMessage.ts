@@ -80,6 +80,10 @@ const noSequenceIdWithoutKey =
   "sequenceId needs a key on a topic with several partitions: each deduplicates by itself, and a " +
   "repeat may reach another; give the message a key or an orderingKey, or give routing a function"
 
+const noSequenceIdAfterIncomplete =
+  "sequenceId can't be chosen after a lastSequenceId that left out unopened partitions: deduplication would drop " +
+  "a message whose id they have seen in an earlier run; leave out lazyPartitions"
+
 /** What all messages of one call share. */
 interface Call {
   /** Collects the encoded payloads, for a codec with `onUnsent`. */
@@ -137,6 +141,7 @@ export const makeSender = Effect.fnUntraced(
       }
       if (fields?.sequenceId !== undefined) {
         if (settings.batching?.byKey === true) return invalid(noSequenceIdByKey)
+        if (traps.hasGivenIncompleteId) return invalid(noSequenceIdAfterIncomplete)
         const isRandom = (fields.partitionKey ?? fields.orderingKey) === undefined &&
           typeof settings.routing !== "function"
         if (isRandom && sessions.length > 1) return invalid(noSequenceIdWithoutKey)

@@ -120,7 +120,10 @@ export interface Producer<A> {
   readonly sink: Sink.Sink<void, A, never, PulsarError.PulsarError>
   /** Waits until all earlier sends have completed. If any of them fails during the wait, it fails with the first such error. */
   readonly flush: Effect.Effect<void, PulsarError.PulsarError>
-  /** The highest sequence id that the broker has confirmed, or -1 if there is none. Each segment of a scalable topic counts anew. */
+  /**
+   * The highest sequence id that the broker has confirmed, or -1 if there is none. Each segment of a scalable topic counts anew.
+   * Don't use it with `lazyPartitions`, where it leaves out the unopened partitions.
+   */
   readonly lastSequenceId: Effect.Effect<number>
   /** The number of messages that await their receipts. */
   readonly pendingMessages: Effect.Effect<number>

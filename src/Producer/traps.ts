@@ -1,5 +1,5 @@
 /**
- * The probable mistakes that a producer can see in its sends and their receipts. Each is logged once, and changes nothing.
+ * The probable mistakes that a producer can see in its sends and their receipts. Each is logged once.
  */
 import type * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
@@ -7,7 +7,7 @@ import { shownNameOf } from "../Client/parts.ts"
 import type { Internals } from "../PulsarClient.ts"
 import type { Code } from "../Warnings/codes.ts"
 import { Once } from "../Warnings/once.ts"
-import { mixUpText, timeUnitText } from "../Warnings/timeUnit.ts"
+import { timeUnitText } from "../Warnings/timeUnit.ts"
 import type { Checked } from "./options.ts"
 import type { Fields } from "./pipeline/pendingSend.ts"
 import type { ProducerSession } from "./session.ts"
@@ -23,6 +23,8 @@ export class SendTraps {
   private readonly once: Once
   private hasKeys = false
   private hasOwnIds = false
+  /** Whether the application has got a `lastSequenceId` that may be below that of a partition. */
+  hasGivenIncompleteId = false
 
   constructor(
     settings: Checked,
@@ -37,19 +39,22 @@ export class SendTraps {
   }
 
   /** Called for each message that has send options or a key. */
-  onFields({ deliverAtTime, eventTime, orderingKey, partitionKey, sequenceId }: Fields): void {
+  onFields({ eventTime, orderingKey, partitionKey, sequenceId }: Fields): void {
     if ((partitionKey ?? orderingKey) !== undefined) this.hasKeys = true
-    if (eventTime !== undefined || deliverAtTime !== undefined) this.onTimes(eventTime, deliverAtTime)
+    if (eventTime !== undefined) this.onEventTime(eventTime)
     if (sequenceId !== undefined) this.hasOwnIds = true
   }
 
   onLastSequenceId(sessions: ReadonlyArray<ProducerSession>): void {
-    const { lazyPartitions, name } = this.settings
+    const { initialSequenceId, lazyPartitions, name } = this.settings
     if (name === undefined || !lazyPartitions || !sessions.some(({ pipeline }) => pipeline.isHeld)) return
+    // With `initialSequenceId`, opening a partition would not change the id.
+    if (initialSequenceId !== undefined) return
+    this.hasGivenIncompleteId = true
     this.warn(
       "sequence_id_of_open_partitions",
-      "lastSequenceId leaves out the partitions that are not open yet. Deduplication drops a message whose id they have " +
-        "seen in an earlier run; to go on from this id, leave out lazyPartitions"
+      "lastSequenceId leaves out the partitions that are not open yet, so sends with their own sequenceId are refused " +
+        "from now on; to go on from this id, leave out lazyPartitions"
     )
   }
 
@@ -93,10 +98,9 @@ export class SendTraps {
     }
   }
 
-  /** An event may be from 1970, and a delivery time may be past, so these are only suspicions. */
-  private onTimes(eventTime = 0, deliverAt = 0): void {
-    const now = this.clock.currentTimeMillisUnsafe()
-    const text = timeUnitText("eventTime", eventTime, now) ?? mixUpText(deliverAt, now)
+  /** An event may be from 1970, so this is only a suspicion. */
+  private onEventTime(eventTime: number): void {
+    const text = timeUnitText("eventTime", eventTime, this.clock.currentTimeMillisUnsafe())
     if (text !== undefined) this.warn("time_in_other_unit", text)
   }
 

@@ -36,12 +36,22 @@ export const futureText = (millis: number): string =>
 
 /** A delivery time with the same effect, which no producer refuses. It is for a stored message, whose sender can't be told. */
 export const sendableTime = (millis: number, now: number): number =>
-  timeUnitText("", millis, now) === undefined ? millis : millis < now ? 0 : lastDate
+  deliveryTimeText(millis, now) === undefined ? millis : millis < now ? 0 : lastDate
 
 export const isTimeAsDelay = (delay: number, now: number): boolean => isReal(now) && Math.abs(delay - now) < year
 
-/** The warning for a `deliverAt` that may be meant as `deliverAfter`. */
-export const mixUpText = (deliverAt: number, now: number): string | undefined =>
-  isReal(now) && deliverAt > 0 && deliverAt < firstSeconds
-    ? "deliverAt looks like a delay, and means a time in 1970, so the message is delivered at once; use deliverAfter"
-    : undefined
+/** Whether a time lies in the first days of 1970, as a duration in its place would. 0 is a common way to say "the beginning". */
+export const isDelayAsTime = (millis: number, now: number): boolean =>
+  isReal(now) && millis > 0 && millis < firstSeconds
+
+/** The text for a `deliverAt` that can't be meant as it stands. */
+export const deliveryTimeText = (millis: number, now: number): string | undefined =>
+  isDelayAsTime(millis, now)
+    ? "deliverAt looks like a delay, and means a time in 1970, which would deliver the message at once; use deliverAfter"
+    : timeUnitText("deliverAt", millis, now)
+
+/** The text for a position that can't be meant as it stands. `millis` is its time. */
+export const positionTimeText = (position: unknown, millis: number, now: number): string | undefined =>
+  typeof position === "number" && isDelayAsTime(millis, now)
+    ? `the position looks like a duration, and means a time in 1970; write { ago: "${millis} millis" }, or "earliest"`
+    : timeUnitText("the position", millis, now)

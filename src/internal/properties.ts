@@ -3,14 +3,28 @@
  */
 export type Properties = Readonly<Record<string, string>>
 
-export const recordOf = (properties: Properties | undefined): Properties =>
-  typeof properties === "object" && properties !== null && Symbol.iterator in properties && !Array.isArray(properties)
-    ? Object.fromEntries(properties as Iterable<readonly [string, string]>)
-    : properties ?? {}
+type Given = Readonly<Record<string, string | undefined>>
+
+/** The properties as a record. One with the value `undefined` counts as left out. */
+export const recordOf = (properties: Given | undefined): Properties => {
+  const record =
+    typeof properties === "object" && properties !== null && Symbol.iterator in properties && !Array.isArray(properties)
+      ? Object.fromEntries(properties as Iterable<readonly [string, string]>)
+      : properties ?? {}
+  for (const name in record) if (record[name] === undefined) return withoutUndefined(record)
+  return record as Properties
+}
+
+const withoutUndefined = (properties: Given): Properties => {
+  // A spread keeps the symbol with which `sentWith` marks its properties.
+  const copy = { ...properties }
+  for (const name in copy) if (copy[name] === undefined) delete copy[name]
+  return copy as Properties
+}
 
 /** Converts properties to the key-value pairs of the wire format. */
 export const pairsOf = (
-  properties: Properties | undefined
+  properties: Given | undefined
 ): Array<{ readonly key: string; readonly value: string }> => {
   const record = recordOf(properties)
   return Object.keys(record).map((key) => ({ key, value: record[key] }))

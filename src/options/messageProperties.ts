@@ -3,7 +3,7 @@
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
-import type { Properties } from "../internal/properties.ts"
+import { type Properties, recordOf } from "../internal/properties.ts"
 import { unwrapUnknown } from "../internal/unwrapUnknown.ts"
 import { requireEffect } from "../internal/userResult.ts"
 import { EncodeError } from "../PulsarError.ts"
@@ -12,12 +12,13 @@ import * as O from "./rules.ts"
 /**
  * Properties for every message: a record, or a function that gets the topic's full name. The function runs once for each call
  * of `send`, `sendAll` or `sendStream`, with the caller's services. If it fails, that call fails with an `EncodeError`.
+ * A property with the value `undefined` counts as left out.
  *
  * @category models
  */
 export type MessageProperties =
-  | Readonly<Record<string, string>>
-  | ((topic: string) => Effect.Effect<Readonly<Record<string, string>>, unknown>)
+  | Readonly<Record<string, string | undefined>>
+  | ((topic: string) => Effect.Effect<Readonly<Record<string, string | undefined>>, unknown>)
 
 export const messagePropertiesRule = O.or(
   O.rule(
@@ -38,7 +39,7 @@ const ownEffect = requireEffect((_, isPromise) =>
  * Evaluates `messageProperties`. Whatever the user's function does, the result is valid properties or a typed error.
  */
 export const evaluate = (option: MessageProperties, topic: string): Effect.Effect<Properties, EncodeError> => {
-  if (typeof option !== "function") return Effect.succeed(option)
+  if (typeof option !== "function") return Effect.succeed(recordOf(option))
   return Effect.matchCauseEffect(Effect.suspend(() => ownEffect(option(topic))), {
     onFailure: (failure) => {
       const cause = Cause.squash(failure)

@@ -50,6 +50,24 @@ describe("the option lazyPartitions", () => {
   )
 
   it.effect(
+    "after an incomplete lastSequenceId a send with its own id is refused, also when its partition has opened",
+    program(function*(_, broker) {
+      broker.createPartitionedTopic("t", 3)
+      const named = { ...lazy, name: "p" }
+      yield* Effect.scoped(Effect.flatMap(Producer.make(named), (it) => it.send("a", { key: "2", sequenceId: 7 })))
+      const next = Effect.fnUntraced(function*(options: Producer.Options<string>) {
+        const producer = yield* Producer.make(options)
+        const last = yield* producer.lastSequenceId
+        yield* producer.send("numbered", { key: "1" })
+        return yield* producer.send("b", { key: "2", sequenceId: last + 1 })
+      }, Effect.scoped)
+      assert.include((yield* Effect.flip(next(named))).message, "leave out lazyPartitions")
+      yield* next({ ...named, lazyPartitions: false })
+      assert.sameMembers(yield* stored(broker), ["a", "numbered", "numbered", "b"])
+    }, { deduplication: true })
+  )
+
+  it.effect(
     "a first send with encodedAs has the topic's schema, and is checked against it",
     program(function*(_, broker) {
       broker.createPartitionedTopic("t", 3)

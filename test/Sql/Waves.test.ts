@@ -6,7 +6,11 @@ import { Codec, type Producer } from "../../src/index.ts"
 import { type Demand, demandOf, endOfWave, larger, noDemand } from "../../src/SqlOutbox/waves.ts"
 
 const limits = { maxMessages: 4, maxBytes: 100, maxMessageSize: 50 }
-const row = (key: string | undefined, size = 1, options: Producer.SendOptions = {}): Producer.EncodedMessage => ({
+const row = (
+  key: string | undefined,
+  size = 1,
+  options: Producer.EncodedMessage["options"] = {}
+): Producer.EncodedMessage => ({
   payload: new Uint8Array(size),
   schema: undefined,
   options: { key, ...options }

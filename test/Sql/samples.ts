@@ -15,14 +15,18 @@ const samples: ReadonlyArray<readonly [string | null, SqlOutbox.SendOptions]> = 
   ["plain", {}],
   ["\0 é", { key: "\0 key", properties: { a: "\0", é: "" }, eventTime: 5 }],
   ["", { key: Uint8Array.of(0, 255), orderingKey: Uint8Array.of(1, 0) }],
-  [null, { nullKey: true, deliverAt: 7, replicateTo: ["standalone"] }]
+  [null, { nullKey: true, deliverAt: 0, replicateTo: ["standalone"] }]
 ]
 
-/** Gives the messages' ids. */
+/** Gives the messages' ids. The last row gets a delivery time that `send` refuses, and that stored rows may have. */
 export const sendSamples = (outbox: Pick<SqlOutbox.SqlOutbox<string | null>, "sendAll">) =>
   Effect.flatMap(
     SqlClient.SqlClient,
-    (sql) => sql.withTransaction(outbox.sendAll(samples.map(([value]) => value), (_, index) => samples[index][1]))
+    (sql) =>
+      outbox.sendAll(samples.map(([value]) => value), (_, index) => samples[index][1]).pipe(
+        Effect.tap(sql`UPDATE pulsar_outbox SET options = replace(options, '"deliverAt":0', '"deliverAt":7')`),
+        sql.withTransaction
+      )
   )
 
 /** The stored rows, with numbers in place of their ids and without their traces. */

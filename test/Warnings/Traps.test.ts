@@ -18,7 +18,6 @@ import {
 import { BatchView } from "../../src/Protocol/batchView.ts"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
-import { mixUpText } from "../../src/Warnings/timeUnit.ts"
 import { topic, topicName } from "../support/memoryClient.ts"
 import { clockAt, minutes, numbered, program } from "./support.ts"
 
@@ -289,12 +288,6 @@ describe("traps of a producer", () => {
     const eventTime = isWrong ? in2026 / 1000 : in2026
     const send = Effect.flatMap(Producer.make({ topic }), (it) => it.sendAll(["a", "b"], { eventTime }))
     yield* Effect.provideService(Effect.replicateEffect(Effect.scoped(send), 3), Clock.Clock, yield* clockAt(in2026))
-  })
-
-  it("time_in_other_unit: a mix-up of deliverAt and deliverAfter", () => {
-    assert.include(mixUpText(60_000, in2026), "use deliverAfter")
-    for (const at of [0, in2026 - 1, in2026 + 1e11]) assert.isUndefined(mixUpText(at, in2026))
-    assert.isUndefined(mixUpText(60_000, 0))
   })
 
   trap("sequence_id_not_rising", "row ids in commit order, but not a replay", function*(isWrong) {

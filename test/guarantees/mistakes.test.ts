@@ -55,7 +55,7 @@ describe("a time in another unit", () => {
         assert.match(yield* refusalOf(Effect.scoped(use(time * 1e3))), /microseconds.*divide it by 1000$/)
         assert.match(yield* refusalOf(Effect.scoped(use(time * 1e6))), /nanoseconds.*divide it by 1000000$/)
         assert.strictEqual(broker.backlog(topicName, "s"), 1)
-        for (const healthy of [time, 0, 60_000]) yield* Effect.scoped(use(healthy))
+        for (const healthy of [time, 0]) yield* Effect.scoped(use(healthy))
       }) as () => Effect.Effect<void, unknown>
     )
   }
