@@ -6,11 +6,13 @@
 import type * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import * as Fiber from "effect/Fiber"
 import * as Random from "effect/Random"
 import type { Request } from "../Client/connection/requests.ts"
 import * as Backoff from "../Client/sessions/backoff.ts"
-import type { Coordinators } from "../Client/transactions/coordinators.ts"
-import { hasCode, type Kind } from "../Client/transactions/coordinatorSession.ts"
+import { clientClosed, type Coordinators } from "../Client/transactions/coordinators.ts"
+import { type CoordinatorSession, hasCode, type Kind } from "../Client/transactions/coordinatorSession.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import { CommandType } from "../Protocol/frame.ts"
 import { type Long, pulsar } from "../Protocol/PulsarApiGenerated.js"
@@ -30,7 +32,8 @@ export interface Deps {
   readonly operationTimeout: Duration.Duration
 }
 
-export type Outcome = "committed" | "aborted" | "unknown"
+/** `"presumed"` is a commit that is only inferred. The caller is told of a commit, but no message may be dropped because of it. */
+export type Outcome = "committed" | "presumed" | "aborted" | "unknown"
 
 /** The margin between the client's last write in a transaction and the transaction's timeout on the broker. */
 const marginMillis = 5000
@@ -44,7 +47,7 @@ export const isEnded = (error: PulsarError.PulsarError): boolean =>
 /**
  * Infers whether a transaction was committed or aborted, from the error of a commit request that was sent `writes`
  * times. A coordinator forgets a transaction once it has ended. So "not found" on a retry means that an earlier attempt
- * committed it, unless it may have timed out instead.
+ * committed it, unless it has timed out or an operator has aborted it.
  */
 const outcomeOfCommit = (error: PulsarError.PulsarError, writes: number, isExpired: boolean): Outcome => {
   if (writes === 0) return "aborted"
@@ -53,7 +56,7 @@ const outcomeOfCommit = (error: PulsarError.PulsarError, writes: number, isExpir
     return /COMMITTED|is in COMMITTING/.test(message) && !message.includes("ABORT") ? "committed" : "aborted"
   }
   if (!hasCode(error, "TransactionNotFound")) return "unknown"
-  return writes === 1 ? "aborted" : isExpired ? "unknown" : "committed"
+  return writes === 1 ? "aborted" : isExpired ? "unknown" : "presumed"
 }
 
 const mayPass = (error: PulsarError.PulsarError): boolean => error.isRetryable && !isEnded(error)
@@ -100,31 +103,46 @@ export const timeToLiveOf = (timeoutMillis: number, operationTimeout: Duration.D
   return Math.ceil(timeoutMillis + (Number.isFinite(operationMillis) ? operationMillis : 30_000)) + marginMillis
 }
 
+/** The argument of `Effect.uninterruptibleMask`, which makes a step interruptible again. */
+export type Restore = <A, E, R>(effect: Effect.Effect<A, E, R>) => Effect.Effect<A, E, R>
+
 /**
- * Opens a transaction whose work may take `timeoutMillis`. If the coordinator's response is lost, the request is
- * retried, and the unused first transaction expires on the broker.
+ * Opens a transaction whose work may take `timeoutMillis`. Call it uninterruptibly.
+ *
+ * A request outlives a caller that stops waiting, so that its transaction is aborted when the response comes. If the response is lost,
+ * the request is retried, and the unused first transaction expires on the broker.
  */
-export const begin = (timeoutMillis: number, deps: Deps): Effect.Effect<Commands, PulsarError.PulsarError> =>
-  Effect.suspend(() => {
-    const operationMillis = Duration.toMillis(deps.operationTimeout)
-    const timeToLive = timeToLiveOf(timeoutMillis, deps.operationTimeout)
-    let writtenAt: number | undefined
-    const opened = Effect.flatMap(deps.coordinators.next, (session) =>
-      session.request((requestId) => {
-        writtenAt = monotonicMillis(deps.clock)
-        const newTxn = { requestId, tcId: session.id, txnTtlSeconds: timeToLive, ...deps.coordinators.kind }
-        return { type: CommandType.NEW_TXN, newTxn }
-      }).pipe(Effect.map(({ newTxnResponse }) => {
-        const { txnidLeastBits, txnidMostBits } = newTxnResponse!
-        return new Commands({ txnidLeastBits, txnidMostBits }, session.id, writtenAt! + timeToLive, deps)
-      })))
-    return repeatFor(opened, operationMillis, deps, {
-      silence: () =>
-        writtenAt === undefined
-          ? ""
-          : "; a coordinator keeps silent when it has maxActiveTransactionsPerCoordinator open transactions"
-    })
+export const begin = Effect.fnUntraced(function*(timeoutMillis: number, deps: Deps, restore: Restore) {
+  const { coordinators, operationTimeout } = deps
+  const timeToLive = timeToLiveOf(timeoutMillis, operationTimeout)
+  /** The latest request. The earlier ones have failed. */
+  let asking: Fiber.Fiber<Commands, PulsarError.PulsarError> | undefined
+  const opened = coordinators.next.pipe(
+    Effect.flatMap((session) => Fiber.await(asking = coordinators.fork(askForNew(session, timeToLive, deps)))),
+    Effect.flatMap((exit) => Exit.hasInterrupts(exit) ? Effect.fail(clientClosed()) : exit)
+  )
+  const silence = () =>
+    asking === undefined
+      ? ""
+      : "; a coordinator keeps silent when it has maxActiveTransactionsPerCoordinator open transactions"
+  return yield* Effect.onError(
+    restore(repeatFor(opened, Duration.toMillis(operationTimeout), deps, { silence })),
+    () => Effect.sync(() => asking && coordinators.cleanUp(Effect.flatMap(Fiber.join(asking), (it) => it.abort())))
+  )
+})
+
+const askForNew = (session: CoordinatorSession, timeToLive: number, deps: Deps) => {
+  let writtenAt = 0
+  const request = session.request((requestId) => {
+    writtenAt = monotonicMillis(deps.clock)
+    const newTxn = { requestId, tcId: session.id, txnTtlSeconds: timeToLive, ...deps.coordinators.kind }
+    return { type: CommandType.NEW_TXN, newTxn }
+  }, Duration.millis(timeToLive))
+  return Effect.map(request, ({ newTxnResponse }) => {
+    const { txnidLeastBits, txnidMostBits } = newTxnResponse!
+    return new Commands({ txnidLeastBits, txnidMostBits }, session.id, writtenAt + timeToLive, deps)
   })
+}
 
 export class Commands {
   readonly id: TransactionId

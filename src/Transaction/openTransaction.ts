@@ -83,7 +83,10 @@ export class OpenTransaction implements Closable {
   private state: "Open" | "Committing" | "Aborting" = "Open"
   /** The first reason why the transaction can no longer commit. */
   doomed: Failure | undefined
+  /** Completes when the caller gets the outcome. */
   readonly ended = new Completion()
+  /** Completes when the client's cluster holds nothing more for the transaction. That is after `ended` if an abort goes on in the background. */
+  readonly released = new Completion()
 
   constructor(client: object, commands: Commands) {
     this.client = client
@@ -115,6 +118,15 @@ export class OpenTransaction implements Closable {
    */
   get mayWrite(): boolean {
     return this.state !== "Aborting" && !this.abandoned.isDone && this.commands.millisToWrite > 0
+  }
+
+  /** Like `mayWrite`, but also during an abort, which waits for the answers to the acknowledgements. */
+  get mayRepeatAcks(): boolean {
+    return !this.abandoned.isDone && this.commands.millisToWrite > 0
+  }
+
+  get millisToLive(): number {
+    return this.commands.millisToLive
   }
 
   get millisToWrite(): number {
@@ -181,7 +193,8 @@ export class OpenTransaction implements Closable {
       if (outcome === "aborted") this.doomBy(error!)
       else {
         this.end(outcome)
-        return outcome === "committed" ? undefined : yield* this.unknownError(error!)
+        this.released.resolve(Effect.void)
+        return outcome === "unknown" ? yield* this.unknownError(error!) : undefined
       }
     }
     const failure = this.doomed!
@@ -239,6 +252,7 @@ export class OpenTransaction implements Closable {
         Effect.timeoutOption(Math.max(0, commands.millisToLive))
       )
     )
+    told.addObserver(() => this.released.resolve(Effect.void))
     return Effect.ensuring(
       Effect.asVoid(Effect.timeoutOption(Fiber.await(told), commands.deps.operationTimeout)),
       Effect.sync(() => this.end("aborted"))
@@ -289,6 +303,7 @@ export class OpenTransaction implements Closable {
   abandon(why: string): void {
     this.doom("disconnected", why)
     this.abandoned.resolve(Effect.fail(this.doomed!))
+    this.released.resolve(Effect.void)
     this.gate.turnAway(() => this.endedError("send"))
     for (const sends of this.sends.values()) sends.withdraw(this.endedError("send"))
   }

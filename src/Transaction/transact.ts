@@ -14,7 +14,7 @@ import type { Internals } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { inSpan } from "../Tracing.ts"
 import { logError } from "../Warnings/log.ts"
-import { begin } from "./commands.ts"
+import { begin, type Restore } from "./commands.ts"
 import { CurrentTransaction, type Failure, OpenTransaction } from "./openTransaction.ts"
 
 const openGauge = gauge("pulsar_transactions_open", "Transactions that have begun and not ended")
@@ -52,7 +52,7 @@ const outcomeOf = (exit: Exit.Exit<unknown, unknown>): { readonly outcome: strin
 const open = Effect.fnUntraced(function*(
   client: Internals,
   { scalable, timeoutMillis }: Settings,
-  restore: <B, F, S>(effect: Effect.Effect<B, F, S>) => Effect.Effect<B, F, S>
+  restore: Restore
 ) {
   const clock = yield* Clock.Clock
   const { backoff, clusters, operationTimeout } = client
@@ -61,12 +61,12 @@ const open = Effect.fnUntraced(function*(
     const coordinators = scalable ? link.scalableCoordinators : link.coordinators
     if (!coordinators.isLeft) {
       const begun = yield* Effect.result(
-        restore(begin(timeoutMillis, { backoff, clock, coordinators, operationTimeout }))
+        begin(timeoutMillis, { backoff, clock, coordinators, operationTimeout }, restore)
       )
       if (!coordinators.isLeft) {
         return begun._tag === "Success" ? new OpenTransaction(client, begun.success) : yield* begun.failure
       }
-      if (begun._tag === "Success") coordinators.fork(begun.success.abort())
+      if (begun._tag === "Success") coordinators.cleanUp(begun.success.abort())
     }
     yield* restore(link.left.await)
   }
@@ -76,7 +76,7 @@ const run = Effect.fnUntraced(function*<A, E, R>(
   work: Effect.Effect<A, E, R>,
   client: Internals,
   settings: Settings,
-  restore: <B, F, S>(effect: Effect.Effect<B, F, S>) => Effect.Effect<B, F, S>
+  restore: Restore
 ): Effect.fn.Return<A, E | Failure, R> {
   const clock = yield* Clock.Clock
   const { timeoutMillis } = settings

@@ -2,7 +2,7 @@
  * Transactions against a broker that misbehaves on request, under TestClock.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Deferred, Effect, Exit, Fiber, Metric, Redacted, Scope } from "effect"
+import { Clock, Deferred, Effect, Exit, Fiber, Metric, Redacted, Scope } from "effect"
 import { TestClock } from "effect/testing"
 import { assignTopic } from "../../src/Client/transactions/coordinatorSession.ts"
 import { Auth, Codec, Consumer, Producer, PulsarClient, Topic, Transaction } from "../../src/index.ts"
@@ -88,6 +88,23 @@ describe("beginning a transaction", () => {
     assert.include(error.message, "maxActiveTransactionsPerCoordinator")
     yield* committed(Effect.void)
   }, { maxOpenTransactions: 1, client: { operationTimeout: "2 seconds" } })
+
+  test("a transaction whose id arrives after the timeout is aborted", function*(broker) {
+    broker.on("NEW_TXN", 1, TestBroker.delay("40 seconds"))
+    assert.strictEqual(yield* inTime(outcomeOf(committed(Effect.void))), "TimeoutError")
+    yield* inTime(broker.received("END_TXN"))
+    assert.isEmpty(broker.openTransactions())
+  })
+
+  test("a client that closes after an interrupted begin still aborts that transaction", function*(broker) {
+    broker.on("NEW_TXN", 1, TestBroker.delay("1 second"))
+    yield* inTime(Effect.scoped(Effect.flatMap(clientOf([broker]), (client) =>
+      Effect.raceFirst(
+        Effect.provideService(committed(Effect.void), PulsarClient.PulsarClient, client),
+        stepUntil(Effect.yieldNow, () => sent(broker, "NEW_TXN").length === 1)
+      ))))
+    assert.lengthOf(sent(broker, "END_TXN"), 1)
+  })
 
   test("64-bit transaction ids are sent exactly", function*(broker) {
     const { consumer, feed, move } = yield* pipeline()
@@ -203,28 +220,41 @@ describe("inside a transaction", () => {
   })
 
   for (const how of ["a resubscribe", "a lost connection"]) {
-    for (const isFirst of [true, false]) {
-      const title = isFirst
-        ? "waits for an unanswered first acknowledgement, and so does the subscribe"
-        : "doesn't wait for a later one"
-      test(`after ${how}, an abort ${title}`, function*(broker) {
-        const { consumer, feed } = yield* pipeline({ type: "exclusive" })
-        yield* feed("a", "b")
-        const next = Effect.flatMap(consumer.receive, (message) => outcomeOf(committed(consumer.ack(message))))
-        if (!isFirst) yield* next
-        const counts = () => (["ACK", "END_TXN", "SUBSCRIBE"] as const).map((name) => sent(broker, name).length)
-        const before = counts()
-        broker.on("ACK", 1, TestBroker.drop)
-        const working = yield* Effect.forkChild(next)
-        yield* stepUntil(Effect.yieldNow, () => counts()[0] > before[0])
-        if (how === "a resubscribe") yield* consumer.redeliverUnacknowledged
-        else broker.dropConnections()
-        yield* Effect.replicateEffect(Effect.andThen(settle, TestClock.adjust(100)), 15)
-        assert.deepStrictEqual(counts().map((count, i) => count > before[i]), [true, !isFirst, !isFirst])
+    test(`after ${how}, an unanswered acknowledgement is repeated, and commits`, function*(broker) {
+      const { consumer, feed } = yield* pipeline({ type: "exclusive" })
+      yield* feed("a", "b")
+      broker.on("ACK", 1, TestBroker.drop)
+      const working = yield* Effect.forkChild(committed(Effect.flatMap(consumer.receive, consumer.ack)))
+      yield* stepUntil(Effect.yieldNow, () => sent(broker, "ACK").length === 1)
+      if (how === "a resubscribe") yield* consumer.redeliverUnacknowledged
+      else broker.dropConnections()
+      yield* inTime(Fiber.join(working))
+      assert.lengthOf(sent(broker, "ACK"), 2)
+      assert.strictEqual((yield* inTime(consumer.receive)).value, "b")
+    })
+  }
+
+  for (const [type, seconds] of [["exclusive", 0], ["failover", 44], ["keyShared", 44]] as const) {
+    test(
+      `${type}: if only some acknowledgements have arrived, the abort and later messages wait ${seconds} s`,
+      function*(broker) {
+        const { consumer, feed } = yield* pipeline({ type })
+        yield* feed("a", "b", "c")
+        const messages = yield* receiveN(consumer, 2)
+        broker.on("ACK", 1, TestBroker.mute)
+        broker.on("ACK", 2, TestBroker.drop)
+        const work = Transaction.withTransaction(consumer.ackAll(messages), { timeout: "10 seconds" })
+        const working = yield* Effect.forkChild(outcomeOf(work))
+        yield* stepUntil(Effect.yieldNow, () => sent(broker, "ACK").length === 2)
+        const cutAt = yield* Clock.currentTimeMillis
+        broker.dropConnections()
+        const next = yield* Effect.forkChild(consumer.receive)
+        yield* stepUntil(Effect.andThen(TestClock.adjust(100), settle), () => sent(broker, "END_TXN").length > 0)
+        assert.approximately((yield* Clock.currentTimeMillis) - cutAt, 1000 * seconds, 900)
         assert.strictEqual(yield* inTime(Fiber.join(working)), "disconnected")
-        assert.strictEqual((yield* inTime(consumer.receive)).value, isFirst ? "a" : "b")
-      })
-    }
+        assert.strictEqual((yield* inTime(Fiber.join(next))).value, "a")
+      }
+    )
   }
 
   test("a send without a receipt aborts the transaction, even if the work handles the error", function*(broker) {

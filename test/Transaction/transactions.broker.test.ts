@@ -8,6 +8,7 @@ import { afterAll, beforeAll, inject } from "vitest"
 import { Consumer, NodeTransport, Producer, PulsarClient, Reader, TableView, Transaction } from "../../src/index.ts"
 import { commandLine } from "../cli/topics/transactions.ts"
 import { type Broker, ofPulsar } from "../conformance/broker.ts"
+import { cutTransactions } from "../conformance/cutTransactions.ts"
 import { needs, testOn, textTopic } from "../conformance/support.ts"
 import { takeover } from "../conformance/takeover.ts"
 import { transactions } from "../conformance/transactions.ts"
@@ -44,6 +45,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   const test = testOn(() => broker, 120_000)
 
   transactions("transactions on Pulsar", () => broker)
+  cutTransactions("cut transactions on Pulsar", () => broker)
   takeover("takeover on Pulsar", () => broker, ["keyShared"], (way) => way === "runTransactions")
   describe.skipIf(because(version === "2.10.5", "before Pulsar 3.2.3: a topic's last id may name a marker"))(
     "the command line",

@@ -4,6 +4,7 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { activity } from "./activity.ts"
 import { type Broker, ofTestBroker } from "./broker.ts"
 import { chunks } from "./chunks.ts"
+import { cutTransactions } from "./cutTransactions.ts"
 import { deliveries } from "./deliveries.ts"
 import { encrypted } from "./encryption.ts"
 import { letters } from "./letters.ts"
@@ -61,4 +62,5 @@ encrypted("encryption on the TestBroker", () => broker)
 storms("storms on the TestBroker", () => broker, small)
 streams("streams on the TestBroker", () => broker)
 transactions("transactions on the TestBroker", () => broker)
+cutTransactions("cut transactions on the TestBroker", () => broker)
 ownership("ownership on the TestBroker", () => broker)

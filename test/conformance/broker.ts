@@ -31,6 +31,8 @@ export interface Broker extends SchemaAdmin {
   /** Whether single messages of a batch can be acknowledged. */
   readonly takesBatchIndexAcks: () => Promise<boolean>
   readonly hasTransactions: () => Promise<boolean>
+  /** Aborts an open transaction, as an operator does. */
+  readonly abortTransaction: (coordinator: number, serial: number) => Promise<void>
   /** Makes the topic, with a limit of unacknowledged messages for a consumer and for a subscription. False: it has none. */
   readonly limitUnacked: (topic: string, limit: number) => Promise<boolean>
   /** With whatever is connected to it. */
@@ -65,6 +67,7 @@ export const ofTestBroker = (broker: TestBroker.TestBroker): Broker => ({
   terminate: async (topic) => broker.terminate(topic),
   takesBatchIndexAcks: async () => true,
   hasTransactions: async () => true,
+  abortTransaction: async () => broker.abortTransactions(),
   limitUnacked: async () => false,
   deleteTopic: async (topic) => broker.deleteTopic(topic)
 })
@@ -111,6 +114,12 @@ export const ofPulsar = (serviceUrl: string, adminUrl: string): Broker => {
     hasTransactions: async () => {
       const settings = await api.request<Record<string, string>>("GET", "brokers/configuration/runtime")
       return settings["transactionCoordinatorEnabled"] === "true"
+    },
+    async abortTransaction(coordinator, serial) {
+      const answer = await fetch(`${adminUrl}/admin/v3/transactions/abortTransaction/${coordinator}/${serial}`, {
+        method: "POST"
+      })
+      if (!answer.ok) throw new Error(`the abort has failed: ${await answer.text()}`)
     },
     limitUnacked: async (topic, limit) => {
       const path = `persistent/${topic.slice("persistent://".length)}`

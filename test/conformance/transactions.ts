@@ -18,25 +18,13 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { eventually } from "../support/eventually.ts"
 import { logs } from "../support/logs.ts"
 import { aborted, committed, contentOf, numbered, outcomeOf, pipeline, valuesOf } from "../Transaction/support.ts"
-import { type Tap, tap } from "../Transaction/tap.ts"
+import { tap, tappedTestOn } from "../Transaction/tap.ts"
 import type { Broker } from "./broker.ts"
 import { acksStored, allAcked, idOf, needs, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
 
 export const transactions = (name: string, getBroker: () => Broker) =>
   describe(name, () => {
-    const test = (
-      title: string,
-      body: (broker: Broker, wire: Tap) => Effect.gen.Return<unknown, unknown, PulsarClient.PulsarClient | Scope.Scope>
-    ) =>
-      testOn(getBroker)(title, (broker) =>
-        Effect.flatMap(tap(broker.serviceUrl, { serviceUrl: broker.clientUrl }), (wire) =>
-          Effect.provideService(
-            Effect.gen(() =>
-              body(broker, wire)
-            ),
-            PulsarClient.PulsarClient,
-            wire.client
-          )))
+    const test = tappedTestOn(getBroker)
 
     test("a commit sends and acknowledges, and an abort does neither", function*(broker, wire) {
       const { consumer, feed, input, move, output } = yield* pipeline()
@@ -101,8 +89,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       yield* Effect.promise(() =>
         broker.createPartitionedTopic(topic.name, 3)
       )
-      const consumers = yield* Effect.forEach(["s", "t"], (subscription) =>
-        Consumer.make({ topic, subscription }))
+      const consumers = yield* Effect.forEach(["s", "t"], (subscription) => Consumer.make({ topic, subscription }))
       const producer = yield* Producer.make({ topic, batching: false })
       yield* committed(Effect.andThen(producer.sendAll(numbered(6)), producer.send("last")))
       yield* committed(Effect.forEach(consumers, (consumer) => Effect.flatMap(receiveN(consumer, 7), consumer.ackAll)))
@@ -176,14 +163,14 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       assert.deepStrictEqual(yield* contentOf(output), ["a"])
     })
 
-    test("a lost ACK response aborts the transaction, and the ACK is not resent", function*(broker, wire) {
+    test("a lost ACK response aborts the transaction, whose repeated ACK conflicts", function*(broker, wire) {
       const { consumer, feed, input, move, output } = yield* pipeline()
       yield* feed("a")
       const work = committed(Effect.flatMap(consumer.receive, move))
       wire.cutAt("ACK_RESPONSE")
       assert.strictEqual(yield* outcomeOf(work), "disconnected")
       yield* work
-      assert.lengthOf(wire.commands("ACK"), 2)
+      assert.lengthOf(wire.commands("ACK"), 3)
       assert.deepStrictEqual(yield* contentOf(output), ["a"])
       yield* allAcked(broker, input.name)
     })

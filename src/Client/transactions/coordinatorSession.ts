@@ -82,11 +82,14 @@ export class CoordinatorSession implements ConnectionObserver {
   }
 
   /** Waits until the session is open, and sends a request. `command` is called just before the request is written. */
-  request(command: (requestId: number) => Request): Effect.Effect<BaseCommand, PulsarError> {
+  request(
+    command: (requestId: number) => Request,
+    timeout?: Duration.Duration
+  ): Effect.Effect<BaseCommand, PulsarError> {
     return Effect.flatMap(
       this.sessionState.ready,
       (connection) =>
-        Effect.tapError(connection.request("transaction", undefined, command), (error) =>
+        Effect.tapError(connection.request("transaction", undefined, command, timeout), (error) =>
           Effect.sync(() => {
             // A broker doesn't announce that a coordinator has moved. This error is the only sign, so reconnect on it.
             const hasMoved = hasCode(error, "TransactionCoordinatorNotFound")

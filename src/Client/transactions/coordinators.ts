@@ -35,7 +35,7 @@ export interface Closable {
 /** How long a new transaction waits for a coordinator's session before it tries the next coordinator. */
 const turnMillis = 1000
 
-/** How long a cluster switch waits for open transactions to finish. */
+/** How long a cluster switch waits for open transactions to finish, and a close for unused ones. */
 const leaveMillis = 2000
 
 export const clientClosed = () => PulsarError.alreadyClosed("transaction", "the client is closed")
@@ -83,6 +83,15 @@ export class Coordinators {
   /** Runs work that outlives its caller, until the scope closes. */
   fork<A, E>(effect: Effect.Effect<A, E>): Fiber.Fiber<A, E> {
     return Fiber.runIn(Effect.runForkWith(this.context)(effect), this.scope)
+  }
+
+  /** Like `fork`, for the abort of a transaction that no caller has got. A close and a cluster switch give it a moment to finish. */
+  cleanUp(abort: Effect.Effect<void, unknown>): void {
+    const fiber = this.fork(abort)
+    const close = Effect.asVoid(Effect.timeoutOption(Fiber.await(fiber), leaveMillis))
+    const unused: Closable = { close, leave: () => close, abandon: () => {} }
+    this.transactions.add(unused)
+    fiber.addObserver(() => this.transactions.delete(unused))
   }
 
   /** Selects the next connected coordinator in round-robin order. Waits while none is reachable. */

@@ -65,7 +65,7 @@ const maxStepsBack = 4
 export class Repositioning extends SessionComponent<Deps> implements Seeking {
   seek(to: Destination, limit: Duration.Duration): Effect.Effect<void, PulsarError.PulsarError> {
     const moved = to._tag === "Time" && this.settings.isPersistent ? this.moveToTime(to, limit) : this.move(to, limit)
-    return Effect.ensuring(moved, Effect.sync(() => this.deps.buffer.releaseFirstPermits()))
+    return Effect.ensuring(moved, Effect.sync(() => this.deps.buffer.releaseFirstPermits(this)))
   }
 
   requireReached(to: Destination, limit: Duration.Duration): Effect.Effect<void, PulsarError.PulsarError> {
@@ -101,7 +101,7 @@ export class Repositioning extends SessionComponent<Deps> implements Seeking {
       const before = yield* Effect.option(subscription.ask((connection) => orFail(subscription.last(connection))))
       if (shared?.isInMessage === true) yield* shared.betweenMessages
       // With permits, the broker would begin a read that can outlast a repeated seek. `staleRead.ts` says what that does.
-      if (cursor.isLocal || to._tag === "Time") buffer.holdFirstPermits()
+      if (cursor.isLocal || to._tag === "Time") buffer.holdFirstPermits(this)
       yield* move
       // The id has turned out to be another topic's, and the session has chosen its position.
       if (history.switches !== switches && TopicPosition.ifAtId(to) !== undefined) return

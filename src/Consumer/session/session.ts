@@ -221,7 +221,7 @@ class WiredSession implements ConsumerSession {
       acknowledgeIn: (transaction, message, returns) => {
         let own = transaction.acks.get(this) as TransactionAcks | undefined
         if (own === undefined) {
-          own = new TransactionAcks(core, { ackSender, acks, chunks: this.chunks, redelivery, returns, transaction })
+          own = new TransactionAcks(core, { ackSender, acks, buffer, chunks, redelivery, returns, transaction })
           transaction.acks.set(this, own)
         }
         return "received" in message ? own.noteMessage(message) : own.noteId(message)

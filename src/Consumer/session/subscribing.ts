@@ -85,7 +85,6 @@ export class Subscribing extends SessionComponent<Deps> {
     const from = epochs.startOver()
     acks.beforeSubscribe()
     buffer.close()
-    subscription.hasTransactionLog = false
     for (const watcher of watchers) watcher?.onSubscribing?.()
 
     // 2. Subscribe, and check the position before anything is acknowledged or delivered. At a wrong one, begin again.

@@ -110,10 +110,6 @@ export class Subscription extends Component<Deps> {
   subscribedAt = 0
   /** How many subscribes the broker or the network has ended. */
   cutOffs = 0
-  /** Whether the broker has accepted a transaction's acknowledgement since the last subscribe. */
-  hasTransactionLog = false
-  /** The ends of the open transactions that have sent acknowledgements before that. */
-  readonly firstTransactions = new Set<Completion>()
   /**
    * The protocol's consumer epoch. The broker repeats it on every message, which identifies messages sent before a
    * resubscribe.
@@ -186,10 +182,10 @@ export class Subscription extends Component<Deps> {
 
   /**
    * What a subscribe must wait for. The answer to a SEEK may change its start position. After an UNSUBSCRIBE it would create the
-   * subscription again. The abort of a first transaction takes a while, in which later messages would overtake its own.
+   * subscription again.
    */
   get awaitAnswers(): Effect.Effect<void> {
-    const all = [this.seekAnswered, this.unsubscribeAnswered, ...this.firstTransactions]
+    const all = [this.seekAnswered, this.unsubscribeAnswered]
     return Effect.forEach(all, (one) => one?.await ?? Effect.void, { discard: true })
   }
 

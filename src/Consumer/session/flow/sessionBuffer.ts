@@ -56,7 +56,8 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   private aside: Array<Queued> | undefined
   /** Whether `aside` is that of a seek. */
   private isForSeek = false
-  private holdsFirstPermits = false
+  /** The seek and the transactions for whose end the first permits of a subscribe wait. */
+  private readonly firstPermitHolders = new Set<object>()
 
   // ---- messages ------------------------------------------------------------------------------------------------
 
@@ -233,19 +234,19 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     this.grantFirst()
   }
 
-  /** Makes the next subscribes grant nothing until {@link releaseFirstPermits}. */
-  holdFirstPermits(): void {
-    this.holdsFirstPermits = true
+  /** Makes the next subscribes grant nothing until this holder calls {@link releaseFirstPermits}. */
+  holdFirstPermits(holder: object): void {
+    this.firstPermitHolders.add(holder)
   }
 
-  releaseFirstPermits(): void {
-    this.holdsFirstPermits = false
+  releaseFirstPermits(holder: object): void {
+    this.firstPermitHolders.delete(holder)
     this.grantFirst()
   }
 
   private readonly grantFirst = (): void => {
     const { awaitsPermitsOn: connection, deps: { subscription, timers }, keepsQueue } = this
-    if (connection === undefined || connection !== subscription.connection || this.holdsFirstPermits) return
+    if (connection === undefined || connection !== subscription.connection || this.firstPermitHolders.size > 0) return
     if (timers.now < this.pausedUntil) return timers.setAt(this.grantFirst, this.pausedUntil)
     this.awaitsPermitsOn = undefined
     if (this.hasMoved) this.aside = undefined

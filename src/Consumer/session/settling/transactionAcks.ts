@@ -2,18 +2,14 @@
  * One transaction's acknowledgements on one session. They are collected during the transaction, sent just before the
  * commit, and applied in the consumer after the commit.
  *
- * They are never grouped with plain acknowledgements and never resent: a second ACK conflicts with the first.
+ * They are never grouped with plain acknowledgements. `transactionAckSender.ts` gets their commands to the broker.
  */
 import * as Effect from "effect/Effect"
-import * as Exit from "effect/Exit"
 import type { Connection } from "../../../Client/connection/connection.ts"
-import { Completion } from "../../../internal/completion.ts"
-import { sleepOnEitherClock } from "../../../internal/sleepOnEitherClock.ts"
 import type { Delivery, Envelope } from "../../../Message.ts"
 import * as MessageId from "../../../MessageId.ts"
 import * as EntrySet from "../../../MessageId/entrySet.ts"
-import { CommandType } from "../../../Protocol/frame.ts"
-import { type MessageIdDataInput, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
+import type { MessageIdDataInput } from "../../../Protocol/PulsarApiGenerated.js"
 import { notAllowed, type PulsarError } from "../../../PulsarError.ts"
 import type { Outcome } from "../../../Transaction/commands.ts"
 import type { AckParticipant, OpenTransaction } from "../../../Transaction/openTransaction.ts"
@@ -21,13 +17,16 @@ import { ofAnotherCluster } from "../../errors.ts"
 import { ackSetOf, allOf, type DeliveredEntry, entriesOf, raise } from "../../messages/deliveredEntry.ts"
 import { noteRefusal } from "../../messages/loopRefusals.ts"
 import { Event } from "../../messages/messageState.ts"
+import { handsOverInOrder } from "../../settings.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
+import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { AbortedMessages, AckWait } from "../interfaces.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import { slices } from "../subscription.ts"
 import type { Acknowledgements } from "./acknowledgements.ts"
+import { type AckCommand, TransactionAckSender } from "./transactionAckSender.ts"
 
 /** The messages of one entry, or one chunked message, that the transaction acknowledges. */
 interface Note {
@@ -38,17 +37,12 @@ interface Note {
   received: DeliveredEntry | undefined
   /** The chunks of a streamed message that were read ahead of the subscription. */
   readAhead?: ReadonlyArray<MessageId.EntryId> | undefined
-  answer: "accepted" | "conflict" | undefined
+  /** Empty until they are sent. Only a message with very many chunks needs several. */
+  commands: ReadonlyArray<AckCommand>
 }
 
 /** The broker may deliver such a message again, so committing its work now would commit it twice. */
 const movedBySeek = "a seek has moved the subscription since the message was received"
-
-/**
- * How long an abort waits for the first acknowledgements of a consumer that was cut off. While the broker opens the subscription's log of
- * transactions, an abort overtakes them, and their messages are then withheld for good (seen on 4.0.8).
- */
-const cutOffMillis = 3000
 
 const entriesOfNote = ({ id, readAhead, received }: Note) => {
   const known = received === undefined ? entriesOf(id) : allOf(received)
@@ -60,6 +54,7 @@ interface Deps {
   readonly returns: AbortedMessages
   readonly ackSender: AckSender
   readonly acks: Acknowledgements
+  readonly buffer: SessionBuffer
   readonly chunks: ChunkReceiver
   readonly redelivery: Redelivery
 }
@@ -74,8 +69,8 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
   /** The checks of ids against the topic's end. The commit waits for them, even if the application has not. */
   private readonly idChecks: Array<AckWait> = []
   private lastNote: Note | undefined
-  /** Waits until the broker has probably finished with these acknowledgements. Undefined until they are sent. */
-  private answers: Effect.Effect<void> | undefined
+  /** Undefined until the acknowledgements are sent. */
+  private sender: TransactionAckSender | undefined
 
   noteMessage(message: Envelope): void {
     const { batchIndex, received } = message
@@ -112,7 +107,7 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
 
   private noteOf(id: MessageId.MessageId): Note {
     const key = MessageId.keyOf(id)
-    const note = this.notes.get(key) ?? { id, messages: new Map(), received: undefined, answer: undefined }
+    const note = this.notes.get(key) ?? { id, messages: new Map(), received: undefined, commands: [] }
     this.notes.set(key, note)
     return this.lastNote = note
   }
@@ -193,7 +188,7 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
       : undefined
   }
 
-  readonly quiet: Effect.Effect<void> = Effect.suspend(() => this.answers ?? Effect.void)
+  readonly quiet: Effect.Effect<void> = Effect.suspend(() => this.sender?.quiet ?? Effect.void)
 
   /**
    * Sends one command for each entry or chunked message, because the broker ties the entries of a command together:
@@ -204,40 +199,22 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
    *   one conflict, the other entries would not be delivered until the topic is unloaded.
    */
   private send(connection: Connection): Effect.Effect<void> {
-    const { deps: { subscription }, settings: { consumerId }, topic, transaction } = this
+    const { deps: { buffer }, settings: { singleActive, subscribe }, transaction } = this
     const commands = this.valid.flatMap((note) =>
-      slices(connection, this.idsOf(note)).map((messageId) => ({ messageId, note }))
+      note.commands = slices(connection, this.idsOf(note)).map((ids) => ({
+        messageId: ids,
+        answer: undefined,
+        copies: 0
+      }))
     )
-    let left = commands.length
-    if (left === 0) return this.answers = Effect.void
-    const answered = new Completion()
-    const ackType = pulsar.proto.CommandAck.AckType.Individual
-    const requestIds = commands.map(({ messageId, note }) =>
-      connection.ask("ack", topic, (requestId) => ({
-        type: CommandType.ACK,
-        ack: { consumerId, ackType, messageId, requestId, ...transaction.id }
-      }), (exit) => {
-        this.onAnswer(note, exit)
-        if (connection.lost === undefined && --left === 0) answered.resolve(Effect.void)
-      })
-    )
-    // Stop waiting when the consumer is disconnected or closed, because the broker may then never answer its acknowledgements.
-    const { sessionState } = subscription
-    const lost = Effect.map(
-      Effect.raceFirst(sessionState.untilLost(), sessionState.ended.await),
-      () =>
-        transaction.doom(
-          "disconnected",
-          `the consumer on ${topic} was cut off before its acknowledgements were confirmed`
-        )
-    )
-    const isFirst = !subscription.hasTransactionLog
-    if (isFirst) subscription.firstTransactions.add(transaction.ended)
-    this.answers = Effect.ensuring(
-      Effect.raceFirst(answered.await, isFirst ? Effect.andThen(lost, sleepOnEitherClock(cutOffMillis)) : lost),
-      Effect.sync(() => requestIds.forEach((requestId) => connection.forget(requestId)))
-    )
-    return Effect.raceFirst(answered.await, lost)
+    // The broker withholds these messages until the transaction ends, so after a resubscribe later ones would overtake them.
+    if (singleActive || handsOverInOrder(subscribe)) {
+      buffer.holdFirstPermits(this)
+      transaction.released.listen(() => buffer.releaseFirstPermits(this))
+    }
+    this.sender = new TransactionAckSender(this.deps, { commands, transaction })
+    this.sender.start(connection)
+    return this.sender.answered.await
   }
 
   /**
@@ -257,29 +234,15 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
     return [{ ...ids[0], batchSize, ackSet }]
   }
 
-  private onAnswer(note: Note, exit: Exit.Exit<unknown, PulsarError>): void {
-    const error = Exit.findErrorOption(exit)
-    if (error._tag === "Some") {
-      // A `NotAllowedError` here is the broker's TransactionConflict. The client has ruled out that error's other causes
-      // before sending.
-      if (error.value.reason._tag !== "NotAllowedError") return this.transaction.doomBy(error.value)
-      this.doomForConflict(
-        `a message is acknowledged already, or held by another transaction (${error.value.reason.message})`
-      )
-    }
-    note.answer = error._tag === "Some" ? "conflict" : "accepted"
-    if (note.answer === "accepted") this.deps.subscription.hasTransactionLog = true
-  }
-
   private doomForConflict(why: string): void {
     this.transaction.doom("conflict", `on ${this.topic} ${why}`)
   }
 
   end(outcome: Outcome): void {
-    this.deps.subscription.firstTransactions.delete(this.transaction.ended)
     if (outcome === "committed") return this.deps.ackSender.applyCommitted(() => this.acknowledge())
+    if (outcome === "presumed") return this.endDeliveries()
     if (outcome === "aborted") this.taken.forEach(({ batchIndex, received }) => received.committing!.delete(batchIndex))
-    if (this.answers !== undefined && !this.transaction.abandoned.isDone) this.giveBack()
+    if (this.sender !== undefined && !this.transaction.abandoned.isDone) this.giveBack()
     const ofEndedStreams: Array<Envelope> = []
     for (const { messages } of this.notes.values()) {
       for (const named of messages.values()) {
@@ -301,16 +264,30 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
     }
   }
 
+  /** Ends these deliveries without recording an acknowledgement, so that a copy from the broker is handled like any other message. */
+  private endDeliveries(): void {
+    for (const note of this.notes.values()) {
+      if (note.received === undefined) this.deps.redelivery.cancel(entriesOfNote(note))
+      for (const named of note.messages.values()) {
+        if (MessageId.isMessageId(named)) continue
+        raise(named, Event.covered)
+        this.deps.stats.acknowledged++
+      }
+    }
+  }
+
   /**
    * Prepares for redelivery after an abort. The broker redelivers the entries itself when this transaction, or the
    * conflicting one, aborts.
    */
   private giveBack(): void {
-    const answered = this.valid.filter(({ answer }) => answer !== undefined)
+    const answered = this.valid.filter(({ commands }) =>
+      commands.some(({ answer }) => answer !== undefined && answer !== "failed")
+    )
     for (const note of answered) {
       // After a conflict, nack the entry: the conflict may concern only a part of a batch, and the rest must be redelivered.
       // The broker ignores the nack if the entry is acknowledged or in an open transaction.
-      if (note.answer === "conflict") {
+      if (note.commands.some(({ answer }) => answer === "conflict")) {
         // An attempt from memory would meet the same conflict.
         for (const named of note.messages.values()) {
           if (!MessageId.isMessageId(named)) this.deps.consumer.holds.forget(named)
