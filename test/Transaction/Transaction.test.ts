@@ -239,7 +239,7 @@ describe("inside a transaction", () => {
       `${type}: if only some acknowledgements have arrived, the abort and later messages wait ${seconds} s`,
       function*(broker) {
         const { consumer, feed } = yield* pipeline({ type })
-        yield* feed("a", "b", "c")
+        yield* feed("a", "b")
         const messages = yield* receiveN(consumer, 2)
         broker.on("ACK", 1, TestBroker.mute)
         broker.on("ACK", 2, TestBroker.drop)
@@ -248,7 +248,7 @@ describe("inside a transaction", () => {
         yield* stepUntil(Effect.yieldNow, () => sent(broker, "ACK").length === 2)
         const cutAt = yield* Clock.currentTimeMillis
         broker.dropConnections()
-        const next = yield* Effect.forkChild(consumer.receive)
+        const next = yield* Effect.forkChild(Effect.andThen(feed("c"), consumer.receive))
         yield* stepUntil(Effect.andThen(TestClock.adjust(100), settle), () => sent(broker, "END_TXN").length > 0)
         assert.approximately((yield* Clock.currentTimeMillis) - cutAt, 1000 * seconds, 900)
         assert.strictEqual(yield* inTime(Fiber.join(working)), "disconnected")
