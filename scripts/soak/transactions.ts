@@ -57,6 +57,8 @@ for (const type of types) {
   const broker = await startBroker({
     settings: {
       transactionCoordinatorEnabled: "true",
+      // With more threads, Pulsar 4 can forget its aborted transactions when two topics load together.
+      numTransactionReplayThreadPoolSize: "1",
       acknowledgmentAtBatchIndexLevelEnabled: String(type === "failover")
     },
     logFile: values.log

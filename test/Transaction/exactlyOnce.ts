@@ -149,7 +149,18 @@ const run = Effect.fnUntraced(function*(target: Target, options: Options) {
   yield* Effect.raceFirst(progress(Infinity), FiberSet.join(workers))
   yield* FiberSet.clear(workers)
 
-  yield* (yield* Producer.make({ topic: output })).send(lastValue)
+  const producer = yield* Producer.make({ topic: output })
+  yield* producer.send(lastValue)
+  // An abort during an unload can leave its transaction open on the output. The manual's remedy is a later transaction that sends there.
+  const remedy = Effect.ignore(
+    Transaction.withTransaction(Effect.andThen(producer.send("aborted"), Effect.fail("abort")))
+  )
+  yield* Effect.forkScoped(
+    Effect.forever(Effect.delay(
+      Effect.andThen(Effect.sync(() => log("the reader is slow or blocked")), remedy),
+      "15 seconds"
+    ))
+  )
   const reader = yield* Consumer.make({ topic: output, subscription: "s" })
   const read: Array<string> = []
   yield* reader.receive.pipe(
