@@ -86,7 +86,11 @@ export type {
   /**
    * @category models
    */
-  SubscriptionType
+  SubscriptionType,
+  /**
+   * @category models
+   */
+  UndecodableAction
 } from "./Consumer/options.ts"
 export type {
   /**

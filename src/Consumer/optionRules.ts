@@ -2,6 +2,7 @@
 import { chunkRules } from "../Chunking/chunkAssembler.ts"
 import { updateIntervalRule } from "../Client/parts.ts"
 import { decryptionRules, encryptionRules } from "../Encryption/optionRules.ts"
+import { isAsyncFunction } from "../internal/userResult.ts"
 import { isMessageId, type MessageId } from "../MessageId.ts"
 import * as O from "../options/rules.ts"
 import { timeoutRule } from "../Transaction/transact.ts"
@@ -102,7 +103,12 @@ export const consumerRules = O.struct<Options<unknown> | StreamOptions>()({
   ackTimeoutBackoff: backoffRules,
   stalledAfter: secondsOrNever,
   deadLetter: deadLetterRules,
-  onUndecodable: O.oneOf(["nack", "ack", "deadLetter"]),
+  onUndecodable: O.or(
+    O.oneOf(["nack", "ack", "deadLetter"]),
+    "a function that is not async",
+    (value) =>
+      typeof value === "function" && !isAsyncFunction(value) ? value as Options<never>["onUndecodable"] : undefined
+  ),
   poolMessages: off,
   deliverIncomplete: off,
   tracing: O.flag,

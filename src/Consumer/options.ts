@@ -6,7 +6,7 @@ import type * as Duration from "effect/Duration"
 import type * as Stream from "effect/Stream"
 import type * as ChunkAssembler from "../Chunking/chunkAssembler.ts"
 import type * as Encryption from "../Encryption.ts"
-import type { Message } from "../Message.ts"
+import type { Message, UndecodableMessage } from "../Message.ts"
 import type * as MessageId from "../MessageId.ts"
 import type { Size } from "../options/size.ts"
 import type * as PulsarError from "../PulsarError.ts"
@@ -341,13 +341,17 @@ export interface Options<A> {
    * write it to the dead letter topic (needs `deadLetter`). Each case logs a warning. `deliveries` emits the message
    * instead. Default `"nack"`, because a later version of your program may be able to decode it.
    *
+   * A function chooses for each delivery, for example by `error.unknownCase`. It must return its action at once. If it throws, or
+   * returns no action that the consumer can take, the message is nacked, and the warning says why. The function is not asked about
+   * a stream whose compression is broken, which is nacked.
+   *
    * On a persistent topic there are three exceptions, because the message may be valid:
    *
    * - An outage of a claim check's store always leads to a nack, and to no dead letter.
    * - `"ack"` nacks a message whose object the store refuses.
    * - `"ack"` nacks a message on which `Codec.json` or `Codec.avro` has met an asynchronous step, or a step of `Codec.effectful` has died.
    */
-  readonly onUndecodable?: "nack" | "ack" | "deadLetter" | undefined
+  readonly onUndecodable?: UndecodableAction | ((message: UndecodableMessage) => UndecodableAction) | undefined
   /**
    * The keys and the policy for decrypting messages. Default: none. An encrypted message is then `Undecodable`, see
    * `onUndecodable`.
@@ -417,6 +421,14 @@ export interface ReceiveBatchOptions {
    */
   readonly maxWait?: Duration.Input | undefined
 }
+
+/**
+ * What to do with a message that can't be decoded: `"nack"` brings it again after a pause, `"ack"` drops it, and `"deadLetter"`
+ * writes it to the dead letter topic.
+ *
+ * @category models
+ */
+export type UndecodableAction = "nack" | "ack" | "deadLetter"
 
 /**
  * What to do with a message whose handler has failed:
