@@ -17,6 +17,7 @@ import type { SessionBuffer } from "./flow/sessionBuffer.ts"
 import type { EntryReader } from "./receiving/entryReader.ts"
 import { SessionComponent } from "./sessionComponent.ts"
 import { brokerOf, targetOf } from "./subscription.ts"
+import type { SessionWatch } from "./watch/interface.ts"
 
 interface Deps {
   readonly ackSender: AckSender
@@ -24,6 +25,7 @@ interface Deps {
   readonly entryReader: EntryReader
   readonly epochs: Epochs
   readonly end: EndWatch
+  readonly watch: SessionWatch
 }
 
 export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHandler {
@@ -49,7 +51,7 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
     this.deps.end.onAnnounced()
   }
 
-  onActiveChange({ isActive }: CommandActiveConsumerChange): void {
+  onActiveChange({ isActive }: Pick<CommandActiveConsumerChange, "isActive">): void {
     const { position } = this.deps
     if (!isActive && this.isChosen) position.lostEpoch = position.epoch
     if (!isActive) this.stepDown()
@@ -57,7 +59,15 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
     else if (this.isChosen) this.reader.onRewound = () => this.onRewound()
     this.deps.subscription.isActive = this.isChosen = isActive
     this.reader.isPassive = !isActive && this.settings.positionKind === "durable"
+    if (!isActive) this.deps.watch.onPassive()
     this.reportActive()
+  }
+
+  /** A broker sends only to the active consumer. A durable one resubscribes at such an entry, and so gets its notice. */
+  onEntryWhilePassive(): void {
+    if (!this.deps.subscription.isActive && this.settings.positionKind !== "durable") {
+      this.onActiveChange({ isActive: true })
+    }
   }
 
   /**

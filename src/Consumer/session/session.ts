@@ -167,6 +167,7 @@ class WiredSession implements ConsumerSession {
       shared,
       stored,
       onTopicClosed: () => events.onTopicClosed(),
+      onEntryWhilePassive: () => events.onEntryWhilePassive(),
       onRescued: (found, redeliveryCount) => this.entryReader.onRescued(found, redeliveryCount),
       // Ask only while the application waits, because it can't seek after the end.
       onNothingToReceive: () => queue.isAwaited && this.end.askForAnnouncement()
@@ -197,7 +198,7 @@ class WiredSession implements ConsumerSession {
       ? new Seal(core, { ackSender, buffer, chunks, epochs, redelivery })
       : new Termination(core, { ackSender, buffer, entryReader, epochs, redelivery })
     const seeking = this.seeking = new Repositioning(core, { ackSender, buffer, delivered, epochs, shared })
-    const events = new BrokerEvents(core, { ackSender, buffer, end, entryReader, epochs })
+    const events = new BrokerEvents(core, { ackSender, buffer, end, entryReader, epochs, watch })
     const watchers = [schemas, watch, end, shared]
     const subscribing = new Subscribing(core, {
       ackSender,

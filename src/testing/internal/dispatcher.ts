@@ -129,6 +129,8 @@ export class SingleActiveDispatcher implements Dispatcher {
   private active: Consumer | undefined
   private readAt: number
   private hasReadLedgers = false
+  /** Whether the active consumer was chosen without a notice, and has granted no permit since. */
+  private isOverlooked = false
   private cancelTakeover: (() => void) | undefined
 
   constructor(type: "Exclusive" | "Failover", context: DispatcherContext) {
@@ -151,8 +153,10 @@ export class SingleActiveDispatcher implements Dispatcher {
     const at = this.consumers.indexOf(consumer)
     if (at < 0) return
     this.consumers.splice(at, 1)
-    if (this.consumers.length > 0) this.pickActive()
-    else this.close()
+    if (this.consumers.length === 0) return this.close()
+    this.isOverlooked = this.context.quirks.overlooksTakeover === true && consumer === this.active &&
+      consumer.messagesOut === 0
+    this.pickActive()
   }
 
   close(): void {
@@ -166,6 +170,7 @@ export class SingleActiveDispatcher implements Dispatcher {
     const { log, quirks, transactions } = this.context
     const end = transactions.readableEnd(log.end)
     const active = this.active
+    this.isOverlooked = false
     if (active === undefined || this.cancelTakeover !== undefined) return
     while (active.permits > 0) {
       if (quirks.passesCompacted === true && this.hasReadLedgers && log.first === log.end) this.readAt = log.end
@@ -186,7 +191,7 @@ export class SingleActiveDispatcher implements Dispatcher {
   }
 
   published(): void {
-    this.dispatch()
+    if (!this.isOverlooked) this.dispatch()
   }
 
   acked(): void {
@@ -244,7 +249,7 @@ export class SingleActiveDispatcher implements Dispatcher {
     const chosen = best[at]
     if (chosen === this.active) return false
     this.active = chosen
-    this.takeOver()
+    if (!this.isOverlooked) this.takeOver()
     return true
   }
 

@@ -14,6 +14,8 @@ export interface Quirks {
    * last chunk, the tie ends before the rest is sent.
    */
   readonly strandsChunks?: boolean
+  /** If the active Failover consumer leaves before its first message, the next one is not told, and gets nothing until it grants a permit. */
+  readonly overlooksTakeover?: boolean
   /** The last message id may name an entry that no consumer gets, as before Pulsar 3.2.3. */
   readonly namesMarkers?: boolean
   /** A mark-delete position that moves to the end of a closed ledger goes on to the start of the next one, as on Pulsar 5.0.2. */

@@ -119,6 +119,12 @@ export class FlowControl extends SessionComponent<Deps> {
     return Ref.getUnsafe(this.state).available <= 0
   }
 
+  get isOverrun(): boolean {
+    if (Ref.getUnsafe(this.state).probes === 0) return false
+    this.refill()
+    return Permits.isOverrun(Ref.getUnsafe(this.state))
+  }
+
   private view({ available, isPaused, limits, queued, queuedBytes }: Permits.Account): PermitAccount {
     return {
       topic: this.settings.topic,

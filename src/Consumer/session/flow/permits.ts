@@ -96,6 +96,8 @@ export interface Account {
   readonly outsideBytes: number
   /** The average size of recent messages or chunks, which estimates how many permits fit into the byte limit. */
   readonly bytesEach: number | undefined
+  /** How many of the available permits a passive consumer has granted beyond its window. */
+  readonly probes: number
   readonly receivers: number
   readonly waitingReaders: number
   /** Undefined until a chunk arrives on a Shared subscription. */
@@ -126,6 +128,8 @@ export type Event =
    * of the window. `isUrgent` allows one for a smaller window too.
    */
   | { readonly _tag: "Nudged"; readonly isUrgent?: boolean }
+  /** Grants one extra permit for a passive Failover consumer. They add up without a limit, so see `isOverrun`. */
+  | { readonly _tag: "Probed" }
 
 /** The next account, and the permits to grant. A FLOW of 0 must not be sent: the broker would close the connection. */
 export type Transition = readonly [next: Account, grant: number]
@@ -139,6 +143,7 @@ export const initial = (limits: Limits, isPaused: boolean): Account => ({
   queuedBytes: 0,
   outsideBytes: 0,
   bytesEach: undefined,
+  probes: 0,
   receivers: 0,
   waitingReaders: 0,
   tied: undefined
@@ -222,13 +227,15 @@ export const step = (account: Account, event: Event): Transition => {
       return grantFrom(1, { ...account, ...queueAfter(event), isOpen: true, available: 0, bytesEach })
     }
     case "Closed":
-      return [{ ...account, ...queueAfter(event), isOpen: false, available: 0, tied: undefined }, 0]
+      return [{ ...account, ...queueAfter(event), isOpen: false, available: 0, probes: 0, tied: undefined }, 0]
     case "Spent": {
       const { bytes, permits } = event
       const each = bytes / Math.max(1, permits)
-      const { available, bytesEach = each, queued } = account
+      const { bytesEach = each, queued } = account
+      const available = account.available - permits
+      const probes = Math.min(account.probes, Math.max(0, available))
       const average = bytesEach + (each - bytesEach) * weight
-      return [{ ...account, available: available - permits, queued: queued + permits, bytesEach: average }, 0]
+      return [{ ...account, available, probes, queued: queued + permits, bytesEach: average }, 0]
     }
     case "Returned":
       return refill({
@@ -271,8 +278,14 @@ export const step = (account: Account, event: Event): Transition => {
       const extra = Math.max(Math.floor(window / 4), event.isUrgent === true ? Math.min(window, 1) : 0)
       return granting(account, account.isPaused || account.available >= window + extra ? 0 : 1)
     }
+    case "Probed":
+      return account.isPaused ? [account, 0] : granting({ ...account, probes: account.probes + 1 }, 1)
   }
 }
+
+/** Whether the queue is full, and the probes of a long standby would still let in more than nudges may. Only a resubscribe takes them back. */
+export const isOverrun = (account: Account): boolean =>
+  account.probes > Math.max(1, windowOf(account) / 4) && roomOf(account) <= 0
 
 /**
  * How many permits must be freed before the next FLOW can be due. Until then the caller can just add them up, without

@@ -117,7 +117,7 @@ export class EntryReader extends SessionComponent<Deps> {
     const { ackSender, buffer, position, subscription } = this.deps
     if (subscription.isOutdated(command)) return this.skipEntry(command, body)
     const entry = MessageId.entryFromProto(command.messageId)
-    if (this.isPassive || position.continuity.contradicts(entry)) {
+    if (this.isPassive || buffer.permits.isOverrun || position.continuity.contradicts(entry)) {
       this.skipEntry(command, body)
       return subscription.connection && subscription.resubscribe(subscription.connection)
     }

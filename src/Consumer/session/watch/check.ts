@@ -21,6 +21,8 @@ export interface WatchDeps {
   readonly shared: SharedChunks | undefined
   readonly stored: StoredChunks
   readonly onTopicClosed: () => void
+  /** Called when an entry follows the extra permit of a passive consumer. */
+  readonly onEntryWhilePassive: () => void
   /** Called at each check that finds no backlog, until an entry arrives. */
   readonly onNothingToReceive: () => void
   /** Treats an entry as if the broker had delivered it, and waits until it is decrypted. */

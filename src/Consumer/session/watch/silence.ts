@@ -9,6 +9,9 @@
  * *nudge*, which is one extra permit. A silence is reported only if an old message follows the nudge. If no remedy
  * helps, the session warns when a new subscription doesn't get the next entry either. It also warns when
  * GET_LAST_MESSAGE_ID keeps failing.
+ *
+ * If a Failover consumer leaves just as it takes over, the broker chooses the next one without a notice, and reads for it only at its
+ * next permit (seen on 4.0.8). So a passive consumer grants one at each look.
  */
 import * as Effect from "effect/Effect"
 import * as BrokerVersion from "../../../Client/brokerVersion.ts"
@@ -75,6 +78,8 @@ interface IdlePeriod {
   wasEmpty?: boolean
   nudges: number
   isProbed?: boolean
+  /** Whether the session has granted a permit since it was told to be passive. */
+  hasAskedIfActive?: boolean
   nudge?: { readonly at: number; readonly last: EntryId }
   reported?: SilenceCause
   /**
@@ -98,6 +103,12 @@ export class Silence extends SessionComponent<Deps> implements Check {
     this.deps.watch.lookIn(this, firstWaitMillis)
   }
 
+  /** The broker overlooks a takeover only right after such a notice, so the looks begin anew. */
+  onPassive(): void {
+    this.idle = { wait: firstWaitMillis, nudges: 0 }
+    this.deps.watch.lookIn(this, firstWaitMillis)
+  }
+
   onTopicClosed(): void {
     // The next entry is no answer to a nudge.
     this.idle = undefined
@@ -113,6 +124,7 @@ export class Silence extends SessionComponent<Deps> implements Check {
     if (idle === undefined) return
     this.idle = undefined
     this.deps.watch.lookIn(this, firstWaitMillis)
+    if (idle.hasAskedIfActive === true) this.deps.onEntryWhilePassive()
     const { nudge } = idle
     if (
       isFresh && nudge !== undefined && this.deps.timers.now - nudge.at < answerMillis &&
@@ -144,8 +156,10 @@ export class Silence extends SessionComponent<Deps> implements Check {
       return Effect.succeed(firstWaitMillis)
     }
     idle.wait = Math.min(longestWaitMillis, 2 * idle.wait)
-    if (buffer.permits.isExhausted || subscription.isSeeking || !subscription.isActive) {
+    const canReceive = !buffer.permits.isExhausted && !subscription.isSeeking
+    if (!canReceive || !subscription.isActive) {
       idle.last = undefined
+      if (canReceive) this.askIfActive(idle)
       return Effect.succeed(idle.wait)
     }
     if (this.deps.watch.isQuiet) {
@@ -165,6 +179,11 @@ export class Silence extends SessionComponent<Deps> implements Check {
       ),
       Effect.map(() => idle.wait)
     )
+  }
+
+  private askIfActive(idle: IdlePeriod): void {
+    if (this.deps.watch.isQuiet && idle.wait === longestWaitMillis) return
+    if (this.deps.buffer.permits.raise({ _tag: "Probed" }) > 0) idle.hasAskedIfActive = true
   }
 
   private examine(idle: IdlePeriod, { connection, isStillEmpty, last: positions }: Sight) {

@@ -102,6 +102,10 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
     if (this.mayWithhold && stallCure !== undefined) this.oldestEntry.want()
   }
 
+  onPassive(): void {
+    if (this.settings.isPersistent) this.silence.onPassive()
+  }
+
   onEntry(entry: EntryId, metadata: MessageMetadata | undefined, isFresh: boolean): void {
     this.furthest = further(this.furthest, entry)
     this.arrivals++
