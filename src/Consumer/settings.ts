@@ -85,6 +85,8 @@ export interface Settings extends Part {
   readonly receiptMillis: number
   /** Whether the part was added to an open consumer or reader. */
   readonly isLate: boolean
+  /** Whether the part belongs to the consumer's retry topic. */
+  readonly isRetry?: boolean
   /** Whether a valid position may name a ledger that is still empty, as a checkpoint does. */
   readonly mayStartInEmptyLedger: boolean
   /** Whether `ack` waits for the broker's confirmation. */
@@ -134,6 +136,7 @@ export const handsOverInOrder = ({ durable, keySharedMeta, subType }: Settings["
  * subscription starts at the earliest message, so that no waiting retry is skipped.
  */
 export const retrySettings = (settings: Pick<Checked, "singleActive" | "subscribe">) => ({
+  isRetry: true,
   singleActive: false,
   start: undefined,
   subscribe: {

@@ -335,7 +335,7 @@ export interface SendOptions {
    * The message's properties: text values by name, which consumers read from `message.properties`. One with the value `undefined`
    * counts as left out.
    */
-  readonly properties?: Readonly<Record<string, string>> | undefined
+  readonly properties?: Readonly<Record<string, string | undefined>> | undefined
   /**
    * The time of the event that the message describes, as milliseconds since 1970 or a Date.
    *

@@ -10,7 +10,7 @@ import * as MessageId from "../MessageId.ts"
 import { isEnd } from "../MessageId/entryOrder.ts"
 import { choiceOf, dateTimeAdvice, durationOf, refusalOf } from "../options/rules.ts"
 import * as PulsarError from "../PulsarError.ts"
-import { futureText, isFuture, timeUnitText } from "../Warnings/timeUnit.ts"
+import { futureText, isFuture, positionTimeText } from "../Warnings/timeUnit.ts"
 import type { Call, PeekedMessage, Subscriptions, TopicStats } from "./admin.ts"
 import { countOf, requireUnit, timeOf } from "./amounts.ts"
 import * as Answers from "./answers.ts"
@@ -36,8 +36,8 @@ const resolve = Effect.fnUntraced(function*(position: Position) {
       onNone: () => NaN,
       onSome: (ago) => Math.max(0, Math.ceil(now - Duration.toMillis(ago)))
     })
-  const inOtherUnit = timeUnitText("the position", millis, now)
-  if (inOtherUnit !== undefined) return yield* invalid(inOtherUnit)
+  const slip = positionTimeText(position, millis, now)
+  if (slip !== undefined) return yield* invalid(slip)
   if (isFuture(millis, now)) return yield* invalid(futureText(millis))
   return Number.isSafeInteger(millis) && millis >= 0
     ? millis

@@ -104,7 +104,7 @@ describe("a received message as the options of a send", () => {
 
 it.live("a property with the value undefined counts as left out", () =>
   Effect.gen(function*() {
-    const options = { properties: { a: "1", b: undefined, tenant: undefined } as never }
+    const options = { properties: { a: "1", b: undefined, tenant: undefined } }
     const expected = { a: "1", tenant: "acme" }
     const given = { tenant: "acme", c: undefined }
     for (const messageProperties of [given, () => Effect.succeed(given)]) {

@@ -54,6 +54,7 @@ describe("a time in another unit", () => {
         assert.match(yield* refusalOf(Effect.scoped(use(Math.floor(time / 1e3)))), /seconds.*multiply it by 1000$/)
         assert.match(yield* refusalOf(Effect.scoped(use(time * 1e3))), /microseconds.*divide it by 1000$/)
         assert.match(yield* refusalOf(Effect.scoped(use(time * 1e6))), /nanoseconds.*divide it by 1000000$/)
+        assert.match(yield* refusalOf(Effect.scoped(use(60_000))), /looks like a (delay|duration)/)
         assert.strictEqual(broker.backlog(topicName, "s"), 1)
         for (const healthy of [time, 0]) yield* Effect.scoped(use(healthy))
       }) as () => Effect.Effect<void, unknown>

@@ -14,12 +14,12 @@ import type { Properties } from "../../internal/properties.ts"
 import { muteIfPromise } from "../../internal/userResult.ts"
 import type { Envelope } from "../../Message.ts"
 import { paddingIn } from "../../options/topicNames.ts"
-import { markPassedOn } from "../../Producer/passedOnIds.ts"
+import { failureProperty, property } from "../../Producer/forwarding/letterProperties.ts"
+import { optionsOfCopy } from "../../Producer/forwarding/receivedMessage.ts"
 import * as Compression from "../../Protocol/compression.ts"
 import type { LetterReason } from "../../Telemetry.ts"
 import * as TopicName from "../../TopicName.ts"
 import { payloadsOf } from "../messages/payloadHead.ts"
-import { writerSchemaProperty } from "../messages/schemaCache.ts"
 
 /**
  * When a consumer writes failing messages to a dead letter or retry topic, and which topics those are.
@@ -123,16 +123,7 @@ export interface Letter {
   readonly properties: Readonly<Record<string, string>>
 }
 
-/** The property names that the Java client uses on dead letters and retry messages. */
-export const property = {
-  realTopic: "REAL_TOPIC",
-  realSubscription: "REAL_SUBSCRIPTION",
-  originMessageId: "ORIGIN_MESSAGE_ID",
-  /** The original message id, under the name that older Java clients read. */
-  oldOriginMessageId: "ORIGIN_MESSAGE_IDY_TIME",
-  reconsumeTimes: "RECONSUMETIMES",
-  delayTime: "DELAY_TIME"
-} as const
+export { property }
 
 /** The properties that describe an incomplete chunked message in a dead letter. No other client writes them. */
 export const incompleteProperty = {
@@ -144,19 +135,7 @@ export const incompleteProperty = {
   compression: "INCOMPLETE_COMPRESSION"
 } as const
 
-/** The names of properties that say why a message became a dead letter. */
-const failureProperty = {
-  reason: "DEAD_LETTER_REASON",
-  tag: "DEAD_LETTER_ERROR_TAG",
-  message: "DEAD_LETTER_ERROR_MESSAGE"
-} as const
-
 const ofFailure: ReadonlySet<string> = new Set(Object.values(failureProperty))
-const added: ReadonlySet<string> = new Set([
-  ...Object.values(property),
-  writerSchemaProperty,
-  ...ofFailure
-])
 
 /**
  * The origin of a dead letter or retry message, and why it was written. Other clients write no reason and no error.
@@ -229,23 +208,14 @@ export const failureProperties = (
  * Returns a message's key, ordering key, event time and properties as options for a producer's `send`. For a dead
  * letter or retry message it leaves out the properties that the consumer added about origin, retries and failure. It
  * keeps the `INCOMPLETE_*` properties, so that a part of a message never passes for the whole. A producer refuses
- * them with these options.
+ * them with these options. A message that you pass as the options of a send means this result.
  *
  * It keeps `OUTBOX_ID` too. So within one attempt at the message, `send` and `sendAll` refuse a second, different value for the same
  * topic. `sendStream` can't compare its bytes.
  *
  * @category conversions
  */
-export const sentWith = (message: Envelope): Letter => ({
-  key: message.sentKey,
-  ...(message.hasNullKey ? { nullKey: true } : undefined),
-  orderingKey: message.orderingKey,
-  eventTime: message.eventTime,
-  properties: markPassedOn(
-    message,
-    Object.fromEntries(Object.entries(message.properties).filter(([name]) => !added.has(name)))
-  )
-})
+export const sentWith: (message: Envelope) => Letter = optionsOfCopy
 
 /**
  * Checks that the dead letter options fit the subscription, and fills in the default topic names. Fails with an error text

@@ -125,11 +125,5 @@ export class SchemaCache {
   }
 }
 
-/**
- * The property that names the original schema of a dead letter or retry message, if the target topic refused that schema.
- * Its value is the schema version and the original topic, separated by a space.
- */
-export const writerSchemaProperty = "WRITER_SCHEMA"
-
 /** Where a message's schema comes from: a version to request from the broker, or a fixed answer such as "plain bytes". */
 export type SchemaSource = SchemaVersion | { readonly answer: SchemaAnswer }

@@ -12,7 +12,7 @@ import * as Producer from "../../Producer.ts"
 import * as Topic from "../../Topic.ts"
 
 export interface Copy extends Codec.Encoded {
-  readonly fields: Producer.SendOptions
+  readonly fields: Producer.EncodedMessage["options"]
 }
 
 /** A copy of the original message of a dead letter. */

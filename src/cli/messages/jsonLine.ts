@@ -11,7 +11,7 @@ import { isObject } from "../../Codec/plainData.ts"
 import { asBuffer } from "../../internal/bytes.ts"
 import type { Envelope } from "../../Message.ts"
 import * as Uint64 from "../../Protocol/uint64.ts"
-import { sendableTime } from "../../Warnings/timeUnit.ts"
+import { isDelayAsTime, sendableTime } from "../../Warnings/timeUnit.ts"
 import { parseTime } from "../input/values.ts"
 import type { Copy } from "./copies.ts"
 
@@ -140,10 +140,11 @@ export const makeLineReader = (
     }
     for (const name of Object.keys(json)) if (!knownFields.has(name)) onIgnored?.(name)
     const due = timeIn(line.deliverAt)
-    // A time as text comes from `read`, and the copy of a message is not refused for its sender's mistake.
+    // A time as text comes from `read`, and the copy of a message is not refused for its sender's mistake. Nor is a saved line whose
+    // number lies in 1970.
     const deliverAt = Number(due) < 0
       ? undefined
-      : typeof line.deliverAt === "string"
+      : typeof line.deliverAt === "string" || isDelayAsTime(Number(due), Date.now())
       ? sendableTime(Number(due), Date.now())
       : due
     if (due === undefined && line.deliverAt != null) throw new Error(`deliverAt ${noTime}`)

@@ -195,9 +195,9 @@ describe("the command", () => {
         assert.match(stderr, /line 1.*deliverAt is not a time like/)
       }
       const time = "2062-12-25T00:00:00.000Z"
-      yield* runOk(["produce", "t", "--json", ...url], { stdin: linesOf(null, time) })
+      yield* runOk(["produce", "t", "--json", ...url], { stdin: linesOf(null, 60_000, time) })
       const sent = jsonLines(yield* runOk(["read", "t", "--json", ...url])).map(({ deliverAt }) => deliverAt)
-      assert.deepStrictEqual(sent, [undefined, time])
+      assert.deepStrictEqual(sent, [undefined, undefined, time])
     }))
 
   it.live("skips blank lines, warns of unknown fields and carriage returns, and names a wrong line", () =>

@@ -14,19 +14,14 @@ import { versionOf } from "../../../Client/schemas/schemas.ts"
 import * as Backoff from "../../../Client/sessions/backoff.ts"
 import { identityOf, type SchemaInfo } from "../../../Codec/schemaInfo.ts"
 import { withTimeLimit } from "../../../internal/withTimeLimit.ts"
+import { writerSchemaProperty } from "../../../Producer/forwarding/letterProperties.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../../PulsarError.ts"
 import * as TopicName from "../../../TopicName.ts"
 import { logWarning } from "../../../Warnings/log.ts"
 import type { DeliveredEntry, SchemaLookup } from "../../messages/deliveredEntry.ts"
 import type { Queued } from "../../messages/messageQueue.ts"
-import {
-  type SchemaAnswer,
-  type SchemaCache,
-  type SchemaSource,
-  SchemaVersion,
-  writerSchemaProperty
-} from "../../messages/schemaCache.ts"
+import { type SchemaAnswer, type SchemaCache, type SchemaSource, SchemaVersion } from "../../messages/schemaCache.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 
 export interface SchemaSettings {
