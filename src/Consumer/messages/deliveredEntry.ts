@@ -427,6 +427,11 @@ export class DeliveredEntry {
     return state === State.void || (state !== State.acknowledged && this.session.hasLost(this))
   }
 
+  /** Whether a peer has the entry now. On a non-durable subscription that doesn't outdate it, and only a nack can bring it back. */
+  get isTakenOver(): boolean {
+    return this.epoch !== this.session.epoch && this.session.hasLost(this)
+  }
+
   /** The indexes of the messages that the application has, and has not settled. */
   get deliveredIndexes(): ReadonlyArray<number> {
     return this.indexes.filter((index) => this.stateOf(index) === State.delivered)

@@ -4,10 +4,10 @@
  * Each session has a list of such entries, the oldest first. Its links are reused, so a message allocates nothing. They hold no
  * message or metadata, so an application that never settles doesn't fill the memory.
  *
- * In doubt a list forgets an entry, because a missed warning is better than a false one.
+ * The warnings of a stalled application read the lists, and so does `redeliverUnacknowledged`, which counts an attempt for each message.
  */
 import { type Part, shownNameOf } from "../../Client/parts.ts"
-import { type EntryId, lastOf, MessageId } from "../../MessageId.ts"
+import { type EntryId, keyOf, lastOf, MessageId } from "../../MessageId.ts"
 import { State } from "./messageState.ts"
 
 /** The most entries to follow for a consumer. Later ones are left out, so the oldest is still known. */
@@ -47,6 +47,14 @@ export class Link {
   /** How many of the entry's messages the application has. */
   count = 0
   since = 0
+  /** The batch indexes that the application has settled by id, which their states don't show. */
+  settledById: Set<number> | undefined
+
+  /** The batch indexes of the messages that the application has. An entry without a batch has the index 0. */
+  get indexes(): ReadonlyArray<number> {
+    const { settledById, states = [State.delivered] } = this
+    return [...states.keys()].filter((index) => states[index] === State.delivered && settledById?.has(index) !== true)
+  }
 
   detach(): void {
     this.previous.next = this.next
@@ -105,6 +113,8 @@ export class DeliveryList {
   private readonly deps: Deps
   private readonly log: DeliveryLog
   private readonly ends = new Link()
+  /** The links by their first entry. Most programs never settle by id, so it is made at the first such call. */
+  private byEntry: Map<string, ReadonlyArray<Link>> | undefined
 
   constructor(deps: Deps) {
     this.deps = deps
@@ -130,6 +140,8 @@ export class DeliveryList {
     link.takenAs = received.takenAs
     link.batchSize = received.batchSize
     link.states = states
+    link.entries = received.entries
+    this.index(link)
     return received.link = link
   }
 
@@ -149,13 +161,35 @@ export class DeliveryList {
     log.settledAt = log.time.seconds
     if (received.takenAs > log.furthestSettled) log.furthestSettled = received.takenAs
     const link = linkOf(received)
-    if (link !== undefined && --link.count === 0) this.forget(link)
+    if (link === undefined) return
+    if (--link.count === 0 || (link.settledById !== undefined && link.indexes.length === 0)) this.forget(link)
   }
 
-  /** Called when the application has settled an id whose entry the client doesn't hold. A search would cost too much. */
-  onSettledById(): void {
+  /** Called when the application has settled an id whose message the client doesn't hold. */
+  onSettledById(id: MessageId): void {
     this.log.settledAt = this.log.time.seconds
-    this.clear()
+    if (this.byEntry === undefined) {
+      this.byEntry = new Map()
+      for (let { next: link } = this.ends; link !== this.ends; link = link.next) this.index(link)
+    }
+    for (const link of this.byEntry.get(keyOf(id.firstChunk ?? id)) ?? []) {
+      link.settledById = (link.settledById ?? new Set()).add(Math.max(0, id.batchIndex))
+      if (id.batchIndex < 0 || link.indexes.length === 0) this.forget(link)
+    }
+  }
+
+  private index(link: Link): void {
+    if (this.byEntry === undefined) return
+    const key = keyOf(link.entries[0])
+    this.byEntry.set(key, [...this.byEntry.get(key) ?? [], link])
+  }
+
+  private unindex(link: Link): void {
+    if (this.byEntry === undefined) return
+    const key = keyOf(link.entries[0])
+    const others = this.byEntry.get(key)?.filter((other) => other !== link) ?? []
+    if (others.length === 0) this.byEntry.delete(key)
+    else this.byEntry.set(key, others)
   }
 
   /** After a seek the delivered messages need no acknowledgement. */
@@ -175,19 +209,17 @@ export class DeliveryList {
   /** Calls back with the first entry and the batch index of each listed message. */
   forEach(visit: (entry: EntryId, batchIndex: number) => void): void {
     for (let { next: link } = this.ends; link !== this.ends; link = link.next) {
-      const [entry] = link.entries
-      if (link.states === undefined) visit(entry, 0)
-      else link.states.forEach((state, index) => state === State.delivered && visit(entry, index))
+      for (const index of link.indexes) visit(link.entries[0], index)
     }
   }
 
   get oldest(): Unsettled | undefined {
     this.forgetCovered()
     if (this.ends.next === this.ends) return undefined
-    const { batchSize, entries, since, states, takenAs } = this.ends.next
+    const { batchSize, entries, indexes, since, states, takenAs } = this.ends.next
     const { part, part: { partition, segment } } = this.deps
     const { entryId, ledgerId } = entries[entries.length - 1]
-    const batchIndex = states?.indexOf(State.delivered) ?? batchSize - 1
+    const batchIndex = states === undefined ? batchSize - 1 : indexes[0] ?? -1
     const chunks = entries.length > 1 ? entries : undefined
     const messageId = new MessageId(ledgerId, entryId, partition, batchIndex, batchSize, chunks, chunks?.[0], segment)
     return { topic: shownNameOf(part), messageId, since, takenAs, isOvertaken: takenAs < this.log.furthestSettled }
@@ -199,9 +231,10 @@ export class DeliveryList {
   }
 
   private forget(link: Link): void {
+    this.unindex(link)
     link.takenAs = link.count = 0
     link.entries = noEntries
-    link.states = undefined
+    link.states = link.settledById = undefined
     link.moveBefore(this.log.unused)
   }
 }

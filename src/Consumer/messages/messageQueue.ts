@@ -164,15 +164,22 @@ export class MessageQueue {
    */
   skipTo(isWanted: (topic: string) => boolean): boolean {
     if (this.returned.length > 0) return true
-    for (this.chosen of this.aside.keys()) if (isWanted(this.chosen)) return true
+    const topic = this.aside.keys().find(isWanted) ?? this.setAsideUntil(isWanted)
+    if (topic === undefined) return false
+    this.chosen = topic
+    return true
+  }
+
+  /** Sets messages aside up to the first one of a wanted partition, and returns that partition. */
+  private setAsideUntil(isWanted: (topic: string) => boolean): string | undefined {
     while (this.messages.length > 0) {
       const next = this.messages.shift()!
-      this.chosen = next.received.topic
-      if (!this.aside.has(this.chosen)) this.aside.set(this.chosen, new Fifo())
-      this.aside.get(this.chosen)!.push(next)
-      if (isWanted(this.chosen)) return true
+      const { topic } = next.received
+      if (!this.aside.has(topic)) this.aside.set(topic, new Fifo())
+      this.aside.get(topic)!.push(next)
+      if (isWanted(topic)) return topic
     }
-    return false
+    return undefined
   }
 
   /** Waits until the queue has a message or has ended. It takes nothing, so an interruption loses nothing. */

@@ -91,13 +91,11 @@ export const hold = <A>({ messageDelivery, order }: LoopDeps<A>, messages: Group
   messages.filter((message) => {
     if (messageDelivery.holds.isPast(message)) return false
     raise(message, Event.hold)
-    if (order !== undefined && stateOf(message) === State.held && isTakenOver(message)) raise(message, Event.nack)
+    if (order !== undefined && stateOf(message) === State.held && message.received.isTakenOver) {
+      raise(message, Event.nack)
+    }
     return stateOf(message) === State.held
   })
-
-/** Whether a peer has the message now. On a non-durable subscription that doesn't outdate it, and only a nack can bring it back. */
-const isTakenOver = ({ received, received: { session } }: Message<unknown>): boolean =>
-  received.epoch !== session.epoch && session.hasLost(received)
 
 /**
  * Like `hold`, after a failed call. It nacks the messages whose payloads the call may have spent. Before a call that would be wrong,

@@ -94,7 +94,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   /** Like `nackId`, for a nack by the application. */
   declineId(id: MessageId): void {
     this.declined.add(id)
-    this.deps.delivered.onSettledById()
+    this.deps.delivered.onSettledById(id)
     this.nackId(id, this.attempts.countById(id.firstChunk ?? id, id.batchIndex, this.deps.position.epoch))
   }
 

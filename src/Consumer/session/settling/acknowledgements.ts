@@ -194,7 +194,7 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
 
   private afterId(id: MessageId.MessageId, receipt: Receipt | undefined): Receipt | undefined {
     this.deps.stats.countById("acknowledged")
-    this.deps.delivered.onSettledById()
+    this.deps.delivered.onSettledById(id)
     this.deps.position.seeks.doubtUpTo(id)
     if (this.duplicates.mayRepeat(id)) this.deps.chunks.dropCopies()
     return receipt
