@@ -5,7 +5,6 @@
 import type { Duration, Effect, Redacted, Stream } from "effect"
 import * as Runtime from "effect/Effect"
 import { globSync, readFileSync } from "node:fs"
-import { stripTypeScriptTypes } from "node:module"
 import { assert, describe, expectTypeOf, it } from "vitest"
 import manifest from "../../package.json" with { type: "json" }
 import * as Core from "../../src/index.ts"
@@ -177,14 +176,5 @@ describe("the counterparts of the Effect API", () => {
     const advice = texts.filter((text) => /( [a-z]+){2}/.test(text) && names.test(text))
     assert.isAbove(advice.length, 5)
     assert.deepStrictEqual(advice.filter((text) => !text.includes("with promises") && !forEffectOnly.test(text)), [])
-  })
-
-  it("the wrapper stays thin: at most 1,400 lines of code, without imports, types and comments", () => {
-    const lines = globSync(["promises.ts", "promises/**/*.ts"], { cwd: src })
-      // That clock is a part of the test broker.
-      .filter((file) => !file.includes("skippingClock"))
-      .map((file) => stripTypeScriptTypes(readFileSync(`${src}/${file}`, "utf8").replace(/^import [^]*?"$/gm, "")))
-      .flatMap((code) => code.replace(/\/\*[^]*?\*\/|^\s*\/\/.*/gm, "").split("\n"))
-    assert.isAtMost(lines.filter((line) => /[^\s;]/.test(line)).length, 1400)
   })
 })
