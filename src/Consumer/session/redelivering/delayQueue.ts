@@ -1,13 +1,9 @@
 /**
- * A queue of messages by due time. Mutable, without an Effect runtime or a clock: the time is passed in.
- *
- * A message is stored with all its entries, and keyed by the last one. Messages with the same delay share a FIFO list,
- * so nothing is sorted and removal takes constant time. There are few lists, because each delay is an option value or a
- * backoff step.
- *
- * A due time is rounded up by at most a tenth of the delay. So messages become due in groups, and never early.
+ * Messages by due time, which can also be found and removed by their entries. Mutable, without an Effect runtime or a clock: the time
+ * is passed in. A message is stored with all its entries, and keyed by the last one.
  */
 import { compareEntries, type EntryId, lastOf } from "../../../MessageId.ts"
+import { DueQueue, roundedDue } from "../../dueQueue.ts"
 
 export interface Slot<out A> {
   readonly entries: ReadonlyArray<EntryId>
@@ -17,7 +13,6 @@ export interface Slot<out A> {
 
 interface Scheduled<out A> extends Slot<A> {
   readonly key: EntryId
-  readonly delay: number
 }
 
 interface Ledger<A> {
@@ -30,15 +25,14 @@ export class DelayQueue<A> {
   /** The most by which a due time is rounded up, in milliseconds. */
   private readonly maxRounding: number
   private readonly ledgers = new Map<bigint, Ledger<A>>()
-  private readonly listsByDelay = new Map<number, Set<Scheduled<A>>>()
-  private count = 0
+  private readonly byDue = new DueQueue<Scheduled<A>>()
 
   constructor(maxRounding: number) {
     this.maxRounding = maxRounding
   }
 
   get size(): number {
-    return this.count
+    return this.byDue.size
   }
 
   /** Finds a message by its last entry. */
@@ -48,19 +42,15 @@ export class DelayQueue<A> {
 
   /** Adds or replaces a message. Returns its due time. */
   add(entries: ReadonlyArray<EntryId>, now: number, delay: number, value: A): number {
-    const step = Math.max(1, Math.min(this.maxRounding, Math.floor(delay / 10)))
-    const due = Math.ceil((now + delay) / step) * step
+    const due = roundedDue(now, delay, this.maxRounding)
     const key = lastOf(entries)
-    const item = { entries, key, delay, due, value }
+    const item = { entries, key, due, value }
     this.remove(key)
     let ledger = this.ledgers.get(key.ledgerId)
     if (ledger === undefined) this.ledgers.set(key.ledgerId, ledger = { items: new Map(), lowest: key.entryId })
     ledger.items.set(key.entryId, item)
     if (key.entryId < ledger.lowest) ledger.lowest = key.entryId
-    let list = this.listsByDelay.get(delay)
-    if (list === undefined) this.listsByDelay.set(delay, list = new Set())
-    list.add(item)
-    this.count++
+    this.byDue.add(item, due)
     return due
   }
 
@@ -71,10 +61,7 @@ export class DelayQueue<A> {
     if (ledger === undefined || item === undefined) return false
     ledger.delete(key.entryId)
     if (ledger.size === 0) this.ledgers.delete(key.ledgerId)
-    const list = this.listsByDelay.get(item.delay)!
-    list.delete(item)
-    if (list.size === 0) this.listsByDelay.delete(item.delay)
-    this.count--
+    this.byDue.delete(item, item.due)
     return true
   }
 
@@ -95,31 +82,17 @@ export class DelayQueue<A> {
   }
 
   get nextDue(): number | undefined {
-    let next: number | undefined
-    for (const list of this.listsByDelay.values()) {
-      for (const { due } of list) {
-        if (next === undefined || due < next) next = due
-        break
-      }
-    }
-    return next
+    return this.byDue.nextDue
   }
 
   takeDue(now: number): ReadonlyArray<Slot<A>> {
-    const taken: Array<Slot<A>> = []
-    for (const list of this.listsByDelay.values()) {
-      for (const item of list) {
-        if (item.due > now) break
-        taken.push(item)
-        this.remove(item.key)
-      }
-    }
+    const taken = this.byDue.takeDue(now)
+    for (const { key } of taken) this.remove(key)
     return taken
   }
 
   clear(): void {
     this.ledgers.clear()
-    this.listsByDelay.clear()
-    this.count = 0
+    this.byDue.clear()
   }
 }
