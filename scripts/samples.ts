@@ -12,9 +12,9 @@ import { existsSync } from "node:fs"
 import { join } from "node:path"
 import { pathToFileURL } from "node:url"
 import { promisify } from "node:util"
-import { type Release, releases, releasesSince, unpack } from "../test/released/history.ts"
+import { type Release, releases, unpack } from "../test/released/history.ts"
 import { subjects } from "../test/stored/formats.ts"
-import { type Build, readSamples, stringify, writeSamples } from "../test/stored/sample.ts"
+import { type Build, readSamples, stringify, writersOf, writeSamples } from "../test/stored/sample.ts"
 
 const root = join(import.meta.dirname, "..")
 
@@ -47,12 +47,12 @@ const essenceOf = (data: unknown): string =>
 
 for (const release of releases) {
   for (const [subject, formats] of Object.entries(subjects)) {
-    for (const [name, { since, write }] of Object.entries(formats)) {
+    for (const [name, format] of Object.entries(formats)) {
       const samples = readSamples(subject)
       const isWritten = samples.some((it) => it.name === name && it.releases.includes(release))
-      if (isWritten || !releasesSince(since).includes(release)) continue
+      if (isWritten || !writersOf(format).includes(release)) continue
       console.log(`${release}: ${name}`)
-      const data = await write(await buildOf(release)).pipe(
+      const data = await format.write(await buildOf(release)).pipe(
         Effect.scoped,
         Effect.timeout("1 minute"),
         Effect.provideService(References.MinimumLogLevel, "None"),

@@ -10,15 +10,7 @@ export interface Break {
   readonly upgradeStep: string
 }
 
-export const breaks: ReadonlyArray<Break> = [
-  {
-    programs: ["examples/demo.ts"],
-    error: /no exported member 'TelemetryEvent'/,
-    upgradeStep: "Write `Telemetry.Event`."
-  }
-]
+export const breaks: ReadonlyArray<Break> = []
 
 /** Upgrade steps that are applied before the run, to programs that would otherwise wait until their time limit. */
-export const upgrades: ReadonlyArray<{ readonly file: string; readonly from: string; readonly to: string }> = [
-  { file: "examples/document-intake/main.ts", from: "{ codec: Codec.bytes }", to: "{ codec: ClaimCheck.frames }" }
-]
+export const upgrades: ReadonlyArray<{ readonly file: string; readonly from: string; readonly to: string }> = []

@@ -16,14 +16,13 @@ export const releases = [
   "1900dd74",
   "fa492579",
   "fb49be1b",
-  "ba994cd8"
+  "ba994cd8",
+  "aa04f8c2"
 ] as const
 
 export type Release = typeof releases[number]
 
 export const lastRelease: Release = releases[releases.length - 1]
-
-export const releasesSince = (first: Release): Array<Release> => releases.slice(releases.indexOf(first))
 
 export const parseRelease = (text: string): Release => {
   const release = releases.find((commit) => commit === text)

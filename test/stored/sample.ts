@@ -5,7 +5,7 @@ import type { Effect, Scope } from "effect"
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import type * as Index from "../../src/index.ts"
-import type { Release } from "../released/history.ts"
+import { type Release, releases } from "../released/history.ts"
 
 /** A release's build. It is typed as today's, so a writer must keep to what its releases have. */
 export type Build = typeof Index & {
@@ -18,6 +18,8 @@ export type Build = typeof Index & {
 export interface Format<Data = any> {
   /** The first release that could write it. */
   readonly since: Release
+  /** The last one, if later releases refuse to write it. */
+  readonly until?: Release | undefined
   readonly write: (build: Build) => Effect.Effect<Data, unknown, Scope.Scope>
   /** Reads the data with today's code, and compares the result with what `write` was given. */
   readonly open: (data: Data, release: Release) => Effect.Effect<unknown, unknown, Scope.Scope>
@@ -26,6 +28,10 @@ export interface Format<Data = any> {
 }
 
 export const format = <Data>(it: Format<Data>): Format => it
+
+/** The releases that could write a format. */
+export const writersOf = ({ since, until }: Format): Array<Release> =>
+  releases.slice(releases.indexOf(since), until && releases.indexOf(until) + 1)
 
 export interface Sample {
   readonly name: string

@@ -3,17 +3,16 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { releasesSince } from "../released/history.ts"
 import { subjects } from "./formats.ts"
-import { readSamples } from "./sample.ts"
+import { readSamples, writersOf } from "./sample.ts"
 
 describe.each(Object.keys(subjects))("stored %s", (subject) => {
   const [formats, samples] = [subjects[subject], readSamples(subject)]
 
   it("each format has a sample of every release that could write it", () => {
-    for (const [name, { since }] of Object.entries(formats)) {
+    for (const [name, format] of Object.entries(formats)) {
       const writers = samples.filter((sample) => sample.name === name).flatMap(({ releases }) => releases)
-      assert.sameMembers(writers, releasesSince(since), `${name}; run scripts/samples.ts`)
+      assert.sameMembers(writers, writersOf(format), `${name}; run scripts/samples.ts`)
     }
   })
 

@@ -5,7 +5,7 @@ import { Effect, Schema } from "effect"
 import assert from "node:assert/strict"
 import { z } from "zod"
 import { Codec } from "../../../src/index.ts"
-import { type Program, programs } from "../../Codec/released.ts"
+import { type Program, programs, refused } from "../../Codec/released.ts"
 import type { Release } from "../../released/history.ts"
 import { format } from "../sample.ts"
 import { entriesOf, name, reading, register, subscribeTo, writing } from "../topics.ts"
@@ -70,7 +70,10 @@ export const values = {
   ...Object.fromEntries(
     Object.entries(programs).map((
       [title, it]
-    ) => [title, messagesOf(title.startsWith("JSON") ? "5104725" : "0fbd6d1", it)])
+    ) => [title, {
+      ...messagesOf(title.startsWith("JSON") ? "5104725" : "0fbd6d1", it),
+      until: title in refused ? "ba994cd8" as const : undefined
+    }])
   ),
   ...Object.fromEntries(
     Object.entries(primitives).map(([codec, values]) => [
