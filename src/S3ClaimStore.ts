@@ -124,8 +124,8 @@ export const make = (options: Options): Effect.Effect<Store, PulsarError> =>
  * - A key may have only lower-case letters, digits, `.`, `-` and `_`.
  * - An object has at most 10,000 parts of 8 MiB, and a longer stream fails.
  * - Up to 128 requests run at once in each direction, as far as the bucket and the link keep up. A stream holds two parts in memory.
- * - The store keeps its own connections, with undici, or on Bun with `fetch`. With `NODE_USE_ENV_PROXY=1` it follows `HTTP_PROXY`,
- *   `HTTPS_PROXY` and `NO_PROXY`.
+ * - The store keeps its own connections, with undici, or on Bun with `fetch`. With `NODE_USE_ENV_PROXY=1` or Node's flag
+ *   `--use-env-proxy`, it follows `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY`. It can't see `http.setGlobalProxyFromEnv()`.
  * - If you provide an `HttpClient`, the store uses that as it is. There, and on Bun, an upload shows its progress only at the end of each
  *   part, so the claim check's `timeout` must suffice for 8 MiB.
  * - A stream of several parts goes to `<prefix>.incoming/`, and is copied to its key from there.

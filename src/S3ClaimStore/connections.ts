@@ -40,11 +40,17 @@ const loadUndici = async () => {
   return undici
 }
 
+/** Whether Node's own `fetch` follows the proxy variables. The last flag wins, and any flag overrides the variable. */
+const usesEnvProxy = (): boolean => {
+  const flags = [...(process.env["NODE_OPTIONS"] ?? "").replaceAll("\"", "").split(/\s+/), ...process.execArgv]
+  const last = flags.findLast((flag) => /^--(no[-_])?use[-_]env[-_]proxy(=|$)/.test(flag))
+  return last === undefined ? process.env["NODE_USE_ENV_PROXY"] === "1" : !last.startsWith("--no")
+}
+
 const withUndici = Effect.promise(async (): Promise<Connections> => {
   const { Dispatcher, makeUndici, UndiciOptions } = await import("@effect/platform-node/NodeHttpClient")
   const { Agent, EnvHttpProxyAgent } = await loadUndici()
-  // Node's own `fetch` follows the proxy variables under the same condition.
-  const Pool = process.env["NODE_USE_ENV_PROXY"] === "1" ? EnvHttpProxyAgent : Agent
+  const Pool = usesEnvProxy() ? EnvHttpProxyAgent : Agent
   const open = () => {
     const pool = new Pool(poolOptions)
     const client = Effect.runSync(Effect.provideService(makeUndici, Dispatcher, pool)).pipe(

@@ -1,10 +1,12 @@
 /** The S3 store's own HTTP client, against servers on the loopback interface. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { execFile } from "node:child_process"
 import { once } from "node:events"
 import * as Http from "node:http"
 import { type AddressInfo, connect, type Socket } from "node:net"
 import { setTimeout } from "node:timers/promises"
+import { promisify } from "node:util"
 import { onTestFinished, vi } from "vitest"
 import * as Index from "../../src/index.ts"
 import { ClaimCheck, Codec } from "../../src/promises.ts"
@@ -30,6 +32,16 @@ const serve = async (listener = answer) => {
   onTestFinished(() => sockets.forEach((socket) => socket.destroy(), server.close()))
   const { port } = server.address() as AddressInfo
   return { server, sockets, port, bucketUrl: `http://127.0.0.1:${port}/b` }
+}
+
+/** A proxy whose tunnels all lead to this port. */
+const serveProxy = async (port: number) => {
+  const proxy = await serve()
+  proxy.server.on("connect", (_, client: Socket) => {
+    client.write("HTTP/1.1 200 OK\r\n\r\n")
+    client.on("error", () => {}).pipe(connect(port, "127.0.0.1").on("error", () => {})).pipe(client)
+  })
+  return proxy
 }
 
 describe("the S3 store's connections", () => {
@@ -59,11 +71,7 @@ describe("the S3 store's connections", () => {
     "with NODE_USE_ENV_PROXY=%s, using HTTP_PROXY is %s",
     async (flag, isUsed) => {
       const bucket = await serve()
-      const proxy = await serve()
-      proxy.server.on("connect", (_, client: Socket) => {
-        client.write("HTTP/1.1 200 OK\r\n\r\n")
-        client.on("error", () => {}).pipe(connect(bucket.port, "127.0.0.1").on("error", () => {})).pipe(client)
-      })
+      const proxy = await serveProxy(bucket.port)
       onTestFinished(() => void vi.unstubAllEnvs())
       for (const name of ["http_proxy", "no_proxy", "NO_PROXY"]) vi.stubEnv(name, undefined)
       vi.stubEnv("NODE_USE_ENV_PROXY", flag).stubEnv("HTTP_PROXY", `http://127.0.0.1:${proxy.port}`)
@@ -71,6 +79,23 @@ describe("the S3 store's connections", () => {
       assert.deepStrictEqual([String(await store.get("a")), proxy.sockets.length > 0], ["value", isUsed])
     }
   )
+
+  it.skipIf(!process.allowedNodeEnvironmentFlags.has("--use-env-proxy")).each([
+    [["--use-env-proxy"], {}, true],
+    [[], { NODE_OPTIONS: "--no-warnings --use-env-proxy" }, true],
+    [["--no-use-env-proxy"], { NODE_OPTIONS: "--use-env-proxy", NODE_USE_ENV_PROXY: "1" }, false]
+  ])("with the flags %j and the variables %j, it uses the proxy as fetch does", async (flags, variables, isUsed) => {
+    const { bucketUrl, port } = await serve()
+    const proxy = await serveProxy(port)
+    const program = `
+      import { makeConnections } from ${JSON.stringify(import.meta.resolve("../../src/S3ClaimStore/connections.ts"))}
+      import { runPromise } from "effect/Effect"
+      await runPromise((await runPromise(makeConnections)).client().get("${bucketUrl}"))
+      await fetch("${bucketUrl}")`
+    const env = { ...variables, HTTP_PROXY: `http://127.0.0.1:${proxy.port}` }
+    await promisify(execFile)(process.execPath, [...flags, "--input-type=module", "-e", program], { env })
+    assert.lengthOf(proxy.sockets, isUsed ? 2 : 0)
+  })
 
   it("loading undici leaves the dispatcher that the application has given to fetch", async () => {
     const program = `
