@@ -174,7 +174,7 @@ const startOnce = async (home: string, java: string, options: BrokerOptions): Pr
         journalWriteBufferSizeKB: String(Math.ceil(maxMessageSize / 1024) + 3072),
         ...(needsZooKeeper && { zookeeperServers: `127.0.0.1:${ports.zooKeeper}` }),
         // Otherwise the bookie listens on all addresses.
-        ...(/^[35]\./.test(version) && { listeningInterface: process.platform === "darwin" ? "lo0" : "lo" }),
+        ...(!needsZooKeeper && { listeningInterface: process.platform === "darwin" ? "lo0" : "lo" }),
         ...(tls && tlsSettings(tls)),
         ...(tokens && tokenSettings(join(dataDir, "token.key"), tokens)),
         ...options.settings
