@@ -29,6 +29,7 @@ import { MessageQueue } from "./messages/messageQueue.ts"
 import { SchemaCache } from "./messages/schemaCache.ts"
 import * as Metrics from "./metrics.ts"
 import type { CheckedOptions } from "./optionRules.ts"
+import { Budget } from "./order/budget.ts"
 import type { Holds } from "./order/holds.ts"
 import * as TopicPosition from "./position.ts"
 import type { Runs } from "./run/activeRuns.ts"
@@ -93,6 +94,7 @@ const prepare = Effect.fnUntraced(
     const cache = new SchemaCache(clock)
     const parking = yield* makeParking(shared.assembler.options, options.encryption !== undefined, topic, runFork)
     const memory = new ChunkMemory(settings.maxReceiveBytes, parking)
+    const earlyBudget = new Budget(settings.maxReceiveBytes)
     const starts = reading?.startOf(main)
     if (starts?._tag === "Failure") return yield* PulsarError.invalidConfig("createReader", starts.failure, topic)
     const mayUnload = options.chunks?.unloadOnStall === true && options.type === "shared"
@@ -114,7 +116,21 @@ const prepare = Effect.fnUntraced(
       // A subscribe can't start at a publish time. So the session starts at the earliest message, and the reader then seeks.
       return start._tag === "Place" ? start : TopicPosition.everything
     }
-    return { cache, clock, internals, mayCreate, memory, options, owner, reading, runFork, shared, stallCure, startOf }
+    return {
+      cache,
+      clock,
+      earlyBudget,
+      internals,
+      mayCreate,
+      memory,
+      options,
+      owner,
+      reading,
+      runFork,
+      shared,
+      stallCure,
+      startOf
+    }
   }
 )
 
@@ -191,6 +207,7 @@ const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.
     },
     queue,
     holds: shared.holds,
+    earlyBudget: prepared.earlyBudget,
     memory,
     log: shared.log,
     traps: shared.traps,

@@ -16,6 +16,7 @@ import type { Emit } from "../../Telemetry.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
 import type { ChunkMemory } from "../messages/chunkMemory.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
+import type { Budget } from "../order/budget.ts"
 import type { Holds } from "../order/holds.ts"
 import type { Settings } from "../settings.ts"
 import type { ReceiveStats } from "../stats.ts"
@@ -33,6 +34,11 @@ export interface ConsumerDeps {
   readonly assembler: ChunkAssembler<MessageMetadata>
   readonly queue: MessageQueue
   readonly holds: Holds
+  /**
+   * Limits the delayed messages that a Shared or Key_Shared session holds because the broker has not. They may fill it for hours, so
+   * it is apart from the budget of `holds`, without which an ordered loop would stop.
+   */
+  readonly earlyBudget: Budget
   readonly memory: ChunkMemory
   readonly traps: ReceiveTraps
   readonly runs: { readonly hasRunTransactions: boolean }

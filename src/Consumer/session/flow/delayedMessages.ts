@@ -1,12 +1,12 @@
 /**
- * Holds back the messages that arrive before their delivery time. A broker delays messages only on Shared and Key_Shared, and even
- * there it sends them up to one timer tick early, by default a second.
+ * Holds back the messages that arrive before their delivery time. A broker delays messages only on Shared and Key_Shared, unless
+ * its delays are off. Even there it sends them up to one timer tick early, by default a second.
  */
 import * as Uint64 from "../../../Protocol/uint64.ts"
 import * as PulsarError from "../../../PulsarError.ts"
 import type { DeliveredEntry } from "../../messages/deliveredEntry.ts"
 import type { Undecoded } from "../../messages/messageQueue.ts"
-import { bytesOfObjects } from "../../order/budget.ts"
+import { type Budget, bytesOfObjects } from "../../order/budget.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { FlowControl } from "./flowControl.ts"
 
@@ -40,6 +40,16 @@ export class DelayedMessages extends SessionComponent<Deps> {
     return this.held.length
   }
 
+  private get budget(): Budget {
+    const { earlyBudget, holds } = this.deps.consumer
+    return this.settings.singleActive ? holds.budget : earlyBudget
+  }
+
+  /** Whether a broker that delays messages explains this wait. */
+  private isMoment(millis: number): boolean {
+    return !this.settings.singleActive && millis <= maxEarlyMillis
+  }
+
   /** The milliseconds for which an entry's messages must be held back, or 0. */
   delayOf(received: DeliveredEntry): number {
     const { deliverAtTime, publishTime } = received.metadata[0]
@@ -49,20 +59,20 @@ export class DelayedMessages extends SessionComponent<Deps> {
     const { isPersistent, singleActive } = this.settings
     const left = at - clock.currentTimeMillisUnsafe()
     if (left <= 0) return 0
-    if (!singleActive && left <= maxEarlyMillis) return left
+    if (this.isMoment(left)) return left
     // A message without a delay is early only if the producer's clock is ahead.
     if (at <= Uint64.toNumber(publishTime)) return 0
-    if (singleActive && isPersistent) return left
+    if (isPersistent && (singleActive || !this.budget.isFullOfDelayed)) return left
     traps.onEarly(received)
     return 0
   }
 
   /** Calls `release` when the message is due. */
   hold(message: Undecoded, millis: number, isParked: boolean, release: Held["release"]): void {
-    const { held, deps: { consumer: { holds: { budget } }, timers } } = this
+    const { budget, held, deps: { timers } } = this
     let bytes: number | undefined
-    if (this.settings.singleActive) {
-      if (budget.isFullOfDelayed) return this.deps.fail(this.refusal)
+    if (!this.isMoment(millis)) {
+      if (this.settings.singleActive && budget.isFullOfDelayed) return this.deps.fail(this.refusal)
       message = this.outOfQueue(message, isParked)
       budget.addDelayed(bytes = message.keptBytes + bytesOfObjects, 1)
     }
@@ -87,7 +97,7 @@ export class DelayedMessages extends SessionComponent<Deps> {
   }
 
   private get refusal(): PulsarError.PulsarError {
-    const { bytes, messages } = this.deps.consumer.holds.budget.delayed
+    const { bytes, messages } = this.budget.delayed
     return PulsarError.notAllowed(
       "receive",
       `${messages} delayed messages with ${bytes} bytes wait in this consumer's memory, which holds no more. Brokers delay ` +
@@ -110,7 +120,7 @@ export class DelayedMessages extends SessionComponent<Deps> {
 
   private take(count: number): ReadonlyArray<Held> {
     const taken = this.held.splice(0, count)
-    for (const { bytes } of taken) if (bytes !== undefined) this.deps.consumer.holds.budget.addDelayed(-bytes, -1)
+    for (const { bytes } of taken) if (bytes !== undefined) this.budget.addDelayed(-bytes, -1)
     return taken
   }
 

@@ -1,4 +1,4 @@
-/** The broker delays nothing on Exclusive and Failover, so the consumer does. */
+/** The broker delays nothing on Exclusive and Failover, or where its delays are off, so the consumer does. */
 import { assert, describe } from "@effect/vitest"
 import { Clock, Effect, Fiber, Stream } from "effect"
 import { TestClock } from "effect/testing"
@@ -6,6 +6,7 @@ import { Codec, Consumer, Reader, Topic } from "../../../../src/index.ts"
 import { fork, test } from "../../../guarantees/support.ts"
 import { assertAllAcked, pass, rest, settle, stageOf } from "../../../support/consuming.ts"
 import { clientOf, topic, topicName } from "../../../support/memoryClient.ts"
+import { clockAt } from "../../../Warnings/support.ts"
 
 const same = assert.deepStrictEqual
 const inSeconds = (seconds: number) => ({ deliverAtTime: 1000 * seconds, partitionKey: "k" })
@@ -22,6 +23,36 @@ describe.each(["exclusive", "failover"] as const)("a delayed message on %s", (ty
     same(calls, ["now", "6", "6", "7"])
     yield* pass(3)
     assertAllAcked(broker)
+  })
+})
+
+describe.each(["shared", "keyShared"] as const)("a delayed message that the broker sends early on %s", (type) => {
+  /** To a consumer whose clock stands a minute behind, a message that is due now is a minute early. */
+  const early = { deliverAtTime: 1, publishTime: 0 }
+  const behind = <A, E, R>(effect: Effect.Effect<A, E, R>) =>
+    Effect.andThen(
+      pass(1),
+      Effect.flatMap(clockAt(-60_000), (clock) => Effect.provideService(effect, Clock.Clock, clock))
+    )
+
+  test("waits outside the queue, unless delays are ignored", function*({ consume, plain }) {
+    for (const value of "abc") plain(value, early)
+    plain("now")
+    same(yield* rest(yield* behind(consume({ type, subscription: "at once", delays: "ignore" }))), [..."abc", "now"])
+    const consumer = yield* behind(consume({ type, receiverQueueSize: 1 }))
+    same(yield* rest(consumer), ["now"])
+    same(yield* Effect.andThen(pass(61), rest(consumer)), [..."abc"])
+  })
+
+  test("comes at once beyond the budget, where a failing key still holds up no other", function*({ consume, plain }) {
+    for (const value of ["a", "b", "c", "bad", "d"]) plain(value, { ...early, partitionKey: value })
+    const consumer = yield* behind(consume({ type, maxReceiveBytes: 6000 }))
+    const calls: Array<string> = []
+    const handle = ({ value }: { readonly value: string }) =>
+      value === "bad" ? Effect.fail(value) : Effect.succeed(calls.push(value))
+    yield* fork(consumer.run(handle, { ordering: "key" }))
+    same(yield* Effect.as(pass(5), calls), ["d"])
+    same(yield* Effect.as(pass(60), calls), [..."dabc"])
   })
 })
 
