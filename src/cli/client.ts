@@ -14,7 +14,7 @@ import * as PulsarClient from "../PulsarClient.ts"
 import * as Warnings from "../Warnings.ts"
 import { authOf, tlsOf, withTlsVariables } from "./input/credentials.ts"
 import { type AdminConnection, type Connection, Quiet, Verbose } from "./input/flags.ts"
-import { overrides, placeOf, setting, withConfigFile } from "./input/variables.ts"
+import { differs, overrides, placeOf, setting, withConfigFile } from "./input/variables.ts"
 import * as Errors from "./output/errors.ts"
 import * as Output from "./output/output.ts"
 
@@ -58,6 +58,7 @@ export const run = <A, E, R>(command: string, input: Connection & Subject, work:
       const connection = yield* withTlsVariables(input, isSecure, isOtherCluster)
       const tls = yield* tlsOf(
         connection,
+        isOtherCluster,
         isSecure ? undefined : "use a --url that begins with pulsar+ssl:// or https://"
       )
       const { auth, secret, source } = yield* authOf(connection, isOtherCluster)
@@ -104,10 +105,9 @@ export const usualAdminUrl = (url: string): string | undefined => {
 
 /** The admin API that a flag, a variable or a file names. */
 export const namedAdminUrlOf = Effect.fnUntraced(function*(input: AdminConnection) {
-  const url = yield* urlOf(input)
   // PULSAR_ADMIN_URL belongs to the cluster of PULSAR_URL. Ignore it if --url names another cluster, or the command would
   // change the wrong one.
-  const isOtherCluster = Option.isNone(input.adminUrl) && url !== ((yield* setting(Option.none(), "PULSAR_URL")) ?? url)
+  const isOtherCluster = Option.isNone(input.adminUrl) && (yield* differs(input.url, "PULSAR_URL"))
   return isOtherCluster ? undefined : yield* setting(input.adminUrl, "PULSAR_ADMIN_URL")
 })
 
@@ -136,7 +136,7 @@ export const runAdmin = <A, E, R>(command: string, input: AdminConnection & Subj
         ? yield* overrides(input.adminUrl, "PULSAR_ADMIN_URL")
         : yield* overrides(input.url, "PULSAR_URL")
       const connection = yield* withTlsVariables(input, isSecure, isOtherCluster)
-      const tls = isTlsForClient ? undefined : yield* tlsOf(connection, hint)
+      const tls = isTlsForClient ? undefined : yield* tlsOf(connection, isOtherCluster, hint)
       const { auth, secret, source } = yield* authOf(connection, isOtherCluster)
       circumstances = { ...circumstances, url: adminUrl, urlPlace, credentials: source, secret, isOtherCluster }
       // A user is waiting, so the retries end after about two seconds.

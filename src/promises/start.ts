@@ -7,6 +7,7 @@ import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
 import * as Metric from "effect/Metric"
 import * as Tracer from "effect/Tracer"
+import { keyOf } from "../Client/lookup/serviceUrl.ts"
 import * as NodeTransport from "../NodeTransport.ts"
 import * as O from "../options/rules.ts"
 import * as PulsarClient from "../PulsarClient.ts"
@@ -41,7 +42,10 @@ export type ClientOptions =
   & ({ readonly clusters: ClusterSource } | Cluster)
 
 /** The transport and the clock of each running test broker, by its service URL. */
-export const testServices = new Map<string | undefined, Context.Context<never>>()
+export const testServices = new Map<string, Context.Context<never>>()
+
+const testServicesOf = (serviceUrl = ""): Context.Context<never> =>
+  [...testServices].find(([url]) => keyOf(url) === keyOf(serviceUrl))?.[1] ?? Context.empty()
 
 const rules = O.struct<OwnOptions>()({
   ...logRules,
@@ -72,7 +76,7 @@ export const start = Effect.fnUntraced(function*(options: ClientOptions) {
     withoutTraceHeaders,
     Context.add(Metric.MetricRegistry, new Map()),
     Context.add(Telemetry.MetricConvention, "prometheus"),
-    Context.merge(testServices.get(rest.serviceUrl) ?? Context.empty())
+    Context.merge(testServicesOf(rest.serviceUrl))
   )
   const context = yield* Layer.build(client.pipe(
     Layer.provideMerge(own.admin === undefined ? Layer.empty : adminLayer(own.admin)),

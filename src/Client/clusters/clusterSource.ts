@@ -15,6 +15,7 @@ import * as PulsarError from "../../PulsarError.ts"
 import type { Transport } from "../../Transport.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import * as ServerError from "../connection/serverError.ts"
+import { keyOf } from "../lookup/serviceUrl.ts"
 import * as ActiveCluster from "./activeCluster.ts"
 import { checkCluster, type LinkSettings } from "./clusterLink.ts"
 import { defaultProbeTopic, makeProbe } from "./clusterProbe.ts"
@@ -94,7 +95,7 @@ export const openClusters = Effect.fnUntraced(function*(
 export const switchByHand = Effect.fnUntraced(
   function*(active: ActiveCluster.ActiveCluster, to: Cluster, settings: LinkSettings) {
     const { connectTimeout, operationTimeout } = settings.connections
-    const listed = active.listed((yield* checkCluster(to)).key)
+    const listed = active.listed(keyOf(to.serviceUrl))
     const cluster = yield* checkCluster({
       serviceUrl: to.serviceUrl,
       auth: to.auth ?? listed?.auth,

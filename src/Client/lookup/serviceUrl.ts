@@ -72,3 +72,20 @@ export const parse = (url: string): Result.Result<ServiceUrl, string> => {
     ...(isWeb && { webPath })
   })
 }
+
+/** An IPv6 address has many spellings. */
+const usualHost = (host: string): string =>
+  (host.includes(":") ? URL.parse(`http://[${host}]`)?.hostname : undefined) ?? host.toLowerCase()
+
+/**
+ * A text that is equal for two service or admin URLs if their schemes, hosts, ports and paths are. The order of the hosts doesn't
+ * count. A malformed URL equals only itself.
+ */
+export const keyOf = (url: string): string =>
+  Result.match(parse(url), {
+    onFailure: () => `malformed ${url}`,
+    onSuccess: ({ hosts, tls, webPath }) => {
+      const addresses = new Set(hosts.map(({ host, port }) => `${usualHost(host)}:${port}`))
+      return [tls, webPath ?? "binary", ...[...addresses].sort()].join()
+    }
+  })

@@ -69,11 +69,13 @@ const readTls = Effect.fnUntraced(function*(
 })
 
 /** Builds the TLS options. `hint` tells the user how to turn TLS on, and is undefined if the URL already uses TLS. */
-export const tlsOf = Effect.fnUntraced(function*(input: Connection, hint: string | undefined) {
+export const tlsOf = Effect.fnUntraced(function*(input: Connection, isOtherCluster: boolean, hint: string | undefined) {
   const { allowInsecure, ca, cert, certKey } = input
   if (hint !== undefined) {
     const flags = Object.entries({ "--ca": ca, "--cert": cert, "--cert-key": certKey })
-    const flag = allowInsecure ? "--allow-insecure" : flags.find(([, value]) => Option.isSome(value))?.[0]
+    // --allow-insecure also allows an OAuth 2 issuer without TLS, whatever the broker has.
+    const isInsecureUnused = allowInsecure && !isOAuth2Way(yield* choose(input, isOtherCluster))
+    const flag = isInsecureUnused ? "--allow-insecure" : flags.find(([, value]) => Option.isSome(value))?.[0]
     return flag === undefined ? undefined : yield* Errors.usage(`${flag} needs TLS; ${hint}`)
   }
   return yield* readTls("--", input)
@@ -99,6 +101,8 @@ const choose = Effect.fnUntraced(function*(input: Connection, isOtherCluster: bo
   if (chosen.length > 1) return yield* Errors.usage(`${chosen[0].source} and ${chosen[1].source} exclude each other`)
   return chosen.at(0)
 })
+
+const isOAuth2Way = (way: { readonly flag: string } | undefined): boolean => way?.flag.startsWith("--oauth2") === true
 
 /** The certificate for the issuer, if any. `--oauth2-client-secret` overrides one from the environment. */
 const issuerTlsOf = Effect.fnUntraced(
@@ -165,7 +169,7 @@ const oauth2Of = Effect.fnUntraced(function*(input: Connection, flag: string, va
 /** Builds the client's `auth`. `source` is the flag or variable that supplied the credentials. Another cluster gets only those of flags. */
 export const authOf = Effect.fnUntraced(function*(input: Connection, isOtherCluster: boolean) {
   const way = yield* choose(input, isOtherCluster)
-  const isOAuth2 = way?.flag.startsWith("--oauth2") === true
+  const isOAuth2 = isOAuth2Way(way)
   const details = [
     input.oauth2Issuer,
     input.oauth2TokenEndpoint,

@@ -218,7 +218,7 @@ export const connection = {
   ),
   allowInsecure: toggle(
     "allow-insecure",
-    "Accept any certificate of the broker. For tests only: the connection can be intercepted"
+    "Accept any certificate of the broker, and an OAuth 2 issuer without TLS. For tests only: the connection can be intercepted"
   ),
   config: text("config", "FILE", "Pulsar's client.conf, in place of all variables. Default: PULSAR_CLIENT_CONF"),
   context: text("context", "NAME", "As --config ~/.config/effect-pulsar/NAME.conf. Default: PULSAR_CONTEXT"),

@@ -9,6 +9,7 @@ import * as Option from "effect/Option"
 import * as Redacted from "effect/Redacted"
 import { homedir } from "node:os"
 import { join } from "node:path"
+import { keyOf } from "../../Client/lookup/serviceUrl.ts"
 import { readCredentialFile, shownName } from "../../internal/credentialFile.ts"
 import { decodeText, unquote } from "../../internal/credentialText.ts"
 import * as Errors from "../output/errors.ts"
@@ -48,10 +49,15 @@ export const placeOf = (address: "url" | "adminUrl", input: Connection & { reado
 
 const variable = (name: string) => setting(Option.none(), name)
 
+/** Whether a variable names an address, and the command uses another one. */
+export const differs = Effect.fnUntraced(function*(flag: Given, name: string) {
+  const usual = yield* variable(name)
+  return usual !== undefined && keyOf(usual) !== keyOf((yield* setting(flag, name)) ?? "")
+})
+
 /** Whether a flag names another address than its variable does. The environment's credentials then belong to another cluster. */
 export const overrides = Effect.fnUntraced(function*(flag: Given, name: string) {
-  const usual = (yield* ConfigFile) === undefined ? yield* variable(name) : undefined
-  return usual !== undefined && usual !== (yield* setting(flag, name))
+  return (yield* ConfigFile) === undefined && (yield* differs(flag, name))
 })
 
 const fileOfContext = Effect.fnUntraced(function*(name: string) {

@@ -260,6 +260,11 @@ describe("the command", () => {
       yield* runOk(["produce", "t", "-m", "x", "--oauth2-key-file", key], { env })
       const listed = yield* runOk(["topics", "--oauth2-issuer", issuer, "--oauth2-client-id", "a"], { env })
       assert.strictEqual(`${listed}`, "persistent://public/default/t\n")
+      // The flag that an issuer without TLS needs on another machine is no mistake beside a broker without TLS.
+      for (const command of [["read", "t"], ["topics"]]) {
+        yield* runOk([...command, "--oauth2-key-file", key, "--allow-insecure"], { env })
+        assertFailure(yield* run([...command, "--token", "issued", "--allow-insecure"], { env }), 2, /needs TLS/)
+      }
       const config = windowsFile(
         `${key}.conf`,
         [

@@ -26,4 +26,9 @@ it.live("a flag that names another cluster sends it no credentials of the enviro
       yield* runOk(args, { env: { PULSAR_TOKEN: "secret" } })
     }
     for (const args of commandsOn(usual)) yield* runOk(args, { env })
+
+    const [url, adminUrl] = [`${usual.serviceUrl.toUpperCase()}/`, `${usual.adminUrl}/admin/v2/`]
+    for (const args of [["read", "t", "--url", url], ["topics", "--url", url], ["topics", "--admin-url", adminUrl]]) {
+      yield* runOk(args, { env })
+    }
   }))
