@@ -349,6 +349,10 @@ export const make = Effect.fnUntraced(function*(
   const { connectionMaxIdle, connectTimeout, keepAliveInterval, operationTimeout } = checked
   const { max, min } = checked.backoff
   const initial = checked.backoff.initial ?? min ?? Duration.millis(Backoff.defaults.initialMillis)
+  if (min !== undefined && !Duration.equals(initial, min)) {
+    const message = "backoff.initial and backoff.min are two names for one option, and differ; leave out one of them"
+    return yield* PulsarError.invalidConfig("client", message)
+  }
   if (Duration.isGreaterThan(initial, max)) {
     return yield* PulsarError.invalidConfig("client", "backoff.initial is longer than backoff.max")
   }

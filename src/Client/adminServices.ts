@@ -38,6 +38,8 @@ interface Services {
   readonly keeper?: Keeper
   readonly stallCure?: StallCure
   readonly isCompacted?: (partition: string) => Effect.Effect<boolean, PulsarError>
+  /** Whether a retention, or a durable subscription on each partition, keeps the topic's messages. */
+  readonly isKept?: (topic: string) => Effect.Effect<boolean, PulsarError>
 }
 
 const Admin = Context.Service<Services>(adminKey)

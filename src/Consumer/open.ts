@@ -14,6 +14,7 @@ import * as ChunkAssembler from "../Chunking/chunkAssembler.ts"
 import { type Part, partOf } from "../Client/parts.ts"
 import * as Supervisor from "../Client/sessions/supervisor.ts"
 import * as ConnectionState from "../ConnectionState.ts"
+import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import { withInspection } from "../internal/withInspection.ts"
 import { isEnd } from "../MessageId/entryOrder.ts"
 import * as O from "../options/rules.ts"
@@ -33,6 +34,7 @@ import { messageStreams } from "./delivery/messageStream.ts"
 import { PoisonMessages } from "./delivery/poisonMessages.ts"
 import { Turn } from "./delivery/turn.ts"
 import { closedError, terminatedError } from "./errors.ts"
+import { loggingLeftOut } from "./leftOutTopics.ts"
 import { DeliveryLog } from "./messages/deliveryLog.ts"
 import { MessageQueue } from "./messages/messageQueue.ts"
 import { type ReaderSettings, sessionOpener } from "./openSession.ts"
@@ -75,15 +77,24 @@ export const open = Effect.fnUntraced(function*<A>(
   const call = { operation: "subscribe", topic: topics._tag === "Success" ? topics.success.name : undefined }
   const checked = yield* O.check(consumerRules, given, call)
   if (topics._tag === "Failure") return yield* PulsarError.invalidConfig("subscribe", topics.failure)
-  const selection = topics.success
+  const selection = yield* loggingLeftOut(topics.success)
   const topic = selection.name
   const pseudoPattern = checked.createTopic && selection.pattern === undefined ? patternIn(topic) : undefined
   if (pseudoPattern !== undefined) return yield* PulsarError.invalidConfig("subscribe", pseudoPattern)
+  if (reading !== undefined && checked.chunks?.onIncomplete === "deadLetter") {
+    const message =
+      `chunks.onIncomplete is "deadLetter", but a reader has no dead letters; leave it out, or choose "ack" to skip`
+    return yield* PulsarError.invalidConfig("createReader", message, topic)
+  }
   // A topic may be created, and get messages, while all consumers of a pattern are stopped.
   const options: typeof checked = selection.pattern !== undefined && checked.durable
     ? { ...checked, initialPosition: checked.initialPosition ?? "earliest" }
     : checked
-  const { maxMessagesPerPull, policy, ...settings } = yield* settingsOf(options, selection, internals.longestGathering)
+  const { maxMessagesPerPull, policy, ...settings } = yield* settingsOf(
+    options,
+    topics.success,
+    internals.longestGathering
+  )
   const { streaming } = settings
   const emit = yield* emitter
   const assembler = ChunkAssembler.make<MessageMetadata>(
@@ -105,11 +116,11 @@ export const open = Effect.fnUntraced(function*<A>(
   const retryTopic = policy?.retryTopic === undefined ? undefined : partOf(policy.retryTopic)
   const isOfRetry = ({ baseTopic }: Pick<Part, "baseTopic">) => baseTopic === retryTopic?.baseTopic
   const { hasSeveral, named, pattern } = selection
-  const deadline = yield* Supervisor.deadlineIn(internals.operationTimeout)
+  const lookupDeadline = yield* Supervisor.deadlineIn(internals.operationTimeout)
   const { follow, layouts, parts } = yield* find(
     { ...selection, named: retryTopic === undefined ? named : [...named, retryTopic] },
     (part) => options.createTopic || isOfRetry(part),
-    deadline,
+    lookupDeadline,
     internals
   )
   const main = parts.filter((part) => !isOfRetry(part))
@@ -126,9 +137,12 @@ export const open = Effect.fnUntraced(function*<A>(
   if (unfit !== undefined) return yield* PulsarError.invalidConfig("subscribe", unfit, topic)
 
   const isRetryUnsubscribed = (): boolean => [...sessions.unsubscribed].map(partOf).some(isOfRetry)
+  const lettersBegan = monotonicMillis(clock)
   const letters = policy === undefined
     ? undefined
     : yield* openLetterWriter(policy, selection, options, emit, isRetryUnsubscribed)
+  // An outage of the dead letter topic must not use up the time for subscribing.
+  const deadline = { ...lookupDeadline, at: lookupDeadline.at + monotonicMillis(clock) - lettersBegan }
   const messageDelivery: MessageDelivery<A> = new MessageDelivery<A>({
     ...settings,
     onUndecodable: options.onUndecodable,
@@ -213,7 +227,7 @@ export const open = Effect.fnUntraced(function*<A>(
     queue.shut(() => closedError("receive", topic))
   })
   yield* Effect.addFinalizer(() => Effect.andThen(shut, messageDelivery.decodings.afterClose))
-  if (!isReader) yield* watchProgress(options, { log, messageDelivery, once, queue, runs, sessions, topic })
+  if (!isReader) yield* watchProgress(options, { letters, log, messageDelivery, once, queue, runs, sessions, topic })
   const following = yield* Scope.fork(yield* Effect.scope)
   yield* Scope.provide(follow(sessions, options.partitionUpdateInterval), following)
   // Stop `run`, `runBatches` and `runTransactions` before the consumer is marked as closed, so that running handlers can still

@@ -48,8 +48,8 @@ const keySharedRules = O.struct<KeySharedOptions>()({
 const deadLetterRules = O.struct<DeadLetterOptions>()({
   maxRedeliverCount: O.integer(1),
   topic: O.text,
-  retryTopic: O.orTrue(O.text),
-  initialSubscription: O.orFalse(O.nonEmptyText),
+  retryTopic: O.orFalse(O.orTrue(O.text)),
+  initialSubscription: O.orFalse(O.subscriptionName),
   encryption: encryptionRules,
   errorMessage: O.orFalse(O.callback<(error: unknown) => string>())
 })
@@ -57,7 +57,7 @@ const deadLetterRules = O.struct<DeadLetterOptions>()({
 /** The validation rules of the options that consumers and readers have in common. */
 export const receivingRules = {
   topic: O.parsedElsewhere<unknown>(),
-  name: O.text,
+  name: O.name,
   createTopic: on,
   readCompacted: O.flag,
   receiverQueueSize: O.withDefault(O.integer(0), 1000),
@@ -73,7 +73,7 @@ export const receivingRules = {
 
 export const consumerRules = O.struct<Options<unknown> | StreamOptions>()({
   ...receivingRules,
-  subscription: O.required(O.nonEmptyText),
+  subscription: O.required(O.subscriptionName),
   assembly: O.withDefault(O.oneOf(["whole", "stream"]), "whole"),
   reuseBuffers: off,
   type: O.withDefault(O.oneOf(["exclusive", "failover", "shared", "keyShared"]), "exclusive"),
@@ -82,7 +82,7 @@ export const consumerRules = O.struct<Options<unknown> | StreamOptions>()({
   startAfter: O.shaped<MessageId>("a message id", isMessageId),
   keyShared: keySharedRules,
   replicateSubscription: off,
-  consumerName: O.text,
+  consumerName: O.name,
   priorityLevel: O.number(-(2 ** 31), 2 ** 31 - 1),
   maxMessagesPerPull: O.integer(1),
   startPaused: off,

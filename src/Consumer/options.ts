@@ -122,7 +122,7 @@ export interface Options<A> {
    *
    * - A list must not name a topic with two different codecs.
    * - A pattern matches persistent topics unless it begins with `non-persistent://`, and never system topics. It matches
-   *   a name that ends in `-DLQ` or `-RETRY` only if it contains that word.
+   *   a name that ends in `-DLQ` or `-RETRY` only if it contains that word. The consumer logs each topic that it leaves out for this.
    * - A running consumer finds a new persistent topic at once, and a non-persistent one within
    *   `partitionUpdateInterval`. It stops reading a deleted topic that matched, and doesn't create it again.
    * - The broker filters by only about the first 40 characters of a pattern. If those begin with a lookahead or a
@@ -156,7 +156,7 @@ export interface Options<A> {
    * An old broker whose automatic topic creation makes partitioned topics may create the topic despite `false`.
    */
   readonly createTopic?: boolean | undefined
-  /** Starts the subscription after this message. Needs `durable: false`. Default: at `initialPosition`. */
+  /** Starts the subscription after this message. Needs `durable: false`, and one topic or partition. Default: at `initialPosition`. */
   readonly startAfter?: MessageId.MessageId | undefined
   /**
    * How a Key_Shared subscription distributes keys. All its consumers must use the same mode. Default: the broker
@@ -177,7 +177,7 @@ export interface Options<A> {
    * the process id.
    */
   readonly consumerName?: string | undefined
-  /** Another name for the option `consumerName`, which is the consumer's name in the broker's statistics. */
+  /** Another name for the option `consumerName`, which is the consumer's name in the broker's statistics. They must not differ. */
   readonly name?: string | undefined
   /**
    * The consumer's priority. The broker prefers consumers with a lower number. Default 0.
@@ -257,11 +257,15 @@ export interface Options<A> {
    */
   readonly maxMessagesPerPull?: number | undefined
   /**
-   * What an Exclusive or Failover consumer does with a message that was sent with `deliverAt` or `deliverAfter`. The broker delays
-   * nothing on those types. Default `"wait"`: the consumer keeps the message in memory until it is due. `"ignore"` delivers it at once.
+   * What the consumer does with a message that arrives before its `deliverAt` or `deliverAfter`. The broker delays nothing on
+   * Exclusive and Failover, or where its delayed delivery is off. Default `"wait"`: the consumer keeps the message in memory until it is due. `"ignore"` delivers it at once.
    *
-   * A waiting message holds up no other, and `ackCumulative` doesn't cover it. It shares the limits of `RunOptions.ordering`: 9,000
-   * messages, and `maxReceiveBytes`. If delayed messages alone exceed them, the consumer fails with a `NotAllowedError`.
+   * A waiting message holds up no other, and `ackCumulative` doesn't cover it. At most 9,000 messages and `maxReceiveBytes` can wait.
+   *
+   * - On Exclusive and Failover, they share these limits with `RunOptions.ordering`. If delayed messages alone exceed them, the
+   *   consumer fails with a `NotAllowedError`.
+   * - On Shared and Key_Shared, further messages are delivered at once, with the warning `delay_ignored`.
+   * - On Key_Shared, a consumer that joins gets a key only after the waiting messages of that key are settled.
    */
   readonly delays?: "wait" | "ignore" | undefined
   /** Whether the consumer asks the broker for no messages until `resume` is called. Default false. */
@@ -354,7 +358,7 @@ export interface Options<A> {
   readonly onUndecodable?: UndecodableAction | ((message: UndecodableMessage) => UndecodableAction) | undefined
   /**
    * The keys and the policy for decrypting messages. Default: none. An encrypted message is then `Undecodable`, see
-   * `onUndecodable`.
+   * `onUndecodable`. Beside `deadLetter`, this option needs `deadLetter.encryption`.
    */
   readonly encryption?: Encryption.ConsumerOptions | undefined
   /** The limits and policies for assembling chunked messages. Each has a default. */

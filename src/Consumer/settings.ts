@@ -13,6 +13,7 @@ import { faultOf } from "../Codec/registry/registration.ts"
 import { decodeRaw } from "../Codec/unfetchedClaim.ts"
 import type * as Encryption from "../Encryption.ts"
 import { pairsOf } from "../internal/properties.ts"
+import { isEnd } from "../MessageId/entryOrder.ts"
 import { largestUncompressedSize } from "../Protocol/compression.ts"
 import { type CommandSubscribeInput, pulsar, type Schema } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
@@ -176,6 +177,9 @@ const timeoutOf = ({ ackTimeout = Duration.zero, ackTimeoutBackoff }: CheckedOpt
   return more._tag === "Failure" ? more.failure : (count) => millis + more.success(count)
 }
 
+const isLimit = (time: Duration.Duration | false): boolean =>
+  time !== false && Duration.isFinite(time) && !Duration.isZero(time)
+
 /** Derives the session settings. Fails for options that conflict. */
 export const settingsOf = <A>(
   options: CheckedOptions,
@@ -205,6 +209,24 @@ export const settingsOf = <A>(
   }
   if (durable && options.startAfter !== undefined) {
     return invalid("startAfter needs durable: false; a durable subscription begins where its cursor stands")
+  }
+  if (pattern !== undefined && options.startAfter !== undefined && !isEnd(options.startAfter)) {
+    return invalid("startAfter is a message of one topic, and a pattern can match others; name that topic")
+  }
+  const { chunks, consumerName, deadLetter, encryption, name } = options
+  if (consumerName !== undefined && name !== undefined && consumerName !== name) {
+    return invalid("consumerName and name are two names for one option, and differ; leave out one of them")
+  }
+  if (encryption !== undefined && deadLetter !== undefined && deadLetter.encryption === undefined) {
+    return invalid(
+      "encryption and deadLetter need deadLetter.encryption, because a message that arrived encrypted is never written " +
+        "in plain text; give it the keyNames and keys of a producer's encryption"
+    )
+  }
+  if (chunks?.cleanupInterval !== undefined && !isLimit(chunks.cleanupInterval) && isLimit(chunks.maxIncompleteAge)) {
+    return invalid(
+      "chunks.maxIncompleteAge needs the checks that chunks.cleanupInterval turns off; leave out one of them"
+    )
   }
   for (const { schemaInfo } of codecs.values()) {
     const fault = schemaInfo && faultOf(schemaInfo)
@@ -253,7 +275,7 @@ export const settingsOf = <A>(
     initialPosition: options.initialPosition === "earliest"
       ? pulsar.proto.CommandSubscribe.InitialPosition.Earliest
       : pulsar.proto.CommandSubscribe.InitialPosition.Latest,
-    consumerName: options.consumerName ?? options.name ?? processName(),
+    consumerName: consumerName ?? name ?? processName(),
     priorityLevel: options.priorityLevel,
     readCompacted: options.readCompacted,
     replicateSubscriptionState: options.replicateSubscription || undefined,

@@ -8,7 +8,7 @@ import * as Result from "effect/Result"
 import { type Part, partOf } from "../Client/parts.ts"
 import type * as SchemaInfo from "../Codec/schemaInfo.ts"
 import type { MessageId } from "../MessageId.ts"
-import { paddingIn } from "../options/topicNames.ts"
+import { isPadded, paddedText } from "../options/padding.ts"
 import type * as Topic from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
 import { brokerPattern } from "./brokerPattern.ts"
@@ -23,6 +23,8 @@ export interface Pattern {
   /** The regular expression for the broker's filter. It accepts at least all matching topics. */
   readonly expression: string
   readonly matches: (topic: string) => boolean
+  /** `DLQ` or `RETRY`, if the topic would match but for that ending. */
+  readonly lackingWordOf: (topic: string) => string | undefined
 }
 
 export interface Selection<out A> {
@@ -125,8 +127,7 @@ const compile = (pattern: string): Result.Result<Pattern, string> => {
   if (name._tag === "Failure") return invalid("write persistent://tenant/namespace/pattern, or just pattern")
   const { namespace, persistent, tenant, topic } = name.success
   if (!plainName.test(tenant) || !plainName.test(namespace)) return invalid("tenant and namespace must be plain names")
-  const padding = paddingIn(topic)
-  if (padding !== undefined) return Result.fail(padding)
+  if (isPadded(topic)) return Result.fail(paddedText(pattern, "trim the pattern, or write \\s to match a blank"))
   let expression: RegExp
   try {
     expression = new RegExp(`^(?:${new RegExp(topic, "u").source})$`, "u")
@@ -134,16 +135,20 @@ const compile = (pattern: string): Result.Result<Pattern, string> => {
     return invalid(error instanceof Error ? error.message : String(error))
   }
   const prefix = TopicName.format({ ...name.success, topic: "" })
+  const localOf = (name: string) => TopicName.baseOf(name).slice(prefix.length)
+  const fits = (name: string) =>
+    name.startsWith(prefix) && expression.test(localOf(name)) && !systemTopic.test(localOf(name))
+  const lackingWordOf = (name: string) => {
+    const word = letterTopic.exec(localOf(name))?.[1]
+    return word === undefined || topic.includes(word) || !fits(name) ? undefined : word
+  }
   return Result.succeed({
     namespace: `${tenant}/${namespace}`,
     isPersistent: persistent,
     isScalable: name.success.scalable === true,
     expression: brokerPattern(topic),
-    matches: (name) => {
-      const local = TopicName.baseOf(name).slice(prefix.length)
-      return name.startsWith(prefix) && expression.test(local) && !systemTopic.test(local) &&
-        topic.includes(letterTopic.exec(local)?.[1] ?? "")
-    }
+    matches: (name) => fits(name) && lackingWordOf(name) === undefined,
+    lackingWordOf
   })
 }
 

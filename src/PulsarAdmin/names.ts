@@ -6,6 +6,7 @@
  */
 import * as Effect from "effect/Effect"
 import * as Parts from "../Client/parts.ts"
+import { isPadded, paddedText } from "../options/padding.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Call } from "./admin.ts"
@@ -31,6 +32,15 @@ export const segmentOf = (what: string, name: string): Call<string> =>
   typeof name !== "string" || /^\.{0,2}$/.test(name) || !name.isWellFormed()
     ? invalid(`${JSON.stringify(name)} cannot be the name of a ${what}`)
     : Effect.succeed(encodeURIComponent(name))
+
+/**
+ * Refuses to create something under a padded name, which may have several parts. The other calls take such a name, so that what has
+ * it can be inspected and deleted.
+ */
+export const requireUnpadded = (...names: ReadonlyArray<string>): Call => {
+  const padded = names.find((name) => TopicName.baseOf(String(name)).split("/").some(isPadded))
+  return padded === undefined ? Effect.void : invalid(paddedText(padded))
+}
 
 const namespacePath = (namespace: string): Call<string> => {
   const parts = String(namespace).split("/")

@@ -25,8 +25,8 @@ export const checkDelete = checker(O.struct<DeleteOptions>()({ force: O.withDefa
 
 export const checkNewTenant = checker(
   O.struct<OptionsOf<Tenants["create"]>>()({
-    adminRoles: O.withDefault(O.listOf(O.text), []),
-    allowedClusters: O.listOf(O.text)
+    adminRoles: O.withDefault(O.listOf(O.name), []),
+    allowedClusters: O.listOf(O.name)
   })
 )
 

@@ -8,7 +8,7 @@ import type { PulsarError } from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Call, Schemas } from "./admin.ts"
 import * as Answers from "./answers.ts"
-import { onTopic, type Target } from "./names.ts"
+import { onTopic, requireUnpadded, type Target } from "./names.ts"
 import type { Rest } from "./rest.ts"
 
 /** The path of a topic's schemas. The local name is encoded twice, because these routes decode it twice. */
@@ -42,7 +42,12 @@ export const makeSchemas = (rest: Rest): Schemas => ({
       on("versions", topic, (path) => rest.get(Answers.SchemaVersions, `${path}/schemas`)),
       ({ getSchemaResponses }) => getSchemaResponses.toSorted((a, b) => a.version - b.version)
     ),
-  create: (topic, schema) => on("create", topic, (path) => rest.send("POST", `${path}/schema`, bodyOf(schema))),
+  create: (topic, schema) =>
+    on(
+      "create",
+      topic,
+      (path) => Effect.andThen(requireUnpadded(topic), rest.send("POST", `${path}/schema`, bodyOf(schema)))
+    ),
   isCompatible: (topic, schema) =>
     on("isCompatible", topic, (path) =>
       rest.post(Answers.Compatibility, `${path}/compatibility`, bodyOf(schema)).pipe(

@@ -8,7 +8,8 @@ import type { PulsarError } from "../PulsarError.ts"
 import type { Clusters, DeleteOptions, Namespaces, Options, Service, Tenants } from "./admin.ts"
 import * as Answers from "./answers.ts"
 import { isCompacted } from "./compaction.ts"
-import { named, onName, onNamespace, segmentOf } from "./names.ts"
+import { isKept } from "./keeping.ts"
+import { named, onName, onNamespace, requireUnpadded, segmentOf } from "./names.ts"
 import { checkDelete, checkNewTenant } from "./optionRules.ts"
 import * as Policies from "./policies.ts"
 import { contentOf, makeRest, type Rest } from "./rest.ts"
@@ -27,7 +28,11 @@ const makeClusters = (rest: Rest): Clusters => ({
   list: named("clusters.list", list(rest, "clusters")),
   get: (cluster) => onName("clusters.get", cluster, (name) => rest.get(Answers.Cluster, `clusters/${name}`)),
   create: (cluster, addresses) =>
-    onName("clusters.create", cluster, (name) => rest.send("PUT", `clusters/${name}`, addresses)),
+    onName(
+      "clusters.create",
+      cluster,
+      (name) => Effect.andThen(requireUnpadded(cluster), rest.send("PUT", `clusters/${name}`, addresses))
+    ),
   delete: (cluster) => onName("clusters.delete", cluster, (name) => rest.send("DELETE", `clusters/${name}`))
 })
 
@@ -39,6 +44,7 @@ const makeTenants = (rest: Rest): Tenants => ({
       "tenants.create",
       tenant,
       Effect.fnUntraced(function*(name) {
+        yield* requireUnpadded(tenant)
         const { adminRoles, ...given } = yield* checkNewTenant(options)
         const allowedClusters = given.allowedClusters ?? (yield* list(rest, "clusters"))
         yield* rest.send("PUT", `tenants/${name}`, { adminRoles, allowedClusters })
@@ -58,7 +64,11 @@ const makeNamespaces = (rest: Rest): Namespaces => {
       on(
         "create",
         namespace,
-        (path) => Effect.tap(Policies.checkChanges("namespace", policies), () => rest.send("PUT", path))
+        (path) =>
+          requireUnpadded(namespace).pipe(
+            Effect.andThen(Policies.checkChanges("namespace", policies)),
+            Effect.tap(() => rest.send("PUT", path))
+          )
       ).pipe(Effect.flatMap((checked) =>
         onNamespace(
           "namespaces.create has made the namespace, but not all policies of",
@@ -77,7 +87,8 @@ const makeNamespaces = (rest: Rest): Namespaces => {
           yield* Policies.changeNamespace(rest, path, yield* Policies.checkChanges("namespace", changes))
         })
       ),
-    grant: (namespace, role, actions) => on("grant", namespace, permit("POST", role, actions)),
+    grant: (namespace, role, actions) =>
+      on("grant", namespace, (path) => Effect.andThen(requireUnpadded(role), permit("POST", role, actions)(path))),
     revoke: (namespace, role) => on("revoke", namespace, permit("DELETE", role))
   }
 }
@@ -99,6 +110,7 @@ export const makeService = Effect.fnUntraced(function*(
     keeper: makeKeeper(rest),
     stallCure: makeStallCure(rest, topics),
     isCompacted: isCompacted(rest),
+    isKept: isKept(topics),
     request: (method, path, body) =>
       named(
         `${method} ${path}`,

@@ -15,7 +15,7 @@ import type { Call, PeekedMessage, Subscriptions, TopicStats } from "./admin.ts"
 import { countOf, requireUnit, timeOf } from "./amounts.ts"
 import * as Answers from "./answers.ts"
 import { isAlreadyThere, isConflict, isNotAllowed, isNotFound } from "./errors.ts"
-import { onTopic, partsOf, type ScalableTarget, segmentOf, type Target } from "./names.ts"
+import { onTopic, partsOf, requireUnpadded, type ScalableTarget, segmentOf, type Target } from "./names.ts"
 import { checkCounting, checkDelete, checkNewSubscription } from "./optionRules.ts"
 import { fail, invalid, noSubscription, type Rest } from "./rest.ts"
 import { scalableStatsOf } from "./scalableStats.ts"
@@ -159,6 +159,7 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
     create: onSubscription(
       "create",
       Effect.fnUntraced(function*({ name, on, topic }, options) {
+        yield* requireUnpadded(topic.topic, name)
         // Refuse a name with a slash here, because a broker never answers a request to create such a subscription.
         if (name.includes("/")) {
           return yield* invalid("the admin API cannot create a subscription with a slash in its name")
@@ -184,6 +185,7 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
         if (refusals.every((refusal) => refusal !== undefined)) return yield* refusals[0]
       }),
       Effect.fnUntraced(function*(topic, name, options) {
+        yield* requireUnpadded(name)
         const { at } = yield* checkNewSubscription(options)
         const end = choiceOf(["earliest", "latest"], at)
         if (at !== undefined && end === undefined) {

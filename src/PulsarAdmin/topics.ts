@@ -12,7 +12,7 @@ import { countOf } from "./amounts.ts"
 import * as Answers from "./answers.ts"
 import { isNotAllowed, isNotFound } from "./errors.ts"
 import { layoutOf } from "./layouts.ts"
-import { onNamespace, onTopic, partsOf, type Target } from "./names.ts"
+import { onNamespace, onTopic, partsOf, requireUnpadded, type Target } from "./names.ts"
 import { checkDelete, checkNewTopic, checkStats } from "./optionRules.ts"
 import { explainPeek, messagesOf } from "./peek.ts"
 import * as Policies from "./policies.ts"
@@ -175,12 +175,15 @@ export const makeTopics = (rest: Rest): Topics => {
         "topics.create",
         topic,
         ({ path }) =>
-          Effect.flatMap(checkNewTopic(options), ({ partitions: count, segments }) =>
-            segments !== undefined
-              ? invalid("only a scalable topic has segments; name it topic://tenant/namespace/topic")
-              : count === 0
-              ? rest.send("PUT", path)
-              : rest.send("PUT", `${path}/partitions`, count)),
+          Effect.flatMap(
+            Effect.andThen(requireUnpadded(topic), checkNewTopic(options)),
+            ({ partitions: count, segments }) =>
+              segments !== undefined
+                ? invalid("only a scalable topic has segments; name it topic://tenant/namespace/topic")
+                : count === 0
+                ? rest.send("PUT", path)
+                : rest.send("PUT", `${path}/partitions`, count)
+          ),
         (target) =>
           Effect.flatMap(checkNewTopic(options), ({ partitions, segments = 1 }) =>
             partitions > 0

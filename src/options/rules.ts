@@ -15,6 +15,7 @@ import { inspect } from "node:util"
 import { plainName } from "../internal/nearestName.ts"
 import { type Properties, recordOf } from "../internal/properties.ts"
 import { invalidConfig, type PulsarError } from "../PulsarError.ts"
+import { isPadded, paddedText, subscriptionCure } from "./padding.ts"
 import { unknownKeysOf } from "./unknownKeys.ts"
 
 export interface Rule<out A> {
@@ -142,6 +143,21 @@ const textOf = (value: unknown) =>
 export const text = rule("text", textOf)
 
 export const nonEmptyText = rule("text that is not empty", (value) => textOf(value) || undefined)
+
+/** Refuses a name with a blank or an invisible character around it. */
+export const unpadded = ({ allowed, read }: Rule<string | undefined>, cure?: string): Rule<string | undefined> => ({
+  allowed,
+  read: (value, name) => {
+    const given = read(value, name)
+    if (given !== undefined && isPadded(given)) throw new Refusal(`${name} ${paddedText(given, cure)}`)
+    return given
+  }
+})
+
+/** The validation rule for a name that the broker gets, and that may be empty. */
+export const name = unpadded(text)
+
+export const subscriptionName = unpadded(nonEmptyText, subscriptionCure)
 
 export const integer = (least: number, most = Number.MAX_SAFE_INTEGER) =>
   rule(

@@ -1,24 +1,21 @@
 /** Valid topic names that are certainly mistakes. Pure. */
 import * as TopicName from "../TopicName.ts"
+import { escapeInvisible, isPadded, paddedText } from "./padding.ts"
 
-const padding = /^[\s\p{Cc}\u200b]|[\s\p{Cc}\u200b]$/u
+/** A pattern that matches only this topic, and has no padding itself. */
+const patternOf = (namespace: string, local: string): string =>
+  namespace + escapeInvisible(local.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")).replaceAll(" ", "\\x20")
 
-/** JSON leaves some invisible characters as they are, such as a byte order mark. */
-const shown = (name: string): string =>
-  JSON.stringify(name).replace(
-    /[^\S ]|[\p{Cc}\u200b]/gu,
-    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`
-  )
-
-/**
- * The error text for a name with a blank or a line end around it, as from a CRLF file or `"a, b".split(",")`. The name is not trimmed,
- * because a topic with that name may hold a backlog.
- */
+/** The error text for a padded topic name. */
 export const paddingIn = (name: string): string | undefined => {
   const topic = TopicName.baseOf(name)
-  return padding.test(topic.slice(topic.lastIndexOf("/") + 1))
-    ? `${shown(topic)} begins or ends with a blank or an invisible character, so it means another topic; trim the name`
-    : undefined
+  const at = topic.lastIndexOf("/") + 1
+  if (!isPadded(topic.slice(at))) return undefined
+  const pattern = JSON.stringify(patternOf(topic.slice(0, at), topic.slice(at)))
+  return paddedText(
+    topic,
+    `trim the name. If the untrimmed topic has a backlog, consume that with Topic.matching(${pattern}, { codec })`
+  )
 }
 
 /** The error text for the name of a topic to read that looks like a pattern. */

@@ -307,6 +307,13 @@ describe("switching clusters from the application", () => {
     ["both clusters and auth", { auth: Auth.none, clusters: Stream.make(one) }],
     ["is empty", { clusters: Clusters.failover([]) }],
     ["in the list twice", { clusters: Clusters.failover([one, { serviceUrl: "pulsar://A:6650/" }]) }],
+    ["in the list twice", {
+      clusters: Clusters.failover([{ serviceUrl: "pulsar://[::1]" }, { serviceUrl: "pulsar://[0:0::1],[::1]" }])
+    }],
+    // Paths that differ in their case are two clusters, so only the third is refused.
+    ["http://a/b/ is in the list twice", {
+      clusters: Clusters.failover(["http://a/b", "http://a/B", "http://a/b/"].map((serviceUrl) => ({ serviceUrl })))
+    }],
     ["cluster 2: tls is set", { clusters: Clusters.failover([one, { serviceUrl: "pulsar://b", tls: {} }]) }],
     ["checkInterval", { clusters: Clusters.failover([one], { checkInterval: 0 }) }],
     ["must be Clusters.failover", { clusters: [one] }],

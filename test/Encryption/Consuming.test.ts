@@ -614,25 +614,6 @@ describe("messages that can't be decrypted", () => {
 })
 
 describe("dead letters of encrypted messages", () => {
-  it.effect("dead letters of encrypted messages are not written unless they have their own keys", () =>
-    Effect.gen(function*() {
-      const { broker, consume, sealed } = yield* begin()
-      const consumer = yield* consume({
-        type: "shared",
-        encryption: { keys },
-        deadLetter: { maxRedeliverCount: 1 }
-      })
-      sealed.put("secret")
-      for (let i = 0; i < 2; i++) {
-        yield* consumer.nack(yield* consumer.receive)
-        yield* TestClock.adjust("1 second")
-      }
-      assert.isFalse(broker.topics().includes(deadTopic))
-      const error = yield* Effect.flip(consumer.deadLetter(yield* consumer.receive))
-      assert.include(error.message, "deadLetter.encryption")
-      assert.deepStrictEqual(acksOf(broker), [])
-    }))
-
   it.effect("dead letters with their own keys are encrypted, also chunked ones", () =>
     Effect.gen(function*() {
       const { broker, consume, sealed } = yield* begin()

@@ -2,7 +2,7 @@
  * Each trap has a program that falls into it and is told once, and the mended program, which is told nothing.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Clock, Data, Effect, Layer, Redacted, Schema } from "effect"
+import { Clock, Data, Deferred, Effect, Fiber, Layer, Redacted, Schema } from "effect"
 import { TestClock } from "effect/testing"
 import {
   Auth,
@@ -120,6 +120,23 @@ describe("a line says what becomes of a message", () => {
   }
 
   it.effect(
+    "one that becomes a dead letter during the close does not count as unacknowledged",
+    program(function*(log, broker) {
+      yield* (yield* Producer.make({ topic })).send("a")
+      const closing = yield* Effect.forkChild(Effect.scoped(Effect.gen(function*() {
+        const consumer = yield* Consumer.make({ topic, subscription, initialPosition: "earliest", deadLetter: {} })
+        broker.on("SEND", 1, TestBroker.delay(500))
+        const began = yield* Deferred.make<void>()
+        const handler = () => Effect.andThen(Deferred.succeed(began, undefined), Effect.delay(Effect.fail("no"), 1000))
+        yield* Effect.forkScoped(consumer.run(handler, { onFailure: () => "deadLetter" }))
+        yield* Deferred.await(began)
+      })))
+      yield* Effect.andThen(minutes(1), Fiber.join(closing))
+      assert.deepStrictEqual([log.codes(), broker.backlog(topicName, subscription)], [[], 0])
+    })
+  )
+
+  it.effect(
     "an undecodable one becomes a dead letter at its last delivery",
     program(function*(log) {
       const consumer = yield* Consumer.make({
@@ -208,13 +225,13 @@ describe("traps of a consumer", () => {
     yield* stopInsideBatch("keyShared", !isWrong)
   }, () => ({ batchIndexAcks: true }))
 
-  trap("delay_ignored", "a broker that sends a delayed message early", function*(isWrong) {
+  trap("delay_ignored", "more early messages than a Shared consumer can hold", function*(isWrong) {
     const clock = yield* Clock.Clock
     const behind = Object.assign(Object.create(clock), { currentTimeMillisUnsafe: () => 0 })
     yield* Effect.provideService(
-      Consumer.make({ topic, subscription, type: "shared" }),
+      Consumer.make({ topic, subscription, type: "shared", maxReceiveBytes: isWrong ? 1000 : undefined }),
       Clock.Clock,
-      isWrong ? behind : clock
+      behind
     )
     yield* (yield* Producer.make({ topic })).sendAll(["a", "b"], { deliverAfter: "30 seconds" })
     yield* minutes(1)

@@ -125,15 +125,16 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
     return { namespace, topic: `persistent://${namespace}/orders` }
   })
 
-  it.live("a refused subscription for dead letters keeps the original, and each cure of the error works", () =>
+  it.live("a refused subscription for dead letters fails the subscribe, and each cure of the error works", () =>
     Effect.gen(function*() {
       const { namespaces, request, subscriptions, topics } = yield* PulsarAdmin.PulsarAdmin
       const { topic } = yield* makeShop("letters")
       yield* namespaces.create("letters/dead")
       yield* namespaces.grant("letters/dead", "both", ["produce"])
       yield* subscriptions.create(topic, "s")
-      yield* send(topic, ["a", "b", "c", "d"])
+      yield* send(topic, ["a", "b", "c", "d", "e"])
       const client = PulsarClient.layer({ serviceUrl: broker.serviceUrl, auth: authOf("both") })
+      const admin = PulsarAdmin.layer({ adminUrl: broker.adminUrl, auth: authOf("both") })
       const giveUp = (name: string, initialSubscription?: false) =>
         Consumer.make({
           topic: texts(topic),
@@ -144,9 +145,12 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
           Effect.flatMap((it) => Effect.tap(it.receive, (message) => it.deadLetter(message))),
           Effect.match({ onSuccess: ({ value }) => value, onFailure: ({ message }) => message }),
           Effect.scoped,
-          Effect.provide(Layer.provide(client, NodeTransport.layer))
+          Effect.provide([
+            Layer.provide(client, NodeTransport.layer),
+            Layer.provide(admin, PulsarAdmin.layerHttpClient())
+          ])
         )
-      assert.match(yield* giveUp("one"), /grant produce and consume .*initialSubscription to false/)
+      assert.match(yield* giveUp("one"), /^subscribe .*grant produce and consume .*initialSubscription to false/)
       assert.strictEqual(yield* giveUp("one", false), "a")
       yield* namespaces.grant("letters/dead", "both", ["produce", "consume"])
       assert.strictEqual(yield* giveUp("one"), "b")
@@ -155,10 +159,14 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
         allowAutoSubscriptionCreation: false
       })
       yield* topics.create("letters/dead/two")
-      assert.match(yield* giveUp("two"), /create the subscription s on this topic, or set .* to false/)
+      assert.match(yield* giveUp("two"), /^subscribe .*create the subscription s on this topic.*or set .* to false/)
       assert.strictEqual(yield* giveUp("two", false), "c")
       yield* subscriptions.create("letters/dead/two", "s")
       assert.strictEqual(yield* giveUp("two"), "d")
+
+      // A role that may only produce can see the subscription that keeps the letters.
+      yield* namespaces.grant("letters/dead", "both", ["produce"])
+      assert.strictEqual(yield* giveUp("two"), "e")
     }).pipe(asSuperuser))
 
   it.live("each command works with its minimum permissions, and fails with fewer", () =>

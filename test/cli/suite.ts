@@ -201,7 +201,7 @@ export const suite = (broker: Effect.Effect<Broker, never, Scope.Scope>): void =
       const first = yield* start(["consume", topic, "--url", url, "-s", "s", "--create"])
       yield* until(async () => (await consumers(topic, "s")) === 1)
       const second = yield* run(["consume", topic, "--url", url, "-s", "s", "--timeout", "2"])
-      assertFailure(second, 1, /subscription s of .* already has a consumer.*--type shared/)
+      assertFailure(second, 1, /subscription s of .* already has a consumer.*--type key_shared/)
       yield* first.kill("SIGTERM")
       assert.strictEqual((yield* first.ended).code, 143)
     }))

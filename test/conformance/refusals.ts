@@ -58,14 +58,16 @@ export const refusals = (name: string, getBroker: () => Broker) =>
       )
     })
 
-    test("a second Exclusive consumer is told the types that allow it", () =>
+    test("a second Exclusive consumer is told the types that allow it and keep the order", () =>
       Effect.gen(function*() {
-        const consumer = Consumer.make({ topic: textTopic(), subscription: "s" })
-        yield* consumer
-        assert.include(
-          (yield* Effect.flip(consumer)).message,
-          `or give all its consumers one type, such as "shared"`
-        )
+        const options = { topic: textTopic(), subscription: "s" }
+        yield* Consumer.make(options)
+        const { message } = yield* Effect.flip(Consumer.make(options))
+        const types = Array.from(message.matchAll(/"(\w+)"/g), ([, type]) => type as Consumer.SubscriptionType)
+        assert.deepStrictEqual(types, ["failover", "keyShared"])
+        for (const type of types) {
+          yield* Effect.replicateEffect(Consumer.make({ ...options, subscription: type, type }), 2)
+        }
       }))
 
     test("a new required field is refused, with advice that works", () =>

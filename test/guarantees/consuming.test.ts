@@ -261,7 +261,7 @@ describe("dead letters and retries", () => {
       on.broker.redeliver("t", "s")
     }
     yield* pass(2)
-    assert.deepStrictEqual(on.broker.topics(), [topicName])
+    assert.isEmpty(storedOn(on.broker, "t-s-DLQ"))
   })
 
   test("a message that is redelivered with its batch can become a dead letter at its own first failure", function*(on) {

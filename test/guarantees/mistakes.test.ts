@@ -174,7 +174,7 @@ describe("a handler's own transaction that splits a batch", () => {
         yield* (yield* Producer.make({ topic })).sendAll(["a", "b", "c"])
         const running = yield* Effect.forkScoped(Effect.flip(loop(consumer)))
         yield* minutes(1)
-        assert.deepStrictEqual([broker.topics(), broker.backlog(topic, "s")], [[topicName], 1])
+        assert.deepStrictEqual([broker.entries("t-s-DLQ"), broker.backlog(topic, "s")], [[], 1])
         assert.include((yield* Fiber.join(running)).message, "use runTransactions")
         const handled: Array<string> = []
         yield* Effect.forkScoped(
@@ -211,7 +211,7 @@ describe("a handler's own transaction on a consumer that can't take part", () =>
           const loop = consumer.run((it) => Transaction.withTransaction(consumer.ack(by === "id" ? it.messageId : it)))
           const running = yield* Effect.forkScoped(Effect.flip(loop))
           yield* minutes(1)
-          assert.deepStrictEqual([broker.topics(), broker.backlog(topic, "s")], [[topicName], 1])
+          assert.deepStrictEqual([broker.entries("t-s-DLQ"), broker.backlog(topic, "s")], [[], 1])
           assert.include((yield* Fiber.join(running)).message, advice)
         })
       )

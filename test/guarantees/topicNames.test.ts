@@ -12,8 +12,9 @@ import {
   Topic
 } from "../../src/index.ts"
 import { settle } from "../support/consuming.ts"
+import { logs } from "../support/logs.ts"
 import { texts } from "./receivingWays.ts"
-import { test } from "./support.ts"
+import { pass, test } from "./support.ts"
 
 const common = { topic: texts("t"), subscription: "s", type: "shared", initialPosition: "earliest" } as const
 const codec = Codec.string
@@ -106,6 +107,19 @@ describe("a pattern", () => {
     assert.deepStrictEqual(yield* receivedBy("audit-.*"), ["audit-eu"])
     assert.deepStrictEqual(yield* receivedBy("audit-.*", { subscription: "a", initialPosition: "latest" }), [])
     assert.deepStrictEqual(yield* receivedBy("audit-.*", { subscription: "b", durable: false }), [])
+  })
+
+  test("logs each topic once that it leaves out for its ending", function*({ broker }) {
+    const { lines, within } = logs()
+    broker.createPartitionedTopic("payments-RETRY", 2)
+    yield* Effect.forEach(["payments-eu", "payments-RETRY", "orders-DLQ"], sendTo)
+    yield* within(Consumer.make({ topic: Topic.matching("payments-.*", { codec }), subscription: "s" }))
+    yield* Effect.andThen(sendTo("payments-DLQ"), pass(61))
+    assert.isTrue(lines.every((line) => line.startsWith("Info: ")))
+    assert.deepStrictEqual(lines.map((line) => /leaves out \S+\/(\S+),/.exec(line)?.[1]), [
+      "payments-RETRY",
+      "payments-DLQ"
+    ])
   })
 
   test("matches dead letters and retries only if it has that word", function*({ broker }) {

@@ -37,10 +37,14 @@ export const checkCluster = (cluster: Cluster): Effect.Effect<CheckedCluster, Pu
     const [plain, secure] = url.webPath === undefined ? ["pulsar", "pulsar+ssl"] : ["http", "https"]
     return Effect.fail(PulsarError.invalidConfig("client", `tls is set, and ${plain}:// has none; write ${secure}://`))
   }
+  // With a plain URL, a tunnel may show the certificate.
+  if (url.tls && cluster.auth?.method === Auth.tls.method && !Effect.isEffect(cluster.tls) && !cluster.tls?.cert) {
+    return Effect.fail(PulsarError.invalidConfig("client", "Auth.tls needs a certificate; set tls.cert and tls.key"))
+  }
   return Effect.succeed({
     serviceUrl: cluster.serviceUrl,
     url,
-    key: [url.tls, url.webPath ?? "binary", ...url.hosts.map(ServiceUrl.format).sort()].join().toLowerCase(),
+    key: ServiceUrl.keyOf(cluster.serviceUrl),
     auth: cluster.auth ?? Auth.none,
     tls: url.tls ? cluster.tls ?? {} : undefined,
     listenerName: cluster.listenerName

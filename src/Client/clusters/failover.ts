@@ -7,6 +7,7 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type { Failover } from "../../Clusters.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
+import { isPadded, paddedText } from "../../options/padding.ts"
 import * as O from "../../options/rules.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import * as TopicName from "../../TopicName.ts"
@@ -52,6 +53,7 @@ export const checkFailover = Effect.fnUntraced(function*(
   if (twice !== undefined) return yield* invalid(`${twice.serviceUrl} is in the list twice`)
   const topic = TopicName.parse(options.probeTopic)
   if (topic._tag === "Failure") return yield* invalid(`probeTopic: ${topic.failure}`)
+  if (isPadded(topic.success.topic)) return yield* invalid(`probeTopic ${paddedText(options.probeTopic)}`)
   return {
     clusters,
     connections,

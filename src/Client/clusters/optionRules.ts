@@ -16,7 +16,7 @@ export const clusterFields = {
   serviceUrl: O.parsedElsewhere<string>(),
   auth: authRule,
   tls: tlsRule,
-  listenerName: O.text
+  listenerName: O.name
 }
 
 export const clusterRules = O.struct<Cluster>()(clusterFields)

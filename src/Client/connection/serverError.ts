@@ -40,7 +40,8 @@ const topicFull = /Topic reached max (same address )?consumers limit|Exceed the 
 const remedies: ReadonlyArray<readonly [words: RegExp, remedy: string]> = [
   [
     /^Exclusive consumer is already connected$/,
-    `choose another subscription, or give all its consumers one type, such as "shared"`
+    `choose another subscription, or restart all its consumers with one type that keeps the order: "failover" for a standby, ` +
+    `or "keyShared" to share the work`
   ],
   [topicFull, "raise that limit, to which readers and temporary subscriptions count too"],
   [/Namespace not found/, "check the topic's name, or create its tenant and namespace"]

@@ -58,23 +58,29 @@ export interface DeadLetterOptions {
   /**
    * The topic for `reconsumeLater`, to which the consumer also subscribes. `true` means `<topic>-<subscription>-RETRY`,
    * named after the consumer's first topic. Needs a durable subscription. Without `maxRedeliverCount` the retries have no
-   * limit. Default: none.
+   * limit. Default `false`: none.
    *
    * A consumer with a pattern must give a name, which must not match the pattern. An Exclusive or Failover consumer
    * reads the retry topic as Shared, so you can't acknowledge retries cumulatively. `seek` and `lastMessageIds` refer
    * to the main topic.
    */
-  readonly retryTopic?: string | true | undefined
+  readonly retryTopic?: string | boolean | undefined
   /**
-   * The subscription that keeps the dead letters, which the consumer creates on their topic before the first write. Default: the
-   * name of the consumer's own subscription. The consumer's role needs `produce` and `consume` on that topic.
+   * The subscription that keeps the dead letters. Default: the name of the consumer's own subscription, or `"dead-letters"` with
+   * `durable: false`. The consumer's role needs `produce` and `consume` on the dead letter topic.
    *
-   * `false` creates none. The broker then deletes dead letters, unless another subscription or a retention keeps them.
+   * The consumer creates that topic and this subscription when it starts, and fails if the broker refuses either. After a timeout or
+   * an outage it starts all the same, at most 10 seconds later, and the first dead letter creates them.
+   *
+   * - If the broker refuses the default, and a provided `PulsarAdmin` shows that another subscription or a retention keeps the letters,
+   *   the consumer writes without it. A client with several clusters doesn't ask the admin client.
+   * - With `durable: false` and no `topic`, only the first dead letter creates a missing topic, because its name may change at each start.
+   * - `false` creates no subscription, and checks nothing. The broker then deletes dead letters, unless something else keeps them.
    */
   readonly initialSubscription?: string | false | undefined
   /**
-   * How all dead letters and retry messages are encrypted. Default: none. A message that arrived encrypted is then
-   * never written to these topics in plain text: the consumer reports an error, and the message stays unacknowledged.
+   * How all dead letters and retry messages are encrypted. A consumer with the option `encryption` must set this too,
+   * because a message that arrived encrypted is never written to these topics in plain text. Default: none.
    */
   readonly encryption?: Encryption.ProducerOptions | undefined
   /**
@@ -94,6 +100,10 @@ export interface Policy {
   readonly topic: string | undefined
   readonly retryTopic: string | undefined
   readonly initialSubscription: string | undefined
+  /** Whether the application has named no `initialSubscription`, so that anything else that keeps the letters will do. */
+  readonly isSubscriptionDefaulted?: boolean
+  /** Whether the dead letter topic is named after a non-durable subscription, so that each start may mean another topic. */
+  readonly isTopicPassing?: boolean
   readonly encryption: Encryption.ProducerOptions | undefined
   readonly errorMessage?: DeadLetterOptions["errorMessage"]
   /** The name of the consumer's subscription, which dead letters record as their origin. */
@@ -217,14 +227,18 @@ export const failureProperties = (
  */
 export const sentWith: (message: Envelope) => Letter = optionsOfCopy
 
+/** A non-durable subscription often has a new name at each start, and each such name would keep all dead letters for ever. */
+const ofNonDurableConsumers = "dead-letters"
+
 /**
  * Checks that the dead letter options fit the subscription, and fills in the default topic names. Fails with an error text
  * for the user.
  */
 export const resolve = (options: DeadLetterOptions, source: Source): Result.Result<Policy, string> => {
-  const { initialSubscription = source.subscription, maxRedeliverCount, retryTopic } = options
-  const { subscription, topics } = source
-  if (retryTopic !== undefined && !source.durable) {
+  const { durable, subscription, topics } = source
+  const { initialSubscription = durable ? subscription : ofNonDurableConsumers, maxRedeliverCount } = options
+  const retryTopic = options.retryTopic === false ? undefined : options.retryTopic
+  if (retryTopic !== undefined && !durable) {
     return Result.fail(
       "deadLetter.retryTopic needs a durable subscription; without one, what waits there would be lost"
     )
@@ -265,6 +279,8 @@ export const resolve = (options: DeadLetterOptions, source: Source): Result.Resu
     topic: options.topic === undefined && retry === undefined && topics.length > 1 ? undefined : topic.success,
     retryTopic: retry?.success,
     initialSubscription: initialSubscription || undefined,
+    isSubscriptionDefaulted: options.initialSubscription === undefined,
+    isTopicPassing: !durable && options.topic === undefined,
     encryption: options.encryption,
     ...(options.errorMessage !== undefined && { errorMessage: options.errorMessage }),
     subscription
@@ -307,6 +323,7 @@ export const obstacle = (
   }
   if (encryption === undefined) return undefined
   if (encryption.isEncrypted) return "it is encrypted, and without the keys that it came with nobody could read it"
+  // The consumer's options rule this out at the start. It is checked again, because plain text can't be taken back.
   return policy.encryption === undefined
     ? "it arrived encrypted, and would be written in plain text; set deadLetter.encryption"
     : undefined

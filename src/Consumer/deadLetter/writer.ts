@@ -44,6 +44,7 @@ import { Event, State, step } from "../messages/messageState.ts"
 import type { CheckedOptions } from "../optionRules.ts"
 import type { ConsumerSession } from "../session/interfaces.ts"
 import * as Topics from "../topics.ts"
+import { checkKeeping, makeOpenKept } from "./keeping.ts"
 import { keptOf, LastDeliveries } from "./lastDeliveries.ts"
 import { LetterTopic, type LetterTopicDeps, type OutgoingLetter } from "./letterTopic.ts"
 import type { Packing } from "./packing.ts"
@@ -73,7 +74,7 @@ export interface Deps extends Omit<LetterTopicDeps, "produce" | "scope"> {
   readonly emit: Emit | undefined
   readonly runFork: RunFork
   /** Makes a producer on a topic, for the lifetime of the scope. */
-  readonly produce: (topic: string, initialSubscription: string | undefined) => LetterTopicDeps["produce"]
+  readonly produce: (topic: string) => LetterTopicDeps["produce"]
 }
 
 /** A dead letter or retry message, with its target topic. */
@@ -122,23 +123,24 @@ export class LetterWriter {
   /** The last error of each message whose handler has failed. */
   private readonly errors = new WeakMap<Envelope, unknown>()
   private isClosed = false
+  /** Whether the write of any dead letter or retry message has begun. Its original is acknowledged only later. */
+  hasBegun = false
 
   constructor(deps: Deps) {
     this.deps = deps
   }
 
-  private targetOf(topic: string, initialSubscription?: string): LetterTopic {
+  private targetOf(topic: string): LetterTopic {
     const { deps, targets } = this
     if (!targets.has(topic)) {
-      targets.set(topic, new LetterTopic(topic, { ...deps, produce: deps.produce(topic, initialSubscription) }))
+      targets.set(topic, new LetterTopic(topic, { ...deps, produce: deps.produce(topic) }))
     }
     return targets.get(topic)!
   }
 
   /** The dead letter topic for a message. */
   private deadFor(message: Envelope): LetterTopic {
-    const { policy } = this.deps
-    return this.targetOf(DeadLetter.topicFor(policy, message.topic), policy.initialSubscription)
+    return this.targetOf(DeadLetter.topicFor(this.deps.policy, message.topic))
   }
 
   get retryTopic(): string | undefined {
@@ -328,6 +330,7 @@ export class LetterWriter {
     const key = copiesKeyOf(message)
     const letter: InFlight = { copies: [message], ended: new Completion() }
     this.inFlight.set(key, letter)
+    this.hasBegun = true
     return (isStored) => {
       this.inFlight.delete(key)
       const [receipt] = letter.copies.map((copy) =>
@@ -532,23 +535,7 @@ const sizeOf = (message: Envelope): number => payloadOf(message)?.length ?? 0
 const refused = (operation: string, message: string, { topic }: Envelope) =>
   Effect.fail(PulsarError.notAllowed(operation, message, topic))
 
-/** Adds the cure to a broker's refusal of a producer, if its initial subscription may be the cause. */
-const withCure = (error: PulsarError.PulsarError, subscription: string): PulsarError.PulsarError => {
-  const { operation, reason, topic } = error
-  const cure = (step: string) => ({
-    message:
-      `${reason.message}; ${step}, or set deadLetter.initialSubscription to false if something else keeps the letters`
-  })
-  if (reason._tag === "AuthorizationError") {
-    const step = `grant produce and consume on this topic, which the subscription ${subscription} needs`
-    return PulsarError.make(operation, new PulsarError.AuthorizationError(cure(step)), topic)
-  }
-  return /initial subscription/.test(reason.message)
-    ? PulsarError.notAllowed(operation, cure(`create the subscription ${subscription} on this topic`).message, topic)
-    : error
-}
-
-/** Creates a consumer's writer of dead letters and retry messages. */
+/** Creates a consumer's writer of dead letters and retry messages. Fails if the broker would refuse to keep the dead letters. */
 export const openLetterWriter = Effect.fnUntraced(function*(
   policy: DeadLetter.Policy,
   { codecs, hasSeveral }: Topics.Selection<unknown>,
@@ -582,6 +569,15 @@ export const openLetterWriter = Effect.fnUntraced(function*(
       encryption: policy.encryption,
       dedicatedConnection: options.dedicatedConnection
     })
+  const openKept = yield* makeOpenKept(policy)
+  const producerOn: Deps["produce"] = (name) => (schema, packing) => {
+    const open = (initialSubscription: string | undefined) =>
+      produceWithSchema((codec) => produce(name, initialSubscription, codec, packing), schema).pipe(
+        Effect.provideService(PulsarClient, client)
+      )
+    return name === policy.retryTopic ? open(undefined) : openKept(name, open)
+  }
+  yield* Transaction.outside(checkKeeping(policy, [...codecs.keys()], (name) => producerOn(name)(undefined, {})))
   return new LetterWriter({
     policy,
     isShared: hasSeveral && policy.topic !== undefined,
@@ -599,10 +595,6 @@ export const openLetterWriter = Effect.fnUntraced(function*(
       )
       return Topics.commonSchema(sources.map(([, codec]) => codec))
     },
-    produce: (name, initialSubscription) => (schema, packing) =>
-      produceWithSchema((codec) => produce(name, initialSubscription, codec, packing), schema).pipe(
-        Effect.mapError((error) => initialSubscription === undefined ? error : withCure(error, initialSubscription)),
-        Effect.provideService(PulsarClient, client)
-      )
+    produce: producerOn
   })
 })

@@ -18,6 +18,7 @@ import * as Stalls from "./stalls.ts"
 
 interface Deps {
   readonly topic: string
+  readonly letters: { readonly hasBegun: boolean } | undefined
   readonly log: DeliveryLog
   readonly messageDelivery: { readonly decodings: Pick<Decodings<unknown>, "awaited"> }
   readonly once: Once
@@ -59,7 +60,7 @@ const textOf = (stall: Stalls.Stall, now: number, queued: number, { subscription
 
 /** Watches a consumer until the scope closes. */
 export const watchProgress = Effect.fnUntraced(function*(options: CheckedOptions, deps: Deps) {
-  const { log, messageDelivery, once, queue, runs, sessions, topic } = deps
+  const { letters, log, messageDelivery, once, queue, runs, sessions, topic } = deps
   const { internals: { pulse } } = yield* PulsarClient
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const limit = limitOf(options)
@@ -98,7 +99,7 @@ export const watchProgress = Effect.fnUntraced(function*(options: CheckedOptions
         settings.isPersistent && stats.acknowledged + stats.nacked + stats.timedOut === 0
       )
       // The counts of a segment or a pattern's topic have gone with its session.
-      if (!isUntouched || (!sessions.canEnd && log.furthestSettled > 0)) return
+      if (!isUntouched || letters?.hasBegun || (!sessions.canEnd && log.furthestSettled > 0)) return
       once.warn(
         "nothing_acknowledged",
         topic,

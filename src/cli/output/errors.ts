@@ -188,7 +188,7 @@ const explain = (error: PulsarError.PulsarError, it: Circumstances): string => {
       }
       return reason.holder === "consumer"
         ? `subscription ${it.subscription} of ${topic} already has a consumer: ${withoutRemedy(reason.message)}; ` +
-          `use another --subscription, or --type shared`
+          `use another --subscription, or start all its consumers with --type key_shared or --type failover, which keep the order`
         : `another producer is connected to ${topic}: ${reason.message}`
     case "MessageTooLargeError":
       return `a message of ${reason.size} bytes is over the limit of ${reason.limit} bytes; ${

@@ -9,6 +9,7 @@ import * as Schedule from "effect/Schedule"
 import * as Consumer from "../../Consumer.ts"
 import type { Envelope } from "../../Message.ts"
 import { compareEntries, MessageId } from "../../MessageId.ts"
+import { isPadded, paddedText, subscriptionCure } from "../../options/padding.ts"
 import * as PulsarAdmin from "../../PulsarAdmin.ts"
 import { onTopic } from "../../PulsarAdmin/names.ts"
 import { countBefore, unacknowledgedOf } from "../../PulsarAdmin/storage.ts"
@@ -95,6 +96,8 @@ export const planDrop = Effect.fnUntraced(function*(
   areBroken = false
 ) {
   const { stats, subscription } = backlog
+  // A consumer would be refused only after the command has sent its copies.
+  if (isPadded(subscription)) return yield* Errors.usage(`--subscription ${paddedText(subscription, subscriptionCure)}`)
   const { parts, whole } = splitBatches(ids)
   const partitions = Array.from(
     Map.groupBy([...whole, ...parts], (id) => partitionOf(backlog, id)!),

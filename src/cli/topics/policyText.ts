@@ -3,7 +3,7 @@
  */
 import * as ByteSize from "effect/ByteSize"
 import * as Duration from "effect/Duration"
-import type { NamespaceChanges, QuotaPolicy, TopicChanges, TopicPolicies } from "../../PulsarAdmin.ts"
+import type { NamespaceChanges, QuotaPolicy, TopicChanges } from "../../PulsarAdmin.ts"
 import { parseDuration, parseSize } from "../input/values.ts"
 import { size } from "../output/progress.ts"
 
@@ -73,9 +73,7 @@ export const parsePolicy = (text: string): readonly [name: string, value: unknow
 export const bytesOf = (size: unknown): number =>
   typeof size === "number" ? size : Number(ByteSize.fromInputUnsafe(size as ByteSize.Input))
 
-/** Whether a retention keeps anything. A missing limit is no limit. */
-export const keepsMessages = ({ size, time = Duration.infinity }: NonNullable<TopicPolicies["retention"]>): boolean =>
-  size !== "0 MiB" && !Duration.isZero(time)
+export { keepsMessages } from "../../PulsarAdmin/keeping.ts"
 
 export const formatPolicy = (value: unknown): string =>
   value === undefined || value === null

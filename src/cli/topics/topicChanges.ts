@@ -7,6 +7,7 @@ import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as PulsarAdmin from "../../PulsarAdmin.ts"
 import { countConnected } from "../../PulsarAdmin/clients.ts"
+import { requireUnpadded } from "../../PulsarAdmin/names.ts"
 import { systemTopic } from "../../PulsarAdmin/topics.ts"
 import * as TopicName from "../../TopicName.ts"
 import { changeFlags, changeJson, dryRun, runChange, unless } from "../change.ts"
@@ -49,6 +50,7 @@ export const create = Command.make(
   (input) =>
     runChange("create", { ...input, yes: true }, function*({ topics }) {
       const { topic } = input
+      yield* requireUnpadded(topic)
       const partitions = Option.getOrElse(input.partitions, () => 0)
       const isScalable = TopicName.isScalable(topic)
       if (Option.isSome(isScalable ? input.partitions : input.segments)) {
@@ -88,6 +90,7 @@ export const subscribe = Command.make(
         yield* requireClassic(topic, "--at with a time or an id", "subscribe, and then reset")
       }
       yield* protectSystem(subscription, input.allowSystem)
+      yield* requireUnpadded(topic, subscription)
       // Check that the topic exists, or the broker would create a mistyped one.
       const stats = yield* topics.stats(topic)
       const place = typeof at === "object" ? at.toJSON() : at ?? "the start of the active segments"

@@ -120,6 +120,7 @@ describe("dead letters", () => {
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const { consumer, events } = yield* listening(consume({ ...shared, nackDelay: 0 }))
+      broker.clearLog()
       const producers = () =>
         commandsOf(broker, "PRODUCER").filter(({ producer }) => producer!.topic === deadTopic).length
       plain("bad")
@@ -345,6 +346,7 @@ describe("dead letters", () => {
       const { broker, consumeAs, plain } = yield* stage()
       const codec = Codec.json(Schema.Struct({ id: Schema.String }))
       const consumer = yield* consumeAs(codec, { deadLetter: {} })
+      broker.clearLog()
       const client = yield* clientOf([broker])
       const evolved = Codec.json(Schema.Struct({ id: Schema.String, note: Schema.optionalKey(Schema.String) }))
       const producer = yield* Producer.make({ topic: Topic.make(topicName, { codec: evolved }), batching: false }).pipe(

@@ -205,6 +205,7 @@ describe("the dead letter of a streamed message", () => {
 
   test("is not written for a broken upload", function*({ broker, cleared }) {
     yield* Effect.forkChild((yield* subscribe()).run(textOf))
+    broker.clearLog()
     const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 100 })
     yield* Effect.flip(producer.sendStream(Stream.succeed(Buffer.alloc(250, "a")), { length: 300 }))
     yield* producer.send(Buffer.from("later"))
