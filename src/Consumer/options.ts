@@ -134,7 +134,7 @@ export interface Options<A> {
    * StreamOptions}.
    */
   readonly assembly?: "whole" | undefined
-  /** The subscription name. The broker creates the subscription if it doesn't exist. */
+  /** The subscription name, without a blank at either end. The broker creates the subscription if it doesn't exist. */
   readonly subscription: string
   /** The subscription type. Default `"exclusive"`. */
   readonly type?: SubscriptionType | undefined
