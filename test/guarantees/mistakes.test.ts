@@ -205,7 +205,7 @@ describe("a handler's own transaction on a consumer that can't take part", () =>
       it.effect(
         `fails run without a dead letter, with ${Object.keys(kind)} and an acknowledgement by ${by}`,
         program(function*(_, broker) {
-          const deadLetter = { maxRedeliverCount: 1 }
+          const deadLetter = { maxRedeliverCount: 1, topic: "t-s-DLQ" }
           const consumer = yield* Consumer.make({ topic, subscription: "s", nackDelay: 1, deadLetter, ...kind })
           yield* (yield* Producer.make({ topic })).send("a")
           const loop = consumer.run((it) => Transaction.withTransaction(consumer.ack(by === "id" ? it.messageId : it)))

@@ -89,6 +89,7 @@ describe("a dedicated connection", () => {
         a.publishRaw("t", {}, "bad")
         yield* consumer.deadLetter(yield* consumer.receive)
       }))
-      assert.deepStrictEqual([takeOpened(a), a.connections.length], [["dead", "other", "t"], 1])
+      // The check at the start has a connection of its own too.
+      assert.deepStrictEqual([takeOpened(a), a.connections.length], [["dead", "dead", "other", "t"], 1])
     }))
 })

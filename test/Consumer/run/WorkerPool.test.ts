@@ -76,6 +76,6 @@ describe("a handler that the shutdown interrupts", () => {
       yield* Effect.raceFirst(running, Effect.repeat(tick, { times: 3 }))
       yield* Effect.repeat(tick, { times: 3 })
       assert.strictEqual((yield* consumer.receive).redeliveryCount, 2)
-      assert.lengthOf(broker.topics(), 1)
+      assert.isEmpty(broker.entries("t-s-DLQ"))
     }))
 })

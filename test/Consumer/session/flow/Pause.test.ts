@@ -24,7 +24,7 @@ for (const [name, loop] of Object.entries(loops)) {
       broker.publishRaw(from.topic.name, {}, "a")
       const retryTopic = name === "reconsumeLater" || undefined
       const consumer = yield* Consumer.make({ ...options, deadLetter: { ...deadLetter, retryTopic } })
-      const letters = () => broker.topics().includes(deadLetter.topic) ? broker.entries(deadLetter.topic).length : 0
+      const letters = () => broker.entries(deadLetter.topic).length
       let attempts = 0
       const pauseAtFirst = Effect.suspend(() => attempts++ === 0 ? consumer.pause : Effect.void)
       yield* Effect.forkChild(loop(consumer, Effect.andThen(pauseAtFirst, Effect.fail("down"))))
@@ -79,7 +79,7 @@ test("a long pause that begins in the last attempt makes no dead letter", functi
     run((it) => Effect.andThen(it.redeliveryCount < 3 ? Effect.void : pause, Effect.fail("down")))
   )
   yield* Effect.sleep("20 seconds")
-  assert.notInclude(broker.topics(), deadLetter.topic)
+  assert.isEmpty(broker.entries(deadLetter.topic))
 })
 
 for (const loop of ["runBatches", "runTransactions"] as const) {
