@@ -26,10 +26,10 @@ describe.skipIf("missing" in given).concurrent("the backlog of a padded name", (
     }
 
     for (const step of [["subscribe", name, "--at", "earliest"], ["reset", name, "--to", "earliest", "-y"]]) {
-      yield* runOk([...step, "-s", "billing"], { env })
+      assert.strictEqual((yield* run([...step, "-s", "billing"], { env })).code, 0)
       assert.strictEqual(`${yield* runOk(["consume", name, "-s", "billing", "-n1"], { env })}`, "left\n")
     }
-    yield* runOk(["unsubscribe", name, "-s", "billing\r", "-y"], { env })
+    assert.strictEqual((yield* run(["unsubscribe", name, "-s", "billing\r", "-y"], { env })).code, 0)
     assert.deepStrictEqual(yield* subscriptions.list(name), ["billing"])
   })
 
