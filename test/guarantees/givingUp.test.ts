@@ -174,7 +174,10 @@ describe("an unsubscribe", () => {
     assert.deepStrictEqual(subscribedOn(broker), [])
   })
 
-  const retrying = { type: "shared", deadLetter: { maxRedeliverCount: 3, topic: "dead", initialSubscription: false, retryTopic: "again" } } as const
+  const retrying = {
+    type: "shared",
+    deadLetter: { maxRedeliverCount: 3, topic: "dead", initialSubscription: false, retryTopic: "again" }
+  } as const
 
   for (const later of ["a topic", "a segment"]) {
     test(
