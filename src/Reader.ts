@@ -266,9 +266,9 @@ const rules = O.struct<Options<unknown>>()({
     allowed: "a position, like \"earliest\""
   }),
   inclusive: O.withDefault(O.flag, false),
-  subscription: O.nonEmptyText,
-  subscriptionPrefix: O.withDefault(O.text, "reader"),
-  readerName: O.text,
+  subscription: O.unpadded(O.nonEmptyText),
+  subscriptionPrefix: O.withDefault(O.name, "reader"),
+  readerName: O.name,
   onUndecodable: O.withDefault(O.oneOf(["fail", "skip"]), "fail"),
   onMissed: O.withDefault(O.oneOf(["fail", "skip"]), "fail")
 })
@@ -281,7 +281,11 @@ const open = Effect.fnUntraced(function*<A>(
   const clock = yield* Clock.Clock
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const options = yield* O.check(rules, given, { operation: "createReader" })
-  const { inclusive, onUndecodable, subscriptionPrefix } = options
+  const { inclusive, name, onUndecodable, readerName = name, subscriptionPrefix } = options
+  if (name !== undefined && name !== readerName) {
+    const message = "readerName and name are two names for one option, and differ; leave out one of them"
+    return yield* PulsarError.invalidConfig("createReader", message)
+  }
   const isScalable = yield* areScalable(given.topic)
   if (!isScalable && isCheckpoint(options.start)) return yield* noCheckpoint("createReader", undefined)
   /** The start of the classic topics. */
@@ -306,7 +310,7 @@ const open = Effect.fnUntraced(function*<A>(
     subscription,
     type: "exclusive",
     durable: false,
-    consumerName: options.readerName ?? options.name,
+    consumerName: readerName,
     deliverIncomplete: true,
     // Stay paused until the reader is at its start position, so that nothing arrives from another position.
     startPaused: true

@@ -92,7 +92,10 @@ const duplicatesCounter = counter(
 const table = O.withDefault(tableRule, "pulsar_inbox")
 const tableRules = O.struct<Pick<Options, "table">>()({ table })
 const rules = O.struct<Options>()({
-  name: O.required(O.nonEmptyText),
+  name: O.required(O.unpadded(
+    O.nonEmptyText,
+    "trim the name. If the untrimmed inbox has handled messages, first write the trimmed name into the column name of its rows"
+  )),
   table,
   id: O.callback<Options["id"]>(),
   keep: O.withDefault(O.positiveDuration, "7 days")

@@ -13,6 +13,7 @@ import type * as Encryption from "../Encryption.ts"
 import { encryptionRules } from "../Encryption/optionRules.ts"
 import { pairsOf } from "../internal/properties.ts"
 import { type MessageProperties, messagePropertiesRule } from "../options/messageProperties.ts"
+import { isPadded, paddedText } from "../options/padding.ts"
 import * as O from "../options/rules.ts"
 import type { Size } from "../options/size.ts"
 import { unknownKeysOf } from "../options/unknownKeys.ts"
@@ -490,6 +491,8 @@ export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): 
   if (replicateTo !== undefined && !(Array.isArray(replicateTo) && replicateTo.every((it) => typeof it === "string"))) {
     return O.refusalOf("replicateTo", replicateTo, "a list of clusters' names")
   }
+  const padded = replicateTo?.find(isPadded)
+  if (padded !== undefined) return `replicateTo: ${paddedText(padded)}`
   if (properties !== undefined && (typeof properties !== "object" || Array.isArray(properties))) {
     return O.refusalOf("properties", properties, "an object of strings")
   }
@@ -607,7 +610,7 @@ const routingRule = O.oneOf(["roundRobin", "single"], {
 
 /** The rules for the options that a producer for many topics has too. */
 export const commonRules = {
-  name: O.nonEmptyText,
+  name: O.unpadded(O.nonEmptyText),
   sending: O.withDefault(O.oneOf(["batch", "chunk", "auto"]), "batch"),
   batching: O.orFlag(batchRules),
   maxMessageSize: O.byteSize(1),
@@ -623,7 +626,7 @@ export const commonRules = {
     "roundRobin"
   ),
   hashingScheme: O.withDefault(O.oneOf(Router.hashingSchemes, { Murmur3_32Hash: "murmur3" }), "javaStringHash"),
-  initialSubscription: O.nonEmptyText,
+  initialSubscription: O.subscriptionName,
   partitionUpdateInterval: updateIntervalRule,
   lazyPartitions: O.withDefault(O.flag, false),
   dedicatedConnection: O.withDefault(O.flag, false),
@@ -723,6 +726,11 @@ export const settingsOn = (
   if (common.chunking && !name.success.persistent) {
     return invalid(
       `a non-persistent topic can't carry chunks: its entries may be lost one by one; choose sending: "batch"`
+    )
+  }
+  if (common.initialSubscription !== undefined && !name.success.persistent) {
+    return invalid(
+      "initialSubscription would keep nothing on a non-persistent topic; leave it out, or use a persistent topic"
     )
   }
   const [option, why] = Object.entries(notOnSegments).find(([option]) => Reflect.get(given, option) != null) ?? []

@@ -1,7 +1,17 @@
 /** Options that can't work together are refused at the start, by name. */
 import { assert, describe } from "@effect/vitest"
 import { Effect, type Scope } from "effect"
-import { Auth, Codec, Consumer, MessageId, PulsarClient, type PulsarError, Reader, Topic } from "../../src/index.ts"
+import {
+  Auth,
+  Codec,
+  Consumer,
+  MessageId,
+  Producer,
+  PulsarClient,
+  type PulsarError,
+  Reader,
+  Topic
+} from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { Transport } from "../../src/Transport.ts"
 import { texts } from "./receivingWays.ts"
@@ -36,6 +46,12 @@ const conflicts: ReadonlyArray<readonly [refused: Start, words: RegExp, cured: S
     /chunks.maxIncompleteAge .* chunks.cleanupInterval/,
     consumer({ chunks: { maxIncompleteAge: "1 minute" } })
   ],
+  [
+    Producer.make({ topic: texts("non-persistent://public/default/t"), initialSubscription: "s" }),
+    /initialSubscription .* non-persistent/,
+    Producer.make({ topic, initialSubscription: "s" })
+  ],
+  [reader({ name: "a", readerName: "b" }), /readerName and name/, reader({ name: "a" })],
   [
     reader({ chunks: { onIncomplete: "deadLetter" } }),
     /onIncomplete .* a reader has no dead letters/,

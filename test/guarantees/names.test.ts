@@ -1,7 +1,17 @@
 /** Names other than a topic's, with a blank or an invisible character around them. */
 import { assert, describe } from "@effect/vitest"
 import { Effect, type Scope } from "effect"
-import { Clusters, Codec, Consumer, PulsarAdmin, PulsarClient, type PulsarError } from "../../src/index.ts"
+import {
+  Clusters,
+  Codec,
+  Consumer,
+  Producer,
+  PulsarAdmin,
+  PulsarClient,
+  type PulsarError,
+  Reader,
+  TableView
+} from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { Transport } from "../../src/Transport.ts"
 import { texts } from "./receivingWays.ts"
@@ -21,6 +31,12 @@ const users: Record<string, Use> = {
   "a consumer's name": (name) => Consumer.make({ ...common, name }),
   "the dead letters' subscription": (initialSubscription) =>
     Consumer.make({ ...common, deadLetter: { initialSubscription } }),
+  "a producer": (name) => Producer.make({ topic, name }),
+  "a producer's subscription": (initialSubscription) => Producer.make({ topic, initialSubscription }),
+  "a producer of many topics": (name) => Producer.makeMulti({ codec: Codec.string, name }),
+  "a reader's prefix": (subscriptionPrefix) => Reader.make({ topic, start: "earliest", subscriptionPrefix }),
+  "a reader's subscription": (subscription) => Reader.make({ topic, start: "earliest", subscription }),
+  "a table view": (readerName) => TableView.make({ topic, readerName }),
   "a listener": (listenerName) => PulsarClient.make({ ...cluster, listenerName }),
   "a probe's topic": (probeTopic) => PulsarClient.make({ clusters: Clusters.failover([cluster], { probeTopic }) }),
   "a new cluster": (name) => admin((it) => it.clusters.create(name, {})),
@@ -49,6 +65,11 @@ describe("a blank around a name", () => {
       assert.isEmpty(broker.topics())
     })
   }
+
+  test("is refused in replicateTo, where that cluster would get nothing", function*() {
+    const sent = (yield* Producer.make({ topic })).send("a", { replicateTo: "east, west".split(",") })
+    assert.include((yield* Effect.flip(sent)).message, `replicateTo: " west" begins or ends with a blank`)
+  })
 
   test("is not a blank inside it", function*() {
     yield* Consumer.make({ topic, subscription: "a b", name: "c d", deadLetter: { initialSubscription: "e f" } })
