@@ -6,11 +6,11 @@
 import * as Effect from "effect/Effect"
 import { keyOf } from "../../MessageId.ts"
 import * as PulsarAdmin from "../../PulsarAdmin.ts"
+import { keepsMessages } from "../../PulsarAdmin/keeping.ts"
 import { compactionSubscription } from "../../PulsarAdmin/verdict.ts"
 import * as TopicName from "../../TopicName.ts"
 import { counted, fullName, letterBaseOf, shortName } from "../output/table.ts"
 import { durableSubscriptions } from "../subscriptions/backlog.ts"
-import { keepsMessages } from "../topics/policyText.ts"
 import type { Letter } from "./letterList.ts"
 
 export interface Route {

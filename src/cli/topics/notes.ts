@@ -7,13 +7,13 @@ import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import * as PulsarAdmin from "../../PulsarAdmin.ts"
 import { Names } from "../../PulsarAdmin/answers.ts"
+import { keepsMessages } from "../../PulsarAdmin/keeping.ts"
 import { onTopic } from "../../PulsarAdmin/names.ts"
 import { concurrency, decode } from "../../PulsarAdmin/rest.ts"
 import { systemTopic } from "../../PulsarAdmin/topics.ts"
 import * as TopicName from "../../TopicName.ts"
 import { policyCommand, quoted, subscribeCommand } from "../../Warnings/commandText.ts"
 import { fullName, shortName } from "../output/table.ts"
-import { keepsMessages } from "./policyText.ts"
 
 export interface Note {
   readonly code:

@@ -73,8 +73,6 @@ export const parsePolicy = (text: string): readonly [name: string, value: unknow
 export const bytesOf = (size: unknown): number =>
   typeof size === "number" ? size : Number(ByteSize.fromInputUnsafe(size as ByteSize.Input))
 
-export { keepsMessages } from "../../PulsarAdmin/keeping.ts"
-
 export const formatPolicy = (value: unknown): string =>
   value === undefined || value === null
     ? "not set"
