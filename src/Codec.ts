@@ -313,10 +313,11 @@ export interface SchemaWithoutServices<_Advice, A, I> extends Schema.Codec<A, I>
  * `Schema.Int.annotate({ avro: "int" })`.
  *
  * Avro can't express some schemas: a union of structs, a tuple, a field name with a hyphen. Their codec has no
- * `schemaInfo` and registers nothing. It logs a warning that names the field.
+ * `schemaInfo` and registers nothing. It logs a warning once for each topic, which names the field or the union.
  *
- * `Schema.Unknown` takes JSON values only, and `Schema.Any` whatever `JSON.stringify` makes. For a `Schema.Class`, the
- * codec also takes a plain object.
+ * `Schema.Unknown` takes JSON values only, and `Schema.Any` whatever `JSON.stringify` makes. In both, an integer that a number
+ * can't hold arrives as a `bigint`, and can be sent on. In `Schema.Json` it arrives as text. For a `Schema.Class`, the codec also
+ * takes a plain object.
  *
  * The schema runs synchronously, without the program's References or Clock. For any other schema, use {@link effectful}.
  *
@@ -339,7 +340,10 @@ export interface SchemaWithoutServices<_Advice, A, I> extends Schema.Codec<A, I>
  * `"2024"` stays a string and a `Date` stays a `Date`. If several members would, it prefers a literal, then a `Date`, and
  * then the others in their order.
  *
- * A send fails if its value would arrive as another class, or is a plain object that fits two classes.
+ * A send fails if its value would arrive as another class, or is a plain object that fits two classes. It also fails if another
+ * member would read a text or a number as another kind of value, as `Schema.Date` reads "Room 1". A value that arrives as text is sent.
+ *
+ * If a message has a tag that no member has, its `DecodeError` has that tag as `unknownCase`.
  *
  * Decoding nested unions without tags takes time in proportion to the message's size, and an error lists the first 12
  * problems. In a recursive union without tags, let `Schema.suspend` return one constant schema. With
@@ -485,10 +489,11 @@ export const standard = <I, A>(
  * - An `undefined` in a list or map needs `NullOr`. For a tuple, `Unknown` or another class, `Codec.avro` throws and names
  *   the field.
  * - For a `Schema.Class`, the Avro and JSON codecs also take a plain object.
+ * - A field may be optional or nullable. If it is both, a producer is refused, because Avro would turn its absence into null.
  * - The option `definition` must have every field of the Effect Schema, except literal fields.
  *
  * A union's default belongs to the first branch that it fits. A malformed logical type, such as a decimal with
- * `"precision": "10"`, is read as its underlying bytes or number. A codec that would register it can't write.
+ * `"precision": "10"`, is written and read as its underlying bytes or number, with a warning.
  *
  * If the codec's own definition gives a `DateFromMillis` field no unit, the codec converts from the writer's unit. Unless it
  * has `register: false`, it refuses a timestamp in a finer unit that would fall in early 1970, because that number is probably
@@ -497,7 +502,7 @@ export const standard = <I, A>(
  * **Unions**
  *
  * The codec matches the members of a `Schema.Union` to the records of an Avro union by the table below, and not by their
- * order. A message whose record matches no member is undecodable.
+ * order. A message whose record matches no member is undecodable, and its `DecodeError` names the record as `unknownCase`.
  *
  * | member of the `Schema.Union` | the Avro record or branch that it matches |
  * | --- | --- |

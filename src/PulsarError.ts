@@ -443,6 +443,15 @@ export class DecodeError extends Schema.TaggedError<DecodeError>(`${id}/DecodeEr
   unknownCase: Schema.optional(Schema.String),
   cause: Schema.optional(Schema.Defect())
 }) {
+  constructor(
+    fields: { readonly message: string; readonly unknownCase?: string | undefined; readonly cause?: unknown },
+    options?: Schema.MakeOptions
+  ) {
+    const unknownCase = fields.unknownCase ??
+      (fields.cause instanceof DecodeError ? fields.cause.unknownCase : undefined)
+    super(unknownCase === undefined ? fields : { ...fields, unknownCase }, options)
+  }
+
   /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return isRetryableCause(this.cause)

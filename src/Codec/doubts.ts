@@ -6,10 +6,14 @@
  */
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
+import { BoundedMap } from "../internal/boundedMap.ts"
 import { logWarning } from "../Warnings/log.ts"
 
 /** The most warnings per codec. A warning may name a key of a value, and there can be any number of keys. */
 const maxWarnings = 100
+
+/** The most topics of which a codec remembers that they have had a warning. */
+const maxTopics = 10_000
 
 /** The topic for which a codec runs. A codec can serve several, so its warning names the first on which the doubt arose. */
 export const CodecTopic = Context.Reference<string | undefined>("effect-pulsar/Codec/Topic", {
@@ -24,6 +28,7 @@ export class Doubts {
   private readonly codec: string
   private readonly known = new Set<string>()
   private pending: Array<string> = []
+  private ofEachTopic: { readonly text: string; readonly warned: Map<string, true> } | undefined
 
   constructor(codec: string) {
     this.codec = codec
@@ -43,6 +48,26 @@ export class Doubts {
     this.pending.push(text)
   }
 
+  /** Raises a doubt that says something about every topic of the codec. */
+  warnOnEachTopic(text: string): void {
+    this.ofEachTopic = { text, warned: new BoundedMap(maxTopics) }
+    this.warn(text)
+  }
+
+  /** Logs the doubt of `warnOnEachTopic` at the start of a producer or a consumer, unless its topic has had it. */
+  readonly onTopic = (topic: string): Effect.Effect<void> =>
+    Effect.suspend(() => {
+      const doubt = this.ofEachTopic
+      if (doubt === undefined || doubt.warned.has(topic)) return Effect.void
+      this.pending = this.pending.filter((text) => text !== doubt.text)
+      return this.log(topic, doubt.text)
+    })
+
+  private log(topic: string | undefined, text: string): Effect.Effect<void> {
+    if (topic !== undefined && text === this.ofEachTopic?.text) this.ofEachTopic.warned.set(topic, true)
+    return logWarning("codec_doubt", topic, `${topic === undefined ? "" : `${topic}: `}${this.codec}: ${text}`)
+  }
+
   get pendingCount(): number {
     return this.pending.length
   }
@@ -57,13 +82,8 @@ export class Doubts {
     if (this.pending.length === 0) return result
     const warnings = this.pending
     this.pending = []
-    return Effect.withFiber((fiber) => {
-      const topic = fiber.getRef(CodecTopic)
-      const who = topic === undefined ? this.codec : `${topic}: ${this.codec}`
-      return Effect.andThen(
-        Effect.forEach(warnings, (text) => logWarning("codec_doubt", topic, `${who}: ${text}`)),
-        result
-      )
-    })
+    return Effect.withFiber((fiber) =>
+      Effect.andThen(Effect.forEach(warnings, (text) => this.log(fiber.getRef(CodecTopic), text)), result)
+    )
   }
 }

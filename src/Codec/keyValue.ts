@@ -209,6 +209,11 @@ const pairRules = <K, V>(key: Codec<K>, value: Codec<V>, options: KeyValueOption
     takesDefinition: rules.some((it) => it?.takesDefinition),
     writeFaults: () =>
       (["key", "value"] as const).flatMap((part, i) => rules[i]?.writeFaults?.().map((it) => inPart(part, it)) ?? []),
+    unwritable: (stored) =>
+      (["key", "value"] as const).flatMap((part, i) =>
+        rules[i]?.unwritable?.(stored && splitSchema(stored)[part]).map((it) => inPart(part, it)) ?? []
+      ),
+    onTopic: (topic) => Effect.forEach(rules, (it) => it?.onTopic?.(topic) ?? Effect.void, { discard: true }),
     readFindings: (writer) => ofParts(writer, readFindingsOf),
     writeBy: (stored, readers) => {
       const pair = makeKeyValue(writing("key", stored, readers), writing("value", stored, readers), options)

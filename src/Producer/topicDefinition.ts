@@ -8,8 +8,9 @@ import { isLost, isWithheld, noSchemaType } from "../Client/schemas/schemas.ts"
 import { StartReads, withStartReads } from "../Client/schemas/startReads.ts"
 import { askBroker } from "../Client/schemas/storedSchemas.ts"
 import type { Codec } from "../Codec.ts"
-import { listOf, rulesOf } from "../Codec/registry/topicRules.ts"
-import { type History, judge, whenToJudge } from "../Codec/registry/verdict.ts"
+import { type Finding, listOf, rulesOf } from "../Codec/registry/topicRules.ts"
+import { unwritableBy } from "../Codec/registry/topicWriting.ts"
+import { type History, judge, refuse, whenToJudge } from "../Codec/registry/verdict.ts"
 import { fromWire, type SchemaInfo } from "../Codec/schemaInfo.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
@@ -53,22 +54,30 @@ export const readHistory = Effect.fnUntraced(function*(
   )
 })
 
+const refusal = ({ message }: { readonly message: string }, topic: string | undefined) =>
+  PulsarError.make("createProducer", new PulsarError.IncompatibleSchemaError({ message }), topic)
+
+const refuseFor = (findings: ReadonlyArray<Finding>, topic?: string): Effect.Effect<void, PulsarError.PulsarError> =>
+  findings.length === 0 ? Effect.void : Effect.fail(refusal(refuse(findings), topic))
+
+/** Refuses a codec that can't write to any topic, for a producer that doesn't know its topics at its start. */
+export const checkWritable = <A>(codec: Codec<any, A>): Effect.Effect<void, PulsarError.PulsarError> =>
+  Effect.suspend(() => {
+    const faults = rulesOf<any>(codec)?.writeFaults?.() ?? []
+    return refuseFor(faults.length > 0 ? faults : unwritableBy<any>(codec))
+  })
+
 /** The codec to write with, by a history that has all versions which its verdict needs. */
 export const codecBy = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>, history: History) {
   const verdict = judge(codec, history)
   if (verdict._tag === "ReadMore") return yield* Effect.die("the history is too short")
-  if (verdict._tag === "Refuse") {
-    const reason = new PulsarError.IncompatibleSchemaError({ message: verdict.message })
-    return yield* PulsarError.make("createProducer", reason, topic)
-  }
+  if (verdict._tag === "Refuse") return yield* refusal(verdict, topic)
   const { codec: fitted, warnings } = verdict
   if (warnings.length > 0) yield* logWarning("codec_differs_from_topic", topic, `${topic}: ${listOf(warnings)}`)
   return fitted
 })
 
 const codecFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>, session?: ProducerSession) {
-  // A dead letter keeps its writer's bytes and schema, whatever its topic has.
-  if (yield* WritesLetters) return codec
   const wanted = (history: History) => {
     const verdict = judge(codec, history)
     return verdict._tag === "ReadMore" ? verdict.upTo : 0
@@ -97,12 +106,22 @@ export const sharingReads = <A, E, R>(start: Effect.Effect<A, E, R>): Effect.Eff
   PulsarClient.use(({ internals }) => withStartReads(start, internals))
 
 /** The codec, adapted to the schema of the topic with this full name, before its producer opens. */
-export const fittedCodec = <A>(topic: string, codec: Codec<any, A>) =>
-  whenToJudge<any>(codec) === "before" ? codecFor<any>(topic, codec) : Effect.succeed(codec)
+export const fittedCodec = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<any, A>) {
+  // A dead letter keeps its writer's bytes and schema, whatever its topic has.
+  if (yield* WritesLetters) return codec
+  const fitted: Codec<any, A> = whenToJudge<any>(codec) === "before" ? yield* codecFor<any>(topic, codec) : codec
+  yield* refuseFor(unwritableBy<any>(codec, fitted), topic)
+  yield* rulesOf<any>(codec)?.onTopic?.(topic) ?? Effect.void
+  return fitted
+})
 
 /** The same for the other codecs, once their producer has opened. */
-export const fittedOpenCodec = <A>(topic: string, codec: Codec<any, A>, session: ProducerSession) =>
-  whenToJudge<any>(codec) === "after" ? codecFor<any>(topic, codec, session) : Effect.succeed(codec)
+export const fittedOpenCodec = Effect.fnUntraced(
+  function*<A>(topic: string, codec: Codec<any, A>, session: ProducerSession) {
+    const isJudged = whenToJudge<any>(codec) === "after" && !(yield* WritesLetters)
+    return isJudged ? yield* codecFor<any>(topic, codec, session) : codec
+  }
+)
 
 /** Returns the producer's options with the codec adapted to the topic's schema. */
 export const withTopicDefinition = <O extends { readonly topic: Topic<any> }>(

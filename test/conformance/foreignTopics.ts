@@ -40,9 +40,42 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
   describe(title, () => {
     const test = testOn(getBroker)
 
+    test(
+      "an old consumer names the record that was added to an Avro union",
+      Effect.fnUntraced(function*(broker) {
+        const name = yield* topicUnder(broker, { compatibility: "BACKWARD" })
+        const [A, B, C] = ["A", "B", "C"].map((tag) => Schema.TaggedStruct(tag, { n: Schema.Int }))
+        const consumer = yield* subscribe(name, Codec.avro(Schema.Union([A, B]), { envelope: "event" }))
+        yield* write(name, Codec.avro(Schema.Union([A, B, C]), { envelope: "event" }), { _tag: "C", n: 1 })
+        const [delivery] = yield* take(consumer, 1)
+        assert.strictEqual(delivery._tag === "Undecodable" && delivery.error.unknownCase, "C")
+      })
+    )
+
     for (const [format, type] of [["avro", "AVRO"], ["json", "JSON"]] as const) {
-      const make: (schema: Schema.Codec<any, any>, options: { register: false; definition?: any }) => Codec.Codec<any> =
-        Codec[format]
+      const make: (
+        schema: Schema.Codec<any, any>,
+        options: { register?: false; definition?: any }
+      ) => Codec.Codec<any> = Codec[format]
+
+      test(
+        `${type}: a producer opens despite a malformed logical type, but not with an optional field over a boolean`,
+        Effect.fnUntraced(function*() {
+          const name = topicName()
+          const definition = recordOf({ day: { type: "string", logicalType: "date" }, x: "boolean" })
+          const rowOf = (x: Schema.Codec<any, any>) => Schema.Struct({ day: Schema.String, x })
+          const row = { day: "2024-02-29", x: true }
+          yield* register(name, definition, type)
+          for (const options of [{ definition }, { register: false }] as const) {
+            const lax = make(rowOf(Schema.optional(Schema.Boolean)), options)
+            const consumer = yield* subscribe(name, lax, { initialPosition: "latest" })
+            yield* write(name, make(rowOf(Schema.Boolean), options), row)
+            assert.deepStrictEqual((yield* consumer.receive).value, row)
+            assert.include(yield* refusalOf(name, lax), "x: the schema allows an absent field")
+          }
+          assert.strictEqual(yield* countVersions(name), 1)
+        })
+      )
 
       test(
         `${type}: a consumer with register: false leaves a new topic without a schema`,

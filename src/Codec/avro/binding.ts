@@ -31,6 +31,7 @@ import {
   type IntegerType,
   isDecimal,
   nameOf,
+  recordsOf,
   type RecordType,
   takesNull,
   type Type,
@@ -160,8 +161,8 @@ class Binder {
       type.kind === "union" && !type.branches.some((it) => it.kind === "record" && it.name === nameOf(branch))
     const boxes = branchesOf(type).map((branch) => mayBox(branch) ? boxFor(branch, all) : undefined)
     const members = all.filter((member) => !boxes.includes(member))
-    // If the definition is the topic's, the Effect Schema may allow a null that the definition forbids. Such a null fails when
-    // it is sent.
+    // If the definition is the topic's, the Effect Schema may allow a null that the definition forbids. It can't be written, so a
+    // producer is refused, but it does no harm to a reader.
     const forms = new Set([
       "undefined",
       ...origin === "read" || origin === "write" ? ["null"] : [],
@@ -204,7 +205,7 @@ class Binder {
 
   private pair(type: Type, members: ReadonlyArray<Member>, place: Place): ReadonlyMap<RecordType, Member> {
     const { doubts, isOwned, origin } = this.options
-    const records = branchesOf(type).filter((branch) => branch.kind === "record")
+    const records = recordsOf(type)
     const structs = members.filter(({ form }) => form === "struct")
     if (records.length === structs.length && (place.isDerived || records.length === 1)) {
       return new Map(records.map((record, i) => [record, structs[i]]))

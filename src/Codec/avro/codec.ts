@@ -14,6 +14,7 @@ import { makeEffectfulEncoder, makeEffectfulParser, type Services } from "../eff
 import { makeSchemaEncoder } from "../effectSchema/schemaEncoder.ts"
 import { otherCopyNote, schemaErrorOf } from "../effectSchema/schemaError.ts"
 import { makeParser, type Parse } from "../effectSchema/schemaParser.ts"
+import { type Format, unwritableOf } from "../effectSchema/unwritable.ts"
 import { onceUsedOften } from "../generated/onceUsedOften.ts"
 import { shapeOf } from "../generated/shape.ts"
 import { gaveUp } from "../generated/source.ts"
@@ -32,15 +33,17 @@ import {
 } from "../registry/topicRules.ts"
 import { type DecodeContext, hasJsr310, javaProperties, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { withExactCases } from "../unions/unionCases.ts"
+import { withUnknownCase } from "../unions/unknownCase.ts"
 import { type BindOptions, bindType } from "./binding.ts"
 import { generateAvroReader } from "./generatedReader.ts"
 import { generateAvroWriter } from "./generatedWriter.ts"
-import { ignoredTypesOf, warnOfIgnoredTypes } from "./ignoredTypes.ts"
+import { warnOfIgnoredTypes } from "./ignoredTypes.ts"
 import { valueChecksOf } from "./javaClasses.ts"
 import { findingsOf, makeRead, makeReader, type MessageReader } from "./reader.ts"
 import { canRead } from "./resolution.ts"
 import { parseDefinition, parseType, type Type } from "./type.ts"
 import { definitionInUnits, hasTimes, jsr310Units, unitConflictsOf, unitsOfVersions } from "./units.ts"
+import { unknownCaseInAvro } from "./unknownCase.ts"
 import { makeWriteOf, makeWriter } from "./writer.ts"
 
 /**
@@ -132,6 +135,14 @@ const conversionsOf = (schema: AnySchema | undefined, doubts: Doubts) => {
   return { ast: exact.ast, toEncoded: makeSchemaEncoder(exact), fromEncoded: makeParser(exact.ast) }
 }
 
+/** For a trial, whose warnings would be about no message. */
+const unheard = () => new Doubts("")
+
+const avroFormat: Format = {
+  formOf: (ast) => ast,
+  writerOf: (_, type) => makeWriter(type, makeWriteOf(unheard(), false, valueChecksOf(type, [])))
+}
+
 /** The codec's own Avro definition. Undefined for a codec that uses the topic's. */
 const ownDefinition = (given: AvroDefinition | undefined, schema: AnySchema | undefined, options: AvroOptions) => {
   if (given === undefined && options.register === false) return undefined
@@ -164,7 +175,7 @@ export const makeAvro = (source: Schema.Top | AvroDefinition, options: Checked<A
   }
   const own = ownDefinition(given, schema, options)
   const origin = given === undefined ? "derived" : "given"
-  const faults: Array<Finding> = own && isOwned ? [...ignoredTypesOf(own.parsed)] : []
+  const faults: Array<Finding> = []
   const type = own &&
     bind(own.parsed, origin, { keepsCounts: isOwned && !options.strict, onFault: (fault) => faults.push(fault) })
   const { ast, fromEncoded, toEncoded } = conversionsOf(schema, doubts)
@@ -173,7 +184,11 @@ export const makeAvro = (source: Schema.Top | AvroDefinition, options: Checked<A
   const wrap = (value: unknown) => envelope === undefined ? value : { [envelope]: value }
   const unwrap = (whole: unknown) => envelope === undefined ? whole : (whole as PlainObject)[envelope]
   const failWriting = (thrown: unknown) => failEncoding(`the value doesn't fit its schema${note}`, thrown)
-  const failReading = (thrown: unknown) => failDecoding(`the message can't be read as AVRO${note}`, thrown)
+  const failReading = (thrown: unknown, bytes: Uint8Array, writer: SchemaInfo): Exit.Exit<never, DecodeError> =>
+    Exit.mapError(
+      failDecoding(`the message can't be read as AVRO${note}`, thrown),
+      (error) => withUnknownCase(error, () => readerOf(writer).unknownCaseIn(bytes))
+    )
 
   const encodeBy = (type: Type, readers: Versions = [], checksDefaults = isOwned) => {
     const checks = valueChecksOf(type, readers.flatMap(avroTypesOf))
@@ -223,20 +238,26 @@ export const makeAvro = (source: Schema.Top | AvroDefinition, options: Checked<A
       const value = Budget.measures(bytes, maxSize) ? gaveUp : readGenerated(bytes)
       return value === gaveUp ? valueOf(fromEncoded(encoded(bytes))) : value
     }
-    return { encoded, decoded }
+    let readPlain: MessageReader | undefined
+    const unknownCaseIn = (bytes: Uint8Array) => {
+      readPlain ??= makeReader(makeRead(written, written, unheard()), offset)
+      return unknownCaseInAvro(readPlain(bytes, new Budget(bytes, maxSize)), written, wanted)
+    }
+    return { encoded, decoded, unknownCaseIn }
   })
 
   const read = (bytes: Uint8Array, writer: SchemaInfo): Effect.Effect<unknown, DecodeError> => {
     if (effectful !== undefined) {
-      return attempt(() => readerOf(writer).encoded(bytes), failReading).pipe(
+      const fail = (thrown: unknown) => failReading(thrown, bytes, writer)
+      return attempt(() => readerOf(writer).encoded(bytes), fail).pipe(
         Effect.flatMap(effectful.fromEncoded),
-        Effect.flatMap((result) => doubts.logBefore(attempt(() => unwrap(valueOf(result)), failReading)))
+        Effect.flatMap((result) => doubts.logBefore(attempt(() => unwrap(valueOf(result)), fail)))
       )
     }
     try {
       return Exit.succeed(unwrap(readerOf(writer).decoded(bytes)))
     } catch (thrown) {
-      return failReading(thrown)
+      return failReading(thrown, bytes, writer)
     }
   }
 
@@ -254,6 +275,10 @@ export const makeAvro = (source: Schema.Top | AvroDefinition, options: Checked<A
   }, {
     takesDefinition: own === undefined,
     writeFaults: () => faults,
+    unwritable: (stored) => {
+      const written = stored === undefined ? type : bind(typeOf(stored), "write", { isOwned: false })
+      return schema === undefined || written === undefined ? [] : unwritableOf(schema.ast, written, avroFormat)
+    },
     readFindings: (writer) => findingsOf(...typesFor(writer), doubts),
     writeBy: (stored, readers = [stored]) => {
       if (stored.type !== "AVRO") mismatch(`the topic's schema is ${stored.type}`)

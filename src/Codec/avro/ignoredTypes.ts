@@ -37,7 +37,7 @@ export const ignoredTypesOf = (root: Type): ReadonlyArray<Finding> => {
   return findings
 }
 
-/** A reader only warns, because brokers store such definitions, and it can't change them. */
+/** A codec only warns, because brokers store such definitions, and the plain values arrive unchanged. */
 export const warnOfIgnoredTypes = (root: Type, doubts: Doubts): void => {
   for (const { message, path } of ignoredTypesOf(root)) doubts.warnAt(path, message)
 }

@@ -28,6 +28,7 @@ import {
   type IntegerType,
   isDecimal,
   nameOf,
+  recordsOf,
   type RecordType,
   source,
   type Type,
@@ -57,8 +58,6 @@ const readExactly: Read = (input) => {
   const count = input.readLong()
   return typeof count === "bigint" && losesDigits(String(count)) ? mismatch(tooManyDigits) : Number(count)
 }
-
-const recordsOf = (type: Type): ReadonlyArray<RecordType> => branchesOf(type).filter((it) => it.kind === "record")
 
 /**
  * Finds the branch of the reader's union for a written time or decimal: the branch that is a time or decimal too. Avro's

@@ -123,6 +123,9 @@ export const nameOf = (type: Type): string =>
 
 export const branchesOf = (type: Type): ReadonlyArray<Type> => type.kind === "union" ? type.branches : [type]
 
+export const recordsOf = (type: Type): ReadonlyArray<RecordType> =>
+  branchesOf(type).filter((it) => it.kind === "record")
+
 export const takesNull = (type: Type): boolean => branchesOf(type).some(({ kind }) => kind === "null")
 
 /** The unit of a time, by its logical type or by its name in Kafka Connect and Debezium. */

@@ -185,6 +185,9 @@ export const propertiesOf = memoize(({ node, wire }: Member): ReadonlyMap<string
   }))
 })
 
+export const isCollection = ({ form }: Member): boolean =>
+  ["array", "Record", "ReadonlySet", "ReadonlyMap"].includes(form)
+
 /** The schema of a collection's items or values, or of an `Option`'s value. */
 export const itemsOf = ({ wire }: Member): SchemaAST.AST =>
   wire._tag === "Arrays"
@@ -221,10 +224,12 @@ export const needsMarks = (members: ReadonlyArray<Member>): boolean =>
 export const titleOf = (member: Member): string =>
   member.identifier ?? String(literalsOf(member)[0]?.literal ?? `{ ${[...propertiesOf(member).keys()].join(", ")} }`)
 
+/** The encoded values of a literal or an enum. Any other member has none. */
+export const constantsOf = ({ wire }: Member): ReadonlyArray<unknown> =>
+  wire._tag === "Literal" ? [wire.literal] : wire._tag === "Enum" ? wire.enums.map(([, value]) => value) : []
+
 /** The strings that a schema allows, if they are a fixed set. */
 export const symbolsOf = (ast: SchemaAST.AST): ReadonlyArray<unknown> | undefined => {
-  const texts = membersOf(ast).filter(({ form }) => form === "string").map(({ wire }) =>
-    wire._tag === "Literal" ? [wire.literal] : wire._tag === "Enum" ? wire.enums.map(([, value]) => value) : undefined
-  )
-  return texts.includes(undefined) ? undefined : texts.flat()
+  const texts = membersOf(ast).filter(({ form }) => form === "string").map(constantsOf)
+  return texts.some((it) => it.length === 0) ? undefined : texts.flat()
 }

@@ -6,19 +6,21 @@
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
+import type * as SchemaAST from "effect/SchemaAST"
 import type { Issue } from "effect/SchemaIssue"
 import { DecodeError, EncodeError } from "../../PulsarError.ts"
-import { ignoredTypesOf, warnOfIgnoredTypes } from "../avro/ignoredTypes.ts"
+import { warnOfIgnoredTypes } from "../avro/ignoredTypes.ts"
 import { meetingsOf } from "../avro/resolution.ts"
 import type { Type } from "../avro/type.ts"
 import { hasTimes } from "../avro/units.ts"
 import { Doubts } from "../doubts.ts"
 import { definitionOf } from "../effectSchema/avroDefinition.ts"
 import { makeEffectfulEncoder, makeEffectfulParser, type Services } from "../effectSchema/effectfulParser.ts"
-import { memoize } from "../effectSchema/members.ts"
+import { memoize, onTheWire } from "../effectSchema/members.ts"
 import { makeSchemaEncoder } from "../effectSchema/schemaEncoder.ts"
 import { otherCopyNote, schemaErrorOf } from "../effectSchema/schemaError.ts"
 import { makeParser } from "../effectSchema/schemaParser.ts"
+import { type Format, unwritableOf } from "../effectSchema/unwritable.ts"
 import { onceUsedOften } from "../generated/onceUsedOften.ts"
 import { shapeOf } from "../generated/shape.ts"
 import { gaveUp } from "../generated/source.ts"
@@ -40,12 +42,15 @@ import { formatJson, utf8 } from "../plainData.ts"
 import { encodeNeedsTopic, errorAt, type Finding, refusal, type Versions, withRules } from "../registry/topicRules.ts"
 import { type DecodeContext, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { withExactCases } from "../unions/unionCases.ts"
+import { unknownCaseInJson, withUnknownCase } from "../unions/unknownCase.ts"
 import { jsonFormOf } from "./effectForm.ts"
 import { findingsOf, hasCounts } from "./fit.ts"
 import { ForeignReader, toJavaForms } from "./foreign.ts"
 import { generateJsonReader } from "./generatedReader.ts"
 import { generateJsonWriter } from "./generatedWriter.ts"
 import { jsonTypeOf, jsonTypesOf } from "./generic.ts"
+import { hiddenClassesOf } from "./hiddenClasses.ts"
+import { stringify } from "./longIntegers.ts"
 import { hasRiskyNumber, jsonText, parseExactly, spendOnJson } from "./text.ts"
 import { timeConflictsOf } from "./timeConflicts.ts"
 import { type Level, type ValueCheck, valueCheckOf } from "./valueCheck.ts"
@@ -75,6 +80,13 @@ export interface JsonOptions extends FormatOptions {
 /** The `avro` annotations of a derived definition. */
 type Annotations = Array<{ readonly path: string; readonly isIgnored: boolean }>
 
+/** A suspended member counts without a look at it, because it may refer to a constant that is defined later. */
+const isUnionOfStructs = (ast: SchemaAST.AST): boolean => {
+  const wire = onTheWire(ast)
+  return wire._tag === "Union" &&
+    wire.types.some((it) => ["Objects", "Suspend"].includes(onTheWire(it)._tag) || isUnionOfStructs(it))
+}
+
 const derivedDefinition = (schema: Schema.Top, options: JsonOptions, doubts: Doubts, found: Annotations): unknown => {
   try {
     return definitionOf(schema.ast, "JSON", {
@@ -83,13 +95,16 @@ const derivedDefinition = (schema: Schema.Top, options: JsonOptions, doubts: Dou
     })
   } catch (thrown) {
     if (!(thrown instanceof Mismatch) && !isStackOverflow(thrown)) throw thrown
+    const isAtTop = thrown instanceof Mismatch && thrown.path === ""
+    const isUnion = isAtTop && isUnionOfStructs(schema.ast)
     // Only a struct can have a definition, so a top-level list or string without one gets no warning.
-    if (thrown instanceof Mismatch && thrown.path === "" && options.javaForms !== true) return undefined
-    const problem = problemOf(thrown)
+    if (isAtTop && !isUnion && options.javaForms !== true) return undefined
+    const problem = isUnion ? "a JSON definition can't describe a union" : problemOf(thrown)
     const note = problem.includes("Avro") ? " (Pulsar describes JSON in Avro's terms)" : ""
-    doubts.warn(
-      `no schema is registered: ${problem}${note}. The messages are still JSON, but the broker can't ` +
-        "check a change of their fields, and refuses the producer if it enforces schemas. To accept that, set definition: false"
+    const cure = isUnion ? `. On a new topic, Codec.avro(schema, { envelope: "event" }) is checked` : ""
+    doubts.warnOnEachTopic(
+      `no schema is registered: ${problem}${note}. The messages are still JSON, but the broker can't check a change ` +
+        `of their fields, and refuses the producer if it enforces schemas. To accept that, set definition: false${cure}`
     )
     return undefined
   }
@@ -120,15 +135,6 @@ const schemaInfoOf = (
 const typeOf = perSchema((schema): Type | undefined =>
   schema.type === "JSON" ? jsonTypeOf(schema.data) : mismatch(`the schema is ${schema.type}, and not JSON`)
 )
-
-/** Like `JSON.stringify`, but returns undefined for a value that has no JSON form. */
-const stringify = (json: unknown): string | undefined => {
-  try {
-    return JSON.stringify(json)
-  } catch {
-    return undefined
-  }
-}
 
 /** Like `JSON.parse`, but returns undefined for invalid JSON. */
 const parse = (text: string): unknown => {
@@ -196,7 +202,6 @@ export const makeJson = <A, I>(
   const writeFaults = () =>
     faults ??= own === undefined ? [] : [
       ...annotations.flatMap(({ isIgnored, path }) => isIgnored ? errorAt(path, ignoredAnnotation) : []),
-      ...options.register === false ? [] : ignoredTypesOf(own),
       ...findingsOf(schema.ast, own, { use: "own", javaForms })
     ]
 
@@ -235,7 +240,7 @@ export const makeJson = <A, I>(
     /** Effect's own conversion to text starts a fiber, so it only describes a value for which this gives undefined. */
     const textOf = (json: Schema.Json): string | undefined => {
       values?.check(json)
-      return javaForms && type !== undefined ? JSON.stringify(toJavaForms(json, schema.ast, type)) : stringify(json)
+      return stringify(javaForms ? toJavaForms(json, schema.ast, type) : json)
     }
     if (services !== undefined) {
       const encode = Effect.fnUntraced(
@@ -352,7 +357,10 @@ export const makeJson = <A, I>(
     } catch (cause) {
       return Effect.fail(new DecodeError({ message: "the message is not UTF-8 text", cause }))
     }
-    return (readEffectfully ?? read)(bytes, text, context?.schema)
+    return Effect.mapErrorEager(
+      (readEffectfully ?? read)(bytes, text, context?.schema),
+      (error) => withUnknownCase(error, () => unknownCaseInJson(plainJson(bytes, text), schema.ast))
+    )
   }
 
   const findingsFor = (use: "read" | "write", stored: SchemaInfo): ReadonlyArray<Finding> => {
@@ -371,6 +379,14 @@ export const makeJson = <A, I>(
       ? hasCounts(schema.ast)
       : meetingsOf(own, own).some(({ from }) => from?.kind === "long")))
 
+  const jsonFormat: Format = {
+    formOf: (ast) => jsonFormOf(Schema.make(ast)),
+    writerOf: (ast, type) => {
+      const values = valueCheckOf(type, [], level)
+      return (json) => (values?.check(json), javaForms && toJavaForms(json, ast, type))
+    }
+  }
+
   const parts = {
     contentType: "application/json",
     schemaInfo,
@@ -381,6 +397,11 @@ export const makeJson = <A, I>(
   return withRules(parts, {
     takesDefinition,
     writeFaults,
+    unwritable: (stored) => {
+      const type = stored === undefined ? own : typeOf(stored)
+      return [...hiddenClassesOf(schema.ast), ...type === undefined ? [] : unwritableOf(schema.ast, type, jsonFormat)]
+    },
+    onTopic: doubts.onTopic,
     readFindings: (writer) => findingsFor("read", writer),
     writeBy: (stored, readers) => {
       const [finding] = findingsFor("write", stored)

@@ -11,18 +11,21 @@ import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import { copy } from "../../internal/effectInternals.ts"
 import { mapChildren, oncePerNode } from "../effectSchema/schemaNodes.ts"
+import { isJsonNode, keepingBigInts, readingDigits } from "./longIntegers.ts"
 
 const takesUndefined = (node: SchemaAST.AST): boolean =>
   node._tag === "Undefined" || (node._tag === "Union" && node.types.some(takesUndefined))
 
-/** Changes a schema so that an optional field that is `undefined` is omitted from the JSON. */
-const leavingOut = oncePerNode((node): SchemaAST.AST => {
+/** Changes a schema so that an optional field that is `undefined` is omitted from the JSON, and long integers keep their digits. */
+const adjusted = oncePerNode((node): SchemaAST.AST => {
   if (node.encoding !== undefined) {
     const last = node.encoding[node.encoding.length - 1]
-    const link = new SchemaAST.Link(leavingOut(last.to), last.transformation)
+    const to = node._tag === "Unknown" && isJsonNode(last.to) ? keepingBigInts(last.to) : adjusted(last.to)
+    const link = new SchemaAST.Link(to, last.transformation)
     return copy(node, { encoding: [...node.encoding.slice(0, -1), link] as unknown as SchemaAST.Encoding })
   }
-  const changed = mapChildren(node, leavingOut)
+  if (isJsonNode(node)) return readingDigits(node)
+  const changed = mapChildren(node, adjusted)
   if (node._tag !== "Union" || !SchemaAST.isOptional(node) || !takesUndefined(node)) return changed
   // `undefined` comes first in the union, because the first matching member encodes. `null` is still decoded.
   const members = [SchemaAST.undefined, copy(changed, { context: undefined })]
@@ -30,4 +33,4 @@ const leavingOut = oncePerNode((node): SchemaAST.AST => {
 })
 
 /** The schema between a value and its JSON. */
-export const jsonFormOf = (schema: Schema.Top): SchemaAST.AST => leavingOut(Schema.toCodecJson(schema).ast)
+export const jsonFormOf = (schema: Schema.Top): SchemaAST.AST => adjusted(Schema.toCodecJson(schema).ast)

@@ -32,7 +32,7 @@ const isDecimalText = (member: Member, type: Type | undefined): boolean =>
 
 /** Finds the schema member that accepts any JSON. Such a member also describes everything nested in the value. */
 const anyOf = (members: ReadonlyArray<Member>): SchemaAST.AST | undefined =>
-  members.find(({ form }) => form === "unknown" || form === "Json")?.node
+  members.find(({ form }) => form === "unknown" || form === "Json" || form === "MutableJson")?.node
 
 const listItemsOf = (members: ReadonlyArray<Member>): SchemaAST.AST | undefined => {
   const lists = members.filter(({ form }) => form === "array" || form === "ReadonlySet")
@@ -150,9 +150,10 @@ export class ForeignReader {
     if (!isRounded || !losesDigits(digits) || (this.isDefined && [type, Forms.onlyBranchOf(own)].some(isDouble))) {
       return number
     }
-    if (anyOf(members) !== undefined) mismatch(`${tooManyDigits}, or Codec.standard, which gives it as text`)
-    // In a tuple or an untagged union the number's schema is unknown here. It refuses a bigint, unless it drops the key.
-    return takesNumbers ? mismatch(tooManyDigits) : members.length === 0 ? BigInt(digits) : number
+    // `longIntegers.ts` lets a schema of any JSON take the bigint. In a tuple or an untagged union the number's schema is unknown
+    // here. Any other schema refuses the bigint, unless it drops the key.
+    if (members.length === 0 || anyOf(members) !== undefined) return BigInt(digits)
+    return takesNumbers ? mismatch(tooManyDigits) : number
   }
 
   private readObject(json: PlainObject, members: ReadonlyArray<Member>, type: Type | undefined, own: Type | undefined) {

@@ -9,7 +9,7 @@ import { memoize } from "../effectSchema/members.ts"
 import { inField, maxDepth, mismatch, tooDeep } from "../mismatch.ts"
 import { hasFields, isObject, type PlainObject, setOwn } from "../plainData.ts"
 import { overflowsFloat } from "../primitives.ts"
-import { unknownKeyCheckOf } from "../unknownKeys.ts"
+import { signsOf, unknownKeyCheckOf } from "../unknownKeys.ts"
 import { camelCase } from "./descriptors.ts"
 import { type FieldType, integerRanges, wireTypes } from "./wire.ts"
 
@@ -102,7 +102,9 @@ export const checkedMessage = (type: Type, value: unknown, doubts: Doubts, depth
       }
       continue
     }
-    const meant = type.fieldsArray.find(({ name }) => camelCase(name) === camelCase(key))?.name
+    const meant = type.fieldsArray.find(({ name }) =>
+      signsOf(name) === signsOf(key) && camelCase(name) === camelCase(key)
+    )?.name
     if (meant !== undefined && !Object.hasOwn(value, meant)) {
       mismatch(`${type.name} has no field ${key}; protobufjs calls it ${meant}`)
     }

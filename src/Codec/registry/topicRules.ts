@@ -77,6 +77,13 @@ export interface TopicRules<A> {
   readonly takesDefinition: boolean
   /** Why the codec would write wrong values, whatever the topic has. It still reads. */
   readonly writeFaults?: (() => ReadonlyArray<Finding>) | undefined
+  /**
+   * The absent fields and the members of the codec's schema that can never be written, by its own definition or else by `stored`.
+   * They refuse a producer, but the codec still encodes its other values.
+   */
+  readonly unwritable?: ((stored?: SchemaInfo) => ReadonlyArray<Finding>) | undefined
+  /** Logs what the codec has to say once for each topic. A producer and a consumer run it at their start. */
+  readonly onTopic?: ((topic: string) => Effect.Effect<void>) | undefined
   readonly readFindings: (writer: SchemaInfo) => ReadonlyArray<Finding>
   /** Writes by a stored schema. The result's `schemaInfo` describes its bytes, also where a part of a pair keeps its own form. */
   readonly writeBy: (stored: SchemaInfo, readers?: Versions) => Writing<A> & Partial<Defined<A>>

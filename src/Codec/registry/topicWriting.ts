@@ -184,8 +184,8 @@ export const isStored = (own: SchemaInfo, versions: ReadonlyArray<SchemaInfo>): 
   )
 }
 
-/** Chooses the definition that a producer writes with. `versions` has the newest first. */
-export const decideWriting = <A>(codec: Codec<A>, versions: ReadonlyArray<SchemaInfo>): Decision<A> => {
+/** Chooses the definition by which a codec's values are written. `versions` has the newest first. */
+export const chooseDefinition = <A>(codec: Codec<A>, versions: ReadonlyArray<SchemaInfo>): Decision<A> => {
   const [rules, own, [latest]] = [rulesOf(codec), codec.schemaInfo, versions]
   const faults = rules?.writeFaults?.() ?? []
   if (faults.length > 0) return { codec, obstacles: faults, misreadings: [], times: [] }
@@ -211,4 +211,16 @@ export const decideWriting = <A>(codec: Codec<A>, versions: ReadonlyArray<Schema
   const fitted = adapts ? withUnits(codec, model, versions) : withJavaSettings(codec, own, versions, mayAdapt)
   const times = timeConflictsOf(codec, model ?? latest).filter(({ isDefault }) => !(adapts && isDefault))
   return { codec: fitted, obstacles: [], misreadings: compare(codec, fitted.schemaInfo!, versions, times), times }
+}
+
+/** What a producer could never send. `fitted` is the codec with the definition that it has taken from its topic, if it takes one. */
+export const unwritableBy = <A>(codec: Codec<A>, fitted = codec): ReadonlyArray<Finding> => {
+  const rules = rulesOf(codec)
+  return rules?.unwritable?.(rules.takesDefinition && fitted !== codec ? fitted.schemaInfo : undefined) ?? []
+}
+
+/** Like `chooseDefinition`, with the further obstacles of a producer. Those don't concern a value that is already encoded. */
+export const decideWriting = <A>(codec: Codec<A>, versions: ReadonlyArray<SchemaInfo>): Decision<A> => {
+  const decision = chooseDefinition(codec, versions)
+  return decision.obstacles.length > 0 ? decision : { ...decision, obstacles: unwritableBy(codec, decision.codec) }
 }

@@ -7,7 +7,7 @@ import type { SchemaInfo } from "../schemaInfo.ts"
 import { absentFieldsOf, getsVersion, hasKnownFormat } from "./misreadings.ts"
 import { headersOf, meanTheSame } from "./registration.ts"
 import { type Finding, isError, listOf, rulesOf } from "./topicRules.ts"
-import { decideWriting, type Decision, isStored } from "./topicWriting.ts"
+import { chooseDefinition, type Decision, isStored } from "./topicWriting.ts"
 
 export interface History {
   /** The newest first. */
@@ -70,7 +70,7 @@ const wantedVersions = <A>(
   return needsAll ? Infinity : 0
 }
 
-const refuse = (findings: ReadonlyArray<Finding>, advice = "") => ({
+export const refuse = (findings: ReadonlyArray<Finding>, advice = "") => ({
   _tag: "Refuse" as const,
   message: `the codec can't write to the topic: ${listOf(findings)}${advice}`
 })
@@ -79,7 +79,7 @@ export const judge = <A>(codec: Codec<A>, { rest, versions }: History): Verdict<
   const faults = rulesOf(codec)?.writeFaults?.() ?? []
   if (faults.length > 0) return refuse(faults)
   let decided: Decision<A> | undefined
-  const decision = () => decided ??= decideWriting(codec, versions)
+  const decision = () => decided ??= chooseDefinition(codec, versions)
   const upTo = rest === "unread" ? wantedVersions(codec, versions, decision) : 0
   if (upTo > versions.length) return { _tag: "ReadMore", upTo }
   const { codec: fitted, misreadings, obstacles } = decision()

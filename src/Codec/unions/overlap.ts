@@ -7,6 +7,8 @@ import * as SchemaAST from "effect/SchemaAST"
 import { copy, isClass } from "../../internal/effectInternals.ts"
 import { declaredAs, memoize } from "../effectSchema/members.ts"
 
+type Run = SchemaAST.Declaration["run"]
+
 /** A kind of value that a schema may accept. */
 interface Claim {
   /** The result of `typeof`, or `null`, `array` or `any`. */
@@ -23,10 +25,10 @@ const unionKey = "effect-pulsar/union"
 export const asUnion = { [unionKey]: true } as const
 
 /** Replaces a union by a declaration that runs the given versions of it. It takes over the last version's encoding. */
-export const unionBy = (run: SchemaAST.Declaration["run"], versions: ReadonlyArray<SchemaAST.AST>): SchemaAST.AST => {
+export const unionBy = (run: Run, versions: ReadonlyArray<SchemaAST.AST>, encodingRun?: Run): SchemaAST.AST => {
   const { context, encoding } = versions.at(-1)!
   const bare = versions.map((it) => copy(it, { context: undefined, encoding: undefined }))
-  return new SchemaAST.Declaration(bare, run, asUnion, undefined, encoding, context)
+  return new SchemaAST.Declaration(bare, run, asUnion, undefined, encoding, context, undefined, encodingRun)
 }
 
 export const standsForUnion = (ast: SchemaAST.AST): boolean => ast.annotations?.[unionKey] === true

@@ -32,6 +32,7 @@ import { flatten, mapChildren, mapEncoding, oncePerNode } from "../effectSchema/
 import { effectParserOf } from "../effectSchema/schemaParser.ts"
 import { hasFields, type PlainObject } from "../plainData.ts"
 import { KeptKeys } from "./keptKeys.ts"
+import { keepingKinds, mayChangeKind } from "./keptKinds.ts"
 import type { Steps } from "./memberAttempt.ts"
 import { asUnion, isAmbiguous, mayDropKeys, mayHaveAmbiguity, unionBy } from "./overlap.ts"
 import { isTrial, withMemo } from "./unionMemo.ts"
@@ -116,7 +117,6 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
   const owners = cases.flatMap((it, i) => it.members.map(() => i))
   const all = cases.map((_, i) => i)
   const isSorted = mixesObjects(union)
-  const hasInnerUnions = needsMemo(union)
   const declared = union.types.flatMap(membersOf).map(({ node }) => node._tag === "Declaration" && declaredAs(node))
   const [hasSet, hasMap] = ["ReadonlySet", "ReadonlyMap"].map((name) => declared.includes(name))
 
@@ -217,7 +217,7 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
         }
         const refuse = (message: string) => Effect.fail(new SchemaIssue.InvalidValue({ message }))
         const mayRefuse = !isDecoding && !isTrial(options)
-        if (mayRefuse && i !== fitting && hasInnerUnions && !(yield* kept.parse(types[i], input, options))) {
+        if (mayRefuse && i !== fitting && !(yield* kept.parse(types[i], input, options))) {
           return yield* refuse("a part of the value fits two members of a nested union; give each of them a _tag")
         }
         for (const rival of whole.includes(i) ? whole.filter((j) => j > i && differ(i, j)) : []) {
@@ -269,6 +269,11 @@ const parseByEffect = withMemo(([union]) => {
 
 export const withExactCases = (root: SchemaAST.AST, format: "AVRO" | "JSON", doubts: Doubts): SchemaAST.AST => {
   const change = oncePerNode((node): SchemaAST.AST => {
+    const mayMisread = node._tag === "Union" && node.options?.mode !== "oneOf" &&
+      mayChangeKind(node, needsChoice(node))
+    return mayMisread ? keepingKinds(withChoice(node)) : withChoice(node)
+  })
+  const withChoice = (node: SchemaAST.AST): SchemaAST.AST => {
     const encoding = mapEncoding(node, change)
     if (node._tag === "Declaration") return copy(node, { typeParameters: node.typeParameters.map(change), encoding })
     if (needsChoice(node)) {
@@ -289,6 +294,6 @@ export const withExactCases = (root: SchemaAST.AST, format: "AVRO" | "JSON", dou
     const changed = mapChildren(node, change)
     const encoded = encoding === undefined ? changed : copy(changed, { encoding })
     return isAmbiguous(node) && needsMemo(node) ? unionBy(parseByEffect, [encoded]) : encoded
-  })
+  }
   return change(root)
 }

@@ -13,6 +13,7 @@ import type { Codec, DecodeContext, SchemaInfo } from "../../Codec.ts"
 import { type Claim, claimFinderOf } from "../../Codec/claimFinder.ts"
 import * as CodecRun from "../../Codec/codecRun.ts"
 import { onTopic } from "../../Codec/doubts.ts"
+import { rulesOf } from "../../Codec/registry/topicRules.ts"
 import { unfetchedClaim } from "../../Codec/unfetchedClaim.ts"
 import { isOfClaimCheck } from "../../internal/errors/loggedError.ts"
 import { type KeepsUnframed, unframed } from "../../internal/unframedBytes.ts"
@@ -153,6 +154,10 @@ export const decoderOf = <A>(
   context: Context.Context<never>,
   settings: Settings
 ): Decoder<A> => {
+  for (const [topic, codec] of codecs) {
+    const doubt = rulesOf(codec as Codec<A>)?.onTopic?.(topic)
+    if (doubt !== undefined) Effect.runForkWith(context)(doubt)
+  }
   const all = new Map(Array.from(codecs, ([topic, codec]) => [
     topic,
     { decode: decoderWith(codec, onTopic(context, topic)), findClaim: claimFinderOf(codec) }

@@ -121,7 +121,7 @@ describe("a decimal", () => {
     [{ ...decimal(10, 2), precision: "10" }, Uint8Array.of(1), "decimal is ignored"],
     [{ ...decimal(10, 2), scale: "2" }, Uint8Array.of(1), "decimal is ignored"],
     [{ type: "int", logicalType: "timestamp-millis" }, 1, "timestamp-millis is ignored"]
-  ])("a malformed logical type is not written, and reads as plain values with one warning: %j", (type, x, problem) => {
+  ])("a malformed logical type is written and read as plain values, with one warning: %j", (type, x, problem) => {
     const definition = recordOf({ x: ["null", type] })
     const [schema, hex] = [writerOf(definition), encode(Codec.avro(definition, { register: false }), { x })]
     const Plain = Schema.Struct({ x: Schema.NullOr(x === 1 ? Schema.Int : Schema.Uint8Array) })
@@ -132,7 +132,10 @@ describe("a decimal", () => {
       () => foreign.decode(fromHex(hex), { schema }),
       () => Codec.auto.decode(fromHex(hex), { schema })
     ]
-    for (const codec of [Codec.avro(definition), json]) assert.include(whyNotEncoded(codec, { x }), problem)
+    for (const codec of [Codec.avro(definition), json]) {
+      assert.include(warningsOf(() => codec.encode({ x })).join(), problem)
+      assert.deepStrictEqual(decode(codec, encode(codec, { x })), { x })
+    }
     for (const call of calls) {
       assert.deepStrictEqual(warningsOf(call, call).map((it) => it.includes(`x: the logical type ${problem}`)), [true])
     }

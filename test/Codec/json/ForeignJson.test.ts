@@ -65,14 +65,6 @@ describe("numbers", () => {
     assert.strictEqual(read(`{"x":1,"y":9007199254740993}`), 1)
   })
 
-  it("the error for such an integer in JSON of any shape names a codec that reads it", () => {
-    const bytes = Buffer.from(`{"x":{"id":1234567890123456789}}`)
-    const { message } = Effect.runSync(Effect.flip(Codec.json(x(Schema.Unknown)).decode(bytes)))
-    assert.include(message, "Codec.standard")
-    const advised = Codec.standard(Schema.toStandardSchemaV1(x(Schema.Unknown)))
-    assert.deepStrictEqual(Effect.runSync(advised.decode(bytes)), { x: { id: "1234567890123456789" } })
-  })
-
   it("decimals are read from Kafka Connect's base64, even when it looks like digits", () => {
     const ofConnect = { ...decimal, "connect.name": "org.apache.kafka.connect.data.Decimal" }
     assert.deepStrictEqual([auto(decimal, `"BNI="`), auto(decimal, `"1234"`)], ["12.34", "1234"])

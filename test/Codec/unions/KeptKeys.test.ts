@@ -63,6 +63,11 @@ it("a plain object for a class keeps a Set of plain objects, which a struct of o
 describe("random unions that overlap", () => {
   const seeds = Number(process.env.GENERATED_SCHEMAS ?? 100)
 
+  /** The text `year` is refused where a Date would read it. */
+  const isMisread = (result: Result.Result<unknown, unknown>, value: unknown) =>
+    Result.isFailure(result) && `${result.failure}`.includes("a string would arrive as a Date") &&
+    shown(value).includes(`'${year}'`)
+
   const inText = (schema: AnySchema) => Schema.fromJsonString(Schema.toCodecJson(schema))
 
   it.each<[string, "json" | "avro", (schema: AnySchema) => Codec.Codec<any>]>([
@@ -93,6 +98,7 @@ describe("random unions that overlap", () => {
             if (
               Result.isFailure(result) && /fits (both|two)|is absent/.test(`${result.failure}`)
             ) continue
+            if (isMisread(result, value)) continue
             const { back, text } = Result.getOrThrow(result)
             // Avro reads an absent Option as None.
             const check = format === "avro" ? assert.includeMembers : assert.sameMembers
@@ -124,6 +130,7 @@ describe("random unions that overlap", () => {
         for (const value of Array.from({ length: 12 }, forms.value)) {
           const results = [nested, flat].map((codec) => Result.try(() => roundTrip(codec, value)))
           if (results.every((it) => Result.isFailure(it) && /fits (both|two)|is absent/.test(`${it.failure}`))) continue
+          if (results.some((it) => isMisread(it, value))) continue
           const [ofNested, ofFlat] = results.map(Result.getOrThrow)
           assert.strictEqual(ofNested.text, ofFlat.text, `seed ${seed}`)
           assert.strictEqual(show(ofNested.back), show(ofFlat.back), `seed ${seed}`)
@@ -187,9 +194,12 @@ describe.each(["json", "avro"])("a text that several members can read: %s", (for
     }
   })
 
-  it("goes to the first member where the order is in no doubt", () => {
+  it("goes to the first member where the order is in no doubt, and so is not sent", () => {
     for (const members of [[Time, A, String, B], [Time, Union([String, A]), B], [Union([Time, String, A]), B]]) {
-      assert.deepStrictEqual(roundTrip(codecOf(members), { v: year }).back, { v: new Date(year) })
+      const [codec, writer] = [codecOf(members), codecOf([String, A, B])]
+      const read = codec.decode(quietly(writer.encode({ v: year })), { schema: writer.schemaInfo })
+      assert.deepStrictEqual(quietly(read), { v: new Date(year) })
+      assert.throws(() => roundTrip(codec, { v: year }), /a string would arrive as a Date/)
     }
   })
 
