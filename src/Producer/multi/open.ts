@@ -42,7 +42,7 @@ import { hash } from "../router.ts"
 import type { Source } from "../source/parameters.ts"
 import { awaitedByCommit } from "../spool/lateSends.ts"
 import { readFirst } from "../spool/sendSpooled.ts"
-import { fittedCodec, sharingReads } from "../topicDefinition.ts"
+import { checkWritable, fittedCodec, sharingReads } from "../topicDefinition.ts"
 import type { MultiOptions, MultiProducer } from "./multiProducer.ts"
 import { ProducerPool, type Slot } from "./producerPool.ts"
 import { chooseTopic, namespaceRule } from "./topicChoice.ts"
@@ -92,6 +92,7 @@ export const openMulti = Effect.fnUntraced(function*<A>(
   yield* checkStore(codec, options.encryption)
   const common = yield* commonSettingsOf(options, internals)
   yield* Effect.mapError(codec.loaded ?? Effect.void, (reason) => PulsarError.make(call.operation, reason))
+  yield* checkWritable(codec)
   const clock = yield* Clock.Clock
   const seed = yield* Random.nextIntBetween(0, 0x7fffffff)
   const dispatcher = (yield* Scheduler.Scheduler).makeDispatcher()

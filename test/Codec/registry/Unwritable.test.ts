@@ -164,6 +164,10 @@ describe("a producer opens with", () => {
 describe("a codec whose producer is refused", () => {
   const codec = Codec.avro(Struct({ x: Both }))
 
+  test("is refused by a producer of several topics too, before it knows any topic", function*() {
+    assert.match((yield* Effect.flip(Producer.makeMulti({ codec }))).message, bothCures)
+  })
+
   test("still consumes, and writes dead letters and retry messages", function*() {
     yield* write(name, Codec.avro(Struct({ x: NullOr(Text) })), { x: "a" }, { x: null })
     const deadLetter = { topic: "dead", retryTopic: "retry" }
