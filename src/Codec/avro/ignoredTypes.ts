@@ -20,7 +20,7 @@ const problemOf = (type: Type): string | undefined => {
     : `the logical type ${unit.name} ${ignored}; it needs the type ${unit.kind}`
 }
 
-export const ignoredTypesOf = (root: Type): ReadonlyArray<Finding> => {
+const ignoredTypesOf = (root: Type): ReadonlyArray<Finding> => {
   const findings: Array<Finding> = []
   const seen = new Set<Type>()
   const visit = (type: Type, path: string): void => {

@@ -8,7 +8,7 @@ import * as Effect from "effect/Effect"
 import type { StandardSchemaV1 } from "effect/StandardSchema"
 import { Buffer } from "node:buffer"
 import { DecodeError, EncodeError } from "../../PulsarError.ts"
-import { ignoredTypesOf } from "../avro/ignoredTypes.ts"
+import { warnOfIgnoredTypes } from "../avro/ignoredTypes.ts"
 import { parseType, type Type } from "../avro/type.ts"
 import { Doubts } from "../doubts.ts"
 import { jsonTypeOf, jsonTypesOf } from "../json/generic.ts"
@@ -20,7 +20,7 @@ import { makeEncode } from "../memory/pooledEncoding.ts"
 import { failDecoding, failEncoding, mismatch, problemOf, tombstone } from "../mismatch.ts"
 import type { Checked, DecodeLimit } from "../options.ts"
 import { formatJson } from "../plainData.ts"
-import { encodeNeedsTopic, refusal, type Versions, warningAt, withRules } from "../registry/topicRules.ts"
+import { encodeNeedsTopic, type Versions, warningAt, withRules } from "../registry/topicRules.ts"
 import { registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { makeCompletion } from "./completion.ts"
 import { makeConversionCheck } from "./conversions.ts"
@@ -126,7 +126,7 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Chec
     })
 
   const schemaInfo = schemaInfoOf(options)
-  const faults = schemaInfo && options.register !== false ? ignoredTypesOf(typeOf(schemaInfo.data)) : []
+  if (schemaInfo && options.register !== false) warnOfIgnoredTypes(typeOf(schemaInfo.data), doubts)
 
   const encodeBy = (info: SchemaInfo | undefined, readers?: Versions) => {
     const type = info && jsonTypeOf(info.data)
@@ -135,7 +135,7 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Chec
 
   const encodeWith = (values: ValueCheck | undefined) =>
     makeEncode((value: I) =>
-      faults.length > 0 ? refusal(faults) : write(value, (written) => {
+      write(value, (written) => {
         const encoding = written.conversions.some((it) => inheritedFields(schema, it).length > 0)
           ? storeWithGetters(written)
           : store(written)
@@ -179,7 +179,6 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Chec
     decode
   }, {
     takesDefinition,
-    writeFaults: () => faults,
     readFindings: (writer) => {
       requireJson(writer)
       return [warningAt("", "a Standard Schema can't be compared with a definition; only decoding tells")]

@@ -132,6 +132,8 @@ describe("a decimal", () => {
       () => foreign.decode(fromHex(hex), { schema }),
       () => Codec.auto.decode(fromHex(hex), { schema })
     ]
+    const standard = Codec.standard(Schema.toStandardSchemaV1(Schema.Struct({ x: Schema.String })), { definition })
+    assert.include(warningsOf(() => standard.encode({ x: "1" })).join(), problem)
     for (const codec of [Codec.avro(definition), json]) {
       assert.include(warningsOf(() => codec.encode({ x })).join(), problem)
       assert.deepStrictEqual(decode(codec, encode(codec, { x })), { x })
