@@ -17,16 +17,17 @@ import { definedTimeConflictsOf } from "../json/timeConflicts.ts"
 import { type ValueCheck, valueCheckOf } from "../json/valueCheck.ts"
 import { Budget, sizes } from "../memory/decodeLimit.ts"
 import { makeEncode } from "../memory/pooledEncoding.ts"
-import { failDecoding, failEncoding, mismatch, problemOf, tombstone } from "../mismatch.ts"
+import { failDecoding, failEncoding, Mismatch, mismatch, problemOf, tombstone } from "../mismatch.ts"
 import type { Checked, DecodeLimit } from "../options.ts"
 import { formatJson } from "../plainData.ts"
 import { encodeNeedsTopic, type Versions, warningAt, withRules } from "../registry/topicRules.ts"
 import { registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { makeCompletion } from "./completion.ts"
-import { makeConversionCheck } from "./conversions.ts"
+import { areGapsHarmless, makeConversionCheck } from "./conversions.ts"
 import { inheritedFields, withGetters } from "./getters.ts"
-import { copyJson, readJson, tagOf, writeJson, type Written } from "./json.ts"
+import { copyJson, located, readJson, tagOf, writeJson, type Written } from "./json.ts"
 import { fieldPath } from "./paths.ts"
+import { shapeOf } from "./shapeReading.ts"
 import { makeValidate } from "./validation.ts"
 
 /**
@@ -82,6 +83,7 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Chec
   const doubts = new Doubts("Codec.standard")
   const checkConversions = makeConversionCheck(schema, validate, doubts)
   const complete = makeCompletion(schema, validate, doubts)
+  const shape = shapeOf(schema)
   const limit = options.maxDecodedSize
 
   // A consumer may have a higher limit, so the send goes on.
@@ -101,7 +103,19 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Chec
 
   const write = (value: I, store: (written: Written) => Encoding): Encoding => {
     try {
-      return store(writeJson(value, schema))
+      const written = writeJson(value, schema, shape)
+      if (written.gaps.length === 0) return store(written)
+      const [{ keys, problem }] = written.gaps
+      return Effect.flatMapEager(
+        areGapsHarmless(written, validate),
+        (isHarmless) =>
+          isHarmless
+            ? store({ ...written, gaps: [] })
+            : failEncoding(
+              "the value can't be written as JSON",
+              located(new Mismatch(problem), keys, value, schema, shape)
+            )
+      )
     } catch (thrown) {
       return failEncoding("the value can't be written as JSON", thrown)
     }

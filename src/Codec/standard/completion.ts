@@ -1,39 +1,44 @@
 /**
- * Gives a Standard Schema's input the keys of its output.
+ * Turns the JSON of a valid input into the JSON to store: without the keys that the schema drops, and with its defaults.
  *
- * The bare input would publish the keys that the schema drops, such as a password in a database row. It would also leave a
- * default, such as a random id, to each consumer anew. A transform can look the same as these, and a default need not be a valid
- * input. So each change is validated, and kept only if the output stays the same.
+ * The bare input would publish a password in a database row, and leave a random id to each consumer anew. The completion walks
+ * along the schema's shape in plain code. Where it has to run a part of the schema, which may be asynchronous, it leaves a step.
  */
 import * as Effect from "effect/Effect"
-import { EncodeError } from "../../PulsarError.ts"
+import { isObjectOrArray } from "effect/Predicate"
+import type { EncodeError } from "../../PulsarError.ts"
 import type { Doubts } from "../doubts.ts"
-import { ownField, type PlainObject, setOwn } from "../plainData.ts"
-import { differencesOf, isSame } from "./differences.ts"
-import { copyJson, isPlain, readJson, tagOf, writeJson, type Written } from "./json.ts"
-import { outlineOf } from "./outline.ts"
-import { fieldPath, type Keys, valueAt } from "./paths.ts"
-import type { Validate } from "./validation.ts"
+import { memoize } from "../effectSchema/members.ts"
+import { ownField, type PlainObject } from "../plainData.ts"
+import { mayHideDefaults, readerOf, storeDefault, storeFallback, storeHidden, storeResult } from "./defaults.ts"
+import { likenessOf } from "./differences.ts"
+import { Draft, type Place, refuse, type Step } from "./draft.ts"
+import { hasJson, isPlain, type Written } from "./json.ts"
+import { addKeysOf, invalid, type OpenKey, outputOf, settleKeys } from "./openKeys.ts"
+import {
+  anything,
+  coreOf,
+  type ListShape,
+  narrowed,
+  nothing,
+  type ObjectShape,
+  partOf,
+  type Shape,
+  shapesIn,
+  type TransformShape,
+  type UnionShape,
+  viewOf
+} from "./shape.ts"
+import { shapeOf } from "./shapeReading.ts"
+import { read, type Validate } from "./validation.ts"
 
-/** A key that only the output has. */
-interface Default {
-  readonly keys: Keys
-  readonly value: unknown
-}
-
-/** Which differences between an input and its output to carry over. */
-interface Rules {
-  /** The value to store for a default, or undefined. */
-  readonly stored: (found: Default) => unknown
-  /** Whether to keep a key that only the input has. */
-  readonly keeps: (key: string) => boolean
-}
-
-/** A quick test for the usual value, which needs no completion. */
 const haveSameKeys = (input: unknown, output: unknown): boolean => {
   if (typeof input !== "object" || input === null) return output !== undefined
   if (typeof output !== "object" || output === null) return false
-  if (Array.isArray(input)) return Array.isArray(output) && input.every((item, i) => haveSameKeys(item, output[i]))
+  if (Array.isArray(input)) {
+    return Array.isArray(output) && input.length === output.length &&
+      input.every((item, i) => haveSameKeys(item, output[i]))
+  }
   let count = 0
   for (const key in output) {
     if (!Object.hasOwn(input, key) || !haveSameKeys((input as PlainObject)[key], (output as PlainObject)[key])) {
@@ -44,168 +49,292 @@ const haveSameKeys = (input: unknown, output: unknown): boolean => {
   return count === Object.keys(input).length
 }
 
-/** Returns `input` itself if nothing changes at any level. */
-const completed = (input: unknown, output: unknown, rules: Rules, keys: Array<string | number> = []): unknown => {
-  if (Array.isArray(input) && Array.isArray(output) && input.length === output.length) {
-    const items = input.map((item, i) => completedAt(i, item, output[i], rules, keys))
-    return items.every((item, i) => item === input[i]) ? input : items
-  }
-  if (!isPlain(input) || !isPlain(output)) return input
-  const fields: PlainObject = {}
-  let isChanged = false
-  for (const key of Object.keys({ ...output, ...input })) {
-    const given = ownField(input, key)
-    const read = ownField(output, key)
-    const part = read === undefined
-      ? rules.keeps(key) ? given : undefined
-      : given === undefined
-      ? rules.stored({ keys: [...keys, key], value: read })
-      : completedAt(key, given, read, rules, keys)
-    if (part !== undefined) setOwn(fields, key, part)
-    isChanged ||= part !== given
-  }
-  return isChanged ? fields : input
+/** Whether each dropped key and each default shows as a difference between the keys of an input and those of its output. */
+const showsInKeys = memoize((shape: Shape): boolean => {
+  const { isComplete, names } = shapesIn(shape)
+  return isComplete && [...names.keys()].every((it) => {
+    if (it.kind === "transform") return coreOf(it).kind === "scalar" && it.later.every((next) => next.kind === "scalar")
+    return it.kind === "default" ? !it.replaces.includes(null) : it.kind !== "fallback" || it.isConstant
+  })
+})
+
+/** A quick test for the usual value. */
+const needsNothing = (shape: Shape, json: unknown, output: unknown): boolean =>
+  showsInKeys(shape) ? haveSameKeys(json, output) : hasJson(output, json)
+
+/** Whether an absent field gets a default. With `"maybe"`, only the output of its object tells. */
+const fillingOf = memoize((shape: Shape): "yes" | "maybe" | "no" => {
+  if (shape.kind === "default" && shape.replaces.includes(undefined)) return "yes"
+  if (shape.kind === "union") return shape.members.some((it) => fillingOf(it) !== "no") ? "maybe" : "no"
+  if (!("inner" in shape)) return "no"
+  const inner = fillingOf(shape.inner)
+  if (inner === "no") return shape.kind === "transform" || shape.kind === "fallback" ? "maybe" : "no"
+  return shape.kind !== "wrapper" || !shape.isOptional
+    ? inner
+    : hasSupplier(shape) || coreOf(shape).kind === "union"
+    ? "maybe"
+    : "no"
+})
+
+/** Whether a default or a fallback comes before anything looks into the value. */
+const hasSupplier = (shape: Shape, kind?: Shape["kind"]): boolean =>
+  shape.kind === "default" || (shape.kind === "fallback" && kind === undefined) ||
+  ("inner" in shape && hasSupplier(shape.inner, kind))
+
+const takesAnything = (shape: Shape): boolean =>
+  shape.kind === "wrapper" ? takesAnything(shape.inner) : shape.kind === "any"
+
+/** The sides of an intersection, as far as the value's tag tells them. */
+const sidesOf = (shape: Shape, json: object): ReadonlyArray<Shape> => {
+  const core = coreOf(shape)
+  if (core.kind === "both") return core.members.flatMap((it) => sidesOf(it, json))
+  return core.kind === "union" && core.schema !== undefined ? sidesOf(narrowed(core, json), json) : [core]
 }
 
-const completedAt = (key: Keys[number], input: unknown, output: unknown, rules: Rules, keys: Array<Keys[number]>) => {
-  if (typeof input !== "object") return input
-  keys.push(key)
-  const part = completed(input, output, rules, keys)
-  keys.pop()
-  return part
-}
+const fillableOf = memoize((shape: ObjectShape | ListShape) =>
+  [...shape.kind === "object" ? shape.fields : shape.items.entries()].filter(([, it]) => fillingOf(it) !== "no")
+)
 
-/** A copy of the JSON with these defaults, and with the objects that lead to them. */
-const withDefaults = (json: unknown, defaults: ReadonlyArray<Default>): unknown => {
-  const root = copyJson(json) as PlainObject
-  for (const { keys, value } of defaults) {
-    let parent = root
-    for (const key of keys.slice(0, -1).map(String)) {
-      if (!Object.hasOwn(parent, key)) setOwn(parent, key, {})
-      parent = parent[key] as PlainObject
+/** Whether a given string, number or boolean can need a step. */
+const mattersForScalars = memoize((shape: Shape): boolean => !showsInKeys(shape))
+
+/** Whether the walk finds nothing in a part whose dropped keys are gone. Open keys count only within a transform. */
+const quietOf = (isInTransform: boolean) =>
+  memoize((shape: Shape): boolean => {
+    const { isComplete, names } = shapesIn(shape)
+    return isComplete && showsInKeys(shape) && [...names.keys()].every((it) => {
+      if (it.kind === "union") return it.members.every((member) => coreOf(member).kind === "scalar")
+      if (it.kind === "object" && isInTransform && it.rest !== undefined && it.rest !== nothing) return false
+      if (it.kind === "object" || it.kind === "list") return fillableOf(it).length === 0
+      return it.kind === "any" ? !isInTransform : it.kind !== "fallback"
+    })
+  })
+
+const [isQuiet, isQuietInTransform] = [quietOf(false), quietOf(true)]
+
+const busyFieldsOf = memoize(({ fields }: ObjectShape) =>
+  [...fields].filter(([, it]) => !isQuietInTransform(it)).map(([name]) => name)
+)
+
+const settleTransform = Effect.fnUntracedEager(
+  function*(
+    shape: TransformShape,
+    place: Place,
+    output: unknown,
+    open: Array<OpenKey>,
+    outer: Array<OpenKey> | undefined,
+    draft: Draft
+  ) {
+    const current = output ?? (yield* outputOf(shape, place))
+    if (current !== invalid) yield* storeHidden(shape, place, current, draft)
+    if (open.length > 0) yield* settleKeys(shape, place, current, open, outer, draft)
+  }
+)
+
+/** One pass over a part of the JSON. `output` is what the schema has made of the part, or undefined if that isn't known. */
+class Walk {
+  private readonly steps: Array<() => Step> = []
+  private readonly draft: Draft
+  /** The open keys of the nearest transform around the part, if there is one. */
+  private open: Array<OpenKey> | undefined
+
+  /** Whether the dropped keys are gone already. `writeJson` leaves them out, unless only a run can tell a union's member. */
+  private isTrimmed = false
+
+  constructor(draft: Draft, open: Array<OpenKey> | undefined) {
+    this.draft = draft
+    this.open = open
+  }
+
+  static over(draft: Draft, open: Walk["open"], visit: (walk: Walk) => void): Step {
+    const walk = new Walk(draft, open)
+    visit(walk)
+    return walk.steps.reduce((done: Step, step) => Effect.flatMapEager(done, step), Effect.void)
+  }
+
+  /** Leaves a step that goes on with the walk, once it has the result of a run. */
+  private after<A>(run: () => Effect.Effect<A, EncodeError>, visit: (walk: Walk, result: A) => void): void {
+    const { draft, open } = this
+    this.steps.push(() => Effect.flatMapEager(run(), (result) => Walk.over(draft, open, (it) => visit(it, result))))
+  }
+
+  start(shape: Shape, output: unknown): void {
+    this.isTrimmed = true
+    this.visit(shape, this.draft.root, output)
+  }
+
+  visit(shape: Shape, place: Place, output: unknown): void {
+    const { draft } = this
+    const { json } = place
+    switch (shape.kind) {
+      case "wrapper":
+        if (json === null && shape.isNullable) return
+        return this.visit(shape.inner, place, output)
+      case "default":
+        if (!shape.replaces.includes(json as null)) return this.visit(shape.inner, place, output)
+        return this.after(
+          () => storeDefault(shape, place, output, draft),
+          (walk, isInput) => isInput && walk.visit(shape.inner, place, undefined)
+        )
+      case "fallback":
+        // The output may be the fallback, and then tells nothing about the parts.
+        if (this.open === undefined && hasJson(output, json)) return
+        if (!shape.isConstant) this.steps.push(() => storeFallback(shape, place, draft))
+        return this.after(() => Effect.void, (walk) => walk.visit(shape.inner, place, undefined))
+      case "transform":
+        return this.transform(shape, place, output)
+      case "union":
+        return this.union(shape, place, output)
     }
-    setOwn(parent, String(keys.at(-1)), value)
-  }
-  return root
-}
-
-const partsOf = ({ keys, value }: Default): ReadonlyArray<Default> =>
-  isPlain(value) ? Object.entries(value).map(([key, value]) => ({ keys: [...keys, key], value })) : []
-
-const hasJsonType = ({ value }: Default): boolean =>
-  ["String", "Number", "Boolean", "Null", "Array"].includes(tagOf(value)) || isPlain(value)
-
-/** Two runs within one millisecond give the same time. */
-const isNow = (value: unknown): boolean => tagOf(value) === "Date" && Math.abs(Number(value) - Date.now()) < 1000
-
-/** Each trial validates the whole value, and the keys that an unknown library's transform adds may have no bound. */
-const maxTrials = 64
-
-/** The completion gets the schema's output for the JSON, and gives the text to store. */
-export const makeCompletion = (schema: object, validate: Validate<unknown>, doubts: Doubts) => {
-  // A transform adds and removes keys too. So only declared keys are defaults there, and none of them is dropped.
-  const { defaults: declared, fields, hasTransform } = outlineOf(schema)
-  const keeps = (key: string) => hasTransform && fields.has(key)
-  const mayFill = ({ keys }: Default) => !hasTransform || fields.has(keys.at(-1) as string)
-  const read = (text: string) => validate(readJson(text), text.length)
-
-  const textOf = (json: unknown): string | undefined => {
-    try {
-      return writeJson(json, schema).text
-    } catch {
-      return undefined
+    if (!isObjectOrArray(json)) return
+    if (shape.kind === "both") {
+      // Only a trial tells whether a key belongs to a member of a union that the value doesn't fit.
+      const sides = sidesOf(shape, json)
+      for (const key of sides.some(({ kind }) => kind === "union") && isPlain(json) ? Object.keys(json) : []) {
+        if (!sides.some((it) => it.kind === "object" && it.fields.has(key))) {
+          this.open?.push({ place: place.at(key), isContent: false, isUntyped: false })
+        }
+      }
+      return this.visit(viewOf(shape, json), place, output)
     }
+    if (shape.kind === (Array.isArray(json) ? "list" : "object")) return this.parts(shape as ObjectShape, place, output)
+    if (shape.kind === "any" || (shape.kind === "object" && shape.rest !== undefined)) {
+      if (this.open !== undefined) addKeysOf(place, shape !== anything, this.open)
+      return
+    }
+    // A fallback or a coercion has let in an object that the schema doesn't look into.
+    if (isPlain(json)) draft.set(place, {})
+    else (json as Array<unknown>).forEach((_, i) => this.visit(nothing, place.at(i), undefined))
   }
 
-  /** The candidate's text, if the schema reads the same output from it. */
-  const verified = (
-    candidate: unknown,
-    filled: ReadonlyArray<Default>,
-    written: Written,
-    output: unknown
-  ): Effect.Effect<string | undefined> => {
-    const text = textOf(candidate)
-    return text === undefined ? Effect.undefined : Effect.flatMapEager(read(text), (it) => {
-      if (it.problem !== undefined) return Effect.undefined
-      if (isSame(output, it.value)) return Effect.succeed(text)
-      // Other parts may vary, but a stored default must come back as it was.
-      if (!filled.every(({ keys, value }) => isSame(value, valueAt(it.value, keys)))) return Effect.undefined
-      return Effect.mapEager(
-        read(written.text),
-        (again) => again.problem === undefined && isSame(output, it.value, again.value) ? text : undefined
+  private absent(shape: Shape, place: Place, output: unknown): void {
+    const { draft } = this
+    if (shape.kind === "default" && shape.replaces.includes(undefined)) return this.visit(shape, place, output)
+    if (!hasSupplier(shape)) {
+      if (output !== undefined) this.steps.push(() => storeResult(shape, place, output, draft))
+    } else if (shape.kind === "fallback" && !hasSupplier(shape, "default")) {
+      this.steps.push(() => storeFallback(shape, place, draft))
+    } else if (shape.kind === "wrapper" && shape.isOptional && output === undefined) {
+      this.after(
+        () => read(shape.schema!, undefined),
+        (walk, it) => it.problem === undefined && it.value !== undefined && walk.absent(shape.inner, place, it.value)
       )
+    } else if ("inner" in shape) this.absent(shape.inner, place, shape.kind === "transform" ? undefined : output)
+  }
+
+  private parts(shape: ObjectShape | ListShape, place: Place, output: unknown): void {
+    const { draft, open } = this
+    const json = place.json as PlainObject
+    const outputAt = (outer: unknown, key: string | number) =>
+      isObjectOrArray(outer) ? ownField(outer as PlainObject, key as string) : undefined
+    const isClosed = this.isTrimmed && shape.kind === "object" && shape.rest === undefined
+    if (this.isTrimmed && (open === undefined ? isQuiet : isQuietInTransform)(shape)) return
+    for (const key of isClosed ? busyFieldsOf(shape) : Array.isArray(json) ? json.keys() : Object.keys(json)) {
+      if (isClosed && !Object.hasOwn(json, key)) continue
+      const part = partOf(shape, key)
+      if (part === undefined) {
+        if (Array.isArray(json)) json.length = key as number
+        draft.set(place.at(key), undefined)
+      } else if (shape.kind === "object" && part === shape.rest && !shape.fields.has(key as string)) {
+        this.undeclared(shape, part, place.at(key), outputAt(output, key))
+      } else if (typeof json[key] === "object" || mattersForScalars(part)) {
+        if (open !== undefined || !needsNothing(part, json[key], outputAt(output, key))) {
+          this.visit(part, place.at(key), outputAt(output, key))
+        }
+      }
+    }
+    for (const [key, part] of fillableOf(shape)) {
+      if (Object.hasOwn(json, key)) continue
+      const fill = (walk: Walk, outer: unknown) => {
+        const made = outputAt(outer, key)
+        // An item can't follow a gap.
+        const hasPlace = !Array.isArray(json) || json.length === key
+        if (hasPlace && (made !== undefined || fillingOf(part) === "yes")) walk.absent(part, place.at(key), made)
+      }
+      if (output === undefined && fillingOf(part) === "maybe" && shape.schema !== undefined) {
+        this.after(() => read(shape.schema!, json), (walk, it) => it.problem === undefined && fill(walk, it.value))
+      } else if (Array.isArray(json)) this.after(() => Effect.succeed(output), fill)
+      else fill(this, output)
+    }
+  }
+
+  private undeclared(shape: ObjectShape, part: Shape, place: Place, output: unknown): void {
+    if (part === nothing && (shape.schema !== undefined || this.open === undefined)) {
+      const path = this.draft.pathOf(place, true)
+      const message = `the schema doesn't declare the key ${path}, so consumers would get a fallback; leave the key out`
+      return void this.steps.push(() => refuse(message))
+    }
+    const isUntyped = part.kind === "any" || part === nothing
+    this.open?.push({ place, isContent: shape.isRecord === true, isUntyped })
+    if (!isUntyped) this.visit(part, place, output)
+  }
+
+  private union(shape: UnionShape, place: Place, output: unknown): void {
+    const { draft } = this
+    const { json } = place
+    if (!isObjectOrArray(json) && !mattersForScalars(shape)) return
+    const rest = isObjectOrArray(json) ? narrowed(shape, json) : shape
+    if (rest.kind !== "union" || (rest !== shape && rest.schema !== undefined)) return this.visit(rest, place, output)
+    if (this.open === undefined && needsNothing(rest, json, output)) return
+    const choose = Effect.fnUntracedEager(function*(members: ReadonlyArray<Shape>) {
+      for (const member of members) {
+        const it = yield* read(member.schema ?? readerOf(member), place.json)
+        if (it.problem === undefined) return { member, value: it.value }
+      }
+      return undefined
+    })
+    this.after(() => choose(rest.members), (walk, chosen) => {
+      if (chosen === undefined) return void (isObjectOrArray(json) && walk.visit(viewOf(rest, json), place, undefined))
+      const { changes } = draft
+      walk.visit(chosen.member, place, output ?? chosen.value)
+      const earlier = rest.members.slice(0, rest.members.indexOf(chosen.member))
+      walk.steps.push(Effect.fnUntracedEager(function*() {
+        const other = draft.changes === changes ? undefined : yield* choose(earlier)
+        if (other === undefined || likenessOf((yield* choose([chosen.member]))?.value, other.value) === "same") return
+        yield* refuse(
+          `without its undeclared keys and with its defaults, ${draft.pathOf(place)} fits an earlier member of its ` +
+            "union, so consumers would read another value; give each member a tag"
+        )
+      }))
     })
   }
 
-  /** Groups the defaults of one field in all items of a list or record, and at all levels of a recursion. */
-  const groupsOf = (defaults: ReadonlyArray<Default>): Array<ReadonlyArray<Default>> => {
-    const groups = new Map<string, Array<Default>>()
-    for (const it of defaults) {
-      const name = [...new Set(it.keys.filter((key) => fields.has(key as string))), it.keys.at(-1), tagOf(it.value)]
-        .join()
-      if (groups.get(name)?.push(it) === undefined) groups.set(name, [it])
-    }
-    return [...groups.values()]
-  }
-
-  /** A key that varies may also be the work of a transform, which is meant to run in each consumer. */
-  const checkVarying = (defaults: ReadonlyArray<Default>, again: unknown): Effect.Effect<void, EncodeError> => {
-    for (const { keys, value } of defaults) {
-      if (!isNow(value) && differencesOf(value, valueAt(again, keys)).length === 0) continue
-      const message =
-        `the default of ${fieldPath(schema, keys)} can't be stored, so each consumer makes another value; ` +
-        "send the field, or let the schema read the default's JSON, as z.coerce.date() does"
-      if (keys.some((key) => declared.has(key as string))) return Effect.fail(new EncodeError({ message }))
-      doubts.warn(message)
-    }
-    return Effect.void
-  }
-
-  /** Finds the defaults that can be stored, after all together have failed. */
-  const completeInParts = Effect.fnUntracedEager(
-    function*(written: Written, output: unknown, defaults: ReadonlyArray<Default>) {
-      const trimmed = completed(written.json, output, { keeps, stored: () => undefined })
-      const trial = (filled: ReadonlyArray<Default>) => verified(withDefaults(trimmed, filled), filled, written, output)
-
-      // Most often only a Date, a bigint or a Set is in the way.
-      let stored = defaults.filter(hasJsonType)
-      let text = stored.length > 0 && stored.length < defaults.length ? yield* trial(stored) : undefined
-      const pending = groupsOf(text === undefined ? defaults : defaults.filter((it) => !hasJsonType(it)))
-      if (text === undefined) {
-        stored = []
-        text = yield* trial([])
-      }
-      const rest: Array<ReadonlyArray<Default>> = []
-      for (const [i, group] of pending.entries()) {
-        if (text === undefined || i >= maxTrials) {
-          rest.push(group)
-          continue
-        }
-        // A single group would only repeat the failure of all defaults.
-        const better: string | undefined = pending.length === 1 ? undefined : yield* trial([...stored, ...group])
-        if (better !== undefined) [text, stored] = [better, [...stored, ...group]]
-        else if (isPlain(group[0].value)) pending.push(...groupsOf(group.flatMap(partsOf).filter(mayFill)))
-        else rest.push(group)
-      }
-      text ??= written.text
-      const again = yield* read(text)
-      if (again.problem === undefined) yield* checkVarying(rest.flat(), again.value)
-      return text
-    }
-  )
-
-  return (written: Written, output: unknown): Effect.Effect<string, EncodeError> => {
-    if (haveSameKeys(written.json, output)) return Effect.succeed(written.text)
-    const defaults: Array<Default> = []
-    const stored = (it: Default) => mayFill(it) ? (defaults.push(it), it.value) : undefined
-    const candidate = completed(written.json, output, { keeps, stored })
-    if (candidate === written.json) return Effect.succeed(written.text)
-    return Effect.flatMapEager(
-      verified(candidate, defaults, written, output),
-      (text) =>
-        text !== undefined || defaults.length === 0
-          ? Effect.succeed(text ?? written.text)
-          : completeInParts(written, output, defaults)
+  private transform(shape: TransformShape, place: Place, output: unknown): void {
+    const { draft, open: outer } = this
+    const { json } = place
+    if (json !== undefined && outer === undefined && hasJson(output, json)) return
+    const open: Array<OpenKey> = this.open = []
+    const { changes } = draft
+    // The transform gets the whole value, which no field declares.
+    this.visit(takesAnything(shape.inner) ? anything : shape.inner, place, undefined)
+    this.open = outer
+    if (!isObjectOrArray(json) && shape.later.length === 0) return
+    this.steps.push(() =>
+      open.length === 0 && !mayHideDefaults(shape, place, output)
+        ? Effect.void
+        : settleTransform(shape, place, draft.changes === changes ? output : undefined, open, outer, draft)
     )
+  }
+}
+
+/** The completion gets the schema's output for the JSON, which it changes in place. It gives the text to store. */
+export const makeCompletion = (schema: object, validate: Validate<unknown>, doubts: Doubts) => {
+  const shape = shapeOf(schema)
+  return (written: Written, output: unknown): Effect.Effect<string, EncodeError> => {
+    if (needsNothing(shape, written.json, output)) return Effect.succeed(written.text)
+    const draft = new Draft(written.json, schema, doubts)
+    return Effect.flatMapEager(Walk.over(draft, undefined, (walk) => walk.start(shape, output)), () => {
+      const { json } = draft.root
+      const text = draft.changes === 0 ? written.text : JSON.stringify(json)
+      // A check of the whole value may refuse a default that its field accepts.
+      return !draft.isUnchecked ?
+        Effect.succeed(text) :
+        Effect.flatMapEager(validate(json, text.length), (it) =>
+          it.problem === undefined
+            ? Effect.succeed(text)
+            : refuse(
+              `with its defaults and without its undeclared keys, the value doesn't fit its schema: ${it.problem}`
+            ))
+    })
   }
 }

@@ -11,7 +11,7 @@ import { isDeepStrictEqual } from "node:util"
 import { EncodeError } from "../../PulsarError.ts"
 import type { Doubts } from "../doubts.ts"
 import { type PlainObject, setOwn } from "../plainData.ts"
-import { type Difference, differencesOf } from "./differences.ts"
+import { type Difference, differencesOf, likenessOf } from "./differences.ts"
 import { type Conversion, isPlain, readJson, tagOf, type Written } from "./json.ts"
 import { outlineOf } from "./outline.ts"
 import { fieldPath, type Keys, shownPath, valueAt } from "./paths.ts"
@@ -52,7 +52,7 @@ const hasAllFields = (json: unknown, output: unknown, fields: ReadonlySet<string
 }
 
 /** A copy of the value with its original types. An instance that is written as text can't be copied, unless it is a Date. */
-const originalOf = ({ conversions, omissions, text }: Written): unknown => {
+const originalOf = ({ conversions, gaps, omissions, text }: Written): unknown => {
   const holder = { root: readJson(text) }
   for (const keys of omissions) setOwn(valueAt(holder.root, keys.slice(0, -1)) as PlainObject, nameOf(keys), undefined)
   for (const { json, keys, original } of conversions) {
@@ -63,8 +63,22 @@ const originalOf = ({ conversions, omissions, text }: Written): unknown => {
       setOwn(valueAt(holder, path.slice(0, -1)) as PlainObject, nameOf(path), copy)
     }
   }
+  for (const { keys, original } of gaps) {
+    const path = ["root", ...keys]
+    setOwn(valueAt(holder, path.slice(0, -1)) as PlainObject, nameOf(path), original)
+  }
   return holder.root
 }
+
+/** Whether the schema is known to give the same output although the parts that JSON can't carry have become `null`. */
+export const areGapsHarmless = Effect.fnUntracedEager(function*(written: Written, validate: Validate<unknown>) {
+  const { text } = written
+  const wanted = yield* validate(originalOf(written), text.length)
+  const read = yield* validate(readJson(text), text.length)
+  const again = yield* validate(originalOf(written), text.length)
+  return wanted.problem === undefined && read.problem === undefined && again.problem === undefined &&
+    likenessOf(wanted.value, read.value, again.value) === "same"
+})
 
 const placeOf = ({ keys }: Difference): string => JSON.stringify(keys)
 
@@ -77,6 +91,10 @@ const fitsNothing = () => {}
 /** The check gets the schema's output for the JSON. */
 export const makeConversionCheck = (schema: object, validate: Validate<unknown>, doubts: Doubts) => {
   const { fields, hasFallback, hasTransform, unionTrials } = outlineOf(schema)
+  const formWarningOf = ({ keys }: Difference): string =>
+    `${fieldPath(schema, keys)} arrives in its JSON form, ` +
+    "which is text for a Date or a bigint, and lacks getters and undefined fields; " +
+    "send that form, or let the schema convert it, as z.coerce.date() does"
   const warningOf = ({ keys }: Difference): string =>
     `${fieldPath(schema, keys)} is read differently from JSON, which ${limitsOfJson}; ` +
     "send that form, or let the schema convert it first, as z.coerce.date() does"
@@ -140,11 +158,15 @@ export const makeConversionCheck = (schema: object, validate: Validate<unknown>,
         lasting = lasting.filter((it) => differing.has(placeOf(it)) && !varying.has(placeOf(it)))
       }
       const refused = lasting.find(isRefused)
+      const atFallback = refused ??
+        all.find((it) => isRefused(it) && keepsJson(it) && doubts.wouldWarn(formWarningOf(it)))
+      const rest = atFallback === undefined
+        ? conversions
+        : yield* withoutRefusedOriginals(written, wanted.value, atFallback)
+      if (rest.length < conversions.length) {
+        return yield* compare({ ...written, conversions: rest }, output, isRefused, isChanged)
+      }
       if (refused !== undefined) {
-        const rest = yield* withoutRefusedOriginals(written, wanted.value, refused)
-        if (rest.length < conversions.length) {
-          return yield* compare({ ...written, conversions: rest }, output, isRefused, isChanged)
-        }
         const path = shownPath(schema, refused.keys, wanted.value)
         return yield* Effect.fail(
           new EncodeError({
@@ -160,13 +182,7 @@ export const makeConversionCheck = (schema: object, validate: Validate<unknown>,
       const changed = lasting.find(isChanged)
       if (changed !== undefined) return yield* Effect.fail(new EncodeError({ message: warningOf(changed) }))
       for (const it of lasting) doubts.warn(warningOf(it))
-      for (const { keys } of all.filter(keepsJson)) {
-        doubts.warn(
-          `${fieldPath(schema, keys)} arrives in its JSON form, ` +
-            "which is text for a Date or a bigint, and lacks getters and undefined fields; " +
-            "send that form, or let the schema convert it, as z.coerce.date() does"
-        )
-      }
+      for (const it of all.filter(keepsJson)) doubts.warn(formWarningOf(it))
     }
   )
 

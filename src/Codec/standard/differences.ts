@@ -3,7 +3,6 @@
  * nor known to be the same.
  */
 import { isObjectOrArray } from "effect/Predicate"
-import { isDeepStrictEqual } from "node:util"
 import { ownField, type PlainObject } from "../plainData.ts"
 import { isPlain, tagOf } from "./json.ts"
 import type { Keys } from "./paths.ts"
@@ -54,23 +53,47 @@ export const differencesOf = (first: unknown, second: unknown): ReadonlyArray<Di
   return found
 }
 
-const transparent = new Set(["Date", "URL", "Uint8Array", "Set", "Map"])
+/** What shows the content of an object. An instance with neither fields nor `toJSON` has nothing. */
+const evidenceOf = (value: object): unknown => {
+  const tag = tagOf(value)
+  if (tag === "RegExp") return String(value)
+  if (tag === "Error") return { ...value, message: (value as Error).message }
+  const content = contentOf(value)
+  if (content !== value) return [content]
+  return ArrayBuffer.isView(value) || Object.keys(value).length > 0 ? { ...value } : undefined
+}
+
+export type Likeness = "same" | "different" | "unknown"
 
 /**
- * Whether two outputs are known to be equal. Instances of other classes never are, because they may have private fields. `again`
- * is a later output for the input of `a`. Where it differs from `a`, as with a time or a random id, `b` may differ too, but
- * not be absent.
+ * Compares two outputs. Instances are compared by their `toJSON` or their fields, and those with neither are never known to be
+ * equal. `again` is a later output for the input of `first`. Where it differs from `first`, as with a time or a random id, `second`
+ * may differ too, but not be absent.
  */
-export const isSame = (a: unknown, b: unknown, again: unknown = a): boolean => {
-  if (Object.is(a, b)) return true
-  const partOf = (key: string | number) => Reflect.get(Object(again), key)
-  if (Array.isArray(a) && Array.isArray(b)) {
-    return a.length === b.length && a.every((item, i) => isSame(item, b[i], partOf(i)))
+export const likenessOf = (first: unknown, second: unknown, again: unknown = first): Likeness => {
+  if (Object.is(first, second)) return "same"
+  let isUnknown = false
+  const seen = new Map<object, object>()
+  const fits = (a: unknown, b: unknown, later: unknown): boolean => {
+    if (Object.is(a, b)) return true
+    // A closure may hold anything.
+    if (typeof a === "function" && typeof b === "function") return isUnknown = true
+    if (!isObjectOrArray(a) || !isObjectOrArray(b)) {
+      return !Object.is(a, later) && !isObjectOrArray(a) && (b !== undefined || later === undefined)
+    }
+    if (seen.get(a) === b) return true
+    seen.set(a, b)
+    const laterAt = (key: string | number) => Reflect.get(Object(later), key)
+    if (Array.isArray(a) && Array.isArray(b)) {
+      return a.length === b.length && a.every((item, i) => fits(item, b[i], laterAt(i)))
+    }
+    if (isPlain(a) && isPlain(b)) {
+      return Object.keys({ ...a, ...b }).every((key) => fits(ownField(a, key), ownField(b, key), laterAt(key)))
+    }
+    if (Object.getPrototypeOf(a) !== Object.getPrototypeOf(b)) return false
+    const shown = evidenceOf(a)
+    if (shown === undefined) return isUnknown = true
+    return fits(shown, evidenceOf(b), later === a ? shown : evidenceOf(Object(later)))
   }
-  if (isPlain(a) && isPlain(b)) {
-    return Object.keys({ ...a, ...b }).every((key) => isSame(ownField(a, key), ownField(b, key), partOf(key)))
-  }
-  const isComparable = Object(a) !== a || transparent.has(tagOf(a))
-  return isComparable &&
-    (isDeepStrictEqual(a, b) || (!isDeepStrictEqual(a, again) && (b !== undefined || again === undefined)))
+  return !fits(first, second, again) ? "different" : isUnknown ? "unknown" : "same"
 }

@@ -10,6 +10,8 @@ import { type PlainObject, setOwn } from "../plainData.ts"
 import { type Conversion, isPlain, writeJson, type Written } from "./json.ts"
 import { outlineOf } from "./outline.ts"
 import type { Keys } from "./paths.ts"
+import { shapeAt } from "./shape.ts"
+import { shapeOf } from "./shapeReading.ts"
 import type { Validate } from "./validation.ts"
 
 const maxGetterDepth = 100
@@ -40,7 +42,8 @@ export const withGetters = (schema: object, validate: Validate<unknown>, written
     try {
       const value = (original as PlainObject)[name]
       if (value === undefined) return
-      const part = writeJson(value, schema, place)
+      const part = writeJson(value, schema, shapeAt(shapeOf(schema), written.json, place), place)
+      if (part.gaps.length > 0) return void unwritable.push(place)
       for (const it of part.conversions) instances.set(it.json, it)
       setOwn(json as PlainObject, name, part.json)
       parts.push(part)
@@ -69,7 +72,8 @@ export const withGetters = (schema: object, validate: Validate<unknown>, written
       json: written.json,
       text: JSON.stringify(written.json),
       conversions: parts.toReversed().flatMap((it) => it.conversions),
-      omissions: parts.flatMap((it) => it.omissions)
+      omissions: parts.flatMap((it) => it.omissions),
+      gaps: []
     }
     return { unwritable, whole: isEndless ? undefined : whole }
   })

@@ -6,6 +6,7 @@ import { hasRiskyNumber } from "../json/text.ts"
 import { maxDepth, Mismatch, mismatch } from "../mismatch.ts"
 import { type PlainObject, setOwn } from "../plainData.ts"
 import { type Keys, shownPath } from "./paths.ts"
+import { anything, partOf, type Shape, undeclaredKeyOf, viewOf } from "./shape.ts"
 
 /** The class of a built-in object. Unlike `instanceof`, it holds for objects of another realm, as under jest. */
 export const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1)
@@ -23,6 +24,13 @@ export interface Conversion {
   readonly json: unknown
 }
 
+/** A part that JSON can't carry, and for which the text has `null`. */
+export interface Gap {
+  readonly keys: Keys
+  readonly original: unknown
+  readonly problem: string
+}
+
 export interface Written {
   readonly text: string
   /** The data of the text. A schema may change its argument, so it never gets this copy. */
@@ -31,29 +39,31 @@ export interface Written {
   readonly conversions: ReadonlyArray<Conversion>
   /** The fields that are `undefined`, which JSON leaves out. */
   readonly omissions: ReadonlyArray<Keys>
+  readonly gaps: ReadonlyArray<Gap>
 }
 
-/** Copies a value as plain JSON data, so that a getter or a `toJSON` runs only once. */
+/** Copies a value as plain JSON data, so that a getter or a `toJSON` runs only once. It never reads a key that its shape drops. */
 class Writer {
   readonly conversions: Array<Conversion> = []
   readonly omissions: Array<Keys> = []
+  readonly gaps: Array<Gap> = []
   /** The keys that lead to the current part. After a failure, they lead to its place. */
   readonly keys: Array<string | number> = []
 
-  write(value: unknown): unknown {
+  write(value: unknown, shape: Shape): unknown {
     switch (typeof value) {
       case "string":
       case "boolean":
         return value
       case "number":
         // The sum turns -0 into 0, as the text does.
-        return Number.isFinite(value) ? value + 0 : mismatch("JSON has only finite numbers")
+        return Number.isFinite(value) ? value + 0 : this.gap(value, "JSON has only finite numbers")
       case "bigint":
         return this.converted(value, String(value))
       case "object":
-        return value === null ? null : this.object(value)
+        return value === null ? null : this.object(value, shape)
       default:
-        return mismatch(`JSON has no ${typeof value}${value === undefined ? "; use null" : ""}`)
+        return this.gap(value, `JSON has no ${typeof value}${value === undefined ? "; use null" : ""}`)
     }
   }
 
@@ -62,51 +72,77 @@ class Writer {
     return json
   }
 
-  private at(key: string | number, value: unknown): unknown {
+  private gap(original: unknown, problem: string): null {
+    this.gaps.push({ keys: this.keys.slice(), original, problem })
+    return null
+  }
+
+  private at(key: string | number, value: unknown, shape: Shape): unknown {
+    if (typeof value === "string" || typeof value === "boolean") return value
+    if (typeof value === "number" && Number.isFinite(value)) return value + 0
     if (this.keys.push(key) > maxDepth) mismatch("the nesting is too deep, or has no end")
-    const json = this.write(value)
+    const json = this.write(value, shape)
     this.keys.pop()
     return json
   }
 
-  private object(value: object): unknown {
+  private object(value: object, shape: Shape): unknown {
     if (Array.isArray(value)) {
       const items: Array<unknown> = []
-      for (let i = 0; i < value.length; i++) items.push(this.at(i, value[i]))
+      const view = viewOf(shape, value)
+      for (let i = 0; i < value.length; i++) {
+        const item = partOf(view, i)
+        if (item === undefined) break
+        items.push(this.at(i, value[i], item))
+      }
       return items
     }
-    const tag = tagOf(value)
-    if (ArrayBuffer.isView(value)) return mismatch("JSON has no bytes; use base64 text")
-    if (tag === "Date" && Number.isNaN((value as Date).getTime())) return mismatch("the Date is invalid")
+    const isInstance = !isPlain(value)
+    const tag = isInstance ? tagOf(value) : "Object"
+    if (isInstance && ArrayBuffer.isView(value)) return this.gap(value, "JSON has no bytes; use base64 text")
+    if (tag === "Date" && Number.isNaN((value as Date).getTime())) return this.gap(value, "the Date is invalid")
     const { toJSON } = value as { readonly toJSON?: unknown }
     if (typeof toJSON === "function") {
-      const json = this.write(toJSON.call(value))
+      const json = this.write(toJSON.call(value), shape)
       // A class that chooses its own fields stands for those.
       return typeof json === "object" ? json : this.converted(value, json)
     }
-    if (tag !== "Object") return mismatch(`JSON has no ${tag}; use a plain object, an array or text`)
+    const view = viewOf(shape, value)
+    // A schema that picks its fields reads them from any object, such as the `message` of an Error, which isn't enumerable.
+    const picksFields = view.kind === "object" && view.rest === undefined
+    if (tag !== "Object" && !picksFields) {
+      return this.gap(value, `JSON has no ${tag}; use a plain object, an array or text`)
+    }
     const fields: PlainObject = {}
-    for (const key of Object.keys(value)) {
+    for (const key of picksFields && isInstance ? Object.getOwnPropertyNames(value) : Object.keys(value)) {
+      const field = partOf(view, key)
+      if (field === undefined) continue
       const part = (value as PlainObject)[key]
       if (part === undefined) this.omissions.push([...this.keys, key])
-      else setOwn(fields, key, this.at(key, part))
+      else setOwn(fields, key, this.at(key, part, field))
     }
-    return isPlain(value) ? fields : this.converted(value, fields)
+    return isInstance ? this.converted(value, fields) : fields
   }
 }
 
-/** Throws a `Mismatch` for a part that JSON can't carry. Its path shows the fields that `schema` declares. */
-export const writeJson = (value: unknown, schema: object, place: Keys = []): Written => {
+/** Gives a failure its path, which shows the fields that `schema` declares, and a key that it lets in without declaring it. */
+export const located = (failure: Mismatch, keys: Keys, value: unknown, schema: object, shape: Shape): Mismatch => {
+  failure.path = shownPath(schema, keys, value, undeclaredKeyOf(shape, value, keys))
+  return failure
+}
+
+/** Throws a `Mismatch` if the value can't be read or has no end. */
+export const writeJson = (value: unknown, schema: object, shape: Shape = anything, place: Keys = []): Written => {
   const writer = new Writer()
   writer.keys.push(...place)
   try {
-    const json = writer.write(value)
-    return { text: JSON.stringify(json), json, conversions: writer.conversions, omissions: writer.omissions }
+    const json = writer.write(value, shape)
+    const { conversions, gaps, omissions } = writer
+    return { text: JSON.stringify(json), json, conversions, omissions, gaps }
   } catch (thrown) {
     // What a getter or a `toJSON` throws may quote the value.
     const failure = thrown instanceof Mismatch ? thrown : new Mismatch("a getter or toJSON threw, or has no end")
-    failure.path = shownPath(schema, writer.keys, value)
-    throw failure
+    throw place.length === 0 ? located(failure, writer.keys, value, schema, shape) : failure
   }
 }
 
@@ -117,6 +153,26 @@ export const copyJson = (json: unknown): unknown => {
   const fields: PlainObject = { ...json }
   for (const key in fields) if (typeof fields[key] === "object") setOwn(fields, key, copyJson(fields[key]))
   return fields
+}
+
+/** Whether an output has exactly this JSON. */
+export const hasJson = (output: unknown, json: unknown): boolean => {
+  if (output === json) return true
+  if (typeof json !== "object" || json === null) return tagOf(output) === "Date" && (output as Date).toJSON() === json
+  if (Array.isArray(json)) {
+    return Array.isArray(output) && output.length === json.length && json.every((it, i) => hasJson(output[i], it))
+  }
+  // The first test is the quicker one.
+  if ((output as PlainObject | undefined)?.constructor !== Object && !isPlain(output)) return false
+  const fields = output as PlainObject
+  let count = 0
+  for (const key in json) {
+    const part = (json as PlainObject)[key]
+    if (part !== fields[key] && !hasJson(fields[key], part)) return false
+    count++
+  }
+  for (const _ in fields) count--
+  return count === 0
 }
 
 const keepDigits = (_: string, value: unknown, context?: { readonly source?: string }): unknown => {

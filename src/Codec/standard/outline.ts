@@ -2,7 +2,7 @@
  * What a schema's own objects tell about it, since Standard Schema offers only `validate`.
  *
  * Each library keeps its parts in another way, and none promises it. Whatever is missed here only makes an error less exact,
- * leaves a stored message closer to its input or output, or turns the refusal of a send into a warning.
+ * or turns the refusal of a send into a warning.
  */
 import { isAsyncFunction } from "../../internal/userResult.ts"
 import { memoize } from "../effectSchema/members.ts"
@@ -10,8 +10,6 @@ import { memoize } from "../effectSchema/members.ts"
 export interface Outline {
   /** The names of the fields that the schema declares, at any depth. */
   readonly fields: ReadonlySet<string>
-  /** The names of the fields that declare a default. */
-  readonly defaults: ReadonlySet<string>
   /** Whether a check or a transform of zod is declared `async`. */
   readonly hasAsyncFunction: boolean
   readonly hasTransform: boolean
@@ -35,21 +33,13 @@ const partsOf = (node: Node): ReadonlyArray<unknown> =>
   Object.values(Object.getOwnPropertyDescriptors(node)).map(({ value }) => value)
 
 /** A function's `length` would miss a rest parameter, a default and `arguments`. */
-const mayReadArgument = (callback: unknown): boolean =>
+export const mayReadArgument = (callback: unknown): boolean =>
   typeof callback === "function" && !/^(?:async\s*)?\(\s*\)\s*=>/.test(String(callback))
 
 const scalars = new Set(["string", "number", "boolean", "bigint", "date", "literal", "enum", "picklist"])
 
 /** Whether stopping early changes nothing within this schema. valibot also stops between the checks of a pipe. */
 const isScalar = (node: Node): boolean => scalars.has(node.type) && !Array.isArray(node.pipe)
-
-/** Whether the schema of a field of zod or valibot has a default, also inside a wrapper such as `readonly`. */
-const hasDefault = (field: unknown): boolean => {
-  if (!isNode(field)) return false
-  const { in: first, innerType, schema, type, typeName, wrapped } = field.def ?? field._def ?? field
-  return type === "default" || type === "prefault" || typeName === "ZodDefault" ||
-    (field.kind === "schema" && field.default !== undefined) || hasDefault(innerType ?? wrapped ?? first ?? schema)
-}
 
 /** For each node its parts. A part that is the schema of a field comes with the field's name. */
 type Parts = Map<Node, Array<readonly [part: Node, field: string | undefined]>>
@@ -106,7 +96,6 @@ const trialsOf = (unions: ReadonlySet<Node>, parts: Parts): number => {
 
 const inspect = (schema: Node): Outline => {
   const fields = new Set<string>()
-  const defaults = new Set<string>()
   let hasAsyncFunction = false
   let hasTransform = false
   let needsAllIssues = false
@@ -118,7 +107,6 @@ const inspect = (schema: Node): Outline => {
   const visitArkType = (node: Node) => {
     hasTransform ||= node.kind === "morph"
     if (typeof node.inner.key === "string") fields.add(node.inner.key)
-    if ("default" in node.inner) defaults.add(node.inner.key)
     for (const part of node.kind === "alias" ? [node.resolution] : node.references) nodes.add(part)
   }
   const add = (part: unknown, node: Node, field?: string) => {
@@ -133,7 +121,6 @@ const inspect = (schema: Node): Outline => {
     for (const name of names) fields.add(name)
     for (const part of [node.def, ...partsOf(node)]) if (part !== holder) add(part, node)
     for (const name of names) add((holder as Node)[name], node, name)
-    for (const name of names) if (hasDefault((holder as Node)[name])) defaults.add(name)
     const { discriminator, options, type } = node.def ?? node
     if (type === "union" && discriminator === undefined && Array.isArray(options)) unions.add(options)
     if (typeof node.catchValue === "function" || (node.kind === "schema" && "fallback" in node)) {
@@ -159,7 +146,6 @@ const inspect = (schema: Node): Outline => {
   }
   return {
     fields,
-    defaults,
     hasAsyncFunction,
     hasTransform,
     needsAllIssues,

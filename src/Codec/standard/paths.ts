@@ -11,13 +11,18 @@ const partOf = (value: unknown, key: unknown): unknown =>
 export const valueAt = (root: unknown, keys: ReadonlyArray<unknown>): unknown => keys.reduce(partOf, root)
 
 /** The path without its indexes, so that the items of a list share one warning. */
-export const fieldPath = (schema: object, keys: Keys): string => shownPath(schema, keys, undefined) || "the value"
+export const fieldPath = (schema: object, keys: Keys, culprit?: string): string =>
+  shownPath(schema, keys, undefined, culprit) || "the value"
 
-/** Joins the keys with dots. Any key but a declared field or an index of an array in `root` is a `*`. */
-export const shownPath = (schema: object, keys: ReadonlyArray<unknown>, root: unknown): string => {
+/**
+ * Joins the keys with dots. Any key but a declared field or an index of an array in `root` is a `*`. `culprit` is an undeclared key
+ * that the sender has to find. It is shown if it looks like the name of a field, and not like an id or an address.
+ */
+export const shownPath = (schema: object, keys: ReadonlyArray<unknown>, root: unknown, culprit?: string): string => {
   const { fields } = outlineOf(schema)
+  const isShown = (key: string) => fields.has(key) || (key === culprit && /^[a-z_$](?!.*\d{4})[\w$-]{0,39}$/i.test(key))
   const shown = keys.slice(0, maxKeys).map((key, i) =>
-    (typeof key === "number" ? Array.isArray(valueAt(root, keys.slice(0, i))) : fields.has(key as string)) ? key : "*"
+    (typeof key === "number" ? Array.isArray(valueAt(root, keys.slice(0, i))) : isShown(key as string)) ? key : "*"
   )
   return shown.join(".") + (keys.length > maxKeys ? "…" : "")
 }

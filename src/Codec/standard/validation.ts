@@ -7,6 +7,8 @@
 import * as Effect from "effect/Effect"
 import * as Predicate from "effect/Predicate"
 import type { StandardSchemaV1 } from "effect/StandardSchema"
+import { memoize } from "../effectSchema/members.ts"
+import { copyJson } from "./json.ts"
 import { maxProblems, type Result, runnerOf } from "./libraries.ts"
 import { outlineOf } from "./outline.ts"
 import { shownPath, valueAt } from "./paths.ts"
@@ -76,3 +78,13 @@ export const makeValidate = <A>(schema: StandardSchemaV1<unknown, A>): Validate<
     }
   }
 }
+
+const validateOf = memoize(makeValidate<unknown>)
+
+/** Runs a part of a schema on a copy of some JSON. Nobody sees the issues, so the run may stop at the first. */
+export const read = (schema: StandardSchemaV1<unknown, unknown>, json: unknown) => readOriginal(schema, copyJson(json))
+
+export const readOriginal = (
+  schema: StandardSchemaV1<unknown, unknown>,
+  value: unknown
+): Effect.Effect<Verdict<unknown>> => validateOf(schema)(value, Infinity)

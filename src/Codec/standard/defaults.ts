@@ -1,0 +1,276 @@
+/**
+ * Stores the defaults of a value. Each consumer would otherwise make its own, such as another random id.
+ *
+ * A default need not be a valid input, so it is stored only if the schema reads it back. One that can't be stored is left out if it
+ * is always the same, and otherwise fails the send.
+ */
+import * as Effect from "effect/Effect"
+import { isObjectOrArray, isPromiseLike } from "effect/Predicate"
+import { memoize } from "../effectSchema/members.ts"
+import { ownField, type PlainObject } from "../plainData.ts"
+import { differencesOf, likenessOf } from "./differences.ts"
+import { type Draft, type Place, refuse, type Step } from "./draft.ts"
+import { isPlain, tagOf, writeJson, type Written } from "./json.ts"
+import { outlineOf } from "./outline.ts"
+import { fieldPath, type Keys, valueAt } from "./paths.ts"
+import {
+  type AnySchema,
+  type DefaultShape,
+  type FallbackShape,
+  type Shape,
+  shapesIn,
+  type TransformShape
+} from "./shape.ts"
+import { read, readOriginal } from "./validation.ts"
+
+const unstorable = (path: string): string =>
+  `the default of ${path} can't be stored, so each consumer makes another value; ` +
+  "send the field, or let the schema read the default's JSON, as z.coerce.date() does"
+
+const writtenOf = (value: unknown, { schema }: Draft): Written | undefined => {
+  try {
+    const written = writeJson(value, schema)
+    return written.gaps.length === 0 ? written : undefined
+  } catch {
+    return undefined
+  }
+}
+
+const jsonOf = (value: unknown, draft: Draft): unknown =>
+  typeof value === "string" ? value : writtenOf(value, draft)?.json
+
+/** The parts of a value that hold the current time. Two runs within one millisecond don't show that those vary. */
+const timesIn = (value: unknown, keys: Keys = [], seen = new Set<unknown>()): Array<{ keys: Keys; time: number }> => {
+  if (tagOf(value) === "Date" || !isObjectOrArray(value)) {
+    const time = typeof value === "string" ? Date.parse(value) : typeof value === "symbol" ? NaN : Number(value)
+    const isNow = [time, time * 1000].some((it) => Math.abs(it - Date.now()) < 2000)
+    return isNow ? [{ keys, time }] : []
+  }
+  if (seen.has(value)) return []
+  seen.add(value)
+  return Object.entries(value).flatMap(([key, it]) => timesIn(it, [...keys, Array.isArray(value) ? +key : key], seen))
+}
+
+const varies = (first: unknown, second: unknown): boolean =>
+  !(isObjectOrArray(first) && first === second) && (likenessOf(first, second) !== "same" || timesIn(first).length > 0)
+
+/** A fallback would hide a refusal, and may even give the same time. */
+export const readerOf = (shape: Shape): AnySchema =>
+  shape.kind === "fallback" || shape.kind === "default" || shape.schema === undefined
+    ? readerOf((shape as DefaultShape).inner)
+    : shape.schema
+
+/** Stores an output as its own input, if the schema reads it back. */
+const storeOutput = (shape: Shape, place: Place, output: unknown, draft: Draft): Effect.Effect<boolean> => {
+  const json = jsonOf(output, draft)
+  return json === undefined ? Effect.succeed(false) : Effect.mapEager(read(readerOf(shape), json), (it) => {
+    const isStored = it.problem === undefined && likenessOf(output, it.value) === "same"
+    if (isStored) draft.set(place, json)
+    return isStored
+  })
+}
+
+const made = ({ make }: DefaultShape): Effect.Effect<unknown> => {
+  const value = make()
+  return isPromiseLike(value) ? Effect.promise(() => value) : Effect.succeed(value)
+}
+
+const storeInput = Effect.fnUntracedEager(function*(shape: Shape, place: Place, input: unknown, draft: Draft) {
+  const written = writtenOf(input, draft)
+  if (written === undefined) return false
+  if (written.conversions.length > 0) {
+    const reader = readerOf(shape)
+    const wanted = yield* readOriginal(reader, input)
+    const got = yield* read(reader, written.json)
+    const again = yield* readOriginal(reader, input)
+    if (wanted.problem !== undefined || got.problem !== undefined || again.problem !== undefined) return false
+    if (likenessOf(wanted.value, got.value, again.value) === "different") return false
+  }
+  draft.set(place, written.json)
+  return true
+})
+
+/** `output` is what the schema has made of the default, if that is known. The result tells whether an input was stored, which may lack further defaults. */
+export const storeDefault = Effect.fnUntracedEager(
+  function*(shape: DefaultShape, place: Place, output: unknown, draft: Draft) {
+    if (output !== undefined && (yield* storeOutput(shape, place, output, draft))) return false
+    const value = output !== undefined && !shape.isInput ? output : yield* made(shape)
+    if (value === undefined) return false
+    if (shape.isInput) {
+      if (yield* storeInput(shape.inner, place, value, draft)) return true
+    } else if (output === undefined && (yield* storeOutput(shape, place, value, draft))) return false
+    if (varies(value, yield* made(shape))) yield* refuse(unstorable(draft.pathOf(place)))
+    return false
+  }
+)
+
+/** Stores a fallback that stands in for an absent field. For a refused value it does so only if the fallback varies. */
+export const storeFallback = Effect.fnUntracedEager(function*(shape: FallbackShape, place: Place, draft: Draft) {
+  const { json } = place
+  if (json !== undefined && (yield* read(readerOf(shape), json)).problem === undefined) return
+  const first = yield* read(shape.schema, json)
+  const second = yield* read(shape.schema, json)
+  if (first.problem !== undefined || second.problem !== undefined || first.value === undefined) return
+  const isVarying = varies(first.value, second.value)
+  if (json !== undefined && !isVarying) return
+  if (!(yield* storeOutput(shape, place, first.value, draft)) && isVarying) {
+    yield* refuse(unstorable(draft.pathOf(place)))
+  }
+})
+
+/** Stores what a transform or a union makes of an absent field. A transform that varies may be meant to run in each consumer. */
+export const storeResult = Effect.fnUntracedEager(function*(shape: Shape, place: Place, output: unknown, draft: Draft) {
+  if (yield* storeOutput(shape, place, output, draft)) return
+  const again = yield* read(readerOf(shape), undefined)
+  if (again.problem !== undefined || !varies(output, again.value)) return
+  const message = unstorable(draft.pathOf(place))
+  if (varyingIn(shape).length > 0) yield* refuse(message)
+  else if (likenessOf(output, again.value) !== "unknown") draft.doubts.warn(message)
+})
+
+const mayVary = memoize((shape: Shape): boolean => {
+  if (shape.kind !== "default") return shape.kind === "fallback" && !shape.isConstant
+  try {
+    return varies(shape.make(), shape.make())
+  } catch {
+    return true
+  }
+})
+
+/** The names of the fields whose default or fallback may vary. */
+const varyingIn = memoize((shape: Shape): ReadonlyArray<string | undefined> =>
+  [...shapesIn(shape).names].flatMap(([it, name]) => mayVary(it) ? [name] : [])
+)
+
+/** The defaults that may vary and that the completion doesn't meet, because a transform or an intersection hides their place. */
+const hiddenIn = memoize(({ inner, later }: TransformShape) =>
+  (inner.kind === "both" ? [inner] : later).flatMap(varyingIn)
+)
+
+interface Addition {
+  readonly place: Place
+  readonly value: unknown
+}
+
+const isAdded = (given: unknown, read: unknown): boolean => given == null && read !== given && read !== undefined
+
+/** A quick test for the usual value. */
+const hasAddition = (json: unknown, output: unknown, mayFill: (key: string) => boolean): boolean => {
+  if (typeof json !== "object" || json === null) return false
+  if (Array.isArray(json)) {
+    return Array.isArray(output) && json.length === output.length &&
+      json.some((it, i) => hasAddition(it, output[i], mayFill))
+  }
+  if (!isPlain(output)) return false
+  for (const key in output) {
+    const given = (json as PlainObject)[key]
+    if (isAdded(given, output[key]) ? mayFill(key) : hasAddition(given, output[key], mayFill)) return true
+  }
+  return false
+}
+
+/** The keys that only the output has. */
+const additionsOf = (place: Place, output: unknown, mayFill: (key: string) => boolean, found: Array<Addition>) => {
+  const { json } = place
+  if (!hasAddition(json, output, mayFill)) return found
+  if (Array.isArray(json) && Array.isArray(output)) {
+    json.forEach((item, i) => typeof item === "object" && additionsOf(place.at(i), output[i], mayFill, found))
+  } else if (isPlain(json) && isPlain(output)) {
+    for (const key in output) {
+      const given = ownField(json, key)
+      if (typeof given === "object" && given !== null) additionsOf(place.at(key), output[key], mayFill, found)
+      else if (isAdded(given, output[key]) && mayFill(key)) found.push({ place: place.at(key), value: output[key] })
+    }
+  }
+  return found
+}
+
+/** Each trial validates the whole part, and the keys that an unknown library's transform adds may have no bound. */
+const maxTrials = 64
+
+const hasKey = (json: unknown, name: string): boolean =>
+  isObjectOrArray(json) &&
+  (valueAt(json, [name]) != null || Object.values(json).some((it) => hasKey(it, name)))
+
+const storeAdditions = Effect.fnUntracedEager(
+  function*(shape: TransformShape, place: Place, output: unknown, all: ReadonlyArray<Addition>, draft: Draft) {
+    const depth = place.keys.length
+    const { fields } = outlineOf(shape.schema)
+    const trial = Effect.fnUntracedEager(function*(group: ReadonlyArray<Addition>) {
+      const jsons = group.map((it) => jsonOf(it.value, draft))
+      if (jsons.includes(undefined)) return false
+      const before = group.map((it) => it.place.json)
+      const restore = () => group.forEach((it, i) => draft.setOnTrial(it.place, before[i]))
+      const fill = () => group.forEach((it, i) => draft.setOnTrial(it.place, jsons[i]))
+      fill()
+      const filled = yield* read(shape.schema, place.json)
+      if (filled.problem === undefined && likenessOf(output, filled.value) === "same") return true
+      restore()
+      if (filled.problem !== undefined) return false
+      // Other parts may vary, but a stored default must come back as it was.
+      const isBack = (it: Addition) =>
+        likenessOf(it.value, valueAt(filled.value, it.place.keys.slice(depth))) === "same"
+      if (!group.every(isBack)) return false
+      const again = yield* read(shape.schema, place.json)
+      if (again.problem !== undefined || likenessOf(output, filled.value, again.value) === "different") return false
+      fill()
+      return true
+    })
+    if (yield* trial(all)) return []
+    // The additions of one field in all items of a list or record share a trial.
+    const groups = [
+      ...Map.groupBy(all, ({ place }) => [...place.keys.filter((it) => fields.has(it as string)), place.key].join())
+        .values()
+    ]
+    const rest: Array<Addition> = []
+    for (const [i, group] of groups.entries()) {
+      if (groups.length === 1 || i >= maxTrials || !(yield* trial(group))) rest.push(group[0])
+    }
+    return rest
+  }
+)
+
+const checkHidden = Effect.fnUntracedEager(
+  function*(shape: TransformShape, place: Place, output: unknown, rest: ReadonlyArray<Addition>, draft: Draft) {
+    const again = yield* read(shape.schema, place.json)
+    const first = rest.length > 0 || draft.changes > 0 ? yield* read(shape.schema, place.json) : { value: output }
+    if (again.problem !== undefined || !("value" in first)) return
+    const given = new Set(timesIn(place.json).map((it) => it.time))
+    const varying = [
+      ...differencesOf(first.value, again.value),
+      ...timesIn(first.value).filter((it) => !given.has(it.time))
+    ]
+    const hidden = hiddenIn(shape)
+    const pathTo = (keys: Keys) => fieldPath(draft.schema, [...place.keys, ...keys])
+    const named = varying.find(({ keys }) => keys.some((key) => hidden.includes(key as string)))
+    if (named !== undefined) return yield* refuse(unstorable(pathTo(named.keys)))
+    if (varying.length > 0 || likenessOf(first.value, again.value) !== "same") {
+      // A transform may have renamed the field, so a default that the message lacks is the likely cause.
+      const absent = hidden.findIndex((name) => name === undefined || !hasKey(place.json, name))
+      if (absent >= 0) return yield* refuse(unstorable(pathTo(hidden[absent] === undefined ? [] : [hidden[absent]])))
+    }
+    for (const it of rest) {
+      if (varying.some(({ keys }) => keys.includes(it.place.key))) draft.doubts.warn(unstorable(draft.pathOf(it.place)))
+    }
+  }
+)
+
+const mayFillOf = memoize(({ schema }: TransformShape) => {
+  // A transform adds keys too, so only declared ones count. A library that isn't known declares none.
+  const { fields, hasTransform } = outlineOf(schema)
+  return fields.size === 0 && !hasTransform ? () => true : (key: string) => fields.has(key)
+})
+
+/** Whether `storeHidden` may have anything to do. `output` is undefined if it isn't known. */
+export const mayHideDefaults = (shape: TransformShape, place: Place, output: unknown): boolean =>
+  hiddenIn(shape).length > 0 || hasAddition(place.json, output, mayFillOf(shape))
+
+/** Stores the defaults that only the output of a transform shows. */
+export const storeHidden = (shape: TransformShape, place: Place, output: unknown, draft: Draft): Step => {
+  const additions = additionsOf(place, output, mayFillOf(shape), [])
+  return Effect.flatMapEager(
+    additions.length === 0 ? Effect.succeed([]) : storeAdditions(shape, place, output, additions, draft),
+    (rest) =>
+      rest.length > 0 || hiddenIn(shape).length > 0 ? checkHidden(shape, place, output, rest, draft) : Effect.void
+  )
+}

@@ -1,0 +1,135 @@
+/**
+ * Finds out which undeclared keys a transform needs, and removes the others.
+ *
+ * A key is open if the schema lets it through to a transform, as a loose object and `z.preprocess` do. It is stored only if the
+ * output is known to change without it. If the outputs can't be compared, the send fails.
+ */
+import * as Effect from "effect/Effect"
+import { isObjectOrArray } from "effect/Predicate"
+import { setOwn } from "../plainData.ts"
+import { differencesOf, type Likeness, likenessOf } from "./differences.ts"
+import { type Draft, type Place, refuse } from "./draft.ts"
+import { hasJson, isPlain } from "./json.ts"
+import { valueAt } from "./paths.ts"
+import { anything, coreOf, narrowed, partOf, type Shape, type TransformShape } from "./shape.ts"
+import { read } from "./validation.ts"
+
+export interface OpenKey {
+  readonly place: Place
+  /** Whether the key is content of a record or of a field of any type. It is then kept in doubt. */
+  readonly isContent: boolean
+  /** Whether the keys within its value are open too. */
+  readonly isUntyped: boolean
+}
+
+/** Adds the keys of an object, or of the objects in a list. */
+export const addKeysOf = (place: Place, isContent: boolean, open: Array<OpenKey>): void => {
+  const { json } = place
+  if (Array.isArray(json)) json.forEach((it, i) => typeof it === "object" && addKeysOf(place.at(i), isContent, open))
+  else if (isPlain(json)) { for (const key in json) open.push({ place: place.at(key), isContent, isUntyped: true }) }
+}
+
+/** The shape that the schema after the transform has for a place. The transform probably leaves such a key where it is. */
+const laterShapeAt = (later: Shape | undefined, top: Place, place: Place): Shape | undefined => {
+  if (place === top || later === undefined) return later
+  const outer = laterShapeAt(later, top, place.parent!)
+  let core = outer && coreOf(outer)
+  while (core?.kind === "union" && core.schema !== undefined) core = coreOf(narrowed(core, place.holder))
+  if (core?.kind === "object") return core.fields.get(String(place.key)) ?? (core.isRecord ? core.rest : undefined)
+  return core?.kind === "list" ? partOf(core, place.key) : core?.kind === "any" && core !== anything ? core : undefined
+}
+
+/** Stands for the output of a part that is invalid, and that a fallback around it replaces. */
+export const invalid = Symbol("invalid")
+
+export const outputOf = ({ schema }: TransformShape, { json }: Place): Effect.Effect<unknown> =>
+  Effect.mapEager(read(schema, json), (it) => it.problem === undefined ? it.value : invalid)
+
+/** Each trial validates the whole part. This is the most JSON, in characters, that the trials of one part may read. */
+const maxTrialSize = 20_000_000
+
+/** How often a difference in a flag or a number must recur, because a random one may repeat itself by chance. */
+const rounds = 16
+
+/** Settles the open keys of a transform. Those that its output has unchanged are added to `passed`, for a transform around it. */
+export const settleKeys = Effect.fnUntracedEager(
+  function*(
+    shape: TransformShape,
+    top: Place,
+    output: unknown,
+    open: ReadonlyArray<OpenKey>,
+    passed: Array<OpenKey> | undefined,
+    draft: Draft
+  ) {
+    const later = shape.later.find((it) => !["any", "scalar"].includes(coreOf(it).kind))
+    const outputAt = (place: Place): unknown => place === top ? output : valueAt(outputAt(place.parent!), [place.key])
+
+    /** Removes the keys if the output stays the same. */
+    const trial = Effect.fnUntracedEager(function*(keys: ReadonlyArray<OpenKey>): Effect.fn.Return<Likeness> {
+      const values = keys.map(({ place }) => place.json)
+      const holders = [...new Set(keys.map(({ place }) => place.holder))].map((it) => [it, { ...it }] as const)
+      const remove = () => keys.forEach(({ place }) => draft.setOnTrial(place, undefined))
+      // A transform may depend on the order of the keys.
+      const restore = () => {
+        for (const [holder, fields] of holders) {
+          for (const key in holder) delete holder[key]
+          for (const key in fields) setOwn(holder, key, fields[key])
+        }
+      }
+      for (let round = 1;; round++) {
+        remove()
+        const without = yield* outputOf(shape, top)
+        if (likenessOf(output, without) === "same") return "same"
+        restore()
+        if (without === invalid) return "different"
+        const likeness = likenessOf(output, without, yield* outputOf(shape, top))
+        if (likeness === "same") remove()
+        if (likeness !== "different" || round === rounds) return likeness
+        const mayBeChance = differencesOf(output, without).every(({ left, right }) =>
+          ["boolean", "number"].includes(typeof left) && typeof left === typeof right && !values.includes(left)
+        )
+        if (!mayBeChance) return likeness
+      }
+    })
+
+    let budget: number | undefined
+    for (let pending = [...open]; pending.length > 0;) {
+      const content: Array<OpenKey> = []
+      const suspects: Array<OpenKey> = []
+      for (const it of pending) {
+        const { place } = it
+        const arrived = outputAt(place)
+        if (place.json === undefined) continue
+        if (hasJson(arrived, place.json)) passed?.push(it)
+        else if (laterShapeAt(later, top, place) !== undefined) {
+          if (it.isUntyped) addKeysOf(place, false, pending)
+        } else if (!it.isContent || later !== undefined) suspects.push(it)
+        else if (arrived === undefined && isPlain(outputAt(place.parent!))) content.push(it)
+        else if (it.isUntyped && isObjectOrArray(arrived)) addKeysOf(place, true, pending)
+      }
+      pending = []
+      if (content.length > 0) yield* trial(content)
+      const ofAll = suspects.length === 0 ? "same" : yield* trial(suspects)
+      if (ofAll === "same") break
+      // The keys of one name in all items of a list share a trial.
+      const fields = Map.groupBy(
+        suspects,
+        ({ place }) => JSON.stringify(place.keys.filter((it) => typeof it === "string"))
+      )
+      budget ??= Math.max(64, maxTrialSize / JSON.stringify(top.json).length)
+      for (const keys of fields.values()) {
+        const likeness = fields.size === 1 ? ofAll : budget-- > 0 ? yield* trial(keys) : "unknown"
+        if (likeness === "unknown") {
+          return yield* refuse(
+            `the schema doesn't declare the key ${
+              draft.pathOf(keys[0].place, true)
+            }, and the codec can't tell whether a ` +
+              "transform reads it; leave the key out of the value, or declare it in an object or a record before the transform"
+          )
+        }
+        if (likeness === "same") continue
+        for (const it of keys) if (it.isUntyped) addKeysOf(it.place, false, pending)
+      }
+    }
+  }
+)

@@ -1,0 +1,325 @@
+/**
+ * `Codec.standard` stores no key that the schema drops, and leaves no default to its consumers.
+ */
+import { assert, describe, it } from "@effect/vitest"
+import { type } from "arktype"
+import { Effect, Exit } from "effect"
+import type { StandardSchemaV1 } from "effect/StandardSchema"
+import { randomUUID } from "node:crypto"
+import { inspect } from "node:util"
+import * as v from "valibot"
+import { z } from "zod"
+import * as mini from "zod/mini"
+import { z as z3 } from "zod/v3"
+import * as Codec from "../../../src/Codec.ts"
+import { pick, type Random, seeded } from "../randomDefinitions.ts"
+
+type AnySchema = StandardSchemaV1<any, any>
+
+class Decimal {
+  readonly digits: unknown
+  constructor(digits: unknown) {
+    this.digits = digits
+  }
+}
+
+/** Has neither fields nor `toJSON`. */
+class Sealed {
+  readonly #content: unknown
+  constructor(content: unknown) {
+    this.#content = content
+  }
+  [inspect.custom]() {
+    return { sealed: this.#content }
+  }
+}
+
+const seal = (it: any) => new Sealed(it)
+const shown = (value: unknown) => inspect(value, { depth: null, sorted: true, breakLength: Infinity, compact: true })
+
+/** Gives the stored text and what two consumers read, or the error's message. */
+const send = (schema: AnySchema, value: unknown) =>
+  Effect.runPromise(Effect.gen(function*() {
+    const sent = yield* Effect.exit(Codec.standard(schema).encode(value))
+    if (Exit.isFailure(sent)) return { error: (yield* Effect.flip(sent)).message }
+    const read = () => Effect.map(Codec.standard(schema).decode(sent.value), shown)
+    return { text: Buffer.from(sent.value!).toString(), first: yield* read(), second: yield* read() }
+  }))
+
+const passwordHash = "secret"
+const price = z.string().transform(seal)
+const item = z.object({ price })
+const valibotItem = v.object({ price: v.pipe(v.string(), v.transform(seal)) })
+const [row, clean] = [{ price: "1", passwordHash }, { price: "1" }]
+
+const tree: z.ZodType = z.object({
+  price,
+  get next() {
+    return tree.optional()
+  }
+})
+
+describe("a key that a Standard Schema drops", () => {
+  it.each<[string, AnySchema, unknown?, unknown?]>([
+    ["beside a class with fields", z.object({ price: z.string().transform((it) => new Decimal(it)) })],
+    ["beside a class without", item],
+    ["zod/mini", mini.object({ price: mini.pipe(mini.string(), mini.transform(seal)) })],
+    ["zod 3", z3.object({ price: z3.string().transform(seal) }).refine(() => true)],
+    ["valibot", valibotItem],
+    ["ArkType", type({ "+": "delete", price: type("string").pipe(seal) })],
+    ["ArkType, before a morph", type({ price: "string" }).pipe((it) => new Decimal(it.price))],
+    ["an async schema", item.refine(async () => true)],
+    ["an async schema of valibot", v.pipeAsync(valibotItem, v.transformAsync(async (it) => seal(it)))],
+    ["an object that becomes a class", item.transform(seal)],
+    ["a transform that adds that key", item.transform((it) => ({ ...it, passwordHash: "hidden" }))],
+    ["a renamed object", z.object({ a: item }).transform(({ a }) => ({ b: a })), { a: row }, { a: clean }],
+    ["a name of another object", z.object({ price, b: z.object({ passwordHash: price }).optional() })],
+    ["a list", z.array(item).transform((it) => new Set(it)), [row], [clean]],
+    ["a record", z.record(z.string(), item), { a: row }, { a: clean }],
+    ["a Map", z.array(z.tuple([z.string(), item])).transform((it) => new Map(it)), [["a", row]], [["a", clean]]],
+    ["a tuple's further item", v.tuple([valibotItem]), [row, passwordHash], [clean]],
+    ["a recursion", tree, { ...row, next: row }, { ...clean, next: clean }],
+    ["a key of a later member", z.union([item, z.object({ passwordHash: z.string() })])],
+    ["a key of an earlier member", z.union([z.object({ n: z.number(), passwordHash: z.string() }), item])],
+    [
+      "a key of another tag",
+      z.discriminatedUnion("t", [
+        item.extend({ t: z.literal(1), passwordHash: price }),
+        item.extend({ t: z.literal(2) })
+      ]),
+      { ...row, t: 2 },
+      { ...clean, t: 2 }
+    ],
+    ["an intersection", item.and(z.object({ n: z.number().optional() }))],
+    [
+      "a loose object before a transform",
+      z.looseObject({ price: z.string() }).transform((it) => new Decimal(it.price))
+    ],
+    [
+      "a union within an intersection",
+      z.object({ price: z.string() }).and(z.union([z.object({}), z.object({ passwordHash: z.string() })]))
+    ],
+    ["any value before a transform", z.any().nullable().transform((it) => new Decimal(it.price))],
+    [
+      "a part that a fallback replaces",
+      z.preprocess((it) => it, z.object({ price: z.number().optional() })).catch({ price: 0 })
+    ],
+    ["a second schema", z.record(z.string(), z.unknown()).pipe(z.object({ price: z.string() }))],
+    [
+      "a preprocessor that reads another key",
+      z.preprocess((it: any) => it.user.id, z.string()),
+      { user: { id: "1", passwordHash }, passwordHash },
+      { user: { id: "1" } }
+    ],
+    ["an object that a fallback replaces", z.object({ a: z.string().catch("") }), { a: row }, { a: {} }],
+    ["a schema of another library", {
+      "~standard": { version: 1, vendor: "other", validate: (it: any) => ({ value: new Decimal(it.price) }) }
+    }]
+  ])("is not stored: %s", async (_, schema, value = row, stored = clean) => {
+    assert.deepInclude(await send(schema, value), { text: JSON.stringify(stored) })
+  })
+
+  const circle: Record<string, unknown> = {}
+  circle.self = circle
+
+  it.each([NaN, new Map(), Buffer.alloc(1), () => 1, [undefined], circle])("may hold anything: %#", async (extra) => {
+    for (const schema of [item, valibotItem, z.union([z.string(), item]).transform(seal)]) {
+      assert.deepInclude(await send(schema, { ...clean, extra }), { text: JSON.stringify(clean) })
+    }
+  })
+
+  it("is stored in neither part of a pair", async () => {
+    const codec = Codec.keyValue(Codec.standard(item), Codec.nullable(Codec.standard(item)))
+    const bytes = await Effect.runPromise(codec.encode({ key: row, value: row }))
+    assert.notInclude(Buffer.from(bytes!).toString(), passwordHash)
+  })
+
+  it("is not read", async () => {
+    const value = Object.defineProperty({ ...clean }, "lazy", { enumerable: true, get: () => assert.fail() })
+    assert.deepInclude(await send(item, value), { text: JSON.stringify(clean) })
+  })
+
+  it.each<[string, AnySchema, unknown?]>([
+    ["a preprocessor", z.preprocess((it: any) => ({ ...it }), item)],
+    ["a loose object", z.looseObject({ price: z.string() }).transform(seal)],
+    ["ArkType", type({ price: "string" }).pipe(seal)],
+    ["a strict object with a fallback", z.strictObject({ price: z.string() }).catch({ price: "0" })],
+    ["bytes that a transform reads", z.looseObject({}).transform((it) => it.passwordHash), {
+      passwordHash: Buffer.alloc(1)
+    }]
+  ])("fails the send by its name if it may matter: %s", async (_, schema, value = row) => {
+    const { error } = await send(schema, value)
+    assert.include(error, "passwordHash")
+    assert.notInclude(error, passwordHash)
+  })
+
+  it("is not named if it looks like data", async () => {
+    assert.include((await send(z.looseObject({}).transform(seal), { "a@example.com": 1 })).error, "the key *,")
+  })
+
+  it("fails the send if its removal would choose another member", async () => {
+    const schema = z.union([z.strictObject({ price: z.string() }).transform(() => 1), item])
+    assert.include((await send(schema, row)).error, "fits an earlier member")
+  })
+
+  it.each<[string, AnySchema, unknown]>([
+    ["a loose object", z.looseObject({ price }), row],
+    ["a record that becomes a class", z.record(z.string(), z.string()).transform(seal), row],
+    ["a field of any type", z.object({ data: z.unknown() }).transform(seal), { data: row }]
+  ])("is told from one that the schema keeps: %s", async (_, schema, value) => {
+    assert.deepInclude(await send(schema, value), { text: JSON.stringify(value) })
+  })
+})
+
+describe("a default of a Standard Schema that varies", () => {
+  const id = z.uuid().default(randomUUID)
+  const rename = ({ event_id, ...rest }: any) => ({ eventId: event_id, ...rest })
+  const valibotId = v.nullish(v.string(), () => randomUUID())
+
+  it.each<[string, AnySchema, unknown?]>([
+    ["beside a class", z.object({ event_id: id, price }), clean],
+    ["before a transform", z.object({ event_id: z.number().default(Date.now).transform((ms) => new Date(ms)) })],
+    ["renamed", z.object({ event_id: id }).transform(rename)],
+    ["renamed, zod 3", z3.object({ event_id: z3.string().default(randomUUID) }).transform(rename)],
+    ["renamed, valibot", v.pipe(v.object({ event_id: valibotId }), v.transform(rename))],
+    ["renamed, ArkType", type({ event_id: type("string").default(() => randomUUID()) }).pipe(rename)],
+    ["for null", v.object({ event_id: valibotId }), { event_id: null }],
+    ["within a class", z.array(z.object({ event_id: id.optional() }).transform(seal)), [{}]],
+    ["within a member", z.union([item, z.object({ event_id: id })]).transform(seal)],
+    ["within an intersection", z.object({ event_id: id }).and(z.object({})).transform(rename)],
+    ["for a listed key of a record", z.record(z.enum(["event_id"]), id).transform(rename)],
+    ["after a preprocessor", z.preprocess((it) => it, z.object({ event_id: id }))],
+    ["async", v.objectAsync({ event_id: v.optionalAsync(v.string(), async () => randomUUID()) })],
+    ["as a fallback", z.object({ event_id: z.uuid().catch(() => randomUUID()) }), { event_id: "x" }],
+    ["as a fallback of valibot", v.object({ event_id: v.fallback(v.string(), () => randomUUID()) }), { event_id: 1 }],
+    [
+      "as a transform",
+      z.object({ event_id: z.string().optional().transform((it) => it ?? randomUUID()) }).transform(rename)
+    ]
+  ])("is stored: %s", async (_, schema, value = {}) => {
+    const { error, first, second, text } = await send(schema, value)
+    assert.match(text ?? error, /"event_id":("[\da-f-]{36}"|\d{13})/)
+    assert.strictEqual(first, second)
+  })
+
+  it.each<[string, AnySchema, unknown?]>([
+    ["renamed", z.object({ id, event_id: z.date().default(() => new Date()) }).transform(rename)],
+    ["a class", z.object({ id, event_id: price.default(() => seal(randomUUID())) })],
+    ["a fallback", z.object({ id, event_id: z.date().catch(() => new Date()) })],
+    ["between two transforms", z.preprocess((it) => it, z.object({ event_id: id }).transform(rename))],
+    ["within a text", z.string().transform((it) => JSON.parse(it)).pipe(z.object({ event_id: id })), "{}"]
+  ])("fails the send by its name if it can't be stored: %s", async (_, schema, value = {}) => {
+    assert.include((await send(schema, value)).error, "the default of event_id can't be stored")
+  })
+})
+
+describe("a value that JSON can't carry is sent if it arrives equal", () => {
+  it.each<[string, z.ZodType, unknown]>([
+    ["a NaN that falls back anyway", z.object({ n: z.number().catch(0) }), { n: NaN }],
+    ["an undefined item", z.array(z.string().nullish().transform((it) => it ?? "")), [undefined]],
+    ["an Error", z.object({ name: z.string(), message: z.string() }), new RangeError("far")],
+    ["bytes that no transform reads", z.preprocess((it: any) => ({ a: it.b }), z.object({ a: z.number() })), {
+      b: 1,
+      photo: Buffer.alloc(1)
+    }],
+    ["a constant default of this moment", z.object({ at: z.date().default(new Date()) }), {}]
+  ])("%s", async (_, schema, value) => {
+    assert.deepInclude(await send(schema, value), { first: shown(schema.parse(value)) })
+  })
+})
+
+interface Sample {
+  readonly schema: z.ZodType
+  /** The value, with undeclared keys or without. Those that a transform reads are in both. */
+  readonly value: (isDirty: boolean) => unknown
+  /** Whether the output has a `Sealed`. */
+  readonly isSealed?: boolean | undefined
+  /** Whether a transform gets undeclared keys, and makes an output that can't be compared. */
+  readonly mayFail?: boolean | undefined
+}
+
+const randomId = () => `random-${randomUUID()}`
+
+const leaves: ReadonlyArray<Sample> = [
+  { schema: z.string(), value: () => "a" },
+  { schema: z.coerce.date(), value: () => new Date(5) },
+  { schema: z.number().optional(), value: () => undefined },
+  { schema: z.number().default(1), value: () => undefined },
+  { schema: z.string().default(randomId), value: () => undefined },
+  { schema: z.string().default(randomId), value: () => "given" },
+  { schema: z.string().transform((it) => `#${it}`).prefault(randomId), value: () => undefined },
+  { schema: z.string().default(randomId).transform((it) => new Decimal(it)), value: () => undefined },
+  { schema: z.string().default(randomId).transform(seal), value: () => undefined, isSealed: true },
+  { schema: z.string().transform((it) => new Decimal(it)), value: () => "1.5" },
+  { schema: price, value: () => "1.5", isSealed: true }
+]
+
+const sampleOf = (random: Random, depth: number): Sample => {
+  const fieldOf = () => depth === 0 || random(3) === 0 ? pick(random, leaves) : sampleOf(random, depth - 1)
+  const [a, b] = [fieldOf(), fieldOf()]
+  // The names are also those of declared fields elsewhere, and those that a transform gives.
+  const extra = { [pick(random, ["passwordHash", "renamed", "other"])]: pick(random, [passwordHash, row]) }
+  const fields = { a: a.schema, b: b.schema }
+  const object = z.object(fields)
+  const value = (isDirty: boolean) =>
+    Object.fromEntries(
+      Object.entries({ ...isDirty ? extra : {}, a: a.value(isDirty), b: b.value(isDirty) }).filter(([, it]) =>
+        it !== undefined
+      )
+    )
+  const base = { value, isSealed: a.isSealed || b.isSealed, mayFail: a.mayFail || b.mayFail }
+  const open = { ...base, mayFail: base.mayFail || base.isSealed }
+  const rename = (it: any) => ({ renamed: it.a, b: it.b })
+  return pick<() => Sample>(random, [
+    () => ({ ...base, schema: object }),
+    () => ({ ...base, schema: object.transform(rename) }),
+    () => ({ ...base, schema: object.transform((it) => new Decimal(it)) }),
+    () => ({ ...base, schema: object.transform(seal), isSealed: true }),
+    () => ({ ...base, schema: z.lazy(() => object).nullable().refine(() => true) }),
+    () => ({ ...base, schema: z.array(object), value: (isDirty) => [value(isDirty), value(false)] }),
+    () => ({
+      ...base,
+      schema: z.record(z.string(), object).transform((it) => new Map(Object.entries(it))),
+      value: (isDirty) => ({ x: value(isDirty) })
+    }),
+    () => ({ ...base, schema: z.union([z.object({ n: z.number(), other: z.unknown() }), object]) }),
+    () => ({
+      ...base,
+      schema: z.discriminatedUnion("tag", [
+        z.object({ tag: z.literal("x"), other: z.unknown() }),
+        object.extend({ tag: z.literal("y") })
+      ]),
+      value: (isDirty) => ({ ...value(isDirty), tag: "y" })
+    }),
+    () => ({ ...open, schema: z.looseObject(fields).transform(rename) }),
+    () => ({
+      ...open,
+      schema: z.looseObject(fields).transform((it) => ({ ...rename(it), unit: it.legacy })),
+      value: (isDirty) => ({ ...value(isDirty), legacy: "read" })
+    })
+  ])()
+}
+
+describe("the schemas of zod", () => {
+  it("property: store no undeclared key that no transform reads, and give two readers zod's own output", async () => {
+    const withoutIds = (text: string) => text.replaceAll(/random-[\da-f-]{36}/g, "random")
+    const count = Number(process.env.GENERATED_SCHEMAS ?? 300)
+    let refusals = 0
+    for (let seed = 1; seed <= count; seed++) {
+      const { mayFail, schema, value } = sampleOf(seeded(seed), seed % 3)
+      const { error, first, second, text } = await send(schema, value(true))
+      const about = `seed ${seed}: ${text ?? error}`
+      if (error !== undefined) {
+        assert.isTrue(mayFail, about)
+        assert.match(error, /the key \S*(passwordHash|renamed|other|legacy), and the codec can't tell/, about)
+        refusals++
+        continue
+      }
+      assert.notInclude(text, passwordHash, about)
+      assert.strictEqual(first, second, about)
+      assert.strictEqual(withoutIds(first), withoutIds(shown(schema.parse(value(true)))), about)
+      assert.strictEqual(withoutIds(text), withoutIds((await send(schema, value(false))).text!), about)
+    }
+    assert.isBelow(refusals, count / 4)
+  }, 600_000)
+})
