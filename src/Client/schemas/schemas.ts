@@ -128,7 +128,7 @@ export interface Judge {
   readonly isProducer: boolean
   readonly meansTheSame: (own: Schema, stored: Schema) => boolean
   /** Extends the broker's rejection with the fields that cause it, and advice. Undefined keeps the broker's text. */
-  readonly explain: (refusal: string, own: OwnSchema, latest: Schema) => string | undefined
+  readonly explain: (refusal: string, own: OwnSchema, latest: Schema, topic: string) => string | undefined
 }
 
 /**
@@ -148,7 +148,7 @@ export const withStoredEquivalent = <A>(
     list.length > 0 && own.schemaData.length > 0 && judge.meansTheSame(own, list.at(-1)!.schema)
   const requestStored = (list: ReadonlyArray<Stored>, operation: string, refusal: string) => {
     if (endsInEquivalent(list)) return request(list.at(-1)!.schema)
-    const message = (list[0] && judge.explain(refusal, own, list[0].schema)) ?? refusal
+    const message = (list[0] && judge.explain(refusal, own, list[0].schema, topic)) ?? refusal
     return Effect.fail(make(operation, new IncompatibleSchemaError({ message }), topic))
   }
   if (own.register === false) {

@@ -4,7 +4,7 @@
 import { Buffer } from "node:buffer"
 import type { Codec } from "../model.ts"
 import type { SchemaInfo } from "../schemaInfo.ts"
-import { differencesOf, type Direction } from "./compatibility.ts"
+import { differencesOf, type Direction, mistakenMembersOf } from "./compatibility.ts"
 import { headerConflictOf, meanTheSame } from "./registration.ts"
 import {
   errorAt,
@@ -13,6 +13,7 @@ import {
   pathsOf,
   readFindingsOf,
   rulesOf,
+  unlessBroken,
   warningAt
 } from "./topicRules.ts"
 import { decideWriting, noSchema } from "./topicWriting.ts"
@@ -162,7 +163,11 @@ const writing = <A>(given: Codec<A>, versions: ReadonlyArray<Version>, policy: P
   // A misreading is an error here, also where the topic has the schema already, and a producer only warns.
   const findings = [...obstacles, ...misreadings]
   const hasError = findings.some(({ severity }) => severity === "error")
-  return [[versions[0], findings], ...hasError ? [] : registering(codec, versions, policy)]
+  const own = codec.schemaInfo
+  const mistaken = versions.map((
+    it
+  ): Found => [it, own === undefined ? [] : unlessBroken(() => mistakenMembersOf(it.schema, own))])
+  return [[versions[0], findings], ...hasError ? [] : registering(codec, versions, policy), ...mistaken]
 }
 
 /** Joins equal findings of several versions. */

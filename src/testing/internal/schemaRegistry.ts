@@ -7,11 +7,11 @@
 import { Buffer } from "node:buffer"
 import { isDeepStrictEqual } from "node:util"
 import { autoConsume, noSchemaType, versionBytes } from "../../Client/schemas/schemas.ts"
-import { canRead } from "../../Codec/avro/resolution.ts"
 import { parseType } from "../../Codec/avro/type.ts"
 import { splitSchema } from "../../Codec/keyValue.ts"
 import { utf8 } from "../../Codec/plainData.ts"
 import { rootShapeOf } from "../../Codec/protobuf/nativeSchema.ts"
+import { brokerLetsRead } from "../../Codec/registry/compatibility.ts"
 import { meansTheSame } from "../../Codec/registry/registration.ts"
 import { fromWire, type SchemaInfo } from "../../Codec/schemaInfo.ts"
 import type { Schema } from "../../Protocol/PulsarApiGenerated.js"
@@ -88,7 +88,8 @@ const isReadableBy = (writer: SchemaInfo | undefined, reader: SchemaInfo | undef
     )
   }
   if (writer.type === "PROTOBUF_NATIVE") return rootShapeOf(writer.data).fullName === rootShapeOf(reader.data).fullName
-  return !hasDefinition(writer) || !hasDefinition(reader) || canRead(parseType(writer.data), parseType(reader.data))
+  return !hasDefinition(writer) || !hasDefinition(reader) ||
+    brokerLetsRead(parseType(writer.data), parseType(reader.data))
 }
 
 const checkCompatibility = (stored: ReadonlyArray<Schema>, schema: Schema, strategy: Strategy): Refusal | undefined => {
