@@ -384,13 +384,18 @@ export const json = <A, I>(
  *
  * A message holds the input as JSON, and each consumer runs the schema's transforms. A `Date` and a `bigint` are written
  * as text. A send fails with an `EncodeError` unless the schema accepts that JSON, so write `z.coerce.date()` for
- * `z.date()`. Defaults are filled in and unknown keys are left out, unless the schema would then give another output,
- * as after a transform that renames a key or makes an instance of a class.
+ * `z.date()`. Defaults are filled in, and a key that the schema drops is never stored.
+ *
+ * A transform may get undeclared keys, as after a loose object or in `z.preprocess`. The codec then runs that part of the
+ * schema without each such key, and stores only those that change the output. Declare them to save these runs. Instances are
+ * compared by their `toJSON`, or else by their fields. If one has neither, the send fails and names the key. The keys of a
+ * record, and those within a declared field of any type, count as declared.
  *
  * A send also fails if a fallback, such as `z.date().catch(x)`, would replace a valid value. It warns once if the schema
  * keeps the text of a `Date` or `bigint`.
  *
- * An error names the field and the failed check, and never a value. A key that the schema doesn't declare is shown as `*`.
+ * An error names the field and the failed check, and never a value. A key that the schema doesn't declare is shown as `*`,
+ * unless it causes the failure and looks like the name of a field.
  *
  * Nothing is registered with the broker, unless you give a `definition`.
  *
