@@ -85,7 +85,7 @@ export const meetingsOf = (writer: Type, reader: Type): ReadonlyArray<Meeting> =
 }
 
 /** The fields at which a broker finds two types incompatible. A new enum symbol is accepted. */
-export const obstaclesOf = (writer: Type, reader: Type): ReadonlyArray<Meeting> =>
+const obstaclesOf = (writer: Type, reader: Type): ReadonlyArray<Meeting> =>
   meetingsOf(writer, reader).filter(({ from, to, wanted }) =>
     // In a union, a broker accepts an enum whose namespace or symbols differ, but not both (seen on 4.0.8).
     from?.kind === "enum" && to?.kind === "enum" && wanted.kind === "union"
