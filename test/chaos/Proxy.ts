@@ -14,6 +14,9 @@ import type { Trace } from "./Trace.ts"
 /** The faults that a proxy can do; the others need the broker. */
 export type NetworkFault = Exclude<Fault, { readonly _tag: "Unload" | "PauseBroker" | "KillBroker" }>
 
+/** Called for each new connection. Its result is told each frame that is passed on. */
+export type Observer = () => (direction: Direction, frame: Uint8Array) => void
+
 /** A queue of this many bytes stops the socket that fills it. */
 const highWater = 2 * 1024 * 1024
 
@@ -36,7 +39,7 @@ class Pump {
   private readonly direction: Direction
   private readonly proxy: ChaosProxy
   private readonly end: () => void
-  private readonly seen: ((direction: Direction, frame: Uint8Array) => void) | undefined
+  private readonly seen: ReturnType<Observer>
   private partial: Buffer = Buffer.alloc(0)
   private queue: Array<{ readonly due: number; readonly bytes: Buffer }> = []
   private queued = 0
@@ -51,7 +54,7 @@ class Pump {
     direction: Direction,
     proxy: ChaosProxy,
     end: () => void,
-    seen: ((direction: Direction, frame: Uint8Array) => void) | undefined
+    seen: ReturnType<Observer>
   ) {
     this.from = from
     this.to = to
@@ -97,7 +100,7 @@ class Pump {
       }
       this.queue.shift()
       this.queued -= bytes.length
-      this.seen?.(this.direction, bytes)
+      this.seen(this.direction, bytes)
       this.write(bytes)
       if (this.queued <= highWater / 2) this.from.resume()
     }
@@ -167,7 +170,8 @@ class Link {
       broker.destroy()
       onEnd(this)
     }
-    const seen = proxy.trace?.link()
+    const observers = proxy.observers.map((observer) => observer())
+    const seen: ReturnType<Observer> = (direction, frame) => observers.forEach((tell) => tell(direction, frame))
     this.up = new Pump(client, broker, "up", proxy, end, seen)
     this.down = new Pump(broker, client, "down", proxy, end, seen)
     for (const socket of [client, broker]) {
@@ -206,9 +210,12 @@ export class ChaosProxy {
 
   /** Told each frame as it is passed on. */
   readonly trace: Trace | undefined
+  /** Each observes the connections that are made after it was added. */
+  readonly observers: Array<Observer> = []
 
   private constructor(trace: Trace | undefined) {
     this.trace = trace
+    if (trace !== undefined) this.observers.push(() => trace.link())
   }
 
   /** Listens on a free port of this machine; what it accepts goes to `targetPort`. */

@@ -2,11 +2,17 @@
  * The chaos kit itself: a schedule is its seed's, the ledger sees what is wrong, the proxy does what it says.
  */
 import { assert, describe, it } from "@effect/vitest"
+import { Effect, Layer } from "effect"
 import { once } from "node:events"
 import * as Net from "node:net"
+import { Codec, Consumer, PulsarClient, Topic } from "../../src/index.ts"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
+import { eventually } from "../support/eventually.ts"
+import { transportThrough } from "../support/proxy.ts"
 import { Ledger, payloadOf, stampOf } from "./Ledger.ts"
 import { ChaosProxy } from "./Proxy.ts"
 import * as Schedule from "./Schedule.ts"
+import { watchUnloads } from "./unloads.ts"
 
 describe("schedule", () => {
   it("the fault schedule depends only on the seed, is in time order, and kills a broker once a minute", () => {
@@ -136,6 +142,37 @@ describe("proxy", () => {
     bytes.writeUInt32BE(size, 0)
     return bytes
   }
+
+  it.live("reports an unload, but neither a cut nor the client's own close", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.make()
+      const proxy = yield* Effect.acquireRelease(
+        Effect.promise(() => ChaosProxy.start(Number(new URL(broker.serviceUrl).port))),
+        (it) => Effect.promise(() => it.stop())
+      )
+      const unloads: Array<string> = []
+      proxy.observers.push(watchUnloads((topic) => unloads.push(topic)))
+      const transport = yield* Layer.build(transportThrough(proxy))
+      const client = yield* Effect.provide(PulsarClient.make({ serviceUrl: proxy.serviceUrl }), transport)
+      const topic = Topic.make("persistent://public/default/t", { codec: Codec.string })
+      broker.createPartitionedTopic(topic.name, 1)
+      const subscribe = Consumer.make({ topic, subscription: "s" }).pipe(
+        Effect.provideService(PulsarClient.PulsarClient, client)
+      )
+      const subscribed = (count: number) =>
+        eventually(
+          "the subscribe",
+          async () => broker.commands.filter(({ command }) => command.subscribe?.subscription === "s").length,
+          (all) => all >= count
+        )
+      yield* Effect.andThen(Effect.scoped(subscribe), subscribe)
+      proxy.inflict({ at: 0, _tag: "ResetAll" })
+      yield* subscribed(3)
+      assert.isEmpty(unloads)
+      broker.unload(`${topic.name}-partition-0`)
+      yield* subscribed(4)
+      assert.deepStrictEqual(unloads, [topic.name])
+    }))
 
   it("passes frames on, delayed and in pieces, and none is changed", async () => {
     const { dial, proxy, stop } = await echo()

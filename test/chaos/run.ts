@@ -15,6 +15,7 @@ import { type Guarantee, Ledger, payloadOf } from "./Ledger.ts"
 import { ChaosProxy } from "./Proxy.ts"
 import * as Schedule from "./Schedule.ts"
 import { Trace } from "./Trace.ts"
+import { watchUnloads } from "./unloads.ts"
 
 export interface Options {
   readonly seed: number
@@ -340,6 +341,7 @@ const withBroker = async (
   const { drainMillis = 30_000 } = options
   const api = admin(broker.adminUrl)
   const ledger = new Ledger()
+  proxy.observers.push(watchUnloads((topic) => ledger.forget(topic)))
   const traffics = chosenTraffic(options)
   await api.createNamespace(`public/chaos-${run}`)
   await api.setDeduplication(`public/chaos-${run}`, true)
@@ -453,10 +455,6 @@ const withBroker = async (
     if (event._tag !== "ConnectionStateChanged") return
     const { error, kind, state, topic } = event.attributes
     const { attempts, previous_ms } = event.measurements
-    // A reconnect without an error follows the broker's close. A restarted broker also unloads its topics unasked.
-    if (kind === "consumer" && state === "Reconnecting" && error === undefined) {
-      ledger.forget(topic.replace(/-partition-\d+$/, ""))
-    }
     log(`${elapsed()} s    ${state} ${kind} ${topic} after ${previous_ms} ms, attempt ${attempts} ${error ?? ""}`)
   }
   const took = await quiet(

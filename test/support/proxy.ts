@@ -72,7 +72,7 @@ export const scopedProxy = (target: Target, relay?: Relay) =>
   Effect.acquireRelease(Effect.promise(() => startProxy(target, relay)), ({ stop }) => Effect.sync(stop))
 
 /** Leads a client's connections through the proxy, whichever address a lookup names. */
-export const transportThrough = ({ port }: TcpProxy, exceptPort?: number) =>
+export const transportThrough = ({ port }: Pick<TcpProxy, "port">, exceptPort?: number) =>
   Layer.effect(
     Transport,
     Effect.map(Transport, ({ connect }) =>
