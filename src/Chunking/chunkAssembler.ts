@@ -131,7 +131,9 @@ export interface ChunkOptions {
    *   that message is acknowledged.
    * - The other consumers have received no chunk yet, and the subscription has delayed, slow or failing messages. They
    *   then search for chunks less often.
-   * - Several messages are withheld. Each further one takes half a minute, and can take the whole time again.
+   * - Several messages are withheld, and one of them was finished later than the oldest. That one can take the whole time again.
+   * - A live consumer holds a message between the withheld ones. The next one then takes half a minute more. So does each,
+   *   if the topic's limits allow fewer than three temporary subscriptions.
    * - The other consumers are paused or have full queues. Such a consumer rescues only while its handlers keep taking
    *   messages from its queue. That can delay the rescue by the time of three handler calls.
    */

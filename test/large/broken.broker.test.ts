@@ -379,6 +379,22 @@ if (isFull) {
       })
     }
 
+    test("survivors rescue 30 messages in little more time than one", function*(world) {
+      const { arrive, cleared, handled, stats, topic, within, worker } = world
+      const { client, link } = yield* behindLink()
+      yield* Effect.provide(worker(rescuing), client)
+      yield* Effect.replicateEffect(worker({ ...rescuing, priorityLevel: 1 }), 2)
+      const kill = Effect.all([
+        eventually("the first chunks", stats, ({ unackedMessages }) => unackedMessages >= 30),
+        Effect.sync(link.close),
+        eventually("the consumers", stats, ({ consumers }) => consumers.length === 2)
+      ])
+      const sent = yield* writeOverlapping(topic.name, { ...tiny, writers: 30, afterFirstChunks: Effect.as(kill, []) })
+      yield* within(90, "the first message", () => handled.length > 0)
+      // A grace for each would take a quarter of an hour.
+      yield* Effect.andThen(cleared(60), arrive(sent))
+    })
+
     for (const type of ["failover", "shared"] as const) {
       test(`${type}: 11 MB arrive at 60 kB/s without a warning`, function*({ arrive, warnings, worker, writer }) {
         const sent = yield* (yield* writer(megabytes(11))).send()

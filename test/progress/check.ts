@@ -28,8 +28,7 @@ export const check = (title: string, seed: number, generate: (seed: number) => H
           Random.withSeed(seed),
           Effect.as(log)
         )
-      ),
-      40
+      )
     )
     const outline = JSON.stringify({
       ...history,

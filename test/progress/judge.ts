@@ -1,6 +1,6 @@
 /** Holds what has arrived against the list of the sends that have succeeded, by the promises of the manual. Pure. */
 import { type History, longMillis, mebi, type Send, type Trouble } from "./history.ts"
-import { type Arrival, bytesOf, isBeforeStart, type Record } from "./play.ts"
+import { bytesOf, isBeforeStart, type Record } from "./play.ts"
 
 /** The time that a message may take beyond the work of the handlers. Undisturbed, it is far below `nackDelay` and the expiry. */
 const delayOf = (
@@ -31,9 +31,6 @@ const delayOf = (
     (startsAfter > 0 || isResent) && way === "shared" ? 90 : 0
   ].reduce((sum, seconds) => sum + seconds)
 }
-
-/** Only the oldest message shows whether a consumer holds it, so each further rescue takes half a minute. */
-const furtherRescuesOf = (arrival: Arrival | undefined): number => 32_000 * Math.max(0, (arrival?.rescues ?? 0) - 1)
 
 const faultsOfView = ({ sent, view = new Map() }: Record): ReadonlyArray<string> =>
   [...new Map(sent.map((send) => [send.key, send]))]
@@ -77,7 +74,7 @@ export const faultsOf = (history: History, record: Record): ReadonlyArray<string
     // The handler of a stream waits for that message's writer, and later messages wait for the handler.
     const late = all[0].at - (isStreamed ? lastSend : Math.max(beganAt, send.at)) - longOf(send)
     if (send.twist === "delayed" && all[0].at < beganAt + longMillis) faults.push(`${name} is early`)
-    if (late > allowed + furtherRescuesOf(all[0])) faults.push(`${name} is ${late} ms late`)
+    if (late > allowed) faults.push(`${name} is ${late} ms late`)
     const lane = laneOf(history, name.split("/")[0], key, all[0].topic)
     if (lane !== undefined && arrivals.indexOf(all[0]) < (reached.get(lane) ?? 0)) faults.push(`${name} overtakes`)
     reached.set(lane, arrivals.indexOf(all[0]))
@@ -94,8 +91,7 @@ export const faultsOf = (history: History, record: Record): ReadonlyArray<string
   if (record.backlog !== record.orphans) {
     faults.push(`the backlog has ${record.backlog} entries, and not ${record.orphans}`)
   }
-  const lastDue = lastSend + Math.max(0, ...sent.map(longOf)) + allowed + furtherRescuesOf(arrivals.at(-1))
-  if (record.endedAt > lastDue + 180_000) {
+  if (record.endedAt > lastSend + Math.max(0, ...sent.map(longOf)) + allowed + 180_000) {
     faults.push("the backlog is cleared late")
   }
   for (const { name } of arrivals) if (!sent.some((send) => send.name === name)) faults.push(`${name} was never sent`)

@@ -29,8 +29,6 @@ export interface Arrival {
   readonly bytes: Uint8Array
   readonly redeliveryCount: number
   readonly at: number
-  /** How many rescues have begun until then. */
-  readonly rescues: number
 }
 
 export class Record {
@@ -59,7 +57,7 @@ export const isBeforeStart = ({ before }: Record, partition: number, entry: Mess
 }
 
 const topic = Topic.make(topicName, { codec: Codec.bytes })
-const patience = "30 minutes"
+const patience = "10 minutes"
 
 const write = Effect.fnUntraced(function*(sends: ReadonlyArray<Send>, record: Record) {
   const producer = yield* Producer.make({ topic, sending: "chunk", sendTimeout: 0, lazyPartitions: true })
@@ -182,8 +180,7 @@ export const play = Effect.fnUntraced(function*(history: History, record: Record
   }
   const handle = Effect.fnUntraced(function*(message: Envelope, bytes: Uint8Array, queued: Effect.Effect<number>) {
     const { properties: { name }, redeliveryCount, topic } = message
-    const rescues = log.codes().filter((code) => code === "message_rescued").length
-    record.arrivals.push({ name, topic, bytes, redeliveryCount, rescues, at: yield* Clock.currentTimeMillis })
+    record.arrivals.push({ name, topic, bytes, redeliveryCount, at: yield* Clock.currentTimeMillis })
     if (handlerMillis > 0) yield* Effect.sleep(handlerMillis)
     record.mostQueuedBytes = Math.max(record.mostQueuedBytes, yield* queued)
   })

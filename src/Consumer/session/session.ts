@@ -151,6 +151,7 @@ class WiredSession implements ConsumerSession {
       stored,
       resubscribe: () => this.epochs.resubscribe(),
       onExpired: (entries) => watch.onExpired(entries),
+      onAcknowledged: (entries) => watch.onAcknowledged(entries),
       withheld: () => watch.withheld,
       findWithheld: (connection) => watch.findWithheld(connection)
     })

@@ -44,6 +44,7 @@ interface Deps extends Omit<AssembledDeps, "parkedBytes"> {
   readonly findWithheld: (connection: Connection) => Effect.Effect<void, unknown>
   /** Called when an expired message is dropped, to be redelivered or acknowledged. */
   readonly onExpired: (entries: ReadonlyArray<MessageId.EntryId>) => void
+  readonly onAcknowledged: (entries: ReadonlyArray<MessageId.EntryId>) => void
 }
 
 export class ChunkReceiver extends SessionComponent<Deps> {
@@ -331,8 +332,10 @@ export class ChunkReceiver extends SessionComponent<Deps> {
    * too.
    */
   onAcknowledged(received: DeliveredEntry): void {
-    const { chunk, isDone, metadata } = received
-    if (chunk?.complete !== true || !isDone) return
+    const { chunk, entries, isDone, metadata } = received
+    if (chunk === undefined || !isDone) return
+    this.deps.onAcknowledged(entries)
+    if (!chunk.complete) return
     this.forgetChunks(metadata[0].producerName, chunk.uuid)
     if (this.deps.session.acks.mayRepeat(received)) this.streamed?.dropSettled()
   }

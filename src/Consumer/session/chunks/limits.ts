@@ -129,6 +129,8 @@ export const maxWatched = 10_000
 export const lookMillis = 10_000
 /** After a remedy the next standstill is often of the same kind. So for a while the looks come quickly. */
 export const eager = { lookMillis: 1000, forMillis: 60_000 }
+/** Messages that share a grace are rescued one after the other. The patience lets a peer show a message that it has only just got. */
+export const betweenRescues = { lookMillis: 200, patienceMillis: 150, forMillis: 1000 }
 /** How long the mark-delete position may stand before the watch looks for the cause. Most handlers have ended by then. */
 export const stalledMillis = 35_000
 /** How long after an expiry the consumer that holds the chunks may take to settle them. */
@@ -166,6 +168,12 @@ export const holder = {
   showAfterMillis: lookMillis / 2,
   /** How long a message must be without that lock before its rescue. That takes three looks, of which a holder needs two. */
   graceMillis: 29_000,
+  /** The peers become alert at the third look, when a holder has had its two, and before any grace is over. */
+  alertAfterMillis: 1.5 * lookMillis,
+  /** An alert consumer moves its lock after this time, so the quickest handlers need none. */
+  followMillis: 20,
+  /** How many messages it shows early for one standstill. Behind a delayed message they would never end. */
+  maxEarlyLocks: 100,
   /** How long each answer is good. The broker logs a warning for each that is not `free`. */
   askAgainMillis: { free: lookMillis / 2, held: 29_000, unknown: 29_000 },
   /** A trial can fill a topic for a moment. So the time for `unknown` doubles, up to this. */

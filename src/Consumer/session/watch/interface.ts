@@ -18,5 +18,7 @@ export interface SessionWatch {
   onSuspect(): void
   onRedeliveryRequested(entries: ReadonlyArray<EntryId>, isRestart: boolean): void
   onExpired(entries: ReadonlyArray<EntryId>): void
+  /** Called only for a chunked message. */
+  onAcknowledged(entries: ReadonlyArray<EntryId>): void
   forgetEpoch(): void
 }

@@ -141,6 +141,10 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
     this.oldest?.onExpired(entries)
   }
 
+  onAcknowledged(entries: ReadonlyArray<EntryId>): void {
+    this.oldest?.onSettled(entries)
+  }
+
   forgetEpoch(): void {
     this.oldest?.forgetEpoch()
   }

@@ -14,7 +14,7 @@ import { SessionComponent } from "../../sessionComponent.ts"
 import { type Attempt, Lock } from "./lock.ts"
 
 /** Consumers of later versions must understand this name. */
-const placeOf = (head: EntryId) => lockOf("held", keyOf(head))
+export const placeOfHolder = (head: EntryId) => lockOf("held", keyOf(head))
 
 /** The latest answer about the peers, when it came, and since when it has been the same. */
 interface Asked {
@@ -35,8 +35,10 @@ export class HolderLock extends SessionComponent<{ readonly stored: StoredChunks
   /** The same since the latest look. Otherwise a message that goes from one failing handler to the next would seem free. */
   private held: EntryId | undefined
   /** Whether any consumer is known to have held the message during this standstill. */
-  private wasHeld = false
+  wasHeld = false
   private asked: Asked | undefined
+  /** Whether this consumer has the lock, or is taking it. */
+  private isShowing = false
 
   /** The lock is missing for a moment when its message goes to another consumer. */
   get isShownByPeer(): boolean {
@@ -57,6 +59,10 @@ export class HolderLock extends SessionComponent<{ readonly stored: StoredChunks
     return this.own !== undefined && keyOf(this.own) === keyOf(head)
   }
 
+  shows(head: EntryId): boolean {
+    return this.isOwn(head) && this.isShowing
+  }
+
   forgetAnswer(): void {
     this.asked = undefined
   }
@@ -67,15 +73,23 @@ export class HolderLock extends SessionComponent<{ readonly stored: StoredChunks
   }
 
   /** Takes or releases this consumer's lock, at each look. With a backoff, a peer could find the topic no longer full, and rescue the message. */
-  show(connection: Connection, last: EntryId): Effect.Effect<unknown> {
+  show(connection: Connection, last: EntryId, isShownEarly: (head: EntryId) => boolean): Effect.Effect<unknown> {
     const { deps: { since, timers }, held: own, lock } = this
     this.own = own
     this.held = undefined
-    if (own === undefined) return Effect.sync(() => lock.unlock())
+    this.isShowing = own !== undefined && !isShownEarly(own) && timers.now - since >= Limits.holder.showAfterMillis
+    if (own === undefined || !this.isShowing) return Effect.sync(() => lock.unlock())
     if (lock.isHeld) return Effect.sync(() => lock.keepUp(last))
-    return timers.now - since < Limits.holder.showAfterMillis
-      ? Effect.void
-      : this.takeUnlessLast(lock, connection, placeOf(own))
+    return this.takeUnlessLast(lock, connection, placeOfHolder(own))
+  }
+
+  /** Whether the latest answer is that no consumer shows the message. */
+  get isFree(): boolean {
+    return this.asked?.answer === "free"
+  }
+
+  get hasAsked(): boolean {
+    return this.asked !== undefined
   }
 
   /** `hasPlace` says that this consumer has another lock, which would make way for a rescue. */
@@ -85,7 +99,7 @@ export class HolderLock extends SessionComponent<{ readonly stored: StoredChunks
       if (asked !== undefined && timers.now < goodUntil(asked)) return
       const trial = new Lock(this.deps, {})
       // The broker refuses another type at once. For the lock's own type it would ping the holder, and cut a busy one off.
-      const place = { ...placeOf(head), isShared: true }
+      const place = { ...placeOfHolder(head), isShared: true }
       const tryName = Effect.ensuring(
         Effect.suspend(() => hasPlace ? trial.take(connection, place) : this.takeUnlessLast(trial, connection, place)),
         Effect.sync(() => trial.unlock())

@@ -16,6 +16,7 @@ import type { MessageMetadata } from "../../../../Protocol/PulsarApiGenerated.js
 import * as Limits from "../../chunks/limits.ts"
 import { SessionComponent } from "../../sessionComponent.ts"
 import type { Check, CheckDeps, Sight } from "../check.ts"
+import { EarlyLock } from "./earlyLock.ts"
 import { type Finding, OldestMessage, type Overdue } from "./oldestMessage.ts"
 import { Received } from "./received.ts"
 import type { Taken } from "./rescue.ts"
@@ -33,6 +34,14 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
   standstill: Standstill | undefined
   /** The chunked messages that have arrived. */
   private readonly received = new Received()
+  /** Those of them that are neither acknowledged nor rescued. */
+  private readonly unsettled = new Received()
+  private readonly early: EarlyLock = new EarlyLock(this.deps, {
+    ...this.deps,
+    earliest: () =>
+      this.unsettled.earliest(this.deps.chunks.held.length + 1).find((head) => !this.message.isStuck(head)),
+    standstill: () => this.standstill
+  })
   private readonly message = new OldestMessage(this.deps, { ...this.deps, received: this.received })
   private readonly search = new Search(this.deps, { ...this.deps, received: this.received })
   private readonly tails = new Tails(this.deps, this.deps)
@@ -45,6 +54,8 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
   private arrivalsAtLook = 0
   private takenAtLook = 0
   private eagerUntil = -Infinity
+  /** When this consumer's latest rescue began, or ended. */
+  private rescuedAt = -Infinity
   /** How long the longest standstill has lasted that the mark-delete position has ended. */
   private longestMillis = 0
 
@@ -54,19 +65,29 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
   }
 
   onEntry(entry: EntryId, metadata: MessageMetadata): void {
-    if (metadata.chunkId === 0 && isChunk(metadata)) this.received.add(entry)
+    if (metadata.chunkId !== 0 || !isChunk(metadata)) return
+    this.received.add(entry)
+    if (metadata.uuid !== this.deps.watch.rescuing) this.unsettled.add(entry)
+    this.early.onChange()
+  }
+
+  onSettled(entries: ReadonlyArray<EntryId>): void {
+    this.unsettled.remove(entries)
+    this.early.onChange()
   }
 
   onRedeliveryRequested(entries: ReadonlyArray<EntryId>, isRestart: boolean): void {
     // A restarted message isn't on its way to a handler here, so the peers must stay free to rescue it.
     if (this.standstill !== undefined && !isRestart) this.message.noteHeld(this.standstill)
     this.received.remove(entries)
+    this.onSettled(entries)
     this.standstill?.rescue.onRedeliveryRequested(entries)
   }
 
   /** While these chunks await their redelivery, the consumer must not show their message as held. */
   onExpired(entries: ReadonlyArray<EntryId>): void {
     this.received.remove(entries)
+    this.onSettled(entries)
   }
 
   /** Keeps the times that the messages have waited, or each period of silence would postpone their rescue. */
@@ -77,6 +98,8 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
 
   forgetEpoch(): void {
     this.received.clear()
+    this.unsettled.clear()
+    this.early.onChange()
     this.message.forgetEpoch()
     this.endStandstill()
   }
@@ -92,7 +115,10 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
   }
 
   private endStandstill(): void {
-    if (this.standstill?.rescue.isRunning === true) this.eagerUntil = this.deps.timers.now + Limits.eager.forMillis
+    if (this.standstill?.rescue.isRunning === true) {
+      this.rescuedAt = this.deps.timers.now
+      this.eagerUntil = this.rescuedAt + Limits.eager.forMillis
+    }
     this.standstill?.end()
     this.standstill = undefined
   }
@@ -104,6 +130,8 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
   private get pace(): Verdicts.Pace {
     return Verdicts.judgePace({
       isEager: this.isEager,
+      isBetweenRescues: this.message.overdue?.hasHadGrace === true &&
+        this.deps.timers.now - this.rescuedAt < Limits.betweenRescues.forMillis,
       knowsOfChunks: this.standstill?.knowsOfChunks === true,
       hasPermits: !this.deps.buffer.permits.isExhausted,
       rescueAfter: this.settings.rescueMillis
@@ -147,7 +175,10 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
       standstill.isRescueNear = false
       this.message.noteHeld(standstill)
       const holdersShow = shared !== undefined && BrokerVersion.strandsChunks(connection.serverVersion)
-      if (holdersShow) yield* standstill.holder.show(connection, last)
+      if (holdersShow) {
+        yield* standstill.holder.show(connection, last, (head) => this.early.shows(head))
+        yield* this.early.onLook(standstill, connection, last)
+      }
       const isStarved = shared !== undefined && this.search.isStarved(standstill)
       if (timers.now - standstill.since < this.pace.patience || !(standstill.mayRead || isStarved)) return "lookAgain"
       const view = yield* subscription.view(connection)
@@ -159,7 +190,8 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
         view,
         isFull: !isReceiving && isBusy,
         isSilent: !isReceiving && !isBusy && isBehind,
-        rescues: watch.rescues
+        rescues: watch.rescues,
+        followsRemedy: timers.now < this.eagerUntil
       }
       const action = Verdicts.judgeLook({
         permits: view.permits,
@@ -184,6 +216,8 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
 
   private onMark(mark: EntryId): void {
     this.received.onMark(mark)
+    this.unsettled.onMark(mark)
+    this.early.onMark(mark)
     const { standstill } = this
     standstill?.rescue.onMark(mark)
     // A reading goes on even if a peer has settled the message, because a handler may be streaming it.
@@ -275,10 +309,12 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
         yield* this.carryOut("stalled", finding, scene)
       }
       if (attempt !== "locked") return
+      const hasHadGrace = verdict === "rescue" && (finding.sharesGrace || (yield* this.early.hasRoom(connection)))
       // The lock's last holder may have finished the message since this look began.
       const { mark } = yield* this.deps.subscription.last(connection)
       if (standstill.isOver || comparePositions(mark!, standstill.mark) !== 0) return
-      this.message.onRescued(finding, scene)
+      this.message.onRescued(finding, scene, hasHadGrace)
+      this.rescuedAt = this.deps.timers.now
       if (verdict === "rescue") this.reports.rescued(finding, scene)
       standstill.rescue.take({ entries: [...finding.trace.found], verdict })
     })

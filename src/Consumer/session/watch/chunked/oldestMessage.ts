@@ -22,7 +22,10 @@ export interface Finding extends Verdicts.Oldest {
   readonly mayBeBlocked: boolean
 }
 
-export type Overdue = Pick<Finding, "first" | "end" | "since">
+export interface Overdue extends Pick<Finding, "first" | "end" | "since"> {
+  /** Whether their holders would show them ahead of time, so that they need no grace of their own. `earlyLock.ts` has the reason. */
+  readonly hasHadGrace: boolean
+}
 
 export class OldestMessage extends SessionComponent<CheckDeps & { readonly received: Received }> {
   /**
@@ -33,18 +36,22 @@ export class OldestMessage extends SessionComponent<CheckDeps & { readonly recei
 
   /** Notes that this consumer holds the oldest message, unless that has stopped here for lack of a chunk. */
   noteHeld(standstill: Standstill): void {
-    const { buffer, chunks, received, watch } = this.deps
+    const { received, watch } = this.deps
     const head = received.oldestAfter(standstill.mark)
-    if (head === undefined || !watch.hasSeenChunk) return
+    if (head !== undefined && watch.hasSeenChunk && !this.isStuck(head)) standstill.holder.onHeld(head)
+  }
+
+  /** Whether the message with this first chunk has stopped here for lack of a later one. */
+  isStuck(head: EntryId): boolean {
+    const { buffer, chunks } = this.deps
     const unfinished = chunks.held.find(({ entries }) => comparePositions(entries[0], head) === 0)
     const first = unfinished?.chunks[0]
-    const isStuck = first !== undefined && Verdicts.isStuck({
+    return first !== undefined && Verdicts.isStuck({
       hasExpired: unfinished!.state === "expired",
       isRedelivered: first.redeliveryCount > 0,
       isStreamed: chunks.streamed?.canRead(first.metadata) === true,
       hasPermits: !buffer.permits.isExhausted
     })
-    if (!isStuck) standstill.holder.onHeld(head)
   }
 
   /** Whether the oldest message is not on its way to a handler of this consumer. */
@@ -66,13 +73,14 @@ export class OldestMessage extends SessionComponent<CheckDeps & { readonly recei
     })
   }
 
-  findingOf(trace: Trace, { isSilent, last, standstill, view }: Scene, wallTime: number): Finding {
+  findingOf(trace: Trace, { followsRemedy, isSilent, last, standstill, view }: Scene, wallTime: number): Finding {
     const { deps: { chunks: { expiryMillis, onExpiry }, timers }, overdue } = this
     const { found, isCold } = trace
     const [first, end] = [found[0].entry, found.at(-1)!.entry]
     if (isBefore(standstill.topicEnd.last, end)) standstill.topicEnd = { last, at: timers.now }
     const isOverdue = overdue !== undefined && !isBefore(overdue.first, first) && !isBefore(overdue.end, end)
     const since = isOverdue ? overdue.since : standstill.topicEnd.at
+    const { holder } = standstill
     return {
       trace,
       first,
@@ -83,14 +91,17 @@ export class OldestMessage extends SessionComponent<CheckDeps & { readonly recei
       waited: Math.min(timers.now - since, trace.sinceDue(wallTime)),
       mayBlockOthers: isSilent && view.backlog > view.unacknowledged + standstill.reading.unfinishedEntries,
       rescueAfter: this.settings.rescueMillis,
-      unlocked: standstill.holder.freeMillis,
+      unlocked: holder.freeMillis,
+      sharesGrace: isOverdue && overdue.hasHadGrace && followsRemedy && holder.isFree && !holder.wasHeld,
       expiry: expiryMillis,
       onExpiry: onExpiry === "settle" && isCold ? "redeliver" : onExpiry
     }
   }
 
-  onRescued({ end, since }: Finding, { standstill: { furthest, topicEnd } }: Scene): void {
-    if (since === topicEnd.at) this.overdue = { first: further(furthest, end), end: topicEnd.last, since }
+  onRescued({ end, since }: Finding, { standstill: { furthest, topicEnd } }: Scene, hasHadGrace: boolean): void {
+    this.overdue = since === topicEnd.at
+      ? { first: further(furthest, end), end: topicEnd.last, since, hasHadGrace }
+      : this.overdue && { ...this.overdue, hasHadGrace }
   }
 
   forgetEpoch(): void {

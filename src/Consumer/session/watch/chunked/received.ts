@@ -1,4 +1,4 @@
-/** The messages after the mark-delete position that this consumer holds or has acknowledged, by their first entries. Mutable. */
+/** Messages after the mark-delete position that this consumer has received, by their first entries. Mutable. */
 import { comparePositions, type EntryId } from "../../../../MessageId.ts"
 import { isBefore, next } from "../../../../MessageId/entryOrder.ts"
 import * as EntrySet from "../../../../MessageId/entrySet.ts"
@@ -23,6 +23,10 @@ export class Received {
   oldestAfter(mark: EntryId): EntryId | undefined {
     const first = EntrySet.first(this.entries)
     return first !== undefined && mayFollow(mark, first) ? first : undefined
+  }
+
+  earliest(count: number): ReadonlyArray<EntryId> {
+    return EntrySet.toArray(this.entries, count)
   }
 
   add(entry: EntryId): void {

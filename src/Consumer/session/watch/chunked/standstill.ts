@@ -27,6 +27,8 @@ export interface Scene {
   readonly isFull: boolean
   /** Whether this consumer would rescue a withheld message. */
   readonly rescues: boolean
+  /** Whether this consumer has just ended another standstill. */
+  readonly followsRemedy: boolean
 }
 
 /** The time at which a standstill began, and the positions then. */
@@ -48,6 +50,8 @@ export class Standstill extends SessionComponent<CheckDeps & { readonly beginnin
   private readonly rescueLock = new Lock(this.deps, {})
   private readonly readingLock = new Lock(this.deps, { yieldsTo: this.deps.stored })
   readonly holder = new HolderLock(this.deps, { ...this.deps, since: this.since })
+  /** Asks while `holder` doesn't. It may only guess the oldest entry, so its answers count for no grace. */
+  private readonly scout = new HolderLock(this.deps, { ...this.deps, since: this.since })
   /** The topic's last entry at the beginning, or when the oldest message last grew. */
   topicEnd = { last: this.beginning.last, at: this.since }
   /** Whether another consumer reads the rest of the oldest message. */
@@ -93,6 +97,16 @@ export class Standstill extends SessionComponent<CheckDeps & { readonly beginnin
   get isSearchSpent(): boolean {
     const { bytes, entries } = this.reading.sinceTail
     return bytes >= Limits.maxSearch.bytes || entries >= Limits.maxSearch.entries
+  }
+
+  /** Whether the oldest message may be a chunked one that nobody holds. A paused or full consumer must learn that too. */
+  mayNeedRescue(connection: Connection): Effect.Effect<boolean> {
+    const { holder, reading, scout } = this
+    const isSmall = reading.first !== undefined && reading.oldest === undefined
+    if (this.seenMillis < Limits.holder.alertAfterMillis || !this.knowsOfChunks || isSmall) return Effect.succeed(false)
+    if (holder.isOwn(this.first)) return Effect.succeed(this.rescue.isRunning)
+    if (holder.hasAsked) return Effect.succeed(holder.isFree)
+    return Effect.map(scout.ask(connection, this.first, this.hasLock), () => scout.isFree)
   }
 
   /** Reads as far as a cause may lie, and on while `hasLead`. A long reading takes a lock, unless it is a search, which has its own. */

@@ -71,6 +71,8 @@ export const isStuck = ({ hasExpired, hasPermits, isRedelivered, isStreamed }: P
 /** What makes a standstill urgent. `isEager` holds during a rescue, and for a while after a remedy. */
 export interface Urgency {
   readonly isEager: boolean
+  /** Whether a rescue has just begun or ended, and the next message may share its grace. */
+  readonly isBetweenRescues: boolean
   readonly knowsOfChunks: boolean
   readonly hasPermits: boolean
   readonly rescueAfter: number | undefined
@@ -83,7 +85,11 @@ export interface Pace {
   readonly patience: number
 }
 
-export const judgePace = ({ hasPermits, isEager, knowsOfChunks, rescueAfter = Infinity }: Urgency): Pace => {
+export const judgePace = (urgency: Urgency): Pace => {
+  const { hasPermits, isBetweenRescues, isEager, knowsOfChunks, rescueAfter = Infinity } = urgency
+  if (isBetweenRescues) {
+    return { look: Limits.betweenRescues.lookMillis, patience: Limits.betweenRescues.patienceMillis }
+  }
   if (isEager) return { look: Limits.eager.lookMillis, patience: Limits.eager.lookMillis }
   const usual = knowsOfChunks || hasPermits ? Limits.stalledMillis : Limits.busyStalledMillis
   // A rescue on time needs the search for a holder to begin before it, though not before the second look.
@@ -143,6 +149,8 @@ export interface Oldest {
   readonly rescueAfter: number | undefined
   /** For how long no consumer has shown that it holds the message, or 0 if this one has not asked. */
   readonly unlocked: number
+  /** Whether no consumer shows it now, and one would have since the grace of an earlier message. */
+  readonly sharesGrace: boolean
   readonly expiry: number
   /** What the options say of an expired message. */
   readonly onExpiry: "keep" | "settle" | "redeliver"
@@ -161,7 +169,8 @@ export const judgeOldest = (oldest: Oldest): OldestAction => {
     if (kind === "dead" && onExpiry === "keep") return isOverdue ? "dead" : "wait"
     return mayBlockOthers && waited >= Limits.stalledMillis ? "stalled" : isOverdue ? "unfinished" : "wait"
   }
-  if (kind === "whole" && unlocked >= Limits.holder.graceMillis && waited >= rescueAfter) return "rescue"
+  const isUnheld = oldest.sharesGrace || unlocked >= Limits.holder.graceMillis
+  if (kind === "whole" && isUnheld && waited >= rescueAfter) return "rescue"
   return kind !== "small" && waited >= Limits.stalledMillis ? "stalled" : "wait"
 }
 

@@ -54,17 +54,6 @@ describe("a withheld message", () => {
     })
   }
 
-  for (const permits of [1000, 2]) {
-    test(`ten of a consumer with a queue of ${permits} don't wait one by one`, function*(world) {
-      const calls = yield* Effect.andThen(
-        withhold(world, numbered(10), permits),
-        survivors(world, undefined, { chunks: {} })
-      )
-      yield* Effect.sleep("8 minutes")
-      assert.sameMembers(calls, numbered(10).map((name) => `${name}:0`))
-    })
-  }
-
   test("is rescued after a close that ran out of time", function*(world) {
     world.put("a", 0, 3)
     const [{ close }, calls] = yield* Effect.all([world.open(), survivors(world)])
@@ -126,6 +115,80 @@ describe("a withheld message", () => {
     })
     yield* Effect.all([withhold(world), world.worker(rescuing), Effect.sleep("90 seconds")])
     assert.lengthOf(world.warnings("subscription_stalled"), 1)
+  })
+})
+
+describe("messages that were withheld together", () => {
+  const names = numbered(30)
+  const once = (all: ReadonlyArray<string>) => all.map((name) => `${name}:0`)
+
+  for (const [title, chunks] of [["by default", {}], ["with rescueAfter", rescuing.chunks]] as const) {
+    for (const permits of [1000, 2]) {
+      test(`share one grace ${title}, with a queue of ${permits}`, function*(world) {
+        const calls = yield* Effect.andThen(withhold(world, names, permits), survivors(world, undefined, { chunks }))
+        yield* Effect.andThen(until(() => calls.length > 0), Effect.sleep("25 seconds"))
+        assert.sameMembers(calls, once(names))
+      })
+    }
+  }
+
+  /** A peer gets the messages "x" and "y", which begin inside the withheld ones, and between them. */
+  const withholdAroundPeer = Effect.fnUntraced(function*({ open, put, victim }: World, options?: Options, all = names) {
+    const peer = yield* open({ priorityLevel: 0, startPaused: true, receiverQueueSize: 100, ...options })
+    const die = yield* victim({ priorityLevel: 1 })
+    for (const name of all) put(name, 0, 3)
+    yield* Effect.andThen(Effect.sleep(10), peer.consumer.resume)
+    yield* Effect.sleep(10)
+    for (const name of "xy") put(name)
+    yield* Effect.andThen(Effect.sleep(10), die)
+    for (const name of all) put(name, 3)
+    yield* Effect.sleep(10)
+    return peer.consumer
+  })
+
+  const peers: Record<string, [Options, (consumer: Consumer.Consumer<string>) => Step]> = {
+    "is slow": [{}, () => Effect.void],
+    "is paused": [{}, ({ pause }) => pause],
+    "has the rescue off": [{ chunks: { rescueAfter: 0 } }, () => Effect.void],
+    "ends the first of them during the rescues": [
+      {},
+      ({ ack, pause, receive }) => Effect.andThen(pause, Effect.delay(Effect.flatMap(receive, ack), "45 seconds"))
+    ]
+  }
+
+  for (const [title, [options, hold]] of Object.entries(peers)) {
+    test(`leave the messages among them to a peer that ${title}`, function*(world) {
+      yield* Effect.forkScoped(hold(yield* withholdAroundPeer(world, options)))
+      const calls = yield* survivors(world)
+      yield* Effect.andThen(until(() => calls.length > 0), Effect.sleep("25 seconds"))
+      assert.sameMembers(calls, once(names))
+      yield* Effect.sleep("5 minutes")
+      assert.lengthOf(calls, names.length)
+    })
+  }
+
+  test("leave a peer the messages that it gets only because a rescue has ended the stall", function*(world) {
+    world.put("a", 0, 3)
+    yield* Effect.flatten(world.victim({ receiverQueueSize: 2 }))
+    world.put("a", 3, 5)
+    for (const name of "bcde") world.put(name)
+    world.put("a", 5)
+    yield* Effect.all([world.open(), world.worker({ priorityLevel: 1, chunks: { rescueAfter: "1 minute" } })])
+    yield* Effect.sleep("5 minutes")
+    assert.deepStrictEqual(world.handled, ["a:0"])
+  })
+
+  test("spare a peer's message on a topic that has no place for the peer's lock", function*(world) {
+    world.limitSubscriptions(3)
+    yield* Effect.flatMap(withholdAroundPeer(world, {}, ["a", "b"]), ({ pause }) => pause)
+    yield* Effect.andThen(world.worker(rescuing), Effect.sleep("5 minutes"))
+    assert.deepStrictEqual(world.handled, ["a:0", "b:0"])
+  })
+
+  test("make no peer take a lock behind a slow handler", function*(world) {
+    for (const name of "abc") world.put(name)
+    yield* Effect.andThen(survivors(world, () => Effect.sleep("10 minutes")), Effect.sleep("5 minutes"))
+    assert.lengthOf(world.subscriptions().filter((name) => name.includes("-held-")), 1)
   })
 })
 

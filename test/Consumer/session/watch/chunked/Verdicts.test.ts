@@ -36,6 +36,7 @@ it.each(["shared", "keyShared", "singleActive"] as const)("a producer's pause is
 const oldest = {
   mayBlockOthers: false,
   rescueAfter: 120_000,
+  sharesGrace: false,
   unlocked: 0,
   expiry: 60_000,
   onExpiry: "keep"
