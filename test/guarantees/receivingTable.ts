@@ -41,6 +41,8 @@ const cellOf = (broker: TestBroker.TestBroker, way: Way, { create, parts, topic 
   } as const
   const calls: Array<string> = []
   const failing = new Set(["bad"])
+  /** What the application does, once, when it gets a value. */
+  const onValue = new Map<string, () => void>()
   /** Lets time pass, and returns the values that the application has got since the last look. */
   const look = (seconds = 1) => Effect.map(Effect.andThen(settle, pass(seconds)), () => calls.splice(0))
   const publish = (value: string, part: 0 | 1) => broker.publishRaw(parts[part], {}, payloadOf(value))
@@ -50,6 +52,7 @@ const cellOf = (broker: TestBroker.TestBroker, way: Way, { create, parts, topic 
     parts,
     failing,
     look,
+    onValue,
     publish,
     send,
     grow: () => create(broker, ++size),
@@ -64,6 +67,8 @@ const cellOf = (broker: TestBroker.TestBroker, way: Way, { create, parts, topic 
       function*(options?: Partial<Options>, sendBad: Effect.Effect<Array<string>> = send("bad", 1)) {
         const receiver = yield* way(broker, { ...common, consumerName: "ours", ...options }, ({ value }) => {
           calls.push(value)
+          onValue.get(value)?.()
+          onValue.delete(value)
           if (failing.has(value)) throw new Error("down")
         })
         assert.deepStrictEqual([yield* send("good", 0), yield* sendBad], [["good"], ["bad"]])
@@ -220,15 +225,20 @@ export const receivingTable = (decodingOf: () => Decoding): void => {
     }
   )
 
-  promise("keeps the order of a backlog through a seek in its middle", function*({ failing, look, publish, start }) {
-    const { seek } = yield* start({ nackDelay: "1 hour" })
+  promise("keeps the order of a backlog through a seek in its middle", function*(cell) {
+    const { failing, look, onValue, publish, start } = cell
+    const { seek } = yield* start({ nackDelay: "1 hour", receiverQueueSize: 6 })
     failing.clear()
     const values = Array.from({ length: 24 }, (_, i) => `${i}`)
+    const runFork = Effect.runForkWith(yield* Effect.context())
+    const seeks: Array<Fiber.Fiber<void, unknown>> = []
+    onValue.set("7", () => seeks.push(runFork(seek("earliest"))))
     for (const value of values) publish(value, 0)
-    const before = yield* look()
-    assert.deepStrictEqual(before, values.slice(0, before.length))
-    yield* finish(seek("earliest"))
-    const after = (yield* look(8)).filter((value) => value !== "bad")
-    assert.deepStrictEqual(after.slice(after.indexOf("good")), ["good", ...values])
+    const calls = (yield* look(16)).filter((value) => value !== "bad")
+    yield* finish(Fiber.join(seeks[0]))
+    // The rest of a group, or of a Stream's chunk, has been handed over before the seek.
+    const before = calls.indexOf("good")
+    assert.isTrue(before > 7 && before <= 7 + 6, `${calls}`)
+    assert.deepStrictEqual(calls, [...values.slice(0, before), "good", ...values])
   })
 }

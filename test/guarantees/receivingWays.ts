@@ -153,7 +153,9 @@ const forever = async (step: () => Promise<void>) => {
 }
 
 const retry = { times: 1, min: "3 seconds" } as const
-const groups = { maxWait: "500 millis" } as const
+/** Small groups let a promise act in the middle of a backlog. */
+const few = { maxMessages: 5 } as const
+const groups = { ...few, maxWait: "500 millis" } as const
 
 export const ways: Record<string, Way> = {
   "receive": withEffect((it, { settle }) => Effect.forever(Effect.flatMap(it.receive, settle))),
@@ -163,8 +165,8 @@ export const ways: Record<string, Way> = {
   "messages": withEffect((it, { settle }) => Stream.runForEach(it.messages, settle)),
   "deliveries": withEffect((it, { settle }) => Stream.runForEach(it.deliveries, settle)),
   "run": withEffect((it, { one }) => it.run(one)),
-  "runBatches": withEffect((it, { all }) => it.runBatches(all)),
-  "runTransactions": withEffect((it, { all }) => it.runTransactions(all)),
+  "runBatches": withEffect((it, { all }) => it.runBatches(all, few)),
+  "runTransactions": withEffect((it, { all }) => it.runTransactions(all, few)),
   "async receive": withPromises((it, { settle }) => forever(() => it.receive().then(settle))),
   "async receiveBatch": withPromises((it, { settle }) =>
     forever(async () => each(await it.receiveBatch(groups), settle))
@@ -172,8 +174,8 @@ export const ways: Record<string, Way> = {
   "async messages": withPromises((it, { settle }) => each(it.messages(), settle)),
   "async deliveries": withPromises((it, { settle }) => each(it.deliveries(), settle)),
   "async run": withPromises((it, { one }) => it.run(one)),
-  "async runBatches": withPromises((it, { all }) => it.runBatches(all)),
-  "async runTransactions": withPromises((it, { all }) => it.runTransactions(all)),
+  "async runBatches": withPromises((it, { all }) => it.runBatches(all, few)),
+  "async runTransactions": withPromises((it, { all }) => it.runTransactions(all, few)),
   "async run with retry": withPromises((it, { one }) => it.run(one, { retry })),
-  "async runBatches with retry": withPromises((it, { all }) => it.runBatches(all, { retry }))
+  "async runBatches with retry": withPromises((it, { all }) => it.runBatches(all, { ...few, retry }))
 }
