@@ -110,6 +110,7 @@ export const applicationOf = (history: History, record: Record, clock: Clock.Clo
 
   return {
     begin,
+    now,
     onFailure: history.onFailure && onFailure,
     codec: history.payloads === "claims"
       ? ClaimCheck.wrap(fussy, { store, threshold: largeBytes })

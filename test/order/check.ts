@@ -6,7 +6,7 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { ofPulsar, ofTestBroker } from "../conformance/broker.ts"
 import { topicName } from "../support/memoryClient.ts"
 import { runToEnd } from "../sweep/time.ts"
-import { type History, historyOf } from "./history.ts"
+import { type History, historyOf, type Variant } from "./history.ts"
 import { explain, faultsOf } from "./judge.ts"
 import { longestMinutes, play } from "./play.ts"
 import { Record } from "./record.ts"
@@ -16,8 +16,8 @@ const verdictOf = (history: History, record: Record, noticeMillis: number) => {
   return faults.length === 0 ? undefined : explain(history, record, faults)
 }
 
-export const checkOnTestBroker = async (seed: number) => {
-  const history = historyOf(seed, { isReal: false, joinersWait: false })
+export const checkOnTestBroker = async (seed: number, variant?: Variant) => {
+  const history = historyOf(seed, { isReal: false, joinersWait: false }, variant)
   const record = new Record()
   const program = Effect.gen(function*() {
     const broker = yield* TestBroker.make({ transport: "memory", batchIndexAcks: true })

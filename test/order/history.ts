@@ -14,6 +14,7 @@ export type Flaw = "fails" | "dies" | "nacks" | "overruns" | "relapses" | "undec
 export interface Send {
   /** The key and the message's place in it, as in `a3`. Messages without a key are `_0`, `_1` and so on. */
   readonly name: string
+  /** With `ordering: "partition"` it stands for the partition, whose messages have several keys on the wire. */
   readonly key: string | undefined
   readonly place: number
   readonly isLarge: boolean
@@ -24,7 +25,17 @@ export interface Send {
 }
 
 export interface Trouble {
-  readonly kind: "stop" | "pause" | "join" | "leave" | "kill" | "cut" | "unload" | "storeDown" | "lettersRefused"
+  readonly kind:
+    | "stop"
+    | "pause"
+    | "join"
+    | "leave"
+    | "kill"
+    | "cut"
+    | "unload"
+    | "seek"
+    | "storeDown"
+    | "lettersRefused"
   readonly at: number
   /** Chooses the worker or the partition. */
   readonly pick: number
@@ -43,21 +54,68 @@ export type History = ReturnType<typeof historyOf>
 /** From this size on, a value is chunked or stored. */
 export const largeBytes = 2000
 
-export const historyOf = (seed: number, { isReal, joinersWait }: Limits) => {
+const diceOf = (seed: number | string) => {
   const random = Effect.runSync(Random.withSeed(Effect.service(Random.Random), seed))
   const below = (count: number) => Math.floor(random.nextDoubleUnsafe() * count)
-  const oneOf = <const A>(...values: ReadonlyArray<A>) => values[below(values.length)]
-  const oneIn = (count: number) => below(count) === 0
+  return {
+    below,
+    oneOf: <const A>(...values: ReadonlyArray<A>) => values[below(values.length)],
+    oneIn: (count: number) => below(count) === 0
+  }
+}
+
+/** The less usual ways to consume. A history leaves out those that don't suit its other options. */
+export interface Variant {
+  readonly isNonDurable?: boolean
+  /** The times of the seeks to the earliest message. */
+  readonly seeks?: ReadonlyArray<number>
+  readonly hasTwoLoops?: boolean
+  readonly isByPartition?: boolean
+  readonly neverAcknowledges?: boolean
+}
+
+/** It has dice of its own, so a seed with the variant `{}` is a history with none of these. */
+export const variantOf = (seed: number): Variant => {
+  const { below, oneIn, oneOf } = diceOf(`variant ${seed}`)
+  const neverAcknowledges = oneIn(12)
+  return {
+    isNonDurable: neverAcknowledges ? !oneIn(4) : oneIn(5),
+    seeks: Array.from({ length: oneOf(0, 0, 0, 0, 0, 0, 1, 2) }, () => below(4000)),
+    hasTwoLoops: oneIn(5),
+    isByPartition: oneIn(3),
+    neverAcknowledges
+  }
+}
+
+export const historyOf = (seed: number, { isReal, joinersWait }: Limits, variant = variantOf(seed)) => {
+  const { below, oneIn, oneOf } = diceOf(seed)
 
   const type = oneOf("exclusive", "failover", "keyShared", "keyShared")
   const api = oneOf("effect", "promises")
-  const loop = oneOf("run", "run", "runBatches", "runTransactions")
-  const wanted = oneOf("small", "small", "chunks", "transfers", "streams", "claims")
+  /** The loop `"receive"` takes each message, and never settles it. Nothing fails there, because its nacks would keep no order. */
+  const loop = variant.neverAcknowledges ? "receive" as const : oneOf("run", "run", "runBatches", "runTransactions")
+  const settles = loop !== "receive"
+  const hasOptions = loop === "run" || loop === "runBatches"
+  // The output of transactions must have each message once, which a seek or a forgotten subscription rules out.
+  const durable = !variant.isNonDurable || loop === "runTransactions"
+  const seeks = loop === "runTransactions" ? [] : variant.seeks ?? []
+  // Key_Shared spreads a partition over the workers.
+  const ordering = variant.isByPartition && settles && type !== "keyShared" ? "partition" as const : undefined
+  const loops = variant.hasTwoLoops && settles ? 2 : 1
+  // The manual allows a seek of a non-durable subscription only without peers.
+  const isAlone = type === "exclusive" || !settles || (!durable && seeks.length > 0)
+  const wanted = oneOf(
+    "small",
+    "small",
+    "chunks",
+    "transfers",
+    durable ? "streams" : "chunks",
+    settles ? "claims" : "small"
+  )
   const mayWait = joinersWait && type === "keyShared"
   const payloads = mayWait && wanted !== "claims" ? "small" : wanted
-  const maxRedeliverCount = oneOf(undefined, undefined, 2)
+  const maxRedeliverCount = settles ? oneOf(undefined, undefined, 2) : undefined
   const pauses = oneOf("default", "nackDelay", "nackBackoff")
-  const hasOptions = loop !== "runTransactions"
   const timeLimit = hasOptions ? oneOf(undefined, "ackTimeout", api === "promises" ? "timeout" : undefined) : undefined
   const onFailure = hasOptions ? oneOf(undefined, "deadLetter", "ack") : undefined
   const maxReceiveBytes = oneIn(6) ? 4 * largeBytes : undefined
@@ -68,11 +126,13 @@ export const historyOf = (seed: number, { isReal, joinersWait }: Limits) => {
   if (onFailure !== undefined) flaws.push("rejected")
   if (payloads === "small" || payloads === "chunks" || payloads === "claims") flaws.push("undecodable")
 
-  const keys = [..."abcdefghijkl".slice(0, oneOf(1, 3, 6, 12)), ...oneIn(4) ? ["_"] : []]
+  const keys = ordering === "partition"
+    ? [..."abc".slice(0, oneOf(1, 3))]
+    : [..."abcdefghijkl".slice(0, oneOf(1, 3, 6, 12)), ...oneIn(4) ? ["_"] : []]
   const count = 20 + below(60)
-  const flawed = 1 + below(8)
+  const flawed = settles ? 1 + below(8) : 0
   // A full budget stops the other keys too, and a limit would end the message.
-  const canOutlast = maxRedeliverCount === undefined && maxReceiveBytes === undefined && !mayWait
+  const canOutlast = settles && maxRedeliverCount === undefined && maxReceiveBytes === undefined && !mayWait
   const outlasting = canOutlast && oneIn(2) ? below(count / 2) : undefined
   const places = new Map<string, number>()
   let key = keys[0]
@@ -99,10 +159,16 @@ export const historyOf = (seed: number, { isReal, joinersWait }: Limits) => {
   }
 
   const kinds: Array<Trouble["kind"]> = ["stop", "stop", "pause", "leave", "kill", "cut", "unload"]
-  if (type !== "exclusive") kinds.push("join", "join")
+  if (!isAlone) kinds.push("join", "join")
+  // Non-durable peers may lose messages if all of them are away at once, as the comment of `durable` says.
+  const mayAllBeAway = durable || isAlone
+  const away = mayAllBeAway ? [] : oneOf(["unload", "cut"], ["unload", "leave", "kill"])
+  // A `receive` that is stopped in the middle of its message would drop that.
+  const suitable = kinds.filter((kind) => !away.some((it) => it === kind) && (settles || kind !== "stop"))
   const troubles = Array.from({ length: oneOf(0, 1, 2, 4) }, (): Trouble => {
-    return { kind: oneOf(...kinds), at: below(4000), pick: below(12) }
-  })
+    return { kind: oneOf(...suitable), at: below(4000), pick: below(12) }
+  }).filter(({ kind }, i, all) => mayAllBeAway || kind !== "cut" || all.findIndex((it) => it.kind === kind) === i)
+  for (const at of seeks) troubles.push({ kind: "seek", at, pick: at })
   if (payloads === "claims") troubles.push({ kind: "storeDown", at: below(1500), pick: 0 })
   const hasLetters = maxRedeliverCount !== undefined || onFailure === "deadLetter"
   if (hasLetters && !isReal && oneIn(3)) troubles.push({ kind: "lettersRefused", at: 0, pick: 0 })
@@ -112,18 +178,22 @@ export const historyOf = (seed: number, { isReal, joinersWait }: Limits) => {
     type,
     api,
     loop,
+    loops,
+    durable,
+    ordering,
     payloads,
     concurrency: oneOf(undefined, 2, 8),
     maxMessages: oneOf(undefined, 3, 10),
-    partitions: oneOf(0, 0, 3),
-    workers: type === "exclusive" ? 1 : oneOf(1, 2, 3),
-    keyedBy: oneOf("key", "key", "orderingKey"),
+    partitions: ordering === undefined ? oneOf(0, 0, 3) : keys.length > 1 ? keys.length : 0,
+    workers: isAlone ? 1 : oneOf(1, 2, 3),
+    keyedBy: ordering === undefined ? oneOf("key", "key", "orderingKey") : "key",
     pauses: pauses === "default" && isReal && maxRedeliverCount !== undefined ? "nackDelay" as const : pauses,
     maxRedeliverCount,
     hasLetters,
     onFailure,
     timeLimit,
-    retries: api === "promises" && hasOptions && oneIn(3) ? 1 : undefined,
+    // Each loop counts its own retries, so with two the manual sets no limit.
+    retries: api === "promises" && hasOptions && loops === 1 && oneIn(3) ? 1 : undefined,
     // A promise that outlives its `timeout` would also outlive a loop that doesn't drain.
     drainTimeout: timeLimit !== "timeout" && oneIn(3) ? 0 : undefined,
     receiverQueueSize: oneOf(undefined, undefined, 4),

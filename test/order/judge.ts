@@ -14,6 +14,10 @@
  * one whose repeat has just failed. A rewind between a transaction's acknowledgement and its commit also lets later output overtake,
  * because the broker hides the acknowledged message until the transaction aborts.
  *
+ * A seek to the start is a rewind too. If the subscription has one worker, nothing from before the seek's call counts as ended, so every
+ * message must come again in its order. A non-durable consumer that never acknowledges resumes after its latest message, so a lost
+ * connection is no rewind for it.
+ *
  * On Key_Shared a rewind can leave two workers with a copy of one message each. The first acknowledgement frees the key, and nobody tells
  * the other worker, which goes on with its copy. If their transactions conflict over a part of a batch, the rest comes again later.
  */
@@ -34,8 +38,18 @@ const hasEnded = ({ outcome }: Attempt) => outcome === "ok" || outcome === "late
 
 const isAmong = (some: Call, all: Call) => some.every(({ send }) => all.some((it) => it.send === send))
 
-const rewinds = ({ type }: History, { kind }: Happening) =>
-  kind === "leave" || kind === "kill" || kind === "cut" || kind === "unload" || (kind === "join" && type === "failover")
+const rewinds = ({ durable, loop, type }: History, { kind }: Happening) =>
+  kind === "cut" || kind === "unload"
+    ? durable || loop !== "receive"
+    : kind === "leave" || kind === "kill" || kind === "seek" || (kind === "join" && type === "failover")
+
+/** Whether no seek has voided an attempt by then. */
+const counts = ({ seeks }: Record, { start }: Attempt, tick = Infinity) =>
+  !seeks.some((seek) => start.tick < seek.tick && seek.tick < tick)
+
+/** The messages that no handler has ended since the latest seek. */
+export const unended = ({ sends }: History, record: Record): ReadonlyArray<Send> =>
+  sends.filter((send) => !record.attempts.some((it) => it.send === send && hasEnded(it) && counts(record, it)))
 
 /** `noticeMillis` is how long a worker may go on with its old messages after a rewind. */
 function* faultsOfKey(history: History, record: Record, sends: ReadonlyArray<Send>, noticeMillis: number) {
@@ -71,7 +85,9 @@ function* faultsOfKey(history: History, record: Record, sends: ReadonlyArray<Sen
       const open = sends.slice(0, attempt.send.place).find((send) =>
         !before.includes(send) && !mayBeInConflict(send) && !isLetterBy(send, attempt) &&
         !isCondemnedBy(send, attempt) &&
-        !attempts.some((other) => other.send === send && hasEnded(other) && isOver(other, attempt))
+        !attempts.some((other) =>
+          other.send === send && hasEnded(other) && isOver(other, attempt) && counts(record, other, attempt.start.tick)
+        )
       )
       if (open !== undefined) yield `overtaking: ${attempt.send.name} starts before ${open.name} has ended`
     }
@@ -121,7 +137,9 @@ function* faultsOfMessage(history: History, record: Record, send: Send) {
   const commits = record.output.filter((other) => other === name).length
   const isLetter = record.letters.has(name)
   if (commits > 1) yield `output: ${name} is committed ${commits} times`
-  const isHandled = history.loop === "runTransactions" ? commits > 0 : attempts.some(hasEnded)
+  const isHandled = history.loop === "runTransactions"
+    ? commits > 0
+    : attempts.some((it) => hasEnded(it) && counts(record, it))
   if (!isHandled && !isLetter && record.faults.length === 0) yield `loss: ${name} is acknowledged, and has never ended`
 
   const undecoded = record.undecoded.filter((other) => other === name).length
@@ -141,7 +159,7 @@ function* faultsOfMessage(history: History, record: Record, send: Send) {
       yield `letter: ${name} is a dead letter after ${failures} failures of its own`
     }
   }
-  const isCountedOnce = !record.happenings.some(({ kind }) => kind !== "stop" && kind !== "join") &&
+  const isCountedOnce = !record.happenings.some(({ kind }) => kind !== "stop" && kind !== "join" && kind !== "pause") &&
     !record.happenings.some((it) => rewinds(history, it))
   // The option `retry` belongs to one loop, so the next loop begins with attempt 1.
   const stops = record.happenings.filter(({ from, kind, target }) =>
@@ -156,9 +174,7 @@ function* faultsOfMessage(history: History, record: Record, send: Send) {
 export const faultsOf = (history: History, record: Record, noticeMillis: number): ReadonlyArray<Fault> => {
   const about = (key: string | undefined, texts: Iterable<string>) => Array.from(texts, (text) => ({ key, text }))
   const keys = [...Map.groupBy(history.sends, ({ key }) => key)].filter(([key]) => key !== undefined)
-  const open = history.sends.filter((send) =>
-    !record.letters.has(send.name) && !record.attempts.some((it) => it.send === send && hasEnded(it))
-  )
+  const open = unended(history, record).filter(({ name }) => !record.letters.has(name))
   return [
     ...keys.flatMap(([key, sends]) => about(key, faultsOfKey(history, record, sends, noticeMillis))),
     ...about((open.find(({ flaw }) => flaw !== "outlasts") ?? open[0])?.key, record.faults),

@@ -16,11 +16,14 @@ import type { Broker } from "../conformance/broker.ts"
 import { ownRegistry } from "../support/metrics.ts"
 import { applicationOf, bytesOf, nameOf } from "./application.ts"
 import { type History, largeBytes, type Trouble } from "./history.ts"
+import { unended } from "./judge.ts"
 import { linkTo } from "./link.ts"
 import type { Happening, Record } from "./record.ts"
-import { startWorker, type Worker } from "./workers.ts"
+import { startWorker, subscriptionOf, type Worker } from "./workers.ts"
 
-export interface Stage extends Pick<Broker, "serviceUrl" | "createPartitionedTopic" | "backlog" | "unload"> {
+export interface Stage
+  extends Pick<Broker, "serviceUrl" | "createPartitionedTopic" | "backlog" | "subscriptions" | "unload">
+{
   /** The full name of a topic that no other history uses. */
   readonly topic: string
   /** Refuses the producers of a topic, until the result is called. */
@@ -50,10 +53,14 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
     const topic = Topic.make(name, { codec: Codec.bytes })
     yield* Effect.scoped(Consumer.make({ topic, subscription: "s", type: history.type, startPaused: true }))
   }
+  if (history.troubles.some(({ kind }) => kind === "seek")) {
+    yield* Effect.scoped(Consumer.make({ topic: input, subscription: "keeper", startPaused: true }))
+  }
   const parts = yield* PulsarClient.partitions(input)
+  const routing = history.ordering && (({ key }: { readonly key: string | undefined }) => "abc".indexOf(key![0]))
   const producer = yield* history.payloads === "small" || history.payloads === "claims"
-    ? Producer.make({ topic: input })
-    : Producer.make({ topic: input, sending: "auto", maxMessageSize: largeBytes })
+    ? Producer.make({ topic: input, routing })
+    : Producer.make({ topic: input, routing, sending: "auto", maxMessageSize: largeBytes })
 
   interface Member extends Worker {
     readonly name: string
@@ -86,7 +93,8 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
       )
     const member = { ...worker, name, link, scope }
     members.push(member)
-    yield* startLoop(member)
+    // The trouble "stop" restarts only the latest loop.
+    yield* Effect.replicateEffect(startLoop(member), history.loops)
     // The broker may not have noticed yet that the previous Exclusive consumer is gone.
   }).pipe(Effect.retry({ while: isBusy, schedule: Schedule.spaced(200), times: 100 }))
 
@@ -128,6 +136,16 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
       case "unload":
         yield* exclusively(Effect.promise(() => stage.unload(parts[part])))
         break
+      case "seek": {
+        const isAlone = history.workers === 1 && !history.troubles.some((it) => it.kind === "join")
+        const seek = Effect.suspend(() => {
+          const call = application.now()
+          return Effect.map(member.seekToStart, () => isAlone && record.seeks.push(call))
+        })
+        // The manual's advice for a seek that has failed is to seek again.
+        yield* Effect.retry(seek, { schedule: Schedule.spaced(200), times: 20 })
+        break
+      }
       case "storeDown":
         application.setStoreDown(true)
         yield* meanwhile(1500, Effect.sync(() => application.setStoreDown(false)))
@@ -141,7 +159,8 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
 
   const sending = Effect.forEach(history.bursts, ({ after, sends }) =>
     producer.sendAll(sends.map(bytesOf), (_, i) => {
-      const { key, name } = sends[i]
+      const { name, place } = sends[i]
+      const key = history.ordering === "partition" ? `${sends[i].key}${(place >> 1) % 4}` : sends[i].key
       const keys = history.keyedBy === "key" || key === undefined ? { key } : { orderingKey: Buffer.from(key) }
       return { ...keys, properties: { name } }
     }).pipe(exclusively, Effect.delay(after)))
@@ -156,7 +175,15 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
   yield* Effect.all([sending, troubles], { concurrency: 2 })
 
   const calmAt = now()
-  const backlog = Effect.promise(() => Promise.all(parts.map((part) => stage.backlog(part, "s"))))
+  const subscription = subscriptionOf(history)
+  const backlogOf = async (part: string) =>
+    history.durable || (await stage.subscriptions(part)).includes(subscription)
+      ? stage.backlog(part, subscription)
+      // A non-durable subscription is missing while its consumers reconnect.
+      : Infinity
+  const backlog = history.loop === "receive"
+    ? Effect.sync(() => [unended(history, record).length])
+    : Effect.promise(() => Promise.all(parts.map(backlogOf)))
   const patience = patienceMillis + (history.pauses === "default" ? 60_000 : 0)
   while (record.faults.length === 0 && (yield* backlog).some((entries) => entries > 0)) {
     if (now() - Math.max(calmAt, application.activeAt()) > patience) {
@@ -164,6 +191,8 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
     } else if (now() - calmAt > (longestMinutes / 2) * 60_000) record.faults.push("endless: the handlers go on and on")
     else yield* Effect.sleep(Math.max(250, (now() - calmAt) / 10))
   }
+  // Without acknowledgements, nothing shows that no repeat is on its way.
+  if (history.loop === "receive") yield* Effect.sleep(5000)
   members.length = 0
   yield* Scope.close(everyone, Exit.void)
 

@@ -35,6 +35,8 @@ export interface Happening {
 export class Record {
   readonly attempts: Array<Attempt> = []
   readonly happenings: Array<Happening> = []
+  /** The call of each seek that has succeeded on a subscription with one worker. */
+  readonly seeks: Array<Moment> = []
   /** The name of a message for each failure of the codec. */
   readonly undecoded: Array<string> = []
   /** The publish time of each message's first dead letter. */

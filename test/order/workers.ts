@@ -25,7 +25,11 @@ export interface Worker {
   readonly loop: Effect.Effect<void, unknown>
   readonly pause: Effect.Effect<void>
   readonly resume: Effect.Effect<void>
+  readonly seekToStart: Effect.Effect<void, unknown>
 }
+
+/** The durable subscription `s` exists in every history. Beside a non-durable one it only keeps the messages. */
+export const subscriptionOf = ({ durable }: History) => durable ? "s" : "fleeting"
 
 type Start = (setting: Setting) => Effect.Effect<Worker, unknown, Transport | Scope.Scope>
 type Received = Message<Uint8Array | Consumer.ByteStream>
@@ -37,7 +41,9 @@ const newServiceUrl = () => `pulsar://${randomUUID()}.invalid:6650`
 const consumerOptions = ({ history, input, letters, name }: Setting) =>
   ({
     topic: input,
-    subscription: "s",
+    subscription: subscriptionOf(history),
+    durable: history.durable,
+    initialPosition: "earliest",
     consumerName: name,
     type: history.type,
     assembly: history.payloads === "streams" ? "stream" : undefined,
@@ -54,12 +60,12 @@ const consumerOptions = ({ history, input, letters, name }: Setting) =>
   }) as Consumer.Options<Received["value"]>
 
 const loopOptions = ({ application: { onFailure }, history }: Setting) => {
-  const { concurrency, drainTimeout, maxMessages } = history
+  const { concurrency, drainTimeout, maxMessages, ordering } = history
   return {
-    run: { concurrency, drainTimeout, onFailure },
-    runBatches: { concurrency, drainTimeout, onFailure, maxMessages },
+    run: { ordering, concurrency, drainTimeout, onFailure },
+    runBatches: { ordering, concurrency, drainTimeout, onFailure, maxMessages },
     // A killed worker's transaction holds its messages for this long.
-    runTransactions: { concurrency, maxMessages, timeout: 10_000 }
+    runTransactions: { ordering, concurrency, maxMessages, timeout: 10_000 }
   }
 }
 
@@ -87,13 +93,17 @@ const withEffect: Start = Effect.fnUntraced(function*(setting) {
     })
   const options = loopOptions(setting)
   return {
-    loop: history.loop === "run"
+    loop: history.loop === "receive"
+      // A seek or a reconnect can break a stream off.
+      ? Effect.forever(Effect.flatMap(consumer.receive, (message) => Effect.ignore(handle([message]))))
+      : history.loop === "run"
       ? consumer.run((message) => handle([message]), options.run)
       : history.loop === "runBatches"
       ? consumer.runBatches(handle, options.runBatches)
       : consumer.runTransactions(handle, options.runTransactions),
     pause: consumer.pause,
-    resume: consumer.resume
+    resume: consumer.resume,
+    seekToStart: consumer.seek("earliest")
   }
 })
 
@@ -139,8 +149,13 @@ const withPromises: Start = Effect.fnUntraced(function*(setting) {
     retry: history.retries === undefined ? undefined : { times: history.retries },
     timeout: history.timeLimit === "timeout" ? timeLimitMillis : undefined
   }
+  const receive = async (signal: AbortSignal) => {
+    while (true) await handle([await consumer.receive({ signal })], { signal }).catch(() => {})
+  }
   const run = (signal: AbortSignal) =>
-    history.loop === "run"
+    history.loop === "receive"
+      ? receive(signal)
+      : history.loop === "run"
       ? consumer.run((message, context) => handle([message], context), { ...options.run, ...own, signal })
       : history.loop === "runBatches"
       ? consumer.runBatches(handle, { ...options.runBatches, ...own, signal })
@@ -151,7 +166,8 @@ const withPromises: Start = Effect.fnUntraced(function*(setting) {
       return Effect.promise(() => ended)
     }),
     pause: Effect.sync(consumer.pause),
-    resume: Effect.sync(consumer.resume)
+    resume: Effect.sync(consumer.resume),
+    seekToStart: attempt(() => consumer.seek("earliest"))
   }
 })
 
