@@ -11,7 +11,6 @@ import type * as Scope from "effect/Scope"
 import type { SqlClient } from "effect/sql/SqlClient"
 import type { SqlError } from "effect/sql/SqlError"
 import { noteRefusal } from "./Consumer/messages/loopRefusals.ts"
-import type { Settings } from "./Consumer/settings.ts"
 import { metered } from "./internal/meter.ts"
 import { counter } from "./internal/metricNames.ts"
 import type { Message } from "./Message.ts"
@@ -23,7 +22,7 @@ import { createTable, idProperty, openTable, reasonOf, tableRule } from "./Sql/t
 import { poolerAdvice, warnOfWaits } from "./Sql/warnings.ts"
 import { withoutCommit } from "./SqlInbox/commitGuard.ts"
 import { layout, makeIds, storedForm } from "./SqlInbox/ids.ts"
-import { Payloads } from "./SqlInbox/payloads.ts"
+import { judge, listOf, rowsOf, settingsOf } from "./SqlInbox/records.ts"
 import { CurrentTransaction } from "./Transaction/openTransaction.ts"
 import { logWarning } from "./Warnings/log.ts"
 
@@ -62,9 +61,10 @@ export interface Options<A = unknown> {
  * A handler's own `COMMIT` fails. The inbox refuses to work inside a Pulsar transaction, or for a second subscription of a topic. That
  * `InvalidConfigError` also ends `run`, `runBatches` or `runTransactions`, so that no message becomes a dead letter.
  *
- * A duplicate waits for the transaction that handles its first copy, and a long wait causes the warning `database_slow`. An inbox
- * warns when a skipped message has another payload than the first message with its id. That check covers at least its last
- * 10,000 ids.
+ * A message is a duplicate if its id has come before from the same topic, or with the same payload. A retry message counts as one of
+ * its first topic, and a streamed message is judged by its topic alone. An inbox warns when it skips a message with a new payload.
+ *
+ * A duplicate waits for the transaction that handles its first copy, and a long wait causes the warning `database_slow`.
  *
  * @category models
  */
@@ -139,7 +139,6 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
   const { deleteOld, forget, record } = makeIds(sql, table, name)
   const subject = `the inbox ${name}`
   const withAdvice = poolerAdvice(subject)
-  const payloads = new Payloads()
   let duplicates = 0
   yield* metered({ inbox: name }, (meter) => meter.counter(duplicatesCounter, () => duplicates))
 
@@ -172,8 +171,7 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
   /** The subscription that this inbox serves on each topic. A reader has none, because its name changes with each start. */
   const subscriptions = new Map<string, string>()
   const secondSubscription = (message: Message<A>) => {
-    // An application's test may pass a message that no consumer has received.
-    const settings = message.received?.session.settings as Settings | undefined
+    const settings = settingsOf(message)
     if (settings?.positionKind !== "durable") return undefined
     const { baseTopic, subscribe: { subscription } } = settings
     const served = subscriptions.get(baseTopic) ?? subscription
@@ -210,34 +208,33 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
         return yield* noteRefusal(messages, PulsarError.invalidConfig("SqlInbox", mistake, messages[0]?.topic))
       }
       const ids = yield* Effect.forEach(messages, idOf)
-      const all = messages.map((message, index) => ({ id: ids[index], message }))
+      const all = messages.map((message, index) => ({ rows: rowsOf(ids[index], message), message }))
       if (!isIdChecked && all.length > 0) yield* warnOfMessageId(ids[0], messages[0])
-      const skipped = yield* withAdvice(warnOfWaits(subject, (waitsFor) => {
+      const { reused, skipped } = yield* withAdvice(warnOfWaits(subject, (waitsFor) => {
         const handleFresh = Effect.gen(function*() {
           yield* waitsFor(`the id ${ids[0]}${ids.length > 1 ? " and others" : ""}; ${heldId}`)
-          const fresh = yield* record(ids)
+          const inserted = yield* record(all.flatMap(({ rows }) => listOf(rows)))
           yield* waitsFor(undefined)
-          const { first = [], later = [] } = Object.groupBy(all, ({ id }) => fresh.delete(id) ? "first" : "later")
-          for (const { id, message } of first) payloads.remember(id, message.payload)
+          const verdicts = judge(all.map(({ rows }) => rows), inserted)
+          const { duplicate = [], new: first = [], reused = [] } = Object.groupBy(all, (_, index) => verdicts[index])
           const handle = Effect.suspend(() => handler(first.map(({ message }) => message))).pipe(
             Effect.tap(waitsFor("its commit; a synchronous standby may be down")),
-            withoutCommit(sql, forget(first.map(({ id }) => id)))
+            withoutCommit(sql, forget([...inserted]))
           )
           yield* first.length > 0 ? handle : waitsFor("its commit")
-          // These will be redelivered although their handler has succeeded, and must not be skipped then.
-          const declined = first.filter(({ message }) => message.isDeclined)
-          if (declined.length > 0) yield* forget(declined.map(({ id }) => id))
-          return later
+          // Only handled messages keep their rows. A declined one will be redelivered although its handler has succeeded.
+          const kept = new Set(first.flatMap(({ message, rows }) => message.isDeclined ? [] : listOf(rows)))
+          const unwanted = [...inserted].filter((row) => !kept.has(row))
+          if (unwanted.length > 0) yield* forget(unwanted)
+          return { skipped: duplicate.length + reused.length, reused }
         })
         return Effect.andThen(
           waitsFor("a connection; the pool may be too small, or the database mute"),
           inTransaction(sql)(handleFresh)
         )
       }))
-      duplicates += skipped.length
-      for (const { id, message } of skipped) {
-        if (payloads.differs(id, message.payload)) yield* warnOfReusedId(id, message)
-      }
+      duplicates += skipped
+      for (const { message, rows } of reused) yield* warnOfReusedId(rows.id, message)
     })
 
   const once: SqlInbox<A>["once"] = (handler) => (message) => onceAll(() => handler(message))([message])

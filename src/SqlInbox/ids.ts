@@ -35,7 +35,7 @@ export const storedForm = (text: string): string => {
   return escaped.length <= maxStoredLength ? escaped : `\\sha256:${createHash("sha256").update(escaped).digest("hex")}`
 }
 
-/** All ids here are in their stored form. */
+/** All ids here are in their stored form. They include the further rows of `records.ts`. */
 export const makeIds = (sql: SqlClient, table: string, inbox: string) => {
   const [from, name] = [sql.literal(table), storedForm(inbox)]
   const isOpen = Effect.map(foreignCondition, (condition) => condition ?? sql`true`)

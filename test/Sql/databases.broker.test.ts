@@ -131,7 +131,7 @@ besidePostgres("on databases in production", ({ postgres, test }) => {
     const error = yield* Effect.flip(
       inbox.once((message: Message.Message<string>) => consumer.nack(message))(yield* consumer.receive)
     )
-    assert.include(error.message, "deleted 0 of 1 rows")
+    assert.include(error.message, "deleted 0 of 4 rows")
     assert.strictEqual(yield* count("pulsar_inbox"), 1)
     yield* logged(log, /can't delete its old ids: .* row security/)
   })

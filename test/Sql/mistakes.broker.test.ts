@@ -21,7 +21,7 @@ import { start } from "../support/memoryClient.ts"
 import { isMissing } from "../support/skipping.ts"
 import { pipeline } from "../Transaction/support.ts"
 import { assertRefused, besidePostgres, logged, subscribe, valuesOf, withId } from "./suite.ts"
-import { count, database, newDatabase, running } from "./support.ts"
+import { count, countIds, database, inboxIds, newDatabase, running } from "./support.ts"
 
 const pay = "INSERT INTO payments DEFAULT VALUES"
 const tenantTable = `CREATE TABLE tenant.pulsar_outbox (LIKE public.pulsar_outbox INCLUDING ALL)`
@@ -91,7 +91,7 @@ besidePostgres("mistakes with an outbox or an inbox", ({ broker, postgres, test 
       yield* assertRefused(run, "InvalidConfigError", "use run or runBatches")
       assert.deepStrictEqual([yield* count("pulsar_inbox"), yield* count("pulsar_outbox")], [0, 0])
       yield* Effect.raceFirst(consumer.runBatches(handler), isDone)
-      assert.deepStrictEqual([yield* count("pulsar_inbox"), yield* count("pulsar_outbox")], [1, 1])
+      assert.deepStrictEqual([yield* countIds, yield* count("pulsar_outbox")], [1, 1])
     })
 
     const endsNoTransaction = Effect.gen(function*() {
@@ -118,7 +118,7 @@ besidePostgres("mistakes with an outbox or an inbox", ({ broker, postgres, test 
         sql`CLOSE own`,
         other.once(() => sql.withTransaction(sql.unsafe(pay)))(withId("1"))
       ]))
-      assert.deepStrictEqual([yield* count("payments"), yield* count("pulsar_inbox")], [1, 2])
+      assert.deepStrictEqual([yield* count("payments"), yield* countIds], [1, 2])
     })
 
     test("fails a handler's own COMMIT, and allows savepoints and other inboxes", function*() {
@@ -190,7 +190,7 @@ besidePostgres("mistakes with an outbox or an inbox", ({ broker, postgres, test 
       await Promise.all(["1", "2"].map((id) => inbox.join(db, withId(id), () => {})))
       await inbox.join(db, withId("3"), () => db.query(`SAVEPOINT own; ${pay}; RELEASE own`))
       await db.query("COMMIT")
-      assert.deepStrictEqual([await count("payments"), await count("pulsar_inbox")], [1, 3])
+      assert.deepStrictEqual([await count("payments"), await count(inboxIds)], [1, 3])
     })
 
     it("the owner can't commit the id of a failed join that the inbox couldn't delete", async () => {

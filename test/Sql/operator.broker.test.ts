@@ -17,7 +17,7 @@ import { logs } from "../support/logs.ts"
 import { numberOf, states } from "../support/metrics.ts"
 import { receiveSamples, sampleTopic, sendSamples, storedSamples } from "./samples.ts"
 import { besidePostgres, drained, limitedTopic, logged, published, subscribe, valuesOf, withId } from "./suite.ts"
-import { count, database } from "./support.ts"
+import { count, countIds, database } from "./support.ts"
 
 const root = join(import.meta.dirname, "../..")
 
@@ -301,7 +301,7 @@ besidePostgres("operating an outbox and an inbox", ({ api, test }) => {
         yield* logged(log, new RegExp(`has waited 5 seconds, and keeps waiting, for ${awaited}`))
       }
       yield* Effect.andThen(Fiber.interrupt(vanished), Fiber.join(waiting))
-      assert.deepStrictEqual([yield* count("pulsar_inbox"), yield* count("pulsar_outbox"), log.lines.length], [3, 1, 4])
+      assert.deepStrictEqual([yield* countIds, yield* count("pulsar_outbox"), log.lines.length], [3, 1, 4])
     })
   })
 

@@ -17,7 +17,7 @@ import { start } from "../support/memoryClient.ts"
 import { overlappingSends } from "./overlappingSends.ts"
 import { startProcess, storm } from "./storm.ts"
 import { assertRefused, besidePostgres, drained, limitedTopic, logged, subscribe, valuesOf, withId } from "./suite.ts"
-import { count, database, ordersTopic, pulsar } from "./support.ts"
+import { count, countIds, database, ordersTopic, pulsar } from "./support.ts"
 
 besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
   describe("an outbox", () => {
@@ -372,7 +372,7 @@ besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
         yield* Effect.forkScoped(outbox.relay())
         assert.deepStrictEqual(yield* valuesOf(results, 2), ["a", "b"])
         assert.deepStrictEqual(calls, ["a", "b", "b"])
-        assert.deepStrictEqual(yield* sql`SELECT name, id, format FROM "in box" ORDER BY id`.values, [
+        assert.deepStrictEqual(yield* sql`SELECT name, id, format FROM "in box" WHERE length(id) = 1 ORDER BY id`.values, [
           [`it's \\"--\\"`, "a", 1],
           [`it's \\"--\\"`, "b", 1]
         ])
@@ -401,7 +401,7 @@ besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
           }))
         )
         yield* producer.sendAll(yield* valuesOf(letters, 1))
-        yield* until(count("pulsar_inbox"), (rows) => rows === 1)
+        yield* until(countIds, (rows) => rows === 1)
         assert.deepStrictEqual([calls, yield* count("calls")], [4, 4])
       }
     )

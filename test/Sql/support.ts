@@ -28,6 +28,14 @@ export const count = (table: string) =>
     (sql) => Effect.map(sql<{ n: number }>`SELECT count(*)::int AS n FROM ${sql(table)}`, ([{ n }]) => n)
   )
 
+/** The rows of an inbox's bare ids, for a FROM clause. */
+export const inboxIds = String.raw`pulsar_inbox WHERE id !~ '\\(described|origin:|payload:)'`
+
+export const countIds = Effect.flatMap(
+  SqlClient.SqlClient,
+  (sql) => Effect.map(sql.unsafe(`SELECT FROM ${inboxIds}`), ({ length }) => length)
+)
+
 /** `place` counts the committed orders of a key. */
 export const Order = Schema.Struct({ id: Schema.Int, key: Schema.String, place: Schema.Int })
 export const ordersTopic = (name: string) => Topic.make(name, { codec: Codec.json(Order) })

@@ -21,7 +21,7 @@ import * as SqlInbox from "../../src/SqlInbox.ts"
 import * as SqlOutbox from "../../src/SqlOutbox.ts"
 import { textTopic } from "../conformance/support.ts"
 import { besidePostgres, withId } from "../Sql/suite.ts"
-import { database, newDatabase, pulsar } from "../Sql/support.ts"
+import { database, inboxIds, newDatabase, pulsar } from "../Sql/support.ts"
 import { activeHeaders, headersOf, inRequest, inSpan, startSdk } from "./openTelemetry.ts"
 import { claimsInMemory, gate, rejects } from "./support.ts"
 
@@ -371,7 +371,7 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
     await inbox.once(async (_, { db }) => {
       for (const statement of ["SAVEPOINT a", write, "ROLLBACK TO a"]) await drizzle(db).execute(statement)
     })(withId("2"), context)
-    assert.deepStrictEqual([await count("effects"), await count("pulsar_inbox")], [0, 1])
+    assert.deepStrictEqual([await count("effects"), await count(inboxIds)], [0, 1])
     assert.throws(() => inbox.once(undefined as never), "must be a function")
   })
 

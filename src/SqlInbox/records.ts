@@ -1,0 +1,80 @@
+/**
+ * The rows that record a handled message, and the decision whether a message is new. Pure.
+ *
+ * `sentWith` passes an id on, so messages of several topics can share one. A message is a duplicate if its id has come from the same
+ * topic or with the same payload. The names of the further rows are the id and a suffix, whose `\d`, `\o` or `\p` is no JSON escape.
+ * So they can't collide with an id.
+ */
+import { createHash } from "node:crypto"
+import * as Content from "../ClaimCheck/content.ts"
+import * as Framing from "../ClaimCheck/framing.ts"
+import type { Settings } from "../Consumer/settings.ts"
+import type { Envelope } from "../Message.ts"
+import { property } from "../Producer/forwarding/letterProperties.ts"
+import { baseOf } from "../TopicName.ts"
+
+export interface Rows {
+  readonly id: string
+  /** Says that the id's messages have the further rows. An id without it stops every message, because its topic is unknown. */
+  readonly described: string
+  readonly origin: string
+  /** Undefined for a streamed message, whose bytes only its handler reads. */
+  readonly payload: string | undefined
+}
+
+/** An application's test may pass a message that no consumer has received. */
+export const settingsOf = (message: Envelope) => message.received?.session.settings as Settings | undefined
+
+const sha256 = (content: string | Uint8Array): string => createHash("sha256").update(content).digest("hex")
+
+/** A claim's key has the digest of its object. The key itself won't do, because it may be unique to one send. */
+const digestOf = (message: Envelope): string | undefined => {
+  const { payload } = message
+  if (!payload) return settingsOf(message)?.streaming === false ? "null" : undefined
+  const framed = Framing.isMarked(payload) ? Framing.parse(payload) : undefined
+  const claimed = framed?._tag === "Claim" ? Content.parse(framed.key) : undefined
+  return claimed?.sha256 ?? sha256(payload)
+}
+
+/** A letter counts as a message of its first topic. On other topics `REAL_TOPIC` may have been copied from another message. */
+const originOf = (message: Envelope): string => {
+  const topic = baseOf(message.topic ?? "")
+  const first = baseOf(message.properties[property.realTopic] ?? topic)
+  const isLetter = settingsOf(message)?.isRetry === true || /-(RETRY|DLQ)$/.test(topic)
+  return first === topic || isLetter ? first : `${first} ${topic}`
+}
+
+/** The digests only tell the messages of one id apart, so 96 bits are plenty. */
+const digestLength = 24
+
+/** `id` is in its stored form. */
+export const rowsOf = (id: string, message: Envelope): Rows => {
+  const digest = digestOf(message)
+  return {
+    id,
+    described: `${id}\\described`,
+    origin: `${id}\\origin:${sha256(originOf(message)).slice(0, digestLength)}`,
+    payload: digest && `${id}\\payload:${digest.slice(0, digestLength)}`
+  }
+}
+
+export const listOf = (rows: Rows): Array<string> => Object.values(rows).filter((row) => row !== undefined)
+
+/** `"reused"` is a message that is skipped although its payload has not come before. */
+export type Verdict = "new" | "duplicate" | "reused"
+
+/** Judges a group's messages in order. `inserted` has those of their rows that the table lacked. */
+export const judge = (group: ReadonlyArray<Rows>, inserted: ReadonlySet<string>): Array<Verdict> => {
+  const lacking = new Set(inserted)
+  const has = (row: string | undefined) => row !== undefined && !lacking.has(row)
+  return group.map((rows) => {
+    const { described, id, origin, payload } = rows
+    if (has(id) && !has(described)) return "duplicate"
+    // An operator deletes the row of an id to have its message handled again. Expiry takes both rows.
+    const isReleased = !has(id) && has(described)
+    if (!isReleased && has(payload)) return "duplicate"
+    if (!isReleased && has(origin)) return payload === undefined ? "duplicate" : "reused"
+    for (const row of listOf(rows)) lacking.delete(row)
+    return "new"
+  })
+}
