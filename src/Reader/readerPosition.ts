@@ -58,8 +58,8 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
     return queued.has(session) || !session.isDrained ? this.skips.previous : undefined
   }
 
-  suspectsTrim(answer: Last): boolean {
-    return this.skips.suspectsTrim(answer)
+  suspectsTrim(from: EntryId, answer: Last): boolean {
+    return this.skips.suspectsTrim(from, answer)
   }
 
   onLocated(located: Located): void {
@@ -94,7 +94,11 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
   }
 
   onExhausted(): void {
-    this.skips.onExhausted()
+    this.skips.onUnableToReceive()
+  }
+
+  onConnectionLost(): void {
+    this.skips.onUnableToReceive()
   }
 
   admitChunk(entry: EntryId, metadata: MessageMetadata): "read" | "drop" | EntryId {

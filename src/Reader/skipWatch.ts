@@ -14,7 +14,8 @@
  * No trim moves the mark of a compacted read, so a temporary subscription shows it instead. On Pulsar 5 a lagging read even passes over the
  * compacted topic after a trim, until it resubscribes.
  *
- * A loss is certain only if the broker has once named a lost message as the topic's last. Other entries may have been markers.
+ * A loss is certain only if the broker has once named a lost message as the topic's last. Other entries may have been markers. A question
+ * without an answer clears no suspicion, so the reader then warns.
  */
 import type * as Clock from "effect/Clock"
 import * as BrokerVersion from "../Client/brokerVersion.ts"
@@ -41,7 +42,7 @@ const Doubt = {
   none: 0,
   /** It may have had unsent messages, under a rate limit or on a narrow link. Healthy topics cause that too. */
   slight: 1,
-  /** It had unsent messages, or lacked permits. */
+  /** It had unsent messages, lacked permits or a connection, or has not said where the reader began. */
   strong: 2
 } as const
 type Doubt = typeof Doubt[keyof typeof Doubt]
@@ -49,8 +50,6 @@ type Doubt = typeof Doubt[keyof typeof Doubt]
 interface Suspect extends Gap {
   /** The entry before the gap, which is the furthest mark that the reader's own acknowledgements can explain. */
   readonly previous: EntryId
-  /** The entry after the last of the gaps that this one stands for. */
-  readonly last: EntryId
   readonly doubt: Doubt
   /** Whether a trim may have caused the gap, whatever the mark. */
   readonly mayHideTrim: boolean
@@ -59,7 +58,6 @@ interface Suspect extends Gap {
 /** One answer decides about several gaps, so the first one stands for the later ones too. */
 const joined = (first: Suspect, later: Suspect | undefined): Suspect => ({
   ...first,
-  last: later?.last ?? first.last,
   doubt: later !== undefined && later.doubt > first.doubt ? later.doubt : first.doubt,
   mayHideTrim: first.mayHideTrim || later?.mayHideTrim === true
 })
@@ -72,6 +70,14 @@ const recheckMillis = 30_000
 
 /** An entry that arrives later than this after its publish time may be part of a backlog. A producer's clock that is ahead hides as much lag. */
 const promptMillis = 1000
+
+const deletedStart =
+  "the broker has deleted the entry at the reader's start, and with it any unread messages after it; " +
+  "raise the retention"
+
+/** Whether a subscribe has put the cursor past the entry that it asked to begin with, or at the start of a later ledger. */
+const isPastStart = (from: EntryId | undefined, mark: EntryId | undefined): boolean =>
+  from !== undefined && mark !== undefined && !isEnd(from) && isBefore(before(from), mark)
 
 const nameOf = (previous: EntryId, entry: EntryId): string => `${keyOf(previous)} ${keyOf(entry)}`
 
@@ -89,6 +95,8 @@ export class SkipWatch extends Component<Deps> {
   /** The last gap in the entry ids that made the reader resubscribe, and when. */
   private checked: { readonly gap: string; readonly at: number } | undefined
   private hasOwnGaps = false
+  /** The trim up to which the compacted topic is known to stand in for the deleted entries. */
+  private compactedUpTo: EntryId | undefined
   private serverVersion = ""
 
   /** The entry up to which nothing is missing. */
@@ -97,24 +105,29 @@ export class SkipWatch extends Component<Deps> {
   }
 
   onMoved(): void {
-    this.previous = this.suspect = undefined
+    this.previous = this.suspect = this.compactedUpTo = undefined
     this.named = []
   }
 
-  /** Whether a compacted read that has subscribed again may have lost messages to a trim. */
-  suspectsTrim({ last, mark = last }: Last): boolean {
+  /** Whether a compacted read that has subscribed at `from` may have lost messages to a trim. */
+  suspectsTrim(from: EntryId, { last, mark = last }: Last): boolean {
     const { deps: { readsCompacted }, named, reached, suspect } = this
-    const isPassed = !isEntry(last) || (reached !== undefined && isBefore(reached, mark))
-    return readsCompacted() && (suspect !== undefined || (named.length > 0 && isPassed))
+    const isPassed = reached === undefined ? isPastStart(from, mark) : isBefore(reached, mark)
+    return readsCompacted() &&
+      (suspect !== undefined || isPassed || (!isEntry(last) && (named.length > 0 || !isEnd(from))))
   }
 
   onLocated(located: Located): void {
-    const { cursor, from, last, mark, trimMark, verdict } = located
+    const { cursor, from, last, mark, trim, verdict } = located
     this.serverVersion = located.serverVersion
     if (cursor === "old") return
-    const isPassed = cursor === "ahead" || verdict === "trimmed"
-    const passed = this.deps.readsCompacted() ? trimMark : isPassed ? mark : undefined
-    if (passed !== undefined) this.judgeLoss(last!, passed, cursor === "ahead")
+    if (last === undefined || trim === "unknown") this.judgeUnanswered(trim === "unknown" ? mark : undefined)
+    else if (trim?.isCompacted === true) this.compactedUpTo = trim.mark
+    else {
+      const isPassed = cursor === "ahead" || verdict === "trimmed" || this.reached === undefined
+      const passed = this.deps.readsCompacted() ? trim?.mark : isPassed ? mark : undefined
+      if (passed !== undefined) this.judgeLoss(last, passed, cursor === "ahead" || isPastStart(from, passed))
+    }
     // After an operator's reset the mark-delete position is behind the reader's start. Expect the next entry at the reader's
     // start, because its acknowledgements move the position there.
     const start = from !== undefined && !isEnd(from) && (mark === undefined || isBefore(mark, before(from)))
@@ -122,16 +135,28 @@ export class SkipWatch extends Component<Deps> {
       : mark
     this.previous = start && { ledgerId: start.ledgerId, entryId: BigInt.asIntN(64, start.entryId) }
     this.suspect = this.next = undefined
-    this.lag = Doubt.none
+    this.lag = last === undefined ? Doubt.strong : Doubt.none
     if (last !== undefined && !isEntry(last)) this.named = []
     this.note(last)
+  }
+
+  /** Warns if the broker has not answered a suspicion. `mark` is where it has put a compacted read whose trim is unknown. */
+  private judgeUnanswered(mark: EntryId | undefined): void {
+    const { deps: { onMissed }, reached = mark, suspect } = this
+    // Without a suspect or a mark, the gap is still to come.
+    if (reached === undefined || (suspect === undefined ? mark === undefined : suspect.doubt === Doubt.none)) return
+    onMissed(
+      reached,
+      "the broker may have deleted messages that the reader has not read, and didn't answer when asked",
+      false
+    )
   }
 
   /** Reports a loss if a new cursor begins at `mark`, which is later than the reader has asked for. */
   private judgeLoss(last: EntryId, mark: EntryId, isAhead: boolean): void {
     const { deps: { onMissed, readsCompacted }, reached } = this
     if (reached === undefined) {
-      return isAhead ? onMissed(mark, "the broker has deleted entries after the reader's start", false) : undefined
+      return isAhead ? onMissed(mark, deletedStart, false) : undefined
     }
     if (!isBefore(reached, mark)) return
     const lost = this.namedBetween(reached, mark)
@@ -159,7 +184,8 @@ export class SkipWatch extends Component<Deps> {
     return this.named.findLast((it) => isBefore(previous, it) && !isBefore(end, it))
   }
 
-  onExhausted(): void {
+  /** Call it when the broker can't send, for want of permits or a connection. */
+  onUnableToReceive(): void {
     this.lag = Doubt.strong
   }
 
@@ -183,7 +209,8 @@ export class SkipWatch extends Component<Deps> {
   /** Checks whether entry ids are missing between the previous entry and this one. Call it before `Cursor.onArrived`. */
   onArrived(entry: EntryId): void {
     const { previous } = this
-    if (previous === undefined) return
+    // The broker has not said where the reader began.
+    if (previous === undefined) return void (this.previous = entry)
     const isNext = entry.ledgerId === previous.ledgerId && entry.entryId === previous.entryId + 1n
     // An earlier entry than the previous one is no gap: compacted messages may be before the mark-delete position.
     if (!isNext && !isBefore(previous, entry)) return
@@ -194,11 +221,14 @@ export class SkipWatch extends Component<Deps> {
 
   private onGap(previous: EntryId, first: EntryId): void {
     const { cursor, readsCompacted } = this.deps
-    const wasBehind = this.lag === Doubt.strong || this.namedBetween(previous, before(first)) !== undefined
-    const mayHideTrim = wasBehind && first.ledgerId !== previous.ledgerId && readsCompacted()
+    // Permits don't show that the reader was up to date, because a busy broker is slow to use them.
+    const hadBacklog = this.named.some((it) => isBefore(previous, it))
+    const isFromCompacted = this.compactedUpTo !== undefined && !isBefore(this.compactedUpTo, first)
+    const mayHideTrim = readsCompacted() && first.ledgerId !== previous.ledgerId && !isFromCompacted &&
+      (hadBacklog || this.lag !== Doubt.none)
     if (this.isOwnGap(previous, first, mayHideTrim)) return
-    const doubt = this.doubtAfter(previous, before(first))
-    const gap = { before: cursor.furthest, first, last: first, previous, doubt, mayHideTrim }
+    const doubt = mayHideTrim && hadBacklog ? Doubt.strong : this.doubtAfter(previous, before(first))
+    const gap = { before: cursor.furthest, first, previous, doubt, mayHideTrim }
     if (this.suspect === undefined) this.ask(gap)
     else this.next = this.next === undefined ? gap : joined(this.next, gap)
   }
@@ -220,7 +250,7 @@ export class SkipWatch extends Component<Deps> {
     const doubt = this.doubtAfter(previous, end)
     if (doubt === Doubt.none && !isEntry(end)) return
     this.goBack(
-      { before: cursor.furthest, first: end, last: end, previous, doubt, mayHideTrim: false },
+      { before: cursor.furthest, first: end, previous, doubt, mayHideTrim: false },
       vanished ? undefined : mark
     )
   }
@@ -252,8 +282,8 @@ export class SkipWatch extends Component<Deps> {
         ? !this.hasOwnGaps
         : isBefore(gap.previous, mark) && (isEntry(mark) || suspect.doubt !== Doubt.none)
       if (isPassed) return this.goBack(suspect, mark)
-      // An entry from before the trim has come from the compacted topic, so the read has not passed over that.
-      const isTrimmed = trimMark === undefined || (isBefore(gap.previous, trimMark) && isBefore(trimMark, suspect.last))
+      // A trim beyond the gap doesn't show that its entries came from the compacted topic, because the broker may have trimmed on.
+      const isTrimmed = trimMark === undefined || isBefore(gap.previous, trimMark)
       if (suspect.mayHideTrim && isTrimmed) return this.goBack(suspect, undefined)
       if (mark === undefined) {
         this.warnOfDoubt(

@@ -39,6 +39,9 @@ export class ViewPosition extends ReaderPosition {
     if (this.settings.partition < 0) this.signs.replacements++
   }
 
+  /** A view rereads its topic after a trim, and then knows better than a reader whether it lacks anything. */
+  override onConnectionLost(): void {}
+
   override onMoved(to: TopicPosition | PublishTime | undefined): void {
     if (to === undefined) this.signs.replacements++
     super.onMoved(to)

@@ -372,10 +372,13 @@ besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
         yield* Effect.forkScoped(outbox.relay())
         assert.deepStrictEqual(yield* valuesOf(results, 2), ["a", "b"])
         assert.deepStrictEqual(calls, ["a", "b", "b"])
-        assert.deepStrictEqual(yield* sql`SELECT name, id, format FROM "in box" WHERE length(id) = 1 ORDER BY id`.values, [
-          [`it's \\"--\\"`, "a", 1],
-          [`it's \\"--\\"`, "b", 1]
-        ])
+        assert.deepStrictEqual(
+          yield* sql`SELECT name, id, format FROM "in box" WHERE length(id) = 1 ORDER BY id`.values,
+          [
+            [`it's \\"--\\"`, "a", 1],
+            [`it's \\"--\\"`, "b", 1]
+          ]
+        )
       }
     )
 

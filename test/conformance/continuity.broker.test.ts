@@ -7,6 +7,7 @@ import { compactedAcks } from "./compactedAcks.ts"
 import { continuity } from "./continuity.ts"
 import { damage } from "./damage.ts"
 import { ledgerEnds } from "./ledgerEnds.ts"
+import { missed } from "./missed.ts"
 import { nonDurable } from "./nonDurable.ts"
 import { oldTopics } from "./oldTopics.ts"
 
@@ -19,6 +20,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   continuity("continuity on Pulsar", () => broker, () => api)
   beyondEnd("ids beyond the end on Pulsar", () => broker)
   nonDurable("non-durable redelivery on Pulsar", () => broker)
+  missed("missed messages on Pulsar", () => broker, () => api, true)
   ledgerEnds("ledger ends on Pulsar", () => broker, () => api)
   oldTopics("old topics on Pulsar", () => broker, () => api)
   compactedAcks("a compacted backlog on Pulsar", () => broker, () => api)

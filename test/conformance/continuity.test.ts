@@ -8,6 +8,7 @@ import { compactedAcks } from "./compactedAcks.ts"
 import { continuity } from "./continuity.ts"
 import { damage } from "./damage.ts"
 import { ledgerEnds } from "./ledgerEnds.ts"
+import { missed } from "./missed.ts"
 import { nonDurable } from "./nonDurable.ts"
 import { oldTopics } from "./oldTopics.ts"
 
@@ -27,6 +28,7 @@ beyondEnd("ids beyond the end on the TestBroker", () => ofTestBroker(broker))
 nonDurable("non-durable redelivery on the TestBroker", () => ofTestBroker(broker))
 ledgerEnds("ledger ends on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
 ledgerEnds("ledger ends as on Pulsar 5.0.2", () => ofTestBroker(quirky), () => admin(quirky.adminUrl!))
+missed("missed messages on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!), false)
 oldTopics("old topics on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
 compactedAcks("a compacted backlog on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
 damage("damage on the TestBroker", () => ofTestBroker(broker))

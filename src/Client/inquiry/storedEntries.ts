@@ -28,17 +28,24 @@ export const markOf = Effect.fnUntraced(function*(asker: Asker, from?: EntryId, 
 export const trimMarkOf = (asker: Asker, from: EntryId): Effect.Effect<EntryId | undefined> =>
   Effect.orElseSucceed(markOf(asker, from, "probe"), () => undefined)
 
-/**
- * As `trimMarkOf`, but undefined if the compacted topic has a message from before the trim. A broker trims such a topic only as far as
- * it is compacted. `last` is the last message of a compacted read.
- */
-export const uncompactedTrimOf = Effect.fnUntraced(function*(asker: Asker, from: EntryId, last: EntryId) {
-  const mark = yield* trimMarkOf(asker, from)
-  if (mark === undefined || !isEntry(last) || isBefore(mark, from)) return mark
-  const place = { from: earliest, purpose: "probe", readCompacted: true }
-  const first = yield* Effect.orElseSucceed(probe(asker, place, listenMillis), () => "silent")
-  return typeof first === "object" && !isBefore(mark, first) ? undefined : mark
-})
+export interface Trim {
+  /** The result of `trimMarkOf`. */
+  readonly mark: EntryId
+  /** Whether the compacted topic has shown a message from before the trim. A broker trims such a topic only as far as it is compacted. */
+  readonly isCompacted: boolean
+}
+
+/** What the broker has trimmed of a compacted read that begins at `from`, and whose last message is `last`. */
+export const trimOf = Effect.fnUntraced(
+  function*(asker: Asker, from: EntryId, last: EntryId): Effect.fn.Return<Trim | "unknown"> {
+    const mark = yield* trimMarkOf(asker, from)
+    if (mark === undefined) return "unknown"
+    if (!isEntry(last) || isBefore(mark, from)) return { mark, isCompacted: false }
+    const place = { from: earliest, purpose: "probe", readCompacted: true }
+    const first = yield* Effect.orElseSucceed(probe(asker, place, listenMillis), () => "silent")
+    return { mark, isCompacted: typeof first === "object" && !isBefore(mark, first) }
+  }
+)
 
 /**
  * Whether an id lies beyond the topic's end. The last id of an answer is too early behind an open transaction, on a compacted or

@@ -106,6 +106,7 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
   }
 
   onConnectionLost(error: PulsarError): void {
+    this.deps.position.reader?.onConnectionLost()
     this.lose({ error })
   }
 

@@ -6,7 +6,7 @@ import type { Connection } from "../../Client/connection/connection.ts"
 import * as ServerError from "../../Client/connection/serverError.ts"
 import { orFail } from "../../Client/inquiry/answer.ts"
 import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
-import { liesBeyondEnd, uncompactedTrimOf } from "../../Client/inquiry/storedEntries.ts"
+import { liesBeyondEnd, type Trim, trimOf } from "../../Client/inquiry/storedEntries.ts"
 import { autoConsume, withStoredEquivalent } from "../../Client/schemas/schemas.ts"
 import { consumerJudge } from "../../Codec/registry/compatibility.ts"
 import { sleepOnEitherClock } from "../../internal/sleepOnEitherClock.ts"
@@ -123,11 +123,11 @@ export class Subscribing extends SessionComponent<Deps> {
     if (!isInherited) {
       const isBeyondEnd = position.unchecked !== undefined && answer !== undefined &&
         (yield* this.checkId(connection, position.unchecked.after, answer))
-      const suspectsTrim = from !== undefined && answer !== undefined && position.reader?.suspectsTrim(answer)
-      const trimMark = suspectsTrim
-        ? yield* uncompactedTrimOf(subscription.askerOn(connection), from, answer.last)
+      const suspectsTrim = from !== undefined && answer !== undefined && position.reader?.suspectsTrim(from, answer)
+      const trim = suspectsTrim
+        ? yield* trimOf(subscription.askerOn(connection), from, answer.last)
         : undefined
-      if (this.accept(connection, from, answer, isBeyondEnd, trimMark) && !needsNewCursor) return
+      if (this.accept(connection, from, answer, isBeyondEnd, trim) && !needsNewCursor) return
     }
     if (needsNewCursor) {
       yield* subscription.sessionState.leaveAndWait()
@@ -200,7 +200,7 @@ export class Subscribing extends SessionComponent<Deps> {
     from: EntryId | undefined,
     answer: Last | undefined,
     isBeyondEnd: boolean | "unconfirmed",
-    trimMark: EntryId | undefined
+    trim: Trim | "unknown" | undefined
   ): boolean {
     const { acks, consumer: { onReset }, position, redelivery, seeking, subscription, subscription: { wasCutOff } } =
       this.deps
@@ -240,7 +240,7 @@ export class Subscribing extends SessionComponent<Deps> {
       from: start,
       last: answer?.last,
       mark,
-      trimMark,
+      trim,
       wasCutOff,
       serverVersion
     })

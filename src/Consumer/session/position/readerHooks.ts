@@ -1,5 +1,6 @@
 /** What a session tells and asks the reader that it belongs to. `ReaderPosition` implements it, and `ViewPosition` its optional members. */
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
+import type { Trim } from "../../../Client/inquiry/storedEntries.ts"
 import type { EntryId, MessageId } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import type { Code } from "../../../Warnings/codes.ts"
@@ -16,8 +17,8 @@ export interface Located {
   readonly from: EntryId | undefined
   /** The mark-delete position, if the broker has reported it. */
   readonly mark: EntryId | undefined
-  /** The result of `uncompactedTrimOf`, if the reader has suspected a trim. */
-  readonly trimMark: EntryId | undefined
+  /** The result of `trimOf`, if the reader has suspected a trim. */
+  readonly trim: Trim | "unknown" | undefined
   /** The topic's last message, if the broker has answered. */
   readonly last: EntryId | undefined
   readonly cursor: ReturnType<LostCursor["judge"]>
@@ -60,7 +61,7 @@ export interface ReaderHooks {
   /** If present, a resubscribe first refuses to create the topic, which would look like a trimmed one. Called if it is missing. */
   onDeleted?(): void
   /** Whether the mark-delete position of this subscribe may hide a trim. */
-  suspectsTrim(answer: Last): boolean
+  suspectsTrim(from: EntryId, answer: Last): boolean
   onLocated(located: Located): void
   /** Called with each GET_LAST_MESSAGE_ID answer. */
   onAnswer(answer: Last): void
@@ -74,6 +75,8 @@ export interface ReaderHooks {
   onOmitted(omission: Omit<Omission, "topic">): void
   /** Called when the broker has used the last permit, and gets no new one. */
   onExhausted(): void
+  /** Called when the connection is lost, and not when the broker closes the consumer. */
+  onConnectionLost(): void
   /** What to do with a chunk. An entry id means: resubscribe from there, for the message's first chunks. */
   admitChunk(entry: EntryId, metadata: MessageMetadata): "read" | "drop" | EntryId
   /** Called after a seek, and without a position after a cluster switch. */
