@@ -333,8 +333,8 @@ export class ProducerSession implements ProducerHandler {
    */
   private skipUsedIds(last: number): void {
     const { isSwitching, pipeline, pipeline: { sequenceIds } } = this
-    // On the same cluster, an id that this producer has assigned may be that of its own entry, whose receipt was lost.
-    const isForeign = isSwitching ? last > sequenceIds.last : last >= sequenceIds.next
+    // On the same cluster, an id that this producer has written may be that of its own entry, whose receipt was lost.
+    const isForeign = last > (isSwitching ? sequenceIds.last : pipeline.resending.highestOwnId)
     if (!isForeign || this.settings.initialSequenceId !== undefined) return
     pipeline.failAll(
       isSwitching

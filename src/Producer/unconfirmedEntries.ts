@@ -31,6 +31,8 @@ export type ReceiptOutcome<E> =
   | { readonly _tag: "LostOrder" }
 
 export class UnconfirmedEntries<E extends Pending> {
+  /** The highest sequence id that a connection has taken. */
+  highestWritten = -1
   private readonly entries = new Fifo<E>()
   private readonly writeEntry: (entry: E) => boolean
   /** The number of the current connection, which grows with each reconnect. */
@@ -58,8 +60,9 @@ export class UnconfirmedEntries<E extends Pending> {
   }
 
   private take(entry: E): void {
-    if (this.writeEntry(entry)) entry.writtenOn = this.connection
-    else this.isBlocked = true
+    if (!this.writeEntry(entry)) return void (this.isBlocked = true)
+    entry.writtenOn = this.connection
+    this.highestWritten = Math.max(this.highestWritten, entry.highestSequenceId)
   }
 
   /** Writes the unwritten entries in order, until the connection refuses one. Returns how many of them were resends. */

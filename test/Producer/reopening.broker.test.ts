@@ -55,14 +55,15 @@ describe.skipIf("missing" in given)("a producer that reconnects", () => {
         yield* Effect.promise(() => ofPulsar(serviceUrl, adminUrl).deduplicate(topic.name))
         yield* producer.send("first")
         yield* Effect.promise(() => proxy.set("hanging up"))
+        yield* Stream.runHead(Stream.filter(producer.connection.changes, ({ _tag }) => _tag === "Reconnecting"))
         const waiting = yield* Effect.forkChild(Effect.flip(producer.send("waiting")))
-        const other = Effect.flatMap(Producer.make({ topic, name: "p" }), (it) => it.sendAll(["a", "b", "c"]))
+        const other = Effect.flatMap(Producer.make({ topic, name: "p" }), (it) => it.send("other"))
         yield* Effect.retry(Effect.scoped(other), { while: ({ reason }) => reason._tag === "BusyError" })
         yield* Effect.promise(() => proxy.set("open"))
         assert.include((yield* Fiber.join(waiting)).message, "send the message again")
         yield* producer.send("again")
         const values = (yield* Stream.runCollect(reader.messagesToEnd)).map(({ value }) => value)
-        assert.deepStrictEqual(values, ["first", "a", "b", "c", "again"])
+        assert.deepStrictEqual(values, ["first", "other", "again"])
       }).pipe(Effect.provide(direct)),
     60_000
   )

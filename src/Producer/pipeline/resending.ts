@@ -20,6 +20,11 @@ export class Resending {
     this.batch = batch
   }
 
+  /** The highest sequence id that the broker can have without another producer of this name. */
+  get highestOwnId(): number {
+    return Math.max(this.state.sequenceIds.stored, this.state.pending.highestWritten)
+  }
+
   /** Applies a new connection's message size limit. Pending entries must fit it before they are resent. */
   limitTo(maxMessageSize: number): void {
     const smaller = maxMessageSize < this.deps.entries.maxMessageSize
