@@ -20,12 +20,13 @@ const onNewTopic = Effect.fnUntraced(function*(values: ReadonlyArray<string>, op
 })
 
 /** The values that a new inbox handles of one group. Like another process, it knows only the table. */
-const handledOf = Effect.fnUntraced(function*<A>(...messages: ReadonlyArray<Message.Message<A>>) {
-  const handled: Array<A> = []
-  const inbox = yield* SqlInbox.make<A>({ name: "n" })
-  yield* inbox.onceAll((fresh) => Effect.sync(() => handled.push(...fresh.map(({ value }) => value))))(messages)
-  return handled
-}, Effect.scoped)
+const handledOf = <A>(...messages: ReadonlyArray<Message.Message<A>>) =>
+  Effect.scoped(Effect.gen(function*() {
+    const handled: Array<A> = []
+    const inbox = yield* SqlInbox.make<A>({ name: "n" })
+    yield* inbox.onceAll((fresh) => Effect.sync(() => handled.push(...fresh.map(({ value }) => value))))(messages)
+    return handled
+  }))
 
 besidePostgres("an inbox that gets one id on several topics", ({ test }) => {
   test("handles another payload of another topic once, without a warning", function*() {

@@ -1,6 +1,6 @@
 /** A reader whose unread messages the broker has deleted says so, also where no answer of the broker proves the loss. */
 import { assert, describe } from "@effect/vitest"
-import { Effect, Stream } from "effect"
+import { Effect, type Scope, Stream } from "effect"
 import { Producer, PulsarClient, Reader, TableView } from "../../src/index.ts"
 import type { Admin } from "../pulsar/admin.ts"
 import { eventually } from "../support/eventually.ts"
@@ -15,9 +15,12 @@ const code = "reader_missed_messages"
 export const missed = (name: string, getBroker: () => Broker, getAdmin: () => Admin, isReal: boolean) =>
   describe(name, () => {
     const inBroker = testOn(getBroker)
-    const test = <Step extends Effect.Effect<unknown, unknown, any>>(
+    const test = (
       title: string,
-      body: (log: Log, broker: Broker) => Generator<Step, void, never>
+      body: (
+        log: Log,
+        broker: Broker
+      ) => Generator<Effect.Effect<unknown, unknown, PulsarClient.PulsarClient | Scope.Scope>, void, never>
     ) => inBroker(title, (broker) => logged((log) => Effect.gen(() => body(log, broker))))
 
     /** A topic whose subscription stands in for a retention. `trim` ends that ledger by ledger. */
