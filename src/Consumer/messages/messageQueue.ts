@@ -164,10 +164,15 @@ export class MessageQueue {
    */
   skipTo(isWanted: (topic: string) => boolean): boolean {
     if (this.returned.length > 0) return true
-    const topic = this.aside.keys().find(isWanted) ?? this.setAsideUntil(isWanted)
+    const topic = this.findAside(isWanted) ?? this.setAsideUntil(isWanted)
     if (topic === undefined) return false
     this.chosen = topic
     return true
+  }
+
+  private findAside(isWanted: (topic: string) => boolean): string | undefined {
+    for (const topic of this.aside.keys()) if (isWanted(topic)) return topic
+    return undefined
   }
 
   /** Sets messages aside up to the first one of a wanted partition, and returns that partition. */
