@@ -320,9 +320,15 @@ class Walk {
 /** The completion gets the schema's output for the JSON, which it changes in place. It gives the text to store. */
 export const makeCompletion = (schema: object, validate: Validate<unknown>, doubts: Doubts) => {
   const shape = shapeOf(schema)
+  // A transform of a plain object is common, and needs the walk only if it adds a declared key.
+  const plain = shape.kind === "transform" && shape.later.length === 0 && shape.inner.kind === "object" &&
+      isQuietInTransform(shape.inner)
+    ? shape
+    : undefined
   return (written: Written, output: unknown): Effect.Effect<string, EncodeError> => {
-    if (needsNothing(shape, written.json, output)) return Effect.succeed(written.text)
+    if (plain === undefined && needsNothing(shape, written.json, output)) return Effect.succeed(written.text)
     const draft = new Draft(written.json, schema, doubts)
+    if (plain !== undefined && !mayHideDefaults(plain, draft.root, output)) return Effect.succeed(written.text)
     return Effect.flatMapEager(Walk.over(draft, undefined, (walk) => walk.start(shape, output)), () => {
       const { json } = draft.root
       const text = draft.changes === 0 ? written.text : JSON.stringify(json)
