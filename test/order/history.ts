@@ -97,7 +97,8 @@ export const historyOf = (seed: number, { isReal, joinersWait }: Limits, variant
   const settles = loop !== "receive"
   const hasOptions = loop === "run" || loop === "runBatches"
   // The output of transactions must have each message once, which a seek or a forgotten subscription rules out.
-  const durable = !variant.isNonDurable || loop === "runTransactions"
+  // On Key_Shared a reconnect repeats some unacknowledged messages, and the manual promises nothing else.
+  const durable = !variant.isNonDurable || loop === "runTransactions" || (!settles && type === "keyShared")
   const seeks = loop === "runTransactions" ? [] : variant.seeks ?? []
   // Key_Shared spreads a partition over the workers.
   const ordering = variant.isByPartition && settles && type !== "keyShared" ? "partition" as const : undefined

@@ -181,9 +181,12 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
       ? stage.backlog(part, subscription)
       // A non-durable subscription is missing while its consumers reconnect.
       : Infinity
-  const backlog = history.loop === "receive"
-    ? Effect.sync(() => [unended(history, record).length])
-    : Effect.promise(() => Promise.all(parts.map(backlogOf)))
+  /** A non-durable consumer resumes behind the messages that it keeps in memory, so the broker's backlog leaves those out. */
+  const owed = () => unended(history, record).filter(({ flaw }) => !history.hasLetters || flaw === undefined).length
+  const backlog = Effect.promise(async () => [
+    ...history.loop === "receive" ? [] : await Promise.all(parts.map(backlogOf)),
+    ...history.loop === "receive" || !history.durable ? [owed()] : []
+  ])
   const patience = patienceMillis + (history.pauses === "default" ? 60_000 : 0)
   while (record.faults.length === 0 && (yield* backlog).some((entries) => entries > 0)) {
     if (now() - Math.max(calmAt, application.activeAt()) > patience) {
