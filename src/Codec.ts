@@ -12,32 +12,29 @@
  * the codec in {@link nullable} to accept it.
  */
 import * as Effect from "effect/Effect"
-import * as Result from "effect/Result"
 import type * as Schema from "effect/Schema"
 import type { StandardSchemaV1 } from "effect/StandardSchema"
-import { checkCodec, isCodec, isEffectSchema, isStandardSchema, refuse } from "./Codec/arguments.ts"
+import { checkCodec, isEffectSchema, isStandardSchema, refuse } from "./Codec/arguments.ts"
 import { type Auto, autoDecoder } from "./Codec/auto.ts"
 import { type AvroDefinition, type AvroOptions, makeAvro } from "./Codec/avro/codec.ts"
-import { claimFinderOf, withClaimFinder } from "./Codec/claimFinder.ts"
+import { type Encoded, encodedAsMessage, makeEncodedAsTopic } from "./Codec/encoded.ts"
 import { type JsonOptions, makeJson } from "./Codec/json/codec.ts"
-import { isPairKey, type KeyValue, type KeyValueOptions, makeKeyValue, saysSeparated } from "./Codec/keyValue.ts"
-import { needsNoCopy, passingTo } from "./Codec/memory/callerBytes.ts"
-import { makeEncode } from "./Codec/memory/pooledEncoding.ts"
-import { construct, failDecoding, tombstone } from "./Codec/mismatch.ts"
+import { type KeyValue, type KeyValueOptions, makeKeyValue } from "./Codec/keyValue.ts"
+import { isJson, makeCodec } from "./Codec/make.ts"
+import { construct } from "./Codec/mismatch.ts"
 import type { ByteSource, Codec, MakeOptions, Unsent } from "./Codec/model.ts"
 import * as Rules from "./Codec/optionRules.ts"
 import type { DecodeLimit, FormatOptions } from "./Codec/options.ts"
 import * as Primitives from "./Codec/primitives.ts"
 import { makeProtobuf, type ProtobufType, type ProtobufValue } from "./Codec/protobuf/codec.ts"
-import { lenientCheckOf } from "./Codec/registry/definitionCheck.ts"
-import { faultOf } from "./Codec/registry/registration.ts"
 import { wrapWithRules } from "./Codec/registry/topicRules.ts"
 import type { DecodeContext, SchemaInfo, SchemaType } from "./Codec/schemaInfo.ts"
+import { bytesCodec, primitive, stringCodec } from "./Codec/simple.ts"
 import { makeStandard, type StandardOptions } from "./Codec/standard/codec.ts"
-import { decodeRaw, isClaim, unlessClaim } from "./Codec/unfetchedClaim.ts"
+import { withTombstones } from "./Codec/tombstones.ts"
+import { decodeRaw } from "./Codec/unfetchedClaim.ts"
 import { marked, markOf } from "./Codec/unions/unionCases.ts"
-import { checkedIfAsync } from "./internal/userResult.ts"
-import { DecodeError, EncodeError, invalidConfig, isPulsarError, type PulsarError } from "./PulsarError.ts"
+import { EncodeError, invalidConfig, isPulsarError, type PulsarError } from "./PulsarError.ts"
 
 export type {
   Auto,
@@ -47,6 +44,7 @@ export type {
   Codec,
   DecodeContext,
   DecodeLimit,
+  Encoded,
   FormatOptions,
   JsonOptions,
   KeyValue,
@@ -59,10 +57,6 @@ export type {
   StandardOptions,
   Unsent
 }
-
-const essence = (contentType: string): string => contentType.split(";", 1)[0].trim().toLowerCase()
-
-const isJson = (contentType: string): boolean => /^application\/(.*\+)?json$/.test(essence(contentType))
 
 /**
  * Creates a custom codec from an `encode` and a `decode` function.
@@ -91,31 +85,7 @@ const isJson = (contentType: string): boolean => /^application\/(.*\+)?json$/.te
  *
  * @category constructors
  */
-export const make = <A>(options: MakeOptions<A>): Codec<A> => {
-  if (!isCodec(options)) {
-    refuse("Codec.make", "the options argument", options, "an object with the functions encode and decode")
-  }
-  const contentType = options.contentType ?? "application/octet-stream"
-  if (typeof contentType !== "string") refuse("Codec.make", "the option contentType", contentType, "text")
-  const own = essence(contentType)
-  return {
-    contentType,
-    schemaInfo: options.schemaInfo,
-    encode: checkedIfAsync(options.encode),
-    decode: checkedIfAsync(options.decode),
-    canDecode: (contentType) =>
-      contentType === undefined || contentType === null ||
-      (options.canDecode?.(contentType) ?? essence(contentType) === own),
-    ...(options.storesValues === undefined ? undefined : { storesValues: options.storesValues }),
-    ...(options.hasOwnTimeout === undefined ? undefined : { hasOwnTimeout: options.hasOwnTimeout }),
-    ...(options.needsSchema === undefined ? undefined : { needsSchema: options.needsSchema }),
-    ...(options.encodeKey === undefined ? undefined : { encodeKey: options.encodeKey }),
-    ...(options.loaded === undefined ? undefined : { loaded: options.loaded }),
-    ...(options.autoProduce === undefined ? undefined : { autoProduce: options.autoProduce }),
-    ...(options.onUnsent === undefined ? undefined : { onUnsent: options.onUnsent }),
-    ...(options.encodeStream === undefined ? undefined : { encodeStream: options.encodeStream })
-  }
-}
+export const make: <A>(options: MakeOptions<A>) => Codec<A> = makeCodec
 
 /**
  * Passes bytes through unchanged. It registers no schema, so it works on every topic. A message that holds only the key of a claim
@@ -123,73 +93,14 @@ export const make = <A>(options: MakeOptions<A>): Codec<A> => {
  *
  * @category constructors
  */
-export const bytes: Codec<Uint8Array> = make({
-  contentType: "application/octet-stream",
-  encode: needsNoCopy((value: Uint8Array) =>
-    value instanceof Uint8Array
-      ? Effect.succeed(value)
-      : Effect.fail(new EncodeError({ message: `expected a Uint8Array, got ${typeof value}` }))
-  ),
-  decode: (bytes) => bytes === null ? Effect.fail(tombstone) : unlessClaim(bytes),
-  canDecode: () => true
-})
-
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
-const noData = new Uint8Array(0)
-
-const encodeText = makeEncode((value: string) =>
-  typeof value === "string"
-    ? Effect.succeed(value)
-    : Effect.fail(new EncodeError({ message: `expected a string, got ${typeof value}` }))
-)
-
-const decodeText = (bytes: Uint8Array | null): Result.Result<string, DecodeError> => {
-  if (bytes === null) return Result.fail(tombstone)
-  try {
-    return Result.succeed(decoder.decode(bytes))
-  } catch (cause) {
-    return Result.fail(new DecodeError({ message: "the message is not UTF-8 text", cause }))
-  }
-}
-
-const toEffect = <A, E>(result: Result.Result<A, E>): Effect.Effect<A, E> =>
-  result._tag === "Success" ? Effect.succeed(result.success) : Effect.fail(result.failure)
+export const bytes: Codec<Uint8Array> = bytesCodec
 
 /**
  * UTF-8 text. The Java client's `Schema.STRING`.
  *
  * @category constructors
  */
-export const string: Codec<string> = make({
-  contentType: "text/plain; charset=utf-8",
-  schemaInfo: { type: "STRING", name: "String", data: noData, properties: {} },
-  encode: encodeText,
-  decode: (bytes) => toEffect(decodeText(bytes)),
-  canDecode: (contentType) => essence(contentType).startsWith("text/")
-})
-
-const primitive = <A>(type: SchemaType, it: Primitives.Primitive<A>): Codec<A> =>
-  make({
-    contentType: "application/octet-stream",
-    schemaInfo: { type, name: type, data: noData, properties: {} },
-    encode: (value) => {
-      const bytes = new Uint8Array(it.size)
-      const problem = it.write(value, new DataView(bytes.buffer))
-      return problem === undefined ? Effect.succeed(bytes) : Effect.fail(new EncodeError({ message: problem }))
-    },
-    decode: (bytes) => {
-      if (bytes === null) return Effect.fail(tombstone)
-      if (bytes.length !== it.size) {
-        return Effect.fail(
-          new DecodeError({ message: `${type} has ${it.size} bytes, the message has ${bytes.length}` })
-        )
-      }
-      const value = it.read(new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength))
-      return typeof value === "object" && value !== null && "problem" in value
-        ? Effect.fail(new DecodeError({ message: value.problem as string }))
-        : Effect.succeed(value as A)
-    }
-  })
+export const string: Codec<string> = stringCodec
 
 /**
  * An 8-bit signed integer. The Java client's `Schema.INT8`, a `Byte`.
@@ -717,52 +628,7 @@ export const autoWith = (options: DecodeLimit): Codec<Auto> =>
  */
 export const auto: Codec<Auto> = autoWith({})
 
-/**
- * A message's bytes and the schema that they were written with.
- *
- * @category models
- */
-export interface Encoded {
-  /** The encoded payload, or `null` for a tombstone. */
-  readonly payload: Uint8Array | null
-  /** The writer's schema, or `undefined` if the writer had none. */
-  readonly schema: SchemaInfo | undefined
-}
-
-const encodedAsTopic: Codec<Uint8Array> = {
-  ...bytes,
-  decode: decodeRaw,
-  autoProduce: {
-    from: "topic",
-    // With the separated key/value encoding, the payload holds only the value. Pass a null key, so that it is decoded that
-    // way.
-    check: (value, schema) =>
-      value instanceof Uint8Array && !isClaim(value)
-        ? Effect.flatMapEager(auto.decode(value, { schema, key: saysSeparated(schema) ? null : undefined }), (read) => {
-          try {
-            return Effect.succeed(lenientCheckOf(schema)(read.value))
-          } catch (thrown) {
-            return failDecoding("Java would misread the value", thrown)
-          }
-        })
-        : Effect.void
-  }
-}
-
-const encodedAsMessage: Codec<Encoded> = make({
-  ...bytes,
-  needsSchema: true,
-  encodeKey: undefined,
-  encode: ({ payload, schema }) => {
-    const message = schema && faultOf(schema)
-    if (message !== undefined) return Effect.fail(new EncodeError({ message }))
-    return payload === null ? Effect.succeed(null) : bytes.encode(payload)
-  },
-  encodeStream: () =>
-    Effect.fail(new EncodeError({ message: "a stream names no schema; use Codec.encoded to send it" })),
-  decode: (payload, context) => Effect.succeed({ payload, schema: context?.schema }),
-  autoProduce: { from: "message", schemaOf: (value) => (value as Encoded | null)?.schema }
-})
+const encodedAsTopic = makeEncodedAsTopic(auto)
 
 /**
  * Returns a codec for already encoded bytes, for tools that don't know the schema in advance.
@@ -791,20 +657,6 @@ export const encodedAs: {
  */
 export const nullable = <A, I = A>(codec: Codec<A, I>): Codec<A | null, I | null> =>
   wrapWithRules(checkCodec("Codec.nullable", "the codec", codec), withTombstones)
-
-const withTombstones = <A, I>(codec: Codec<A, I>): Codec<A | null, I | null> => ({
-  ...codec,
-  encode: passingTo(codec, (value: I | null) => value === null ? Effect.succeed(null) : codec.encode(value)),
-  encodeKey: codec.encodeKey && ((value) => value === null ? Effect.succeed(undefined) : codec.encodeKey!(value)),
-  decode: withClaimFinder(
-    claimFinderOf(codec),
-    (bytes: Uint8Array | null, context?: DecodeContext): Effect.Effect<A | null, DecodeError> =>
-      // If the codec stores a part of the value in the message key, a message with such a key and no payload is not a tombstone.
-      bytes === null && !(codec.encodeKey !== undefined && isPairKey(context?.key))
-        ? Effect.succeed(null)
-        : codec.decode(bytes, context)
-  )
-})
 
 /**
  * Removes the schema from a codec, so that nothing is registered and the broker checks no compatibility. Use it for a
