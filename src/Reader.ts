@@ -11,7 +11,6 @@ import type * as Config from "effect/Config"
 import type * as Context from "effect/Context"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import * as Latch from "effect/Latch"
 import * as Layer from "effect/Layer"
 import * as Result from "effect/Result"
 import type * as Scope from "effect/Scope"
@@ -20,34 +19,30 @@ import * as Struct from "effect/Struct"
 import { randomUUID } from "node:crypto"
 import { type Checkpoint, isCheckpoint } from "./Checkpoint.ts"
 import * as ChunkAssembler from "./Chunking/chunkAssembler.ts"
-import * as ChunkAssembly from "./Chunking/reducer.ts"
-import { isStoreOutage } from "./ClaimCheck/errors.ts"
 import * as Supervisor from "./Client/sessions/supervisor.ts"
 import type * as ConnectionState from "./ConnectionState.ts"
 import * as Consumer from "./Consumer.ts"
-import { payloadsOf } from "./Consumer/messages/payloadHead.ts"
 import { open as openConsumer } from "./Consumer/open.ts"
 import { receivingRules } from "./Consumer/optionRules.ts"
 import * as TopicPosition from "./Consumer/position.ts"
 import type { Destination } from "./Consumer/position.ts"
 import type { ConsumerSession } from "./Consumer/session/interfaces.ts"
 import type * as Encryption from "./Encryption.ts"
-import { Completion } from "./internal/completion.ts"
-import { decodeErrorText } from "./internal/errors/loggedError.ts"
-import { undoOnFailure } from "./internal/undoOnFailure.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import type { Delivery, Message } from "./Message.ts"
-import * as MessageId from "./MessageId.ts"
 import { type Configurable, readConfigs } from "./options/configurable.ts"
 import * as O from "./options/rules.ts"
 import type { Size } from "./options/size.ts"
 import { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
-import { type After, errorOf, notRetryable, type Omission, type Queued, Reports } from "./Reader/omissions.ts"
+import { type Excuse, makeAdmission } from "./Reader/admission.ts"
+import { type After, errorOf, type Omission, type Queued, Reports } from "./Reader/omissions.ts"
 import { type Deps as PositionDeps, ReaderPosition } from "./Reader/readerPosition.ts"
+import { makeStreams } from "./Reader/readerStreams.ts"
 import { classicReading, noCheckpoint, type Reading, startsOf } from "./Reader/reading.ts"
 import { areScalable, ScalableReading } from "./Reader/segments/reading.ts"
-import * as Targets from "./Reader/targets.ts"
+import { makeTaking } from "./Reader/taking.ts"
+import { makeTopicEnd } from "./Reader/topicEnd.ts"
 import type { Readable } from "./Topic.ts"
 import { logWarning } from "./Warnings/log.ts"
 
@@ -235,9 +230,6 @@ export interface Internals<out A> {
 }
 
 /** @internal */
-export type Excuse<A> = (unreadable: Exclude<Delivery<A>, Message<A>>, why: string) => boolean
-
-/** @internal */
 export interface Hooks {
   readonly positionOf?: (deps: PositionDeps) => ReaderPosition
   /**
@@ -255,9 +247,6 @@ export const makeWithInternals = <A>(
   // Close the reader again if it can't seek to its start position.
   Effect.flatMap(PulsarClient, (client) =>
     Supervisor.allOrNothing(Effect.provideService(open(options, hooks), PulsarClient, client)))
-
-const isVoid = ({ received }: Delivery<unknown>): boolean =>
-  (received.session as ConsumerSession).position.isVoid(received)
 
 const rules = O.struct<Options<unknown>>()({
   ...receivingRules,
@@ -281,7 +270,7 @@ const open = Effect.fnUntraced(function*<A>(
   const clock = yield* Clock.Clock
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const options = yield* O.check(rules, given, { operation: "createReader" })
-  const { inclusive, name, onUndecodable, readerName = name, subscriptionPrefix } = options
+  const { inclusive, name, readerName = name, subscriptionPrefix } = options
   if (name !== undefined && name !== readerName) {
     const message = "readerName and name are two names for one option, and differ; leave out one of them"
     return yield* PulsarError.invalidConfig("createReader", message)
@@ -339,291 +328,14 @@ const open = Effect.fnUntraced(function*<A>(
   const { connection, topic } = consumer
   const limit = internals.operationTimeout
   const reading: Reading = isScalable ? new ScalableReading(segments, topic, limit) : classicReading(consumer, sessions)
-  const { checkpoint, horizon } = reading
-
-  // From the call of a seek on, no read hands over a message of the old position, unless the seek fails.
-  let seeks = 0
-  const afterSeeks = Latch.makeUnsafe(true)
-  const seek: Reading["seek"] = (to, options) =>
-    Effect.acquireUseRelease(
-      Effect.sync(() => seeks++ === 0 && afterSeeks.closeUnsafe()),
-      () => reading.seek(to, options),
-      () => Effect.sync(() => --seeks === 0 && afterSeeks.openUnsafe())
-    )
-
-  /** Fetches the last message id of each partition that has messages. */
-  const lastIds = Effect.suspend(() => Targets.askForAll(sessions, limit))
-
-  const confirmEnd = Effect.suspend(() => {
-    const oneOfEachTopic = new Map(sessions.map((session) => [session.settings.baseTopic, session])).values()
-    return Effect.forEach(oneOfEachTopic, ({ end }) => end.requireNotMigrated?.(limit) ?? Effect.void, {
-      discard: true
-    })
-  })
-  const finish = Effect.andThen(confirmEnd, Cause.done())
-
-  /**
-   * Whether an unread message exists. Undefined if what is left may be only a marker entry, which old brokers report as
-   * the last message but never deliver, or a sealed segment whose end is not yet announced. The caller then asks again.
-   */
-  const askForNext = Effect.gen(function*() {
-    const ending = (yield* horizon).sessions()
-    const ends = yield* Targets.askForAll(ending ?? [], limit)
-    if (!queue.isEmpty || !reports.isEmpty) return true
-    if (ending === undefined) return undefined
-    const left = ends.filter((end) => !Targets.isReached(end, true))
-    return left.length > 0 &&
-        left.every(({ session }) => session.end.mayBeMarker && !session.flow.permits.isExhausted)
-      ? undefined
-      : left.length > 0
-  })
-  const hasNext = Effect.gen(function*() {
-    for (let wait = 10; queue.isEmpty && reports.isEmpty; wait *= 2) {
-      const answer = yield* askForNext
-      if (answer === false) yield* confirmEnd
-      if (answer !== undefined || wait > Duration.toMillis(limit) / 2) return answer ?? true
-      yield* Effect.sleep(wait)
-    }
-    return true
-  })
+  const deps = { limit, messageDelivery, queue, reading, reports, runFork, sessions, showIncomplete }
+  const { admitAny, admitDecoded } = makeAdmission(options, deps)
+  const taking = makeTaking(deps)
+  const end = makeTopicEnd(deps)
+  const stream = makeStreams({ ...deps, end, endChecks, taking })
 
   yield* reading.start(options.start, inclusive, deadline)
   yield* consumer.resume
-
-  const maxChunkedMessageSize = options.chunks?.maxChunkedMessageSize ?? ChunkAssembly.defaultConfig.maxTotalSize
-
-  const warn = (delivery: Delivery<A>, why: string): void =>
-    void runFork(
-      logWarning(
-        "message_skipped",
-        delivery.topic,
-        `${delivery.topic}: message ${delivery.messageId} is skipped: ${why}`
-      )
-    )
-
-  /** Acknowledges a message as soon as it is read. The ack of a message from before a seek is ignored. */
-  const settle = (delivery: Delivery<A>): void => {
-    delivery.received.ack(delivery.batchIndex)
-    reading.onRead?.(delivery)
-  }
-
-  type Admitted<B> = B | undefined | PulsarError.PulsarError
-
-  /** Passes a message that can't be read, and fails this one read for it. */
-  const pass = (
-    delivery: Exclude<Delivery<A>, Message<A>>,
-    why: string,
-    reason: PulsarError.Reason | undefined,
-    excuse: Excuse<A> | undefined
-  ): Admitted<never> => {
-    settle(delivery)
-    if (reason === undefined || excuse?.(delivery, why) === true) return void warn(delivery, why)
-    // A view's error stays as retryable as its cause, because a new view reads the message again.
-    return PulsarError.make("read", excuse === undefined ? notRetryable(reason) : reason, delivery.topic)
-  }
-
-  const admitDecoded = (delivery: Delivery<A>, excuse?: Excuse<A>): Admitted<Message<A>> => {
-    switch (delivery._tag) {
-      case "Message":
-        settle(delivery)
-        return delivery
-      case "Undecodable": {
-        const { error, messageId } = delivery
-        const why = decodeErrorText(error, payloadsOf(delivery))
-        const reasonFor = (problem: string) =>
-          new PulsarError.DecodeError({ message: `message ${messageId} ${problem}: ${why}`, cause: error })
-        if (!isStoreOutage(error)) {
-          return pass(delivery, why, onUndecodable === "fail" ? reasonFor("can't be decoded") : undefined, excuse)
-        }
-        messageDelivery.putBack([delivery])
-        return PulsarError.make(
-          "read",
-          reasonFor("can't be fetched now, and the next read tries it again"),
-          delivery.topic
-        )
-      }
-      case "Incomplete": {
-        const { messageId, raw, reason, topic } = delivery
-        const { onIncomplete } = options.chunks ?? {}
-        const size = raw[0].totalChunkMsgSize
-        const isRemnant = options.readCompacted === true && reason === "expired" &&
-          raw[0].chunkId === raw[0].numChunksFromMsg - 1
-        const why = isRemnant
-          ? "only its last chunk is left, probably because compaction has removed the others"
-          : `incomplete (${reason}): ${ChunkAssembler.explain(reason, size, maxChunkedMessageSize)}`
-        if (
-          ChunkAssembler.isForRoom(reason, size, maxChunkedMessageSize) && onIncomplete !== "ack" &&
-          delivery.received.session.settings.isPersistent
-        ) {
-          // Every later read must fail too, or it would pass over this message.
-          messageDelivery.putBack([delivery])
-          const message = `message ${messageId} is ${why}. It can't be read again in its place; raise that option, ` +
-            "or let the broker accept further Exclusive subscriptions"
-          return PulsarError.make("read", new PulsarError.IncompleteError({ message, reason }), topic)
-        }
-        if (onIncomplete === "redeliver") {
-          void runFork(
-            logWarning("message_incomplete", topic, `${topic}: message ${messageId} will be redelivered: ${why}`)
-          )
-          return void messageDelivery.nack(delivery)
-        }
-        // A reader that starts later may begin inside an upload. And the late chunks of a refused message come apart from its first.
-        const isLost = isRemnant
-          ? delivery.key !== undefined && (delivery.received.session as ConsumerSession).reader!.cursor.isFromEarliest
-          : raw[0].chunkId === 0 && (reason === "invalid" || size > maxChunkedMessageSize)
-        const message = `message ${messageId} can't be read: ${why}. The next read goes on after it; ` +
-          `to go on without an error, set chunks.onIncomplete: "ack"`
-        const fails = isLost && onIncomplete !== "ack"
-        return pass(delivery, why, fails ? new PulsarError.IncompleteError({ message, reason }) : undefined, excuse)
-      }
-    }
-  }
-
-  const all = (delivery: Delivery<A>): Admitted<Delivery<A>> => {
-    settle(delivery)
-    return delivery
-  }
-
-  let hasShownIncomplete = false
-  const beforeWholeMessages = (): void => {
-    if (hasShownIncomplete) sessions.forEach(({ chunks }) => chunks.recoverGivenUp())
-    hasShownIncomplete = false
-  }
-
-  /** Like `MessageDelivery.take`, but gives no messages as soon as a report is due. */
-  const takeUpTo = (
-    most: number,
-    keep: (deliveries: Array<Delivery<A>>) => unknown,
-    onDecoding?: (is: boolean) => void
-  ) =>
-    Effect.catchIf(
-      messageDelivery.take(most, keep, { isOver: reports.hasDue, onDecoding }),
-      (error) => Cause.isDone(error) && (queue.ending === undefined || reports.hasDue()),
-      () => Effect.void
-    )
-
-  const next = Effect.suspend(() => {
-    beforeWholeMessages()
-    let taken: Message<A> | undefined
-    let deliveries: ReadonlyArray<Delivery<A>> = []
-    const take: Effect.Effect<Message<A>, PulsarError.PulsarError | Cause.Done> = Effect.suspend(() => {
-      if (seeks > 0) return Effect.andThen(afterSeeks.await, take)
-      const error = reports.isEmpty ? undefined : reports.makeDue(deliveries)
-      if (error !== undefined) return Effect.fail(error)
-      const [delivery] = deliveries
-      if (delivery === undefined) return Effect.flatMap(takeUpTo(1, (it) => deliveries = it), () => take)
-      deliveries = []
-      if (isVoid(delivery)) return take
-      const admitted = admitDecoded(delivery)
-      if (admitted === undefined) return take
-      return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed(taken = admitted)
-    })
-    return undoOnFailure(take, () => {
-      if (taken === undefined) return messageDelivery.putBack(deliveries)
-      messageDelivery.putBackSettled(taken)
-      reading.onPutBack?.(taken)
-    })
-  })
-
-  const stream = <B>(
-    admit: (delivery: Delivery<A>) => Admitted<B>,
-    toEnd: boolean,
-    showsIncomplete = false
-  ): Stream.Stream<B, PulsarError.PulsarError> =>
-    Stream.unwrap(Effect.gen(function*() {
-      if (showsIncomplete) yield* showIncomplete
-      else beforeWholeMessages()
-      hasShownIncomplete = showsIncomplete
-      // Messages are taken from the queue in groups, but emitted one at a time, so that the next read continues exactly where
-      // this stream stopped.
-      let taken: ReadonlyArray<Delivery<A>> = []
-      let at = 0
-      let ahead = toEnd ? yield* horizon : undefined
-      /** Undefined until the horizon gives the sessions to ask. */
-      let targets: ReadonlyArray<Targets.Target> | undefined
-      let emitted = new WeakMap<ConsumerSession, MessageId.MessageId>()
-      const isReached = (end: Targets.Target): boolean => {
-        if (Targets.isStale(end)) return false
-        const { last, session } = end
-        const position = emitted.get(session)
-        return (position !== undefined && Targets.isAtLast(end, position) &&
-          !session.reader!.cursor.wantsUpTo(last)) ||
-          (at === taken.length && Targets.isReached(end, queue.isEmpty && (!showsIncomplete || session.chunks.isIdle)))
-      }
-      /** The target that was last found unreached. Beginning there saves a walk over the finished ones for each message. */
-      let awaited = 0
-      const isDone = (): boolean => {
-        if (targets === undefined) return false
-        for (let left = targets.length; left > 0; left--, awaited++) {
-          if (!isReached(targets[awaited %= targets.length])) return false
-        }
-        return true
-      }
-
-      const updateTargets = Effect.suspend(() =>
-        targets === undefined ? Effect.void : Effect.map(lastIds, (now) => {
-          if (targets!.some(Targets.isStale)) emitted = new WeakMap()
-          targets = Targets.remaining(targets!, now)
-        })
-      )
-      const needsTargets = () =>
-        ahead !== undefined && (ahead.isOutdated() || (targets === undefined && ahead.sessions() !== undefined))
-      const findTargets = Effect.gen(function*() {
-        if (ahead!.isOutdated()) ahead = yield* horizon
-        const ending = ahead!.sessions()
-        targets = ending && (yield* Targets.askForAll(ending, limit))
-      })
-      if (toEnd) yield* findTargets
-
-      // A message that is being decoded has already left the queue, and the Stream must not end before it is emitted.
-      let isDecoding = false
-      const onDecoding = (isSo: boolean) => void (isDecoding = isSo)
-      // Store the messages in the same step that takes them, so that none is lost if `take` loses a race.
-      const take = takeUpTo(messageDelivery.most, (deliveries) => {
-        at = 0
-        return taken = deliveries
-      }, onDecoding)
-      const more = !toEnd
-        ? take
-        : Effect.suspend(() => {
-          const end = new Completion()
-          const checkEnd = () => {
-            if (!isDecoding && (needsTargets() || isDone())) end.resolve(Effect.void)
-          }
-          const refresh = Effect.map(updateTargets, checkEnd)
-          endChecks.add(checkEnd)
-          return Effect.raceFirst(
-            take,
-            Effect.raceFirst(end.await, Effect.schedule(refresh, Targets.askAgain(sessions)))
-          ).pipe(Effect.ensuring(Effect.sync(() => endChecks.delete(checkEnd))))
-        })
-
-      const pull: Effect.Effect<readonly [B, ...Array<B>], PulsarError.PulsarError | Cause.Done> = Effect.suspend(
-        () => {
-          while (true) {
-            if (seeks > 0) return Effect.andThen(afterSeeks.await, pull)
-            const error = reports.isEmpty ? undefined : reports.makeDue(taken.slice(at))
-            if (error !== undefined) return Effect.fail(error)
-            if (needsTargets()) return Effect.andThen(findTargets, pull)
-            if (targets?.[0] !== undefined && Targets.isStale(targets[0])) {
-              return Effect.andThen(updateTargets, pull)
-            }
-            if (toEnd && isDone()) return finish
-            if (at >= taken.length) break
-            const delivery = taken[at++]
-            if (isVoid(delivery)) continue
-            emitted.set(delivery.received.session as ConsumerSession, delivery.messageId)
-            const admitted = admit(delivery)
-            if (admitted === undefined) continue
-            return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed([admitted] as const)
-          }
-          // A cluster switch shows in the first target. A closed topic affects a single partition, so all are checked here.
-          return Effect.flatMap(targets?.some(Targets.isStale) ? updateTargets : more, () => pull)
-        }
-      )
-      yield* Effect.addFinalizer(() => Effect.sync(() => messageDelivery.putBack(taken.slice(at))))
-      return Stream.fromPull(Effect.succeed(pull))
-    }))
 
   const forEach: Internals<A>["forEach"] = (use, excuse, toEnd) =>
     Stream.runForEachArray(
@@ -640,23 +352,23 @@ const open = Effect.fnUntraced(function*<A>(
     topic,
     subscription,
     connection,
-    readNext: Effect.catchIf(next, Cause.isDone, () =>
+    readNext: Effect.catchIf(taking.next(admitDecoded), Cause.isDone, () =>
       Effect.fail(PulsarError.make(
         "read",
         new PulsarError.TopicTerminatedError({ message: "the topic is terminated and read to its end" }),
         topic
       ))),
-    hasNext,
+    hasNext: end.hasNext,
     messages: stream(admitDecoded, false),
     messagesToEnd: stream(admitDecoded, true),
-    deliveries: stream(all, false, true),
-    deliveriesToEnd: stream(all, true, true),
-    seek,
-    checkpoint,
+    deliveries: stream(admitAny, false, true),
+    deliveriesToEnd: stream(admitAny, true, true),
+    seek: taking.seek,
+    checkpoint: reading.checkpoint,
     lastMessageIds: consumer.lastMessageIds,
     queuedBytes: consumer.queuedBytes
   }, () => ({ _id: "Reader", topic, subscription, connection }))
-  return { reader, sessions, forEach, patientDeliveries: (toEnd) => stream(all, toEnd) }
+  return { reader, sessions, forEach, patientDeliveries: (toEnd) => stream(admitAny, toEnd) }
 })
 
 /**

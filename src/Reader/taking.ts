@@ -1,0 +1,87 @@
+/** Takes a reader's messages from the receiver queue. From the call of a seek on, no read hands over one of the old position, unless the seek fails. */
+import * as Cause from "effect/Cause"
+import * as Effect from "effect/Effect"
+import * as Latch from "effect/Latch"
+import type * as Scope from "effect/Scope"
+import type { MessageDelivery } from "../Consumer/delivery/delivery.ts"
+import type { MessageQueue } from "../Consumer/messages/messageQueue.ts"
+import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
+import { undoOnFailure } from "../internal/undoOnFailure.ts"
+import type { Delivery, Message } from "../Message.ts"
+import * as PulsarError from "../PulsarError.ts"
+import type { Admitted } from "./admission.ts"
+import type { Reports } from "./omissions.ts"
+import type { Reading } from "./reading.ts"
+
+export const isVoid = ({ received }: Delivery<unknown>): boolean =>
+  (received.session as ConsumerSession).position.isVoid(received)
+
+export interface Deps<A> {
+  readonly sessions: ReadonlyArray<ConsumerSession>
+  readonly queue: MessageQueue
+  readonly messageDelivery: MessageDelivery<A>
+  readonly reports: Reports
+  readonly reading: Reading
+  /** Makes the sessions queue incomplete messages, until the scope closes. */
+  readonly showIncomplete: Effect.Effect<void, never, Scope.Scope>
+}
+
+export type Taking<A> = ReturnType<typeof makeTaking<A>>
+
+export const makeTaking = <A>({ messageDelivery, queue, reading, reports, sessions, showIncomplete }: Deps<A>) => {
+  let seeks = 0
+  const afterSeeks = Latch.makeUnsafe(true)
+  const seek: Reading["seek"] = (to, options) =>
+    Effect.acquireUseRelease(
+      Effect.sync(() => seeks++ === 0 && afterSeeks.closeUnsafe()),
+      () => reading.seek(to, options),
+      () => Effect.sync(() => --seeks === 0 && afterSeeks.openUnsafe())
+    )
+
+  let hasShownIncomplete = false
+  const beforeWholeMessages = (): void => {
+    if (hasShownIncomplete) sessions.forEach(({ chunks }) => chunks.recoverGivenUp())
+    hasShownIncomplete = false
+  }
+
+  /** Like `MessageDelivery.take`, but gives no messages as soon as a report is due. */
+  const takeUpTo = (
+    most: number,
+    keep: (deliveries: Array<Delivery<A>>) => unknown,
+    onDecoding?: (is: boolean) => void
+  ) =>
+    Effect.catchIf(
+      messageDelivery.take(most, keep, { isOver: reports.hasDue, onDecoding }),
+      (error) => Cause.isDone(error) && (queue.ending === undefined || reports.hasDue()),
+      () => Effect.void
+    )
+
+  const beforeIncompleteMessages = Effect.map(showIncomplete, () => void (hasShownIncomplete = true))
+
+  /** Takes messages until `admit` hands one over. */
+  const next = (admit: (delivery: Delivery<A>) => Admitted<Message<A>>) =>
+    Effect.suspend(() => {
+      beforeWholeMessages()
+      let taken: Message<A> | undefined
+      let deliveries: ReadonlyArray<Delivery<A>> = []
+      const take: Effect.Effect<Message<A>, PulsarError.PulsarError | Cause.Done> = Effect.suspend(() => {
+        if (seeks > 0) return Effect.andThen(afterSeeks.await, take)
+        const error = reports.isEmpty ? undefined : reports.makeDue(deliveries)
+        if (error !== undefined) return Effect.fail(error)
+        const [delivery] = deliveries
+        if (delivery === undefined) return Effect.flatMap(takeUpTo(1, (it) => deliveries = it), () => take)
+        deliveries = []
+        if (isVoid(delivery)) return take
+        const admitted = admit(delivery)
+        if (admitted === undefined) return take
+        return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed(taken = admitted)
+      })
+      return undoOnFailure(take, () => {
+        if (taken === undefined) return messageDelivery.putBack(deliveries)
+        messageDelivery.putBackSettled(taken)
+        reading.onPutBack?.(taken)
+      })
+    })
+
+  return { afterSeeks, beforeIncompleteMessages, beforeWholeMessages, isSeeking: () => seeks > 0, next, seek, takeUpTo }
+}
