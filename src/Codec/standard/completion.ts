@@ -10,10 +10,10 @@ import type { EncodeError } from "../../PulsarError.ts"
 import type { Doubts } from "../doubts.ts"
 import { memoize } from "../effectSchema/members.ts"
 import { ownField, type PlainObject } from "../plainData.ts"
-import { mayHideDefaults, readerOf, storeDefault, storeFallback, storeHidden, storeResult } from "./defaults.ts"
-import { likenessOf } from "./differences.ts"
+import { mayHideDefaults, storeDefault, storeFallback, storeHidden, storeResult } from "./defaults.ts"
 import { Draft, type Place, refuse, type Step } from "./draft.ts"
 import { hasJson, isPlain, type Written } from "./json.ts"
+import { candidatesOf, checkRivals, firstFit } from "./memberChoice.ts"
 import { addKeysOf, invalid, type OpenKey, outputOf, settleKeys } from "./openKeys.ts"
 import {
   anything,
@@ -126,8 +126,9 @@ const settleTransform = Effect.fnUntracedEager(
     draft: Draft
   ) {
     const current = output ?? (yield* outputOf(shape, place))
-    if (current !== invalid) yield* storeHidden(shape, place, current, draft)
+    // The keys come first. A stored part of the output could make the given key that it came from look needless.
     if (open.length > 0) yield* settleKeys(shape, place, current, open, outer, draft)
+    if (current !== invalid) yield* storeHidden(shape, place, current, draft)
   }
 )
 
@@ -276,26 +277,19 @@ class Walk {
     const rest = isObjectOrArray(json) ? narrowed(shape, json) : shape
     if (rest.kind !== "union" || (rest !== shape && rest.schema !== undefined)) return this.visit(rest, place, output)
     if (this.open === undefined && needsNothing(rest, json, output)) return
-    const choose = Effect.fnUntracedEager(function*(members: ReadonlyArray<Shape>) {
-      for (const member of members) {
-        const it = yield* read(member.schema ?? readerOf(member), place.json)
-        if (it.problem === undefined) return { member, value: it.value }
-      }
-      return undefined
-    })
-    this.after(() => choose(rest.members), (walk, chosen) => {
+    const candidates = candidatesOf(rest.members, json)
+    const isKnown = candidates.length === 1 && output !== undefined
+    const choose = () =>
+      isKnown ? Effect.succeed({ member: candidates[0], value: output }) : firstFit(candidates, place)
+    this.after(choose, (walk, chosen) => {
       if (chosen === undefined) return void (isObjectOrArray(json) && walk.visit(viewOf(rest, json), place, undefined))
       const { changes } = draft
       walk.visit(chosen.member, place, output ?? chosen.value)
       const earlier = rest.members.slice(0, rest.members.indexOf(chosen.member))
-      walk.steps.push(Effect.fnUntracedEager(function*() {
-        const other = draft.changes === changes ? undefined : yield* choose(earlier)
-        if (other === undefined || likenessOf((yield* choose([chosen.member]))?.value, other.value) === "same") return
-        yield* refuse(
-          `without its undeclared keys and with its defaults, ${draft.pathOf(place)} fits an earlier member of its ` +
-            "union, so consumers would read another value; give each member a tag"
-        )
-      }))
+      walk.steps.push(() => {
+        const rivals = draft.changes === changes ? [] : candidatesOf(earlier, place.json)
+        return rivals.length === 0 ? Effect.void : checkRivals(chosen.member, rivals, place, draft)
+      })
     })
   }
 

@@ -12,7 +12,7 @@ import { differencesOf, likenessOf } from "./differences.ts"
 import { type Draft, type Place, refuse, type Step } from "./draft.ts"
 import { isPlain, tagOf, writeJson, type Written } from "./json.ts"
 import { outlineOf } from "./outline.ts"
-import { fieldPath, type Keys, valueAt } from "./paths.ts"
+import { fieldPath, type Keys, spellingOf, valueAt } from "./paths.ts"
 import {
   type AnySchema,
   type DefaultShape,
@@ -26,6 +26,10 @@ import { read, readOriginal } from "./validation.ts"
 const unstorable = (path: string): string =>
   `the default of ${path} can't be stored, so each consumer makes another value; ` +
   "send the field, or let the schema read the default's JSON, as z.coerce.date() does"
+
+const incomparable = (path: string): string =>
+  `the default of ${path} can't be stored, and the codec can't tell whether it is always the same; ` +
+  "send the field, give the default as an input, as zod's prefault does, or give its class a toJSON"
 
 const writtenOf = (value: unknown, { schema }: Draft): Written | undefined => {
   try {
@@ -99,8 +103,9 @@ export const storeDefault = Effect.fnUntracedEager(
     if (shape.isInput) {
       if (yield* storeInput(shape.inner, place, value, draft)) return true
     } else if (output === undefined && (yield* storeOutput(shape, place, value, draft))) return false
-    if (varies(value, yield* made(shape))) yield* refuse(unstorable(draft.pathOf(place)))
-    return false
+    const again = yield* made(shape)
+    if (!varies(value, again)) return false
+    return yield* refuse((likenessOf(value, again) === "unknown" ? incomparable : unstorable)(draft.pathOf(place)))
   }
 )
 
@@ -154,6 +159,10 @@ interface Addition {
 
 const isAdded = (given: unknown, read: unknown): boolean => given == null && read !== given && read !== undefined
 
+/** Whether an object has a value for a name, in any spelling. */
+const hasField = (json: object, name: string): boolean =>
+  spellingOf(name, Object.keys(json).filter((key) => (json as PlainObject)[key] != null)) !== undefined
+
 /** A quick test for the usual value. */
 const hasAddition = (json: unknown, output: unknown, mayFill: (key: string) => boolean): boolean => {
   if (typeof json !== "object" || json === null) return false
@@ -169,7 +178,7 @@ const hasAddition = (json: unknown, output: unknown, mayFill: (key: string) => b
   return false
 }
 
-/** The keys that only the output has. */
+/** The keys that only the output has. A given key in another spelling is no default. */
 const additionsOf = (place: Place, output: unknown, mayFill: (key: string) => boolean, found: Array<Addition>) => {
   const { json } = place
   if (!hasAddition(json, output, mayFill)) return found
@@ -179,7 +188,9 @@ const additionsOf = (place: Place, output: unknown, mayFill: (key: string) => bo
     for (const key in output) {
       const given = ownField(json, key)
       if (typeof given === "object" && given !== null) additionsOf(place.at(key), output[key], mayFill, found)
-      else if (isAdded(given, output[key]) && mayFill(key)) found.push({ place: place.at(key), value: output[key] })
+      else if (isAdded(given, output[key]) && mayFill(key) && !hasField(json, key)) {
+        found.push({ place: place.at(key), value: output[key] })
+      }
     }
   }
   return found
@@ -190,7 +201,7 @@ const maxTrials = 64
 
 const hasKey = (json: unknown, name: string): boolean =>
   isObjectOrArray(json) &&
-  (valueAt(json, [name]) != null || Object.values(json).some((it) => hasKey(it, name)))
+  (hasField(json, name) || Object.values(json).some((it) => hasKey(it, name)))
 
 const storeAdditions = Effect.fnUntracedEager(
   function*(shape: TransformShape, place: Place, output: unknown, all: ReadonlyArray<Addition>, draft: Draft) {

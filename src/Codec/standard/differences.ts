@@ -3,6 +3,7 @@
  * nor known to be the same.
  */
 import { isObjectOrArray } from "effect/Predicate"
+import { memoize } from "../effectSchema/members.ts"
 import { ownField, type PlainObject } from "../plainData.ts"
 import { isPlain, tagOf } from "./json.ts"
 import type { Keys } from "./paths.ts"
@@ -16,7 +17,7 @@ export interface Difference {
 /** The data that an object shows. A class's `toJSON` reads its private fields, and leaves out its caches. */
 const contentOf = (value: object): unknown => {
   if (isPlain(value) || Array.isArray(value)) return value
-  if (["Set", "Map"].includes(tagOf(value))) return [...value as Iterable<unknown>]
+  if (["Set", "Map", "URLSearchParams", "Headers"].includes(tagOf(value))) return [...value as Iterable<unknown>]
   try {
     return "toJSON" in value && typeof value.toJSON === "function" ? value.toJSON() : value
   } catch {
@@ -53,13 +54,39 @@ export const differencesOf = (first: unknown, second: unknown): ReadonlyArray<Di
   return found
 }
 
-/** What shows the content of an object. An instance with neither fields nor `toJSON` has nothing. */
+/** Only the source of a class shows a private field: as `this.#name`, or as the helper that a compiler writes for that. */
+const hasPrivateFields = memoize((prototype: object): boolean => {
+  const { constructor } = prototype
+  const parent: object | null = Object.getPrototypeOf(prototype)
+  const source = typeof constructor === "function" ? Function.prototype.toString.call(constructor) : ""
+  return /\.#[\p{L}_$]|_classPrivateField|_class_private_field|__private[GS]et/u.test(source) ||
+    (parent !== null && hasPrivateFields(parent))
+})
+
+/** The getters of an instance that give a primitive. Any other may lead to new instances without end. */
+const gettersOf = (instance: object): PlainObject => {
+  const found: PlainObject = {}
+  for (let it = Object.getPrototypeOf(instance); it !== null; it = Object.getPrototypeOf(it)) {
+    for (const [name, { get }] of Object.entries(Object.getOwnPropertyDescriptors(it))) {
+      try {
+        const part: unknown = get?.call(instance)
+        if (part !== undefined && Object(part) !== part) found[name] ??= part
+      } catch {
+        // A getter that throws shows nothing.
+      }
+    }
+  }
+  return found
+}
+
+/** What shows the content of an object. An instance may have nothing to show. */
 const evidenceOf = (value: object): unknown => {
   const tag = tagOf(value)
   if (tag === "RegExp") return String(value)
-  if (tag === "Error") return { ...value, message: (value as Error).message }
+  if (tag === "Error") return { ...value, message: (value as Error).message, cause: (value as Error).cause }
   const content = contentOf(value)
   if (content !== value) return [content]
+  if (hasPrivateFields(Object.getPrototypeOf(value))) return { ...gettersOf(value), ...value }
   return ArrayBuffer.isView(value) || Object.keys(value).length > 0 ? { ...value } : undefined
 }
 
@@ -67,8 +94,8 @@ export type Likeness = "same" | "different" | "unknown"
 
 /**
  * Compares two outputs. Instances are compared by their `toJSON` or their fields, and those with neither are never known to be
- * equal. `again` is a later output for the input of `first`. Where it differs from `first`, as with a time or a random id, `second`
- * may differ too, but not be absent.
+ * equal. Nor are those with a private field and no `toJSON`. `again` is a later output for the input of `first`. Where it differs
+ * from `first`, as with a time or a random id, `second` may differ too, but not be absent.
  */
 export const likenessOf = (first: unknown, second: unknown, again: unknown = first): Likeness => {
   if (Object.is(first, second)) return "same"
@@ -83,16 +110,21 @@ export const likenessOf = (first: unknown, second: unknown, again: unknown = fir
     }
     if (seen.get(a) === b) return true
     seen.set(a, b)
-    const laterAt = (key: string | number) => Reflect.get(Object(later), key)
+    const laterAt = (key: PropertyKey) => Reflect.get(Object(later), key)
     if (Array.isArray(a) && Array.isArray(b)) {
       return a.length === b.length && a.every((item, i) => fits(item, b[i], laterAt(i)))
     }
     if (isPlain(a) && isPlain(b)) {
-      return Object.keys({ ...a, ...b }).every((key) => fits(ownField(a, key), ownField(b, key), laterAt(key)))
+      return [...new Set([...Reflect.ownKeys(a), ...Reflect.ownKeys(b)])].every((key) =>
+        fits(ownField(a, key as string), ownField(b, key as string), laterAt(key))
+      )
     }
     if (Object.getPrototypeOf(a) !== Object.getPrototypeOf(b)) return false
+    // The text of a Date is slow to make.
+    if (a instanceof Date && a.getTime() === (b as unknown as Date).getTime()) return true
     const shown = evidenceOf(a)
     if (shown === undefined) return isUnknown = true
+    if (!Array.isArray(shown) && hasPrivateFields(Object.getPrototypeOf(a))) isUnknown = true
     return fits(shown, evidenceOf(b), later === a ? shown : evidenceOf(Object(later)))
   }
   return !fits(first, second, again) ? "different" : isUnknown ? "unknown" : "same"

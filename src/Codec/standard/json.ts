@@ -108,6 +108,10 @@ class Writer {
       return typeof json === "object" ? json : this.converted(value, json)
     }
     const view = viewOf(shape, value)
+    // A coercion accepts an object, and looks at none of its keys.
+    if (view.kind === "scalar" && !isInstance && !["toString", "valueOf"].some((it) => Object.hasOwn(value, it))) {
+      return {}
+    }
     // A schema that picks its fields reads them from any object, such as the `message` of an Error, which isn't enumerable.
     const picksFields = view.kind === "object" && view.rest === undefined
     if (tag !== "Object" && !picksFields) {

@@ -10,7 +10,7 @@ import { setOwn } from "../plainData.ts"
 import { differencesOf, type Likeness, likenessOf } from "./differences.ts"
 import { type Draft, type Place, refuse } from "./draft.ts"
 import { hasJson, isPlain } from "./json.ts"
-import { valueAt } from "./paths.ts"
+import { spellingOf, valueAt } from "./paths.ts"
 import { anything, coreOf, narrowed, partOf, type Shape, type TransformShape } from "./shape.ts"
 import { read } from "./validation.ts"
 
@@ -20,6 +20,8 @@ export interface OpenKey {
   readonly isContent: boolean
   /** Whether the keys within its value are open too. */
   readonly isUntyped: boolean
+  /** Whether a part of the schema is known to take the key. It is then removed only if the output is known to stay the same. */
+  readonly isTaken?: boolean
 }
 
 /** Adds the keys of an object, or of the objects in a list. */
@@ -29,14 +31,33 @@ export const addKeysOf = (place: Place, isContent: boolean, open: Array<OpenKey>
   else if (isPlain(json)) { for (const key in json) open.push({ place: place.at(key), isContent, isUntyped: true }) }
 }
 
-/** The shape that the schema after the transform has for a place. The transform probably leaves such a key where it is. */
-const laterShapeAt = (later: Shape | undefined, top: Place, place: Place): Shape | undefined => {
-  if (place === top || later === undefined) return later
-  const outer = laterShapeAt(later, top, place.parent!)
-  let core = outer && coreOf(outer)
+/** The shape that the schema after the transform has for the holder of a key. The transform probably leaves the key where it is. */
+const laterHolderOf = (later: Shape | undefined, top: Place, place: Place): Shape | undefined => {
+  const parent = place.parent!
+  const shape = parent === top || later === undefined
+    ? later
+    : declaredIn(laterHolderOf(later, top, parent), parent.key)
+  let core = shape && coreOf(shape)
   while (core?.kind === "union" && core.schema !== undefined) core = coreOf(narrowed(core, place.holder))
-  if (core?.kind === "object") return core.fields.get(String(place.key)) ?? (core.isRecord ? core.rest : undefined)
-  return core?.kind === "list" ? partOf(core, place.key) : core?.kind === "any" && core !== anything ? core : undefined
+  return core
+}
+
+const declaredIn = (holder: Shape | undefined, key: string | number): Shape | undefined => {
+  if (typeof key === "number" && holder?.kind === "list") return partOf(holder, key)
+  if (holder?.kind === "object") return holder.fields.get(String(key)) ?? (holder.isRecord ? holder.rest : undefined)
+  return holder?.kind === "any" && holder !== anything ? holder : undefined
+}
+
+/** A search of a large record for each of its keys would take too long. */
+const maxSpellings = 200
+
+/** The part of an output under a key, or under another spelling of it. */
+const arrivedAt = (output: unknown, key: string | number): unknown => {
+  const part = valueAt(output, [key])
+  if (part !== undefined || typeof key === "number" || !isPlain(output)) return part
+  const keys = Object.keys(output)
+  const spelling = keys.length > maxSpellings ? undefined : spellingOf(key, keys)
+  return spelling === undefined ? undefined : output[spelling]
 }
 
 /** Stands for the output of a part that is invalid, and that a fallback around it replaces. */
@@ -51,7 +72,7 @@ const maxTrialSize = 20_000_000
 /** How often a difference in a flag or a number must recur, because a random one may repeat itself by chance. */
 const rounds = 16
 
-/** Settles the open keys of a transform. Those that its output has unchanged are added to `passed`, for a transform around it. */
+/** Settles the open keys of a transform. Those that its output may hold are added to `passed`, for a transform around it. */
 export const settleKeys = Effect.fnUntracedEager(
   function*(
     shape: TransformShape,
@@ -62,7 +83,13 @@ export const settleKeys = Effect.fnUntracedEager(
     draft: Draft
   ) {
     const later = shape.later.find((it) => !["any", "scalar"].includes(coreOf(it).kind))
-    const outputAt = (place: Place): unknown => place === top ? output : valueAt(outputAt(place.parent!), [place.key])
+    const outputAt = (place: Place): unknown => place === top ? output : arrivedAt(outputAt(place.parent!), place.key)
+
+    const isRespelled = (place: Place): boolean => {
+      const holder = laterHolderOf(later, top, place)
+      return holder?.kind === "object" && !holder.fields.has(String(place.key)) &&
+        spellingOf(String(place.key), holder.fields.keys()) !== undefined
+    }
 
     /** Removes the keys if the output stays the same. */
     const trial = Effect.fnUntracedEager(function*(keys: ReadonlyArray<OpenKey>): Effect.fn.Return<Likeness> {
@@ -92,6 +119,16 @@ export const settleKeys = Effect.fnUntracedEager(
       }
     })
 
+    /** Whether the later schema declares the keys in another spelling, and refuses a wrong value for them. */
+    const areRenamed = Effect.fnUntracedEager(function*(keys: ReadonlyArray<OpenKey>) {
+      if (!keys.every(({ place }) => isRespelled(place))) return false
+      const values = keys.map(({ place }) => place.json)
+      for (const { place } of keys) draft.setOnTrial(place, [{}])
+      const wrong = yield* outputOf(shape, top)
+      keys.forEach(({ place }, i) => draft.setOnTrial(place, values[i]))
+      return wrong === invalid
+    })
+
     let budget: number | undefined
     for (let pending = [...open]; pending.length > 0;) {
       const content: Array<OpenKey> = []
@@ -100,11 +137,21 @@ export const settleKeys = Effect.fnUntracedEager(
         const { place } = it
         const arrived = outputAt(place)
         if (place.json === undefined) continue
-        if (hasJson(arrived, place.json)) passed?.push(it)
-        else if (laterShapeAt(later, top, place) !== undefined) {
-          if (it.isUntyped) addKeysOf(place, false, pending)
+        if (hasJson(arrived, place.json)) {
+          if (passed !== undefined && !isRespelled(place)) passed.push(it)
+          continue
+        }
+        // The transform may have moved the key to a place that the next one drops.
+        if (later === undefined) passed?.push({ ...it, isTaken: true })
+        const holder = laterHolderOf(later, top, place)
+        const around = outputAt(place.parent!)
+        if (declaredIn(holder, place.key) !== undefined) {
+          const isField = holder?.kind === "object" && holder.fields.has(place.key as string)
+          const isMissed = arrived === undefined && (isPlain(around) || !isObjectOrArray(around))
+          if (!isField && isMissed) suspects.push({ ...it, isTaken: true })
+          else if (it.isUntyped) addKeysOf(place, false, pending)
         } else if (!it.isContent || later !== undefined) suspects.push(it)
-        else if (arrived === undefined && isPlain(outputAt(place.parent!))) content.push(it)
+        else if (arrived === undefined && isPlain(around)) content.push(it)
         else if (it.isUntyped && isObjectOrArray(arrived)) addKeysOf(place, true, pending)
       }
       pending = []
@@ -119,7 +166,8 @@ export const settleKeys = Effect.fnUntracedEager(
       budget ??= Math.max(64, maxTrialSize / JSON.stringify(top.json).length)
       for (const keys of fields.values()) {
         const likeness = fields.size === 1 ? ofAll : budget-- > 0 ? yield* trial(keys) : "unknown"
-        if (likeness === "unknown") {
+        if (likeness === "unknown" && keys.every((it) => it.isTaken)) continue
+        if (likeness === "unknown" && !(yield* areRenamed(keys))) {
           return yield* refuse(
             `the schema doesn't declare the key ${
               draft.pathOf(keys[0].place, true)

@@ -10,6 +10,15 @@ const partOf = (value: unknown, key: unknown): unknown =>
 
 export const valueAt = (root: unknown, keys: ReadonlyArray<unknown>): unknown => keys.reduce(partOf, root)
 
+const lettersOf = (key: string): string => key.replace(/[-_]/g, "").toLowerCase()
+
+/** Finds a name among some keys, perhaps in another spelling. Many transforms only rename `user_id` to `userId`. */
+export const spellingOf = (name: string, keys: Iterable<string>): string | undefined => {
+  const letters = lettersOf(name)
+  for (const key of keys) if (lettersOf(key) === letters) return key
+  return undefined
+}
+
 /** The path without its indexes, so that the items of a list share one warning. */
 export const fieldPath = (schema: object, keys: Keys, culprit?: string): string =>
   shownPath(schema, keys, undefined, culprit) || "the value"

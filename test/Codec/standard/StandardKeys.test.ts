@@ -34,6 +34,21 @@ class Sealed {
   }
 }
 
+/** Shows only a part of its content. */
+class Money {
+  readonly currency = "EUR"
+  readonly #amount: unknown
+  constructor(amount: unknown) {
+    this.#amount = amount
+  }
+  [inspect.custom]() {
+    return { amount: this.#amount }
+  }
+}
+
+const camelCase = (it: any): any =>
+  Object.fromEntries(Object.entries(it).map(([key, part]) => [key.replace(/_(.)/g, (_, c) => c.toUpperCase()), part]))
+
 const seal = (it: any) => new Sealed(it)
 const shown = (value: unknown) => inspect(value, { depth: null, sorted: true, breakLength: Infinity, compact: true })
 
@@ -51,6 +66,10 @@ const price = z.string().transform(seal)
 const item = z.object({ price })
 const valibotItem = v.object({ price: v.pipe(v.string(), v.transform(seal)) })
 const [row, clean] = [{ price: "1", passwordHash }, { price: "1" }]
+
+const user = z.object({ userId: z.string() })
+const [snakeRow, snakeClean] = [{ user_id: "1", password_hash: passwordHash }, { user_id: "1" }]
+const priced = z.object({ price: z.string() })
 
 const tree: z.ZodType = z.object({
   price,
@@ -112,6 +131,20 @@ describe("a key that a Standard Schema drops", () => {
       { user: { id: "1" } }
     ],
     ["an object that a fallback replaces", z.object({ a: z.string().catch("") }), { a: row }, { a: {} }],
+    ["an object for a coerced text", z.object({ a: z.coerce.string() }), { a: row }, { a: {} }],
+    ["one item for a list", z.preprocess((it) => [it].flat(), z.array(priced))],
+    ["a list's wrapper", z.preprocess((it: any) => it.a, z.array(priced)), { a: [row], passwordHash }, { a: [clean] }],
+    ["one entry for a record", z.preprocess((it: any) => ({ [it.price]: it }), z.record(z.string(), priced))],
+    [
+      "any value after a preprocessor",
+      z.preprocess((it) => it, z.object({ a: z.any().transform((it) => it.price) })),
+      { a: row },
+      { a: clean }
+    ],
+    ["renamed before a second schema", z.looseObject({}).transform(camelCase).pipe(user), snakeRow, snakeClean],
+    ["a renamed record", z.record(z.string(), z.string()).transform(camelCase).pipe(user), snakeRow, snakeClean],
+    ["renamed twice", z.looseObject({}).transform(camelCase).transform((it) => it.userId), snakeRow, snakeClean],
+    ["moved before a second schema", z.looseObject({}).transform((it) => [it]).pipe(z.array(priced))],
     ["a schema of another library", {
       "~standard": { version: 1, vendor: "other", validate: (it: any) => ({ value: new Decimal(it.price) }) }
     }]
@@ -143,6 +176,7 @@ describe("a key that a Standard Schema drops", () => {
     ["a preprocessor", z.preprocess((it: any) => ({ ...it }), item)],
     ["a loose object", z.looseObject({ price: z.string() }).transform(seal)],
     ["ArkType", type({ price: "string" }).pipe(seal)],
+    ["a class with a public and a private field", priced.loose().transform((it) => new Money(it.passwordHash))],
     ["a strict object with a fallback", z.strictObject({ price: z.string() }).catch({ price: "0" })],
     ["bytes that a transform reads", z.looseObject({}).transform((it) => it.passwordHash), {
       passwordHash: Buffer.alloc(1)
@@ -165,9 +199,59 @@ describe("a key that a Standard Schema drops", () => {
   it.each<[string, AnySchema, unknown]>([
     ["a loose object", z.looseObject({ price }), row],
     ["a record that becomes a class", z.record(z.string(), z.string()).transform(seal), row],
+    ["a key that becomes a symbol", z.looseObject({}).transform((it) => ({ [Symbol.for("a")]: it.price })), clean],
+    ["an Error's cause", z.looseObject({}).transform((it) => new Error("", { cause: it.price })), clean],
     ["a field of any type", z.object({ data: z.unknown() }).transform(seal), { data: row }]
   ])("is told from one that the schema keeps: %s", async (_, schema, value) => {
     assert.deepInclude(await send(schema, value), { text: JSON.stringify(value) })
+  })
+})
+
+describe("a key that a preprocessor renames", () => {
+  it.each<[string, z.ZodType]>([
+    ["a text", z.string()],
+    ["a number", z.string().transform(Number)],
+    ["the value of its default", z.string().default("5")],
+    ["an optional class", price.optional()],
+    ["a class with a default", z.string().default("0").transform((it) => new Money(it))],
+    ["a default that varies", z.string().default(randomUUID).transform(seal)]
+  ])("is stored as it was given: %s", async (_, netPrice) => {
+    const schema = z.preprocess(camelCase, z.object({ userId: z.string().optional(), netPrice }))
+    const value = { user_id: "1", net_price: "5" }
+    assert.deepInclude(await send(schema, value), { text: JSON.stringify(value), first: shown(schema.parse(value)) })
+  })
+})
+
+describe("a class with a public and a private field", () => {
+  it("is not stored as a default that reads back as another", async () => {
+    const money = z.object({ amount: z.number().optional() }).transform((it) => new Money(it.amount))
+    assert.deepInclude(await send(z.object({ a: money.default(new Money(5)) }), {}), { text: "{}" })
+  })
+
+  it("shows by a getter that a transform reads a key", async () => {
+    class Noted {
+      readonly #note: unknown
+      constructor(note: unknown) {
+        this.#note = note
+      }
+      get note() {
+        return this.#note
+      }
+    }
+    const schema = type({}).pipe((it: any) => new Noted(it.note))
+    assert.deepInclude(await send(schema, { note: "a" }), { text: `{"note":"a"}` })
+  })
+
+  it("fails the send as a default that is made anew, with advice that works", async () => {
+    const money = z.number().transform((it) => new Money(it))
+    const { error } = await send(z.object({ a: money.default(() => new Money(0)) }), {})
+    assert.match(error!, /can't tell whether it is always the same.*prefault/)
+    assert.deepInclude(await send(z.object({ a: money.prefault(0) }), {}), { text: `{"a":0}` })
+  })
+
+  it("doesn't hide that JSON lacks a part", async () => {
+    const { error } = await send(z.object({ a: z.any().transform((it) => new Money(it)) }), { a: NaN })
+    assert.include(error, "only finite numbers")
   })
 })
 
@@ -222,6 +306,7 @@ describe("a value that JSON can't carry is sent if it arrives equal", () => {
       b: 1,
       photo: Buffer.alloc(1)
     }],
+    ["an empty query", z.object({ a: z.instanceof(URLSearchParams).default(() => new URLSearchParams()) }), {}],
     ["a constant default of this moment", z.object({ at: z.date().default(new Date()) }), {}]
   ])("%s", async (_, schema, value) => {
     assert.deepInclude(await send(schema, value), { first: shown(schema.parse(value)) })
@@ -292,6 +377,12 @@ const sampleOf = (random: Random, depth: number): Sample => {
       value: (isDirty) => ({ ...value(isDirty), tag: "y" })
     }),
     () => ({ ...open, schema: z.looseObject(fields).transform(rename) }),
+    () => ({
+      ...open,
+      schema: z.looseObject(fields).transform((it) => ({ ...it, b: undefined, moved: it })).transform((it) =>
+        rename(it.moved)
+      )
+    }),
     () => ({
       ...open,
       schema: z.looseObject(fields).transform((it) => ({ ...rename(it), unit: it.legacy })),
