@@ -299,8 +299,9 @@ export const json = <A, I>(
  *
  * A transform may get undeclared keys, as after a loose object or in `z.preprocess`. The codec then runs that part of the
  * schema without each such key, and stores only those that change the output. Declare them to save these runs. Instances are
- * compared by their `toJSON`, or else by their fields. If one has neither, the send fails and names the key. The keys of a
- * record, and those within a declared field of any type, count as declared.
+ * compared by their `toJSON`, or else by their fields. If one has neither, or has a private field and no `toJSON`, the codec may
+ * be unable to tell. The send then fails and names the key. The keys of a record, and those within a declared field of any type,
+ * count as declared. A key that a transform renames is stored as it was given.
  *
  * A send also fails if a fallback, such as `z.date().catch(x)`, would replace a valid value. It warns once if the schema
  * keeps the text of a `Date` or `bigint`.

@@ -86,7 +86,7 @@ const evidenceOf = (value: object): unknown => {
   if (tag === "Error") return { ...value, message: (value as Error).message, cause: (value as Error).cause }
   const content = contentOf(value)
   if (content !== value) return [content]
-  if (hasPrivateFields(Object.getPrototypeOf(value))) return { ...gettersOf(value), ...value }
+  if (!isPlain(value) && hasPrivateFields(Object.getPrototypeOf(value))) return { ...gettersOf(value), ...value }
   return ArrayBuffer.isView(value) || Object.keys(value).length > 0 ? { ...value } : undefined
 }
 

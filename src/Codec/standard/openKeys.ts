@@ -172,7 +172,8 @@ export const settleKeys = Effect.fnUntracedEager(
             `the schema doesn't declare the key ${
               draft.pathOf(keys[0].place, true)
             }, and the codec can't tell whether a ` +
-              "transform reads it; leave the key out of the value, or declare it in an object or a record before the transform"
+              "transform reads it; leave the key out of the value, declare it in an object or a record before the transform, " +
+              "or give the output's classes a toJSON"
           )
         }
         if (likeness === "same") continue
