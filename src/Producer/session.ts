@@ -140,7 +140,8 @@ export class ProducerSession implements ProducerHandler {
     this.sessionState = new SessionState({
       add: (connection) => connection.handlers.addProducer(producerId, this),
       remove: (connection) => connection.handlers.removeProducer(producerId, this),
-      close: (requestId) => ({ type: Frame.CommandType.CLOSE_PRODUCER, closeProducer: { producerId, requestId } })
+      close: (requestId) => ({ type: Frame.CommandType.CLOSE_PRODUCER, closeProducer: { producerId, requestId } }),
+      isUnique: true
     })
     this.schemas = new ProducerSchemas(settings, this.sessionState)
   }

@@ -234,11 +234,15 @@ describe("inside a transaction", () => {
     })
   }
 
+  // Without a producer, only an Exclusive consumer shows that the broker has dropped the old connection.
   for (const [type, seconds] of [["exclusive", 0], ["failover", 44], ["keyShared", 44]] as const) {
     test(
       `${type}: if only some acknowledgements have arrived, the abort and later messages wait ${seconds} s`,
       function*(broker) {
-        const { consumer, feed } = yield* pipeline({ type })
+        const topic = textTopic()
+        const consumer = yield* Consumer.make({ topic, subscription: "s", type })
+        const feed = (...values: ReadonlyArray<string>) =>
+          Effect.sync(() => values.forEach((value) => broker.publishRaw(topic.name, {}, value)))
         yield* feed("a", "b")
         const messages = yield* receiveN(consumer, 2)
         broker.on("ACK", 1, TestBroker.mute)
@@ -256,6 +260,24 @@ describe("inside a transaction", () => {
       }
     )
   }
+
+  test("an answer that comes after the broker has closed the consumer is no confirmation", function*(broker) {
+    const { consumer, feed, input, move, output } = yield* pipeline()
+    yield* feed("a", "b")
+    const messages = yield* receiveN(consumer, 2)
+    // The closed topic accepts the first acknowledgement, and the reloaded one doesn't know it.
+    broker.on(
+      "ACK",
+      1,
+      TestBroker.run(({ connection, received: { command } }) => {
+        broker.unload(input.name)
+        const { consumerId, requestId } = command.ack!
+        connection.send({ type: CommandType.ACK_RESPONSE, ackResponse: { consumerId, requestId } })
+      })
+    )
+    yield* inTime(committed(move(...messages)))
+    assert.deepStrictEqual([broker.backlog(input.name, "s"), yield* inTime(contentOf(output))], [0, ["a", "b"]])
+  })
 
   test("a send without a receipt aborts the transaction, even if the work handles the error", function*(broker) {
     const topic = textTopic()

@@ -62,6 +62,17 @@ export const cutTransactions = (name: string, getBroker: () => Broker) =>
         release()
         yield* expect(broker, line)
       })
+
+      test(`${type}: a cut between two acknowledgements doesn't wait for the time to live`, function*(broker, wire) {
+        const line = yield* pipeline({ type })
+        yield* Effect.forEach(["0", "1", "2"], (value) => line.source.send(value, { key: "k" }))
+        let count = 0
+        void wire.hold("ACK_RESPONSE")
+        wire.onEach("ACK", (forward, cut) => ++count === 2 ? setTimeout(cut, 100) : count !== 3 && forward())
+        const move = (messages: ReadonlyArray<{ readonly value: string }>) => line.producer.sendAll(valuesOf(messages))
+        yield* Effect.forkScoped(line.consumer.runTransactions(move, { maxMessages: 3, maxWait: "1 second" }))
+        yield* expect(broker, line)
+      })
     }
 
     const shapes = { "a message": ["1"], "a batch": ["1", "2"], "a chunked message": ["1".repeat(6_000_000)] }

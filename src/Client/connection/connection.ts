@@ -127,6 +127,11 @@ export class Connection {
   /** The error that ended the connection, once it is lost. */
   lost: PulsarError.PulsarError | undefined
   /**
+   * Completes when the broker is known to have closed its end of the lost connection, so that no more of its commands can arrive.
+   * `SessionState` finds that out, and not for every connection.
+   */
+  readonly dropped = new Completion()
+  /**
    * A handler sets this during a socket read to make the read loop yield afterwards. Application fibers then run before
    * the next read.
    */

@@ -76,6 +76,8 @@ export interface Peer {
   readonly remove: (connection: Connection) => void
   /** Builds the command that closes the session on the broker. A transaction coordinator's session has none. */
   readonly close?: (requestId: number) => Request
+  /** Whether a broker opens this session again only after it has dropped the old one, because both have the same name. */
+  readonly isUnique?: boolean
 }
 
 export class SessionState {
@@ -86,6 +88,8 @@ export class SessionState {
   private state: State<Connection> = { _tag: "Connecting" }
   private lost = new Completion<Lost>()
   private made = new Completion<Connection, PulsarError>()
+  /** The connection whose loss has ended the last opening. */
+  private cutOff: Connection | undefined
   private readonly peer: Peer
 
   constructor(peer: Peer) {
@@ -127,6 +131,8 @@ export class SessionState {
           // The session was lost before this response was processed.
           if (this.state._tag !== "Opening") return false
           this.step({ _tag: "Made" })
+          if (this.peer.isUnique === true) this.cutOff?.dropped.resolve(Effect.void)
+          this.cutOff = undefined
           onMade(answer)
           this.made.resolve(Effect.succeed(connection))
           return true
@@ -143,6 +149,7 @@ export class SessionState {
 
   /** Marks the session as lost, so that the supervisor reopens it. The first reason wins. */
   lose(how: Lost): void {
+    if (this.connection?.lost !== undefined) this.cutOff = this.connection
     this.sendClose(this.step({ _tag: "Lost" }))
     this.lost.resolve(Effect.succeed(how))
   }

@@ -102,7 +102,9 @@ class WiredSession implements ConsumerSession {
     const state: SessionState = this.state = new SessionState({
       add: (connection) => connection.handlers.addConsumer(consumerId, events),
       remove: (connection) => events.stopListening(connection),
-      close: (requestId) => ({ type: CommandType.CLOSE_CONSUMER, closeConsumer: { consumerId, requestId } })
+      close: (requestId) => ({ type: CommandType.CLOSE_CONSUMER, closeConsumer: { consumerId, requestId } }),
+      isUnique: settings.positionKind === "durable" &&
+        settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Exclusive
     })
     const subscription = this.subscription = new Subscription(settings, {
       nextConsumerId,

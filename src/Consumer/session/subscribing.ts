@@ -94,6 +94,7 @@ export class Subscribing extends SessionComponent<Deps> {
     return subscription.sessionState.open(connection, placed, () => {
       if (subscription.subscribedOn === undefined) connection.options.closeRequests.onOpened()
       subscription.subscribedOn = connection
+      subscription.subscribes++
       subscription.wasOnClosedTopic = false
       subscription.subscribedAt = this.deps.timers.now
       position.seeks.onSubscribed(subscription.markAtStart)

@@ -106,7 +106,9 @@ export class Subscription extends Component<Deps> {
   isSchemaless = false
   /** The connection of the last subscribe that succeeded. */
   subscribedOn: Connection | undefined
-  /** Its monotonic time. */
+  /** How many subscribes have succeeded. */
+  subscribes = 0
+  /** The monotonic time of the last one. */
   subscribedAt = 0
   /** How many subscribes the broker or the network has ended. */
   cutOffs = 0

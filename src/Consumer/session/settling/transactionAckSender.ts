@@ -6,8 +6,10 @@
  *
  * - If the broker accepts them all, the transaction commits.
  * - If the last one conflicts, its first copy has arrived, and so have the commands before it. The transaction may abort at once.
- * - Otherwise a copy may still be on its way, and an abort waits for the end of the time to live. It needn't on Exclusive, where a broker
- *   accepts the resubscribe only after it has dropped the old consumer.
+ * - Otherwise a copy may still be on its way. An abort then waits until the broker has dropped the old connection, and at most for the
+ *   time to live.
+ *
+ * An answer counts only while its subscribe lasts. A topic that is being unloaded can accept a command that the reloaded one doesn't know.
  */
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
@@ -33,6 +35,8 @@ export interface AckCommand {
 const lastAnswersMillis = 3000
 /** An abort that has waited for the time to live needs this long to reach the coordinator. */
 const abortMillis = 1000
+/** A broker takes up to 5 seconds to find out that an old connection is dead. */
+const warnAfterMillis = 10_000
 
 interface Deps {
   readonly transaction: OpenTransaction
@@ -42,8 +46,8 @@ interface Deps {
 export class TransactionAckSender extends SessionComponent<Deps> {
   /** Completes when every command has its answer, or the transaction can no longer commit for lack of one. */
   readonly answered = new Completion()
-  /** How many lost connections may still deliver copies of the commands. */
-  private strayConnections = 0
+  /** The lost connections that may still deliver copies of the commands. */
+  private strays: Array<Connection> = []
   private readonly requests: Array<readonly [Connection, requestId: number]> = []
 
   /** Sends the commands, and goes on until the answers are known, also if the commit stops waiting for them. */
@@ -63,15 +67,17 @@ export class TransactionAckSender extends SessionComponent<Deps> {
   /** Waits until an abort can't overtake a command, or the transaction is about to expire. */
   readonly quiet: Effect.Effect<void> = Effect.suspend(() => {
     const { transaction } = this.deps
-    const settled = Effect.flatMap(this.answered.await, () => {
-      if (this.strayConnections === 0) return Effect.void
+    const warning = Effect.map(Effect.sleep(warnAfterMillis), () =>
       this.warn(
         "transaction_holds_messages",
-        `an acknowledgement of transaction ${transaction.name} may still be on its way to the broker, so the abort waits ` +
-          `${Math.max(0, Math.round(transaction.millisToLive / 1000))} s, and so do the readers of its output`
-      )
-      return Effect.never
-    })
+        `an acknowledgement of transaction ${transaction.name} may still be on its way to the broker, so the abort waits up to ` +
+          `${Math.max(0, Math.round(transaction.millisToLive / 1000))} s longer, and so do the readers of its output`
+      ))
+    const settled = Effect.flatMap(this.answered.await, () =>
+      Effect.raceFirst(
+        Effect.forEach(this.strays, ({ dropped }) => dropped.await),
+        Effect.andThen(warning, Effect.never)
+      ))
     return Effect.asVoid(Effect.timeoutOption(settled, Math.max(0, transaction.millisToLive - abortMillis)))
   })
 
@@ -85,24 +91,26 @@ export class TransactionAckSender extends SessionComponent<Deps> {
     for (let connection = first;;) {
       const unanswered = commands.filter((command) => !isAnswered(command))
       const answers = this.send(connection, unanswered)
-      const allAnswered = Effect.as(answers.await, undefined)
       const lost = yield* Effect.raceAllFirst([
-        allAnswered,
+        Effect.as(answers.await, undefined),
         sessionState.untilLost(),
         Effect.as(sessionState.ended.await, { error: undefined, onPurpose: true })
       ])
-      if (lost === undefined) return this.onAllAnswered(unanswered)
-      const next = yield* Effect.raceFirst(Effect.orElseSucceed(subscription.positioned, () => undefined), allAnswered)
-      if (answers.isDone) return this.onAllAnswered(unanswered)
+      if (unanswered.every(isAnswered)) {
+        // A conflict shows the arrival of only one copy.
+        if (this.strays.length === 1 && unanswered.at(-1)?.answer === "heldAlready") this.strays = []
+        return
+      }
+      const next = yield* Effect.orElseSucceed(subscription.positioned, () => undefined)
       // After a seek or a switch of clusters, the ids may name other messages.
       const mayRepeat = next !== undefined && position.movedAt === movedAt && transaction.mayRepeatAcks
       if (!mayRepeat) {
         this.doomForCut()
-        if (connection.lost === undefined) yield* Effect.raceFirst(allAnswered, sleepOnEitherClock(lastAnswersMillis))
+        if (connection.lost === undefined) yield* Effect.raceFirst(answers.await, sleepOnEitherClock(lastAnswersMillis))
       }
       // A broker ignores the commands of a consumer that it has closed.
-      const isClosedByBroker = lost.error === undefined && lost.onPurpose !== true
-      if (connection.lost !== undefined && !isClosedByBroker) this.strayConnections++
+      const isClosedByBroker = lost !== undefined && lost.error === undefined && lost.onPurpose !== true
+      if (connection.lost !== undefined && !isClosedByBroker) this.strays.push(connection)
       if (!mayRepeat) return
       connection = next
     }
@@ -110,7 +118,8 @@ export class TransactionAckSender extends SessionComponent<Deps> {
 
   /** The result completes when the broker has answered all these commands on this connection. */
   private send(connection: Connection, commands: ReadonlyArray<AckCommand>): Completion {
-    const { deps: { transaction }, settings: { consumerId, topic } } = this
+    const { deps: { subscription, transaction }, settings: { consumerId, topic } } = this
+    const { subscribes } = subscription
     const ackType = pulsar.proto.CommandAck.AckType.Individual
     const answers = new Completion()
     let left = commands.length
@@ -121,7 +130,8 @@ export class TransactionAckSender extends SessionComponent<Deps> {
         ack: { consumerId, ackType, messageId: command.messageId, requestId, ...transaction.id }
       }), (exit) => {
         if (connection.lost !== undefined) return
-        command.answer ??= this.judge(exit, isRepeat)
+        const isLasting = subscription.connection === connection && subscription.subscribes === subscribes
+        if (isLasting) command.answer = this.judge(exit, isRepeat)
         if (--left === 0) answers.resolve(Effect.void)
       })
       this.requests.push([connection, requestId])
@@ -150,14 +160,6 @@ export class TransactionAckSender extends SessionComponent<Deps> {
       `on ${topic} a message is acknowledged already, or held by another transaction (${message})`
     )
     return "conflict"
-  }
-
-  private onAllAnswered(commands: ReadonlyArray<AckCommand>): void {
-    const isExclusive = this.settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Exclusive
-    // A conflict shows the arrival of only one copy.
-    if (isExclusive || (this.strayConnections === 1 && commands.at(-1)?.answer === "heldAlready")) {
-      this.strayConnections = 0
-    }
   }
 
   private doomForCut(): void {
