@@ -27,11 +27,14 @@ export const isWholeNumber = (digits: string): boolean => /^-?\d{1,20}$/.test(di
 export const exactNumber = (digits: string): number | bigint =>
   Number.isSafeInteger(Number(digits)) || !isWholeNumber(digits) ? Number(digits) : BigInt(digits)
 
+/** Whether a whole number would be written with other digits after it has become a JavaScript number. */
+export const printsDifferently = (digits: string): boolean =>
+  !Number.isSafeInteger(Number(digits)) && String(Number(digits)) !== digits
+
 /** Whether a whole number would change as a JavaScript number, which neither holds it exactly nor prints it so. */
 export const losesDigits = (digits: string): boolean => {
   const number = Number(digits)
-  return !Number.isSafeInteger(number) && String(number) !== digits &&
-    !(Number.isFinite(number) && BigInt(number) === BigInt(digits))
+  return printsDifferently(digits) && !(Number.isFinite(number) && BigInt(number) === BigInt(digits))
 }
 
 export const tooManyDigits = "a number loses digits beyond 2^53; use Schema.BigInt"

@@ -18,6 +18,7 @@ import {
   losesDigits,
   ownField,
   type PlainObject,
+  printsDifferently,
   setOwn,
   tooManyDigits
 } from "../plainData.ts"
@@ -52,6 +53,23 @@ const memberFor = (json: PlainObject, members: ReadonlyArray<Member>): Member | 
 const schemaAt = (member: Member | undefined, key: string): SchemaAST.AST | undefined =>
   member && (propertiesOf(member).get(key)?.ast ?? (member.form === "Record" ? itemsOf(member) : undefined))
 
+/** The members that may describe a value's item or field, if the value fits one of `members`. */
+const candidatesAt = (members: ReadonlyArray<Member>, key: string | number): ReadonlyArray<Member> => {
+  const found = members.flatMap((member) => {
+    const { wire } = member
+    const parts = typeof key === "string"
+      ? [schemaAt(member, key)]
+      : wire._tag !== "Arrays"
+      ? [listItemsOf([member])]
+      : key < wire.elements.length
+      ? [wire.elements[key]]
+      : wire.rest
+    return parts.flatMap((part) => part ?? anyOf([member]) ?? []).flatMap(membersOf)
+  })
+  // In a recursive union, repeated members would multiply at each level.
+  return [...new Set(found)]
+}
+
 const itemTypeOf = (type: Type | undefined): Type | undefined => type?.kind === "array" ? type.items : undefined
 
 /** Converts a field's default to its form in a JSON message. A definition writes bytes as a string of code points. */
@@ -85,14 +103,19 @@ export class ForeignReader {
     this.javaForms = javaForms
   }
 
-  /** Converts one JSON value. `written` is the writer's type, and `own` is the codec's, which has the defaults. */
+  /**
+   * Converts one JSON value. `written` is the writer's type, and `own` is the codec's, which has the defaults. In a tuple or an
+   * untagged union `ast` is unknown, and `guesses` has the members that may apply.
+   */
   read(
     json: unknown,
     ast: SchemaAST.AST | undefined,
     written: Type | undefined,
-    own: Type | undefined
+    own: Type | undefined,
+    guesses?: ReadonlyArray<Member>
   ): unknown {
     const members = ast === undefined ? [] : membersOf(ast)
+    const candidates = guesses ?? members
     const type = Forms.onlyBranchOf(written)
     if (typeof json === "string") {
       return type !== undefined && members.some((it) => isDecimalText(it, type))
@@ -101,7 +124,8 @@ export class ForeignReader {
     }
     const digits = digitsOf(json)
     if (digits !== undefined || Array.isArray(json)) {
-      const value = this.readTime(json, members, type) ?? (digits && this.readNumber(digits, members, type, own))
+      const value = this.readTime(json, members, type) ??
+        (digits && this.readNumber(digits, members, candidates, type, own))
       if (typeof value === "string") this.budget.spend(2 * sizes.text)
       if (value !== undefined) return value
       const [list, items, ownItems] = [
@@ -109,9 +133,11 @@ export class ForeignReader {
         listItemsOf(members),
         itemTypeOf(Forms.onlyBranchOf(own))
       ]
-      for (let i = 0; i < list.length; i++) list[i] = this.read(list[i], items, itemTypeOf(type), ownItems)
+      for (let i = 0; i < list.length; i++) {
+        list[i] = this.read(list[i], items, itemTypeOf(type), ownItems, items ? undefined : candidatesAt(candidates, i))
+      }
     } else if (isObject(json)) {
-      this.readObject(json, members, type, Forms.onlyBranchOf(own))
+      this.readObject(json, members, candidates, type, Forms.onlyBranchOf(own))
     }
     return json
   }
@@ -131,12 +157,13 @@ export class ForeignReader {
   private readNumber(
     digits: string,
     members: ReadonlyArray<Member>,
+    candidates: ReadonlyArray<Member>,
     type: Type | undefined,
     own: Type | undefined
   ): unknown {
     const number = Number(digits)
     const isInteger = /^-?\d+$/.test(digits)
-    const isRounded = isInteger && !Number.isSafeInteger(number) && String(number) !== digits
+    const isRounded = isInteger && printsDifferently(digits)
     const takesNumbers = members.some(({ form }) => form === "number") || anyOf(members) !== undefined
     if (isInteger && (isRounded || !takesNumbers) && members.some((it) => Forms.isTextOf(it, "bigint"))) return digits
     if (!takesNumbers && members.some((it) => isDecimalText(it, type))) return digits
@@ -147,22 +174,30 @@ export class ForeignReader {
       mismatch(withoutUnit)
     }
     const isDouble = (it: Type | undefined) => it?.kind === "double" || it?.kind === "float"
-    if (!isRounded || !losesDigits(digits) || (this.isDefined && [type, Forms.onlyBranchOf(own)].some(isDouble))) {
-      return number
-    }
+    if (!isRounded || (this.isDefined && [type, Forms.onlyBranchOf(own)].some(isDouble))) return number
+    // A number holds this integer exactly, which is enough for `Schema.Number`. Any JSON would be sent on with other digits.
+    const isForAny = anyOf(candidates) !== undefined && !candidates.some(({ form }) => form === "number")
+    if (!isForAny && !losesDigits(digits)) return number
     // `longIntegers.ts` lets a schema of any JSON take the bigint. In a tuple or an untagged union the number's schema is unknown
     // here. Any other schema refuses the bigint, unless it drops the key.
     if (members.length === 0 || anyOf(members) !== undefined) return BigInt(digits)
     return takesNumbers ? mismatch(tooManyDigits) : number
   }
 
-  private readObject(json: PlainObject, members: ReadonlyArray<Member>, type: Type | undefined, own: Type | undefined) {
+  private readObject(
+    json: PlainObject,
+    members: ReadonlyArray<Member>,
+    candidates: ReadonlyArray<Member>,
+    type: Type | undefined,
+    own: Type | undefined
+  ) {
     const member = memberFor(json, members)
     let key = ""
     try {
       for (key of Object.keys(json)) {
         const ast = schemaAt(member, key) ?? anyOf(members)
-        setOwn(json, key, this.read(json[key], ast, Forms.typeAt(type, key), Forms.typeAt(own, key)))
+        const guesses = ast === undefined && member === undefined ? candidatesAt(candidates, key) : undefined
+        setOwn(json, key, this.read(json[key], ast, Forms.typeAt(type, key), Forms.typeAt(own, key), guesses))
       }
       for (const { ast, isOptional, literal, name } of member === undefined ? [] : propertiesOf(member).values()) {
         const value = ownField(json, key = name)

@@ -1,5 +1,5 @@
 /**
- * Lets a schema of any JSON keep an integer that a number can't hold. The exact reader gives such an integer as a `bigint`.
+ * Lets a schema of any JSON keep an integer whose digits a number would change. The exact reader gives such an integer as a `bigint`.
  *
  * `Schema.Unknown` takes that `bigint`, and also writes it. `Schema.Json` has no `bigint` in its type, so it gets the digits as text.
  */
@@ -8,12 +8,12 @@ import type * as SchemaAST from "effect/SchemaAST"
 import { copy } from "../../internal/effectInternals.ts"
 import { declaredAs } from "../effectSchema/members.ts"
 import { unlessEncoding } from "../effectSchema/schemaEncoder.ts"
-import { jsonNumber, losesDigits, type PlainObject, setOwn } from "../plainData.ts"
+import { jsonNumber, type PlainObject, printsDifferently, setOwn } from "../plainData.ts"
 
 type Run = SchemaAST.Declaration["run"]
 
 /** Any other `bigint` would arrive as a number. */
-const isLong = (value: unknown): value is bigint => typeof value === "bigint" && losesDigits(String(value))
+const isLong = (value: unknown): value is bigint => typeof value === "bigint" && printsDifferently(String(value))
 
 /** A copy in which each long integer is text. It has the cycles of the value, so that Effect still refuses those. */
 const withDigits = (value: unknown, copies = new Map<object, object>()): unknown => {

@@ -9,8 +9,8 @@ import { decode, encode, recordOf, toHex, warningsOf, whyNotDecoded, whyNotEncod
 const { Array: List, Date: Time, Json, String: Text, Struct, Union, Unknown } = Schema
 const hexOf = (text: string) => toHex(Buffer.from(text))
 
-describe("an integer that a number can't hold", () => {
-  const digits = "1741000000456789123"
+// A number holds the second one exactly, but prints it with other digits.
+describe.each(["1741000000456789123", "1741000000456788992"])("the long integer %s", (digits) => {
   const message = hexOf(`{"x":{"ts_ns":${digits},"n":[1,-${digits}]}}`)
   const valueWith = (of: (digits: string) => unknown) => ({ ts_ns: of(digits), n: [1, of(`-${digits}`)] })
   class Holder extends Schema.Class<Holder>("Holder")({ ts_ns: Json, n: Json }) {}
@@ -44,11 +44,6 @@ describe("an integer that a number can't hold", () => {
     assert.strictEqual(encode(codec, { x: { a: BigInt(digits) } }), hexOf(`{"x":{"a":${digits}}}`))
   })
 
-  it("is still refused by Schema.Number", () => {
-    const codec = Codec.json(Struct({ x: Struct({ ts_ns: Schema.Number, n: Unknown }) }), { definition: false })
-    assert.include(whyNotDecoded(codec, message), "x.ts_ns: a number loses digits")
-  })
-
   it("is the only bigint that Unknown sends, because any other would arrive as a number", () => {
     for (const x of [Unknown, Schema.Any]) whyNotEncoded(Codec.json(Struct({ x })), { x: [5n] })
     whyNotEncoded(Codec.json(Holder), { ts_ns: BigInt(digits), n: 1 })
@@ -56,6 +51,24 @@ describe("an integer that a number can't hold", () => {
     loop.push(loop)
     assert.include(whyNotEncoded(Codec.json(Unknown), loop), "JSON value")
   })
+})
+
+it("Schema.Number refuses an integer that it would round, and takes one that it holds", () => {
+  const { Number: Num, Tuple } = Schema
+  const read = (x: AnySchema, json: string) => decode(Codec.json(x, { definition: false }), hexOf(json))
+  assert.include(whyNotDecoded(Codec.json(Struct({ n: Num })), hexOf(`{"n":1741000000456789123}`)), "n: a number loses")
+  const long = 2n ** 62n
+  assert.strictEqual(read(Union([Num, Unknown]), `${long}`), 2 ** 62)
+  assert.deepStrictEqual(read(Tuple([Num, Unknown]), `[${long},${long}]`), [2 ** 62, long])
+  const untagged = Union([Struct({ n: List(Num) }), Struct({ n: Unknown })])
+  assert.deepStrictEqual(read(untagged, `{"n":[${long}]}`), { n: [2 ** 62] })
+})
+
+it("a large number that was sent inside Unknown or Json arrives as that number", () => {
+  const codec = Codec.json(Struct({ u: Unknown, j: Json }), { definition: false })
+  for (const n of [1741000000456789000, 2 ** 53, -(2 ** 62), 1e20, 1e21]) {
+    assert.deepStrictEqual(decode(codec, encode(codec, { u: n, j: n })), { u: n, j: n })
+  }
 })
 
 describe("a key with a leading sign is no typo", () => {
