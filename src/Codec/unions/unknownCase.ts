@@ -1,8 +1,9 @@
 /**
  * Finds the type of an undecodable message that its codec's union lacks, for `DecodeError.unknownCase`.
  *
- * The first tag on the way down from the whole value names the message's type. Nothing inside a known type or a list is looked at,
- * because a consumer that passed over such a message would lose the rest of it.
+ * The tag of the whole value names the message's type. A value without one is an envelope, and its union names the type, unless
+ * another part has a tag too: either may then be the event. Nothing inside a known type or a list is looked at, because a consumer
+ * that passed over such a message would lose the rest of it.
  */
 import type * as SchemaAST from "effect/SchemaAST"
 import { DecodeError } from "../../PulsarError.ts"
@@ -49,21 +50,28 @@ export const tagIn = (value: PlainObject, { known, name }: Tag): unknown => {
   return tag !== "" && [...known].some((it) => typeof it === typeof tag) ? tag : undefined
 }
 
-export const unknownCaseInJson = (json: unknown, ast: SchemaAST.AST): string | undefined => {
+/** One entry for each part of a message that may be its event: the case that the codec lacks, or undefined. */
+export type Cases = ReadonlyArray<string | undefined>
+
+export const soleCaseOf = (cases: Cases): string | undefined => cases.length === 1 ? cases[0] : undefined
+
+const casesIn = (json: unknown, ast: SchemaAST.AST, isWhole: boolean): Cases => {
   const structs = membersOf(ast).filter(isKeyed)
-  if (!hasFields(json) || structs.length === 0) return undefined
   const wire = onTheWire(ast)
-  const tag = tagOf(structs, wire._tag === "Union" && wire.types.length === 1)
-  if (tag !== undefined) {
-    const found = tagIn(json, tag)
-    return found === undefined || tag.known.has(found) ? undefined : String(found)
+  const isUnionOfOne = wire._tag === "Union" && wire.types.length === 1
+  const tag = tagOf(structs, isUnionOfOne)
+  if (tag === undefined && structs.length < 2) {
+    if (!hasFields(json) || structs.length === 0) return []
+    return [...propertiesOf(structs[0]).values()].flatMap(({ ast, name }) => casesIn(ownField(json, name), ast, false))
   }
-  for (const { ast, name } of structs.length === 1 ? propertiesOf(structs[0]).values() : []) {
-    const found = unknownCaseInJson(ownField(json, name), ast)
-    if (found !== undefined) return found
-  }
-  return undefined
+  // A single struct in a field may be any detail with a `type`, such as an actor.
+  const namesType = isWhole || isUnionOfOne || structs.length > 1
+  const found = namesType && tag !== undefined && hasFields(json) ? tagIn(json, tag) : undefined
+  return [found === undefined || tag!.known.has(found) ? undefined : String(found)]
 }
+
+export const unknownCaseInJson = (json: unknown, ast: SchemaAST.AST): string | undefined =>
+  soleCaseOf(casesIn(json, ast, true))
 
 /** The tag comes from the message, and goes to the log. */
 const maxShownLength = 100

@@ -31,6 +31,10 @@ class Closed extends Schema.TaggedClass<Closed>()("Closed", { n: Schema.Int }) {
 const inEnvelope = (event: AnySchema) => Schema.Struct({ id: Schema.Int, body: Schema.Struct({ event }) })
 const inKnown = (part: AnySchema) => Schema.Union([Opened, Schema.TaggedStruct("Billed", { part })])
 const Row = (...types: [string, ...Array<string>]) => Schema.Struct({ type: Schema.Literals(types), n: Schema.Int })
+const beside = (actor: AnySchema, event: AnySchema) => Schema.Struct({ actor, event })
+const [paid, bot] = [{ _tag: "Paid", n1: 1 }, { type: "bot", n: 1 }]
+const [Person, Anyone] = [Row("user", "admin"), Row("user", "admin", "bot")]
+const Named = Schema.Struct({ type: Schema.String, n: Schema.Int })
 
 const formats: Record<string, (schema: AnySchema) => Any> = {
   json: (schema) => Codec.json(schema),
@@ -49,6 +53,29 @@ describe.each(Object.entries(formats))("%s", (_, make) => {
     ["a union of one member", "b", typed("a"), typed("a", "b"), { v: 1, kind: "b", n: 1 }],
     ["one struct for several types", "c", Row("a", "b"), Row("a", "b", "c"), { type: "c", n: 1 }],
     ["an envelope", "Shipped", inEnvelope(Old), inEnvelope(New), { id: 1, body: { event: shipped } }],
+    ["a new actor of a known event", undefined, beside(Person, Old), beside(Anyone, Old), { actor: bot, event: paid }],
+    [
+      "a new member of another union than the event's",
+      undefined,
+      beside(typed("a", "b"), Old),
+      beside(typed("a", "b", "c"), Old),
+      { actor: { v: 1, kind: "c", n: 1 }, event: paid }
+    ],
+    [
+      "a new member of a union beside the only event",
+      undefined,
+      beside(typed("a", "b"), Paid),
+      beside(typed("a", "b", "c"), Paid),
+      { actor: { v: 1, kind: "c", n: 1 }, event: paid }
+    ],
+    [
+      "a new actor in a plain struct",
+      undefined,
+      beside(Person, Schema.Int),
+      beside(Anyone, Schema.Int),
+      { actor: bot, event: 1 }
+    ],
+    ["an actor of any type", "Shipped", beside(Named, Old), beside(Named, New), { actor: bot, event: shipped }],
     ["a nullable union", "Shipped", Schema.NullOr(Old), Schema.NullOr(New), shipped],
     ["a union in a known type", undefined, inKnown(Old), inKnown(New), { _tag: "Billed", part: shipped }],
     ["a list", undefined, Schema.Array(Old), Schema.Array(New), [{ _tag: "Paid", n1: 1 }, shipped]],
