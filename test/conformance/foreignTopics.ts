@@ -52,6 +52,26 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
       })
     )
 
+    test(
+      "a consumer that lacks a member of the topic's Avro union is told how to subscribe",
+      Effect.fnUntraced(function*(broker) {
+        const name = yield* topicUnder(broker, { compatibility: "BACKWARD" })
+        const [A, B, C] = ["A", "B", "C"].map((tag) => Schema.TaggedStruct(tag, { [`n${tag}`]: Schema.Int }))
+        const codecOf = (members: ReadonlyArray<Schema.Codec<any, any>>, options?: { register: false }) =>
+          Codec.avro(Schema.Union(members), { envelope: "event", ...options })
+        yield* produce(name, codecOf([A, B]))
+        yield* write(name, codecOf([A, B, C]), { _tag: "C", nC: 1 }, { _tag: "B", nB: 2 })
+        for (const members of [[A, B], [B]]) {
+          const { reason } = yield* Effect.flip(subscribe(name, codecOf(members)))
+          assert.strictEqual(reason._tag, "IncompatibleSchemaError")
+          assert.match(reason.message, /event: the codec's union lacks the member C.*register: false/)
+          const [unknown, known] = yield* take(yield* subscribe(name, codecOf(members, { register: false })), 2)
+          assert.strictEqual(unknown._tag === "Undecodable" && unknown.error.unknownCase, "C")
+          assert.deepStrictEqual(outcomeOf(known), { _tag: "B", nB: 2 })
+        }
+      })
+    )
+
     for (const [format, type] of [["avro", "AVRO"], ["json", "JSON"]] as const) {
       const make: (
         schema: Schema.Codec<any, any>,

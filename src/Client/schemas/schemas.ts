@@ -146,11 +146,17 @@ export const withStoredEquivalent = <A>(
   if (own === undefined || own === autoConsume) return request(own)
   const endsInEquivalent = (list: ReadonlyArray<Stored>) =>
     list.length > 0 && own.schemaData.length > 0 && judge.meansTheSame(own, list.at(-1)!.schema)
-  const requestStored = (list: ReadonlyArray<Stored>, operation: string, refusal: string) => {
-    if (endsInEquivalent(list)) return request(list.at(-1)!.schema)
+  const refuse = (list: ReadonlyArray<Stored>, operation: string, refusal: string) => {
     const message = (list[0] && judge.explain(refusal, own, list[0].schema, topic)) ?? refusal
     return Effect.fail(make(operation, new IncompatibleSchemaError({ message }), topic))
   }
+  const requestStored = (list: ReadonlyArray<Stored>, operation: string, refusal: string) =>
+    !endsInEquivalent(list) ? refuse(list, operation, refusal) : Effect.catchIf(
+      request(list.at(-1)!.schema),
+      // The broker compares a consumer with the latest version, even if its schema is an earlier version.
+      ({ reason }) => reason._tag === "IncompatibleSchemaError" && !judge.isProducer && list.length > 1,
+      ({ reason }) => refuse(list, operation, reason.message)
+    )
   if (own.register === false) {
     return !judge.isProducer ? request(autoConsume) : Effect.flatMap(
       listSchemas(connection, topic, Infinity, endsInEquivalent, get),

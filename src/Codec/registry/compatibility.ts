@@ -157,6 +157,9 @@ const nameOf = (type: Type): string => "name" in type ? type.name : describe(typ
 const findingOf = (meeting: Meeting, direction: Direction): Finding => {
   const { from, path, wanted, written } = meeting
   if (direction === "forward" && isNewMember(meeting)) return errorAt(path, `${newMember} ${nameOf(from!)}`)
+  if (from?.kind === "record" && isNewMember(meeting)) {
+    return errorAt(path, `the codec's union lacks the member ${from.name}`)
+  }
   if (written === undefined) return errorAt(path, noDefault[direction])
   return errorAt(path, direction === "backward" ? contrast(written, wanted) : contrast(wanted, written))
 }
