@@ -94,7 +94,8 @@ const tableRules = O.struct<Pick<Options, "table">>()({ table })
 const rules = O.struct<Options>()({
   name: O.required(O.unpadded(
     O.nonEmptyText,
-    "trim the name. If the untrimmed inbox has handled messages, first write the trimmed name into the column name of its rows"
+    "trim the name. If the untrimmed inbox has handled messages, first write the trimmed name into the column name of its rows, " +
+      "where the old one is escaped as in JSON"
   )),
   table,
   id: O.callback<Options["id"]>(),

@@ -264,7 +264,7 @@ export interface Options<A> {
    *
    * - On Exclusive and Failover, they share these limits with `RunOptions.ordering`. If delayed messages alone exceed them, the
    *   consumer fails with a `NotAllowedError`.
-   * - On Shared and Key_Shared, further messages are delivered at once, with the warning `delay_ignored`.
+   * - On Shared and Key_Shared, the first such message causes the warning `delay_ignored`, and those beyond the limits are delivered at once.
    * - On Key_Shared, a consumer that joins gets a key only after the waiting messages of that key are settled.
    */
   readonly delays?: "wait" | "ignore" | undefined

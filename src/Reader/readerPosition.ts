@@ -97,8 +97,9 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
     this.skips.onUnableToReceive()
   }
 
-  onConnectionLost(): void {
-    this.skips.onUnableToReceive()
+  onCutOff(isConnectionLost: boolean): void {
+    if (isConnectionLost) this.skips.onUnableToReceive()
+    else this.skips.onClosedByBroker()
   }
 
   admitChunk(entry: EntryId, metadata: MessageMetadata): "read" | "drop" | EntryId {

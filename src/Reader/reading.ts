@@ -65,9 +65,9 @@ export const classicReading = (consumer: Consumer<unknown>, sessions: ReadonlyAr
     start: (at: Destination, inclusive, deadline) =>
       Effect.flatMap(Clock.currentTimeMillis, (now) => {
         if (inclusive && isLatest(at)) return inTime(seekToLast, deadline)
-        const times = new Map<string, number>()
+        const times = new Map<string, Date>()
         for (const { session, to } of Result.getOrThrow(movesOf(sessions, at, inclusive, now))) {
-          if (to._tag === "Time") times.set(session.settings.topic, to.millis)
+          if (to._tag === "Time") times.set(session.settings.topic, new Date(to.millis))
         }
         return times.size > 0 ? inTime(consumer.seek(({ topic }) => times.get(topic)), deadline) : Effect.void
       }),

@@ -71,6 +71,9 @@ const recheckMillis = 30_000
 /** An entry that arrives later than this after its publish time may be part of a backlog. A producer's clock that is ahead hides as much lag. */
 const promptMillis = 1000
 
+/** A reader that the broker has closed is back sooner after a healthy unload. In a longer time, messages may come and be deleted. */
+const longAbsenceMillis = 5000
+
 const deletedStart =
   "the broker has deleted the entry at the reader's start, and with it any unread messages after it; " +
   "raise the retention"
@@ -98,6 +101,8 @@ export class SkipWatch extends Component<Deps> {
   /** The trim up to which the compacted topic is known to stand in for the deleted entries. */
   private compactedUpTo: EntryId | undefined
   private serverVersion = ""
+  /** When the broker closed the reader, until it has subscribed again. */
+  private closedAt: number | undefined
 
   /** The entry up to which nothing is missing. */
   private get reached(): EntryId | undefined {
@@ -120,6 +125,8 @@ export class SkipWatch extends Component<Deps> {
   onLocated(located: Located): void {
     const { cursor, from, last, mark, trim, verdict } = located
     this.serverVersion = located.serverVersion
+    if (monotonicMillis(this.deps.clock) - (this.closedAt ?? Infinity) > longAbsenceMillis) this.onUnableToReceive()
+    this.closedAt = undefined
     if (cursor === "old") return
     if (last === undefined || trim === "unknown") this.judgeUnanswered(trim === "unknown" ? mark : undefined)
     else if (trim?.isCompacted === true) this.compactedUpTo = trim.mark
@@ -187,6 +194,10 @@ export class SkipWatch extends Component<Deps> {
   /** Call it when the broker can't send, for want of permits or a connection. */
   onUnableToReceive(): void {
     this.lag = Doubt.strong
+  }
+
+  onClosedByBroker(): void {
+    this.closedAt ??= monotonicMillis(this.deps.clock)
   }
 
   /** Call it after `onArrived`. */

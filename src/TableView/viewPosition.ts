@@ -40,7 +40,7 @@ export class ViewPosition extends ReaderPosition {
   }
 
   /** A view rereads its topic after a trim, and then knows better than a reader whether it lacks anything. */
-  override onConnectionLost(): void {}
+  override onCutOff(): void {}
 
   override onMoved(to: TopicPosition | PublishTime | undefined): void {
     if (to === undefined) this.signs.replacements++

@@ -4,13 +4,16 @@
  * Such a name is refused and not trimmed, because the broker takes it for another name, which may hold a backlog.
  */
 
-const padding = /^[\s\p{Cc}\u200b]|[\s\p{Cc}\u200b]$/u
+const padding = /^[\s\p{Cc}\p{Cf}]|[\s\p{Cc}\p{Cf}]$/u
 
 export const isPadded = (name: string): boolean => padding.test(name)
 
 /** Writes invisible characters, other than a blank, as escapes. */
 export const escapeInvisible = (text: string): string =>
-  text.replace(/[^\S ]|[\p{Cc}\u200b]/gu, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`)
+  text.replace(
+    /[^\S ]|[\p{Cc}\p{Cf}]/gu,
+    (character) => `\\u${character.codePointAt(0)!.toString(16).padStart(4, "0")}`
+  )
 
 /** The error text for a padded name. JSON alone would leave some invisible characters as they are, such as a byte order mark. */
 export const paddedText = (name: string, cure = "trim the name"): string =>

@@ -225,11 +225,11 @@ describe("traps of a consumer", () => {
     yield* stopInsideBatch("keyShared", !isWrong)
   }, () => ({ batchIndexAcks: true }))
 
-  trap("delay_ignored", "more early messages than a Shared consumer can hold", function*(isWrong) {
+  trap("delay_ignored", "an early message on Shared", function*(isWrong) {
     const clock = yield* Clock.Clock
     const behind = Object.assign(Object.create(clock), { currentTimeMillisUnsafe: () => 0 })
     yield* Effect.provideService(
-      Consumer.make({ topic, subscription, type: "shared", maxReceiveBytes: isWrong ? 1000 : undefined }),
+      Consumer.make({ topic, subscription, type: "shared", delays: isWrong ? undefined : "ignore" }),
       Clock.Clock,
       behind
     )

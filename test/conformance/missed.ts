@@ -102,6 +102,34 @@ export const missed = (name: string, getBroker: () => Broker, getAdmin: () => Ad
       })
     }
 
+    if (isReal) {
+      test(
+        "a reader warns of what was sent and deleted while it was long away after an unload",
+        function*(log, broker) {
+          const { put, topic, trim, unload } = yield* kept
+          const link = yield* tap(broker.serviceUrl)
+          const reader = yield* Effect.provideService(
+            Reader.make({ topic, start: "earliest" }),
+            PulsarClient.PulsarClient,
+            link.client
+          )
+          const [id] = yield* put(["read"])
+          yield* readN(reader, 1)
+          const held = link.hold("LOOKUP")
+          yield* unload
+          const release = yield* held
+          // A shorter absence is that of a healthy unload.
+          yield* Effect.all([
+            Effect.all([put(["lost"]), unload, put(["new"]), trim(2, id)]),
+            Effect.sleep("5100 millis")
+          ], { concurrency: 2 })
+          release()
+          assert.deepStrictEqual(yield* readN(reader, 1), ["new"])
+          assert.include(log.codes(), code)
+        }
+      )
+    }
+
     /** Three ledgers of 10 messages, and a client whose commands the test can hold. */
     const backlog = Effect.fnUntraced(function*(broker: Broker) {
       const { put, topic, trim, unload } = yield* kept

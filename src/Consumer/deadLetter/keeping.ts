@@ -9,12 +9,20 @@ import { findAdminService } from "../../Client/adminServices.ts"
 import { isTopicFull, isTopicNotFound, withoutRemedy } from "../../Client/connection/serverError.ts"
 import { PulsarClient } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
-import { type Policy, topicFor } from "./policy.ts"
+import { ofNonDurableConsumers, type Policy, topicFor } from "./policy.ts"
 
 type Open<A> = (initialSubscription: string | undefined) => Effect.Effect<A, PulsarError.PulsarError, Scope.Scope>
 
 /** The longest time for which an outage of the dead letter topic delays a consumer's start. */
 const longestCheck = Duration.seconds(10)
+
+/** The reasons for which every dead letter would fail too. */
+const definiteRefusals: ReadonlySet<PulsarError.Reason["_tag"]> = new Set([
+  "AuthorizationError",
+  "NotAllowedError",
+  "TopicNotFoundError",
+  "TopicTerminatedError"
+])
 
 /** Whether the broker has refused a producer for a reason that its initial subscription can have caused. */
 const isRefusal = (error: PulsarError.PulsarError): boolean =>
@@ -24,8 +32,9 @@ const isRefusal = (error: PulsarError.PulsarError): boolean =>
 const withCure = (error: PulsarError.PulsarError, subscription: string): PulsarError.PulsarError => {
   const { operation, reason, topic } = error
   const cured = (cure: string) => ({ message: `${withoutRemedy(reason.message)}; ${cure}` })
-  if (isTopicNotFound(error)) {
-    const cure = "create this topic for the dead letters, or name another in deadLetter.topic"
+  if (isTopicNotFound(error) && !/namespace/i.test(reason.message)) {
+    const cure = "create this topic for the dead letters, or name another in deadLetter.topic. " +
+      "If the consumer will never write one, set deadLetter.initialSubscription to false"
     return PulsarError.make(operation, new PulsarError.TopicNotFoundError(cured(cure)), topic)
   }
   if (!isRefusal(error)) return error
@@ -35,12 +44,18 @@ const withCure = (error: PulsarError.PulsarError, subscription: string): PulsarE
       "If something else keeps them, grant produce and set deadLetter.initialSubscription to false"
     return PulsarError.make(operation, new PulsarError.AuthorizationError(cured(cure)), topic)
   }
-  const step = isTopicFull(error) ? "raise that limit for" : "create"
-  const cure =
-    `${step} the subscription ${subscription} on this topic, which keeps the dead letters, or name an existing ` +
+  const step = isTopicFull(error) ? "raise this topic's limit, to make room for" : "on this topic, create"
+  const cure = `${step} the subscription ${subscription}, which keeps the dead letters, or name an existing ` +
     "one in deadLetter.initialSubscription, or set that option to false if something else keeps them"
   return PulsarError.notAllowed(operation, cured(cure).message, topic)
 }
+
+const askForTopic = ({ operation, reason, topic }: PulsarError.PulsarError): PulsarError.PulsarError =>
+  PulsarError.notAllowed(
+    operation,
+    `${reason.message}. Then name this topic in deadLetter.topic, because a non-durable consumer's default topic can be new at each start`,
+    topic
+  )
 
 /** Gives the function that opens a producer on a dead letter topic, so that its letters are kept. */
 export const makeOpenKept = Effect.fnUntraced(function*({ initialSubscription, isSubscriptionDefaulted }: Policy) {
@@ -74,17 +89,29 @@ export const checkKeeping = Effect.fnUntraced(function*(
   if (policy.initialSubscription === undefined) return
   const { internals: { lookup, operationTimeout } } = yield* PulsarClient
   const check = (topic: string) =>
-    Effect.when(
+    Effect.catch(
       Effect.scoped(open(topic)),
-      policy.isTopicPassing ? Effect.isSuccess(lookup.existingPartitions(topic)) : Effect.succeed(true)
-    ).pipe(Effect.catch((error) =>
-      isRefusal(error) || isTopicNotFound(error)
-        ? Effect.fail(PulsarError.make("subscribe", error.reason, topic))
-        : Effect.logDebug(`${topic}: could not check the subscription for dead letters`, error)
-    ))
-  const topics = new Set(policy.topic === undefined ? sources.map((name) => topicFor(policy, name)) : [policy.topic])
+      (error) =>
+        definiteRefusals.has(error.reason._tag)
+          ? Effect.fail(PulsarError.make("subscribe", error.reason, topic))
+          : Effect.logDebug(`${topic}: could not check the subscription for dead letters`, error)
+    )
+  // Each start would leave an empty topic of its own, so a missing one is tried under a fixed name in the same namespace.
+  const checkFor = (source: string) => {
+    const topic = topicFor(policy, source)
+    if (policy.isTopicPassing !== true) return check(topic)
+    const standIn = topicFor({ ...policy, topic: undefined, subscription: ofNonDurableConsumers }, source)
+    return Effect.matchEffect(lookup.existingPartitions(topic), {
+      onSuccess: () => check(topic),
+      onFailure: (error) => isTopicNotFound(error) ? Effect.mapError(check(standIn), askForTopic) : Effect.void
+    })
+  }
+  // A pattern has no names, and its dead letter topic is always given.
+  const checks = policy.topic !== undefined && policy.isTopicPassing !== true
+    ? [check(policy.topic)]
+    : sources.map(checkFor)
   yield* Effect.timeoutOption(
-    Effect.forEach(topics, check, { concurrency: "unbounded", discard: true }),
+    Effect.all(checks, { concurrency: "unbounded", discard: true }),
     Duration.min(longestCheck, operationTimeout)
   )
 })

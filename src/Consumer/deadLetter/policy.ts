@@ -74,7 +74,10 @@ export interface DeadLetterOptions {
    *
    * - If the broker refuses the default, and a provided `PulsarAdmin` shows that another subscription or a retention keeps the letters,
    *   the consumer writes without it. A client with several clusters doesn't ask the admin client.
-   * - With `durable: false` and no `topic`, only the first dead letter creates a missing topic, because its name may change at each start.
+   * - With `durable: false` and no `topic`, the topic's name may change at each start. So only the first dead letter creates a missing one,
+   *   and the start tries `<topic>-dead-letters-DLQ` in its place, which stays empty.
+   * - If each instance has a durable subscription of its own, set `topic` and this option to fixed names. Otherwise each instance leaves a
+   *   topic or a subscription behind.
    * - `false` creates no subscription, and checks nothing. The broker then deletes dead letters, unless something else keeps them.
    */
   readonly initialSubscription?: string | false | undefined
@@ -228,7 +231,7 @@ export const failureProperties = (
 export const sentWith: (message: Envelope) => Letter = optionsOfCopy
 
 /** A non-durable subscription often has a new name at each start, and each such name would keep all dead letters for ever. */
-const ofNonDurableConsumers = "dead-letters"
+export const ofNonDurableConsumers = "dead-letters"
 
 /**
  * Checks that the dead letter options fit the subscription, and fills in the default topic names. Fails with an error text

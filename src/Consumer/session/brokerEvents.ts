@@ -106,7 +106,6 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
   }
 
   onConnectionLost(error: PulsarError): void {
-    this.deps.position.reader?.onConnectionLost()
     this.lose({ error })
   }
 
@@ -114,6 +113,7 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
     if (how.onPurpose !== true) {
       this.deps.subscription.wasCutOff = true
       this.deps.position.onDisconnected()
+      this.deps.position.reader?.onCutOff(how.error !== undefined)
       this.stepDown()
     }
     this.deps.subscription.sessionState.lose(how)

@@ -108,4 +108,24 @@ describe.skipIf("missing" in broker).concurrent("the subscription for dead lette
     yield* start({}, "c")
     assert.isFalse(yield* admin.topics.exists(`${name}-c-DLQ`))
   })
+
+  test(
+    "fails a non-durable subscribe whose default topic could have no subscription",
+    function*({ subscriptions, topics }) {
+      const namespace = yield* namespaceWith("autoSubscriptionCreation", { allowAutoSubscriptionCreation: false })
+      const start = (deadLetter: Consumer.DeadLetterOptions) =>
+        Consumer.make({ topic: texts(`${namespace}/orders`), subscription: "a", durable: false, deadLetter })
+      yield* topics.create(`${namespace}/orders`)
+      const { message, topic } = yield* Effect.flip(start({}))
+      assert.match(message, /create the subscription dead-letters.*deadLetter\.topic/)
+      yield* subscriptions.create(topic!, "dead-letters")
+      yield* giveUpOne(yield* start({ topic }))
+    }
+  )
+
+  test("fails the subscribe if the namespace has no room for its topic", function*({ topics }) {
+    const namespace = yield* namespaceWith("maxTopicsPerNamespace", 1)
+    yield* topics.create(`${namespace}/orders`)
+    assert.include((yield* Effect.flip(subscribe(`${namespace}/orders`, {}))).message, "maximum number of topics")
+  })
 })

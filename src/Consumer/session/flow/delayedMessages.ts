@@ -62,9 +62,9 @@ export class DelayedMessages extends SessionComponent<Deps> {
     if (this.isMoment(left)) return left
     // A message without a delay is early only if the producer's clock is ahead.
     if (at <= Uint64.toNumber(publishTime)) return 0
-    if (isPersistent && (singleActive || !this.budget.isFullOfDelayed)) return left
+    if (isPersistent && singleActive) return left
     traps.onEarly(received)
-    return 0
+    return isPersistent && !this.budget.isFullOfDelayed ? left : 0
   }
 
   /** Calls `release` when the message is due. */

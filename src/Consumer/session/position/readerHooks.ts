@@ -75,8 +75,8 @@ export interface ReaderHooks {
   onOmitted(omission: Omit<Omission, "topic">): void
   /** Called when the broker has used the last permit, and gets no new one. */
   onExhausted(): void
-  /** Called when the connection is lost, and not when the broker closes the consumer. */
-  onConnectionLost(): void
+  /** Called when the connection is lost, or the broker closes the consumer unasked. */
+  onCutOff(isConnectionLost: boolean): void
   /** What to do with a chunk. An entry id means: resubscribe from there, for the message's first chunks. */
   admitChunk(entry: EntryId, metadata: MessageMetadata): "read" | "drop" | EntryId
   /** Called after a seek, and without a position after a cluster switch. */
