@@ -20,6 +20,9 @@ export const subscribeCommand = (topic: string, subscription: string): string =>
 export const policyCommand = (topic: string, setting: string): string =>
   `effect-pulsar policies ${topicText(topic)} ${flagText("--set", setting)}`
 
+export const namespacePolicyCommand = (namespace: string, setting: string): string =>
+  `effect-pulsar policies ${flagText("--namespace", namespace)} ${flagText("--set", setting)}`
+
 /** The command may be run much later. With `--unfinished` it spares a message that has become whole by then. */
 export const skipCommand = (partition: string, subscription: string, ids: ReadonlyArray<string>): string =>
   `effect-pulsar skip ${topicText(partition)} ${flagText("--subscription", subscription)} ` +

@@ -151,3 +151,19 @@ export const stored = (): ReadonlyArray<Stored> =>
     readFileSync(`${import.meta.dirname}/../fixtures/schemas/released.json`, "utf8"),
     (key, it) => key === "data" ? new Uint8Array(Buffer.from(it, "latin1")) : it
   )
+
+class UpgradedOrder extends Schema.Class<UpgradedOrder>("Order")({ ...Order.fields, gaps: Schema.Array(Schema.Int) }) {}
+const upgradedOrder = new UpgradedOrder({ ...order, gaps: [1] })
+
+/** A producer of these programs is refused, because an Avro list can't hold `undefined`. The upgrade step removes that member. */
+export const upgraded: Readonly<Record<string, Program>> = {
+  "Avro of a class": { make: (Codec) => Codec.avro(UpgradedOrder, { namespace: "shop" }), values: [upgradedOrder] },
+  "Avro with JSR-310": {
+    make: (Codec) => Codec.avro(UpgradedOrder, { jsr310: true, alwaysAllowNull: false }),
+    values: [upgradedOrder]
+  },
+  "a pair": {
+    make: (Codec) => Codec.keyValue(Codec.string, Codec.avro(UpgradedOrder)),
+    values: [{ key: "k", value: upgradedOrder }]
+  }
+}

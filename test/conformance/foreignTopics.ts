@@ -5,7 +5,7 @@ import { assert, describe } from "@effect/vitest"
 import { BigDecimal, Effect, Schema } from "effect"
 import { ClaimCheck, ClaimCheckStore, Codec, Producer, Topic, TopicSchema } from "../../src/index.ts"
 import { encode, fromHex, Int32, recordOf, writerOf } from "../Codec/golden.ts"
-import { programs, refused, stored } from "../Codec/released.ts"
+import { programs, refused, stored, upgraded } from "../Codec/released.ts"
 import {
   changePolicy,
   outcomeOf,
@@ -305,8 +305,13 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
         yield* Effect.forEach(
           all,
           Effect.fnUntraced(function*({ messages, name, topic }) {
-            const codec = programs[name].make(Codec)
-            yield* write(topic, codec, ...programs[name].values)
+            if (name in upgraded) {
+              const refusal = yield* Effect.flip(write(topic, programs[name].make(Codec)))
+              assert.include(refusal.message, "gaps: the schema allows undefined")
+            }
+            const { make, values } = upgraded[name] ?? programs[name]
+            const codec = make(Codec)
+            yield* write(topic, codec, ...values)
             const got = yield* readDeliveries(topic, codec, 2 * messages.length)
             assert.deepStrictEqual(
               got.map((it) => [versionOf(it), encode(codec, outcomeOf(it))]),

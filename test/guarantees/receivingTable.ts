@@ -204,7 +204,8 @@ export const receivingTable = (decodingOf: () => Decoding): void => {
       grow()
       yield* finish(Fiber.join(leaving))
       yield* look(2)
-      assert.deepStrictEqual(subscribedOn(broker), [])
+      // The start has created the subscription that keeps the dead letters, which is not the consumer's own.
+      assert.deepStrictEqual(subscribedOn(broker), ["persistent://public/default/dead"])
     }
   )
 

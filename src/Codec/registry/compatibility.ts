@@ -4,6 +4,7 @@
 import { advice } from "../../internal/advice.ts"
 import type { Schema } from "../../Protocol/PulsarApiGenerated.js"
 import { baseOf, isPersistent, isScalable, namespaceIn } from "../../TopicName.ts"
+import { namespacePolicyCommand, policyCommand } from "../../Warnings/commandText.ts"
 import { isReadable, type Meeting, pairFields } from "../avro/resolution.ts"
 import { branchesOf, describe, type Named, type RecordType, source, takesNull, type Type } from "../avro/type.ts"
 import { jsonTypeOf } from "../json/generic.ts"
@@ -209,10 +210,12 @@ export const mistakenMembersOf = (stored: SchemaInfo, own: SchemaInfo): Readonly
 
 /** The broker's refusal doesn't tell its strategy. Only one that checks old consumers refuses a new member. */
 const allowNewMember = (topic: string): string => {
-  const target = isPersistent(topic) && !isScalable(topic) ? baseOf(topic) : `--namespace ${namespaceIn(topic)}`
+  const setting = "schemaCompatibility=BACKWARD"
+  const command = isPersistent(topic) && !isScalable(topic)
+    ? policyCommand(baseOf(topic), setting)
+    : namespacePolicyCommand(namespaceIn(topic), setting)
   return "old consumers can't read a new member, so the compatibility strategy FULL, which is the default, refuses it, " +
-    "as do FORWARD and their transitive forms. Deploy the consumers first, and then run: " +
-    `effect-pulsar policies ${target} --set schemaCompatibility=BACKWARD`
+    "as do FORWARD and their transitive forms. Deploy the consumers first, and then run: " + command
 }
 
 const isText = ({ type }: SchemaInfo): boolean => type === "STRING" || type === "JSON"
