@@ -72,7 +72,7 @@ export class Envelope {
   /** @internal The flow permits to return to the broker when this message is delivered to the application. */
   permits: number
   /** @internal The bytes that this message counts against the receive queue's limit; 0 once it is delivered. */
-  heldBytes = 0
+  chargedBytes = 0
   /** @internal Whether the payload is decompressed. */
   isReady = false
   /** @internal The bytes that a claim check has fetched, or has found inline. */

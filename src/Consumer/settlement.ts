@@ -257,9 +257,9 @@ export class Settlement {
           note(byMessage(named))
           continue
         }
-        const held = this.messagesOf(sessions[i], idOf(named))
-        if (held.length === 0) note(byId(sessions[i], idOf(named)))
-        for (const message of held) note(byMessage(message))
+        const found = this.messagesOf(sessions[i], idOf(named))
+        if (found.length === 0) note(byId(sessions[i], idOf(named)))
+        for (const message of found) note(byMessage(message))
       }
       return receipts.size === 0 ? Effect.void : Effect.forEach(receipts, (receipt) => receipt.await, { discard: true })
     })
@@ -276,9 +276,9 @@ export class Settlement {
     const { isPersistent, topic } = session.settings
     if (!isPersistent || session.position.history.isForeignId(id)) return []
     const key = idKeyOf(topic, id)
-    const held = [...runs.running.find(key), ...messageDelivery.find(key)]
-    const kept = held.length === 0 ? letters?.last.find(topic, id) : undefined
-    return (kept === undefined ? held : [kept])
+    const found = [...runs.running.find(key), ...messageDelivery.find(key)]
+    const kept = found.length === 0 ? letters?.last.find(topic, id) : undefined
+    return (kept === undefined ? found : [kept])
       .filter((message) => message.received.session === session && stateOf(message) !== State.void)
   }
 

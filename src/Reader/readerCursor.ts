@@ -99,7 +99,7 @@ export class ReaderCursor extends Cursor {
     return super.isPast(last, isIdle && this.gap === undefined)
   }
 
-  override resumeFrom(forgotten: ReadonlyArray<Forgotten>, held: EntryId | undefined): EntryId | undefined {
+  override resumeFrom(forgotten: ReadonlyArray<Forgotten>, unfinished: EntryId | undefined): EntryId | undefined {
     this.done([...this.wanted.values()].filter((entry) => this.isGone(entry)))
     const { queued, taken } = this
     // The kept messages count as taken for the new start, and only for that.
@@ -110,7 +110,7 @@ export class ReaderCursor extends Cursor {
       if (isUpTo(messageId, messageId.batchIndex, this.taken)) this.want(received.entries)
     }
     if (this.gap !== undefined) this.furthest = this.gap.before
-    const from = super.resumeFrom(forgotten, held, this.gap?.first)
+    const from = super.resumeFrom(forgotten, unfinished, this.gap?.first)
     if (queued !== undefined) this.taken = taken
     this.gap = undefined
     this.outstanding = new Set(this.wanted.keys())

@@ -44,11 +44,11 @@ import { Event, State, step } from "../messages/messageState.ts"
 import type { CheckedOptions } from "../optionRules.ts"
 import type { ConsumerSession } from "../session/interfaces.ts"
 import * as Topics from "../topics.ts"
+import { AttemptsInPauses } from "./attemptsInPauses.ts"
 import { checkKeeping, makeOpenKept } from "./keeping.ts"
 import { keptOf, LastDeliveries } from "./lastDeliveries.ts"
 import { LetterTopic, type LetterTopicDeps, type OutgoingLetter } from "./letterTopic.ts"
 import type { Packing } from "./packing.ts"
-import { Pauses } from "./pauses.ts"
 import * as DeadLetter from "./policy.ts"
 import { produceWithSchema, schemaOfLetter } from "./schemas.ts"
 
@@ -110,7 +110,7 @@ const retryUnsubscribed =
 
 export class LetterWriter {
   readonly last = new LastDeliveries()
-  readonly pauses = new Pauses()
+  readonly pauses = new AttemptsInPauses()
   private readonly deps: Deps
   /** The dead letter topics and the retry topic, by name. */
   private readonly targets = new Map<string, LetterTopic>()

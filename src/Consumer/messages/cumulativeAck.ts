@@ -2,9 +2,9 @@
  * Keeps a cumulative acknowledgement from covering messages that the application never received. Mutable, one per
  * session epoch, without an Effect runtime.
  *
- * Before the acknowledged message there may be "held" entries: chunks of a message that is unfinished or ends later,
+ * Before the acknowledged message there may be undelivered entries: chunks of a message that is unfinished or ends later,
  * and skipped messages that await redelivery. Acknowledging those would lose them. So the cumulative ACK stops before
- * the first held entry, and the delivered entries after it are acknowledged individually.
+ * the first of them, and the delivered entries after it are acknowledged individually.
  *
  * A resubscribe starts a new epoch with a new guard. A message from before it is acknowledged through the old guard,
  * which knows what had been delivered by then.
@@ -29,7 +29,7 @@ export class CumulativeAckGuard {
    * The entries that have arrived and that the application has not received. A cumulative acknowledgement must stop before
    * them.
    */
-  private readonly held = EntrySet.makeMutable()
+  private readonly undelivered = EntrySet.makeMutable()
   /** For each entry, the batch indexes of the messages that left the receiver queue without reaching the application. */
   private readonly spared = new WeakMap<Delivered, Set<number>>()
   /**
@@ -48,7 +48,7 @@ export class CumulativeAckGuard {
    * The delivered entries that follow an undelivered one. A cumulative acknowledgement stops before the undelivered entry,
    * so these are acknowledged individually.
    */
-  private deliveredAfterHeld = EntrySet.makeMutable()
+  private deliveredAfterGap = EntrySet.makeMutable()
   private latest: ReadonlyArray<EntryId> | undefined
 
   /**
@@ -56,13 +56,13 @@ export class CumulativeAckGuard {
    * with others.
    */
   get isIdle(): boolean {
-    return this.held.size === 0 && this.interleaved.size === 0
+    return this.undelivered.size === 0 && this.interleaved.size === 0
   }
 
   /** Keeps cumulative acknowledgements from covering these entries, which the application has not received as a message. */
-  hold(entries: ReadonlyArray<EntryId>): void {
-    EntrySet.addInPlace(this.held, entries)
-    EntrySet.removeInPlace(this.deliveredAfterHeld, entries)
+  exclude(entries: ReadonlyArray<EntryId>): void {
+    EntrySet.addInPlace(this.undelivered, entries)
+    EntrySet.removeInPlace(this.deliveredAfterGap, entries)
   }
 
   /**
@@ -71,17 +71,17 @@ export class CumulativeAckGuard {
    */
   spare(received: Delivered, batchIndex: number): void {
     this.spared.set(received, (this.spared.get(received) ?? new Set()).add(batchIndex))
-    this.hold([...received.entries, ...received.stale])
+    this.exclude([...received.entries, ...received.stale])
     if (received.batchSize > 1) this.batches.set(keyOf(received.entries[0]), received)
   }
 
   spares(received: Delivered, batchIndex: number): boolean {
-    return this.held.size > 0 && this.spared.get(received)?.has(batchIndex) === true
+    return this.undelivered.size > 0 && this.spared.get(received)?.has(batchIndex) === true
   }
 
   /** Lets cumulative acknowledgements cover a message again, because the application has now received it. */
   unspare(received: Delivered, batchIndex: number): void {
-    const spared = this.held.size === 0 ? undefined : this.spared.get(received)
+    const spared = this.undelivered.size === 0 ? undefined : this.spared.get(received)
     if (spared?.delete(batchIndex) !== true) return
     if (spared.size > 0) return void this.batches.set(keyOf(received.entries[0]), received)
     const entries = [...received.entries, ...received.stale]
@@ -92,7 +92,7 @@ export class CumulativeAckGuard {
   /** Lets cumulative acknowledgements cover these chunks, because they are now assembled into a queued message. */
   release(entries: ReadonlyArray<EntryId>): void {
     const all = EntrySet.fromEntries(entries)
-    this.unhold(entries)
+    this.include(entries)
     if (all.runs.length > 1) {
       const last = lastOf(entries)
       this.interleaved.set(keyOf(last), all)
@@ -109,7 +109,7 @@ export class CumulativeAckGuard {
   private forgetOne(): void {
     for (const [key, all] of this.interleaved) {
       this.interleaved.delete(key)
-      return this.hold(EntrySet.toArray(all))
+      return this.exclude(EntrySet.toArray(all))
     }
   }
 
@@ -135,20 +135,20 @@ export class CumulativeAckGuard {
 
   private noteDelivered(entries: ReadonlyArray<EntryId>): void {
     if (this.isIdle) return
-    if (this.held.size === 0 && compare(this.end!, lastOf(entries)) < 0) return
-    EntrySet.addInPlace(this.deliveredAfterHeld, entries.filter((entry) => !EntrySet.has(this.held, entry)))
+    if (this.undelivered.size === 0 && compare(this.end!, lastOf(entries)) < 0) return
+    EntrySet.addInPlace(this.deliveredAfterGap, entries.filter((entry) => !EntrySet.has(this.undelivered, entry)))
   }
 
   /** Records that all entries of a message are acknowledged. */
   settled(entries: ReadonlyArray<EntryId>): void {
     if (this.isIdle || entries.length === 0) return
-    this.unhold(entries)
+    this.include(entries)
     if (this.interleaved.size > 0) this.interleaved.delete(keyOf(lastOf(entries)))
     this.tidy()
   }
 
-  private unhold(entries: ReadonlyArray<EntryId>): void {
-    EntrySet.removeInPlace(this.held, entries)
+  private include(entries: ReadonlyArray<EntryId>): void {
+    EntrySet.removeInPlace(this.undelivered, entries)
     if (this.batches.size > 0) this.batches.delete(keyOf(entries[0]))
   }
 
@@ -157,9 +157,9 @@ export class CumulativeAckGuard {
    * covers them.
    */
   private tidy(): void {
-    if (this.deliveredAfterHeld.size === 0 || this.held.size > 0) return
-    this.deliveredAfterHeld = EntrySet.makeMutable(
-      this.interleaved.size === 0 ? EntrySet.empty : EntrySet.upTo(this.deliveredAfterHeld, this.end!)
+    if (this.deliveredAfterGap.size === 0 || this.undelivered.size > 0) return
+    this.deliveredAfterGap = EntrySet.makeMutable(
+      this.interleaved.size === 0 ? EntrySet.empty : EntrySet.upTo(this.deliveredAfterGap, this.end!)
     )
   }
 
@@ -183,14 +183,14 @@ export class CumulativeAckGuard {
       if (EntrySet.upTo(all, entry).size === all.size) this.interleaved.delete(key)
       else if (compare(EntrySet.first(all)!, entry) <= 0) straddling = EntrySet.union(straddling, all)
     }
-    const firsts = [EntrySet.first(this.held), EntrySet.first(straddling)].filter((first) => first !== undefined)
+    const firsts = [EntrySet.first(this.undelivered), EntrySet.first(straddling)].filter((first) => first !== undefined)
     const first = firsts.length === 0 ? undefined : firstOf(firsts)
     const upTo = first === undefined || compare(entry, first) < 0 ? entry : before(first)
     const done = EntrySet.union(
-      EntrySet.without(EntrySet.upTo(this.deliveredAfterHeld, entry), straddling),
+      EntrySet.without(EntrySet.upTo(this.deliveredAfterGap, entry), straddling),
       EntrySet.fromEntries(own)
     )
-    if (this.deliveredAfterHeld.size > 0) EntrySet.removeInPlace(this.deliveredAfterHeld, EntrySet.toArray(done))
+    if (this.deliveredAfterGap.size > 0) EntrySet.removeInPlace(this.deliveredAfterGap, EntrySet.toArray(done))
     this.tidy()
     return { upTo, entries: EntrySet.toArray(EntrySet.without(done, EntrySet.upTo(done, upTo))) }
   }

@@ -56,7 +56,7 @@ export interface EntryMessage {
   readonly batchIndex: number
   readonly messageId: MessageId
   permits: number
-  heldBytes: number
+  chargedBytes: number
 }
 
 /** What a delivered entry asks of its session's acknowledgements. */
@@ -456,7 +456,7 @@ export class DeliveredEntry {
    * wait for a handler, a transaction or a dead letter write. An ordered loop repeats single messages, so it needs no such wait.
    */
   get isTimeoutSuspended(): boolean {
-    return this.indexes.some((index) => this.stateOf(index) === State.held || isClaimed(this.stateOf(index))) &&
+    return this.indexes.some((index) => this.stateOf(index) === State.taken || isClaimed(this.stateOf(index))) &&
       !this.deliveredIndexes.every((index) => this.isRetriedHere(index))
   }
 
@@ -498,11 +498,11 @@ export class DeliveredEntry {
     if (this.reuseBuffer !== undefined && (isClaimed(next) || (state === State.delivered && !isFinal(next)))) {
       this.reuseBuffer = undefined
     }
-    if (next === State.queued || (next === State.held && isFailed(state))) this.declined?.delete(batchIndex)
+    if (next === State.queued || (next === State.taken && isFailed(state))) this.declined?.delete(batchIndex)
     if (isFailed(next) && !isFailed(state) && state !== State.queued) {
       this.session.redelivery.attempts.count(this, batchIndex)
     }
-    if (next !== State.held) this.keeperOf(batchIndex)?.onChanged()
+    if (next !== State.taken) this.keeperOf(batchIndex)?.onChanged()
     if (next === State.queued || !isUnsettled(next)) this.kept?.delete(batchIndex)
     if (isUnsettled(state) !== isUnsettled(next)) this.countUnsettled(isUnsettled(next) ? 1 : -1)
     return next

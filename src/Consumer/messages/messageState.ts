@@ -13,7 +13,7 @@ export const State = {
    * Taken from the receiver queue, and not yet delivered. The message waits to be decoded, for earlier messages of its
    * key, for its group to fill, or for its next attempt. No ack timeout runs.
    */
-  held: 1,
+  taken: 1,
   /** Delivered to the application, and not yet settled. */
   delivered: 2,
   /** Acknowledged in an open transaction. After an abort it is `delivered` again. */
@@ -56,7 +56,7 @@ export const Event = {
   /** The application receives the message. */
   deliver: 1,
   /** `runBatches` or `runTransactions` takes the message back from the handler to retry it, which suspends its ack timeout. */
-  hold: 2,
+  takeBack: 2,
   /** The Stream or call that took the message has ended without settling it. */
   putBack: 3,
   /** The application acknowledges the message, its dead letter is stored, or its transaction commits. */
@@ -143,21 +143,21 @@ const unsettled: Row = {
 const rows: Record<StateName, Row> = {
   queued: {
     ...unsettled,
-    take: ["held", "handOut"],
+    take: ["taken", "handOut"],
     ackInTransaction: ["inTransactionPutBack"],
     deadLetter: ["deadLetteringDetached", "writeLetter"],
     deadLetterInTransaction: ["queued", "writeLetter"]
   },
-  held: {
+  taken: {
     ...unsettled,
     deliver: ["delivered", "startAckTimeout"],
     putBack: ["queued", "requeue"],
-    deadLetterInTransaction: ["held", "writeLetter"]
+    deadLetterInTransaction: ["taken", "writeLetter"]
   },
   delivered: {
     ...unsettled,
-    hold: ["held"],
-    retry: ["held"],
+    takeBack: ["taken"],
+    retry: ["taken"],
     putBack: ["queued", "requeue"],
     timeout: ["redelivering", "redeliverNow"],
     deadLetterInTransaction: ["delivered", "writeLetter"]
@@ -176,12 +176,12 @@ const rows: Record<StateName, Row> = {
     nack: ["inTransactionNacked"],
     giveUp: ["inTransactionNacked"],
     entryRedelivered: ["redelivering"],
-    abort: ["held", "putBack"]
+    abort: ["taken", "putBack"]
   },
   inTransactionNacked: {
     ...unfinished,
     entryRedelivered: ["nacked"],
-    abort: ["held", "nack"]
+    abort: ["taken", "nack"]
   },
   deadLettering: {
     ...unfinished,
@@ -199,7 +199,7 @@ const rows: Record<StateName, Row> = {
   },
   nacked: {
     ...unfinished,
-    retry: ["held"],
+    retry: ["taken"],
     ackInTransaction: ["inTransactionNacked"],
     deadLetterInTransaction: ["nacked", "writeLetter"]
   },
@@ -208,7 +208,7 @@ const rows: Record<StateName, Row> = {
     handled: ["acknowledged", "acknowledge"],
     nack: ["nacked"],
     giveUp: ["nacked"],
-    retry: ["held"],
+    retry: ["taken"],
     ackInTransaction: ["inTransaction"],
     deadLetterInTransaction: ["redelivering", "writeLetter"]
   },

@@ -53,7 +53,7 @@ export class QueuedBatch {
   }
 
   /** The bytes that the remaining messages count against `maxReceiveBytes`. */
-  get heldBytes(): number {
+  get chargedBytes(): number {
     let bytes = 0
     for (let at = this.taken; at < this.indexes.length; at++) bytes += this.weightAt(at)
     return bytes
@@ -89,7 +89,7 @@ export class QueuedBatch {
     // and the metadata is in the same buffer.
     const source = received.batchSize === 1 ? view.metadataAt(index) : view
     const message = new Message<never>(received, index, payload, source, view.sequenceIdAt(index), 1)
-    message.heldBytes = this.weightAt(at)
+    message.chargedBytes = this.weightAt(at)
     message.entrySum = this.entrySum
     return message
   }

@@ -24,9 +24,9 @@ import {
   type GroupJob,
   groupJobs,
   halve,
-  hold,
-  holdAfterFailure,
-  inTurn
+  inTurn,
+  takeBack,
+  takeBackAfterFailure
 } from "./groupLoop.ts"
 import { failedOn, HandlerCalls, loggable } from "./handlerCalls.ts"
 import { Suspects } from "./suspects.ts"
@@ -45,9 +45,9 @@ export const batchJobs = <A, E, R>(
   const isAlone = (message: Envelope) => letters?.isLast(message) === true || suspects.has(message)
 
   /** Calls the handler once with a group of messages. If it fails, returns the messages that must be retried in two halves. */
-  const attempt = Effect.fnUntraced(function*(held: Group<A>): Effect.fn.Return<Group<A>, PulsarError, R> {
+  const attempt = Effect.fnUntraced(function*(taken: Group<A>): Effect.fn.Return<Group<A>, PulsarError, R> {
     yield* calls.pause
-    const messages = inTurn(deps, hold(deps, held)).filter(messageDelivery.deliver)
+    const messages = inTurn(deps, takeBack(deps, taken)).filter(messageDelivery.deliver)
     if (messages.length === 0) return []
     const exit = yield* Effect.exit(calls.traced(messages, calls.call(handler, messages)))
     if (Exit.isSuccess(exit)) {
@@ -65,7 +65,7 @@ export const batchJobs = <A, E, R>(
     const { cause } = exit
     if (messages.length === 1) return yield* Effect.as(calls.fail(messages[0], cause), [])
     suspects.addSpent(messages)
-    const open = new Set(holdAfterFailure(deps, messages))
+    const open = new Set(takeBackAfterFailure(deps, messages))
     // Nack the messages that the failed handler left in an open transaction or a dead letter write. If that transaction or
     // write fails too, nothing else would redeliver them.
     for (const message of messages) if (!open.has(message) && !holds.isPast(message)) raise(message, Event.nack)

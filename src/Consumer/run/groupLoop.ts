@@ -57,7 +57,7 @@ export const groupJobs = <A, R>(
     handler: (goOn) => (job) => {
       // Leave out messages that were received before a reconnect, because the broker redelivers them. The redelivered message
       // would have to wait for this handler call, and later messages would overtake it.
-      job.started = hold(deps, job.gathered).filter((message) => start(deps, message))
+      job.started = takeBack(deps, job.gathered).filter((message) => start(deps, message))
       return Effect.flatMap(handle(job.started), goOn)
     },
     end: ({ gathered, started = [] }) => {
@@ -87,22 +87,22 @@ export const inTurn = <A>({ messageDelivery, order }: LoopDeps<A>, messages: Gro
   order === undefined ? messages : messageDelivery.holds.inTurn(messages)
 
 /** Suspends the ack timeout of messages that wait for another handler call. Returns those that still have to be handled. */
-export const hold = <A>({ messageDelivery, order }: LoopDeps<A>, messages: Group<A>): Group<A> =>
+export const takeBack = <A>({ messageDelivery, order }: LoopDeps<A>, messages: Group<A>): Group<A> =>
   messages.filter((message) => {
     if (messageDelivery.holds.isPast(message)) return false
-    raise(message, Event.hold)
-    if (order !== undefined && stateOf(message) === State.held && message.received.isTakenOver) {
+    raise(message, Event.takeBack)
+    if (order !== undefined && stateOf(message) === State.taken && message.received.isTakenOver) {
       raise(message, Event.nack)
     }
-    return stateOf(message) === State.held
+    return stateOf(message) === State.taken
   })
 
 /**
- * Like `hold`, after a failed call. It nacks the messages whose payloads the call may have spent. Before a call that would be wrong,
+ * Like `takeBack`, after a failed call. It nacks the messages whose payloads the call may have spent. Before a call that would be wrong,
  * because a codec may spend a payload to make its value.
  */
-export const holdAfterFailure = <A>(deps: LoopDeps<A>, messages: Group<A>): Group<A> =>
-  hold(deps, messages).filter((message) => !deps.messageDelivery.redeliverIfSpent(message))
+export const takeBackAfterFailure = <A>(deps: LoopDeps<A>, messages: Group<A>): Group<A> =>
+  takeBack(deps, messages).filter((message) => !deps.messageDelivery.redeliverIfSpent(message))
 
 /**
  * Splits a failed group of messages in two, and calls `attempt` on each half in order. `attempt` returns the messages that

@@ -26,7 +26,7 @@ const isGivenUp = ({ batchIndex, received }: Envelope): boolean => received.isGi
 /** A message that its handler has settled, or that the broker redelivers, has no next attempt in its lane. */
 const canWaitInLane = (message: Envelope): boolean =>
   message.received.isRetriedHere(message.batchIndex) &&
-  (stateOf(message) === State.delivered || stateOf(message) === State.held)
+  (stateOf(message) === State.delivered || stateOf(message) === State.taken)
 
 /**
  * Succeeds if the next attempt may follow. Otherwise it ends the handler without a failure, because `onFailure` could drop or dead-letter a

@@ -25,9 +25,9 @@ import {
   type GroupJob,
   groupJobs,
   halve,
-  hold,
-  holdAfterFailure,
-  inTurn
+  inTurn,
+  takeBack,
+  takeBackAfterFailure
 } from "./groupLoop.ts"
 import { HandlerCalls, loggable, reportError } from "./handlerCalls.ts"
 import { InputOrder } from "./inputOrder.ts"
@@ -105,7 +105,7 @@ class TransactionLoop<A, R> {
     if (group.length > 0 && this.unsearched.delete(group[0])) return yield* this.tryEach(group)
     const cause = yield* this.commit(group, [])
     if (cause === undefined) return
-    const messages = hold(this.deps, group)
+    const messages = takeBack(this.deps, group)
     if (messages.length === 0) {
       const isDead = group.every((message) => stateOf(message) === State.deadLetteringDetached)
       return yield* this.reportFailure(
@@ -130,7 +130,7 @@ class TransactionLoop<A, R> {
     if (again === undefined) return
     // Only the messages that failed alone may become dead letters. The rest of the group is just redelivered.
     for (const message of bad) this.deps.messageDelivery.nack(message)
-    const others = hold(this.deps, messages)
+    const others = takeBack(this.deps, messages)
     if (others.length > 0) yield* this.redeliver(others, again)
   })
 
@@ -147,7 +147,7 @@ class TransactionLoop<A, R> {
         isDead ? "it goes to the dead letter topic" : "it will be redelivered"
       )
     }
-    for (const message of hold(this.deps, group)) raise(message, Event.nack)
+    for (const message of takeBack(this.deps, group)) raise(message, Event.nack)
   })
 
   /**
@@ -188,7 +188,7 @@ class TransactionLoop<A, R> {
           const open = tried.filter((message) => stateOf(message) !== State.nacked)
           // The work for a message behind one that the handler has nacked must not commit.
           const isInTurn = open.length === tried.length || inTurn(this.deps, open).length === open.length
-          return isInTurn ? this.deps.settlement.ackAll(open) : Effect.fail(noLongerHeld)
+          return isInTurn ? this.deps.settlement.ackAll(open) : Effect.fail(noLongerTaken)
         })
       )
       if (setback === undefined) return undefined
@@ -197,7 +197,7 @@ class TransactionLoop<A, R> {
       if (step === "begin" && isPulsarError(error) && isFinal(error)) return yield* error
       if (step === "handler" && isHandlersFault(setback)) return yield* refusalAmong(tried) ?? Effect.succeed(cause)
       messages = yield* this.committable(tried)
-      if (error === noLongerHeld) continue
+      if (error === noLongerTaken) continue
       // The commit was refused because some messages were acknowledged elsewhere, or the handler nacked a part of a batch.
       // Retry with the remaining messages, without counting a failure.
       if (step === "commit" && messages.length < tried.length && isRefusal(error)) {
@@ -222,7 +222,7 @@ class TransactionLoop<A, R> {
    * Runs the handler in a transaction that always aborts. Gives the cause when the handler is to blame for a failure.
    */
   private trial(half: Group<A>): Effect.Effect<Cause.Cause<unknown> | undefined, never, R> {
-    const messages = hold(this.deps, half)
+    const messages = takeBack(this.deps, half)
     if (messages.length === 0) return Effect.undefined
     const abort = Effect.flatMap(CurrentTransaction, (transaction) => Effect.fail(transaction!.doomed ?? trialPassed))
     return Effect.map(
@@ -246,7 +246,7 @@ class TransactionLoop<A, R> {
     const work = Effect.gen(function*() {
       yield* calls.pause
       // Beginning takes a round trip, in which the consumer may have resubscribed or turned passive.
-      if (all.some((message) => stateOf(message) !== State.held)) return yield* Effect.fail(noLongerHeld)
+      if (all.some((message) => stateOf(message) !== State.taken)) return yield* Effect.fail(noLongerTaken)
       step = "handler"
       if (good.length > 0) yield* Effect.catchCause(calls.call(handler, good), blameClusterFirst)
       step = "letters"
@@ -259,12 +259,12 @@ class TransactionLoop<A, R> {
         Effect.sync(() => isHandlersFault({ step, cause }) && this.onHandlersFault(good, cause))
       ),
       // An abort restarts the messages' ack timeout. Suspend it again, because they wait for the next attempt.
-      Effect.onError(() => Effect.sync(() => hold(this.deps, all))),
+      Effect.onError(() => Effect.sync(() => takeBack(this.deps, all))),
       Effect.matchCause({
         onSuccess: () => undefined,
         // A stopped loop doesn't get here, so it uses no attempt for a spent payload.
         onFailure: (cause) => {
-          if (step !== "begin") holdAfterFailure(this.deps, all)
+          if (step !== "begin") takeBackAfterFailure(this.deps, all)
           return { step, cause }
         }
       })
@@ -294,7 +294,7 @@ class TransactionLoop<A, R> {
     if (letters !== undefined) yield* letters.awaitNeighbours(group)
     const messages = inTurn(
       this.deps,
-      hold(this.deps, group).filter((message) => letters?.attachIfInFlight(message) !== true)
+      takeBack(this.deps, group).filter((message) => letters?.attachIfInFlight(message) !== true)
     )
     if (batchIndexAck) return messages
     const stranded = [...Map.groupBy(messages, ({ received }) => received)]
@@ -309,7 +309,7 @@ class TransactionLoop<A, R> {
       } on will be redelivered with another message of ` +
         "their batch, because a transaction acknowledges a whole batch; batchIndexAck lets them commit alone"
     )
-    return inTurn(this.deps, hold(this.deps, messages))
+    return inTurn(this.deps, takeBack(this.deps, messages))
   })
 
   /** Nacks messages whose handler has failed, and never dead-letters them. */
@@ -344,7 +344,7 @@ class TransactionLoop<A, R> {
 }
 
 const trialPassed = "the trial has passed"
-const noLongerHeld = "a message was settled, outdated or held up before the commit"
+const noLongerTaken = "a message was settled, outdated or held up before the commit"
 
 const countUnacknowledged = (received: DeliveredEntry): number => {
   let count = 0

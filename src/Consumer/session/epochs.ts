@@ -66,20 +66,21 @@ export class Epochs extends SessionComponent<Deps> {
   startOver(earlier?: MessageId.EntryId): MessageId.EntryId | undefined {
     const { buffer, entryReader, position: { continuity, cursor, epoch, movedAt, reader } } = this.deps
     // Chunks from before a seek are void.
-    const firstHeld = epoch < movedAt ? undefined : entryReader.firstHeld
+    const firstUnfinished = epoch < movedAt ? undefined : entryReader.firstUnfinished
     const retried = this.retriedBesidePeers()
-    const needed = [earlier, firstHeld, ...retried.flatMap(({ received }) => received.entries)]
+    const needed = [earlier, firstUnfinished, ...retried.flatMap(({ received }) => received.entries)]
       .filter((entry) => entry !== undefined)
-    const held = needed.length === 0 ? undefined : MessageId.firstOf(needed)
+    const unfinished = needed.length === 0 ? undefined : MessageId.firstOf(needed)
     continuity.onReached(cursor.furthest)
-    const keepsQueue = !buffer.isSetAside && reader?.cursor.keepsQueue(buffer.gatheredFrom.concat(held ?? [])) === true
+    const keepsQueue = !buffer.isSetAside &&
+      reader?.cursor.keepsQueue(buffer.gatheredFrom.concat(unfinished ?? [])) === true
     const forgotten = this.begin(buffer.hasMoved, keepsQueue)
     // Don't resume at queued messages that are already acknowledged. The application may have acknowledged them after a Stream
     // put them back. Nor at void ones, which would undo the seek.
     const again = forgotten.filter((message) => !isFinal(stateOf(message)))
     // After a takeover, the messages that handlers still have must not be dropped as repeats, or later ones would overtake them.
     const lost = retried.filter(({ received }) => this.deps.session.hasLost(received))
-    return cursor.resumeFrom(lost.length === 0 ? again : [...lost, ...again].sort(byPosition), held)
+    return cursor.resumeFrom(lost.length === 0 ? again : [...lost, ...again].sort(byPosition), unfinished)
   }
 
   /**
@@ -105,13 +106,13 @@ export class Epochs extends SessionComponent<Deps> {
     // Send the redelivery request before `begin` grants new permits. Otherwise messages sent for those permits would be
     // redelivered too.
     subscription.redeliverAll(connection)
-    const held = entryReader.firstHeld
+    const unfinished = entryReader.firstUnfinished
     const forgotten = this.begin()
     // Remember the dropped entries. If the connection is lost before they are redelivered, the broker forgets the non-durable
     // subscription, and the next subscribe must start at them.
     cursor.want(forgotten.flatMap(({ received }) => received.entries))
     cursor.want(EntrySet.toArray(cursor.acks.unacknowledged))
-    if (held !== undefined) cursor.want([held])
+    if (unfinished !== undefined) cursor.want([unfinished])
     // The broker can't redeliver entries before the start of the last subscribe. Schedule them separately, which resubscribes
     // further back.
     const { wantedBeforeStart } = cursor

@@ -268,21 +268,21 @@ class WiredSession implements ConsumerSession {
   }
 
   get isDrained(): boolean {
-    return this.flow.isEmpty && !this.entryReader.decryption.isHolding
+    return this.flow.isEmpty && !this.entryReader.decryption.awaitsKey
   }
 
   onTaken(message: EntryMessage): void {
-    const { heldBytes, permits, received } = message
+    const { chargedBytes, permits, received } = message
     // Zero the message's permits and bytes only if they are set. A message that was put back has none, and the application may
     // have frozen it.
     if (permits > 0) message.permits = 0
-    if (heldBytes > 0) message.heldBytes = 0
+    if (chargedBytes > 0) message.chargedBytes = 0
     if (received.chunk !== undefined) this.consumer.memory.free(received)
     this.position.onTaken(message)
     this.delivered.onTaken()
     if (received.epoch === this.epoch) received.ackGuard?.onDelivered(allOf(received))
     // Of the messages from before a resubscribe, only those that a reader has kept still have permits.
-    this.flow.permits.giveBack(permits, heldBytes)
+    this.flow.permits.giveBack(permits, chargedBytes)
   }
 
   get canReadAgain(): boolean {

@@ -16,8 +16,8 @@ import type { UnbatchedMessage } from "../unbatchedMessage.ts"
 import { UnconfirmedEntries } from "../unconfirmedEntries.ts"
 import type { ChunkEvents } from "./chunkEvents.ts"
 import { SendLimits } from "./limits.ts"
-import { Pauses } from "./pauses.ts"
 import type { Messages, SendGroup } from "./pendingSend.ts"
+import { UploadPauses } from "./uploadPauses.ts"
 import { UnsettledSends, WaitQueue } from "./waitQueue.ts"
 
 /** The dependencies of a pipeline. */
@@ -54,7 +54,7 @@ export class SendState {
   readonly transactional: TransactionalEntries
   /** The queue slots and memory that messages hold until their receipts. */
   readonly limits: SendLimits
-  readonly pauses: Pauses
+  readonly pauses: UploadPauses
   /** The message whose chunks are being written. Nothing else is written before its last chunk. */
   current: UnbatchedMessage | undefined
   /**
@@ -72,7 +72,7 @@ export class SendState {
     this.topic = settings.topic
     this.transactional = transactional
     this.limits = new SendLimits(settings, budget, run)
-    this.pauses = new Pauses(Duration.toMillis(settings.sendTimeout))
+    this.pauses = new UploadPauses(Duration.toMillis(settings.sendTimeout))
     const writeEntry = (entry: Entry) => transactional.write(entry, write)
     this.pending = new UnconfirmedEntries((entry) =>
       entry.unbatched?.isChunked === true ? this.pauses.write(entry, now(), writeEntry) : writeEntry(entry)

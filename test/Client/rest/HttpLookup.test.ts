@@ -175,14 +175,14 @@ describe("an http:// service URL", () => {
     ([limit, expected]) =>
       Effect.gen(function*() {
         const held: Array<ServerResponse> = []
-        let isHolding = true
-        const { requests, url } = yield* start((_, response) => isHolding && held.push(response))
+        let awaitsKey = true
+        const { requests, url } = yield* start((_, response) => awaitsKey && held.push(response))
         const { lookup } = (yield* clientOf(url, { maxConcurrentLookups: limit })).internals
         const all = yield* Effect.forkChild(
           Effect.all(Array.from({ length: 100 }, () => lookup.partitions(name)), { concurrency: "unbounded" })
         )
         yield* until(() => held.length >= expected)
-        isHolding = false
+        awaitsKey = false
         for (const response of held) response.end("{\"partitions\":0}")
         assert.lengthOf(yield* Fiber.join(all), 100)
         assert.strictEqual(new Set(requests.map(({ socket }) => socket)).size, expected)

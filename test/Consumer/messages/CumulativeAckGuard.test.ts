@@ -23,7 +23,7 @@ describe("CumulativeAckGuard", () => {
 
   it("a cumulative ack stops before a held entry, and acknowledges later delivered entries individually", () => {
     const ackGuard = new CumulativeAckGuard()
-    ackGuard.hold([entry(2)])
+    ackGuard.exclude([entry(2)])
     for (const id of [3, 4, 5]) ackGuard.onDelivered([entry(id)])
     assert.deepStrictEqual(ack(ackGuard, 1), { upTo: entry(1), entries: [] })
     assert.deepStrictEqual(ack(ackGuard, 4), { upTo: entry(1), entries: [entry(3), entry(4)] })
@@ -35,9 +35,9 @@ describe("CumulativeAckGuard", () => {
   it("an interleaved chunked message is acknowledged whole or not at all", () => {
     for (const end of ["settled", "acknowledged"]) {
       const ackGuard = new CumulativeAckGuard()
-      ackGuard.hold([entry(0)])
+      ackGuard.exclude([entry(0)])
       ackGuard.onDelivered([entry(1)])
-      ackGuard.hold([entry(2)])
+      ackGuard.exclude([entry(2)])
       ackGuard.release([entry(2), entry(0)])
       ackGuard.onDelivered([entry(2), entry(0)])
       assert.deepStrictEqual(ack(ackGuard, 1), { upTo: entry(-1), entries: [entry(1)] })
@@ -94,12 +94,12 @@ describe("CumulativeAckGuard", () => {
       entries.forEach(({ act, message, which }, i) => {
         const chunks = chunksOf(message)
         const isWhole = chunks[chunks.length - 1] === all[i]
-        if (chunks.length > 1) ackGuard.hold([all[i]])
+        if (chunks.length > 1) ackGuard.exclude([all[i]])
         if (isWhole) {
           const isHidden = hidden.includes(message)
           if (chunks.length > 1 && !isHidden) ackGuard.release(chunks)
           ackGuard.onDelivered(chunks)
-          if (isHidden) ackGuard.hold(chunks)
+          if (isHidden) ackGuard.exclude(chunks)
           if (isHidden && shown.includes(message)) ackGuard.release(chunks)
           if (!isHidden || shown.includes(message)) handedOver.push(chunks)
         }

@@ -122,7 +122,7 @@ describe("DeliveredEntry", () => {
   })
 
   it("suspends the ack timeout while a message is held, in a transaction, or being dead-lettered", () => {
-    for (const event of [Event.hold, Event.ackInTransaction, Event.giveUp] as const) {
+    for (const event of [Event.takeBack, Event.ackInTransaction, Event.giveUp] as const) {
       const batch = recording().delivered([5], 2)
       assert.isFalse(batch.isTimeoutSuspended)
       batch.raise(1, event)

@@ -19,7 +19,7 @@ describe("the state machine of a message", () => {
     const guide = readFileSync(`${import.meta.dirname}/../../../docs/architecture.md`, "utf8")
     const table = /\| event \| in state \|.*\n.*\n((?:\|.*\n)+)/.exec(guide)![1]
     const groups: Record<string, ReadonlyArray<string>> = {
-      open: ["queued", "held", "delivered", "outdated"],
+      open: ["queued", "taken", "delivered", "outdated"],
       unfinished: states.filter((state) => state !== "acknowledged" && state !== "void")
     }
     const rows = table.trim().split("\n").map((line) =>
@@ -37,7 +37,7 @@ describe("the state machine of a message", () => {
     assert.sameMembers([...new Set(acknowledging.map(({ event }) => event))], ["ack", "handled"])
     assert.sameMembers(
       acknowledging.filter(({ event }) => event === "handled").map(({ state }) => state),
-      ["queued", "held", "delivered", "redelivering", "outdated"]
+      ["queued", "taken", "delivered", "redelivering", "outdated"]
     )
   })
 

@@ -136,7 +136,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   }
 
   /** The earliest entry that waits for chunk assembly or redelivery. A non-durable resubscribe must not start after it. */
-  get heldFrom(): MessageId.EntryId | undefined {
+  get unfinishedFrom(): MessageId.EntryId | undefined {
     const firsts = this.unfinished.map(({ entries }) => entries[0]).concat(this.awaitedFrom ?? [])
     return firsts.length === 0 ? undefined : MessageId.firstOf(firsts)
   }
@@ -163,7 +163,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     chunk.isPlain ||= isStreamed
     const placed = isStreamed ? payload : ChunkPlacement.place(this.config, this.assembly, chunk, this.assembled.spare)
     chunk.payload = placed === payload && pinsMore(payload) ? new Uint8Array(payload) : placed
-    session.acks.ackGuard?.hold([entry])
+    session.acks.ackGuard?.exclude([entry])
     const before = this.assembly
     const outputs = this.stepUnsafe(chunk)
     const state = stateOf(this.assembly, chunk)
@@ -244,7 +244,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
           break
         case "AckStale": {
           // A new non-durable cursor can start inside a whole message that the application holds, and may still nack.
-          const stale = this.settings.streaming ? output.entries : cursor.acks.withoutHeld(output.entries)
+          const stale = this.settings.streaming ? output.entries : cursor.acks.withoutUnacknowledged(output.entries)
           if (stale.length > 0) ackSender.addEntries(stale)
           break
         }
@@ -358,9 +358,9 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   }
 
   /** Remembers an unread entry until its redelivery, because it may be a chunk. */
-  holdUnread(entry: MessageId.EntryId): void {
+  awaitRedelivery(entry: MessageId.EntryId): void {
     const { ackGuard } = this.deps.session.acks
-    ackGuard?.hold([entry])
+    ackGuard?.exclude([entry])
     if (ackGuard !== undefined) this.await([entry])
   }
 

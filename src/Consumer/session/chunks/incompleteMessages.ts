@@ -45,7 +45,7 @@ export class IncompleteMessages extends SessionComponent<Deps> {
       return void ackSender.addEntries(allOf(parts))
     }
     // A new non-durable cursor can start inside a held message. Acknowledging its last chunks would prevent its redelivery.
-    if (!this.settings.streaming && parts.chunkIds[0] > 0 && position.cursor.isHeld(entries)) {
+    if (!this.settings.streaming && parts.chunkIds[0] > 0 && position.cursor.isUnacknowledged(entries)) {
       return session.acks.ackGuard?.release(entries)
     }
     const received = assembled.receivedParts(parts, reason)

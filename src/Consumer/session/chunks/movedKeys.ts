@@ -43,7 +43,7 @@ export class MovedKeys extends SessionComponent<Deps> {
       this.gaps.set(uuid, {
         highestChunkId: chunkId,
         isFilling: false,
-        releaseKey: this.deps.buffer.holdKey(metadata),
+        releaseKey: this.deps.buffer.blockKey(metadata),
         timeout: this.deps.timers.runUntilStopped(this.timeOut(uuid))
       })
     }

@@ -31,7 +31,7 @@ type Deps = OpenDeps & Omit<StarvingDeps, "open"> & {
   }
 }
 
-const beforeHandler: ReadonlySet<State> = new Set([State.queued, State.held])
+const beforeHandler: ReadonlySet<State> = new Set([State.queued, State.taken])
 const inUse: ReadonlySet<State> = new Set([
   State.delivered,
   State.acknowledged,
@@ -151,7 +151,7 @@ export class StreamedMessages extends SessionComponent<Deps> {
       buffer.permits.giveBack(permits)
       return { permits: 0, bytes, queuedBytes: 0, parkedBytes: 0 }
     }
-    buffer.permits.hold(bytes)
+    buffer.permits.charge(bytes)
     buffer.permits.countParked(parkedBytes)
     return { permits, bytes, queuedBytes: bytes, parkedBytes }
   }

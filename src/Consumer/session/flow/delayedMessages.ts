@@ -4,6 +4,7 @@
  */
 import * as Uint64 from "../../../Protocol/uint64.ts"
 import * as PulsarError from "../../../PulsarError.ts"
+import { DueQueue } from "../../dueQueue.ts"
 import type { DeliveredEntry } from "../../messages/deliveredEntry.ts"
 import type { Undecoded } from "../../messages/messageQueue.ts"
 import { type Budget, bytesOfObjects } from "../../order/budget.ts"
@@ -22,7 +23,7 @@ interface Deps {
   readonly onReleased: () => void
 }
 
-interface Held {
+interface Delayed {
   readonly message: Undecoded
   /** Its delivery time, by the wall clock and by the monotonic one. */
   readonly at: number
@@ -33,11 +34,11 @@ interface Held {
 }
 
 export class DelayedMessages extends SessionComponent<Deps> {
-  /** Sorted by delivery time, and then by arrival. `dueAt` would mix equal times up, because it comes from two rounded clocks. */
-  private held: Array<Held> = []
+  /** By the wall clock's delivery time. `dueAt` would mix equal times up, because it comes from two rounded clocks. */
+  private readonly waiting = new DueQueue<Delayed>()
 
   get count(): number {
-    return this.held.length
+    return this.waiting.size
   }
 
   private get budget(): Budget {
@@ -68,8 +69,8 @@ export class DelayedMessages extends SessionComponent<Deps> {
   }
 
   /** Calls `release` when the message is due. */
-  hold(message: Undecoded, millis: number, isParked: boolean, release: Held["release"]): void {
-    const { budget, held, deps: { timers } } = this
+  add(message: Undecoded, millis: number, isParked: boolean, release: Delayed["release"]): void {
+    const { budget, deps: { timers } } = this
     let bytes: number | undefined
     if (!this.isMoment(millis)) {
       if (this.settings.singleActive && budget.isFullOfDelayed) return this.deps.fail(this.refusal)
@@ -78,21 +79,21 @@ export class DelayedMessages extends SessionComponent<Deps> {
     }
     const dueAt = timers.now + millis
     const at = Uint64.toNumber(message.received.metadata[0].deliverAtTime)
-    held.splice(held.findLastIndex((other) => other.at <= at) + 1, 0, { message, at, dueAt, bytes, release })
+    this.waiting.add({ message, at, dueAt, bytes, release }, at)
     this.wakeAt(dueAt)
   }
 
   /** Frees a message's share of the receiver queue, so that later ones arrive while it waits. */
   private outOfQueue(message: Undecoded, isParked: boolean): Undecoded {
-    const { batchIndex, heldBytes, permits, received } = message
+    const { batchIndex, chargedBytes, permits, received } = message
     const { consumer: { memory }, position: { cursor } } = this.deps
     received.ackGuard?.spare(received, batchIndex)
     // A non-durable subscription must go back for it after a reconnect, although later messages were delivered.
     cursor.want(received.entries)
     if (received.session.canReadAgain) received.streamed?.readAgain()
     if (received.chunk !== undefined) memory.free(received)
-    message.permits = message.heldBytes = 0
-    this.deps.permits.giveBack(permits, heldBytes)
+    message.permits = message.chargedBytes = 0
+    this.deps.permits.giveBack(permits, chargedBytes)
     return isParked || message._tag === "Incomplete" ? message : message.compacted()
   }
 
@@ -112,19 +113,22 @@ export class DelayedMessages extends SessionComponent<Deps> {
   }
 
   private readonly releaseDue = (now: number): void => {
-    const notDue = this.held.findIndex(({ dueAt }) => dueAt > now)
-    for (const { message, release } of this.take(notDue < 0 ? this.held.length : notDue)) release(message)
-    this.wakeAt(this.held[0]?.dueAt)
+    const due: Array<Delayed> = []
+    for (let first; (first = this.waiting.first) !== undefined && first.dueAt <= now;) {
+      this.waiting.delete(first, first.at)
+      due.push(first)
+    }
+    for (const { message, release } of this.outOfBudget(due)) release(message)
+    this.wakeAt(this.waiting.first?.dueAt)
     this.deps.onReleased()
   }
 
-  private take(count: number): ReadonlyArray<Held> {
-    const taken = this.held.splice(0, count)
+  private outOfBudget(taken: ReadonlyArray<Delayed>): ReadonlyArray<Delayed> {
     for (const { bytes } of taken) if (bytes !== undefined) this.budget.addDelayed(-bytes, -1)
     return taken
   }
 
   takeAll(): ReadonlyArray<Undecoded> {
-    return this.take(this.held.length).map(({ message }) => message)
+    return this.outOfBudget(this.waiting.takeDue(Infinity)).map(({ message }) => message)
   }
 }

@@ -88,7 +88,7 @@ export class FlowControl extends SessionComponent<Deps> {
   }
 
   /** Counts these bytes against `maxReceiveBytes`, until `giveBack` frees them. */
-  hold(bytes: number): void {
+  charge(bytes: number): void {
     this.returnedBytes -= bytes
   }
 

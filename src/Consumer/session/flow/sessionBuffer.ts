@@ -14,10 +14,10 @@ import { type Queued, type Undecoded, unpack } from "../../messages/messageQueue
 import type { QueuedBatch } from "../../messages/queuedBatch.ts"
 import type { Flow, Lifetime } from "../interfaces.ts"
 import { SessionComponent } from "../sessionComponent.ts"
+import { BlockedKeys } from "./blockedKeys.ts"
 import { DelayedMessages } from "./delayedMessages.ts"
 import { DeliveryClock } from "./deliveryClock.ts"
 import { FlowControl } from "./flowControl.ts"
-import { HeldKeys } from "./heldKeys.ts"
 import type { WriterSchemas } from "./writerSchemas.ts"
 
 interface Deps {
@@ -45,13 +45,13 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
    */
   private gathered: Array<Queued> = []
   /** The messages that have no payload yet, with the bytes that they will hold. */
-  private readonly parked = new Map<Queued, { readonly heldBytes: number; readonly restore: () => void }>()
+  private readonly parked = new Map<Queued, { readonly chargedBytes: number; readonly restore: () => void }>()
   private readonly delayed = new DelayedMessages(this.deps, {
     permits: this.permits,
     fail: (error) => this.deps.session.fail(error),
     onReleased: () => this.onReadEnd()
   })
-  private readonly heldKeys = new HeldKeys(this.permits, slotsFor(this.settings.subscribe.keySharedMeta))
+  private readonly blockedKeys = new BlockedKeys(this.permits, slotsFor(this.settings.subscribe.keySharedMeta))
   /** The messages set aside during a seek. They are delivered if the seek fails, and dropped if it succeeds. */
   private aside: Array<Queued> | undefined
   /** Whether `aside` is that of a seek. */
@@ -61,9 +61,9 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
 
   // ---- messages ------------------------------------------------------------------------------------------------
 
-  /** Buffers a message, and counts `heldBytes` for it. It enters the receiver queue when the socket read ends. */
-  addMessage(message: Undecoded, heldBytes: number): void {
-    message.heldBytes = heldBytes
+  /** Buffers a message, and counts `chargedBytes` for it. It enters the receiver queue when the socket read ends. */
+  addMessage(message: Undecoded, chargedBytes: number): void {
+    message.chargedBytes = chargedBytes
     this.add(message, 1)
   }
 
@@ -71,24 +71,24 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
    * Buffers a message without its payload. It holds up the later ones until {@link unpark}. `restore` is called when the message has its
    * final position, because one that got memory before a message ahead of it would wait for that one for ever.
    */
-  addParked(message: Undecoded, heldBytes: number, restore: () => void): void {
-    this.parked.set(message, { heldBytes, restore })
-    this.permits.countParked(heldBytes)
+  addParked(message: Undecoded, chargedBytes: number, restore: () => void): void {
+    this.parked.set(message, { chargedBytes, restore })
+    this.permits.countParked(chargedBytes)
     this.add(message, 1)
   }
 
   unpark(message: Undecoded): void {
-    const heldBytes = this.parked.get(message)?.heldBytes
-    if (heldBytes === undefined) return
+    const chargedBytes = this.parked.get(message)?.chargedBytes
+    if (chargedBytes === undefined) return
     this.parked.delete(message)
-    this.permits.countParked(-heldBytes)
-    this.permits.hold(message.heldBytes = heldBytes)
+    this.permits.countParked(-chargedBytes)
+    this.permits.charge(message.chargedBytes = chargedBytes)
     this.onReadEnd()
   }
 
   /** Holds back further messages with this entry's key, until the result is called. */
-  holdKey(metadata: MessageMetadata): () => void {
-    const release = this.heldKeys.hold(metadata)
+  blockKey(metadata: MessageMetadata): () => void {
+    const release = this.blockedKeys.block(metadata)
     return () => release().forEach((queued) => this.gather(queued))
   }
 
@@ -109,10 +109,10 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
       stats.redelivered += count
       this.deps.consumer.traps.onRedelivered(queued.received.topic, queued.received.redeliveryCount)
     }
-    this.permits.hold(queued.heldBytes)
+    this.permits.charge(queued.chargedBytes)
     const delay = this.delayed.delayOf(queued.received)
-    if (delay > 0) { for (const message of unpack([queued])) this.holdBack(message, delay) }
-    else if (!this.heldKeys.add(queued)) this.gather(queued)
+    if (delay > 0) { for (const message of unpack([queued])) this.delay(message, delay) }
+    else if (!this.blockedKeys.add(queued)) this.gather(queued)
   }
 
   private gather(queued: Queued): void {
@@ -121,13 +121,13 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   }
 
   /** A parked message's bytes count only when it is due, or they would stop the permits until then. */
-  private holdBack(message: Undecoded, millis: number): void {
+  private delay(message: Undecoded, millis: number): void {
     const parked = this.parked.get(message)
     this.parked.delete(message)
-    this.permits.countParked(-(parked?.heldBytes ?? 0))
-    this.delayed.hold(message, millis, parked !== undefined, (due) => {
+    this.permits.countParked(-(parked?.chargedBytes ?? 0))
+    this.delayed.add(message, millis, parked !== undefined, (due) => {
       if (parked !== undefined) this.parked.set(due, parked)
-      this.permits.countParked(parked?.heldBytes ?? 0)
+      this.permits.countParked(parked?.chargedBytes ?? 0)
       this.gather(due)
     })
   }
@@ -189,16 +189,16 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     const { consumer: { holds }, position, session } = this.deps
     // A non-durable subscription doesn't redeliver what the consumer has taken, so its holds go on.
     holds.putBackAll(session, (received) => position.willBeRedelivered(received) || session.hasLost(received))
-    const held = [...this.delayed.takeAll(), ...this.heldKeys.takeAll()]
+    const waiting = [...this.delayed.takeAll(), ...this.blockedKeys.takeAll()]
     const all = unpack([
       ...(keepsQueue ? [] : this.deps.consumer.queue.clear(this.deps.session)),
       ...(this.aside ?? []),
       ...this.gathered,
-      ...held
+      ...waiting
     ])
     if (!keepsQueue) this.deps.position.reader?.cursor.onQueueCleared()
     this.gathered = []
-    for (const { heldBytes } of this.parked.values()) this.permits.countParked(-heldBytes)
+    for (const { chargedBytes } of this.parked.values()) this.permits.countParked(-chargedBytes)
     this.parked.clear()
     this.deps.schemas.stopWaiting()
     if (this.aside !== undefined) this.aside = []
@@ -206,7 +206,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     let bytes = 0
     for (const message of all) {
       permits += message.permits
-      bytes += message.heldBytes
+      bytes += message.chargedBytes
     }
     this.permits.giveBack(permits, bytes)
     return all
@@ -270,7 +270,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     this.isForSeek = true
   }
 
-  /** Holds back all messages for good, because the session is closing. */
+  /** Sets all messages aside. A close never brings them back, and a seek does if it fails. */
   dropQueue(): void {
     const { consumer: { holds, queue }, session } = this.deps
     this.isForSeek = false
@@ -300,7 +300,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     const all = [
       ...this.aside ?? [],
       ...this.gathered,
-      ...this.heldKeys.messages
+      ...this.blockedKeys.messages
     ]
     return all.reduce((sum, queued) => sum + (queued._tag === "Batch" ? queued.length : 1), this.delayed.count)
   }

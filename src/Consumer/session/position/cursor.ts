@@ -110,7 +110,7 @@ export class Cursor {
   goBack(mark: EntryId): void {
     const { acks } = this
     this.moveAfter(mark)
-    if (this.acks !== acks) acks.forgetHeld()
+    if (this.acks !== acks) acks.forgetUnacknowledged()
     this.acks = acks
   }
 
@@ -158,8 +158,8 @@ export class Cursor {
   }
 
   /** Whether the application has got all these entries, and has neither acknowledged them nor asked for them again. */
-  isHeld(entries: ReadonlyArray<EntryId>): boolean {
-    return this.acks.withoutHeld(entries).length === 0 && !this.isWanted(entries)
+  isUnacknowledged(entries: ReadonlyArray<EntryId>): boolean {
+    return this.acks.withoutUnacknowledged(entries).length === 0 && !this.isWanted(entries)
   }
 
   private isWanted(entries: ReadonlyArray<EntryId>): boolean {
@@ -246,7 +246,11 @@ export class Cursor {
    * that is still needed. Delivered messages that arrive again are dropped. Undefined leaves the start to the broker and
    * the options. A forgotten message from `limit` on says nothing of the entries before it.
    */
-  resumeFrom(forgotten: ReadonlyArray<Forgotten>, held: EntryId | undefined, limit?: EntryId): EntryId | undefined {
+  resumeFrom(
+    forgotten: ReadonlyArray<Forgotten>,
+    unfinished: EntryId | undefined,
+    limit?: EntryId
+  ): EntryId | undefined {
     if (!this.isLocal) return undefined
     const first = forgotten.find(({ received }) => !this.isWanted(received.entries))
     if (first !== undefined && (limit === undefined || compareEntries(first.messageId, limit) < 0)) {
@@ -257,7 +261,7 @@ export class Cursor {
     else this.dropped = taken
     const candidates = forgotten.map(({ received }) => firstOf(received.entries))
     for (const entry of this.wanted.values()) candidates.push(entry)
-    if (held !== undefined) candidates.push(held)
+    if (unfinished !== undefined) candidates.push(unfinished)
     // Resume after the last entry that arrived, and not after the last delivered message. That message may be ahead of an
     // entry that was dropped and has not been redelivered.
     if (this.furthest !== undefined) candidates.push(next(this.furthest))

@@ -12,8 +12,8 @@ const maxAhead = 10_000
 
 export class LocalAcks {
   private readonly isShared: boolean
-  private held = EntrySet.makeMutable()
-  private maxHeldRuns = maxRuns
+  private unacked = EntrySet.makeMutable()
+  private maxUnackedRuns = maxRuns
   private acknowledged = EntrySet.makeMutable()
   private upTo: EntryId | undefined
   /** The furthest entry that has arrived. An id past it may be a mistake, and must not hide a later message. */
@@ -32,17 +32,17 @@ export class LocalAcks {
   }
 
   onTaken(entries: ReadonlyArray<EntryId>): void {
-    if (!this.covers(entries)) EntrySet.addInPlace(this.held, entries)
+    if (!this.covers(entries)) EntrySet.addInPlace(this.unacked, entries)
     // Exclusive and Failover only go back to the first entry, so a filled gap costs duplicates at worst. On Shared, the gaps
     // belong to other consumers.
-    if (this.isShared || this.held.runs.length <= this.maxHeldRuns) return
-    this.held = EntrySet.makeMutable(EntrySet.withoutGaps(this.held))
-    this.maxHeldRuns = this.held.runs.length + maxRuns
+    if (this.isShared || this.unacked.runs.length <= this.maxUnackedRuns) return
+    this.unacked = EntrySet.makeMutable(EntrySet.withoutGaps(this.unacked))
+    this.maxUnackedRuns = this.unacked.runs.length + maxRuns
   }
 
   onAcknowledged(entries: ReadonlyArray<EntryId>): void {
     if (!entries.every((entry) => this.hasReached(entry))) return
-    EntrySet.removeInPlace(this.held, entries)
+    EntrySet.removeInPlace(this.unacked, entries)
     EntrySet.addInPlace(this.acknowledged, entries)
     if (this.acknowledged.runs.length <= maxRuns) return
     this.acknowledged = EntrySet.makeMutable(EntrySet.atMost(this.acknowledged, maxRuns))
@@ -51,21 +51,21 @@ export class LocalAcks {
   onAcknowledgedUpTo(entry: EntryId): void {
     if (!this.hasReached(entry)) return
     this.upTo = further(this.upTo, entry)
-    this.held = EntrySet.makeMutable(EntrySet.after(this.held, entry))
+    this.unacked = EntrySet.makeMutable(EntrySet.after(this.unacked, entry))
   }
 
   /** Called when everything unacknowledged will be delivered again. */
-  forgetHeld(): void {
-    this.held = EntrySet.makeMutable()
+  forgetUnacknowledged(): void {
+    this.unacked = EntrySet.makeMutable()
   }
 
   /** The entries that the application has got and not acknowledged. */
   get unacknowledged(): EntrySet.EntrySet {
-    return this.held
+    return this.unacked
   }
 
-  withoutHeld(entries: ReadonlyArray<EntryId>): ReadonlyArray<EntryId> {
-    return entries.filter((entry) => !EntrySet.has(this.held, entry))
+  withoutUnacknowledged(entries: ReadonlyArray<EntryId>): ReadonlyArray<EntryId> {
+    return entries.filter((entry) => !EntrySet.has(this.unacked, entry))
   }
 
   /** Whether all these entries are acknowledged. */

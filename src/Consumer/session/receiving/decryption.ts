@@ -59,7 +59,7 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
   private readonly broken = new BoundedMap<string, EncryptionError>(maxBroken)
 
   /** Whether entries wait for a data key, so that new entries must queue after them. */
-  get isHolding(): boolean {
+  get awaitsKey(): boolean {
     return this.waiting.length > 0
   }
 
@@ -68,10 +68,10 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
   }
 
   decryptEntry(arrived: Arrived): void {
-    const action = this.isHolding ? undefined : this.actionFor(arrived)
+    const action = this.awaitsKey ? undefined : this.actionFor(arrived)
     if (action !== undefined) return action()
     this.waiting.push(arrived)
-    this.deps.buffer.permits.hold(arrived.weight)
+    this.deps.buffer.permits.charge(arrived.weight)
     this.requestKey(arrived.metadata.encryptionKeys)
   }
 
@@ -225,7 +225,7 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
         break
       }
       this.waiting.shift()
-      this.deps.buffer.permits.hold(-next.weight)
+      this.deps.buffer.permits.charge(-next.weight)
       action()
     }
     this.deps.buffer.onReadEnd()

@@ -172,7 +172,7 @@ export class EntryReader extends SessionComponent<Deps> {
     if (mayAsk && !EntrySet.has(this.askedAgain, entry)) {
       EntrySet.addInPlace(this.askedAgain, [entry])
       stats.onIncident?.("an entry arrived damaged")
-      chunks.holdUnread(entry)
+      chunks.awaitRedelivery(entry)
       buffer.permits.giveBack(cost)
       return redelivery.redeliver([entry])
     }
@@ -220,7 +220,7 @@ export class EntryReader extends SessionComponent<Deps> {
     })
     buffer.onReadEnd()
     return Effect.asVoid(
-      Effect.repeat(Effect.void, { while: () => this.decryption.isHolding, schedule: Schedule.spaced(10) })
+      Effect.repeat(Effect.void, { while: () => this.decryption.awaitsKey, schedule: Schedule.spaced(10) })
     )
   }
 
@@ -231,7 +231,7 @@ export class EntryReader extends SessionComponent<Deps> {
       const bare = { ...arrived, metadata: noMetadata() }
       return this.onDamaged(bare, validation.BatchDeSerializeError, SingleMessage.tooManyProperties(length))
     }
-    if (metadata.encryptionKeys.length > 0 || this.decryption.isHolding) this.decryption.decryptEntry(arrived)
+    if (metadata.encryptionKeys.length > 0 || this.decryption.awaitsKey) this.decryption.decryptEntry(arrived)
     else this.onEntry(arrived)
   }
 
@@ -368,7 +368,7 @@ export class EntryReader extends SessionComponent<Deps> {
   redeliverLater({ command, cost, entry }: Whole): void {
     const { buffer, position, redelivery } = this.deps
     position.cursor.want([entry])
-    this.deps.chunks.holdUnread(entry)
+    this.deps.chunks.awaitRedelivery(entry)
     redelivery.scheduleRedelivery([entry], command.redeliveryCount, failureMillis)
     buffer.permits.giveBack(cost)
   }
@@ -392,12 +392,12 @@ export class EntryReader extends SessionComponent<Deps> {
 
   /** Whether no entry waits for decryption, assembly or the redelivery of chunks. */
   get isIdle(): boolean {
-    return !this.decryption.isHolding && this.deps.chunks.isIdle
+    return !this.decryption.awaitsKey && this.deps.chunks.isIdle
   }
 
   /** The first entry that has arrived and is not yet part of a message. */
-  get firstHeld(): MessageId.EntryId | undefined {
-    const entries = [this.deps.chunks.heldFrom, this.decryption.first].filter((entry) => entry !== undefined)
+  get firstUnfinished(): MessageId.EntryId | undefined {
+    const entries = [this.deps.chunks.unfinishedFrom, this.decryption.first].filter((entry) => entry !== undefined)
     return entries.length === 0 ? undefined : MessageId.firstOf(entries)
   }
 

@@ -139,8 +139,8 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
     if (isHalfKnown(id)) return `${id} was deserialized: ${halfKnown}; acknowledge with the message itself`
     if (batchIndex < 0 || batchSize === 1 || (this.settings.batchIndexAck && batchSize > 0)) return undefined
     // The id of a `HeldKey` stands for a message that the consumer has.
-    const held = this.deps.consumer.holds.find(idKeyOf(this.settings.topic, id))
-    if (held.some((message) => stateOf(message) !== State.void)) return undefined
+    const found = this.deps.consumer.holds.find(idKeyOf(this.settings.topic, id))
+    if (found.some((message) => stateOf(message) !== State.void)) return undefined
     const why = this.settings.batchIndexAck
       ? "it doesn't tell the batch's size"
       : "without batchIndexAck the broker acknowledges whole batches only"

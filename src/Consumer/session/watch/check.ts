@@ -10,7 +10,7 @@ import type { SharedChunks } from "../chunks/sharedChunks.ts"
 import type { Found, StoredChunks } from "../chunks/storedChunks.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
-import type { Pauses } from "./pauses.ts"
+import type { ReadingPauses } from "./readingPauses.ts"
 
 /** All that the watch uses of its session, beyond the core. */
 export interface WatchDeps {
@@ -51,7 +51,7 @@ export interface Watching {
   readonly arrivals: number
   /** Counts those that were neither redelivered nor delayed. */
   readonly freshArrivals: number
-  readonly pauses: Pauses
+  readonly pauses: ReadingPauses
   /** Whether `idleChecks: false` keeps this session from asking the broker while nothing arrives. */
   readonly isQuiet: boolean
   /** Whether a chunk has ever arrived. */

@@ -22,7 +22,7 @@ import { OldestEntry } from "./chunked/oldestEntry.ts"
 import { Unfinished } from "./chunked/unfinished.ts"
 import { ClosedTopic } from "./closedTopic.ts"
 import type { SessionWatch } from "./interface.ts"
-import { Pauses } from "./pauses.ts"
+import { ReadingPauses } from "./readingPauses.ts"
 import { Silence } from "./silence.ts"
 
 export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, Watching {
@@ -30,7 +30,7 @@ export class Watch extends SessionComponent<WatchDeps> implements SessionWatch, 
   arrivals = 0
   freshArrivals = 0
   hasSeenChunk = false
-  readonly pauses = new Pauses()
+  readonly pauses = new ReadingPauses()
   private readonly silence: Silence = new Silence(this.deps, {
     ...this.deps,
     watch: this,

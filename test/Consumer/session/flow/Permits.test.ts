@@ -61,7 +61,7 @@ describe("FlowControl", () => {
       for (const step of [{ other: "Opened" } as const, ...steps]) {
         if ("send" in step) {
           flow.spend(step.send, step.send * step.bytes)
-          flow.hold(step.send * step.bytes)
+          flow.charge(step.send * step.bytes)
           flow.refill()
           plain.spend(step.send, step.send * step.bytes)
           expected += plain.giveBack(0, -step.send * step.bytes)

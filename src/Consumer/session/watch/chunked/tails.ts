@@ -51,7 +51,7 @@ export class Tails extends SessionComponent<CheckDeps> {
     const { chunks: { onExpiry }, position: { cursor }, shared } = this.deps
     // This consumer may still assemble the message, or its options decide about the chunks.
     if (this.heldOf(uuid).some(({ chunks }) => chunks[0]?.chunkId === 0 || onExpiry !== "keep")) return false
-    if (cursor.acks.withoutHeld(entries).length < entries.length) return false
+    if (cursor.acks.withoutUnacknowledged(entries).length < entries.length) return false
     // Without an earlier entry, another client may yet write the first chunk. Only on Shared that could never be delivered.
     return shared !== undefined || isEntry(mark) || originOf(uuid) !== undefined
   }

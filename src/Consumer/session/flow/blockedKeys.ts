@@ -10,11 +10,11 @@ const placeOf = ({ received: { entries, streamed } }: Queued) => entries.at(stre
 /** A broker sends redelivered chunks first. If it uses this many further permits for other entries, it has no such chunks. */
 const maxIntruders = 20
 
-export class HeldKeys {
-  private readonly slots = new Map<number, { holds: number; readonly messages: Array<Queued> }>()
+export class BlockedKeys {
+  private readonly slots = new Map<number, { blocks: number; readonly messages: Array<Queued> }>()
   private readonly permits: FlowControl
   private readonly slotOf: SlotOf
-  /** For this many further entries the broker gets permits beyond the receiver queue, which the held messages may fill. */
+  /** For this many further entries the broker gets permits beyond the receiver queue, which the waiting messages may fill. */
   private allowance = 0
 
   constructor(permits: FlowControl, slotOf: SlotOf) {
@@ -22,21 +22,21 @@ export class HeldKeys {
     this.slotOf = slotOf
   }
 
-  /** Holds this entry's key until the result is called. The end of a key's last hold gives its messages, in the order of the topic. */
-  hold(metadata: MessageMetadata): () => ReadonlyArray<Queued> {
+  /** Blocks this entry's key until the result is called. The end of a key's last block gives its messages, in the order of the topic. */
+  block(metadata: MessageMetadata): () => ReadonlyArray<Queued> {
     const slot = this.slotOf(metadata)
-    const key = this.slots.get(slot) ?? { holds: 0, messages: [] }
-    key.holds++
+    const key = this.slots.get(slot) ?? { blocks: 0, messages: [] }
+    key.blocks++
     this.slots.set(slot, key)
     this.renewAllowance()
     return () => {
-      if (--key.holds === 0) this.slots.delete(slot)
+      if (--key.blocks === 0) this.slots.delete(slot)
       this.renewAllowance()
-      return key.holds > 0 ? [] : key.messages.sort((a, b) => compareEntries(placeOf(a), placeOf(b)))
+      return key.blocks > 0 ? [] : key.messages.sort((a, b) => compareEntries(placeOf(a), placeOf(b)))
     }
   }
 
-  /** Returns false if the message's key is not held. */
+  /** Returns false if the message's key is not blocked. */
   add(message: Queued): boolean {
     if (this.slots.size === 0) return false
     const key = this.slots.get(this.slotOf(message.received.metadata[0]))

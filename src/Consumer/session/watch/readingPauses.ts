@@ -26,7 +26,7 @@ class Pause {
 }
 
 /** Each kind of reading has its own pause, so that a frequent one doesn't keep the others from their turn. */
-export class Pauses {
+export class ReadingPauses {
   /** Before a test of whether the broker can deliver the oldest entry at all. */
   readonly probe = new Pause()
   /** Before a reading of the oldest entry. */

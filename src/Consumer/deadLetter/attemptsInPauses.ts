@@ -4,7 +4,7 @@
  */
 import type { Envelope } from "../../Message.ts"
 
-export class Pauses {
+export class AttemptsInPauses {
   private isPaused = false
   private count = 0
   /** For each delivery: the number of pauses before it, or that it was made during one. */

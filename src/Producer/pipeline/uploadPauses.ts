@@ -5,7 +5,7 @@
 import type { Entry } from "../entryWriter.ts"
 import type { UnbatchedMessage } from "../unbatchedMessage.ts"
 
-export class Pauses {
+export class UploadPauses {
   /** The message that has paused. No more of it is written, and it must fail. */
   found: { readonly message: UnbatchedMessage; readonly millis: number } | undefined
   /** The message of which some chunks are written, and some are not. */
