@@ -18,8 +18,14 @@ interface Received {
   readonly redeliveryCount: number
 }
 
+interface CopyOptions extends Pick<Received, "orderingKey" | "eventTime"> {
+  readonly key: Received["sentKey"]
+  readonly nullKey?: true
+  readonly properties: Readonly<Record<string, string>>
+}
+
 /** Implements `Consumer.sentWith`. */
-export const optionsOfCopy = (message: Received) => ({
+export const optionsOfCopy = (message: Received): CopyOptions => ({
   key: message.sentKey,
   ...(message.hasNullKey ? { nullKey: true } : undefined),
   orderingKey: message.orderingKey,
