@@ -13,6 +13,7 @@ import { type Draft, type Place, refuse, type Step } from "./draft.ts"
 import { isPlain, tagOf, writeJson, type Written } from "./json.ts"
 import { outlineOf } from "./outline.ts"
 import { fieldPath, type Keys, spellingOf, valueAt } from "./paths.ts"
+import { probe, wrongValue } from "./probes.ts"
 import {
   type AnySchema,
   type DefaultShape,
@@ -154,6 +155,8 @@ const hiddenIn = memoize(({ inner, later }: TransformShape) =>
 
 interface Addition {
   readonly place: Place
+  /** The keys that lead to the value in the output. */
+  readonly keys: Keys
   readonly value: unknown
 }
 
@@ -178,22 +181,39 @@ const hasAddition = (json: unknown, output: unknown, mayFill: (key: string) => b
   return false
 }
 
-/** The keys that only the output has. A given key in another spelling is no default. */
-const additionsOf = (place: Place, output: unknown, mayFill: (key: string) => boolean, found: Array<Addition>) => {
-  const { json } = place
-  if (!hasAddition(json, output, mayFill)) return found
-  if (Array.isArray(json) && Array.isArray(output)) {
-    json.forEach((item, i) => typeof item === "object" && additionsOf(place.at(i), output[i], mayFill, found))
-  } else if (isPlain(json) && isPlain(output)) {
-    for (const key in output) {
-      const given = ownField(json, key)
-      if (typeof given === "object" && given !== null) additionsOf(place.at(key), output[key], mayFill, found)
-      else if (isAdded(given, output[key]) && mayFill(key) && !hasField(json, key)) {
-        found.push({ place: place.at(key), value: output[key] })
+/** The keys that only the output has. A given key in another spelling is no default, but may hold some. */
+const additionsOf = (shape: TransformShape, top: Place, whole: unknown): ReadonlyArray<Addition> => {
+  const mayFill = mayFillOf(shape)
+  const found: Array<Addition> = []
+  const visit = (place: Place, output: unknown, keys: Keys): void => {
+    const { json } = place
+    if (!hasAddition(json, output, mayFill)) return
+    if (Array.isArray(json) && Array.isArray(output)) {
+      json.forEach((item, i) => typeof item === "object" && visit(place.at(i), output[i], [...keys, i]))
+    } else if (isPlain(json) && isPlain(output)) {
+      for (const key in output) {
+        const [given, value] = [ownField(json, key), output[key]]
+        if (isObjectOrArray(given)) visit(place.at(key), value, [...keys, key])
+        else if (isAdded(given, value) && mayFill(key)) {
+          const spelling = spellingOf(key, Object.keys(json).filter((it) => json[it] !== null || value === null))
+          if (spelling === undefined) found.push({ place: place.at(key), keys: [...keys, key], value })
+          else if (shape.later.length > 0 && isObjectOrArray(value)) visit(place.at(spelling), value, [...keys, key])
+        }
       }
     }
   }
+  visit(top, whole, [])
   return found
+}
+
+/** The part that a transform may have taken out of its envelope: the only object within one that has no field of the output. */
+const unwrapped = (place: Place, output: PlainObject): Place => {
+  const { json } = place
+  if (!isPlain(json)) return place
+  const inner = Object.keys(json).filter((key) => isPlain(json[key]))
+  return inner.length !== 1 || Object.keys(output).some((key) => hasField(json, key))
+    ? place
+    : unwrapped(place.at(inner[0]), output)
 }
 
 /** Each trial validates the whole part, and the keys that an unknown library's transform adds may have no bound. */
@@ -205,7 +225,6 @@ const hasKey = (json: unknown, name: string): boolean =>
 
 const storeAdditions = Effect.fnUntracedEager(
   function*(shape: TransformShape, place: Place, output: unknown, all: ReadonlyArray<Addition>, draft: Draft) {
-    const depth = place.keys.length
     const { fields } = outlineOf(shape.schema)
     const trial = Effect.fnUntracedEager(function*(group: ReadonlyArray<Addition>) {
       const jsons = group.map((it) => jsonOf(it.value, draft))
@@ -219,8 +238,7 @@ const storeAdditions = Effect.fnUntracedEager(
       restore()
       if (filled.problem !== undefined) return false
       // Other parts may vary, but a stored default must come back as it was.
-      const isBack = (it: Addition) =>
-        likenessOf(it.value, valueAt(filled.value, it.place.keys.slice(depth))) === "same"
+      const isBack = (it: Addition) => likenessOf(it.value, valueAt(filled.value, it.keys)) === "same"
       if (!group.every(isBack)) return false
       const again = yield* read(shape.schema, place.json)
       if (again.problem !== undefined || likenessOf(output, filled.value, again.value) === "different") return false
@@ -230,7 +248,7 @@ const storeAdditions = Effect.fnUntracedEager(
     if (yield* trial(all)) return []
     // The additions of one field in all items of a list or record share a trial.
     const groups = [
-      ...Map.groupBy(all, ({ place }) => [...place.keys.filter((it) => fields.has(it as string)), place.key].join())
+      ...Map.groupBy(all, ({ keys, place }) => [...keys.filter((it) => fields.has(it as string)), place.key].join())
         .values()
     ]
     const rest: Array<Addition> = []
@@ -238,6 +256,17 @@ const storeAdditions = Effect.fnUntracedEager(
       if (groups.length === 1 || i >= maxTrials || !(yield* trial(group))) rest.push(group[0])
     }
     return rest
+  }
+)
+
+/** Stores additions in an envelope's content, if the schema refuses wrong values there. It gives those that belong outside. */
+const storeInEnvelope = Effect.fnUntracedEager(
+  function*(shape: TransformShape, place: Place, content: Place, output: unknown, draft: Draft) {
+    const inside = additionsOf(shape, content, output)
+    if (inside.length === 0) return []
+    const wrong = yield* probe(shape, place, inside.map((it) => it.place), wrongValue, draft)
+    const rest = "keys" in wrong ? yield* storeAdditions(shape, place, output, inside, draft) : undefined
+    return additionsOf(shape, place, output).filter(({ keys }) => rest?.some((it) => it.keys[0] === keys[0]) ?? true)
   }
 )
 
@@ -278,9 +307,15 @@ export const mayHideDefaults = (shape: TransformShape, place: Place, output: unk
 
 /** Stores the defaults that only the output of a transform shows. */
 export const storeHidden = (shape: TransformShape, place: Place, output: unknown, draft: Draft): Step => {
-  const additions = additionsOf(place, output, mayFillOf(shape), [])
+  const content = shape.later.length > 0 && isPlain(output) ? unwrapped(place, output) : place
+  const unstored = Effect.flatMapEager(
+    content === place
+      ? Effect.succeed(additionsOf(shape, place, output))
+      : storeInEnvelope(shape, place, content, output, draft),
+    (all) => all.length === 0 ? Effect.succeed([]) : storeAdditions(shape, place, output, all, draft)
+  )
   return Effect.flatMapEager(
-    additions.length === 0 ? Effect.succeed([]) : storeAdditions(shape, place, output, additions, draft),
+    unstored,
     (rest) =>
       rest.length > 0 || hiddenIn(shape).length > 0 ? checkHidden(shape, place, output, rest, draft) : Effect.void
   )

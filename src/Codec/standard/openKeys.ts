@@ -2,7 +2,7 @@
  * Finds out which undeclared keys a transform needs, and removes the others.
  *
  * A key is open if the schema lets it through to a transform, as a loose object and `z.preprocess` do. It is stored only if the
- * output is known to change without it. If the outputs can't be compared, the send fails.
+ * output is known to change without it, or if it takes the place of a default. If the outputs can't be compared, the send fails.
  */
 import * as Effect from "effect/Effect"
 import { isObjectOrArray } from "effect/Predicate"
@@ -10,9 +10,11 @@ import { setOwn } from "../plainData.ts"
 import { differencesOf, type Likeness, likenessOf } from "./differences.ts"
 import { type Draft, type Place, refuse } from "./draft.ts"
 import { hasJson, isPlain } from "./json.ts"
+import { outlineOf } from "./outline.ts"
 import { spellingOf, valueAt } from "./paths.ts"
+import { defaultedFieldsOf, probe, withOtherLeaves, withWrongLeaves, wrongValue } from "./probes.ts"
 import { anything, coreOf, narrowed, partOf, type Shape, type TransformShape } from "./shape.ts"
-import { read } from "./validation.ts"
+import { read, type Verdict } from "./validation.ts"
 
 export interface OpenKey {
   readonly place: Place
@@ -69,8 +71,14 @@ export const outputOf = ({ schema }: TransformShape, { json }: Place): Effect.Ef
 /** Each trial validates the whole part. This is the most JSON, in characters, that the trials of one part may read. */
 const maxTrialSize = 20_000_000
 
+const maxTrialsOf = ({ json }: Place): number => Math.max(64, maxTrialSize / JSON.stringify(json).length)
+
 /** How often a difference in a flag or a number must recur, because a random one may repeat itself by chance. */
 const rounds = 16
+
+/** The keys of one name in all items of a list share a trial. */
+const byField = (keys: ReadonlyArray<OpenKey>) =>
+  Map.groupBy(keys, ({ place }) => JSON.stringify(place.keys.filter((it) => typeof it === "string")))
 
 /** Settles the open keys of a transform. Those that its output may hold are added to `passed`, for a transform around it. */
 export const settleKeys = Effect.fnUntracedEager(
@@ -85,11 +93,16 @@ export const settleKeys = Effect.fnUntracedEager(
     const later = shape.later.find((it) => !["any", "scalar"].includes(coreOf(it).kind))
     const outputAt = (place: Place): unknown => place === top ? output : arrivedAt(outputAt(place.parent!), place.key)
 
-    const isRespelled = (place: Place): boolean => {
+    /** The field that the later schema declares for a key in another spelling. */
+    const respellingOf = (place: Place): string | undefined => {
       const holder = laterHolderOf(later, top, place)
-      return holder?.kind === "object" && !holder.fields.has(String(place.key)) &&
-        spellingOf(String(place.key), holder.fields.keys()) !== undefined
+      return holder?.kind === "object" && !holder.fields.has(String(place.key))
+        ? spellingOf(String(place.key), holder.fields.keys())
+        : undefined
     }
+    const isRespelled = (place: Place): boolean => respellingOf(place) !== undefined
+    const probeKeys = (keys: ReadonlyArray<OpenKey>, change: (json: unknown) => unknown) =>
+      probe(shape, top, keys.map((it) => it.place), change, draft)
 
     /** Removes the keys if the output stays the same. */
     const trial = Effect.fnUntracedEager(function*(keys: ReadonlyArray<OpenKey>): Effect.fn.Return<Likeness> {
@@ -122,17 +135,47 @@ export const settleKeys = Effect.fnUntracedEager(
     /** Whether the later schema declares the keys in another spelling, and refuses a wrong value for them. */
     const areRenamed = Effect.fnUntracedEager(function*(keys: ReadonlyArray<OpenKey>) {
       if (!keys.every(({ place }) => isRespelled(place))) return false
-      const values = keys.map(({ place }) => place.json)
-      for (const { place } of keys) draft.setOnTrial(place, [{}])
-      const wrong = yield* outputOf(shape, top)
-      keys.forEach(({ place }, i) => draft.setOnTrial(place, values[i]))
-      return wrong === invalid
+      return (yield* probeKeys(keys, wrongValue)).problem !== undefined
+    })
+
+    const defaulted = defaultedFieldsOf(shape)
+    /** Whether an issue lies in a field with a default. A record or a loose object refuses a key too, but under the key's own name. */
+    const refusesDefaulted = (verdict: Verdict<unknown>, keys: ReadonlyArray<OpenKey>): boolean => {
+      const path = verdict.problem === undefined ? [] : verdict.keys ?? []
+      const names = path.filter((it) => typeof it === "string")
+      const depth = top.keys.length
+      return names.some((it) => defaulted.has(it)) && outlineOf(shape.schema).fields.has(names.at(-1)!) &&
+        !keys.some(({ place }) => place.keys.slice(depth).every((key, i) => key === path[i]))
+    }
+
+    /** Whether the keys of one field reach a field with a default. Only a like name lets a changed output count as proof. */
+    const replaceDefault = Effect.fnUntracedEager(function*(keys: ReadonlyArray<OpenKey>) {
+      if (refusesDefaulted(yield* probeKeys(keys, withWrongLeaves), keys)) return true
+      if (!keys.some(({ place }) => isRespelled(place))) return false
+      const other = yield* probeKeys(keys, withOtherLeaves)
+      if (other.problem !== undefined) return refusesDefaulted(other, keys)
+      return likenessOf(output, other.value, yield* outputOf(shape, top)) === "different"
+    })
+
+    /** The keys that the transform passes to a field with a default. They stay, although the default may equal them. */
+    const inPlaceOfDefaults = Effect.fnUntracedEager(function*(keys: ReadonlyArray<OpenKey>) {
+      const likely = keys.filter(({ place }) => defaulted.has(respellingOf(place)!))
+      const others = keys.filter(({ place }) => !isRespelled(place))
+      const mayMatter = others.length > 0 && (yield* probeKeys(others, withWrongLeaves)).problem !== undefined
+      if (!mayMatter && likely.length === 0) return new Set<OpenKey>()
+      const found: Array<ReadonlyArray<OpenKey>> = []
+      for (
+        const field of [...byField(mayMatter ? [...likely, ...others] : likely).values()].slice(0, maxTrialsOf(top))
+      ) {
+        if (yield* replaceDefault(field)) found.push(field)
+      }
+      return new Set(found.flat())
     })
 
     let budget: number | undefined
     for (let pending = [...open]; pending.length > 0;) {
       const content: Array<OpenKey> = []
-      const suspects: Array<OpenKey> = []
+      let suspects: Array<OpenKey> = []
       for (const it of pending) {
         const { place } = it
         const arrived = outputAt(place)
@@ -156,14 +199,15 @@ export const settleKeys = Effect.fnUntracedEager(
       }
       pending = []
       if (content.length > 0) yield* trial(content)
+      if (defaulted.size > 0 && suspects.length > 0) {
+        const kept = yield* inPlaceOfDefaults(suspects)
+        suspects = suspects.filter((it) => !kept.has(it))
+        for (const it of kept) if (it.isUntyped) addKeysOf(it.place, false, pending)
+      }
       const ofAll = suspects.length === 0 ? "same" : yield* trial(suspects)
-      if (ofAll === "same") break
-      // The keys of one name in all items of a list share a trial.
-      const fields = Map.groupBy(
-        suspects,
-        ({ place }) => JSON.stringify(place.keys.filter((it) => typeof it === "string"))
-      )
-      budget ??= Math.max(64, maxTrialSize / JSON.stringify(top.json).length)
+      if (ofAll === "same") continue
+      const fields = byField(suspects)
+      budget ??= maxTrialsOf(top)
       for (const keys of fields.values()) {
         const likeness = fields.size === 1 ? ofAll : budget-- > 0 ? yield* trial(keys) : "unknown"
         if (likeness === "unknown" && keys.every((it) => it.isTaken)) continue

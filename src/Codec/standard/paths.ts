@@ -12,10 +12,14 @@ export const valueAt = (root: unknown, keys: ReadonlyArray<unknown>): unknown =>
 
 const lettersOf = (key: string): string => key.replace(/[-_]/g, "").toLowerCase()
 
+/** A quick test, which spares most keys the search for their letters. */
+const mayBeginWith = (key: string, letters: string): boolean =>
+  key === "" || key[0] === "_" || key[0] === "-" || key[0] > "z" || key[0].toLowerCase() === letters[0]
+
 /** Finds a name among some keys, perhaps in another spelling. Many transforms only rename `user_id` to `userId`. */
 export const spellingOf = (name: string, keys: Iterable<string>): string | undefined => {
   const letters = lettersOf(name)
-  for (const key of keys) if (lettersOf(key) === letters) return key
+  for (const key of keys) if (mayBeginWith(key, letters) && lettersOf(key) === letters) return key
   return undefined
 }
 

@@ -13,7 +13,10 @@ import { maxProblems, type Result, runnerOf } from "./libraries.ts"
 import { outlineOf } from "./outline.ts"
 import { shownPath, valueAt } from "./paths.ts"
 
-export type Verdict<A> = { readonly value: A; readonly problem?: undefined } | { readonly problem: string }
+/** `keys` lead to the first issue. They may be data, so no error shows them. */
+export type Verdict<A> =
+  | { readonly value: A; readonly problem?: undefined }
+  | { readonly problem: string; readonly keys?: ReadonlyArray<PropertyKey> }
 
 /** `size` is the length of the input's JSON. The schema may change the input. The result is an `Exit` unless the schema waits. */
 export type Validate<A> = (input: unknown, size: number) => Effect.Effect<Verdict<A>>
@@ -31,8 +34,11 @@ const isWord = (value: unknown): value is string => typeof value === "string" &&
 
 const kindOf = (value: unknown): string => value === null ? "null" : Array.isArray(value) ? "array" : typeof value
 
+const keysOf = (issue: StandardSchemaV1.Issue): ReadonlyArray<PropertyKey> =>
+  Array.from(issue.path ?? [], (it) => typeof it === "object" && it !== null ? it.key : it)
+
 const describe = (schema: object, issue: StandardSchemaV1.Issue, input: unknown): string => {
-  const keys = Array.from(issue.path ?? [], (it) => typeof it === "object" && it !== null ? it.key : it)
+  const keys = keysOf(issue)
   const found = valueAt(input, keys)
   // The name of the failed check is `code` in zod and ArkType, and `type` in valibot.
   const { code, type } = issue as { readonly code?: unknown; readonly type?: unknown }
@@ -50,7 +56,7 @@ const verdictOf = <A>(schema: object, result: Result<A>, input: unknown, isLarge
   const problems = new Set(Array.from(issues).slice(0, maxProblems).map((issue) => describe(schema, issue, input)))
   if (issues.length > maxProblems) problems.add("and further problems")
   else if (isLarge) problems.add("and further problems may follow")
-  return { problem: [...problems].join("; ") }
+  return { problem: [...problems].join("; "), keys: keysOf(issues[0]) }
 }
 
 const threw = (thrown: unknown): Verdict<never> => ({

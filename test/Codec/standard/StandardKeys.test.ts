@@ -145,6 +145,23 @@ describe("a key that a Standard Schema drops", () => {
     ["a renamed record", z.record(z.string(), z.string()).transform(camelCase).pipe(user), snakeRow, snakeClean],
     ["renamed twice", z.looseObject({}).transform(camelCase).transform((it) => it.userId), snakeRow, snakeClean],
     ["moved before a second schema", z.looseObject({}).transform((it) => [it]).pipe(z.array(priced))],
+    [
+      "a typed record before an object with a default",
+      z.record(z.string(), z.record(z.string(), z.string())).pipe(
+        z.object({ a: priced.default(clean), passwordHash: price.optional() }) as z.ZodType<unknown, any>
+      ),
+      { a: row },
+      { a: clean }
+    ],
+    [
+      "a typed loose object with a default",
+      z.preprocess(
+        (it: any) => ({ a: camelCase(it.a) }),
+        z.object({ a: priced.catchall(z.string()).default(clean) }).transform((it) => it.a.price)
+      ),
+      { a: { ...clean, password_hash: passwordHash } },
+      { a: clean }
+    ],
     ["a schema of another library", {
       "~standard": { version: 1, vendor: "other", validate: (it: any) => ({ value: new Decimal(it.price) }) }
     }]
@@ -220,6 +237,44 @@ describe("a key that a preprocessor renames", () => {
     const value = { user_id: "1", net_price: "5" }
     assert.deepInclude(await send(schema, value), { text: JSON.stringify(value), first: shown(schema.parse(value)) })
   })
+
+  const wrap = (it: unknown) => ({ wrapped: it })
+  const fromVat = ({ vat }: any) => ({ taxRate: vat })
+
+  it.each<[string, (it: any) => unknown, z.ZodType, object]>([
+    ["a number", camelCase, z.number().default(19).transform((it) => it / 100), { tax_rate: 19 }],
+    ["a coerced flag", camelCase, z.coerce.boolean().default(false), { tax_rate: 0 }],
+    ["a fallback", camelCase, z.number().catch(19), { tax_rate: 19 }],
+    ["null", camelCase, z.string().nullable().default(null), { tax_rate: null }],
+    ["an empty list", camelCase, z.array(z.object({})).default([]), { tax_rate: [] }],
+    ["an object", camelCase, z.object({ n: z.number() }).default({ n: 1 }), { tax_rate: { n: 1 } }],
+    ["another name", fromVat, z.enum(["low", "high"]).default("low"), { vat: "low" }],
+    ["a wrapped key", (it) => it.data ?? it, z.number().default(19), { data: { taxRate: 19 } }]
+  ])("is stored although it equals its default: %s", async (_, rename, taxRate, value) => {
+    const schema = z.preprocess(rename, z.object({ taxRate }).transform(wrap))
+    assert.deepInclude(await send(schema, { ...value, passwordHash }), { text: JSON.stringify(value) })
+  })
+
+  it.each<[string, (it: any) => unknown]>([
+    ["ignores it", (it) => it],
+    ["trims every text", (it) => Object.fromEntries(Object.entries<string>(it).map(([key, it]) => [key, it.trim()]))]
+  ])("is told from a key that only looks like a field with a default, if the preprocessor %s", async (_, prepare) => {
+    const schema = z.preprocess(prepare, z.object({ token: z.string().default("") }))
+    assert.deepInclude(await send(schema, { _token: passwordHash }), { text: `{"token":""}` })
+  })
+
+  it("is stored once if it is null", async () => {
+    const schema = z.preprocess(camelCase, z.object({ deletedAt: z.string().nullable() }))
+    assert.deepInclude(await send(schema, { deleted_at: null }), { text: `{"deleted_at":null}` })
+  })
+
+  it.each<[string, (it: any) => unknown, object, object]>([
+    ["unwrapped", (it) => it.data ?? it, { data: { a: "1" } }, { data: { a: "1", n: 1 } }],
+    ["beside a moved key", (it) => ({ ...it, a: it.data.a }), { data: { a: "1" } }, { data: { a: "1" }, a: "1", n: 1 }]
+  ])("gets a default where the schema reads it: %s", async (_, prepare, value, stored) => {
+    const schema = z.preprocess(prepare, z.object({ a: z.string(), n: z.number().default(1) }))
+    assert.deepInclude(await send(schema, value), { text: JSON.stringify(stored) })
+  })
 })
 
 describe("a class with a public and a private field", () => {
@@ -273,6 +328,20 @@ describe("a default of a Standard Schema that varies", () => {
     ["within an intersection", z.object({ event_id: id }).and(z.object({})).transform(rename)],
     ["for a listed key of a record", z.record(z.enum(["event_id"]), id).transform(rename)],
     ["after a preprocessor", z.preprocess((it) => it, z.object({ event_id: id }))],
+    ["below a renamed key", z.preprocess(camelCase, z.object({ allLines: z.array(z.object({ event_id: id })) })), {
+      all_lines: [{}]
+    }],
+    ["below an unwrapped key", z.preprocess((it: any) => it.data ?? it, priced.extend({ event_id: id })), {
+      data: row
+    }],
+    [
+      "beside an unwrapped key",
+      z.preprocess(
+        (it: any) => ({ ...it.data, event_id: it.event_id }),
+        priced.extend({ event_id: id, n: z.number().default(1) })
+      ),
+      { data: row }
+    ],
     ["async", v.objectAsync({ event_id: v.optionalAsync(v.string(), async () => randomUUID()) })],
     ["as a fallback", z.object({ event_id: z.uuid().catch(() => randomUUID()) }), { event_id: "x" }],
     ["as a fallback of valibot", v.object({ event_id: v.fallback(v.string(), () => randomUUID()) }), { event_id: 1 }],
@@ -324,6 +393,7 @@ interface Sample {
 }
 
 const randomId = () => `random-${randomUUID()}`
+const withoutIds = (text: string) => text.replaceAll(/random-[\da-f-]{36}/g, "random")
 
 const leaves: ReadonlyArray<Sample> = [
   { schema: z.string(), value: () => "a" },
@@ -393,7 +463,6 @@ const sampleOf = (random: Random, depth: number): Sample => {
 
 describe("the schemas of zod", () => {
   it("property: store no undeclared key that no transform reads, and give two readers zod's own output", async () => {
-    const withoutIds = (text: string) => text.replaceAll(/random-[\da-f-]{36}/g, "random")
     const count = Number(process.env.GENERATED_SCHEMAS ?? 300)
     let refusals = 0
     for (let seed = 1; seed <= count; seed++) {
@@ -412,5 +481,57 @@ describe("the schemas of zod", () => {
       assert.strictEqual(withoutIds(text), withoutIds((await send(schema, value(false))).text!), about)
     }
     assert.isBelow(refusals, count / 4)
+  }, 600_000)
+})
+
+/** A schema behind a renaming, for the constant that its defaults have in one release of a service. */
+const renamedSampleOf = (random: Random, depth: number): { schemaOf: (n: number) => z.ZodType; value: unknown } => {
+  const leafOf = () => ({
+    schemaOf: pick<(n: number) => z.ZodType>(random, [
+      (n) => z.number().default(n),
+      (n) => z.number().default(() => n),
+      (n) => z.number().prefault(n),
+      (n) => z.coerce.number().default(n)
+    ]),
+    value: pick(random, [undefined, 1, 7])
+  })
+  const [a, b] = [leafOf(), depth === 0 ? leafOf() : renamedSampleOf(random, depth - 1)]
+  // The default of an absent field can't be stored if a transform behind the renaming hides it.
+  const isGiven = a.value !== undefined
+  const change = pick<(it: any) => unknown>(
+    random,
+    isGiven ? [(it) => it, String, (it) => new Decimal(it)] : [(it) => it]
+  )
+  const objectOf = (n: number) =>
+    z.object({
+      taxRate: a.schemaOf(n).transform(change),
+      theRest: b.schemaOf(n),
+      eventId: z.string().default(randomId)
+    })
+  const value = { tax_rate: a.value, the_rest: b.value, password_hash: passwordHash }
+  return random(2) === 0
+    ? { schemaOf: objectOf, value }
+    : { schemaOf: (n) => z.array(objectOf(n)), value: [value, value] }
+}
+
+const deepCamelCase = (it: any): unknown =>
+  Array.isArray(it)
+    ? it.map(deepCamelCase)
+    : typeof it === "object"
+    ? camelCase(Object.fromEntries(Object.entries(it).map(([key, part]) => [key, deepCamelCase(part)])))
+    : it
+
+describe("the schemas of zod behind a renaming", () => {
+  it("property: give the sender's output to a reader whose defaults have changed", async () => {
+    for (let seed = 1; seed <= Number(process.env.GENERATED_SCHEMAS ?? 100); seed++) {
+      const { schemaOf, value } = renamedSampleOf(seeded(seed), seed % 3)
+      const [sender, reader] = [1, 2].map((n) => z.preprocess(deepCamelCase, schemaOf(n)))
+      const { error, first, text } = await send(sender, value)
+      const about = `seed ${seed}: ${text ?? error}`
+      assert.isUndefined(error, about)
+      assert.notInclude(text, passwordHash, about)
+      assert.strictEqual(shown(reader.parse(JSON.parse(text!))), first, about)
+      assert.strictEqual(withoutIds(first!), withoutIds(shown(sender.parse(value))), about)
+    }
   }, 600_000)
 })

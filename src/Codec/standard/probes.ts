@@ -1,0 +1,59 @@
+/**
+ * Finds out where a transform puts a key, by giving the key another value.
+ *
+ * Leaving a key out can't show that for a value that equals its field's default. Such a key has to be stored all the same, because a
+ * consumer's default may be of another day or another release.
+ */
+import * as Effect from "effect/Effect"
+import { memoize } from "../effectSchema/members.ts"
+import type { Draft, Place } from "./draft.ts"
+import { isPlain } from "./json.ts"
+import { type Shape, shapesIn, type TransformShape } from "./shape.ts"
+import { read } from "./validation.ts"
+
+const mapLeaves = (json: unknown, change: (leaf: unknown) => unknown): unknown =>
+  isPlain(json) && Object.keys(json).length > 0
+    ? Object.fromEntries(Object.entries(json).map(([key, it]) => [key, mapLeaves(it, change)]))
+    : change(json)
+
+/** A value that hardly any field accepts. */
+export const wrongValue = (): unknown => [{}]
+
+export const withWrongLeaves = (json: unknown): unknown => mapLeaves(json, wrongValue)
+
+/** Keeps the types, for a field that accepts anything and for a transform that reads every key. */
+export const withOtherLeaves = (json: unknown): unknown =>
+  mapLeaves(json, (it) => {
+    if (typeof it === "string") return it === "?" ? "!" : "?"
+    return typeof it === "number" ? it + 1 : typeof it === "boolean" ? !it : wrongValue()
+  })
+
+/** Runs the transform at `top` with other values at some places, which it then restores. */
+export const probe = Effect.fnUntracedEager(
+  function*(
+    shape: TransformShape,
+    top: Place,
+    places: ReadonlyArray<Place>,
+    change: (json: unknown) => unknown,
+    draft: Draft
+  ) {
+    const values = places.map((it) => it.json)
+    places.forEach((it, i) => draft.setOnTrial(it, change(values[i])))
+    const verdict = yield* read(shape.schema, top.json)
+    places.forEach((it, i) => draft.setOnTrial(it, values[i]))
+    return verdict
+  }
+)
+
+const hasDefault = (shape: Shape): boolean =>
+  shape.kind === "default" || shape.kind === "fallback" || ("inner" in shape && hasDefault(shape.inner)) ||
+  ("members" in shape && shape.members.some((it) => it.kind === "default"))
+
+/** The names of the fields behind a transform that have a default or a fallback. */
+export const defaultedFieldsOf = memoize(({ later }: TransformShape): ReadonlySet<string> =>
+  new Set(
+    later.flatMap((it) => [...shapesIn(it).names.keys()])
+      .flatMap((it) => it.kind === "object" ? [...it.fields] : [])
+      .flatMap(([name, field]) => hasDefault(field) ? [name] : [])
+  )
+)
