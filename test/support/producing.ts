@@ -12,6 +12,7 @@ import type { MemoryBudget } from "../../src/Client/memoryBudget.ts"
 import { partOf } from "../../src/Client/parts.ts"
 import { SharedTimer } from "../../src/Client/sessions/sharedTimer.ts"
 import * as Codec from "../../src/Codec.ts"
+import { Completion } from "../../src/internal/completion.ts"
 import * as Producer from "../../src/Producer.ts"
 import type { PayloadEncryption } from "../../src/Producer/encryption.ts"
 import type { Settings } from "../../src/Producer/options.ts"
@@ -152,6 +153,7 @@ export class FakeConnection {
   room = Infinity
   readonly handlers = this
   readonly outbox = this
+  readonly dropped = new Completion()
   private onWritable: (() => void) | undefined
 
   constructor(maxMessageSize: number) {
