@@ -192,7 +192,8 @@ const additionsOf = (shape: TransformShape, top: Place, whole: unknown): Readonl
       json.forEach((item, i) => typeof item === "object" && visit(place.at(i), output[i], [...keys, i]))
     } else if (isPlain(json) && isPlain(output)) {
       for (const key in output) {
-        const [given, value] = [ownField(json, key), output[key]]
+        const given = ownField(json, key)
+        const value = output[key]
         if (isObjectOrArray(given)) visit(place.at(key), value, [...keys, key])
         else if (isAdded(given, value) && mayFill(key)) {
           const spelling = spellingOf(key, Object.keys(json).filter((it) => json[it] !== null || value === null))

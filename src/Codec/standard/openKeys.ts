@@ -148,19 +148,27 @@ export const settleKeys = Effect.fnUntracedEager(
         !keys.some(({ place }) => place.keys.slice(depth).every((key, i) => key === path[i]))
     }
 
-    /** Whether the keys of one field reach a field with a default. Only a like name lets a changed output count as proof. */
+    /**
+     * Whether the keys of one field reach a field with a default.
+     * A transform may hold a default too, as in `?? 19`. That is found only for a like name, by a changed output.
+     */
     const replaceDefault = Effect.fnUntracedEager(function*(keys: ReadonlyArray<OpenKey>) {
-      if (refusesDefaulted(yield* probeKeys(keys, withWrongLeaves), keys)) return true
-      if (!keys.some(({ place }) => isRespelled(place))) return false
+      const name = respellingOf(keys[0].place)
+      const mayBeRefused = name === undefined || defaulted.has(name)
+      if (mayBeRefused && refusesDefaulted(yield* probeKeys(keys, withWrongLeaves), keys)) return true
+      if (name === undefined) return false
       const other = yield* probeKeys(keys, withOtherLeaves)
-      if (other.problem !== undefined) return refusesDefaulted(other, keys)
+      if (other.problem !== undefined) {
+        const isNull = keys.every(({ place }) => place.json === null)
+        return (isNull && other.keys?.at(-1) === name) || refusesDefaulted(other, keys)
+      }
       return likenessOf(output, other.value, yield* outputOf(shape, top)) === "different"
     })
 
     /** The keys that the transform passes to a field with a default. They stay, although the default may equal them. */
     const inPlaceOfDefaults = Effect.fnUntracedEager(function*(keys: ReadonlyArray<OpenKey>) {
-      const likely = keys.filter(({ place }) => defaulted.has(respellingOf(place)!))
-      const others = keys.filter(({ place }) => !isRespelled(place))
+      const likely = keys.filter(({ place }) => isRespelled(place))
+      const others = defaulted.size === 0 ? [] : keys.filter(({ place }) => !isRespelled(place))
       const mayMatter = others.length > 0 && (yield* probeKeys(others, withWrongLeaves)).problem !== undefined
       if (!mayMatter && likely.length === 0) return new Set<OpenKey>()
       const found: Array<ReadonlyArray<OpenKey>> = []
@@ -199,7 +207,7 @@ export const settleKeys = Effect.fnUntracedEager(
       }
       pending = []
       if (content.length > 0) yield* trial(content)
-      if (defaulted.size > 0 && suspects.length > 0) {
+      if (shape.later.length > 0 && suspects.length > 0) {
         const kept = yield* inPlaceOfDefaults(suspects)
         suspects = suspects.filter((it) => !kept.has(it))
         for (const it of kept) if (it.isUntyped) addKeysOf(it.place, false, pending)

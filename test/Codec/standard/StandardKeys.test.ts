@@ -248,6 +248,8 @@ describe("a key that a preprocessor renames", () => {
     ["null", camelCase, z.string().nullable().default(null), { tax_rate: null }],
     ["an empty list", camelCase, z.array(z.object({})).default([]), { tax_rate: [] }],
     ["an object", camelCase, z.object({ n: z.number() }).default({ n: 1 }), { tax_rate: { n: 1 } }],
+    ["in a transform", camelCase, z.number().optional().transform((it) => it ?? 19), { tax_rate: 19 }],
+    ["null in a transform", camelCase, z.number().nullish().transform((it) => it ?? 19), { tax_rate: null }],
     ["another name", fromVat, z.enum(["low", "high"]).default("low"), { vat: "low" }],
     ["a wrapped key", (it) => it.data ?? it, z.number().default(19), { data: { taxRate: 19 } }]
   ])("is stored although it equals its default: %s", async (_, rename, taxRate, value) => {
