@@ -83,5 +83,6 @@ describe("options that conflict", () => {
 
 test("deadLetter.retryTopic: false means none, also on a non-durable subscription", function*({ broker }) {
   yield* consumer({ durable: false, deadLetter: { retryTopic: false } })
-  assert.lengthOf(broker.topics(), 1)
+  // The second one is the topic on which the start tries the dead letters' subscription.
+  assert.sameMembers(broker.topics().map((it) => it.split("/").at(-1)), ["t", "t-dead-letters-DLQ"])
 })
