@@ -10,21 +10,16 @@ const partOf = (value: unknown, key: unknown): unknown =>
 
 export const valueAt = (root: unknown, keys: ReadonlyArray<unknown>): unknown => keys.reduce(partOf, root)
 
-const isSeparator = (char: string | undefined): boolean => char === "_" || char === "-"
+const lettersOf = (key: string): string => key.replace(/[-_]/g, "").toLowerCase()
 
-/** Whether two names differ only in their case and their separators. Each send compares many, so this makes no new text for them. */
-const isSpelledAlike = (a: string, b: string): boolean => {
-  for (let i = 0, j = 0;; i++, j++) {
-    while (isSeparator(a[i])) i++
-    while (isSeparator(b[j])) j++
-    if (i === a.length || j === b.length) return i === a.length && j === b.length
-    if (a[i] !== b[j] && a[i].toLowerCase() !== b[j].toLowerCase()) return false
-  }
-}
+/** A quick test, which spares most keys the search for their letters. */
+const mayBeginWith = (key: string, letters: string): boolean =>
+  key === "" || key[0] === "_" || key[0] === "-" || key[0] > "z" || key[0].toLowerCase() === letters[0]
 
 /** Finds a name among some keys, perhaps in another spelling. Many transforms only rename `user_id` to `userId`. */
 export const spellingOf = (name: string, keys: Iterable<string>): string | undefined => {
-  for (const key of keys) if (isSpelledAlike(key, name)) return key
+  const letters = lettersOf(name)
+  for (const key of keys) if (mayBeginWith(key, letters) && lettersOf(key) === letters) return key
   return undefined
 }
 
