@@ -15,6 +15,10 @@ export const isHead = ({ chunks }: Held<unknown>): boolean =>
 
 export const endOf = ({ entries }: Held<unknown>): EntryId => entries.at(-1)!
 
+/** The time since a message's latest chunk. `now` is that of the `DeliveryClock`, which stops while the broker has no permits. */
+export const quietOf = ({ chunks, lastProgress }: Held<unknown>, now: number): number =>
+  now - chunks.reduce((latest, chunk) => Math.max(latest, chunk.now), lastProgress)
+
 interface Positions {
   /** The topic's last entry. */
   readonly last: EntryId

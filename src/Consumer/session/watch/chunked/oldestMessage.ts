@@ -6,6 +6,7 @@ import { comparePositions, type EntryId, further } from "../../../../MessageId.t
 import { isBefore } from "../../../../MessageId/entryOrder.ts"
 import { SessionComponent } from "../../sessionComponent.ts"
 import type { CheckDeps } from "../check.ts"
+import { quietOf } from "./heldCase.ts"
 import type { Received } from "./received.ts"
 import type { Scene, Standstill } from "./standstill.ts"
 import type { Trace } from "./trace.ts"
@@ -43,12 +44,13 @@ export class OldestMessage extends SessionComponent<CheckDeps & { readonly recei
 
   /** Whether the message with this first chunk has stopped here for lack of a later one. */
   isStuck(head: EntryId): boolean {
-    const { buffer, chunks } = this.deps
+    const { buffer, chunks, consumer: { assembler } } = this.deps
     const unfinished = chunks.held.find(({ entries }) => comparePositions(entries[0], head) === 0)
     const first = unfinished?.chunks[0]
     return first !== undefined && Verdicts.isStuck({
       hasExpired: unfinished!.state === "expired",
       isRedelivered: first.redeliveryCount > 0,
+      isOverdue: quietOf(unfinished!, buffer.time.now()) >= 2 * assembler.options.stallTimeout,
       isStreamed: chunks.streamed?.canRead(first.metadata) === true,
       hasPermits: !buffer.permits.isExhausted
     })

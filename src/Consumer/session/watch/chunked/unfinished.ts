@@ -25,7 +25,7 @@ import * as Limits from "../../chunks/limits.ts"
 import type { Tie } from "../../chunks/ties.ts"
 import { SessionComponent } from "../../sessionComponent.ts"
 import type { Check, CheckDeps, Sight } from "../check.ts"
-import { endOf, HeldCase, isHead } from "./heldCase.ts"
+import { endOf, HeldCase, isHead, quietOf } from "./heldCase.ts"
 import { KeySlots } from "./keySlots.ts"
 import type { Trace } from "./trace.ts"
 import * as Verdicts from "./verdicts.ts"
@@ -209,8 +209,8 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
     })
   }
 
-  private quietOf({ chunks, lastProgress }: Held<unknown>): number {
-    return this.deps.buffer.time.now() - chunks.reduce((latest, { now }) => Math.max(latest, now), lastProgress)
+  private quietOf(held: Held<unknown>): number {
+    return quietOf(held, this.deps.buffer.time.now())
   }
 
   /** Undefined while the message gives no cause for a look. */

@@ -60,13 +60,15 @@ export const judgeHeld = (held: Held): "wait" | "read" | "restart" | "remove" =>
 export interface PartlyHeld {
   readonly hasExpired: boolean
   readonly isRedelivered: boolean
+  /** Whether it has got no chunk for twice `stallTimeout`, so that its restart is due. */
+  readonly isOverdue: boolean
   readonly isStreamed: boolean
   readonly hasPermits: boolean
 }
 
 /** Whether to leave the message to a rescue, because neither permits nor a restart bring its chunks. A stream reads them itself. */
-export const isStuck = ({ hasExpired, hasPermits, isRedelivered, isStreamed }: PartlyHeld): boolean =>
-  hasExpired || (isRedelivered && hasPermits && !isStreamed)
+export const isStuck = ({ hasExpired, hasPermits, isOverdue, isRedelivered, isStreamed }: PartlyHeld): boolean =>
+  hasExpired || ((isRedelivered || isOverdue) && hasPermits && !isStreamed)
 
 /** What makes a standstill urgent. `isEager` holds during a rescue, and for a while after a remedy. */
 export interface Urgency {

@@ -76,6 +76,18 @@ describe("a withheld message", () => {
     }
   )
 
+  test("is not shown as held by a consumer at which it has stopped, which would delay its rescue", function*(world) {
+    yield* world.worker(rescuing)
+    world.put("a", 0, 3)
+    // A delay makes the broker withhold the last chunks.
+    world.put("a", 3, 6, { deliverAtTime: (yield* Clock.currentTimeMillis) + 3_600_000 })
+    yield* Effect.sleep("7 seconds")
+    // Another message postpones the restart until after the consumer's second look.
+    world.small("b")
+    yield* Effect.sleep("45 seconds")
+    assert.deepStrictEqual(world.names(), ["b", "a"])
+  })
+
   test("is rescued without a trace on other subscriptions", function*(world) {
     yield* Effect.all([
       world.open({ subscription: "other" }),
