@@ -53,8 +53,12 @@ const memberFor = (json: PlainObject, members: ReadonlyArray<Member>): Member | 
 const schemaAt = (member: Member | undefined, key: string): SchemaAST.AST | undefined =>
   member && (propertiesOf(member).get(key)?.ast ?? (member.form === "Record" ? itemsOf(member) : undefined))
 
+/** A function that makes a new union for each level would double the candidates at each, so the search ends at this many. */
+const maxCandidates = 256
+
 /** The members that may describe a value's item or field, if the value fits one of `members`. */
 const candidatesAt = (members: ReadonlyArray<Member>, key: string | number): ReadonlyArray<Member> => {
+  if (members.length > maxCandidates) return []
   const found = members.flatMap((member) => {
     const { wire } = member
     const parts = typeof key === "string"
