@@ -24,9 +24,13 @@ const inDatabase = <A, E, R>(program: Effect.Effect<A, E, R>) =>
 /** An id that needs escapes, and one that is stored as a digest. */
 const handledIds = ["1", "\0\"é", textOf(300)]
 
+/** A name that needs escapes. The samples up to aa04f8c2 have `paddedName`, which is refused today. */
+const inboxName = "\"é\0s"
+const paddedName = "é\0"
+
 /** Gives the ids that the inbox has not handled before. */
-const handle = Effect.fnUntraced(function*({ make }: typeof SqlInbox, ids: ReadonlyArray<string>) {
-  const inbox = yield* make<string>({ name: "é\0", keep: Infinity })
+const handle = Effect.fnUntraced(function*({ make }: typeof SqlInbox, name: string, ids: ReadonlyArray<string>) {
+  const inbox = yield* make<string>({ name, keep: Infinity })
   const fresh: Array<string> = []
   const messages = ids.map((id): any => ({ value: id, properties: { OUTBOX_ID: id } }))
   yield* Effect.forEach(messages, inbox.once(({ value }) => Effect.sync(() => fresh.push(value))))
@@ -43,7 +47,7 @@ export const tables = {
         const outbox = yield* build.load<typeof SqlOutbox>("SqlOutbox")
         const inbox = yield* build.load<typeof SqlInbox>("SqlInbox")
         const ids = yield* sendSamples(yield* outbox.make({ topic: sampleTopic(name, build) }))
-        yield* handle(inbox, handledIds)
+        yield* handle(inbox, inboxName, handledIds)
         const dump = (table: string, create: string) =>
           Effect.map(
             sql`SELECT json_agg(it)::text FROM ${sql(table)} AS it`.values,
@@ -64,7 +68,10 @@ export const tables = {
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
         yield* Effect.forkScoped((yield* SqlOutbox.make({ topic })).relay())
         yield* receiveSamples(consumer, ids)
-        assert.deepEqual(yield* handle(SqlInbox, [...handledIds, "new"]), ["new"])
+        // The upgrade step for a padded name.
+        const [from, to] = [paddedName, inboxName].map((it) => JSON.stringify(it).slice(1, -1))
+        yield* sql`UPDATE pulsar_inbox SET name = ${to} WHERE name = ${from}`
+        assert.deepEqual(yield* handle(SqlInbox, inboxName, [...handledIds, "new"]), ["new"])
       })).pipe(Effect.provide(TestBroker.layer()))
   })
 }
