@@ -322,7 +322,8 @@ const sessionCallsOf = (
   redeliverUnacknowledged: Effect.suspend(() => {
     if (sessions.isClosed) return Effect.fail(closedError("redeliverUnacknowledged", topic))
     // Dead-letter the messages at `maxRedeliverCount` first, or they would be delivered once more.
-    return Effect.map(letters?.deadLetterAllDelivered ?? Effect.void, () => {
+    for (const { outstanding } of sessions.all) letters?.deadLetterDelivered(outstanding.all)
+    return Effect.map(letters?.awaitWrites ?? Effect.void, () => {
       for (const session of sessions.all) session.settling.redeliverAll(true)
     })
   }),

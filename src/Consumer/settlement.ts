@@ -17,7 +17,6 @@ import type { Returns } from "./delivery/delivery.ts"
 import { closedError, ofAnotherCluster } from "./errors.ts"
 import { stateOf } from "./messages/deliveredEntry.ts"
 import { noteRefusal } from "./messages/loopRefusals.ts"
-import { idKeyOf, type MessageHolder } from "./messages/messageIndex.ts"
 import { State } from "./messages/messageState.ts"
 import type { SubscriptionType } from "./options.ts"
 import type { TopicMessageId } from "./position.ts"
@@ -45,8 +44,7 @@ interface Deps {
   readonly client: object
   readonly traps: ReceiveTraps
   readonly messageDelivery: Returns
-  /** `running` has the messages whose handlers are running. */
-  readonly runs: { readonly running: MessageHolder; readonly hasRunTransactions: boolean }
+  readonly runs: { readonly hasRunTransactions: boolean }
 }
 
 type Settled = Effect.Effect<void, PulsarError.PulsarError>
@@ -272,14 +270,8 @@ export class Settlement {
 
   /** The deliveries with this id that the client holds. None on a non-persistent topic, where all ids are equal. */
   private messagesOf(session: ConsumerSession, id: MessageId.MessageId): ReadonlyArray<Envelope> {
-    const { letters, messageDelivery, runs } = this.deps
-    const { isPersistent, topic } = session.settings
-    if (!isPersistent || session.position.history.isForeignId(id)) return []
-    const key = idKeyOf(topic, id)
-    const found = [...runs.running.find(key), ...messageDelivery.find(key)]
-    const kept = found.length === 0 ? letters?.last.find(topic, id) : undefined
-    return (kept === undefined ? found : [kept])
-      .filter((message) => message.received.session === session && stateOf(message) !== State.void)
+    if (!session.settings.isPersistent || session.position.history.isForeignId(id)) return []
+    return session.outstanding.find(id).map(({ message }) => message)
   }
 
   /** The session that a message or id belongs to, or why there is none. */

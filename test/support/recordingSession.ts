@@ -5,6 +5,7 @@ import { partOf } from "../../src/Client/parts.ts"
 import { ClusterHistory } from "../../src/Consumer/messages/clusterHistory.ts"
 import type { DeliveredEntry, Session } from "../../src/Consumer/messages/deliveredEntry.ts"
 import { DeliveryList, DeliveryLog } from "../../src/Consumer/messages/deliveryLog.ts"
+import { Outstanding } from "../../src/Consumer/messages/outstanding.ts"
 import { AckedDuplicates } from "../../src/Consumer/session/acknowledging/ackedDuplicates.ts"
 import { ReceiveStats } from "../../src/Consumer/stats.ts"
 import { lastOf } from "../../src/MessageId.ts"
@@ -53,6 +54,7 @@ export const recordingSession = (topic = "persistent://public/default/t") => {
       needsSettling: true,
       isCovered: () => false
     }),
+    outstanding: new Outstanding(),
     position: {
       history: new ClusterHistory(),
       willBeRedelivered: ({ epoch }) => epoch !== session.epoch,

@@ -38,15 +38,15 @@ import * as Transaction from "../../Transaction.ts"
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
 import { logError } from "../../Warnings/log.ts"
 import { isTimeAsDelay } from "../../Warnings/timeUnit.ts"
-import { type DeliveredEntry, raise, type Receipt, stateOf } from "../messages/deliveredEntry.ts"
-import { copiesKeyOf } from "../messages/messageIndex.ts"
+import { raise, type Receipt, stateOf } from "../messages/deliveredEntry.ts"
+import { copiesKeyOf } from "../messages/messageKeys.ts"
 import { Event, State, step } from "../messages/messageState.ts"
+import type { OutstandingMessage } from "../messages/outstanding.ts"
 import type { CheckedOptions } from "../optionRules.ts"
 import type { ConsumerSession } from "../session/interfaces.ts"
 import * as Topics from "../topics.ts"
 import { AttemptsInPauses } from "./attemptsInPauses.ts"
 import { checkKeeping, makeOpenKept } from "./keeping.ts"
-import { keptOf, LastDeliveries } from "./lastDeliveries.ts"
 import { LetterTopic, type LetterTopicDeps, type OutgoingLetter } from "./letterTopic.ts"
 import type { Packing } from "./packing.ts"
 import * as DeadLetter from "./policy.ts"
@@ -109,7 +109,6 @@ const retryUnsubscribed =
   "an unsubscribe has deleted the subscription on the retry topic; unsubscribe again to delete the rest, or make a new consumer"
 
 export class LetterWriter {
-  readonly last = new LastDeliveries()
   readonly pauses = new AttemptsInPauses()
   private readonly deps: Deps
   /** The dead letter topics and the retry topic, by name. */
@@ -168,7 +167,7 @@ export class LetterWriter {
   }
 
   onDelivered(message: Envelope): void {
-    if (this.isLast(message)) this.last.add(message)
+    if (this.isLast(message)) message.received.session.outstanding.onLastDelivery(message)
     this.onAttempt(message)
   }
 
@@ -185,23 +184,19 @@ export class LetterWriter {
     return this.attachIfInFlight(message) || (this.isExhausted(message) && this.write(message, "redelivered"))
   }
 
-  /** Dead-letters those messages of an entry that the application holds unsettled and that have reached `maxRedeliverCount`. */
-  deadLetterDelivered(received: DeliveredEntry, error?: unknown): void {
-    for (const message of [...keptOf(received)?.values() ?? []]) {
-      if (stateOf(message) !== State.delivered || !this.isExhausted(message)) continue
+  /** Dead-letters those of these messages that the application has unsettled, and that have reached `maxRedeliverCount`. */
+  deadLetterDelivered(listed: ReadonlyArray<OutstandingMessage<Envelope>>, error?: unknown): void {
+    for (const { isLast, message } of listed) {
+      if (!isLast || stateOf(message) !== State.delivered || !this.isExhausted(message)) continue
       if (error !== undefined) this.noteError(message, error)
       this.write(message, "redelivered")
     }
   }
 
-  /**
-   * Dead-letters all messages that the application holds unsettled and that have reached `maxRedeliverCount`. Waits until
-   * each write has ended.
-   */
-  readonly deadLetterAllDelivered: Effect.Effect<void> = Effect.suspend(() => {
-    for (const received of this.last.entries.values()) this.deadLetterDelivered(received)
-    return Effect.forEach([...this.writing], Fiber.await, { discard: true })
-  })
+  /** Waits until the writes that have begun in the background have ended. */
+  readonly awaitWrites: Effect.Effect<void> = Effect.suspend(() =>
+    Effect.forEach([...this.writing], Fiber.await, { discard: true })
+  )
 
   /** Waits for the dead letter and retry writes of messages that share a batch with one of these messages. */
   awaitNeighbours(messages: ReadonlyArray<Envelope>): Effect.Effect<void> {

@@ -8,7 +8,6 @@
 import * as Context from "effect/Context"
 import type { Delivery, Envelope } from "../../Message.ts"
 import { allOf, type DeliveredEntry, type Session, stateOf } from "../messages/deliveredEntry.ts"
-import { type MessageHolder, MessageIndex } from "../messages/messageIndex.ts"
 import { isUnsettled, State } from "../messages/messageState.ts"
 
 /** Set by a reader of the Stream that itself leaves out the emitted messages from before a seek. */
@@ -48,7 +47,7 @@ export class Overflow {
   }
 }
 
-export class UnsettledMessages implements MessageHolder {
+export class UnsettledMessages {
   readonly overflows = new Map<Session, Overflow>()
   /** How many times the Stream has emitted messages so far. */
   pulls = 0
@@ -58,8 +57,6 @@ export class UnsettledMessages implements MessageHolder {
   /** The bytes of the buffers that the messages of earlier pulls keep in memory. */
   private bytes = 0
   private sweepAt = 0
-  private readonly index = new MessageIndex()
-  private indexedUntil = 0
   private readonly skipsVoid: boolean
 
   constructor(skipsVoid = false) {
@@ -68,12 +65,18 @@ export class UnsettledMessages implements MessageHolder {
 
   add(messages: ReadonlyArray<Delivery<unknown>>): void {
     this.pulls++
-    for (const message of messages) this.messages.push(message)
+    for (const message of messages) {
+      message.received.session.outstanding.onEmitted(message)
+      this.messages.push(message)
+    }
   }
 
-  find(key: string): ReadonlyArray<Envelope> {
-    while (this.indexedUntil < this.messages.length) this.index.add(this.messages[this.indexedUntil++])
-    return this.index.find(key)
+  /** Stops tracking, at the Stream's end. Returns the unsettled messages, oldest first. */
+  takeAll(): ReadonlyArray<Delivery<unknown>> {
+    const { all } = this
+    this.messages.splice(0).forEach(untrack)
+    this.lastFrom = 0
+    return all
   }
 
   /**
@@ -83,31 +86,36 @@ export class UnsettledMessages implements MessageHolder {
   shrink(): void {
     const { messages } = this
     // A sequential Stream has usually settled its only message.
-    if (messages.length === 1 && this.lastFrom + this.indexedUntil === 0 && !isUnsettled(stateOf(messages[0]))) {
-      return void messages.pop()
+    if (messages.length === 1 && this.lastFrom === 0 && !isUnsettled(stateOf(messages[0]))) {
+      return untrack(messages.pop()!)
     }
     for (; this.lastFrom < messages.length; this.lastFrom++) {
       const message = messages[this.lastFrom]
       this.bytes += addedBytes(messages, this.lastFrom, this.lastFrom - 1)
       if (message._tag === "Message" && (this.sweepAt > messages.length || isUnsettled(stateOf(message)))) {
-        messages[this.lastFrom] = message.undecoded()
+        messages[this.lastFrom] = shrunk(message.undecoded())
       }
     }
     if (messages.length >= this.sweepAt || this.bytes > 2 * maxBytes) this.sweep()
   }
 
   private sweep(): void {
+    let open: Array<Delivery<unknown>> = []
+    for (const message of this.messages) {
+      if (isUnsettled(stateOf(message))) open.push(message)
+      else untrack(message)
+    }
     // A small message may keep its whole batch in memory. Copying the payloads out frees the batches, but takes time, so do it
     // only above the byte limit.
-    const open = this.bytes <= maxBytes
-      ? this.all
-      : this.all.map((message) => message._tag === "Incomplete" ? message : message.compacted())
+    if (this.bytes > maxBytes) open = open.map((it) => it._tag === "Incomplete" ? it : shrunk(it.compacted()))
     let from = open.length
     let bytes = 0
     while (from > 0 && open.length - from < maxMessages && bytes + addedBytes(open, from - 1, from) <= maxBytes) {
       bytes += addedBytes(open, from - 1, from--)
     }
-    for (const { received } of open.splice(0, from)) {
+    for (const message of open.splice(0, from)) {
+      const { received } = message
+      untrack(message)
       if (!this.overflows.has(received.session)) this.overflows.set(received.session, new Overflow(received))
       this.overflows.get(received.session)!.add(received)
     }
@@ -115,8 +123,6 @@ export class UnsettledMessages implements MessageHolder {
     this.lastFrom = open.length
     this.bytes = bytes
     this.sweepAt = 2 * open.length
-    if (this.indexedUntil > 0) this.index.clear()
-    this.indexedUntil = 0
   }
 
   /** Whether the application may yet begin a message from before a seek. It has begun the first one of the last pull. */
@@ -139,6 +145,13 @@ export class UnsettledMessages implements MessageHolder {
     for (const [session, overflow] of this.overflows) if (overflow.needsRedelivery) all.set(session, "uncounted")
     return all
   }
+}
+
+const untrack = (message: Envelope): void => message.received.session.outstanding.onUntracked(message)
+
+const shrunk = <M extends Envelope>(copy: M): M => {
+  copy.received.session.outstanding.onShrunk(copy)
+  return copy
 }
 
 /** The buffer bytes that a message keeps alive, or 0 if it shares its buffer with the neighbouring message. */

@@ -3,7 +3,7 @@
  * each.
  *
  * Events for a message are raised here. `messageState.ts` decides, and this class takes the actions that concern the
- * session. The session keeps no list of its messages. So an entry finds out about a reconnect, a seek or a cumulative
+ * session. The session lists only its `Outstanding` messages. So an entry finds out about a reconnect, a seek or a cumulative
  * acknowledgement when its state is read.
  */
 import type * as Effect from "effect/Effect"
@@ -21,6 +21,7 @@ import type { ClusterHistory } from "./clusterHistory.ts"
 import type { CumulativeAckGuard } from "./cumulativeAck.ts"
 import type { DeliveryList, Link } from "./deliveryLog.ts"
 import { type Action, Event, isClaimed, isFinal, isUnsettled, State, step } from "./messageState.ts"
+import { type Keeper, type Outstanding, outstandingAt, type OutstandingMessage } from "./outstanding.ts"
 import type { EntrySum } from "./payloadSum.ts"
 import type { SchemaSource } from "./schemaCache.ts"
 import type { StoredPayload } from "./storedChunk.ts"
@@ -99,11 +100,6 @@ export interface Redelivering {
   isDeclined(id: MessageId): boolean
 }
 
-/** Is told when the state of a message changes that an ordered loop keeps. */
-export interface Keeper {
-  onChanged(): void
-}
-
 /** What a message asks of its consumer's ordered loops. `Holds` describes each member. */
 export interface Holding {
   readonly hasLoop: boolean
@@ -155,6 +151,7 @@ export interface Session {
   readonly acks: Acknowledging
   readonly redelivery: Redelivering
   readonly delivered: DeliveryList
+  readonly outstanding: Outstanding<EntryMessage>
   /** `onWhole` is called when a chunked message is assembled and decompressed. */
   readonly chunks: { onWhole(received: DeliveredEntry, size: number): void }
   /** Called when the entry's payload can't be decompressed. */
@@ -236,6 +233,9 @@ export class DeliveredEntry {
   takenAs = 0
   /** The entry's link in the session's `delivered` list. */
   link: Link | undefined
+  /** The entry's messages in the session's `outstanding` list. Only that list writes them. */
+  listed: OutstandingMessage<EntryMessage> | undefined
+  moreListed: Map<number, OutstandingMessage<EntryMessage>> | undefined
   /** When the application last got a message of the entry, or a piece of its stream, in seconds of the client's `Pulse`. */
   activeAt = -1
   /** Called when the entry's last message is settled. */
@@ -260,10 +260,6 @@ export class DeliveredEntry {
    * The session's `revision` when the message states were last checked against seeks, reconnects and cumulative acks.
    */
   private upToDateAt = -1
-  private kept: Map<number, EntryMessage> | undefined
-  /** The keepers of a batch's messages. An entry of one message uses `keeper` instead. */
-  private keepers: Map<number, Keeper> | undefined
-  private keeper: Keeper | undefined
   /** The messages that the application has declined. Their state doesn't tell: a dead letter ends as acknowledged. */
   private declined: Set<number> | undefined
 
@@ -332,13 +328,7 @@ export class DeliveredEntry {
   }
 
   keeperOf(batchIndex: number): Keeper | undefined {
-    return this.keeper ?? this.keepers?.get(batchIndex)
-  }
-
-  setKeeper(batchIndex: number, keeper: Keeper | undefined): void {
-    if (this.batchSize <= 1) this.keeper = keeper
-    else if (keeper === undefined) this.keepers?.delete(batchIndex)
-    else (this.keepers ??= new Map()).set(batchIndex, keeper)
+    return outstandingAt(this, batchIndex)?.keeper
   }
 
   /** Whether an ordered loop tries the message again after a failure, so that the broker must not be asked for it. */
@@ -502,8 +492,8 @@ export class DeliveredEntry {
     if (isFailed(next) && !isFailed(state) && state !== State.queued) {
       this.session.redelivery.attempts.count(this, batchIndex)
     }
-    if (next !== State.taken) this.keeperOf(batchIndex)?.onChanged()
-    if (next === State.queued || !isUnsettled(next)) this.kept?.delete(batchIndex)
+    const listed = outstandingAt<EntryMessage>(this, batchIndex)
+    if (listed !== undefined) this.session.outstanding.onState(listed, next)
     if (isUnsettled(state) !== isUnsettled(next)) this.countUnsettled(isUnsettled(next) ? 1 : -1)
     return next
   }
@@ -573,19 +563,6 @@ export class DeliveredEntry {
     for (let index = first; index >= 0 && index <= batchIndex; index++) {
       if (this.ackGuard?.spares(this, index) !== true) this.cover(index)
     }
-  }
-
-  // ---- last deliveries -------------------------------------------------------------------------------------------
-
-  /** Keeps a delivered message with its payload, because an ack timeout or a nack by id may have to dead-letter it. */
-  keep(message: EntryMessage): void {
-    this.kept ??= new Map()
-    this.kept.set(message.batchIndex, message)
-  }
-
-  /** The messages that are kept because they have reached `maxRedeliverCount`, by batch index. */
-  get keptMessages(): ReadonlyMap<number, EntryMessage> | undefined {
-    return this.kept
   }
 }
 

@@ -36,7 +36,7 @@ export interface Source {
   readonly changed: Effect.Effect<void>
 }
 
-/** A rescued message is put back without having been taken. It follows the others, because `delivery.ts` expects those first. */
+/** A rescued message is put back without having been taken. It follows those that were. */
 const turnOf = ({ received }: Undecoded): number => received.takenAs || Number.MAX_SAFE_INTEGER
 
 const laterFirst = (a: Undecoded, b: Undecoded): number => turnOf(b) - turnOf(a) || b.batchIndex - a.batchIndex

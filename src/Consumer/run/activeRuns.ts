@@ -34,8 +34,8 @@ import { batchJobs } from "./batchLoop.ts"
 import type { GroupDeps } from "./groupLoop.ts"
 import { InHandler, isInHandler } from "./inHandler.ts"
 import { messageJobs } from "./messageLoop.ts"
-import { RunningMessages } from "./runningMessages.ts"
 import { transactionJobs } from "./transactionLoop.ts"
+import { WaitingCopies } from "./waitingCopies.ts"
 import { type Jobs, type Loop, type PoolSettings, type Work, WorkerPool } from "./workerPool.ts"
 
 /** How long an interrupted handler may clean up before the consumer closes anyway. */
@@ -68,7 +68,7 @@ interface PoolOptions {
 
 export class Runs<A> {
   hasRunTransactions = false
-  readonly running = new RunningMessages<A>()
+  private readonly copies = new WaitingCopies<A>()
   private readonly options: CheckedOptions
   private readonly topic: string
   private readonly isPersistent: boolean
@@ -218,7 +218,7 @@ export class Runs<A> {
       deps: { clock, internals, messageDelivery: { holds, plain }, queue },
       hasSeveralTopics,
       options,
-      running,
+      copies,
       topic
     } = this
     return Effect.withFiber((fiber) => {
@@ -238,7 +238,7 @@ export class Runs<A> {
           ? { subscription: options.subscription, serviceUrl: () => internals.clusters.link.cluster.serviceUrl }
           : undefined,
         now: () => monotonicMillis(clock),
-        running,
+        copies,
         gathering: this.gathering,
         turn
       })

@@ -36,7 +36,7 @@ export const groupJobs = <A, R>(
   rules: Omit<Rules, "waitsForFirst">,
   handle: (messages: Group<A>) => Work<R>
 ): Jobs<GroupJob<A>, R> => {
-  const { gathering, messageDelivery, messageDelivery: { holds }, order, running } = deps
+  const { copies, gathering, messageDelivery, messageDelivery: { holds }, order } = deps
   const gathered = gather(
     messageDelivery,
     order ?? messageDelivery.plain,
@@ -61,9 +61,9 @@ export const groupJobs = <A, R>(
       return Effect.flatMap(handle(job.started), goOn)
     },
     end: ({ gathered, started = [] }) => {
-      const copies = started.flatMap((message) => running.end(message) ?? [])
+      const waiting = started.flatMap((message) => copies.end(message) ?? [])
       if (order !== undefined) { for (const message of gathered) holds.release(message) }
-      messageDelivery.putBack(copies)
+      messageDelivery.putBack(waiting)
     },
     onInterrupted: ({ started = [] }) => {
       if (order === undefined) {

@@ -23,14 +23,14 @@ import { payloadsOf } from "../messages/payloadHead.ts"
 import type { FailureAction, RunOptions } from "../options.ts"
 import type { OrderedSource } from "../order/orderedSource.ts"
 import { inFailedSpan, type TraceContext, traceGroup } from "../tracing.ts"
-import type { RunningMessages } from "./runningMessages.ts"
+import type { WaitingCopies } from "./waitingCopies.ts"
 
 /** The parts of a consumer that `run`, `runBatches` and `runTransactions` use. */
 export interface LoopDeps<A> {
   readonly messageDelivery: MessageDelivery<A>
   /** Undefined for `ordering: "none"`. */
   readonly order: OrderedSource | undefined
-  readonly running: RunningMessages<A>
+  readonly copies: WaitingCopies<A>
   readonly letters: LetterWriter | undefined
   /** The attributes for handler spans. Undefined without tracing. */
   readonly tracing: TraceContext | undefined
@@ -40,8 +40,8 @@ export interface LoopDeps<A> {
 }
 
 /** Registers a message as running. Returns false for a redelivered copy that waits for the handler of an earlier delivery. */
-export const start = <A>({ messageDelivery, running }: LoopDeps<A>, message: Message<A>): boolean => {
-  if (running.start(message)) return true
+export const start = <A>({ copies, messageDelivery }: LoopDeps<A>, message: Message<A>): boolean => {
+  if (copies.start(message)) return true
   messageDelivery.holds.forget(message)
   return false
 }

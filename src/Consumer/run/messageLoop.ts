@@ -16,7 +16,7 @@ export const messageJobs = <A, E, R>(
   handler: (message: Message<A>) => Effect.Effect<unknown, E, R>,
   onFailure: RunOptions<A, E>["onFailure"]
 ): Jobs<Message<A>, R> => {
-  const { messageDelivery, messageDelivery: { holds }, order, running, tracing } = deps
+  const { copies, messageDelivery, messageDelivery: { holds }, order, tracing } = deps
   const source = order ?? messageDelivery.plain
   const calls = new HandlerCalls(deps, onFailure)
   return {
@@ -55,7 +55,7 @@ export const messageJobs = <A, E, R>(
       }
     },
     end: (message) => {
-      const copy = running.end(message)
+      const copy = copies.end(message)
       if (order !== undefined) holds.release(message)
       if (copy !== undefined) messageDelivery.putBack([copy])
     },

@@ -2,7 +2,7 @@
 import { BoundedMap } from "../../internal/boundedMap.ts"
 import type { Envelope } from "../../Message.ts"
 import { isSpent } from "../delivery/delivery.ts"
-import { entryKeyOf } from "../messages/messageIndex.ts"
+import { entryKeyOf } from "../messages/messageKeys.ts"
 
 /** The oldest entry is forgotten first. */
 const maxSuspects = 10_000

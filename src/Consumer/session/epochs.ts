@@ -51,6 +51,7 @@ export class Epochs extends SessionComponent<Deps> {
     stats.unsettled = 0
     this.deps.delivered.clear()
     const forgotten = buffer.clear(keepsQueue)
+    this.deps.outstanding.onNewEpoch(forgotten)
     // On a non-durable subscription a resubscribe doesn't bring back the messages that the application holds, so their ack
     // timeouts keep running.
     redelivery.forgetEpoch(!position.cursor.isLocal || hasMoved)
@@ -88,9 +89,11 @@ export class Epochs extends SessionComponent<Deps> {
    * that takes over would never get them. Exclusive has no peer.
    */
   private retriedBesidePeers(): ReadonlyArray<Envelope> {
-    const { consumer: { holds }, position, session } = this.deps
+    const { outstanding, position } = this.deps
     const isExclusive = this.settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Exclusive
-    return position.passesUnsettled && !isExclusive ? holds.unsettledOf(session) : []
+    if (!position.passesUnsettled || isExclusive) return []
+    return outstanding.all.map(({ message }) => message)
+      .filter((message) => message.received.isRetriedHere(message.batchIndex) && !isFinal(stateOf(message)))
   }
 
   /** Requests redelivery of all unacknowledged messages, queued ones included. */

@@ -17,12 +17,14 @@ import type { OpenTransaction } from "../../Transaction/openTransaction.ts"
 import type { PermitAccount } from "../consumer.ts"
 import type { DeliveredEntry, Receipt, Session } from "../messages/deliveredEntry.ts"
 import type { Undecoded } from "../messages/messageQueue.ts"
+import type { Outstanding } from "../messages/outstanding.ts"
 import type { PublishTime, TopicPosition } from "../position.ts"
 import type { Settings } from "../settings.ts"
 import type { ReaderHooks } from "./position/readerHooks.ts"
 
 export interface ConsumerSession extends Omit<Session, "chunks">, Lifetime, Observing {
   readonly settings: Settings
+  readonly outstanding: Outstanding<Envelope>
   readonly settling: Settling
   readonly flow: Flow
   readonly seeking: Seeking

@@ -8,7 +8,7 @@ import { progressOf } from "../../Chunking/progress.ts"
 import type { ConsumerView } from "../../Client/observing/inspectorViews.ts"
 import { SessionState } from "../../Client/sessions/sessionState.ts"
 import type { RunFork } from "../../internal/runFork.ts"
-import type { Message } from "../../Message.ts"
+import type { Envelope, Message } from "../../Message.ts"
 import type { CompressionError } from "../../Protocol/compression.ts"
 import { CommandType } from "../../Protocol/frame.ts"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
@@ -17,6 +17,7 @@ import type { PermitAccount } from "../consumer.ts"
 import { closedError } from "../errors.ts"
 import { allOf, type DeliveredEntry, type EntryMessage, type Holding } from "../messages/deliveredEntry.ts"
 import { DeliveryList, type DeliveryLog } from "../messages/deliveryLog.ts"
+import { Outstanding } from "../messages/outstanding.ts"
 import type { Settings } from "../settings.ts"
 import { ReceiveStats } from "../stats.ts"
 import { Timers } from "../timers.ts"
@@ -74,6 +75,7 @@ class WiredSession implements ConsumerSession {
   readonly schemas: WriterSchemas
   readonly flow: SessionBuffer
   readonly delivered: DeliveryList
+  readonly outstanding = new Outstanding<Envelope>()
   readonly holds: Holding
   readonly redelivery: Redelivery
   readonly chunks: ChunkReceiver
@@ -113,7 +115,8 @@ class WiredSession implements ConsumerSession {
       state,
       timers
     })
-    const core: Core = { consumer: deps, position, runFork, settings, stats: this.stats, subscription, timers }
+    const { outstanding, stats } = this
+    const core: Core = { consumer: deps, outstanding, position, runFork, settings, stats, subscription, timers }
     const schemas = this.schemas = new WriterSchemas(core, deps.schemas)
     const buffer = this.flow = new SessionBuffer(core, {
       schemas,

@@ -9,6 +9,7 @@ import type { Lookup } from "../../Client/lookup/lookup.ts"
 import type { SilenceCause } from "../../ConnectionState.ts"
 import type { RunFork } from "../../internal/runFork.ts"
 import { withTimeLimit } from "../../internal/withTimeLimit.ts"
+import type { Envelope } from "../../Message.ts"
 import { type EntryId, MessageId } from "../../MessageId.ts"
 import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
@@ -16,6 +17,7 @@ import type { Emit } from "../../Telemetry.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
 import type { ChunkMemory } from "../messages/chunkMemory.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
+import type { Outstanding } from "../messages/outstanding.ts"
 import type { Budget } from "../order/budget.ts"
 import type { Holds } from "../order/holds.ts"
 import type { Settings } from "../settings.ts"
@@ -63,13 +65,14 @@ export interface Core {
   readonly settings: Settings
   readonly runFork: RunFork
   readonly timers: Timers
+  readonly outstanding: Outstanding<Envelope>
   readonly position: SessionPosition
   readonly subscription: Subscription
 }
 
 export abstract class SessionComponent<Deps = unknown> extends Component<Core & Deps> {
-  constructor({ consumer, position, runFork, settings, stats, subscription, timers }: Core, deps: Deps) {
-    super(settings, { consumer, position, runFork, settings, stats, subscription, timers, ...deps })
+  constructor({ consumer, outstanding, position, runFork, settings, stats, subscription, timers }: Core, deps: Deps) {
+    super(settings, { consumer, outstanding, position, runFork, settings, stats, subscription, timers, ...deps })
   }
 
   protected idOf({ entryId, ledgerId }: EntryId): MessageId {

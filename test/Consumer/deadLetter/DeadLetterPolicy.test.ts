@@ -233,7 +233,7 @@ describe("dead letters in flight", () => {
         false
       ])
       yield* Deferred.succeed(released, undefined)
-      yield* two.letters.deadLetterAllDelivered
+      yield* two.letters.awaitWrites
       assert.isTrue(two.letters.deadLetterIfExhausted(sized(half)))
     }))
 
@@ -242,11 +242,11 @@ describe("dead letters in flight", () => {
       const { letters } = yield* lettersWith(Effect.void)
       const messages = Array.from({ length: 1000 }, () => sized(1))
       for (const message of messages) {
+        const { outstanding } = message.received.session
         letters.onDelivered(message)
-        assert.strictEqual(letters.last.find(message.topic, message.messageId), message)
+        assert.strictEqual(outstanding.find(message.messageId)[0].message, message)
         message.received.ack(-1)
-        assert.isUndefined(letters.last.find(message.topic, message.messageId))
+        assert.isEmpty(outstanding.all)
       }
-      assert.isAtMost(letters.last.entries.size, 64)
     }))
 })

@@ -2,16 +2,19 @@
 import { assert, it } from "@effect/vitest"
 import { UnsettledMessages } from "../../../src/Consumer/delivery/unsettledMessages.ts"
 import { State } from "../../../src/Consumer/messages/messageState.ts"
+import { Outstanding } from "../../../src/Consumer/messages/outstanding.ts"
 import type { Delivery } from "../../../src/Message.ts"
 
 const mebi = 1024 * 1024
 
 it("a Stream's unsettled messages keep at most 64 MiB, also after many small ones", () => {
   const unsettled = new UnsettledMessages()
-  const session = {}
+  const session = { outstanding: new Outstanding() }
   const pull = (byteLength: number) => {
     const received = { session, stateOf: () => State.delivered }
-    unsettled.add([{ _tag: "Incomplete", received, buffer: { byteLength } } as unknown as Delivery<unknown>])
+    unsettled.add([
+      { _tag: "Incomplete", batchIndex: -1, received, buffer: { byteLength } } as unknown as Delivery<unknown>
+    ])
     unsettled.shrink()
   }
   // The message count alone triggers no sweep between 1,024 and 2,048 messages.

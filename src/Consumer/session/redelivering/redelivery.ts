@@ -165,7 +165,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
       for (const index of received.deliveredIndexes) {
         if (received.isRetriedHere(index)) holds.onAckTimeout(received, index)
       }
-      letters?.deadLetterDelivered(received, {
+      letters?.deadLetterDelivered(this.deps.outstanding.ofEntry(received), {
         _tag: "AckTimeout",
         message: "the message was not acknowledged in time"
       })

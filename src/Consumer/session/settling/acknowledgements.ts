@@ -18,12 +18,9 @@ import {
   entriesOf,
   halfKnown,
   isHalfKnown,
-  type Receipt,
-  stateOf
+  type Receipt
 } from "../../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../../messages/deliveryLog.ts"
-import { idKeyOf } from "../../messages/messageIndex.ts"
-import { State } from "../../messages/messageState.ts"
 import { covers, type Marks } from "../acknowledging/ackedDuplicates.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
@@ -139,8 +136,7 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
     if (isHalfKnown(id)) return `${id} was deserialized: ${halfKnown}; acknowledge with the message itself`
     if (batchIndex < 0 || batchSize === 1 || (this.settings.batchIndexAck && batchSize > 0)) return undefined
     // The id of a `HeldKey` stands for a message that the consumer has.
-    const found = this.deps.consumer.holds.find(idKeyOf(this.settings.topic, id))
-    if (found.some((message) => stateOf(message) !== State.void)) return undefined
+    if (this.deps.outstanding.find(id).some(({ keeper }) => keeper?.isWaitingOrFailed)) return undefined
     const why = this.settings.batchIndexAck
       ? "it doesn't tell the batch's size"
       : "without batchIndexAck the broker acknowledges whole batches only"
