@@ -312,7 +312,7 @@ const isMessage = (named: Named): named is Envelope => (named as Envelope | unde
 const idOf = (named: Named): MessageId.MessageId => MessageId.isMessageId(named) ? named : named.messageId
 
 const isForeign = ({ position: { history } }: ConsumerSession, named: Named): boolean =>
-  isMessage(named) ? history.isForeign(named.received.epoch) : history.isForeignId(idOf(named))
+  isMessage(named) ? named.received.isOfEarlierCluster : history.isForeignId(idOf(named))
 
 /** Why no message of a session can take part in a transaction. */
 const unfitForTransactions = ({ settings }: ConsumerSession, runs: Deps["runs"]): string | undefined => {

@@ -13,7 +13,7 @@ import * as PulsarError from "../PulsarError.ts"
 import type { Admitted } from "./admission.ts"
 import type { Reports } from "./omissions.ts"
 import type { Reading } from "./reading.ts"
-import { isVoid, type Taking } from "./taking.ts"
+import type { Taking } from "./taking.ts"
 import * as Targets from "./targets.ts"
 import type { TopicEnd } from "./topicEnd.ts"
 
@@ -127,7 +127,7 @@ export const makeStreams = <A>(deps: Deps<A>) => {
             if (toEnd && isDone()) return finish
             if (at >= taken.length) break
             const delivery = taken[at++]
-            if (isVoid(delivery)) continue
+            if (delivery.received.standing === "void") continue
             emitted.set(delivery.received.session as ConsumerSession, delivery.messageId)
             const admitted = admit(delivery)
             if (admitted === undefined) continue

@@ -13,9 +13,6 @@ import type { Admitted } from "./admission.ts"
 import type { Reports } from "./omissions.ts"
 import type { Reading } from "./reading.ts"
 
-export const isVoid = ({ received }: Delivery<unknown>): boolean =>
-  (received.session as ConsumerSession).position.isVoid(received)
-
 export interface Deps<A> {
   readonly sessions: ReadonlyArray<ConsumerSession>
   readonly queue: MessageQueue
@@ -71,7 +68,7 @@ export const makeTaking = <A>({ messageDelivery, queue, reading, reports, sessio
         const [delivery] = deliveries
         if (delivery === undefined) return Effect.flatMap(takeUpTo(1, (it) => deliveries = it), () => take)
         deliveries = []
-        if (isVoid(delivery)) return take
+        if (delivery.received.standing === "void") return take
         const admitted = admit(delivery)
         if (admitted === undefined) return take
         return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed(taken = admitted)

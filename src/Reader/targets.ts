@@ -59,7 +59,7 @@ const askFor = (session: ConsumerSession, limit: Duration.Duration): Effect.Effe
     onSuccess: (answer) => {
       // The answer has revealed skipped entries, and the reader is resubscribing for them. Ask again afterwards.
       if (session.state.connection === undefined) return askFor(session, limit)
-      const epoch = session.reader?.cursor.gap === undefined ? session.epoch : undefined
+      const epoch = session.reader?.cursor.gap === undefined ? session.position.epoch : undefined
       const unread = MessageId.isEntry(answer.last) ? undefined : unreadUpTo(session)
       const last = unread === undefined ? answer.last : new MessageId.MessageId(unread.ledgerId, unread.entryId)
       const isInterim = unread !== undefined
@@ -72,7 +72,7 @@ const askFor = (session: ConsumerSession, limit: Duration.Duration): Effect.Effe
  * stale.
  */
 const isAhead = ({ epoch, last, mark, session }: Target): boolean =>
-  epoch !== session.epoch || mark === undefined || isEnd(mark) ||
+  !session.position.isCurrent(epoch) || mark === undefined || isEnd(mark) ||
   isBefore(mark, last) ||
   // A mark-delete position at a ledger's start proves nothing for a compacted read, whose messages may be older than that
   // ledger.

@@ -208,7 +208,7 @@ export const schemas = (title: string, getBroker: () => Broker) =>
         yield* consumer.deadLetter(message)
         assert.deepStrictEqual(yield* read(`${name}-dead`, Codec.string, 1), ["odd"])
         assert.include((yield* read(name, Codec.auto, 1))[0], "4 bytes")
-        assert.strictEqual(message.received.session.epoch, message.received.epoch)
+        assert.strictEqual(message.received.session.position.epoch, message.received.epoch)
         yield* allAcked(broker, name)
       })
     )

@@ -2,11 +2,11 @@
  * A session for tests of `DeliveredEntry` alone. It writes down what it is asked for, and a test moves its epoch.
  */
 import { partOf } from "../../src/Client/parts.ts"
-import { ClusterHistory } from "../../src/Consumer/messages/clusterHistory.ts"
 import type { DeliveredEntry, Session } from "../../src/Consumer/messages/deliveredEntry.ts"
 import { DeliveryList, DeliveryLog } from "../../src/Consumer/messages/deliveryLog.ts"
 import { Outstanding } from "../../src/Consumer/messages/outstanding.ts"
 import { AckedDuplicates } from "../../src/Consumer/session/acknowledging/ackedDuplicates.ts"
+import { ClusterHistory } from "../../src/Consumer/session/position/clusterHistory.ts"
 import { ReceiveStats } from "../../src/Consumer/stats.ts"
 import { lastOf } from "../../src/MessageId.ts"
 
@@ -19,7 +19,6 @@ export const recordingSession = (topic = "persistent://public/default/t") => {
   const session: Session & { epoch: number; movedAt: number } = {
     epoch: 0,
     movedAt: 0,
-    hasLost: () => false,
     onGivenUp: () => {},
     get revision() {
       return this.epoch + this.movedAt + duplicates.revision
@@ -57,8 +56,11 @@ export const recordingSession = (topic = "persistent://public/default/t") => {
     outstanding: new Outstanding(),
     position: {
       history: new ClusterHistory(),
-      willBeRedelivered: ({ epoch }) => epoch !== session.epoch,
-      isVoid: ({ epoch }) => epoch < session.movedAt,
+      get epoch() {
+        return session.epoch
+      },
+      standingOf: (epoch) => epoch < session.movedAt ? "void" : epoch === session.epoch ? "ours" : "repeated",
+      isCurrent: (epoch) => epoch === session.epoch,
       isBeforeReset: () => false,
       onPutBack: () => {}
     },

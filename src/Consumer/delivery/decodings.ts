@@ -16,6 +16,7 @@ import { awaitBriefly } from "../../internal/runDetached.ts"
 import type { Delivery, Envelope, Message } from "../../Message.ts"
 import type { Session } from "../messages/deliveredEntry.ts"
 import type { MessageQueue, Undecoded } from "../messages/messageQueue.ts"
+import { isSuperseded } from "../messages/standing.ts"
 import type { Decoder } from "./decoder.ts"
 import { asEffect, isPacked, prepare, prepareAgain, type Prepared } from "./prepareDelivery.ts"
 import { ReadAhead, type Settings } from "./readAhead.ts"
@@ -141,7 +142,7 @@ export class Decodings<A> {
         return Effect.flatMap(outcome.await, (result) => {
           if (result === "retry") return join(true)
           if (!this.all.delete(message)) return use(undefined)
-          return use(this.onResult(message, isLost(message) ? undefined : result))
+          return use(this.onResult(message, isNeedless(message) ? undefined : result))
         })
       })
     return join(false)
@@ -210,7 +211,7 @@ export class Decodings<A> {
   /** Called when the receiver queue has dropped the messages of a session, or without one, all messages. */
   private onCleared(session: Session | undefined): void {
     for (const [message, { isAwaited }] of this.all) {
-      const isDropped = message.received.session === session && (!isAwaited || isLost(message))
+      const isDropped = message.received.session === session && (!isAwaited || isNeedless(message))
       if (isDropped || session === undefined) this.end(message)
     }
     this.readAhead?.onCleared(session)
@@ -218,5 +219,5 @@ export class Decodings<A> {
 }
 
 /** Whether a seek has passed over a taken message, or the broker delivers it again. A non-persistent topic never does that. */
-const isLost = ({ received, received: { session: { position, settings } } }: Envelope): boolean =>
-  position.isVoid(received) || (settings.isPersistent && position.willBeRedelivered(received))
+const isNeedless = ({ received: { session, standing } }: Envelope): boolean =>
+  standing === "void" || (session.settings.isPersistent && isSuperseded(standing))

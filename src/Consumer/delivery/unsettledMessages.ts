@@ -9,6 +9,7 @@ import * as Context from "effect/Context"
 import type { Delivery, Envelope } from "../../Message.ts"
 import { allOf, type DeliveredEntry, type Session, stateOf } from "../messages/deliveredEntry.ts"
 import { isUnsettled, State } from "../messages/messageState.ts"
+import { isSuperseded } from "../messages/standing.ts"
 
 /** Set by a reader of the Stream that itself leaves out the emitted messages from before a seek. */
 export const SkipsVoid = Context.Reference<boolean>("effect-pulsar/SkipsVoid", { defaultValue: () => false })
@@ -42,7 +43,7 @@ export class Overflow {
   /** Whether one of the untracked messages may still be unsettled, so that the broker must be asked to redeliver it. */
   get needsRedelivery(): boolean {
     const { last, session } = this
-    return this.unsettledEntries > 0 && !session.position.willBeRedelivered(last) &&
+    return this.unsettledEntries > 0 && !isSuperseded(last.standing) &&
       !session.acks.isCoveredCumulatively(last)
   }
 }

@@ -7,6 +7,7 @@
 import { BoundedMap } from "../../internal/boundedMap.ts"
 import { type EntryId, keyOf } from "../../MessageId.ts"
 import type { DeliveredEntry } from "./deliveredEntry.ts"
+import { isStillOurs, type Standing } from "./standing.ts"
 
 /** The entry that has failed least recently is forgotten first. */
 const maxEntries = 20_000
@@ -14,8 +15,8 @@ const maxEntries = 20_000
 interface Deps {
   /** Whether the broker counts the redeliveries that the session requests. */
   readonly isCountedByBroker: boolean
-  /** Whether the counts of this epoch still hold. */
-  readonly isValid: (epoch: number) => boolean
+  readonly isPersistent: boolean
+  readonly standingOf: (epoch: number) => Standing
   readonly mayRepeat: (entry: EntryId) => boolean
   readonly onCounted: (count: number) => void
 }
@@ -35,13 +36,15 @@ export class Attempts {
 
   private countsOf(entry: EntryId): Map<number, number> | undefined {
     const record = this.byEntry.get(keyOf(entry))
-    return record !== undefined && this.deps.isValid(record.epoch) ? record.counts : undefined
+    return record !== undefined && this.deps.isPersistent && isStillOurs(this.deps.standingOf(record.epoch))
+      ? record.counts
+      : undefined
   }
 
   count(received: DeliveredEntry, batchIndex: number): void {
     const { counts, entries: [entry], epoch } = received
     const isLeftToBroker = this.deps.isCountedByBroker && counts === undefined && !received.isRetriedHere(batchIndex)
-    if (isLeftToBroker || !this.deps.isValid(epoch)) return
+    if (isLeftToBroker || !this.deps.isPersistent || !isStillOurs(received.standing)) return
     received.counts = this.add(entry, batchIndex, epoch, received.countOf(batchIndex))
   }
 

@@ -17,13 +17,13 @@ import type { BrokerEntryMetadata, CommandMessage, MessageMetadata } from "../..
 import type { PulsarError } from "../../PulsarError.ts"
 import type { ReceiveStats } from "../stats.ts"
 import { type Acked, mark } from "./ackedBatch.ts"
-import type { ClusterHistory } from "./clusterHistory.ts"
 import type { CumulativeAckGuard } from "./cumulativeAck.ts"
 import type { DeliveryList, Link } from "./deliveryLog.ts"
 import { type Action, Event, isClaimed, isFinal, isUnsettled, State, step } from "./messageState.ts"
 import { type Keeper, type Outstanding, outstandingAt, type OutstandingMessage } from "./outstanding.ts"
 import type { EntrySum } from "./payloadSum.ts"
 import type { SchemaSource } from "./schemaCache.ts"
+import { isStillOurs, isSuperseded, type Standing } from "./standing.ts"
 import type { StoredPayload } from "./storedChunk.ts"
 import type { StreamedMessage } from "./streamedMessage.ts"
 
@@ -110,15 +110,19 @@ export interface Holding {
   holdUntil(message: EntryMessage, running: PromiseLike<unknown>): void
 }
 
-/** What a delivered entry asks of its session's position. */
+/** What a delivered entry asks of its session's position. `SessionPosition` and `ClusterHistory` describe each member. */
 interface Placing {
-  readonly history: Omit<ClusterHistory, "onTaken" | "onSwitch">
+  readonly epoch: number
+  readonly history: {
+    readonly switches: number
+    switchesBefore(epoch: number): number
+    isForeign(epoch: number): boolean
+    isForeignId(id: MessageId): boolean
+    onNamed(id: MessageId, epoch: number): void
+  }
   readonly reader?: { onDecoded(): void } | undefined
-  /** Whether the broker redelivers the entry without a request. */
-  willBeRedelivered(received: DeliveredEntry): boolean
-  /** Whether a seek has moved the subscription since the entry was received. */
-  isVoid(received: DeliveredEntry): boolean
-  /** Whether someone else, such as an operator, may have reset the subscription since the entry was received. */
+  standingOf(epoch: number): Standing
+  isCurrent(epoch: number | undefined): boolean
   isBeforeReset(received: DeliveredEntry): boolean
   /** Called when a message is put back into the receiver queue. */
   onPutBack(message: EntryMessage): void
@@ -134,15 +138,8 @@ export interface SchemaLookup {
 /** A session, as its messages see it. */
 export interface Session {
   readonly settings: Part
-  /**
-   * Counts the session's subscribes and redeliver-all requests. The broker redelivers the unacknowledged messages that
-   * were received at a lower count.
-   */
-  readonly epoch: number
-  /** Grows whenever `isVoid`, `isCovered`, `willBeRedelivered` or `mayRepeat` may have a new answer for some entry. */
+  /** Grows whenever some entry may have become superseded, or `isCovered` or `mayRepeat` may have a new answer for it. */
   readonly revision: number
-  /** Whether the subscription is deleted, or the broker has taken the entry away from this consumer. */
-  hasLost(received: Pick<DeliveredEntry, "epoch">): boolean
   /** Called when a handler's retries end for a message that is given up. */
   onGivenUp(received: DeliveredEntry): void
   readonly stats: ReceiveStats
@@ -271,7 +268,7 @@ export class DeliveredEntry {
   ) {
     this.session = session
     this.topic = session.settings.topic
-    this.epoch = session.epoch
+    this.epoch = session.position.epoch
     this.entries = fields.entries
     this.stale = fields.stale ?? none
     this.metadata = fields.metadata
@@ -311,6 +308,15 @@ export class DeliveredEntry {
    */
   get switchesBefore(): number {
     return this.session.position.history.switchesBefore(this.epoch)
+  }
+
+  get standing(): Standing {
+    return this.session.position.standingOf(this.epoch)
+  }
+
+  /** Whether the entry has arrived since the session's last subscribe, seek or redelivery of everything. */
+  get isOfCurrentEpoch(): boolean {
+    return this.session.position.isCurrent(this.epoch)
   }
 
   get isOfEarlierCluster(): boolean {
@@ -412,14 +418,8 @@ export class DeliveredEntry {
 
   /** Whether a delivered message is no longer this consumer's work. */
   isGivenUp(batchIndex: number): boolean {
-    const state = this.stateOf(batchIndex)
     // Nothing brings back a message that its handler has acknowledged early.
-    return state === State.void || (state !== State.acknowledged && this.session.hasLost(this))
-  }
-
-  /** Whether a peer has the entry now. On a non-durable subscription that doesn't outdate it, and only a nack can bring it back. */
-  get isTakenOver(): boolean {
-    return this.epoch !== this.session.epoch && this.session.hasLost(this)
+    return this.stateOf(batchIndex) !== State.acknowledged && !isStillOurs(this.standing)
   }
 
   /** The indexes of the messages that the application has, and has not settled. */
@@ -462,9 +462,10 @@ export class DeliveredEntry {
     const { session } = this
     const { revision } = session
     if (revision === this.upToDateAt) return this.acked?.done[batchIndex] === 1 ? Event.covered : undefined
-    if (session.position.isVoid(this)) return Event.seek
+    const { standing } = this
+    if (standing === "void") return Event.seek
     if (this.isAcked(batchIndex) || session.acks.isCovered(this)) return Event.covered
-    if (session.position.willBeRedelivered(this)) return Event.newEpoch
+    if (isSuperseded(standing)) return Event.newEpoch
     this.upToDateAt = revision
     return undefined
   }
@@ -515,7 +516,7 @@ export class DeliveredEntry {
   countUnsettled(change: number): void {
     if (this.unsettled + change < 0) return
     this.unsettled += change
-    if (this.epoch === this.session.epoch) this.session.stats.unsettled += change
+    if (this.isOfCurrentEpoch) this.session.stats.unsettled += change
     if (this.unsettled === 0) this.onSettled?.()
   }
 

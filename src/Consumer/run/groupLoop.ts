@@ -91,7 +91,7 @@ export const takeBack = <A>({ messageDelivery, order }: LoopDeps<A>, messages: G
   messages.filter((message) => {
     if (messageDelivery.holds.isPast(message)) return false
     raise(message, Event.takeBack)
-    if (order !== undefined && stateOf(message) === State.taken && message.received.isTakenOver) {
+    if (order !== undefined && stateOf(message) === State.taken && message.received.standing === "takenOver") {
       raise(message, Event.nack)
     }
     return stateOf(message) === State.taken

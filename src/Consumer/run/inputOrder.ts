@@ -53,15 +53,15 @@ export class InputOrder {
    * of a connection, the session's messages become outdated and come again later. The other sessions go on meanwhile.
    */
   keep(sessions: ReadonlySet<Session>): Effect.Effect<void> {
-    const unchecked = [...sessions].filter((session) => this.cleared.get(session) !== session.epoch)
+    const unchecked = [...sessions].filter((session) => !session.position.isCurrent(this.cleared.get(session)))
     return Effect.forEach(unchecked as Array<ConsumerSession>, this.check, { concurrency: "unbounded", discard: true })
   }
 
   private readonly check = Effect.fnUntraced({ self: this }, function*(this: InputOrder, session: ConsumerSession) {
-    const { epoch, inquiry: { firstArrived }, settings, state } = session
+    const { inquiry: { firstArrived }, position, position: { epoch }, settings, state } = session
     if (firstArrived === undefined || !settings.singleActive) return
     const pause = yield* this.pauseFor(session, firstArrived)
-    if (session.epoch !== epoch) return
+    if (!position.isCurrent(epoch)) return
     if (pause !== undefined) session.settling.redeliverAfter(pause)
     else if (state.connection === undefined) session.settling.redeliverAfter(0)
     else this.cleared.set(session, epoch)

@@ -32,18 +32,17 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
   readonly reader = this.deps.entryReader
   readonly buffer = this.deps.buffer
   private readonly isFailover = this.settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Failover
-  /** Whether the broker has declared this consumer active since the last subscribe. */
-  private isChosen = false
+  private readonly role = this.deps.subscription.role
 
   stopListening(connection: Connection): void {
     connection.handlers.removeConsumer(this.settings.consumerId, this)
-    this.isChosen = this.reader.isPassive = false
+    this.role.onLeft()
     this.reportActive()
   }
 
   reportActive(): void {
     this.deps.consumer.onActive?.(
-      this.deps.subscription.connection !== undefined && (this.isChosen || !this.isFailover)
+      this.deps.subscription.connection !== undefined && (this.role.isChosen || !this.isFailover)
     )
   }
 
@@ -52,20 +51,16 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
   }
 
   onActiveChange({ isActive }: Pick<CommandActiveConsumerChange, "isActive">): void {
-    const { position } = this.deps
-    if (!isActive && this.isChosen) position.lostEpoch = position.epoch
+    if (!isActive && this.role.isChosen) this.deps.position.onTakenOver()
     if (!isActive) this.stepDown()
-    // If a peer was chosen for less than the failover delay, the broker only repeats this notice, and sends everything again.
-    else if (this.isChosen) this.reader.onRewound = () => this.onRewound()
-    this.deps.subscription.isActive = this.isChosen = isActive
-    this.reader.isPassive = !isActive && this.settings.positionKind === "durable"
+    this.role.onNotice(isActive)
     if (!isActive) this.deps.watch.onPassive()
     this.reportActive()
   }
 
   /** A broker sends only to the active consumer. A durable one resubscribes at such an entry, and so gets its notice. */
   onEntryWhilePassive(): void {
-    if (!this.deps.subscription.isActive && this.settings.positionKind !== "durable") {
+    if (this.role.current === "passive" && this.settings.positionKind !== "durable") {
       this.onActiveChange({ isActive: true })
     }
   }
@@ -74,7 +69,7 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
    * The broker repeats the entries whose acknowledgements it hadn't got yet, which would take a key back to older messages. A new
    * subscribe comes after all acknowledgements. A non-durable session drops repeats by itself.
    */
-  private onRewound(): void {
+  onRewound(): void {
     this.stepDown()
     if (this.settings.positionKind === "durable") this.deps.epochs.resubscribe()
   }

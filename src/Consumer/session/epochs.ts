@@ -10,10 +10,11 @@ import type { Envelope } from "../../Message.ts"
 import * as MessageId from "../../MessageId.ts"
 import * as EntrySet from "../../MessageId/entrySet.ts"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
-import { type Session, stateOf } from "../messages/deliveredEntry.ts"
+import { stateOf } from "../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../messages/deliveryLog.ts"
 import type { Undecoded } from "../messages/messageQueue.ts"
 import { isFinal } from "../messages/messageState.ts"
+import { isStillOurs } from "../messages/standing.ts"
 import type { AckSender } from "./acknowledging/ackSender.ts"
 import type { SharedChunks } from "./chunks/sharedChunks.ts"
 import type { SessionBuffer } from "./flow/sessionBuffer.ts"
@@ -22,7 +23,6 @@ import type { Redelivery } from "./redelivering/redelivery.ts"
 import { SessionComponent } from "./sessionComponent.ts"
 
 interface Deps {
-  readonly session: Session
   readonly ackSender: AckSender
   readonly redelivery: Redelivery
   readonly buffer: SessionBuffer
@@ -41,7 +41,7 @@ export class Epochs extends SessionComponent<Deps> {
 
   /** Whether an epoch is the current one, and no non-durable subscription is asking the broker how far to go back from it. */
   isLasting(epoch: number): boolean {
-    return epoch === this.deps.position.epoch && this.pendingGoBacks === 0
+    return this.deps.position.isCurrent(epoch) && this.pendingGoBacks === 0
   }
 
   /** Starts a new epoch. Drops and returns the undelivered messages, and frees their permits. */
@@ -57,6 +57,7 @@ export class Epochs extends SessionComponent<Deps> {
     redelivery.forgetEpoch(!position.cursor.isLocal || hasMoved)
     ackSender.unconfirmed.forgetEpoch(position.cursor.furthest)
     entryReader.forgetEpoch()
+    this.deps.subscription.role.endDoubt()
     return forgotten
   }
 
@@ -65,9 +66,9 @@ export class Epochs extends SessionComponent<Deps> {
    * those messages. Returns the entry at which a non-durable subscription must start.
    */
   startOver(earlier?: MessageId.EntryId): MessageId.EntryId | undefined {
-    const { buffer, entryReader, position: { continuity, cursor, epoch, movedAt, reader } } = this.deps
+    const { buffer, entryReader, position: { continuity, cursor, isMoving, reader } } = this.deps
     // Chunks from before a seek are void.
-    const firstUnfinished = epoch < movedAt ? undefined : entryReader.firstUnfinished
+    const firstUnfinished = isMoving ? undefined : entryReader.firstUnfinished
     const retried = this.retriedBesidePeers()
     const needed = [earlier, firstUnfinished, ...retried.flatMap(({ received }) => received.entries)]
       .filter((entry) => entry !== undefined)
@@ -80,7 +81,7 @@ export class Epochs extends SessionComponent<Deps> {
     // put them back. Nor at void ones, which would undo the seek.
     const again = forgotten.filter((message) => !isFinal(stateOf(message)))
     // After a takeover, the messages that handlers still have must not be dropped as repeats, or later ones would overtake them.
-    const lost = retried.filter(({ received }) => this.deps.session.hasLost(received))
+    const lost = retried.filter(({ received }) => !isStillOurs(received.standing))
     return cursor.resumeFrom(lost.length === 0 ? again : [...lost, ...again].sort(byPosition), unfinished)
   }
 
@@ -102,7 +103,7 @@ export class Epochs extends SessionComponent<Deps> {
     const { connection } = subscription
     if (!this.settings.isPersistent) return
     // The broker's backlog lacks these entries, so the topic may have ended without them.
-    if (subscription.isActive && cursor.isPastUnacknowledged) this.deps.onRedelivery()
+    if (subscription.role.current !== "passive" && cursor.isPastUnacknowledged) this.deps.onRedelivery()
     if (connection === undefined) return this.redeliverAfterReconnect()
     if (this.settings.singleActive) return position.passesUnsettled ? this.goBack(connection) : this.resubscribe()
     ackSender.flush()
@@ -134,10 +135,10 @@ export class Epochs extends SessionComponent<Deps> {
   }
 
   private redeliverAfterReconnect(): void {
-    const { position, position: { movedAt }, subscription } = this.deps
+    const { position, position: { moves }, subscription } = this.deps
     if (position.passesUnsettled) {
       // A non-durable subscription resumes after the messages that the application holds, so the request must outlast the outage.
-      subscription.whenPositioned(() => position.movedAt === movedAt && this.redeliverAll())
+      subscription.whenPositioned(() => position.moves === moves && this.redeliverAll())
     } else if (this.settings.singleActive) {
       // The next subscribe brings everything again. The queued messages would overtake the earlier ones until then.
       this.startOver()
@@ -146,12 +147,12 @@ export class Epochs extends SessionComponent<Deps> {
 
   /** Redelivers everything on a non-durable subscription, by resubscribing before its first unacknowledged entry. */
   private goBack(connection: Connection): void {
-    const { ackSender, position, position: { cursor, movedAt }, subscription, timers } = this.deps
+    const { ackSender, position, position: { cursor, moves }, subscription, timers } = this.deps
     ackSender.flush()
     this.pendingGoBacks++
     timers.runUntilStopped(Effect.map(Effect.result(askTwice(subscription.last(connection))), (answer) => {
       this.pendingGoBacks--
-      if (position.movedAt !== movedAt) return
+      if (position.moves !== moves) return
       if (subscription.connection !== connection || connection.lost !== undefined) return this.redeliverAfterReconnect()
       const reported = answer._tag === "Success" ? answer.success.mark : undefined
       const first = reported === undefined || cursor.isPastUnacknowledged
@@ -185,7 +186,7 @@ export class Epochs extends SessionComponent<Deps> {
     }
     ackSender.flush()
     // An inactive Failover consumer need not resubscribe, because the active consumer gets all messages.
-    if (!subscription.isActive) {
+    if (subscription.role.current === "passive") {
       if (cursor.wantedBeforeStart.length > 0) redelivery.onOutOfReach()
       return void this.begin()
     }

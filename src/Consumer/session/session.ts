@@ -100,7 +100,8 @@ class WiredSession implements ConsumerSession {
     const { consumerId } = this.settings = settings
     const timers = this.timers = new Timers(clock, runFork)
     const reader = this.reader = deps.readerOf(this)
-    const position = this.position = new SessionPosition(settings, clock.currentTimeMillisUnsafe(), reader)
+    const now = clock.currentTimeMillisUnsafe()
+    const position = this.position = new SessionPosition(settings, now, reader, () => state.isClosed)
     const state: SessionState = this.state = new SessionState({
       add: (connection) => connection.handlers.addConsumer(consumerId, events),
       remove: (connection) => events.stopListening(connection),
@@ -142,7 +143,6 @@ class WiredSession implements ConsumerSession {
       noteRunningStreams: () => this.chunks.streamed?.noteRunning(),
       resubscribeBetweenMessages: () => this.epochs.resubscribeBetweenMessages(),
       onRedelivery,
-      session: this,
       onRequested: (entries, isRestart) => watch.onRedeliveryRequested(entries, isRestart)
     })
     const stored = this.stored = new StoredChunks(core, {
@@ -186,6 +186,7 @@ class WiredSession implements ConsumerSession {
       session: this,
       shared,
       watch,
+      onRewound: () => events.onRewound(),
       onFreshEntry: () => this.end.onEntry?.(),
       resubscribeFrom: (earlier) => this.epochs.resubscribe({ earlier })
     })
@@ -196,7 +197,6 @@ class WiredSession implements ConsumerSession {
       delivered,
       entryReader,
       redelivery,
-      session: this,
       shared,
       onRedelivery
     })
@@ -242,24 +242,13 @@ class WiredSession implements ConsumerSession {
     }
   }
 
-  get epoch(): number {
-    return this.position.epoch
-  }
-
   get revision(): number {
-    return this.position.epoch + this.position.movedAt + this.ackSender.duplicates.revision
+    return this.position.epoch + this.position.moves + this.ackSender.duplicates.revision
   }
 
-  hasLost({ epoch }: { readonly epoch: number }): boolean {
-    const { position, settings: { isPersistent, positionKind }, state } = this
-    if (position.isUnsubscribed || (positionKind === "durable" && state.isClosed)) return true
-    return isPersistent && epoch <= position.lostEpoch
-  }
-
-  onGivenUp({ epoch }: { readonly epoch: number }): void {
-    const { position, state } = this
+  onGivenUp({ standing }: DeliveredEntry): void {
     // During an outage, the queued messages would overtake a lost one. The next subscribe would drop them anyway.
-    if (epoch === position.epoch && epoch === position.lostEpoch && !state.isClosed) this.epochs.startOver()
+    if (standing === "cutOff" && !this.state.isClosed) this.epochs.startOver()
   }
 
   get permits(): PermitAccount {
@@ -283,7 +272,7 @@ class WiredSession implements ConsumerSession {
     if (received.chunk !== undefined) this.consumer.memory.free(received)
     this.position.onTaken(message)
     this.delivered.onTaken()
-    if (received.epoch === this.epoch) received.ackGuard?.onDelivered(allOf(received))
+    if (received.isOfCurrentEpoch) received.ackGuard?.onDelivered(allOf(received))
     // Of the messages from before a resubscribe, only those that a reader has kept still have permits.
     this.flow.permits.giveBack(permits, chargedBytes)
   }
@@ -345,7 +334,7 @@ class WiredSession implements ConsumerSession {
       return this.subscription.unsubscribe(force, () => {
         void this.stop()
         // No handler may begin with a message that waits for its key, or for a half of its group.
-        this.position.isUnsubscribed = true
+        this.position.onUnsubscribed()
         this.epochs.begin()
       })
     }))

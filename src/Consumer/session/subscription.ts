@@ -26,6 +26,7 @@ import * as PulsarError from "../../PulsarError.ts"
 import * as TopicPosition from "../position.ts"
 import type { Timers } from "../timers.ts"
 import { Component } from "./component.ts"
+import { Role } from "./position/role.ts"
 import type { SessionPosition } from "./position/sessionPosition.ts"
 
 /**
@@ -83,8 +84,7 @@ const latestPosition = pulsar.proto.CommandSubscribe.InitialPosition.Latest
 
 export class Subscription extends Component<Deps> {
   readonly sessionState = this.deps.state
-  /** Whether this is the consumer that gets the messages of a Failover subscription. */
-  isActive = true
+  readonly role = new Role()
   /** The mark-delete position that the broker reported right after the last subscribe. */
   markAtStart: MessageId.EntryId | undefined
   /** The topic's last message at that time. */
@@ -116,7 +116,7 @@ export class Subscription extends Component<Deps> {
    * The protocol's consumer epoch. The broker repeats it on every message, which identifies messages sent before a
    * resubscribe.
    */
-  private epoch = 0
+  private consumerEpoch = 0
   /** Set while a SEEK is in flight, and completed by its answer. */
   private seekAnswered: Completion | undefined
   /** Set while an UNSUBSCRIBE is in flight, and completed when the session has acted on its answer. */
@@ -197,8 +197,8 @@ export class Subscription extends Component<Deps> {
    */
   isOutdated(command: CommandMessage): boolean {
     // While a subscribe is in flight no permit has been granted for it, so the entry must be from an earlier subscribe.
-    if (this.connection === undefined && this.epoch > 0) return true
-    return Object.hasOwn(command, "consumerEpoch") && Uint64.toNumber(command.consumerEpoch) < this.epoch
+    if (this.connection === undefined && this.consumerEpoch > 0) return true
+    return Object.hasOwn(command, "consumerEpoch") && Uint64.toNumber(command.consumerEpoch) < this.consumerEpoch
   }
 
   /** Returns a frame's buffer to the connection for reuse. The payload must not be read afterwards. */
@@ -236,7 +236,7 @@ export class Subscription extends Component<Deps> {
         topic,
         consumerId,
         requestId,
-        consumerEpoch: this.epoch,
+        consumerEpoch: this.consumerEpoch,
         ...(mustExist ? { forceTopicCreation: false } : undefined),
         ...(subscribe.readCompacted === true ? { readCompacted: position.readsCompacted } : undefined),
         ...(this.overridesLatest(connection) ? { initialPosition: earliestPosition } : undefined),
@@ -284,7 +284,7 @@ export class Subscription extends Component<Deps> {
   /** Closes the consumer on the broker, and raises the consumer epoch so that messages still in flight are ignored. */
   leave(): void {
     this.sessionState.leave()
-    this.epoch++
+    this.consumerEpoch++
   }
 
   /** Resubscribes on the same connection without backoff, after `leave` has closed the consumer. */
@@ -397,7 +397,7 @@ export class Subscription extends Component<Deps> {
   /** Most brokers have closed the consumer by the end of a seek. If this one has not, the session resubscribes anyway. */
   resubscribeAfterSeek(connection: Connection): void {
     this.isMoved = true
-    this.epoch++
+    this.consumerEpoch++
     this.markAtStart = undefined
     this.resubscribe(connection)
   }

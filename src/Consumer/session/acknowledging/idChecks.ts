@@ -68,9 +68,10 @@ export class IdChecks extends SessionComponent {
   }
 
   private isReached(id: MessageId): boolean {
-    const { confirmed, deps: { position: { continuity, cursor, epoch } } } = this
+    const { confirmed, deps: { position, position: { continuity, cursor } } } = this
     continuity.onReached(cursor.furthest)
-    return continuity.hasReached(id) || (confirmed?.epoch === epoch && !isBefore(confirmed.end, id))
+    return continuity.hasReached(id) ||
+      (confirmed !== undefined && position.isCurrent(confirmed.epoch) && !isBefore(confirmed.end, id))
   }
 
   private *askWhileWaiting() {

@@ -370,11 +370,11 @@ export class ChunkReceiver extends SessionComponent<Deps> {
   }
 
   forgetEpoch(): void {
-    const { epoch, movedAt, reader } = this.deps.position
+    const { isFirstAfterMove, reader } = this.deps.position
     this.awaitedFrom = undefined
     this.reader?.forgetEpoch()
     this.incomplete?.forgetEpoch()
-    this.step({ _tag: "Epoch", topic: this.settings.topic, sparesExpired: reader !== undefined && epoch !== movedAt })
+    this.step({ _tag: "Epoch", topic: this.settings.topic, sparesExpired: reader !== undefined && !isFirstAfterMove })
     this.movedKeys?.forgetEpoch()
     this.stop()
   }

@@ -153,7 +153,7 @@ export class OpenMessage implements StreamEvents {
     // The nack comes before the handler's failure, which could make a dead letter. Without a reading, only a resubscribe helps.
     const onFailure = Effect.sync(() => {
       received.raise(-1, Event.nack)
-      if (!session.canReadAgain && received.epoch === session.epoch) session.resubscribe()
+      if (!session.canReadAgain && received.isOfCurrentEpoch) session.resubscribe()
     })
     return keepingHead(Stream.tapError(pieces, () => onFailure), received)
   }

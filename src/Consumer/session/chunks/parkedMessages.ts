@@ -105,7 +105,7 @@ export class ParkedMessages extends SessionComponent<Deps> {
         target.parked.message.payload = target.whole
         target.parked.onEnd()
       }, "lent")
-      if (unread.size > 0 && position.epoch === epoch) this.redeliver([...unread])
+      if (unread.size > 0 && position.isCurrent(epoch)) this.redeliver([...unread])
     })
   }
 

@@ -22,7 +22,7 @@ export interface EndDeps {
 
 export abstract class EndWatch<Deps = unknown> extends SessionComponent<EndDeps & Deps> implements TopicEnd {
   error: PulsarError | undefined
-  /** The position's `movedAt` when the end was reached. A later seek or cluster switch leaves the end. */
+  /** The position's `moves` when the end was reached. A later seek or cluster switch leaves the end. */
   protected reachedAt: number | undefined
   private hasAsked = false
 
@@ -38,7 +38,7 @@ export abstract class EndWatch<Deps = unknown> extends SessionComponent<EndDeps 
   onRedelivery?(): void
 
   get isReached(): boolean {
-    return this.reachedAt === this.deps.position.movedAt
+    return this.reachedAt === this.deps.position.moves
   }
 
   onSubscribed(): void {
@@ -53,8 +53,7 @@ export abstract class EndWatch<Deps = unknown> extends SessionComponent<EndDeps 
 
   /** Reaches the end if the broker confirms it. Otherwise it announces the end again, after an acknowledgement or a reconnect. */
   protected confirm(): Effect.Effect<void> {
-    const { buffer, consumer: { onEnded }, epochs, position, position: { movedAt }, redelivery, subscription } =
-      this.deps
+    const { buffer, consumer: { onEnded }, epochs, position, position: { moves }, redelivery, subscription } = this.deps
     const { lastConnection } = subscription
     return Effect.ignore(Effect.gen({ self: this }, function*() {
       let epoch: number
@@ -66,11 +65,11 @@ export abstract class EndWatch<Deps = unknown> extends SessionComponent<EndDeps 
         if (this.isReached || connection !== lastConnection) return
         epoch = position.epoch
         result = yield* this.examine(connection)
-        if (result === "goesOn" || movedAt !== position.movedAt || this.isReached) return
+        if (result === "goesOn" || moves !== position.moves || this.isReached) return
       } while (!epochs.isLasting(epoch))
       // The backlog of a non-durable subscription lacks the nacked messages from before its last subscribe.
       if (position.passesUnsettled && redelivery.hasNacks) return
-      this.reachedAt = movedAt
+      this.reachedAt = moves
       this.error = result === "ended" ? undefined : result
       buffer.onReadEnd()
       onEnded()

@@ -38,7 +38,7 @@ export class LastMessage extends SessionComponent {
 
   ask(connection: Connection, wanted: Wanted): Answer<Last> {
     return Effect.gen({ self: this }, function*() {
-      const { position: { epoch, readsCompacted }, subscription } = this.deps
+      const { position, position: { readsCompacted }, subscription } = this.deps
       const answer = yield* subscription.last(connection)
       const { last, mark } = answer
       if (this.search?.hidden !== undefined && comparePositions(this.search.named, last) !== 0) this.search = undefined
@@ -47,7 +47,7 @@ export class LastMessage extends SessionComponent {
         subscription.view(connection),
         ({ backlog }) => backlog <= leastBetween(mark, last)
       )
-      if (wanted === "unread" && this.search?.epoch !== epoch && (yield* isExplained)) return answer
+      if (wanted === "unread" && !position.isCurrent(this.search?.epoch) && (yield* isExplained)) return answer
       const found = yield* Effect.catchIf(
         this.findHidden(connection, last, wanted),
         ({ isFinal }) => isFinal,
@@ -65,9 +65,11 @@ export class LastMessage extends SessionComponent {
 
   private findHidden(connection: Connection, named: EntryId, wanted: Wanted): Answer<MessageId | void> {
     return Effect.gen({ self: this }, function*() {
-      const { position: { cursor, epoch, readsCompacted }, subscription } = this.deps
+      const { position, position: { cursor, epoch, readsCompacted }, subscription } = this.deps
       const asker = subscription.askerOn(connection)
-      if (this.search?.epoch !== epoch) this.search = { epoch, named, hidden: yield* findHiddenLast(asker, named) }
+      if (this.search === undefined || !position.isCurrent(this.search.epoch)) {
+        this.search = { epoch, named, hidden: yield* findHiddenLast(asker, named) }
+      }
       const { search, search: { hidden } } = this
       if (hidden === undefined) return undefined
       // The broker names the last compacted message. If a later entry has arrived, compaction has stopped before that one.

@@ -186,9 +186,9 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
 
   /** Removes and returns all of the session's undelivered messages, also from the receiver queue unless it is kept. */
   clear(keepsQueue: boolean): ReadonlyArray<Undecoded> {
-    const { consumer: { holds }, position, session } = this.deps
+    const { consumer: { holds }, session } = this.deps
     // A non-durable subscription doesn't redeliver what the consumer has taken, so its holds go on.
-    holds.putBackAll(session, (received) => position.willBeRedelivered(received) || session.hasLost(received))
+    holds.putBackAll(session, ({ standing }) => standing !== "ours")
     const waiting = [...this.delayed.takeAll(), ...this.blockedKeys.takeAll()]
     const all = unpack([
       ...(keepsQueue ? [] : this.deps.consumer.queue.clear(this.deps.session)),

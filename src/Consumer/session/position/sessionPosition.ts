@@ -1,17 +1,18 @@
 /**
  * Where a session is on its topic, and what that means for the messages that it has received. It sends nothing.
  *
- * Each subscribe, seek or redeliver-all request starts a new *epoch*. After a seek or a cluster switch, the messages of earlier
- * epochs are *void*: settling them does nothing.
+ * Each subscribe, seek or redeliver-all request starts a new *epoch*, and each message knows the epoch in which it arrived. Only this
+ * folder compares epochs. Other code asks for a message's `Standing`, or whether an epoch that it has noted `isCurrent`.
  */
 import type { Last } from "../../../Client/inquiry/consumerQuestions.ts"
 import * as MessageId from "../../../MessageId.ts"
 import { isBefore } from "../../../MessageId/entryOrder.ts"
 import { type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
-import { ClusterHistory } from "../../messages/clusterHistory.ts"
 import type { DeliveredEntry, EntryMessage } from "../../messages/deliveredEntry.ts"
+import type { Standing } from "../../messages/standing.ts"
 import * as TopicPosition from "../../position.ts"
 import type { Settings } from "../../settings.ts"
+import { ClusterHistory } from "./clusterHistory.ts"
 import { Continuity } from "./continuity.ts"
 import { Cursor } from "./cursor.ts"
 import type { LocalAcks } from "./localAcks.ts"
@@ -25,18 +26,8 @@ import type { TimeFilter } from "./timeFilter.ts"
 export class SessionPosition {
   /** Only `epochs.ts` raises it. */
   epoch = 0
-  /**
-   * The value of `epoch` right after the last seek or cluster switch. A message with a lower epoch was received before
-   * that, and can't be acknowledged.
-   */
-  movedAt = 0
-  /**
-   * The last epoch whose messages the broker has taken away, by a takeover or a disconnect. A redelivery that the consumer has
-   * requested doesn't count. It can recur forever, so a handler's retries would never run out if it ended them.
-   */
-  lostEpoch = -1
-  /** Whether the subscription is deleted. That outdates the received messages, also on a non-durable subscription. */
-  isUnsubscribed = false
+  /** Counts the seeks and the switches of clusters. Work that has noted another count was for an earlier position. */
+  moves = 0
   /** After a cluster switch: the position to seek to before any permit is granted. */
   resumeAt: TopicPosition.TopicPosition | TopicPosition.PublishTime | undefined
   /** The position that the application has given by an id, until the broker shows whether the topic reaches that far. */
@@ -52,6 +43,16 @@ export class SessionPosition {
   readonly seeks = new SeekHistory()
   readonly staleRead = new StaleRead()
   private readonly settings: Settings
+  private readonly isClosed: () => boolean
+  /** The first epoch after the last seek or switch of clusters. */
+  private movedAt = 0
+  /**
+   * The last epoch whose messages the broker has taken away, by a takeover or a disconnect. A redelivery that the consumer has
+   * requested doesn't count. It can recur forever, so a handler's retries would never run out if it ended them.
+   */
+  private lostEpoch = -1
+  /** Whether the subscription is deleted. That loses the received messages, also on a non-durable subscription. */
+  private isUnsubscribed = false
   private readonly resumeTime = new ResumeTime()
   /**
    * Set when someone else may have reset the subscription. It holds the first epoch after the reset, and the furthest
@@ -59,8 +60,9 @@ export class SessionPosition {
    */
   private reset: { readonly epoch: number; readonly furthest: MessageId.EntryId } | undefined
 
-  constructor(settings: Settings, now: number, reader: ReaderHooks | undefined) {
+  constructor(settings: Settings, now: number, reader: ReaderHooks | undefined, isClosed: () => boolean) {
     this.settings = settings
+    this.isClosed = isClosed
     this.reader = reader
     const { positionKind: kind, singleActive, subscribe } = settings
     const isFromLatest = subscribe.initialPosition !== pulsar.proto.CommandSubscribe.InitialPosition.Earliest
@@ -111,22 +113,62 @@ export class SessionPosition {
     return this.cursor.isLocal && this.reader?.seeksItself !== true
   }
 
+  // ---- what has become of the received messages ----------------------------------------------------------------
+
+  /** The standing of the messages that arrived in this epoch. */
+  standingOf(epoch: number): Standing {
+    if (epoch < this.movedAt) return "void"
+    const isTakenAway = this.isTakenAway(epoch)
+    if (epoch === this.epoch) return isTakenAway ? "cutOff" : "ours"
+    // A non-durable subscription resumes after the messages that have left the receiver queue.
+    if (this.cursor.isLocal && !this.isUnsubscribed) return isTakenAway ? "takenOver" : "ours"
+    return isTakenAway ? "lost" : "repeated"
+  }
+
+  private isTakenAway(epoch: number): boolean {
+    const { isPersistent, positionKind } = this.settings
+    if (this.isUnsubscribed || (positionKind === "durable" && this.isClosed())) return true
+    return isPersistent && epoch <= this.lostEpoch
+  }
+
+  isCurrent(epoch: number | undefined): boolean {
+    return epoch === this.epoch
+  }
+
+  /** Whether a message arrived before an epoch that the caller has noted. */
+  arrivedBefore({ epoch }: DeliveredEntry, noted: number): boolean {
+    return epoch < noted
+  }
+
+  /** Whether a seek or a switch of clusters has succeeded, and no epoch has begun since. */
+  get isMoving(): boolean {
+    return this.epoch < this.movedAt
+  }
+
+  /** Whether the current epoch has begun with the session's start, a seek or a switch of clusters. */
+  get isFirstAfterMove(): boolean {
+    return this.epoch === this.movedAt
+  }
+
+  /** Whether someone else, such as an operator, may have reset the subscription since the entry arrived. */
+  isBeforeReset({ epoch }: DeliveredEntry): boolean {
+    return this.reset !== undefined && epoch < this.reset.epoch
+  }
+
   /** A non-durable subscription loses nothing, because it resumes after the messages that the application holds. */
   onDisconnected(): void {
     if (!this.cursor.isLocal) this.lostEpoch = this.epoch
   }
 
-  isVoid({ epoch }: DeliveredEntry): boolean {
-    return epoch < this.movedAt
+  onTakenOver(): void {
+    this.lostEpoch = this.epoch
   }
 
-  willBeRedelivered(received: DeliveredEntry): boolean {
-    return received.epoch !== this.epoch && (!this.cursor.isLocal || this.isVoid(received) || this.isUnsubscribed)
+  onUnsubscribed(): void {
+    this.isUnsubscribed = true
   }
 
-  isBeforeReset({ epoch }: DeliveredEntry): boolean {
-    return this.reset !== undefined && epoch < this.reset.epoch
-  }
+  // ---- the position --------------------------------------------------------------------------------------------
 
   /** Whether this entry had arrived when the subscription may have been reset. */
   arrivedBeforeReset(entry: MessageId.EntryId): boolean {
@@ -158,7 +200,7 @@ export class SessionPosition {
   onTaken(message: EntryMessage): void {
     const { received } = message
     // Advance the cursor even for a message from before a reconnect: it may have been put back and delivered only now.
-    if (this.cursor.isLocal && !this.isVoid(received)) {
+    if (this.cursor.isLocal && received.standing !== "void") {
       this.cursor.onTaken(message.messageId)
       this.localAcks?.onTaken(received.entries)
       this.resumeTime.onTaken(received)
@@ -210,6 +252,7 @@ export class SessionPosition {
 
   private forget(to: TopicPosition.TopicPosition | TopicPosition.PublishTime | undefined): void {
     this.movedAt = this.epoch + 1
+    this.moves++
     this.reset = this.timeFilter = undefined
     this.unchecked = TopicPosition.ifAtId(to)
     this.continuity.forget()

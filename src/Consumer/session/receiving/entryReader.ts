@@ -79,6 +79,8 @@ interface Deps extends Omit<DecryptionDeps, "reader"> {
   readonly watch: SessionWatch
   readonly chunks: ChunkReceiver
   readonly shared: SharedChunks | undefined
+  /** Called before an entry is read that the broker repeats unasked. */
+  readonly onRewound: () => void
   readonly onFreshEntry: () => void
   readonly resubscribeFrom: (entry: MessageId.EntryId) => void
 }
@@ -102,28 +104,24 @@ type Whole = Omit<Arrived, "checksum">
 
 export class EntryReader extends SessionComponent<Deps> {
   firstArrived: MessageId.EntryId | undefined
-  /** Called before the next entry is read, if that has arrived before. It is set while the broker may have rewound unasked. */
-  onRewound: (() => void) | undefined
-  /**
-   * Whether the broker has declared this consumer of a durable subscription passive. If the active one leaves during a dispatch, the
-   * broker reads on for this one before it rewinds, and may then send nothing more (seen on 4.0.8). So an entry means a resubscribe.
-   */
-  isPassive = false
   /** The entries that have arrived damaged, and not whole since. */
   private readonly askedAgain = EntrySet.makeMutable()
   readonly decryption: Decryption = new Decryption(this.deps, { ...this.deps, reader: this })
 
   onMessage(command: CommandMessage, body: Uint8Array | undefined): void {
-    const { ackSender, buffer, position, subscription } = this.deps
+    const { ackSender, buffer, position, subscription, subscription: { role } } = this.deps
     if (subscription.isOutdated(command)) return this.skipEntry(command, body)
     const entry = MessageId.entryFromProto(command.messageId)
-    if (this.isPassive || buffer.permits.isOverrun || position.continuity.contradicts(entry)) {
+    // If the active consumer leaves during a dispatch, the broker reads on for a passive one before it rewinds, and may then send
+    // nothing more (seen on 4.0.8). So on a durable subscription such an entry means a resubscribe.
+    const isUnexpected = role.current === "passive" && this.settings.positionKind === "durable"
+    if (isUnexpected || buffer.permits.isOverrun || position.continuity.contradicts(entry)) {
       this.skipEntry(command, body)
       return subscription.connection && subscription.resubscribe(subscription.connection)
     }
-    if (this.onRewound !== undefined) {
-      if (covers(position.cursor.furthest, entry)) this.onRewound()
-      this.onRewound = undefined
+    if (role.current === "mayRewind") {
+      role.endDoubt()
+      if (covers(position.cursor.furthest, entry)) this.deps.onRewound()
       if (subscription.isOutdated(command)) return this.skipEntry(command, body)
     }
     position.onArrived(entry)
@@ -378,7 +376,7 @@ export class EntryReader extends SessionComponent<Deps> {
    * `onUndecodable` is `"ack"`. Its permits are already free.
    */
   onUnread(received: DeliveredEntry, error: Compression.CompressionError): void {
-    if (this.deps.position.isVoid(received)) return
+    if (received.standing === "void") return
     if (error.reason === "NoMemory") this.warnNoMemory(notDecompressed(this.settings), error)
     if (error.reason === "NoMemory" || !this.settings.dropsDamaged) {
       received.ackGuard?.spare(received, -1)
@@ -403,7 +401,7 @@ export class EntryReader extends SessionComponent<Deps> {
 
   /** The broker redelivers the entries that wait for decryption or assembly, so they are dropped. */
   forgetEpoch(): void {
-    this.firstArrived = this.onRewound = undefined
+    this.firstArrived = undefined
     this.deps.chunks.forgetEpoch()
     this.deps.watch.forgetEpoch()
     for (const { cost, weight } of this.decryption.forgetEpoch()) this.deps.buffer.permits.giveBack(cost, weight)

@@ -11,10 +11,10 @@ import {
   entriesOf,
   halfKnown,
   isHalfKnown,
-  type Redelivering,
-  type Session
+  type Redelivering
 } from "../../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../../messages/deliveryLog.ts"
+import { isSuperseded } from "../../messages/standing.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import { DelayQueue } from "./delayQueue.ts"
@@ -34,14 +34,13 @@ interface Deps {
   /** Called after a request for single entries. */
   readonly onRequested: (entries: ReadonlyArray<EntryId>, isRestart: boolean) => void
   readonly delivered: DeliveryList
-  readonly session: Pick<Session, "hasLost">
 }
 
 export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   readonly attempts = new Attempts({
     isCountedByBroker: !this.settings.singleActive,
-    isValid: (epoch) =>
-      this.settings.isPersistent && epoch >= this.deps.position.movedAt && !this.deps.session.hasLost({ epoch }),
+    isPersistent: this.settings.isPersistent,
+    standingOf: (epoch) => this.deps.position.standingOf(epoch),
     mayRepeat: (entry) => this.deps.ackSender.duplicates.mayRepeat(entry),
     onCounted: (count) => this.deps.consumer.traps.onRedelivered(this.settings.topic, count)
   })
@@ -66,7 +65,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   nack(received: DeliveredEntry, redeliveryCount = received.redeliveryCount): void {
     const { consumer: { traps }, position, subscription } = this.deps
     traps.onNack(received, subscription.markAtStart)
-    if (position.willBeRedelivered(received)) return
+    if (isSuperseded(received.standing)) return
     received.streamed?.skip()
     // Nack a streamed message only when its last chunk has arrived. If redelivery is requested sooner, the broker of a Shared
     // subscription may never send the remaining chunks.
@@ -134,7 +133,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     if (this.settings.ackTimeoutOf === undefined) return
     // Start no ack timeout on a non-persistent topic, which can't redeliver, or for a message that is redelivered anyway. For
     // a streamed message it starts at the last chunk, and taking that chunk early must not shorten the handler's time.
-    if (!this.settings.isPersistent || this.deps.position.willBeRedelivered(received)) return
+    if (!this.settings.isPersistent || isSuperseded(received.standing)) return
     if (received.streamed?.isCompleteWithin(this.settings) !== false) this.restartAckTimeout(received)
   }
 

@@ -50,8 +50,8 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
   // ---- by message ----------------------------------------------------------------------------------------------
 
   acknowledge(received: DeliveredEntry): Receipt | undefined {
-    const { ackSender, chunks, position, redelivery } = this.deps
-    if (position.isVoid(received)) return undefined
+    const { ackSender, chunks, redelivery } = this.deps
+    if (received.standing === "void") return undefined
     const { entries, streamed } = received
     streamed?.skip()
     // A streamed message is acknowledged only when its last chunk is known, so that no chunk is left out.
@@ -65,21 +65,21 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
   }
 
   acknowledgePart(received: DeliveredEntry): Receipt | undefined {
-    if (this.deps.position.isVoid(received) || !this.settings.batchIndexAck) return undefined
+    if (received.standing === "void" || !this.settings.batchIndexAck) return undefined
     return this.deps.ackSender.addPart(received)
   }
 
   acknowledgeAgain(received: DeliveredEntry): Receipt | undefined {
-    if (this.deps.position.isVoid(received) || !this.settings.awaitReceipts) return undefined
+    if (received.standing === "void" || !this.settings.awaitReceipts) return undefined
     return received.isDone ? this.deps.ackSender.addEntries(allOf(received)) : this.acknowledgePart(received)
   }
 
   acknowledgeUpTo(entry: EntryId, received: DeliveredEntry): Receipt | undefined {
-    const { chunks, position } = this.deps
-    if (position.isVoid(received)) return undefined
+    const { chunks } = this.deps
+    if (received.standing === "void") return undefined
     const receipt = this.addUpTo(entry, received.isDone ? allOf(received) : [], received.ackGuard)
     chunks.onAcknowledged(received)
-    if (received.epoch !== position.epoch) chunks.dropCopies()
+    if (!received.isOfCurrentEpoch) chunks.dropCopies()
     return receipt
   }
 
@@ -198,24 +198,27 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
 
   // ---- what is acknowledged already ----------------------------------------------------------------------------
 
-  isCovered({ entries, epoch }: DeliveredEntry): boolean {
+  isCovered(received: DeliveredEntry): boolean {
+    const { entries } = received
     const last = entries.length === 1 ? entries[0] : MessageId.lastOf(entries)
     if (this.duplicates.isDone(last)) return true
-    const { earlierMarks: marks } = this
-    return marks !== undefined && epoch < marks.beforeEpoch &&
-      (covers(marks.upTo, last) || EntrySet.has(marks.done, last))
+    const marks = this.earlierMarksFor(received)
+    return marks !== undefined && (covers(marks.upTo, last) || EntrySet.has(marks.done, last))
   }
 
-  isCoveredCumulatively({ entries, epoch }: DeliveredEntry): boolean {
-    const last = MessageId.lastOf(entries)
+  isCoveredCumulatively(received: DeliveredEntry): boolean {
+    const last = MessageId.lastOf(received.entries)
+    return covers(this.duplicates.marks.upTo, last) || covers(this.earlierMarksFor(received)?.upTo, last)
+  }
+
+  private earlierMarksFor(received: DeliveredEntry): Marks | undefined {
     const { earlierMarks: marks } = this
-    return covers(this.duplicates.marks.upTo, last) ||
-      (marks !== undefined && epoch < marks.beforeEpoch && covers(marks.upTo, last))
+    return marks !== undefined && this.deps.position.arrivedBefore(received, marks.beforeEpoch) ? marks : undefined
   }
 
   ackedOf(received: DeliveredEntry): Acked {
     const { batchSize, entries } = received
-    return this.deps.position.isVoid(received) ? newBatch(batchSize) : this.duplicates.batchOf(entries[0], batchSize)
+    return received.standing === "void" ? newBatch(batchSize) : this.duplicates.batchOf(entries[0], batchSize)
   }
 
   mayRepeat({ entries }: DeliveredEntry): boolean {

@@ -85,7 +85,7 @@ export class TransactionAckSender extends SessionComponent<Deps> {
     this: TransactionAckSender,
     first: Connection
   ) {
-    const { commands, position, position: { movedAt }, subscription, subscription: { sessionState }, transaction } =
+    const { commands, position, position: { moves }, subscription, subscription: { sessionState }, transaction } =
       this.deps
     const isAnswered = ({ answer }: AckCommand) => answer !== undefined
     for (let connection = first;;) {
@@ -103,7 +103,7 @@ export class TransactionAckSender extends SessionComponent<Deps> {
       }
       const next = yield* Effect.orElseSucceed(subscription.positioned, () => undefined)
       // After a seek or a switch of clusters, the ids may name other messages.
-      const mayRepeat = next !== undefined && position.movedAt === movedAt && transaction.mayRepeatAcks
+      const mayRepeat = next !== undefined && position.moves === moves && transaction.mayRepeatAcks
       if (!mayRepeat) {
         this.doomForCut()
         if (connection.lost === undefined) yield* Effect.raceFirst(answers.await, sleepOnEitherClock(lastAnswersMillis))

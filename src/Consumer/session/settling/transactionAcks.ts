@@ -83,8 +83,7 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
       return this.doomForConflict(`message ${message.messageId} was received twice, and both copies are acknowledged`)
     }
     // One note can't stand for a delivery of its batch from before a seek and one from after it.
-    const { position } = this.deps
-    if (note.received !== undefined && position.isVoid(note.received) !== position.isVoid(received)) {
+    if (note.received !== undefined && (note.received.standing === "void") !== (received.standing === "void")) {
       return this.doomForConflict(movedBySeek)
     }
     if (raise(message, Event.ackInTransaction) === "conflict") {
@@ -114,9 +113,7 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
 
   /** The acknowledgements that no seek has invalidated. */
   private get valid(): ReadonlyArray<Note> {
-    return [...this.notes.values()].filter(({ received }) =>
-      received === undefined || !this.deps.position.isVoid(received)
-    )
+    return [...this.notes.values()].filter(({ received }) => received?.standing !== "void")
   }
 
   readonly check: Effect.Effect<void, PulsarError> = Effect.suspend(() => {
@@ -157,7 +154,7 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
   private take(): string | undefined {
     const { position } = this.deps
     for (const { id, messages, received } of this.notes.values()) {
-      const isVoid = received !== undefined && position.isVoid(received)
+      const isVoid = received?.standing === "void"
       for (const [index, named] of messages) {
         if (MessageId.isMessageId(named)) {
           // An id doesn't tell when its message was received.

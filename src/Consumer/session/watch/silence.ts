@@ -157,7 +157,7 @@ export class Silence extends SessionComponent<Deps> implements Check {
     }
     idle.wait = Math.min(longestWaitMillis, 2 * idle.wait)
     const canReceive = !buffer.permits.isExhausted && !subscription.isSeeking
-    if (!canReceive || !subscription.isActive) {
+    if (!canReceive || subscription.role.current === "passive") {
       idle.last = undefined
       if (canReceive) this.askIfActive(idle)
       return Effect.succeed(idle.wait)

@@ -160,7 +160,7 @@ export class OldestEntry extends SessionComponent<CheckDeps> implements Check {
       if (this.standstill === undefined && this.received.isEmpty && (yield* isStillEmpty)) return "rest"
       const { last, mark } = yield* positions
       if (mark === undefined) return "rest"
-      if (position.epoch !== epoch) return "lookAgain"
+      if (!position.isCurrent(epoch)) return "lookAgain"
       const isReceiving = watch.arrivals !== this.arrivalsAtLook
       const isBehind = isBefore(watch.furthest ?? mark, last)
       const isWorking = isReceiving || consumer.queue.taken !== this.takenAtLook

@@ -21,7 +21,7 @@ export class Search extends SessionComponent<CheckDeps & { readonly received: Re
   /** The furthest entry that has arrived, and the look that first saw it. Redeliveries go on during a stall, so they don't count. */
   private newest: { readonly entry: EntryId | undefined; readonly at: number } | undefined
   /** No chunk lies between the mark-delete position and here. So a topic without chunks is searched once, however often it stands still. */
-  private plain: { readonly until: EntryId; readonly movedAt: number } | undefined
+  private plain: { readonly until: EntryId; readonly moves: number } | undefined
   /** One consumer at a time searches a backlog that has chunks. */
   private readonly lock = new Lock(this.deps, { yieldsTo: this.deps.stored })
   /** The topic's end at the beginning of a search that takes several looks. */
@@ -58,7 +58,7 @@ export class Search extends SessionComponent<CheckDeps & { readonly received: Re
   }
 
   private get plainUntil(): EntryId | undefined {
-    return this.plain?.movedAt === this.deps.position.movedAt ? this.plain.until : undefined
+    return this.plain?.moves === this.deps.position.moves ? this.plain.until : undefined
   }
 
   isStarved({ since }: Standstill): boolean {
@@ -76,7 +76,7 @@ export class Search extends SessionComponent<CheckDeps & { readonly received: Re
 
   /** Reads on past the oldest message, unless a peer does, or the search before has found no chunk too short a time ago. */
   run(scene: Scene): Answer<void> {
-    const { deps: { position: { movedAt }, timers, watch: { pauses } }, lock } = this
+    const { deps: { position: { moves }, timers, watch: { pauses } }, lock } = this
     const { connection, last, standstill, standstill: { reading }, view } = scene
     const goal = this.goal ?? last
     const isNew = !this.isUnderWay
@@ -96,7 +96,7 @@ export class Search extends SessionComponent<CheckDeps & { readonly received: Re
       if ((yield* lock.take(connection, lockOf("search", ""))) === "busy") return void (this.goal = goal)
       yield* standstill.read(scene, () => hasMore(last), true)
     }).pipe(Effect.ensuring(Effect.sync(() => {
-      if (reading.isPlain) this.plain = { until: reading.reached, movedAt }
+      if (reading.isPlain) this.plain = { until: reading.reached, moves }
       lock.unlock()
     })))
   }

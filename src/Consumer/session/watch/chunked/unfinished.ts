@@ -171,15 +171,15 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
 
   /** On Exclusive and Failover each nack redelivers an orphan too, which begins its expiry anew. So frequent nacks would keep it for ever. */
   private expireRedelivered(): void {
-    const { buffer, chunks, position: { epoch, movedAt }, stored } = this.deps
+    const { buffer, chunks, position, position: { epoch, moves }, stored } = this.deps
     if (chunks.onExpiry !== "keep" || !stored.isAvailable) return
     const now = buffer.time.now()
     for (const held of chunks.held) {
       if (!isHead(held) || held.state === "expired" || chunks.streamed?.busy.includes(held.uuid) === true) continue
-      const key = `${movedAt} ${versionOf(held)}`
+      const key = `${moves} ${versionOf(held)}`
       const seen = this.firstSeen.use(key) ?? { at: now, epoch }
       this.firstSeen.set(key, seen)
-      const facts = { age: now - seen.at, isRedelivered: seen.epoch !== epoch }
+      const facts = { age: now - seen.at, isRedelivered: !position.isCurrent(seen.epoch) }
       if (Expiry.hasExpiredOverEpochs(facts, chunks.expiryMillis)) chunks.judge(held, "expired")
     }
   }
@@ -191,11 +191,11 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
       const { last, mark } = yield* sight.last
       // Any entry that arrives meanwhile clears the suspects.
       const isSilent = () => watch.arrivals === arrivals
-      if (position.epoch !== epoch || (isSilent() && this.restartUnread(suspects, last))) return false
+      if (!position.isCurrent(epoch) || (isSilent() && this.restartUnread(suspects, last))) return false
       const isSuspect = ({ held }: HeldCase) => isSilent() && suspects.some(({ uuid }) => uuid === held.uuid)
       const judge = (one: HeldCase) => Verdicts.judgeHeld(this.factsOf(one, last, isSuspect(one)))
       yield* Effect.ignore(this.read(this.cases.filter((one) => judge(one) === "read"), last))
-      if (position.epoch !== epoch) return false
+      if (!position.isCurrent(epoch)) return false
 
       for (const one of this.cases) one.onMark(mark)
       const versions = new Set(chunks.held.map(versionOf))
@@ -216,7 +216,7 @@ export class Unfinished extends SessionComponent<Deps> implements Check {
   /** Undefined while the message gives no cause for a look. */
   private caseOf(held: Held<MessageMetadata>, suspects: ReadonlyArray<Tie>): HeldCase | undefined {
     if (held.uuid === this.deps.watch.rescuing) return undefined
-    const key = `${this.deps.position.movedAt} ${keyOf(held.entries[0])}`
+    const key = `${this.deps.position.moves} ${keyOf(held.entries[0])}`
     const before = this.known.use(key)
     if (before !== undefined && compareEntries(endOf(held), before.end) === 0) return Object.assign(before, { held })
     const mayBeStuck = this.quietOf(held) >= this.lookMillis

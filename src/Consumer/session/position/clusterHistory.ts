@@ -4,8 +4,8 @@
  * An id of one cluster may name another message on the next cluster, so no message of an earlier cluster may be
  * settled. A message's cluster follows from its epoch. For a bare id it follows from the ledger.
  */
-import { BoundedMap } from "../../internal/boundedMap.ts"
-import type { MessageId } from "../../MessageId.ts"
+import { BoundedMap } from "../../../internal/boundedMap.ts"
+import type { MessageId } from "../../../MessageId.ts"
 
 /** The most ledgers to remember per cluster. A ledger lasts ten minutes or more. */
 const maxLedgers = 1000
