@@ -96,8 +96,16 @@ export type Likeness = "same" | "different" | "unknown"
  * Compares two outputs. Instances are compared by their `toJSON` or their fields, and those with neither are never known to be
  * equal. Nor are those with a private field and no `toJSON`. `again` is a later output for the input of `first`. Where it differs
  * from `first`, as with a time or a random id, `second` may differ too, but not be absent.
+ *
+ * With `"all"`, instances also differ by the fields that their `toJSON` leaves out. That suits only outputs that were made in the
+ * same way, because an instance that was read back from its JSON may keep the same value in other fields.
  */
-export const likenessOf = (first: unknown, second: unknown, again: unknown = first): Likeness => {
+export const likenessOf = (
+  first: unknown,
+  second: unknown,
+  again: unknown = first,
+  fields: "shown" | "all" = "shown"
+): Likeness => {
   if (Object.is(first, second)) return "same"
   let isUnknown = false
   const seen = new Map<object, object>()
@@ -125,7 +133,13 @@ export const likenessOf = (first: unknown, second: unknown, again: unknown = fir
     const shown = evidenceOf(a)
     if (shown === undefined) return isUnknown = true
     if (!Array.isArray(shown) && hasPrivateFields(Object.getPrototypeOf(a))) isUnknown = true
-    return fits(shown, evidenceOf(b), later === a ? shown : evidenceOf(Object(later)))
+    if (!fits(shown, evidenceOf(b), later === a ? shown : evidenceOf(Object(later)))) return false
+    if (fields === "shown" || !Array.isArray(shown)) return true
+    // A field that can't be compared, such as a function, casts no doubt on an equal `toJSON`.
+    const wasUnknown = isUnknown
+    const haveSameFields = fits({ ...a }, { ...b }, later)
+    isUnknown = wasUnknown
+    return haveSameFields
   }
   return !fits(first, second, again) ? "different" : isUnknown ? "unknown" : "same"
 }

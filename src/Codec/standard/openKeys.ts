@@ -119,10 +119,10 @@ export const settleKeys = Effect.fnUntracedEager(
       for (let round = 1;; round++) {
         remove()
         const without = yield* outputOf(shape, top)
-        if (likenessOf(output, without) === "same") return "same"
+        if (likenessOf(output, without, output, "all") === "same") return "same"
         restore()
         if (without === invalid) return "different"
-        const likeness = likenessOf(output, without, yield* outputOf(shape, top))
+        const likeness = likenessOf(output, without, yield* outputOf(shape, top), "all")
         if (likeness === "same") remove()
         if (likeness !== "different" || round === rounds) return likeness
         const mayBeChance = differencesOf(output, without).every(({ left, right }) =>

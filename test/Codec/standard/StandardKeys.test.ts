@@ -312,6 +312,32 @@ describe("a class with a public and a private field", () => {
   })
 })
 
+describe("a class whose toJSON leaves out a field", () => {
+  class User {
+    readonly id: unknown
+    readonly email: unknown
+    readonly requestId = randomUUID()
+    constructor({ emailAddress, id }: any) {
+      this.id = id
+      this.email = emailAddress
+    }
+    toJSON() {
+      return { id: this.id }
+    }
+  }
+  const toUser = (it: unknown) => new User(it)
+  const fields = z.object({ id: z.string(), emailAddress: z.string().optional() })
+
+  it.each<[string, AnySchema, object]>([
+    ["respelled", z.preprocess(camelCase, fields.transform(toUser)), { email_address: "a" }],
+    ["renamed", z.preprocess((it: any) => ({ ...it, emailAddress: it.mail }), fields.transform(toUser)), { mail: "a" }],
+    ["undeclared", z.looseObject({ id: z.string() }).transform(toUser), { emailAddress: "a" }]
+  ])("keeps the key for that field, and no other: %s", async (_, schema, email) => {
+    const value = { id: "1", ...email }
+    assert.deepInclude(await send(schema, { ...value, passwordHash }), { text: JSON.stringify(value) })
+  })
+})
+
 describe("a default of a Standard Schema that varies", () => {
   const id = z.uuid().default(randomUUID)
   const rename = ({ event_id, ...rest }: any) => ({ eventId: event_id, ...rest })
