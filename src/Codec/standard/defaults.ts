@@ -13,7 +13,7 @@ import { type Draft, type Place, refuse, type Step } from "./draft.ts"
 import { isPlain, tagOf, writeJson, type Written } from "./json.ts"
 import { outlineOf } from "./outline.ts"
 import { fieldPath, type Keys, spellingOf, valueAt } from "./paths.ts"
-import { probe, wrongValue } from "./probes.ts"
+import { mapLeaves, probe, wrongValue } from "./probes.ts"
 import {
   type AnySchema,
   type DefaultShape,
@@ -143,15 +143,28 @@ const mayVary = memoize((shape: Shape): boolean => {
   }
 })
 
+const wrapsVarying = (shape: Shape): boolean => mayVary(shape) || ("inner" in shape && wrapsVarying(shape.inner))
+
 /** The names of the fields whose default or fallback may vary. */
 const varyingIn = memoize((shape: Shape): ReadonlyArray<string | undefined> =>
-  [...shapesIn(shape).names].flatMap(([it, name]) => mayVary(it) ? [name] : [])
+  [...shapesIn(shape).names].flatMap(([it, name]) => {
+    if (it.kind !== "object") return mayVary(it) ? [name] : []
+    // Several fields may share one schema, for which `shapesIn` has only the first name.
+    return [...it.fields].flatMap(([name, field]) => wrapsVarying(field) ? [name] : [])
+  })
 )
 
 /** The defaults that may vary and that the completion doesn't meet, because a transform or an intersection hides their place. */
 const hiddenIn = memoize(({ inner, later }: TransformShape) =>
   (inner.kind === "both" ? [inner] : later).flatMap(varyingIn)
 )
+
+/** Those of the hidden defaults that a transform may rename or put into an instance. The output shows any other by its name. */
+const movableIn = memoize((shape: TransformShape): ReadonlyArray<string | undefined> => {
+  const { endsWithSchema, inner, later } = shape
+  if (inner.kind === "both" || !endsWithSchema || later.length > 1) return hiddenIn(shape)
+  return [...shapesIn(later[0]).names.keys()].flatMap((it) => it.kind === "transform" ? varyingIn(it) : [])
+})
 
 interface Addition {
   readonly place: Place
@@ -220,9 +233,39 @@ const unwrapped = (place: Place, output: PlainObject): Place => {
 /** Each trial validates the whole part, and the keys that an unknown library's transform adds may have no bound. */
 const maxTrials = 64
 
-const hasKey = (json: unknown, name: string): boolean =>
-  isObjectOrArray(json) &&
-  (hasField(json, name) || Object.values(json).some((it) => hasKey(it, name)))
+const hasKey = (value: unknown, name: string, seen = new Set<unknown>()): boolean => {
+  if (!isObjectOrArray(value) || seen.has(value)) return false
+  seen.add(value)
+  return hasField(value, name) || Object.values(value).some((it) => hasKey(it, name, seen))
+}
+
+const day = 86_400_000
+
+const withEarlierTimes = (json: unknown): unknown =>
+  mapLeaves(json, (it) => {
+    if (Array.isArray(it)) return it.map(withEarlierTimes)
+    if (timesIn(it).length === 0) return it
+    return typeof it === "number" ? it - day : new Date(Date.now() - day).toISOString()
+  })
+
+/**
+ * Fails if the schema ignores a stored default that is the current time, as when a preprocessor reads only another spelling. Its trial
+ * passes within one millisecond, because the default then gives the same time again.
+ */
+const checkTimes = (shape: TransformShape, place: Place, additions: ReadonlyArray<Addition>, draft: Draft): Step => {
+  const hidden = hiddenIn(shape)
+  const defaultTimeIn = (value: unknown, at: Keys) =>
+    timesIn(value, at).find(({ keys }) => keys.some((key) => hidden.includes(key as string)))
+  const stored = hidden.length === 0
+    ? []
+    : additions.filter((it) => it.place.json != null && defaultTimeIn(it.value, it.keys) !== undefined)
+  if (stored.length === 0) return Effect.void
+  return Effect.flatMapEager(probe(shape, place, stored.map((it) => it.place), withEarlierTimes, draft), (earlier) => {
+    if (earlier.problem !== undefined) return Effect.void
+    const [ignored] = stored.flatMap(({ keys }) => defaultTimeIn(valueAt(earlier.value, keys), keys) ?? [])
+    return ignored ? refuse(unstorable(fieldPath(draft.schema, [...place.keys, ...ignored.keys]))) : Effect.void
+  })
+}
 
 const storeAdditions = Effect.fnUntracedEager(
   function*(shape: TransformShape, place: Place, output: unknown, all: ReadonlyArray<Addition>, draft: Draft) {
@@ -246,16 +289,18 @@ const storeAdditions = Effect.fnUntracedEager(
       fill()
       return true
     })
-    if (yield* trial(all)) return []
-    // The additions of one field in all items of a list or record share a trial.
-    const groups = [
-      ...Map.groupBy(all, ({ keys, place }) => [...keys.filter((it) => fields.has(it as string)), place.key].join())
-        .values()
-    ]
     const rest: Array<Addition> = []
-    for (const [i, group] of groups.entries()) {
-      if (groups.length === 1 || i >= maxTrials || !(yield* trial(group))) rest.push(group[0])
+    if (!(yield* trial(all))) {
+      // The additions of one field in all items of a list or record share a trial.
+      const groups = [
+        ...Map.groupBy(all, ({ keys, place }) => [...keys.filter((it) => fields.has(it as string)), place.key].join())
+          .values()
+      ]
+      for (const [i, group] of groups.entries()) {
+        if (groups.length === 1 || i >= maxTrials || !(yield* trial(group))) rest.push(group[0])
+      }
     }
+    yield* checkTimes(shape, place, all, draft)
     return rest
   }
 )
@@ -287,7 +332,8 @@ const checkHidden = Effect.fnUntracedEager(
     if (named !== undefined) return yield* refuse(unstorable(pathTo(named.keys)))
     if (varying.length > 0 || likenessOf(first.value, again.value) !== "same") {
       // A transform may have renamed the field, so a default that the message lacks is the likely cause.
-      const absent = hidden.findIndex((name) => name === undefined || !hasKey(place.json, name))
+      const mayBeUsed = (name: string) => movableIn(shape).includes(name) || hasKey(first.value, name)
+      const absent = hidden.findIndex((name) => name === undefined || (!hasKey(place.json, name) && mayBeUsed(name)))
       if (absent >= 0) return yield* refuse(unstorable(pathTo(hidden[absent] === undefined ? [] : [hidden[absent]])))
     }
     for (const it of rest) {

@@ -11,7 +11,7 @@ import { isPlain } from "./json.ts"
 import { type Shape, shapesIn, type TransformShape } from "./shape.ts"
 import { read } from "./validation.ts"
 
-const mapLeaves = (json: unknown, change: (leaf: unknown) => unknown): unknown =>
+export const mapLeaves = (json: unknown, change: (leaf: unknown) => unknown): unknown =>
   isPlain(json) && Object.keys(json).length > 0
     ? Object.fromEntries(Object.entries(json).map(([key, it]) => [key, mapLeaves(it, change)]))
     : change(json)

@@ -52,6 +52,8 @@ export interface TransformShape {
   readonly inner: Shape
   readonly schema: AnySchema
   readonly later: ReadonlyArray<Shape>
+  /** Whether it is known that no code changes the output of the last schema in `later`. */
+  readonly endsWithSchema?: boolean
 }
 
 export interface UnionShape {

@@ -15,7 +15,8 @@ const opaque = (schema: AnySchema, later: ReadonlyArray<Shape> = []): Shape => (
   kind: "transform",
   schema,
   inner: anything,
-  later
+  later,
+  endsWithSchema: later.length > 0
 })
 
 /** A part is read at its first use, because a schema may contain itself. */
@@ -142,7 +143,8 @@ const ofZod = (schema: Node, type: string, def: Readonly<Record<string, any>>): 
       const [inner, out] = [partOf(def.in), partOf(def.out)]
       // This is `z.preprocess`, whose function alone tells nothing about the keys.
       if (def.in._zod?.def.type === "transform") return opaque(schema, [out])
-      return { kind: "transform", schema, inner, later: def.out._zod?.def.type === "transform" ? [] : [out] }
+      const later = def.out._zod?.def.type === "transform" ? [] : [out]
+      return { kind: "transform", schema, inner, later, endsWithSchema: later.length > 0 }
     }
     case "effects": {
       const inner = partOf(def.schema)
@@ -183,7 +185,7 @@ const ofValibot = (node: Node, schema: AnySchema = node): Shape => {
     const [first, ...steps]: ReadonlyArray<Node> = node.pipe
     const later = steps.filter((it) => it.kind === "schema").map(partOf)
     return later.length > 0 || steps.some((it) => it.kind === "transformation")
-      ? { kind: "transform", schema, inner: partOf(first), later }
+      ? { kind: "transform", schema, inner: partOf(first), later, endsWithSchema: steps.at(-1)!.kind === "schema" }
       : { kind: "wrapper", schema, inner: partOf(first) }
   }
   if (scalars.has(type)) return { kind: "scalar", schema, values: type === "literal" ? [node.literal] : node.options }

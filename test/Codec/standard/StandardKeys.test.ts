@@ -1,7 +1,7 @@
 /**
  * `Codec.standard` stores no key that the schema drops, and leaves no default to its consumers.
  */
-import { assert, describe, it } from "@effect/vitest"
+import { assert, beforeEach, describe, it, vi } from "@effect/vitest"
 import { type } from "arktype"
 import { Effect, Exit } from "effect"
 import type { StandardSchemaV1 } from "effect/StandardSchema"
@@ -388,9 +388,59 @@ describe("a default of a Standard Schema that varies", () => {
     ["a class", z.object({ id, event_id: price.default(() => seal(randomUUID())) })],
     ["a fallback", z.object({ id, event_id: z.date().catch(() => new Date()) })],
     ["between two transforms", z.preprocess((it) => it, z.object({ event_id: id }).transform(rename))],
+    [
+      "the second field of one schema",
+      z.preprocess((it: any) => ({ id: it.id }), z.object({ id, event_id: id }))
+    ],
+    ["a class after a preprocessor", z.preprocess((it) => it, z.object({ event_id: price.default(() => seal(1)) }))],
+    [
+      "before a last transform of valibot",
+      v.pipe(v.unknown(), v.transform(camelCase), v.object({ event_id: valibotId }), v.transform(seal))
+    ],
     ["within a text", z.string().transform((it) => JSON.parse(it)).pipe(z.object({ event_id: id })), "{}"]
   ])("fails the send by its name if it can't be stored: %s", async (_, schema, value = {}) => {
     assert.include((await send(schema, value)).error, "the default of event_id can't be stored")
+  })
+
+  describe("and is the time, behind a preprocessor", () => {
+    // All runs of a send usually fall into one millisecond.
+    beforeEach(() => {
+      vi.useFakeTimers({ toFake: ["Date"] })
+      return () => void vi.useRealTimers()
+    })
+
+    const times: Array<[string, z.ZodType]> = [
+      ["a Date", z.coerce.date().default(() => new Date())],
+      ["a number", z.number().default(() => Date.now())],
+      ["a fallback", z.iso.datetime().catch(() => new Date().toISOString())],
+      ["within an object", z.object({ ms: z.number().default(() => Date.now()) }).prefault({})]
+    ]
+
+    it.each(times)("is stored: %s", async (_, sentAt) => {
+      const schema = z.preprocess(camelCase, z.object({ sentAt }))
+      assert.deepInclude(await send(schema, {}), { text: JSON.stringify(schema.parse({})) })
+    })
+
+    it.each(times)("fails the send if the preprocessor ignores its name: %s", async (_, sentAt) => {
+      const pick = (it: any) => ({ at: it.at, sentAt: it.sent_at })
+      const { error } = await send(z.preprocess(pick, z.object({ at: sentAt, sentAt })), {})
+      assert.match(error ?? "", /the default of sentAt\S* can't be stored/)
+    })
+  })
+
+  const line = z.object({ event_id: id })
+
+  it.each<[string, AnySchema, object]>([
+    ["in another member", z.preprocess(camelCase, z.union([item, line])), clean],
+    ["in an absent object", z.preprocess(camelCase, item.extend({ line: line.optional() })), clean],
+    ["in an empty list", z.preprocess(camelCase, item.extend({ lines: z.array(line) })), { ...clean, lines: [] }],
+    [
+      "valibot",
+      v.pipe(v.unknown(), v.transform(camelCase), v.union([valibotItem, v.object({ event_id: valibotId })])),
+      clean
+    ]
+  ])("doesn't fail a send that has no place for it: %s", async (_, schema, value) => {
+    assert.deepInclude(await send(schema, value), { text: JSON.stringify(value) })
   })
 })
 
