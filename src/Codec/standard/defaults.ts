@@ -267,37 +267,43 @@ const checkTimes = (shape: TransformShape, place: Place, additions: ReadonlyArra
   })
 }
 
+/** Stores the additions if the output stays the same. */
+const trial = Effect.fnUntracedEager(
+  function*(shape: TransformShape, place: Place, output: unknown, group: ReadonlyArray<Addition>, draft: Draft) {
+    const jsons = group.map((it) => jsonOf(it.value, draft))
+    if (jsons.includes(undefined)) return false
+    const before = group.map((it) => it.place.json)
+    const restore = () => group.forEach((it, i) => draft.setOnTrial(it.place, before[i]))
+    const fill = () => group.forEach((it, i) => draft.setOnTrial(it.place, jsons[i]))
+    fill()
+    const filled = yield* read(shape.schema, place.json)
+    if (filled.problem === undefined && likenessOf(output, filled.value) === "same") return true
+    restore()
+    if (filled.problem !== undefined) return false
+    // Other parts may vary, but a stored default must come back as it was.
+    const isBack = (it: Addition) => likenessOf(it.value, valueAt(filled.value, it.keys)) === "same"
+    if (!group.every(isBack)) return false
+    const again = yield* read(shape.schema, place.json)
+    if (again.problem !== undefined || likenessOf(output, filled.value, again.value) === "different") return false
+    fill()
+    return true
+  }
+)
+
 const storeAdditions = Effect.fnUntracedEager(
   function*(shape: TransformShape, place: Place, output: unknown, all: ReadonlyArray<Addition>, draft: Draft) {
     const { fields } = outlineOf(shape.schema)
-    const trial = Effect.fnUntracedEager(function*(group: ReadonlyArray<Addition>) {
-      const jsons = group.map((it) => jsonOf(it.value, draft))
-      if (jsons.includes(undefined)) return false
-      const before = group.map((it) => it.place.json)
-      const restore = () => group.forEach((it, i) => draft.setOnTrial(it.place, before[i]))
-      const fill = () => group.forEach((it, i) => draft.setOnTrial(it.place, jsons[i]))
-      fill()
-      const filled = yield* read(shape.schema, place.json)
-      if (filled.problem === undefined && likenessOf(output, filled.value) === "same") return true
-      restore()
-      if (filled.problem !== undefined) return false
-      // Other parts may vary, but a stored default must come back as it was.
-      const isBack = (it: Addition) => likenessOf(it.value, valueAt(filled.value, it.keys)) === "same"
-      if (!group.every(isBack)) return false
-      const again = yield* read(shape.schema, place.json)
-      if (again.problem !== undefined || likenessOf(output, filled.value, again.value) === "different") return false
-      fill()
-      return true
-    })
     const rest: Array<Addition> = []
-    if (!(yield* trial(all))) {
+    if (!(yield* trial(shape, place, output, all, draft))) {
       // The additions of one field in all items of a list or record share a trial.
       const groups = [
         ...Map.groupBy(all, ({ keys, place }) => [...keys.filter((it) => fields.has(it as string)), place.key].join())
           .values()
       ]
       for (const [i, group] of groups.entries()) {
-        if (groups.length === 1 || i >= maxTrials || !(yield* trial(group))) rest.push(group[0])
+        if (groups.length === 1 || i >= maxTrials || !(yield* trial(shape, place, output, group, draft))) {
+          rest.push(group[0])
+        }
       }
     }
     yield* checkTimes(shape, place, all, draft)

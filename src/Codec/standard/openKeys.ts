@@ -80,6 +80,110 @@ const rounds = 16
 const byField = (keys: ReadonlyArray<OpenKey>) =>
   Map.groupBy(keys, ({ place }) => JSON.stringify(place.keys.filter((it) => typeof it === "string")))
 
+/** The transform whose keys are being settled. */
+interface Site {
+  readonly shape: TransformShape
+  /** The place of its input. */
+  readonly top: Place
+  readonly output: unknown
+  /** The first schema after the transform that looks into an object or a list. */
+  readonly later: Shape | undefined
+  readonly draft: Draft
+}
+
+const outputAt = (site: Site, place: Place): unknown =>
+  place === site.top ? site.output : arrivedAt(outputAt(site, place.parent!), place.key)
+
+/** The field that the later schema declares for a key in another spelling. */
+const respellingOf = ({ later, top }: Site, place: Place): string | undefined => {
+  const holder = laterHolderOf(later, top, place)
+  return holder?.kind === "object" && !holder.fields.has(String(place.key))
+    ? spellingOf(String(place.key), holder.fields.keys())
+    : undefined
+}
+
+const isRespelled = (site: Site, place: Place): boolean => respellingOf(site, place) !== undefined
+
+const probeKeys = ({ draft, shape, top }: Site, keys: ReadonlyArray<OpenKey>, change: (json: unknown) => unknown) =>
+  probe(shape, top, keys.map((it) => it.place), change, draft)
+
+/** Removes the keys if the output stays the same. */
+const trial = Effect.fnUntracedEager(
+  function*({ draft, output, shape, top }: Site, keys: ReadonlyArray<OpenKey>): Effect.fn.Return<Likeness> {
+    const values = keys.map(({ place }) => place.json)
+    const holders = [...new Set(keys.map(({ place }) => place.holder))].map((it) => [it, { ...it }] as const)
+    const remove = () => keys.forEach(({ place }) => draft.setOnTrial(place, undefined))
+    // A transform may depend on the order of the keys.
+    const restore = () => {
+      for (const [holder, fields] of holders) {
+        for (const key in holder) delete holder[key]
+        for (const key in fields) setOwn(holder, key, fields[key])
+      }
+    }
+    for (let round = 1;; round++) {
+      remove()
+      const without = yield* outputOf(shape, top)
+      if (likenessOf(output, without, output, "all") === "same") return "same"
+      restore()
+      if (without === invalid) return "different"
+      const likeness = likenessOf(output, without, yield* outputOf(shape, top), "all")
+      if (likeness === "same") remove()
+      if (likeness !== "different" || round === rounds) return likeness
+      const mayBeChance = differencesOf(output, without).every(({ left, right }) =>
+        ["boolean", "number"].includes(typeof left) && typeof left === typeof right && !values.includes(left)
+      )
+      if (!mayBeChance) return likeness
+    }
+  }
+)
+
+/** Whether the later schema declares the keys in another spelling, and refuses a wrong value for them. */
+const areRenamed = Effect.fnUntracedEager(function*(site: Site, keys: ReadonlyArray<OpenKey>) {
+  if (!keys.every(({ place }) => isRespelled(site, place))) return false
+  return (yield* probeKeys(site, keys, wrongValue)).problem !== undefined
+})
+
+/** Whether an issue lies in a field with a default. A record or a loose object refuses a key too, but under the key's own name. */
+const refusesDefaulted = ({ shape, top }: Site, verdict: Verdict<unknown>, keys: ReadonlyArray<OpenKey>): boolean => {
+  const path = verdict.problem === undefined ? [] : verdict.keys ?? []
+  const names = path.filter((it) => typeof it === "string")
+  const depth = top.keys.length
+  return names.some((it) => defaultedFieldsOf(shape).has(it)) && outlineOf(shape.schema).fields.has(names.at(-1)!) &&
+    !keys.some(({ place }) => place.keys.slice(depth).every((key, i) => key === path[i]))
+}
+
+/**
+ * Whether the keys of one field reach a field with a default.
+ * A transform may hold a default too, as in `?? 19`. That is found only for a like name, by a changed output.
+ */
+const replaceDefault = Effect.fnUntracedEager(function*(site: Site, keys: ReadonlyArray<OpenKey>) {
+  const name = respellingOf(site, keys[0].place)
+  const mayBeRefused = name === undefined || defaultedFieldsOf(site.shape).has(name)
+  if (mayBeRefused && refusesDefaulted(site, yield* probeKeys(site, keys, withWrongLeaves), keys)) return true
+  if (name === undefined) return false
+  const other = yield* probeKeys(site, keys, withOtherLeaves)
+  if (other.problem !== undefined) {
+    const isNull = keys.every(({ place }) => place.json === null)
+    return (isNull && other.keys?.at(-1) === name) || refusesDefaulted(site, other, keys)
+  }
+  return likenessOf(site.output, other.value, yield* outputOf(site.shape, site.top)) === "different"
+})
+
+/** The keys that the transform passes to a field with a default. They stay, although the default may equal them. */
+const inPlaceOfDefaults = Effect.fnUntracedEager(function*(site: Site, keys: ReadonlyArray<OpenKey>) {
+  const likely = keys.filter(({ place }) => isRespelled(site, place))
+  const others = defaultedFieldsOf(site.shape).size === 0 ? [] : keys.filter(({ place }) => !isRespelled(site, place))
+  const mayMatter = others.length > 0 && (yield* probeKeys(site, others, withWrongLeaves)).problem !== undefined
+  if (!mayMatter && likely.length === 0) return new Set<OpenKey>()
+  const found: Array<ReadonlyArray<OpenKey>> = []
+  for (
+    const field of [...byField(mayMatter ? [...likely, ...others] : likely).values()].slice(0, maxTrialsOf(site.top))
+  ) {
+    if (yield* replaceDefault(site, field)) found.push(field)
+  }
+  return new Set(found.flat())
+})
+
 /** Settles the open keys of a transform. Those that its output may hold are added to `passed`, for a transform around it. */
 export const settleKeys = Effect.fnUntracedEager(
   function*(
@@ -91,111 +195,23 @@ export const settleKeys = Effect.fnUntracedEager(
     draft: Draft
   ) {
     const later = shape.later.find((it) => !["any", "scalar"].includes(coreOf(it).kind))
-    const outputAt = (place: Place): unknown => place === top ? output : arrivedAt(outputAt(place.parent!), place.key)
-
-    /** The field that the later schema declares for a key in another spelling. */
-    const respellingOf = (place: Place): string | undefined => {
-      const holder = laterHolderOf(later, top, place)
-      return holder?.kind === "object" && !holder.fields.has(String(place.key))
-        ? spellingOf(String(place.key), holder.fields.keys())
-        : undefined
-    }
-    const isRespelled = (place: Place): boolean => respellingOf(place) !== undefined
-    const probeKeys = (keys: ReadonlyArray<OpenKey>, change: (json: unknown) => unknown) =>
-      probe(shape, top, keys.map((it) => it.place), change, draft)
-
-    /** Removes the keys if the output stays the same. */
-    const trial = Effect.fnUntracedEager(function*(keys: ReadonlyArray<OpenKey>): Effect.fn.Return<Likeness> {
-      const values = keys.map(({ place }) => place.json)
-      const holders = [...new Set(keys.map(({ place }) => place.holder))].map((it) => [it, { ...it }] as const)
-      const remove = () => keys.forEach(({ place }) => draft.setOnTrial(place, undefined))
-      // A transform may depend on the order of the keys.
-      const restore = () => {
-        for (const [holder, fields] of holders) {
-          for (const key in holder) delete holder[key]
-          for (const key in fields) setOwn(holder, key, fields[key])
-        }
-      }
-      for (let round = 1;; round++) {
-        remove()
-        const without = yield* outputOf(shape, top)
-        if (likenessOf(output, without, output, "all") === "same") return "same"
-        restore()
-        if (without === invalid) return "different"
-        const likeness = likenessOf(output, without, yield* outputOf(shape, top), "all")
-        if (likeness === "same") remove()
-        if (likeness !== "different" || round === rounds) return likeness
-        const mayBeChance = differencesOf(output, without).every(({ left, right }) =>
-          ["boolean", "number"].includes(typeof left) && typeof left === typeof right && !values.includes(left)
-        )
-        if (!mayBeChance) return likeness
-      }
-    })
-
-    /** Whether the later schema declares the keys in another spelling, and refuses a wrong value for them. */
-    const areRenamed = Effect.fnUntracedEager(function*(keys: ReadonlyArray<OpenKey>) {
-      if (!keys.every(({ place }) => isRespelled(place))) return false
-      return (yield* probeKeys(keys, wrongValue)).problem !== undefined
-    })
-
-    const defaulted = defaultedFieldsOf(shape)
-    /** Whether an issue lies in a field with a default. A record or a loose object refuses a key too, but under the key's own name. */
-    const refusesDefaulted = (verdict: Verdict<unknown>, keys: ReadonlyArray<OpenKey>): boolean => {
-      const path = verdict.problem === undefined ? [] : verdict.keys ?? []
-      const names = path.filter((it) => typeof it === "string")
-      const depth = top.keys.length
-      return names.some((it) => defaulted.has(it)) && outlineOf(shape.schema).fields.has(names.at(-1)!) &&
-        !keys.some(({ place }) => place.keys.slice(depth).every((key, i) => key === path[i]))
-    }
-
-    /**
-     * Whether the keys of one field reach a field with a default.
-     * A transform may hold a default too, as in `?? 19`. That is found only for a like name, by a changed output.
-     */
-    const replaceDefault = Effect.fnUntracedEager(function*(keys: ReadonlyArray<OpenKey>) {
-      const name = respellingOf(keys[0].place)
-      const mayBeRefused = name === undefined || defaulted.has(name)
-      if (mayBeRefused && refusesDefaulted(yield* probeKeys(keys, withWrongLeaves), keys)) return true
-      if (name === undefined) return false
-      const other = yield* probeKeys(keys, withOtherLeaves)
-      if (other.problem !== undefined) {
-        const isNull = keys.every(({ place }) => place.json === null)
-        return (isNull && other.keys?.at(-1) === name) || refusesDefaulted(other, keys)
-      }
-      return likenessOf(output, other.value, yield* outputOf(shape, top)) === "different"
-    })
-
-    /** The keys that the transform passes to a field with a default. They stay, although the default may equal them. */
-    const inPlaceOfDefaults = Effect.fnUntracedEager(function*(keys: ReadonlyArray<OpenKey>) {
-      const likely = keys.filter(({ place }) => isRespelled(place))
-      const others = defaulted.size === 0 ? [] : keys.filter(({ place }) => !isRespelled(place))
-      const mayMatter = others.length > 0 && (yield* probeKeys(others, withWrongLeaves)).problem !== undefined
-      if (!mayMatter && likely.length === 0) return new Set<OpenKey>()
-      const found: Array<ReadonlyArray<OpenKey>> = []
-      for (
-        const field of [...byField(mayMatter ? [...likely, ...others] : likely).values()].slice(0, maxTrialsOf(top))
-      ) {
-        if (yield* replaceDefault(field)) found.push(field)
-      }
-      return new Set(found.flat())
-    })
-
+    const site: Site = { shape, top, output, later, draft }
     let budget: number | undefined
     for (let pending = [...open]; pending.length > 0;) {
       const content: Array<OpenKey> = []
       let suspects: Array<OpenKey> = []
       for (const it of pending) {
         const { place } = it
-        const arrived = outputAt(place)
+        const arrived = outputAt(site, place)
         if (place.json === undefined) continue
         if (hasJson(arrived, place.json)) {
-          if (passed !== undefined && !isRespelled(place)) passed.push(it)
+          if (passed !== undefined && !isRespelled(site, place)) passed.push(it)
           continue
         }
         // The transform may have moved the key to a place that the next one drops.
         if (later === undefined) passed?.push({ ...it, isTaken: true })
         const holder = laterHolderOf(later, top, place)
-        const around = outputAt(place.parent!)
+        const around = outputAt(site, place.parent!)
         if (declaredIn(holder, place.key) !== undefined) {
           const isField = holder?.kind === "object" && holder.fields.has(place.key as string)
           const isMissed = arrived === undefined && (isPlain(around) || !isObjectOrArray(around))
@@ -206,20 +222,20 @@ export const settleKeys = Effect.fnUntracedEager(
         else if (it.isUntyped && isObjectOrArray(arrived)) addKeysOf(place, true, pending)
       }
       pending = []
-      if (content.length > 0) yield* trial(content)
+      if (content.length > 0) yield* trial(site, content)
       if (shape.later.length > 0 && suspects.length > 0) {
-        const kept = yield* inPlaceOfDefaults(suspects)
+        const kept = yield* inPlaceOfDefaults(site, suspects)
         suspects = suspects.filter((it) => !kept.has(it))
         for (const it of kept) if (it.isUntyped) addKeysOf(it.place, false, pending)
       }
-      const ofAll = suspects.length === 0 ? "same" : yield* trial(suspects)
+      const ofAll = suspects.length === 0 ? "same" : yield* trial(site, suspects)
       if (ofAll === "same") continue
       const fields = byField(suspects)
       budget ??= maxTrialsOf(top)
       for (const keys of fields.values()) {
-        const likeness = fields.size === 1 ? ofAll : budget-- > 0 ? yield* trial(keys) : "unknown"
+        const likeness = fields.size === 1 ? ofAll : budget-- > 0 ? yield* trial(site, keys) : "unknown"
         if (likeness === "unknown" && keys.every((it) => it.isTaken)) continue
-        if (likeness === "unknown" && !(yield* areRenamed(keys))) {
+        if (likeness === "unknown" && !(yield* areRenamed(site, keys))) {
           return yield* refuse(
             `the schema doesn't declare the key ${
               draft.pathOf(keys[0].place, true)
