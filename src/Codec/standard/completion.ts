@@ -14,7 +14,7 @@ import { mayHideDefaults, storeDefault, storeFallback, storeHidden, storeResult 
 import { Draft, type Place, refuse, type Step } from "./draft.ts"
 import { hasJson, isPlain, type Written } from "./json.ts"
 import { candidatesOf, checkRivals, firstFit } from "./memberChoice.ts"
-import { addKeysOf, invalid, type OpenKey, outputOf, settleKeys } from "./openKeys.ts"
+import { addKeysOf, invalid, isOnlyRespelled, type OpenKey, outputOf, settleKeys } from "./openKeys.ts"
 import {
   anything,
   coreOf,
@@ -296,7 +296,7 @@ class Walk {
   private transform(shape: TransformShape, place: Place, output: unknown): void {
     const { draft, open: outer } = this
     const { json } = place
-    if (json !== undefined && outer === undefined && hasJson(output, json)) return
+    if (json !== undefined && outer === undefined && isOnlyRespelled(output, json)) return
     const open: Array<OpenKey> = this.open = []
     const { changes } = draft
     // The transform gets the whole value, which no field declares.

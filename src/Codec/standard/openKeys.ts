@@ -62,6 +62,25 @@ const arrivedAt = (output: unknown, key: string | number): unknown => {
   return spelling === undefined ? undefined : output[spelling]
 }
 
+/** Whether an output is the JSON with nothing but other spellings of its keys, so that no key is dropped and no default added. */
+export const isOnlyRespelled = (output: unknown, json: unknown): boolean => {
+  if (Array.isArray(json)) {
+    return Array.isArray(output) && output.length === json.length &&
+      json.every((it, i) => isOnlyRespelled(output[i], it))
+  }
+  if (!isPlain(json) || !isPlain(output)) return hasJson(output, json)
+  const [keys, names] = [Object.keys(json), Object.keys(output)]
+  if (keys.length !== names.length) return false
+  if (keys.length > maxSpellings) return hasJson(output, json)
+  return keys.every((key) => {
+    const name = names.includes(key) ? key : spellingOf(key, names)
+    if (name === undefined) return false
+    // A field of the output vouches for one key only.
+    names.splice(names.indexOf(name), 1)
+    return isOnlyRespelled(output[name], json[key])
+  })
+}
+
 /** Stands for the output of a part that is invalid, and that a fallback around it replaces. */
 export const invalid = Symbol("invalid")
 
@@ -204,7 +223,8 @@ export const settleKeys = Effect.fnUntracedEager(
         const { place } = it
         const arrived = outputAt(site, place)
         if (place.json === undefined) continue
-        if (hasJson(arrived, place.json)) {
+        // A transform around this one would take the respelled keys within a passed one for undeclared.
+        if ((passed === undefined ? isOnlyRespelled : hasJson)(arrived, place.json)) {
           if (passed !== undefined && !isRespelled(site, place)) passed.push(it)
           continue
         }
