@@ -11,6 +11,7 @@ import { ownField, type PlainObject } from "../plainData.ts"
 import { differencesOf, likenessOf } from "./differences.ts"
 import { type Draft, type Place, refuse, type Step } from "./draft.ts"
 import { isPlain, tagOf, writeJson, type Written } from "./json.ts"
+import { isOnlyRespelled } from "./openKeys.ts"
 import { outlineOf } from "./outline.ts"
 import { fieldPath, type Keys, spellingOf, valueAt } from "./paths.ts"
 import { mapLeaves, probe, wrongValue } from "./probes.ts"
@@ -367,9 +368,9 @@ export const storeHidden = (shape: TransformShape, place: Place, output: unknown
       : storeInEnvelope(shape, place, content, output, draft),
     (all) => all.length === 0 ? Effect.succeed([]) : storeAdditions(shape, place, output, all, draft)
   )
-  return Effect.flatMapEager(
-    unstored,
-    (rest) =>
-      rest.length > 0 || hiddenIn(shape).length > 0 ? checkHidden(shape, place, output, rest, draft) : Effect.void
-  )
+  return Effect.flatMapEager(unstored, (rest) => {
+    // If the JSON now holds the whole output, no default is left to vary.
+    const isDone = rest.length === 0 && (hiddenIn(shape).length === 0 || isOnlyRespelled(output, place.json))
+    return isDone ? Effect.void : checkHidden(shape, place, output, rest, draft)
+  })
 }

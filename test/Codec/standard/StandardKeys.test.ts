@@ -265,6 +265,20 @@ describe("a key that a preprocessor renames", () => {
     assert.deepInclude(await send(schema, { _token: passwordHash }), { text: `{"token":""}` })
   })
 
+  it("doesn't stand in for a default if it is given in two spellings", async () => {
+    const schema = z.preprocess(camelCase, user.extend({ eventId: z.uuid().default(randomUUID) }))
+    assert.include((await send(schema, { user_id: "1", userId: "1" })).text, `"eventId":`)
+  })
+
+  it.each<[string, z.ZodType, object, number]>([
+    ["nested", user.extend({ homeAddress: z.preprocess(camelCase, user) }), { home_address: { user_id: "2" } }, 1],
+    ["beside a random default", user.extend({ eventId: z.uuid().default(randomUUID) }), {}, 2]
+  ])("costs no needless run of the schema: %s", async (_, later, fields, runs) => {
+    const rename = vi.fn(camelCase)
+    await Effect.runPromise(Codec.standard(z.preprocess(rename, later)).encode({ user_id: "1", ...fields }))
+    assert.lengthOf(rename.mock.calls, runs)
+  })
+
   it("is stored once if it is null", async () => {
     const schema = z.preprocess(camelCase, z.object({ deletedAt: z.string().nullable() }))
     assert.deepInclude(await send(schema, { deleted_at: null }), { text: `{"deleted_at":null}` })
