@@ -261,7 +261,8 @@ const checkTimes = (shape: TransformShape, place: Place, additions: ReadonlyArra
     ? []
     : additions.filter((it) => it.place.json != null && defaultTimeIn(it.value, it.keys) !== undefined)
   if (stored.length === 0) return Effect.void
-  return Effect.flatMapEager(probe(shape, place, stored.map((it) => it.place), withEarlierTimes, draft), (earlier) => {
+  // Every time in the JSON is changed, because the transform may have taken this one from a key of another name.
+  return Effect.flatMapEager(probe(shape, place, [place], withEarlierTimes, draft), (earlier) => {
     if (earlier.problem !== undefined) return Effect.void
     const [ignored] = stored.flatMap(({ keys }) => defaultTimeIn(valueAt(earlier.value, keys), keys) ?? [])
     return ignored ? refuse(unstorable(fieldPath(draft.schema, [...place.keys, ...ignored.keys]))) : Effect.void

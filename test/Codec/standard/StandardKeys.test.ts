@@ -435,6 +435,12 @@ describe("a default of a Standard Schema that varies", () => {
       assert.deepInclude(await send(schema, {}), { text: JSON.stringify(schema.parse({})) })
     })
 
+    it("is told from the current time that is given under another name", async () => {
+      const sentAt = z.number().default(() => Date.now())
+      const schema = z.preprocess((it: any) => ({ sentAt: it.ts }), z.object({ sentAt }))
+      assert.include((await send(schema, { ts: Date.now() })).text, `"ts":${Date.now()}`)
+    })
+
     it.each(times)("fails the send if the preprocessor ignores its name: %s", async (_, sentAt) => {
       const pick = (it: any) => ({ at: it.at, sentAt: it.sent_at })
       const { error } = await send(z.preprocess(pick, z.object({ at: sentAt, sentAt })), {})
