@@ -41,7 +41,7 @@ export const recordingSession = (topic = "persistent://public/default/t") => {
       mayRepeat: () => session.epoch > 0
     },
     redelivery: {
-      attempts: { count: () => {}, find: () => undefined },
+      counts: { count: () => {}, find: () => undefined },
       nack: record("nack"),
       startAckTimeout: record("timer"),
       timeOut: () => {},

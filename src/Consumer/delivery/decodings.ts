@@ -27,7 +27,7 @@ const firstMaxAgeMillis = 30_000
 type Result<A> = Delivery<A> | undefined
 
 /** One run of a decoding, in the context of the call that began it. */
-interface Attempt<A> {
+interface Run<A> {
   readonly outcome: Completion<Result<A> | "retry">
   readonly beganAt: number
   fiber: Fiber.Fiber<Result<A>> | undefined
@@ -37,7 +37,7 @@ interface Attempt<A> {
 interface Decoding<A> {
   readonly firstRun: Effect.Effect<Result<A>>
   /** Undefined until a call waits. */
-  attempt: Attempt<A> | undefined
+  run: Run<A> | undefined
   /** If no call waits, the message is in the receiver queue. */
   isAwaited: boolean
   maxAgeMillis: number
@@ -113,7 +113,7 @@ export class Decodings<A> {
     if (prepared !== undefined) message.received.ackGuard?.spare(message.received, message.batchIndex)
     if (!isEffect(prepared)) return this.onResult(message, prepared)
     const maxAgeMillis = firstMaxAgeMillis
-    this.all.set(message, { firstRun: prepared, attempt: undefined, isAwaited: false, maxAgeMillis, isRetried: false })
+    this.all.set(message, { firstRun: prepared, run: undefined, isAwaited: false, maxAgeMillis, isRetried: false })
     return "pending"
   }
 
@@ -130,15 +130,15 @@ export class Decodings<A> {
     const join = (isRetry: boolean): Effect.Effect<B, E> =>
       Effect.withFiber(({ context }) => {
         if (!this.has(message)) return use(undefined)
-        const { attempt } = decoding
+        const { run } = decoding
         const now = monotonicMillis(this.deps.clock)
-        const isStale = attempt?.outcome.isDone === false && now - attempt.beganAt > decoding.maxAgeMillis &&
+        const isStale = run?.outcome.isDone === false && now - run.beganAt > decoding.maxAgeMillis &&
           !isPacked(message) && !this.isFetching(message)
         if (isStale) decoding.maxAgeMillis *= 2
-        if (attempt === undefined) message.received.session.delivered.onProgress(message.received)
-        const { outcome } = attempt === undefined || isStale || isRetry
+        if (run === undefined) message.received.session.delivered.onProgress(message.received)
+        const { outcome } = run === undefined || isStale || isRetry
           ? this.begin(message, decoding, context, now)
-          : attempt
+          : run
         return Effect.flatMap(outcome.await, (result) => {
           if (result === "retry") return join(true)
           if (!this.all.delete(message)) return use(undefined)
@@ -153,24 +153,24 @@ export class Decodings<A> {
     decoding: Decoding<A>,
     context: Context.Context<never>,
     now: number
-  ): Attempt<A> {
-    const last = decoding.attempt
-    const attempt: Attempt<A> = { outcome: new Completion(), beganAt: now, fiber: undefined, hasCallerLeft: false }
-    decoding.attempt = attempt
+  ): Run<A> {
+    const last = decoding.run
+    const run: Run<A> = { outcome: new Completion(), beganAt: now, fiber: undefined, hasCallerLeft: false }
+    decoding.run = run
     last?.fiber?.interruptUnsafe()
-    const run = last === undefined ? decoding.firstRun : Effect.suspend(() => asEffect(this.prepareAgain(message)))
-    attempt.fiber = this.fork(run, context)
-    attempt.fiber.addObserver((exit) => {
-      if (decoding.attempt !== attempt || !this.has(message)) return
+    const work = last === undefined ? decoding.firstRun : Effect.suspend(() => asEffect(this.prepareAgain(message)))
+    run.fiber = this.fork(work, context)
+    run.fiber.addObserver((exit) => {
+      if (decoding.run !== run || !this.has(message)) return
       // A defect goes to the waiting call, and the next one begins anew.
       if (Exit.isFailure(exit)) this.end(message)
       // The failure may come from a service that has ended with its caller.
-      const isRetry = attempt.hasCallerLeft && !decoding.isRetried && !isPacked(message) &&
+      const isRetry = run.hasCallerLeft && !decoding.isRetried && !isPacked(message) &&
         Exit.isSuccess(exit) && exit.value?._tag === "Undecodable"
       decoding.isRetried ||= isRetry
-      attempt.outcome.resolve(isRetry ? Effect.succeed("retry") : exit)
+      run.outcome.resolve(isRetry ? Effect.succeed("retry") : exit)
     })
-    return attempt
+    return run
   }
 
   private prepareAgain(message: Message<never>): Prepared<A> {
@@ -187,7 +187,7 @@ export class Decodings<A> {
   onAbandoned(message: Envelope): void {
     const decoding = this.all.get(message)!
     decoding.isAwaited = false
-    if (decoding.attempt !== undefined) decoding.attempt.hasCallerLeft = true
+    if (decoding.run !== undefined) decoding.run.hasCallerLeft = true
   }
 
   /** Ends the steps for which no call waits. Their messages are decoded anew at their turn. */
@@ -197,14 +197,14 @@ export class Decodings<A> {
 
   /** Ends all work for a message that won't be delivered. */
   end(message: Envelope): void {
-    const attempt = this.all.get(message)?.attempt
+    const run = this.all.get(message)?.run
     this.all.delete(message)
     this.readAhead?.onEnded(message, false)
-    if (attempt === undefined) return
+    if (run === undefined) return
     // Finalizers and the waiting call run the application's code, which must not meet a session in the middle of a change.
     queueMicrotask(() => {
-      attempt.fiber?.interruptUnsafe()
-      attempt.outcome.resolve(Effect.undefined)
+      run.fiber?.interruptUnsafe()
+      run.outcome.resolve(Effect.undefined)
     })
   }
 

@@ -87,7 +87,7 @@ export interface Acknowledging {
 
 /** What a delivered entry asks of its session's redelivery. */
 export interface Redelivering {
-  readonly attempts: {
+  readonly counts: {
     count(received: DeliveredEntry, batchIndex: number): void
     find(entry: EntryId): DeliveredEntry["counts"]
   }
@@ -279,7 +279,7 @@ export class DeliveredEntry {
     this.firstArrival = fields.firstArrival ?? 0
     this.batchSize = fields.batchSize
     this.ackGuard = session.acks.ackGuard
-    this.counts = session.redelivery.attempts.find(fields.entries[0])
+    this.counts = session.redelivery.counts.find(fields.entries[0])
     if (fields.batchSize > 1) this.states = noStates
   }
 
@@ -491,7 +491,7 @@ export class DeliveredEntry {
     }
     if (next === State.queued || (next === State.taken && isFailed(state))) this.declined?.delete(batchIndex)
     if (isFailed(next) && !isFailed(state) && state !== State.queued) {
-      this.session.redelivery.attempts.count(this, batchIndex)
+      this.session.redelivery.counts.count(this, batchIndex)
     }
     const listed = outstandingAt<EntryMessage>(this, batchIndex)
     if (listed !== undefined) this.session.outstanding.onState(listed, next)

@@ -4,7 +4,6 @@
  */
 import { type EntryId, lastOf, type MessageId } from "../../../MessageId.ts"
 import { fateOn } from "../../errors.ts"
-import { Attempts } from "../../messages/attempts.ts"
 import {
   allOf,
   type DeliveredEntry,
@@ -14,6 +13,7 @@ import {
   type Redelivering
 } from "../../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../../messages/deliveryLog.ts"
+import { RedeliveryCounts } from "../../messages/redeliveryCounts.ts"
 import { isSuperseded } from "../../messages/standing.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import { SessionComponent } from "../sessionComponent.ts"
@@ -37,7 +37,7 @@ interface Deps {
 }
 
 export class Redelivery extends SessionComponent<Deps> implements Redelivering {
-  readonly attempts = new Attempts({
+  readonly counts = new RedeliveryCounts({
     isCountedByBroker: !this.settings.singleActive,
     isPersistent: this.settings.isPersistent,
     standingOf: (epoch) => this.deps.position.standingOf(epoch),
@@ -94,12 +94,12 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   declineId(id: MessageId): void {
     this.declined.add(id)
     this.deps.delivered.onSettledById(id)
-    this.nackId(id, this.attempts.countById(id.firstChunk ?? id, id.batchIndex, this.deps.position.epoch))
+    this.nackId(id, this.counts.countById(id.firstChunk ?? id, id.batchIndex, this.deps.position.epoch))
   }
 
   /** Counts an attempt for each message that the application has, before it asks for all of them again. */
   countDelivered(): void {
-    this.deps.delivered.forEach((entry, index) => this.attempts.countById(entry, index, this.deps.position.epoch))
+    this.deps.delivered.forEach((entry, index) => this.counts.countById(entry, index, this.deps.position.epoch))
   }
 
   isDeclined(id: MessageId): boolean {

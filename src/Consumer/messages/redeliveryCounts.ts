@@ -21,7 +21,7 @@ interface Deps {
   readonly onCounted: (count: number) => void
 }
 
-export class Attempts {
+export class RedeliveryCounts {
   private readonly byEntry = new BoundedMap<string, { epoch: number; readonly counts: Map<number, number> }>(maxEntries)
   private readonly deps: Deps
 
