@@ -51,9 +51,9 @@ export const batchJobs = <A, E, R>(
     if (messages.length === 0) return []
     const exit = yield* Effect.exit(calls.traced(messages, calls.call(handler, messages)))
     if (Exit.isSuccess(exit)) {
-      const late = messages.filter((message) => holds.isPast(message))
+      const late = messages.filter((message) => holds.attempts.isPast(message))
       // The messages behind one that the handler has nacked are handled again after it.
-      const isCurrent = (message: Envelope) => stateOf(message) !== State.nacked && !holds.isPast(message)
+      const isCurrent = (message: Envelope) => stateOf(message) !== State.nacked && !holds.attempts.isPast(message)
       const handled = messages.every(isCurrent)
         ? messages
         : [...inTurn(deps, messages.filter(isCurrent)), ...late]
@@ -68,7 +68,9 @@ export const batchJobs = <A, E, R>(
     const open = new Set(takeBackAfterFailure(deps, messages))
     // Nack the messages that the failed handler left in an open transaction or a dead letter write. If that transaction or
     // write fails too, nothing else would redeliver them.
-    for (const message of messages) if (!open.has(message) && !holds.isPast(message)) raise(message, Event.nack)
+    for (const message of messages) {
+      if (!open.has(message) && !holds.attempts.isPast(message)) raise(message, Event.nack)
+    }
     if (open.size === 0) {
       const line = logWarning("handler_failed", messages[0].topic, failedOn(messages), loggable(cause, messages))
       yield* calls.report(messages, cause, line)

@@ -89,7 +89,7 @@ export const inTurn = <A>({ messageDelivery, order }: LoopDeps<A>, messages: Gro
 /** Suspends the ack timeout of messages that wait for another handler call. Returns those that still have to be handled. */
 export const takeBack = <A>({ messageDelivery, order }: LoopDeps<A>, messages: Group<A>): Group<A> =>
   messages.filter((message) => {
-    if (messageDelivery.holds.isPast(message)) return false
+    if (messageDelivery.holds.attempts.isPast(message)) return false
     raise(message, Event.takeBack)
     if (order !== undefined && stateOf(message) === State.taken && message.received.standing === "takenOver") {
       raise(message, Event.nack)

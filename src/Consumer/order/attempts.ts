@@ -1,0 +1,77 @@
+/**
+ * Knows who works on the messages of a consumer's ordered loops. Mutable, without an Effect runtime.
+ *
+ * Each attempt has a message object of its own, so what a handler does with its object can't be taken for a later attempt's result.
+ * An attempt gets its record only when it fails or outlasts its worker.
+ */
+import { type EntryMessage, stateOf } from "../messages/deliveredEntry.ts"
+import { isFinal } from "../messages/messageState.ts"
+import type { Attempt, Ticket } from "./ticket.ts"
+
+export class Attempts {
+  private readonly byMessage = new WeakMap<EntryMessage, Attempt>()
+
+  /** Whether the ticket has gone on without this object, so that its failure or its return changes nothing. */
+  isPast(message: EntryMessage): boolean {
+    return (this.byMessage.get(message)?.phase ?? "current") !== "current"
+  }
+
+  /** The ticket of a handler that runs on after its ack timeout. The message may no longer know that ticket. */
+  ticketIfLate(message: EntryMessage): Ticket | undefined {
+    const attempt = this.byMessage.get(message)
+    return attempt?.phase === "late" ? attempt.ticket : undefined
+  }
+
+  /** Whether a handler that has these messages only holds up later ones. */
+  isNeedless(messages: ReadonlyArray<EntryMessage>): boolean {
+    return messages.some((it) => this.byMessage.get(it)?.isNeedless) && messages.every((it) => isFinal(stateOf(it)))
+  }
+
+  /** Called when the ticket needs another attempt than this one. */
+  supersede(message: EntryMessage, ticket: Ticket): void {
+    const attempt = this.attemptOf(message, ticket)
+    if (attempt.phase === "current") attempt.phase = "over"
+  }
+
+  onAckTimeout(ticket: Ticket): void {
+    const attempt = this.attemptOf(ticket.message, ticket)
+    attempt.phase = "late"
+    updateLingering(attempt)
+  }
+
+  onLateHandlerEnded(message: EntryMessage): void {
+    const attempt = this.byMessage.get(message)!
+    attempt.phase = "over"
+    updateLingering(attempt)
+  }
+
+  /** Lets an attempt linger until a promise of its handler has settled, and then calls back. */
+  awaitPromise(message: EntryMessage, ticket: Ticket, promise: PromiseLike<unknown>, onSettled: () => void): void {
+    const attempt = this.attemptOf(message, ticket)
+    attempt.promises++
+    updateLingering(attempt)
+    const end = () => {
+      attempt.promises--
+      updateLingering(attempt)
+      onSettled()
+    }
+    promise.then(end, end)
+  }
+
+  /** Called when one attempt has settled the ticket's message, while handlers of others may run. */
+  markNeedless(ticket: Ticket): void {
+    for (const attempt of [...ticket.lingering, this.attemptOf(ticket.message, ticket)]) attempt.isNeedless = true
+  }
+
+  private attemptOf(message: EntryMessage, ticket: Ticket): Attempt {
+    const attempt = this.byMessage.get(message) ?? { ticket, phase: "current", promises: 0, isNeedless: false }
+    this.byMessage.set(message, attempt)
+    return attempt
+  }
+}
+
+const updateLingering = (attempt: Attempt): void => {
+  const { phase, promises, ticket } = attempt
+  const others = ticket.lingering.filter((other) => other !== attempt)
+  ticket.lingering = phase === "late" || promises > 0 ? [...others, attempt] : others
+}
