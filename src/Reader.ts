@@ -293,7 +293,7 @@ const open = Effect.fnUntraced(function*<A>(
     const error = errorOf(omission, options)
     if (error !== undefined) reports.add(() => error, after)
   }
-  const { consumer, deadline, messageDelivery, queue, segments, sessions, showIncomplete } = yield* openConsumer<A>({
+  const { consumer, deadline, segments, sessions, showIncomplete, supply } = yield* openConsumer<A>({
     ...Struct.pick(options, Struct.keys(receivingRules)),
     topic: given.topic,
     subscription,
@@ -322,13 +322,12 @@ const open = Effect.fnUntraced(function*<A>(
     },
     onOmitted
   })
-  queued.wakeTakers = () => queue.wakeTakers()
-  queued.has = (session) =>
-    queue.has(session) || messageDelivery.decodings.awaited.some(({ received }) => received.session === session)
+  queued.wakeTakers = supply.wake
+  queued.has = supply.has
   const { connection, topic } = consumer
   const limit = internals.operationTimeout
   const reading: Reading = isScalable ? new ScalableReading(segments, topic, limit) : classicReading(consumer, sessions)
-  const deps = { limit, messageDelivery, queue, reading, reports, runFork, sessions, showIncomplete }
+  const deps = { limit, reading, reports, runFork, sessions, showIncomplete, supply }
   const { admitAny, admitDecoded } = makeAdmission(options, deps)
   const taking = makeTaking(deps)
   const end = makeTopicEnd(deps)

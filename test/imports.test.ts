@@ -105,6 +105,38 @@ describe("imports", () => {
   })
 })
 
+describe("the owners of a received message's facts", () => {
+  const ofReceiving = (sign: RegExp) =>
+    matching(sign).filter((file) => /^(Consumer|Reader|TableView|promises)/.test(file))
+  const importing = (from: string, to: RegExp) =>
+    [...imports].flatMap(([file, targets]) => file.startsWith(from) ? targets.filter((it) => to.test(it)) : [])
+
+  it("only Returns nacks a message or puts it back, and only its entry raises those events", () => {
+    assert.deepStrictEqual(matching(/\bEvent\.(nack|putBack)\b/), ["Consumer/messages/deliveredEntry.ts"])
+    assert.deepStrictEqual(matching(/\breceived!?\.(nack|putBack)\(/), ["Consumer/delivery/returns.ts"])
+  })
+
+  it("only a session's position compares epochs", () => {
+    const [epoch, sign] = [String.raw`(\bepoch|\b(lost|before|first)Epoch|\bmovedAt)\b`, "(<=?|>=?|[!=]==)"]
+    const comparing = ofReceiving(new RegExp(String.raw`${epoch}\)? ${sign} | ${sign}\s+[\w.?!]*${epoch}`))
+    assert.include(comparing, "Consumer/session/position/sessionPosition.ts")
+    assert.deepStrictEqual(comparing.filter((file) => !file.startsWith("Consumer/session/position/")), [])
+  })
+
+  it("only Outstanding lists a message in its entry, and only Attempts lets an attempt linger", () => {
+    assert.deepStrictEqual(ofReceiving(/\.(listed|moreListed) (\?\?)?= /), ["Consumer/messages/outstanding.ts"])
+    assert.deepStrictEqual(ofReceiving(/\.lingering = /), ["Consumer/order/attempts.ts"])
+  })
+
+  it("a session knows nothing of the ordered loops or the delivery but their interfaces", () => {
+    assert.deepStrictEqual(importing("Consumer/session/", /^Consumer\/(order|run|delivery)\//), [])
+  })
+
+  it("a reader takes messages and gives them back only through its supply", () => {
+    assert.deepStrictEqual(importing("Reader", /^Consumer\/(order|run|delivery|messages\/messageQueue)/), [])
+  })
+})
+
 describe("programs that users run or copy", () => {
   it("import Effect's Node modules by their own paths, because the index loads redis, which Yarn doesn't install", () => {
     const files = globSync(["*.md", "docs/*.md", "{examples,src}/**/*.ts"], { cwd: `${src}/..` })

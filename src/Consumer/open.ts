@@ -49,6 +49,7 @@ import type { ConsumerSession } from "./session/interfaces.ts"
 import { find, Sessions } from "./sessions.ts"
 import { type Checked, settingsOf } from "./settings.ts"
 import { Settlement } from "./settlement.ts"
+import { type Supply, supplyOf } from "./supply.ts"
 import * as Topics from "./topics.ts"
 import { makeUnsubscribe, type Unsubscribe } from "./unsubscribe.ts"
 import { watchProgress } from "./warnings/progress.ts"
@@ -60,8 +61,7 @@ export interface Opened<A> {
   readonly sessions: ReadonlyArray<ConsumerSession>
   /** One for each scalable topic. Those of a reader have no session yet. */
   readonly segments: ReadonlyArray<Segments>
-  readonly queue: MessageQueue
-  readonly messageDelivery: MessageDelivery<A>
+  readonly supply: Supply<A>
   readonly showIncomplete: ChunkAssembler.ChunkAssembler<MessageMetadata>["showIncomplete"]
   /** The deadline for creating the consumer or reader. */
   readonly deadline: Supervisor.Deadline
@@ -178,6 +178,7 @@ export const open = Effect.fnUntraced(function*<A>(
     deadline,
     emit,
     holds: messageDelivery.holds,
+    returns: messageDelivery.returns,
     isOfRetry,
     letters,
     log,
@@ -239,7 +240,6 @@ export const open = Effect.fnUntraced(function*<A>(
     scalable,
     letters,
     client: internals,
-    messageDelivery,
     runs,
     traps
   })
@@ -290,8 +290,7 @@ export const open = Effect.fnUntraced(function*<A>(
     consumer,
     sessions: sessions.all,
     segments,
-    queue,
-    messageDelivery,
+    supply: supplyOf(messageDelivery, queue),
     showIncomplete: assembler.showIncomplete,
     deadline
   }

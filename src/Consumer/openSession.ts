@@ -22,14 +22,15 @@ import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Emit } from "../Telemetry.ts"
 import type { Activity } from "./activeState.ts"
+import { Budget } from "./budget.ts"
 import { LetterWriter } from "./deadLetter/writer.ts"
 import { ChunkMemory } from "./messages/chunkMemory.ts"
+import type { Returning } from "./messages/deliveredEntry.ts"
 import { type DeliveryLog, oldestOf } from "./messages/deliveryLog.ts"
 import { MessageQueue } from "./messages/messageQueue.ts"
 import { SchemaCache } from "./messages/schemaCache.ts"
 import * as Metrics from "./metrics.ts"
 import type { CheckedOptions } from "./optionRules.ts"
-import { Budget } from "./order/budget.ts"
 import type { Holds } from "./order/holds.ts"
 import * as TopicPosition from "./position.ts"
 import type { Runs } from "./run/activeRuns.ts"
@@ -78,6 +79,7 @@ interface Shared {
   readonly emit: Emit | undefined
   readonly queue: MessageQueue
   readonly holds: Holds
+  readonly returns: Returning
   readonly letters: LetterWriter | undefined
   readonly runs: Pick<Runs<unknown>, "countHandlers" | "hasRunTransactions" | "oldestHandled">
   readonly log: DeliveryLog
@@ -207,6 +209,7 @@ const openSession = Effect.fnUntraced(function*(prepared: Prepared, part: Parts.
     },
     queue,
     holds: shared.holds,
+    returns: shared.returns,
     earlyBudget: prepared.earlyBudget,
     memory,
     log: shared.log,

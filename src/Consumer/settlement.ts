@@ -13,9 +13,8 @@ import * as MessageId from "../MessageId.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { CurrentTransaction, type OpenTransaction, useOutside } from "../Transaction/openTransaction.ts"
 import { type LetterWriter, missingTopicFor } from "./deadLetter/writer.ts"
-import type { Returns } from "./delivery/delivery.ts"
 import { closedError, ofAnotherCluster } from "./errors.ts"
-import { stateOf } from "./messages/deliveredEntry.ts"
+import { giveBack, stateOf } from "./messages/deliveredEntry.ts"
 import { noteRefusal } from "./messages/loopRefusals.ts"
 import { State } from "./messages/messageState.ts"
 import type { SubscriptionType } from "./options.ts"
@@ -43,7 +42,6 @@ interface Deps {
   readonly letters: LetterWriter | undefined
   readonly client: object
   readonly traps: ReceiveTraps
-  readonly messageDelivery: Returns
   readonly runs: { readonly hasRunTransactions: boolean }
 }
 
@@ -110,7 +108,7 @@ export class Settlement {
       [message],
       (message) => {
         this.decline("nack", message)
-        this.deps.messageDelivery.nack(message)
+        giveBack([message], "failed")
       },
       (session, id) => session.settling.declineId(id),
       (session, id) => session.settling.unfitForNack(id)
@@ -140,7 +138,7 @@ export class Settlement {
     if (Effect.isEffect(sessions)) return sessions
     const checks = all.flatMap((named, i) => {
       const message = isMessage(named) ? named : this.messagesOf(sessions[i], idOf(named)).at(-1)
-      return sessions[i].settling.acknowledgeIn(transaction, message ?? idOf(named), this.deps.messageDelivery) ?? []
+      return sessions[i].settling.acknowledgeIn(transaction, message ?? idOf(named)) ?? []
     })
     return checks.length === 0 ? Effect.void : Effect.forEach(checks, (check) => check.await, { discard: true })
   }

@@ -2,10 +2,10 @@
 import * as ChunkAssembler from "../Chunking/chunkAssembler.ts"
 import * as ChunkAssembly from "../Chunking/reducer.ts"
 import { isStoreOutage } from "../ClaimCheck/errors.ts"
-import type { MessageDelivery } from "../Consumer/delivery/delivery.ts"
 import { payloadsOf } from "../Consumer/messages/payloadHead.ts"
 import type { CheckedOptions } from "../Consumer/optionRules.ts"
 import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
+import type { Supply } from "../Consumer/supply.ts"
 import { decodeErrorText } from "../internal/errors/loggedError.ts"
 import type { RunFork } from "../internal/runFork.ts"
 import type { Delivery, Message } from "../Message.ts"
@@ -26,12 +26,12 @@ interface Settings extends Pick<CheckedOptions, "chunks"> {
 }
 
 interface Deps<A> {
-  readonly messageDelivery: MessageDelivery<A>
+  readonly supply: Supply<A>
   readonly reading: Reading
   readonly runFork: RunFork
 }
 
-export const makeAdmission = <A>(options: Settings, { messageDelivery, reading, runFork }: Deps<A>) => {
+export const makeAdmission = <A>(options: Settings, { supply, reading, runFork }: Deps<A>) => {
   const { onUndecodable } = options
   const maxChunkedMessageSize = options.chunks?.maxChunkedMessageSize ?? ChunkAssembly.defaultConfig.maxTotalSize
 
@@ -76,7 +76,7 @@ export const makeAdmission = <A>(options: Settings, { messageDelivery, reading, 
         if (!isStoreOutage(error)) {
           return pass(delivery, why, onUndecodable === "fail" ? reasonFor("can't be decoded") : undefined, excuse)
         }
-        messageDelivery.putBack([delivery])
+        supply.giveBack([delivery], "unused")
         return PulsarError.make(
           "read",
           reasonFor("can't be fetched now, and the next read tries it again"),
@@ -97,7 +97,7 @@ export const makeAdmission = <A>(options: Settings, { messageDelivery, reading, 
           delivery.received.session.settings.isPersistent
         ) {
           // Every later read must fail too, or it would pass over this message.
-          messageDelivery.putBack([delivery])
+          supply.giveBack([delivery], "unused")
           const message = `message ${messageId} is ${why}. It can't be read again in its place; raise that option, ` +
             "or let the broker accept further Exclusive subscriptions"
           return PulsarError.make("read", new PulsarError.IncompleteError({ message, reason }), topic)
@@ -106,7 +106,7 @@ export const makeAdmission = <A>(options: Settings, { messageDelivery, reading, 
           void runFork(
             logWarning("message_incomplete", topic, `${topic}: message ${messageId} will be redelivered: ${why}`)
           )
-          return void messageDelivery.nack(delivery)
+          return void supply.giveBack([delivery], "failed")
         }
         // A reader that starts later may begin inside an upload. And the late chunks of a refused message come apart from its first.
         const isLost = isRemnant

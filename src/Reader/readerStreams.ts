@@ -3,9 +3,8 @@ import * as Cause from "effect/Cause"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
-import type { MessageDelivery } from "../Consumer/delivery/delivery.ts"
-import type { MessageQueue } from "../Consumer/messages/messageQueue.ts"
 import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
+import type { Supply } from "../Consumer/supply.ts"
 import { Completion } from "../internal/completion.ts"
 import type { Delivery } from "../Message.ts"
 import * as MessageId from "../MessageId.ts"
@@ -19,8 +18,7 @@ import type { TopicEnd } from "./topicEnd.ts"
 
 interface Deps<A> {
   readonly sessions: ReadonlyArray<ConsumerSession>
-  readonly queue: MessageQueue
-  readonly messageDelivery: MessageDelivery<A>
+  readonly supply: Supply<A>
   readonly reports: Reports
   readonly reading: Reading
   readonly limit: Duration.Duration
@@ -35,8 +33,7 @@ export const makeStreams = <A>(deps: Deps<A>) => {
     end: { finish, lastIds },
     endChecks,
     limit,
-    messageDelivery,
-    queue,
+    supply,
     reading: { horizon },
     reports,
     sessions,
@@ -64,7 +61,8 @@ export const makeStreams = <A>(deps: Deps<A>) => {
         const position = emitted.get(session)
         return (position !== undefined && Targets.isAtLast(end, position) &&
           !session.reader!.cursor.wantsUpTo(last)) ||
-          (at === taken.length && Targets.isReached(end, queue.isEmpty && (!showsIncomplete || session.chunks.isIdle)))
+          (at === taken.length &&
+            Targets.isReached(end, supply.isEmpty() && (!showsIncomplete || session.chunks.isIdle)))
       }
       /** The target that was last found unreached. Beginning there saves a walk over the finished ones for each message. */
       let awaited = 0
@@ -95,7 +93,7 @@ export const makeStreams = <A>(deps: Deps<A>) => {
       let isDecoding = false
       const onDecoding = (isSo: boolean) => void (isDecoding = isSo)
       // Store the messages in the same step that takes them, so that none is lost if `take` loses a race.
-      const take = taking.takeUpTo(messageDelivery.most, (deliveries) => {
+      const take = taking.takeUpTo(supply.most, (deliveries) => {
         at = 0
         return taken = deliveries
       }, onDecoding)
@@ -137,7 +135,7 @@ export const makeStreams = <A>(deps: Deps<A>) => {
           return Effect.flatMap(targets?.some(Targets.isStale) ? updateTargets : more, () => pull)
         }
       )
-      yield* Effect.addFinalizer(() => Effect.sync(() => messageDelivery.putBack(taken.slice(at))))
+      yield* Effect.addFinalizer(() => Effect.sync(() => supply.giveBack(taken.slice(at), "unused")))
       return Stream.fromPull(Effect.succeed(pull))
     }))
 }

@@ -3,9 +3,8 @@ import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
 import type * as Scope from "effect/Scope"
-import type { MessageDelivery } from "../Consumer/delivery/delivery.ts"
-import type { MessageQueue } from "../Consumer/messages/messageQueue.ts"
 import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
+import type { Supply } from "../Consumer/supply.ts"
 import { undoOnFailure } from "../internal/undoOnFailure.ts"
 import type { Delivery, Message } from "../Message.ts"
 import * as PulsarError from "../PulsarError.ts"
@@ -15,8 +14,7 @@ import type { Reading } from "./reading.ts"
 
 export interface Deps<A> {
   readonly sessions: ReadonlyArray<ConsumerSession>
-  readonly queue: MessageQueue
-  readonly messageDelivery: MessageDelivery<A>
+  readonly supply: Supply<A>
   readonly reports: Reports
   readonly reading: Reading
   /** Makes the sessions queue incomplete messages, until the scope closes. */
@@ -25,7 +23,7 @@ export interface Deps<A> {
 
 export type Taking<A> = ReturnType<typeof makeTaking<A>>
 
-export const makeTaking = <A>({ messageDelivery, queue, reading, reports, sessions, showIncomplete }: Deps<A>) => {
+export const makeTaking = <A>({ supply, reading, reports, sessions, showIncomplete }: Deps<A>) => {
   let seeks = 0
   const afterSeeks = Latch.makeUnsafe(true)
   const seek: Reading["seek"] = (to, options) =>
@@ -48,8 +46,8 @@ export const makeTaking = <A>({ messageDelivery, queue, reading, reports, sessio
     onDecoding?: (is: boolean) => void
   ) =>
     Effect.catchIf(
-      messageDelivery.take(most, keep, { isOver: reports.hasDue, onDecoding }),
-      (error) => Cause.isDone(error) && (queue.ending === undefined || reports.hasDue()),
+      supply.take(most, keep, { isOver: reports.hasDue, onDecoding }),
+      (error) => Cause.isDone(error) && (!supply.hasEnded() || reports.hasDue()),
       () => Effect.void
     )
 
@@ -74,8 +72,8 @@ export const makeTaking = <A>({ messageDelivery, queue, reading, reports, sessio
         return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed(taken = admitted)
       })
       return undoOnFailure(take, () => {
-        if (taken === undefined) return messageDelivery.putBack(deliveries)
-        messageDelivery.putBackSettled(taken)
+        if (taken === undefined) return supply.giveBack(deliveries, "unused")
+        supply.giveBack([taken], "unseen")
         reading.onPutBack?.(taken)
       })
     })

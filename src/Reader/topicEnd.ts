@@ -2,15 +2,15 @@
 import * as Cause from "effect/Cause"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import type { MessageQueue } from "../Consumer/messages/messageQueue.ts"
 import type { ConsumerSession } from "../Consumer/session/interfaces.ts"
+import type { Supply } from "../Consumer/supply.ts"
 import type { Reports } from "./omissions.ts"
 import type { Reading } from "./reading.ts"
 import * as Targets from "./targets.ts"
 
 interface Deps {
   readonly sessions: ReadonlyArray<ConsumerSession>
-  readonly queue: MessageQueue
+  readonly supply: Pick<Supply<unknown>, "isEmpty">
   readonly reports: Reports
   readonly reading: Reading
   /** The time limit of each request. */
@@ -19,7 +19,7 @@ interface Deps {
 
 export type TopicEnd = ReturnType<typeof makeTopicEnd>
 
-export const makeTopicEnd = ({ limit, queue, reading: { horizon }, reports, sessions }: Deps) => {
+export const makeTopicEnd = ({ limit, supply, reading: { horizon }, reports, sessions }: Deps) => {
   /** Fetches the last message id of each partition that has messages. */
   const lastIds = Effect.suspend(() => Targets.askForAll(sessions, limit))
 
@@ -38,7 +38,7 @@ export const makeTopicEnd = ({ limit, queue, reading: { horizon }, reports, sess
   const askForNext = Effect.gen(function*() {
     const ending = (yield* horizon).sessions()
     const ends = yield* Targets.askForAll(ending ?? [], limit)
-    if (!queue.isEmpty || !reports.isEmpty) return true
+    if (!supply.isEmpty() || !reports.isEmpty) return true
     if (ending === undefined) return undefined
     const left = ends.filter((end) => !Targets.isReached(end, true))
     return left.length > 0 &&
@@ -47,7 +47,7 @@ export const makeTopicEnd = ({ limit, queue, reading: { horizon }, reports, sess
       : left.length > 0
   })
   const hasNext = Effect.gen(function*() {
-    for (let wait = 10; queue.isEmpty && reports.isEmpty; wait *= 2) {
+    for (let wait = 10; supply.isEmpty() && reports.isEmpty; wait *= 2) {
       const answer = yield* askForNext
       if (answer === false) yield* confirmEnd
       if (answer !== undefined || wait > Duration.toMillis(limit) / 2) return answer ?? true

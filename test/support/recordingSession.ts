@@ -68,6 +68,7 @@ export const recordingSession = (topic = "persistent://public/default/t") => {
     onUnread: () => {},
     onTaken: () => {},
     holds: { keeps: () => false } as never,
+    returns: { giveBack: () => {} },
     flow: { isSeeking: false },
     canReadAgain: false,
     resubscribe: () => {}

@@ -183,11 +183,19 @@ export class Decodings<A> {
     return this.deps.decoder.claimOf?.(message) !== undefined && (message.unframed?.length ?? 0) === 0
   }
 
-  /** Called when the call that waited has put the message back. */
-  onAbandoned(message: Envelope): void {
-    const decoding = this.all.get(message)!
+  /**
+   * Called when no call waits for a message's value any more. With `mayGoOn`, a decoding that has begun is left to the next call, and the
+   * result is true. Otherwise the work ends.
+   */
+  leave(message: Envelope, mayGoOn: boolean): boolean {
+    const decoding = mayGoOn ? this.all.get(message) : undefined
+    if (decoding === undefined) {
+      this.end(message)
+      return false
+    }
     decoding.isAwaited = false
     if (decoding.run !== undefined) decoding.run.hasCallerLeft = true
+    return true
   }
 
   /** Ends the steps for which no call waits. Their messages are decoded anew at their turn. */

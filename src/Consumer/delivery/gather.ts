@@ -13,6 +13,7 @@ import type * as Semaphore from "effect/Semaphore"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import { undoOnFailure } from "../../internal/undoOnFailure.ts"
 import type { Envelope, Message } from "../../Message.ts"
+import { giveBack } from "../messages/deliveredEntry.ts"
 import type { Source } from "../messages/messageQueue.ts"
 import { fetchedBytesOf } from "./decoder.ts"
 import type { Decodings } from "./decodings.ts"
@@ -103,7 +104,7 @@ export const gather = <A, B>(
 
     const add = (message: Message<A>, fetchedBytes: number): void => {
       until ??= monotonicMillis(clock) + rules.maxWaitMillis
-      if (!group.add(message, fetchedBytes)) from.putBack([message])
+      if (!group.add(message, fetchedBytes)) giveBack([message], "unused")
     }
     const takeOne = (isOver?: () => boolean) =>
       Effect.map(from.take(1, from.wholeOnly, { accepts: group.accepts, isOver, source }), ([message]) =>
@@ -140,6 +141,6 @@ export const gather = <A, B>(
         Effect.catch((error) => messages.length > 0 && Cause.isDone(error) ? Effect.void : Effect.fail(error)),
         Effect.map(() => finish(messages))
       ),
-      () => from.putBack(messages)
+      () => giveBack(messages, "unused")
     )
   })

@@ -9,6 +9,7 @@ import * as Stream from "effect/Stream"
 import type { Delivery, Envelope } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
+import { giveBack } from "../messages/deliveredEntry.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import type { Sessions } from "../sessions.ts"
 import type { MessageDelivery, Taking } from "./delivery.ts"
@@ -68,7 +69,7 @@ export const messageStreams =
       const emit = (delivered: Arr.NonEmptyArray<B>): Taking<Arr.NonEmptyArray<B>> => {
         if (!messageDelivery.streams.has(unsettled)) {
           // The Stream has already ended, and a background fiber of one of its operators is still pulling.
-          messageDelivery.putBack(delivered)
+          giveBack(delivered, "unused")
           return Effect.interrupt
         }
         unsettled.add(delivered)

@@ -7,7 +7,6 @@ import type { Envelope } from "../../Message.ts"
 import { type CompressionError, fromWire } from "../../Protocol/compression.ts"
 import { canStream, decompressStream } from "../../Protocol/streamCompression.ts"
 import * as PulsarError from "../../PulsarError.ts"
-import { Event } from "../messages/messageState.ts"
 
 /** A message of up to this size is decompressed before its delivery. */
 const maxUnpackedBytes = 8 * 1024 * 1024
@@ -18,7 +17,7 @@ export const leavePacked = (message: Envelope, packed: Uint8Array): boolean => {
   const type = fromWire(compression)
   if (!canStream(type) || length <= maxUnpackedBytes) return false
   const onUnreadable = (cause: CompressionError) => {
-    if (cause.isUnsupported) received.raise(-1, Event.nack)
+    if (cause.isUnsupported) received.onPayloadUnavailable()
     else session.onUnread(received, cause)
     const reason = new PulsarError.DecodeError({
       message: `the message can't be decompressed: ${cause.message}`,

@@ -1,18 +1,17 @@
 /** The receiver queue as a source: its messages leave in the order of their arrival. */
+import { giveBack } from "../messages/deliveredEntry.ts"
 import type { MessageQueue, Source, Undecoded } from "../messages/messageQueue.ts"
 
 export class PlainSource implements Source {
   readonly changed: Source["changed"]
-  readonly unshift: Source["unshift"]
   private readonly queue: MessageQueue
   /** Frees the message's permit. Returns false if the message must not be delivered. */
   private readonly onTaken: (message: Undecoded) => boolean
 
-  constructor(queue: MessageQueue, onTaken: PlainSource["onTaken"], unshift: Source["unshift"]) {
+  constructor(queue: MessageQueue, onTaken: PlainSource["onTaken"]) {
     this.queue = queue
     this.changed = queue.changed
     this.onTaken = onTaken
-    this.unshift = unshift
   }
 
   get ending(): Source["ending"] {
@@ -25,5 +24,9 @@ export class PlainSource implements Source {
 
   shift(): boolean {
     return this.onTaken(this.queue.shift()!)
+  }
+
+  unshift(message: Undecoded): void {
+    giveBack([message], "unused")
   }
 }

@@ -7,6 +7,7 @@ import { immediateExit, isEffect } from "../../internal/effectInternals.ts"
 import type { Delivery, Envelope, Message } from "../../Message.ts"
 import * as Compression from "../../Protocol/compression.ts"
 import { DecodeError } from "../../PulsarError.ts"
+import { giveBack } from "../messages/deliveredEntry.ts"
 import { keepingHead } from "../messages/payloadHead.ts"
 import type { Checked } from "../settings.ts"
 import { leavePacked } from "./packedPayload.ts"
@@ -58,7 +59,7 @@ const damaged = (message: Envelope, damage: string) => {
 
 /** Prepares a message whose codec has run before. If that has transferred or changed the payload, it must be got again. */
 export const prepareAgain = <A>(message: Message<never>, decode: Decode<A>, settings: Settings): Prepared<A> =>
-  message.hasLostPayload ? void message.received.session.holds.renew(message) : prepare(message, decode, settings)
+  message.hasLostPayload ? void giveBack([message], "spent") : prepare(message, decode, settings)
 
 const setWhole = <M extends Envelope>(message: M, payload: Uint8Array): M => {
   const { received } = message

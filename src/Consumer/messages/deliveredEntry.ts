@@ -26,6 +26,7 @@ import type { SchemaSource } from "./schemaCache.ts"
 import { isStillOurs, isSuperseded, type Standing } from "./standing.ts"
 import type { StoredPayload } from "./storedChunk.ts"
 import type { StreamedMessage } from "./streamedMessage.ts"
+import type { Why } from "./whyReturned.ts"
 
 /** An entry as it came from the broker, with the permits that it has used. It may still be encrypted. */
 export interface Arrived {
@@ -105,9 +106,13 @@ export interface Holding {
   readonly hasLoop: boolean
   keeps(received: DeliveredEntry, batchIndex: number): boolean
   retriesOf(message: EntryMessage): number
-  renew(message: EntryMessage): void
   pauseAfterRelease(message: EntryMessage, millis: number): void
   holdUntil(message: EntryMessage, running: PromiseLike<unknown>): void
+}
+
+/** Takes a consumer's messages back. */
+export interface Returning {
+  giveBack(messages: ReadonlyArray<EntryMessage>, why: Why): void
 }
 
 /** What a delivered entry asks of its session's position. `SessionPosition` and `ClusterHistory` describe each member. */
@@ -156,6 +161,7 @@ export interface Session {
   /** Called when a message has left the receiver queue. */
   onTaken(message: EntryMessage): void
   readonly holds: Holding
+  readonly returns: Returning
   /** `isSeeking` is true from the call of a seek until messages may be delivered again. */
   readonly flow: { readonly isSeeking: boolean }
   /** Whether the broker lets the session read entries again by their ids, as far as it knows. */
@@ -353,16 +359,33 @@ export class DeliveredEntry {
   }
 
   /**
-   * Applies an event to a message's state; acknowledgements go through `ack` instead. Starts an ack timeout or a
-   * redelivery if the transition calls for it. Returns the transition's action, because the caller carries out all other
-   * actions.
+   * Applies an event to a message's state. Starts an ack timeout or a redelivery if the transition calls for it. Returns the transition's
+   * action, because the caller carries out all other actions.
    */
-  raise(batchIndex: number, event: Exclude<Event, AckEvent>): Action | undefined {
+  raise(batchIndex: number, event: PlainEvent): Action | undefined {
     const action = this.transition(batchIndex, event)
     if (action === "startAckTimeout") this.session.redelivery.startAckTimeout(this)
     else if (action === "redeliverLater") this.requestRedelivery(batchIndex)
     else if (action === "writeLetter" && event !== Event.deadLetterInTransaction) this.hasLetter = true
     return action
+  }
+
+  /** Only `Returns` calls it. Other code uses `giveBack`. */
+  nack(batchIndex: number): void {
+    if (this.transition(batchIndex, Event.nack) === "redeliverLater") this.requestRedelivery(batchIndex)
+  }
+
+  /** Only `Returns` calls it. Returns whether the message must enter the receiver queue. */
+  putBack(batchIndex: number): boolean {
+    return this.transition(batchIndex, Event.putBack) === "requeue"
+  }
+
+  /**
+   * Called when this delivery of an unbatched or chunked message can't give its whole payload, at a time when there may be no message
+   * object to give back. It counts as `"blameless"`.
+   */
+  onPayloadUnavailable(): void {
+    this.nack(-1)
   }
 
   /** Raises an `ack` or `handled` event, and acknowledges the message if its state allows that. */
@@ -571,10 +594,17 @@ const isFailed = (state: State): boolean => state === State.nacked || state === 
 
 type AckEvent = typeof Event.ack | typeof Event.handled
 
+/** The other events have methods of their own. */
+type PlainEvent = Exclude<Event, AckEvent | typeof Event.nack | typeof Event.putBack>
+
 export const stateOf = ({ batchIndex, received }: EntryMessage): State => received.stateOf(batchIndex)
 
-export const raise = ({ batchIndex, received }: EntryMessage, event: Exclude<Event, AckEvent>): Action | undefined =>
+export const raise = ({ batchIndex, received }: EntryMessage, event: PlainEvent): Action | undefined =>
   received.raise(batchIndex, event)
+
+/** The only way back for messages that have left the receiver queue unacknowledged. They must be of one consumer. */
+export const giveBack = (messages: ReadonlyArray<EntryMessage>, why: Why): void =>
+  messages[0]?.received.session.returns.giveBack(messages, why)
 
 /** All entries of a message, duplicate chunks included. */
 export const allOf = ({ entries, stale }: Pick<DeliveredEntry, "entries" | "stale">): ReadonlyArray<EntryId> =>

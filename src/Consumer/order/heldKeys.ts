@@ -1,6 +1,6 @@
 /** What an operator sees of the keys that failed messages hold up. */
 import type { MessageId } from "../../MessageId.ts"
-import { type Budget, maxWaitingMessages } from "./budget.ts"
+import { type Budget, maxWaitingMessages } from "../budget.ts"
 import type { Ticket } from "./ticket.ts"
 
 /**

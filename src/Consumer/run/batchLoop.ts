@@ -13,7 +13,7 @@ import type { Envelope, Message } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import type { Limits } from "../delivery/gather.ts"
-import { raise, stateOf } from "../messages/deliveredEntry.ts"
+import { giveBack, stateOf } from "../messages/deliveredEntry.ts"
 import { refusalAmong } from "../messages/loopRefusals.ts"
 import { Event, State } from "../messages/messageState.ts"
 import type { RunOptions } from "../options.ts"
@@ -68,9 +68,7 @@ export const batchJobs = <A, E, R>(
     const open = new Set(takeBackAfterFailure(deps, messages))
     // Nack the messages that the failed handler left in an open transaction or a dead letter write. If that transaction or
     // write fails too, nothing else would redeliver them.
-    for (const message of messages) {
-      if (!open.has(message) && !holds.attempts.isPast(message)) raise(message, Event.nack)
-    }
+    giveBack(messages.filter((message) => !open.has(message)), "blameless")
     if (open.size === 0) {
       const line = logWarning("handler_failed", messages[0].topic, failedOn(messages), loggable(cause, messages))
       yield* calls.report(messages, cause, line)

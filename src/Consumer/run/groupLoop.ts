@@ -5,8 +5,9 @@
 import * as Effect from "effect/Effect"
 import type * as Semaphore from "effect/Semaphore"
 import type { Message } from "../../Message.ts"
+import { withoutSpent } from "../delivery/delivery.ts"
 import { gather, type Rules } from "../delivery/gather.ts"
-import { raise, stateOf } from "../messages/deliveredEntry.ts"
+import { giveBack, raise, stateOf } from "../messages/deliveredEntry.ts"
 import { Event, State } from "../messages/messageState.ts"
 import { HandlerCalls, type LoopDeps, start } from "./handlerCalls.ts"
 import type { Jobs, Work } from "./workerPool.ts"
@@ -63,19 +64,10 @@ export const groupJobs = <A, R>(
     end: ({ gathered, started = [] }) => {
       const waiting = started.flatMap((message) => copies.end(message) ?? [])
       if (order !== undefined) { for (const message of gathered) holds.release(message) }
-      messageDelivery.putBack(waiting)
+      giveBack(waiting, "unused")
     },
-    onInterrupted: ({ started = [] }) => {
-      if (order === undefined) {
-        for (const message of started) if (stateOf(message) === State.delivered) raise(message, Event.nack)
-      }
-      messageDelivery.putBack(started)
-    },
-    onCrashed: ({ gathered, started = [] }, cause) => {
-      for (const message of started) messageDelivery.nack(message)
-      return new HandlerCalls(deps).reportBug(gathered, cause)
-    },
-    putBack: (jobs) => messageDelivery.putBack(jobs.flatMap(({ gathered, started }) => started ?? gathered))
+    reportCrash: ({ gathered }, cause) => new HandlerCalls(deps).reportBug(gathered, cause),
+    giveBack: ({ gathered, started }, why) => giveBack(started ?? gathered, why)
   }
 }
 
@@ -91,9 +83,7 @@ export const takeBack = <A>({ messageDelivery, order }: LoopDeps<A>, messages: G
   messages.filter((message) => {
     if (messageDelivery.holds.attempts.isPast(message)) return false
     raise(message, Event.takeBack)
-    if (order !== undefined && stateOf(message) === State.taken && message.received.standing === "takenOver") {
-      raise(message, Event.nack)
-    }
+    if (order !== undefined && message.received.standing === "takenOver") giveBack([message], "lost")
     return stateOf(message) === State.taken
   })
 
@@ -102,7 +92,7 @@ export const takeBack = <A>({ messageDelivery, order }: LoopDeps<A>, messages: G
  * because a codec may spend a payload to make its value.
  */
 export const takeBackAfterFailure = <A>(deps: LoopDeps<A>, messages: Group<A>): Group<A> =>
-  takeBack(deps, messages).filter((message) => !deps.messageDelivery.redeliverIfSpent(message))
+  withoutSpent(takeBack(deps, messages))
 
 /**
  * Splits a failed group of messages in two, and calls `attempt` on each half in order. `attempt` returns the messages that

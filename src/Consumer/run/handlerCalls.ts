@@ -17,7 +17,7 @@ import { type LetterWriter, missingTopicFor } from "../deadLetter/writer.ts"
 import type { MessageDelivery } from "../delivery/delivery.ts"
 import type { Turn } from "../delivery/turn.ts"
 import { fateOn } from "../errors.ts"
-import { stateOf } from "../messages/deliveredEntry.ts"
+import { giveBack, stateOf } from "../messages/deliveredEntry.ts"
 import { Event, State } from "../messages/messageState.ts"
 import { payloadsOf } from "../messages/payloadHead.ts"
 import type { FailureAction, RunOptions } from "../options.ts"
@@ -158,13 +158,13 @@ export class HandlerCalls<A, E> {
    * an error text.
    */
   private settle(message: Envelope, action: FailureAction): string | undefined {
-    const { letters, messageDelivery } = this.deps
+    const { letters } = this.deps
     const { batchIndex, received } = message
     if (received.isOfEarlierCluster) return undefined
     if (action === "ack") return void received.ack(batchIndex, Event.handled)
     const wrong = action === "nack" ? undefined : this.unfit(action)
-    if (action === "nack" || wrong !== undefined) messageDelivery.nack(message)
-    else if (!letters!.applyAction(message, action)) received.raise(batchIndex, Event.nack)
+    if (action === "nack" || wrong !== undefined) giveBack([message], "failed")
+    else if (!letters!.applyAction(message, action)) giveBack([message], "blameless")
     return wrong
   }
 

@@ -3,7 +3,7 @@ import type * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import { handlerEffect } from "../../internal/userResult.ts"
 import type { Message } from "../../Message.ts"
-import { raise } from "../messages/deliveredEntry.ts"
+import { giveBack } from "../messages/deliveredEntry.ts"
 import { refusalAmong } from "../messages/loopRefusals.ts"
 import { Event } from "../messages/messageState.ts"
 import type { RunOptions } from "../options.ts"
@@ -57,15 +57,9 @@ export const messageJobs = <A, E, R>(
     end: (message) => {
       const copy = copies.end(message)
       if (order !== undefined) holds.release(message)
-      if (copy !== undefined) messageDelivery.putBack([copy])
+      if (copy !== undefined) giveBack([copy], "unused")
     },
-    // Nack without checking `maxRedeliverCount`: a shutdown is not the message's fault, and must not dead-letter it.
-    onInterrupted: (message) =>
-      order === undefined ? void raise(message, Event.nack) : messageDelivery.putBack([message]),
-    onCrashed: (message, cause) => {
-      messageDelivery.nack(message)
-      return calls.reportBug([message], cause)
-    },
-    putBack: (messages) => messageDelivery.putBack(messages)
+    reportCrash: (message, cause) => calls.reportBug([message], cause),
+    giveBack: (message, why) => giveBack([message], why)
   }
 }

@@ -7,8 +7,8 @@ import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import type { Envelope } from "../../Message.ts"
-import { raise, stateOf } from "../messages/deliveredEntry.ts"
-import { Event, State } from "../messages/messageState.ts"
+import { giveBack, stateOf } from "../messages/deliveredEntry.ts"
+import { State } from "../messages/messageState.ts"
 
 /** What a handler can ask of the loop that has called it. */
 export const CurrentWorker = Context.Reference<{
@@ -18,7 +18,7 @@ export const CurrentWorker = Context.Reference<{
   readonly giveUp: Effect.Effect<never>
 }>("effect-pulsar/CurrentWorker", { defaultValue: () => ({ drainEnd: Effect.never, giveUp: Effect.interrupt }) })
 
-/** A session keeps no list of its messages, so a long pause has to look whether they are given up. */
+/** No event tells a handler that its messages are given up, so a long pause has to look. */
 const lookMillis = 1000
 
 const isGivenUp = ({ batchIndex, received }: Envelope): boolean => received.isGivenUp(batchIndex)
@@ -47,8 +47,7 @@ export const retryPause = Effect.fnUntraced(function*(millis: number, messages: 
   const lost = messages.filter(isGivenUp)
   if (lost.length === 0) return
   for (const { received } of lost) received.session.onGivenUp(received)
-  // The message of a closed or non-durable session still counts as delivered, and would go back to the queue too.
-  for (const message of lost) if (stateOf(message) === State.delivered) raise(message, Event.nack)
+  giveBack(lost, "lost")
   const [{ messageId, topic }] = lost
   yield* Effect.logInfo(`${topic}: message ${messageId} is not retried, because this consumer no longer holds it`)
   return yield* giveUp

@@ -14,9 +14,9 @@ import { type Settings, transact } from "../../Transaction/transact.ts"
 import { logError, logWarning } from "../../Warnings/log.ts"
 import { isSpent } from "../delivery/delivery.ts"
 import type { Limits } from "../delivery/gather.ts"
-import { type DeliveredEntry, raise, stateOf } from "../messages/deliveredEntry.ts"
+import { type DeliveredEntry, giveBack, stateOf } from "../messages/deliveredEntry.ts"
 import { refusalAmong } from "../messages/loopRefusals.ts"
-import { Event, State } from "../messages/messageState.ts"
+import { State } from "../messages/messageState.ts"
 import type { Settlement } from "../settlement.ts"
 import { inFailedSpan } from "../tracing.ts"
 import {
@@ -129,7 +129,7 @@ class TransactionLoop<A, R> {
     const again = yield* this.commit(messages, bad)
     if (again === undefined) return
     // Only the messages that failed alone may become dead letters. The rest of the group is just redelivered.
-    for (const message of bad) this.deps.messageDelivery.nack(message)
+    giveBack(bad, "failed")
     const others = takeBack(this.deps, messages)
     if (others.length > 0) yield* this.redeliver(others, again)
   })
@@ -139,7 +139,7 @@ class TransactionLoop<A, R> {
     for (const message of group) {
       const cause = yield* this.trial([message])
       if (cause === undefined) continue
-      this.deps.messageDelivery.nack(message)
+      giveBack([message], "failed")
       const isDead = stateOf(message) === State.deadLetteringDetached
       yield* this.reportFailure(
         [message],
@@ -147,7 +147,7 @@ class TransactionLoop<A, R> {
         isDead ? "it goes to the dead letter topic" : "it will be redelivered"
       )
     }
-    for (const message of takeBack(this.deps, group)) raise(message, Event.nack)
+    giveBack(takeBack(this.deps, group), "blameless")
   })
 
   /**
@@ -206,7 +206,7 @@ class TransactionLoop<A, R> {
       }
       if (isHandlersFault(setback)) return cause
       if (step === "letters" || isRefusal(error) || (step !== "begin" && ++brokenOff > maxBrokenOff)) {
-        for (const message of messages) raise(message, Event.nack)
+        giveBack(messages, "blameless")
         yield* this.reportSetback(tried, setback, "they will be redelivered")
         return undefined
       }
@@ -275,7 +275,7 @@ class TransactionLoop<A, R> {
     this.calls.noteError(messages, cause)
     this.suspects.addSpent(messages)
     // A payload that can't be read again is not held for another transaction, so its dead letter is written outside one.
-    if (messages.length === 1 && isSpent(messages[0])) this.deps.messageDelivery.nack(messages[0])
+    if (messages.length === 1 && isSpent(messages[0])) giveBack(messages, "failed")
     const isOneBatch = messages.length > 1 && messages.every(({ received }) => received === messages[0].received)
     if (isOneBatch && messages.some((it) => this.deps.letters?.isExhausted(it)) && messages.some(isSpent)) {
       this.unsearched.add(messages)
@@ -300,7 +300,7 @@ class TransactionLoop<A, R> {
     const stranded = [...Map.groupBy(messages, ({ received }) => received)]
       .flatMap(([received, own]) => own.length < countUnacknowledged(received) ? own : [])
     if (stranded.length === 0) return messages
-    for (const message of stranded) raise(message, Event.nack)
+    giveBack(stranded, "blameless")
     yield* logWarning(
       "transaction_splits_batch",
       topic,
@@ -315,7 +315,7 @@ class TransactionLoop<A, R> {
   /** Nacks messages whose handler has failed, and never dead-letters them. */
   private redeliver(messages: Group<A>, cause: Cause.Cause<unknown>): Effect.Effect<void> {
     this.suspects.add(messages)
-    for (const message of messages) raise(message, Event.nack)
+    giveBack(messages, "blameless")
     const { batchSize } = messages[0].received
     const isBatchTooSlow = kindOf(Cause.squash(cause)) === "timeout" && batchSize > 1 && !this.deps.batchIndexAck
     const advice = `; a batch of ${batchSize} messages can't be cut, and must be handled within the timeout of ` +

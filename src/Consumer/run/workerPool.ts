@@ -20,6 +20,7 @@ import type { Envelope } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { Taking } from "../delivery/delivery.ts"
 import type { Turn } from "../delivery/turn.ts"
+import type { Why } from "../messages/whyReturned.ts"
 import type { OrderedSource } from "../order/orderedSource.ts"
 import { CurrentWorker } from "./retryPause.ts"
 
@@ -42,11 +43,10 @@ export interface Jobs<J, R> {
   readonly handler: (goOn: () => Work<R>) => (job: J) => Work<R>
   /** Called once when the handler of a job has ended, whether it succeeded, failed or was interrupted. */
   readonly end: (job: J) => void
-  /** Called when a shutdown has interrupted the handler of a job. */
-  readonly onInterrupted: (job: J) => void
-  /** Called when the job's handler has crashed its worker's fiber. */
-  readonly onCrashed: (job: J, cause: Cause.Cause<unknown>) => Effect.Effect<void>
-  readonly putBack: (jobs: ReadonlyArray<J>) => void
+  /** Logs that the job's handler has crashed its worker's fiber. */
+  readonly reportCrash: (job: J, cause: Cause.Cause<unknown>) => Effect.Effect<void>
+  /** Gives back those messages that the job still has. */
+  readonly giveBack: (job: J, why: Why) => void
 }
 
 export interface PoolSettings {
@@ -129,7 +129,7 @@ export class WorkerPool<J, R> implements Loop {
 
   private admit(job: J): void {
     if (this.end === undefined) this.ready = job
-    else this.jobs.putBack([job])
+    else this.jobs.giveBack(job, "unused")
   }
 
   /**
@@ -147,7 +147,7 @@ export class WorkerPool<J, R> implements Loop {
     const { leaveOrder, ready } = this
     this.leaveOrder = this.ready = undefined
     leaveOrder?.()
-    if (ready !== undefined) this.jobs.putBack([ready])
+    if (ready !== undefined) this.jobs.giveBack(ready, "unused")
     this.wakeAll()
     this.taker?.interruptUnsafe()
     this.stopped.resolve(Effect.void)
@@ -205,7 +205,7 @@ export class WorkerPool<J, R> implements Loop {
    * set in one synchronous step.
    */
   private work(slot: Slot<J>): Work<R> {
-    const { jobs, settings: { turn } } = this
+    const { jobs, settings: { order, turn } } = this
     return Effect.withFiber((fiber) => {
       slot.fiber = fiber
       const handle = jobs.handler(() => {
@@ -241,8 +241,7 @@ export class WorkerPool<J, R> implements Loop {
         () =>
           Effect.sync(() => {
             if (slot.job === undefined) return
-            if (slot.hasGivenUp) jobs.putBack([slot.job])
-            else jobs.onInterrupted(slot.job)
+            jobs.giveBack(slot.job, slot.hasGivenUp || order !== undefined ? "unused" : "interrupted")
             this.release(slot)
             // The idle workers end only after the last job.
             this.wakeAll()
@@ -270,14 +269,11 @@ export class WorkerPool<J, R> implements Loop {
         const { hasGivenUp, job } = slot
         if (hasGivenUp) return this.worker(slot)
         if (Exit.isSuccess(exit) || (job === undefined && Cause.hasInterruptsOnly(exit.cause))) return Effect.void
-        if (job !== undefined && !Cause.hasFails(exit.cause)) {
-          const reported = this.jobs.onCrashed(job, exit.cause)
-          this.release(slot)
-          return Effect.andThen(reported, this.worker(slot))
-        }
         if (job !== undefined) {
-          this.jobs.putBack([job])
+          const hasCrashed = !Cause.hasFails(exit.cause)
+          this.jobs.giveBack(job, hasCrashed ? "failed" : "unused")
           this.release(slot)
+          if (hasCrashed) return Effect.andThen(this.jobs.reportCrash(job, exit.cause), this.worker(slot))
         }
         // The worker has failed, so fail the whole pool. Otherwise workers would die unnoticed until none is left.
         return Effect.sync(() => this.finish(exit))

@@ -9,13 +9,14 @@ import type { Last } from "../../Client/inquiry/consumerQuestions.ts"
 import type { Asker } from "../../Client/inquiry/temporarySubscription.ts"
 import type { ConsumerView } from "../../Client/observing/inspectorViews.ts"
 import type { SessionState } from "../../Client/sessions/sessionState.ts"
-import type { Delivery, Envelope, Message } from "../../Message.ts"
+import type { Envelope, Message } from "../../Message.ts"
 import type { EntryId, MessageId } from "../../MessageId.ts"
 import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { OpenTransaction } from "../../Transaction/openTransaction.ts"
+import type { Budget } from "../budget.ts"
 import type { PermitAccount } from "../consumer.ts"
-import type { DeliveredEntry, Receipt, Session } from "../messages/deliveredEntry.ts"
+import type { DeliveredEntry, Holding, Receipt, Session } from "../messages/deliveredEntry.ts"
 import type { Undecoded } from "../messages/messageQueue.ts"
 import type { Outstanding } from "../messages/outstanding.ts"
 import type { PublishTime, TopicPosition } from "../position.ts"
@@ -83,7 +84,7 @@ export interface Settling {
   acknowledgeUpToId(id: MessageId): AckWait | undefined
   /** Nacks for the application. */
   declineId(id: MessageId): void
-  acknowledgeIn(transaction: OpenTransaction, message: Envelope | MessageId, returns: AbortedMessages): AckWait | void
+  acknowledgeIn(transaction: OpenTransaction, message: Envelope | MessageId): AckWait | void
   flushAcks(): void
   /** With `isAttempt`, it raises the redelivery count of the messages that the application has. */
   redeliverAll(isAttempt?: boolean): void
@@ -93,10 +94,14 @@ export interface Settling {
 /** What the caller of an acknowledgement waits for: the check of its id, its ack receipt, or both. */
 export type AckWait = Pick<Receipt, "await">
 
-/** Takes back the messages of an aborted transaction. */
-export interface AbortedMessages {
-  nack(message: Envelope): void
-  putBack(messages: ReadonlyArray<Delivery<unknown>>): void
+/** What a session tells and asks its consumer's ordered loops. `Holds` describes each member. */
+export interface OrderedLoops extends Holding {
+  readonly budget: Budget
+  readonly holdsKeys: boolean
+  onNewEpoch(session: Session): void
+  onQueueSetAside(session: Session): void
+  onAckTimeout(received: DeliveredEntry, batchIndex: number): void
+  forget(message: Envelope): void
 }
 
 /** A session's share of the receiver queue's capacity. */

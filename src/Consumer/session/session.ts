@@ -15,7 +15,13 @@ import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
 import type { PermitAccount } from "../consumer.ts"
 import { closedError } from "../errors.ts"
-import { allOf, type DeliveredEntry, type EntryMessage, type Holding } from "../messages/deliveredEntry.ts"
+import {
+  allOf,
+  type DeliveredEntry,
+  type EntryMessage,
+  type Holding,
+  type Returning
+} from "../messages/deliveredEntry.ts"
 import { DeliveryList, type DeliveryLog } from "../messages/deliveryLog.ts"
 import { Outstanding } from "../messages/outstanding.ts"
 import type { Settings } from "../settings.ts"
@@ -77,6 +83,7 @@ class WiredSession implements ConsumerSession {
   readonly delivered: DeliveryList
   readonly outstanding = new Outstanding<Envelope>()
   readonly holds: Holding
+  readonly returns: Returning
   readonly redelivery: Redelivery
   readonly chunks: ChunkReceiver
   readonly acks: Acknowledgements
@@ -97,6 +104,7 @@ class WiredSession implements ConsumerSession {
   constructor(settings: Settings, deps: Deps) {
     const { clock, log, nextConsumerId, queue, runFork } = this.consumer = deps
     this.holds = deps.holds
+    this.returns = deps.returns
     const { consumerId } = this.settings = settings
     const timers = this.timers = new Timers(clock, runFork)
     const reader = this.reader = deps.readerOf(this)
@@ -225,10 +233,10 @@ class WiredSession implements ConsumerSession {
       acknowledgeId: (id) => acks.acknowledgeId(id),
       acknowledgeUpToId: (id) => acks.acknowledgeUpToId(id),
       declineId: (id) => redelivery.declineId(id),
-      acknowledgeIn: (transaction, message, returns) => {
+      acknowledgeIn: (transaction, message) => {
         let own = transaction.acks.get(this) as TransactionAcks | undefined
         if (own === undefined) {
-          own = new TransactionAcks(core, { ackSender, acks, buffer, chunks, redelivery, returns, transaction })
+          own = new TransactionAcks(core, { ackSender, acks, buffer, chunks, redelivery, transaction })
           transaction.acks.set(this, own)
         }
         return "received" in message ? own.noteMessage(message) : own.noteId(message)

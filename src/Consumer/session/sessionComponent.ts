@@ -14,17 +14,18 @@ import { type EntryId, MessageId } from "../../MessageId.ts"
 import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
 import type { Emit } from "../../Telemetry.ts"
+import type { Budget } from "../budget.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
 import type { ChunkMemory } from "../messages/chunkMemory.ts"
+import type { Returning } from "../messages/deliveredEntry.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import type { Outstanding } from "../messages/outstanding.ts"
-import type { Budget } from "../order/budget.ts"
-import type { Holds } from "../order/holds.ts"
 import type { Settings } from "../settings.ts"
 import type { ReceiveStats } from "../stats.ts"
 import type { Timers } from "../timers.ts"
 import type { ReceiveTraps } from "../warnings/traps.ts"
 import { Component } from "./component.ts"
+import type { OrderedLoops } from "./interfaces.ts"
 import type { Omission } from "./position/readerHooks.ts"
 import type { SessionPosition } from "./position/sessionPosition.ts"
 import type { Subscription } from "./subscription.ts"
@@ -35,7 +36,8 @@ export interface ConsumerDeps {
   readonly lookup: Lookup
   readonly assembler: ChunkAssembler<MessageMetadata>
   readonly queue: MessageQueue
-  readonly holds: Holds
+  readonly holds: OrderedLoops
+  readonly returns: Returning
   /**
    * Limits the delayed messages that a Shared or Key_Shared session holds because the broker has not. They may fill it for hours, so
    * it is apart from the budget of `holds`, without which an ordered loop would stop.

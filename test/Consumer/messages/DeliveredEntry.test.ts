@@ -42,7 +42,7 @@ describe("DeliveredEntry", () => {
     one.ack(-1)
     one.ack(-1)
     one.ack(-1, Event.handled)
-    one.raise(-1, Event.nack)
+    one.nack(-1)
     assert.deepStrictEqual(calls, ["ack 5", "confirm 5"])
     assert.isTrue(one.isDone)
     assert.deepInclude(session.stats, { acknowledged: 1, nacked: 0, unsettled: 0 })
@@ -51,7 +51,7 @@ describe("DeliveredEntry", () => {
   it("after a nack, an explicit ack still acknowledges, but a handler's success doesn't", () => {
     const { calls, delivered } = recording()
     const one = delivered([5])
-    one.raise(-1, Event.nack)
+    one.nack(-1)
     one.ack(-1, Event.handled)
     assert.deepStrictEqual(calls, ["nack 5"])
     one.ack(-1)
@@ -61,7 +61,7 @@ describe("DeliveredEntry", () => {
   it("requests one redelivery for a batch, however many of its messages are nacked", () => {
     const { calls, delivered, session } = recording()
     const batch = delivered([5], 3)
-    for (const index of [1, 1, 0]) batch.raise(index, Event.nack)
+    for (const index of [1, 1, 0]) batch.nack(index)
     assert.deepStrictEqual(calls, ["nack 5"])
     assert.deepStrictEqual(statesOf(batch), ["nacked", "nacked", "delivered"])
     assert.deepInclude(session.stats, { nacked: 1, unsettled: 1 })
@@ -117,7 +117,7 @@ describe("DeliveredEntry", () => {
     assert.deepStrictEqual(statesOf(late), ["acknowledged", "redelivering", "redelivering"])
     late.raise(1, Event.ackInTransaction)
     late.raise(1, Event.abort)
-    late.raise(1, Event.nack)
+    late.nack(1)
     assert.notInclude(calls, "nack 5")
   })
 
@@ -131,11 +131,12 @@ describe("DeliveredEntry", () => {
   })
 
   it("frees a pooled buffer at the acknowledgement, unless a dead letter, a transaction or another receiver may read it", () => {
-    const isFreedAfter = (event: Parameters<DeliveredEntry["raise"]>[1]) => {
+    const isFreedAfter = (event: Parameters<DeliveredEntry["raise"]>[1] | typeof Event.putBack) => {
       const one = recording().delivered([5])
       let isFreed = false
       one.reuseBuffer = () => void (isFreed = true)
-      one.raise(-1, event)
+      if (event === Event.putBack) one.putBack(-1)
+      else one.raise(-1, event)
       one.ack(-1)
       return isFreed
     }
@@ -166,7 +167,7 @@ describe("DeliveredEntry", () => {
         const index = at % size
         const wasDone = acknowledged.size === size
         if (what === "nack") {
-          batch.raise(index, Event.nack)
+          batch.nack(index)
           if (!acknowledged.has(index)) nacked.add(index)
         } else if (what === "cumulative") {
           batch.ackCumulative(index)

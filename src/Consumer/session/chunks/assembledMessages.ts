@@ -6,7 +6,6 @@ import { Message } from "../../../Message.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { allOf, DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
 import type { Undecoded } from "../../messages/messageQueue.ts"
-import { Event } from "../../messages/messageState.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import * as Limits from "./limits.ts"
@@ -68,7 +67,7 @@ export class AssembledMessages extends SessionComponent<Deps> {
       return parkedSizes === undefined ? ChunkPlacement.join(payloads) : null
     } catch (cause) {
       this.warnNoMemory("could not be assembled, and will be redelivered", cause as Error)
-      received.raise(-1, Event.nack)
+      received.onPayloadUnavailable()
       return undefined
     }
   }

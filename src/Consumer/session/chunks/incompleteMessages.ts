@@ -5,7 +5,6 @@ import { IncompleteMessage } from "../../../Message.ts"
 import * as MessageId from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { allOf, type Session } from "../../messages/deliveredEntry.ts"
-import { Event } from "../../messages/messageState.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import { isUpTo } from "../position/cursor.ts"
 import { SessionComponent } from "../sessionComponent.ts"
@@ -59,12 +58,12 @@ export class IncompleteMessages extends SessionComponent<Deps> {
       received.storedPayload = streamed.payloadOf(chunks)
     } else if (parts.chunkIds[0] === 0 && streamed?.canRead(parts.metadata[0]) === true) {
       // The bytes have gone to a stream, and the broker refuses a second reading.
-      return void received.raise(-1, Event.nack)
+      return void received.onPayloadUnavailable()
     }
     const hasBytes = () => incomplete.payload !== null || received.storedPayload !== undefined
     const write = () => {
       if (hasBytes() && letters?.write(incomplete, "incomplete") !== true) {
-        received.raise(-1, Event.nack)
+        received.onPayloadUnavailable()
       }
       memory.free(received)
     }

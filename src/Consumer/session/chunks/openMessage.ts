@@ -8,7 +8,7 @@ import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { canStream, decompressStream, type StreamableType } from "../../../Protocol/streamCompression.ts"
 import * as PulsarError from "../../../PulsarError.ts"
 import { DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
-import { Event, State } from "../../messages/messageState.ts"
+import { State } from "../../messages/messageState.ts"
 import { keepingHead } from "../../messages/payloadHead.ts"
 import type { StoredChunk, StoredPayload } from "../../messages/storedChunk.ts"
 import {
@@ -134,7 +134,7 @@ export class OpenMessage implements StreamEvents {
   readAgain(items: ReadonlyArray<Item>): Effect.Effect<void, PulsarError.PulsarError> {
     return Effect.tapError(
       this.owner.read(items, (item, payload) => item.payload = payload, "had no room (chunks.maxPendingChunkBytes)"),
-      () => Effect.sync(() => this.received.raise(-1, Event.nack))
+      () => Effect.sync(() => this.received.onPayloadUnavailable())
     )
   }
 
@@ -152,7 +152,7 @@ export class OpenMessage implements StreamEvents {
     })
     // The nack comes before the handler's failure, which could make a dead letter. Without a reading, only a resubscribe helps.
     const onFailure = Effect.sync(() => {
-      received.raise(-1, Event.nack)
+      received.onPayloadUnavailable()
       if (!session.canReadAgain && received.isOfCurrentEpoch) session.resubscribe()
     })
     return keepingHead(Stream.tapError(pieces, () => onFailure), received)
@@ -169,7 +169,7 @@ export class OpenMessage implements StreamEvents {
   /** A damaged message can be discarded only once all its chunks have arrived. */
   private onUnreadable(cause: CompressionError): PulsarError.PulsarError {
     const { received, streamed } = this
-    if (cause.isUnsupported) received.raise(-1, Event.nack)
+    if (cause.isUnsupported) received.onPayloadUnavailable()
     else if (streamed.isComplete || cause.reason === "NoMemory" || !this.deps.settings.dropsDamaged) {
       received.session.onUnread(received, cause)
     } else {
@@ -212,6 +212,6 @@ export class OpenMessage implements StreamEvents {
 
   /** With dead letters the application decides, because a nacked message can no longer become one. */
   onAbandoned(): void {
-    if (this.deps.consumer.letters === undefined) this.received.raise(-1, Event.nack)
+    if (this.deps.consumer.letters === undefined) this.received.onPayloadUnavailable()
   }
 }

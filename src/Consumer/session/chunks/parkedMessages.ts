@@ -5,9 +5,9 @@
 import * as Effect from "effect/Effect"
 import type * as Fiber from "effect/Fiber"
 import { Buffer } from "node:buffer"
-import { allOf, raise, stateOf } from "../../messages/deliveredEntry.ts"
+import { allOf, stateOf } from "../../messages/deliveredEntry.ts"
 import type { Undecoded } from "../../messages/messageQueue.ts"
-import { Event, isFinal } from "../../messages/messageState.ts"
+import { isFinal } from "../../messages/messageState.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
@@ -115,7 +115,7 @@ export class ParkedMessages extends SessionComponent<Deps> {
     } catch (cause) {
       this.warnNoMemory("could not be assembled, and will be redelivered", cause as Error)
       message.received.ackGuard?.spare(message.received, -1)
-      return void raise(message, Event.nack)
+      return void message.received.onPayloadUnavailable()
     }
   }
 

@@ -4,10 +4,10 @@
  */
 import * as Uint64 from "../../../Protocol/uint64.ts"
 import * as PulsarError from "../../../PulsarError.ts"
+import { type Budget, bytesOfObjects } from "../../budget.ts"
 import { DueQueue } from "../../dueQueue.ts"
 import type { DeliveredEntry } from "../../messages/deliveredEntry.ts"
 import type { Undecoded } from "../../messages/messageQueue.ts"
-import { type Budget, bytesOfObjects } from "../../order/budget.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { FlowControl } from "./flowControl.ts"
 

@@ -186,9 +186,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
 
   /** Removes and returns all of the session's undelivered messages, also from the receiver queue unless it is kept. */
   clear(keepsQueue: boolean): ReadonlyArray<Undecoded> {
-    const { consumer: { holds }, session } = this.deps
-    // A non-durable subscription doesn't redeliver what the consumer has taken, so its holds go on.
-    holds.putBackAll(session, ({ standing }) => standing !== "ours")
+    this.deps.consumer.holds.onNewEpoch(this.deps.session)
     const waiting = [...this.delayed.takeAll(), ...this.blockedKeys.takeAll()]
     const all = unpack([
       ...(keepsQueue ? [] : this.deps.consumer.queue.clear(this.deps.session)),
@@ -274,7 +272,7 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   dropQueue(): void {
     const { consumer: { holds, queue }, session } = this.deps
     this.isForSeek = false
-    holds.putBackAll(session)
+    holds.onQueueSetAside(session)
     this.aside = [...queue.clear(session), ...this.aside ?? []]
   }
 

@@ -19,7 +19,6 @@ import * as SingleMessage from "../../../Protocol/singleMessage.ts"
 import * as PulsarError from "../../../PulsarError.ts"
 import { fateOn } from "../../errors.ts"
 import { allOf, type Arrived, DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
-import { Event } from "../../messages/messageState.ts"
 import { entrySumOf } from "../../messages/payloadSum.ts"
 import { QueuedBatch, weightOf } from "../../messages/queuedBatch.ts"
 import { covers } from "../acknowledging/ackedDuplicates.ts"
@@ -380,7 +379,7 @@ export class EntryReader extends SessionComponent<Deps> {
     if (error.reason === "NoMemory") this.warnNoMemory(notDecompressed(this.settings), error)
     if (error.reason === "NoMemory" || !this.settings.dropsDamaged) {
       received.ackGuard?.spare(received, -1)
-      return void received.raise(-1, Event.nack)
+      return void received.onPayloadUnavailable()
     }
     received.skip(-1)
     this.deps.chunks.onDiscarded(received, "undecodable")

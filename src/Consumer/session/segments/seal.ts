@@ -83,7 +83,7 @@ export class Seal extends EndWatch<Deps> {
         baseTopic,
         `${baseTopic}: the sealed segment ${segment} has had a backlog of subscription ${subscribe.subscription} for ` +
           `${secondsToWarn} s, and later messages of its keys wait for that; ${
-            this.deps.consumer.holds.heldKeys().length > 0
+            this.deps.consumer.holds.holdsKeys
               ? "a failed message may hold it, so look at heldKeys"
               : "acknowledge its last messages without waiting for more"
           }`

@@ -6,7 +6,7 @@
  */
 import * as Effect from "effect/Effect"
 import type { Connection } from "../../../Client/connection/connection.ts"
-import type { Delivery, Envelope } from "../../../Message.ts"
+import type { Envelope } from "../../../Message.ts"
 import * as MessageId from "../../../MessageId.ts"
 import * as EntrySet from "../../../MessageId/entrySet.ts"
 import type { MessageIdDataInput } from "../../../Protocol/PulsarApiGenerated.js"
@@ -14,14 +14,14 @@ import { notAllowed, type PulsarError } from "../../../PulsarError.ts"
 import type { Outcome } from "../../../Transaction/commands.ts"
 import type { AckParticipant, OpenTransaction } from "../../../Transaction/openTransaction.ts"
 import { ofAnotherCluster } from "../../errors.ts"
-import { ackSetOf, allOf, type DeliveredEntry, entriesOf, raise } from "../../messages/deliveredEntry.ts"
+import { ackSetOf, allOf, type DeliveredEntry, entriesOf, giveBack, raise } from "../../messages/deliveredEntry.ts"
 import { noteRefusal } from "../../messages/loopRefusals.ts"
 import { Event } from "../../messages/messageState.ts"
 import { handsOverInOrder } from "../../settings.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
-import type { AbortedMessages, AckWait } from "../interfaces.ts"
+import type { AckWait } from "../interfaces.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import { slices } from "../subscription.ts"
@@ -51,7 +51,6 @@ const entriesOfNote = ({ id, readAhead, received }: Note) => {
 
 interface Deps {
   readonly transaction: OpenTransaction
-  readonly returns: AbortedMessages
   readonly ackSender: AckSender
   readonly acks: Acknowledgements
   readonly buffer: SessionBuffer
@@ -239,17 +238,17 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
     if (outcome === "committed") return this.deps.ackSender.applyCommitted(() => this.acknowledge())
     if (outcome === "presumed") return this.endDeliveries()
     if (outcome === "aborted") this.taken.forEach(({ batchIndex, received }) => received.committing!.delete(batchIndex))
-    if (this.sender !== undefined && !this.transaction.abandoned.isDone) this.giveBack()
+    if (this.sender !== undefined && !this.transaction.abandoned.isDone) this.expectRedelivery()
     const ofEndedStreams: Array<Envelope> = []
     for (const { messages } of this.notes.values()) {
       for (const named of messages.values()) {
         if (MessageId.isMessageId(named)) continue
         const action = raise(named, Event.abort)
-        if (action === "nack") this.deps.returns.nack(named)
+        if (action === "nack") giveBack([named], "failed")
         else if (action === "putBack") ofEndedStreams.push(named)
       }
     }
-    this.deps.returns.putBack(ofEndedStreams as Array<Delivery<unknown>>)
+    giveBack(ofEndedStreams, "unused")
   }
 
   private acknowledge(): void {
@@ -277,7 +276,7 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
    * Prepares for redelivery after an abort. The broker redelivers the entries itself when this transaction, or the
    * conflicting one, aborts.
    */
-  private giveBack(): void {
+  private expectRedelivery(): void {
     const answered = this.valid.filter(({ commands }) =>
       commands.some(({ answer }) => answer !== undefined && answer !== "failed")
     )
@@ -293,7 +292,7 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
       }
       // A message that still lacks chunks takes the redelivered ones for its own, so it needs a nack after its last chunk.
       if (note.readAhead === undefined || this.settings.singleActive) note.received?.onRedelivered()
-      else note.received!.raise(-1, Event.nack)
+      else note.received!.onPayloadUnavailable()
     }
     this.deps.redelivery.onAborted(answered.map(entriesOfNote))
   }
