@@ -4,6 +4,7 @@
  */
 import { assert, it } from "@effect/vitest"
 import { Cause, Effect, Fiber, References, type Scope } from "effect"
+import type { Session } from "../../src/Consumer/messages/deliveredEntry.ts"
 import { type Codec, Consumer, PulsarClient } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { commandsOf, pass, settle, valuesOf } from "../support/consuming.ts"
@@ -41,6 +42,7 @@ const cellOf = (broker: TestBroker.TestBroker, way: Way, { create, parts, topic 
   } as const
   const calls: Array<string> = []
   const failing = new Set(["bad"])
+  const lists = new Set<Session["outstanding"]>()
   /** What the application does, once, when it gets a value. */
   const onValue = new Map<string, () => void>()
   /** Lets time pass, and returns the values that the application has got since the last look. */
@@ -55,6 +57,7 @@ const cellOf = (broker: TestBroker.TestBroker, way: Way, { create, parts, topic 
     onValue,
     publish,
     send,
+    outstanding: () => [...lists].flatMap(({ all }) => all),
     grow: () => create(broker, ++size),
     backlog: () =>
       subscribedOn(broker).filter((part) => !part.endsWith("/dead")).reduce(
@@ -65,7 +68,9 @@ const cellOf = (broker: TestBroker.TestBroker, way: Way, { create, parts, topic 
     /** Starts the consumer, which handles "good" and then fails on "bad". */
     start: Effect.fnUntraced(
       function*(options?: Partial<Options>, sendBad: Effect.Effect<Array<string>> = send("bad", 1)) {
-        const receiver = yield* way(broker, { ...common, consumerName: "ours", ...options }, ({ value }) => {
+        const receiver = yield* way(broker, { ...common, consumerName: "ours", ...options }, (message) => {
+          const { received, value } = message
+          lists.add(received.session.outstanding)
           calls.push(value)
           onValue.get(value)?.()
           onValue.delete(value)
@@ -225,6 +230,23 @@ export const receivingTable = (decodingOf: () => Decoding): void => {
       assert.sameMembers(yield* look(3), ["bad", ...all])
     }
   )
+
+  promise("lists no message once all are settled, after dead letters, a lost connection and a seek", function*(cell) {
+    const { backlog, broker, failing, look, onValue, outstanding, publish, start } = cell
+    const { close, seek } = yield* start({ deadLetter: { topic: "dead", maxRedeliverCount: 1 } })
+    for (let i = 0; i < 12; i++) publish(`${i}`, 0)
+    onValue.set("5", () => broker.dropConnections())
+    yield* look(16)
+    yield* finish(seek("earliest"))
+    yield* look(1)
+    failing.clear()
+    yield* look(16)
+    // A Stream forgets its settled messages only now and then.
+    assert.deepStrictEqual([backlog(), outstanding().filter(({ isInStream }) => !isInStream).length], [0, 0])
+    yield* finish(close)
+    yield* look()
+    assert.isEmpty(outstanding())
+  })
 
   promise("keeps the order of a backlog through a seek in its middle", function*(cell) {
     const { failing, look, onValue, publish, start } = cell
