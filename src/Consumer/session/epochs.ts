@@ -35,8 +35,9 @@ interface Deps {
 const byPosition = (a: Envelope, b: Envelope): number => MessageId.Order(a.messageId, b.messageId)
 
 export class Epochs extends SessionComponent<Deps> {
-  /** Whether a redelivery of all messages was requested while a SEEK was in flight. */
+  /** Whether a redelivery of all messages was requested while a SEEK was in flight. The end of that seek clears it. */
   private isRedeliveryDeferred = false
+  /** How many calls of `goBack` wait for the broker's answer. */
   private pendingGoBacks = 0
 
   /** Whether an epoch is the current one, and no non-durable subscription is asking the broker how far to go back from it. */

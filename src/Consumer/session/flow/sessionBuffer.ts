@@ -29,11 +29,14 @@ interface Deps {
 
 export class SessionBuffer extends SessionComponent<Deps> implements Flow {
   readonly time = new DeliveryClock(() => this.deps.timers.now)
-  /** Whether a seek has succeeded, and the session has not yet resubscribed. */
+  /** Whether a seek has succeeded, and the session has not yet resubscribed. `move` sets it, and the first permits clear it. */
   hasMoved = false
-  /** The time before which a new subscribe gets no permits. */
+  /** The time before which a new subscribe gets no permits. `Epochs.redeliverAfter` writes it. */
   pausedUntil = -Infinity
-  /** The uuid of a rescued message. It has waited longest, and the next rescue waits for it, so it goes to the queue's front. */
+  /**
+   * The uuid of a rescued message, which the watch writes. It has waited longest, and the next rescue waits for it, so it goes to the
+   * queue's front.
+   */
   urgent: string | undefined
   readonly permits = new FlowControl(this.deps, { onGrant: () => this.time.start() })
   /** The connection of a subscribe whose first permits wait for `pausedUntil`. */
@@ -52,9 +55,12 @@ export class SessionBuffer extends SessionComponent<Deps> implements Flow {
     onReleased: () => this.onReadEnd()
   })
   private readonly blockedKeys = new BlockedKeys(this.permits, slotsFor(this.settings.subscribe.keySharedMeta))
-  /** The messages set aside during a seek. They are delivered if the seek fails, and dropped if it succeeds. */
+  /**
+   * The messages that are set aside, from the call of a seek, a close or a segment's withholding. `restoreSetAside` queues them again, as
+   * after a failed seek, and `move` drops them.
+   */
   private aside: Array<Queued> | undefined
-  /** Whether `aside` is that of a seek. */
+  /** Whether `aside` is that of a seek. Each method that sets messages aside writes it. */
   private isForSeek = false
   /** The seek and the transactions for whose end the first permits of a subscribe wait. */
   private readonly firstPermitHolders = new Set<object>()
