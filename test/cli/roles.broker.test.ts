@@ -159,7 +159,7 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
         allowAutoSubscriptionCreation: false
       })
       yield* topics.create("letters/dead/two")
-      assert.match(yield* giveUp("two"), /^subscribe .*create the subscription s on this topic.*or set .* to false/)
+      assert.match(yield* giveUp("two"), /^subscribe .*on this topic, create the subscription s,.*or set .* to false/)
       assert.strictEqual(yield* giveUp("two", false), "c")
       yield* subscriptions.create("letters/dead/two", "s")
       assert.strictEqual(yield* giveUp("two"), "d")
