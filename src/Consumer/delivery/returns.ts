@@ -2,7 +2,8 @@
  * Decides where a message goes that the client or the application gives back: to its lane, to the receiver queue, to the messages that
  * a seek has set aside, to the broker, or nowhere. Mutable, without an Effect runtime.
  *
- * Callers use `giveBack` of `messages/deliveredEntry.ts`, and only say why. A message that is settled or outdated goes nowhere.
+ * Callers use `giveBack` of `messages/deliveredEntry.ts`, and only say why. A settled message goes nowhere, and an outdated one
+ * at most to the dead letter topic.
  */
 import type { Delivery, Envelope } from "../../Message.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"

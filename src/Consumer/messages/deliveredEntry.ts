@@ -370,7 +370,7 @@ export class DeliveredEntry {
     return action
   }
 
-  /** Only `Returns` calls it. Other code uses `giveBack`. */
+  /** Only `Returns` and `onPayloadUnavailable` call it. Other code uses `giveBack`. */
   nack(batchIndex: number): void {
     if (this.transition(batchIndex, Event.nack) === "redeliverLater") this.requestRedelivery(batchIndex)
   }

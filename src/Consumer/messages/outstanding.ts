@@ -66,7 +66,7 @@ export class OutstandingMessage<M extends Listed> {
   }
 }
 
-/** The number of last deliveries after which the list is first cleared of the settled ones. */
+/** The number of last deliveries after which the list is first cleared of the settled and outdated ones. */
 const firstRefreshAfter = 64
 
 /** All deliveries of a message share this key. A chunked message uses its first chunk, which is known before the others arrive. */
@@ -86,11 +86,18 @@ export class Outstanding<M extends Listed> {
   private size = 0
   private readonly index = new Map<string, ReadonlyArray<OutstandingMessage<M>>>()
   private lastDeliveriesUntilRefresh = firstRefreshAfter
+  private readonly placeAll: () => void
+
+  /** `placeAll` makes the ordered loops give a ticket to each message that they have taken without one. */
+  constructor(placeAll: () => void = () => {}) {
+    this.placeAll = placeAll
+  }
 
   // ---- reading -------------------------------------------------------------------------------------------------
 
   /** The oldest first. */
   get all(): ReadonlyArray<OutstandingMessage<M>> {
+    this.placeAll()
     const all: Array<OutstandingMessage<M>> = []
     for (let one = this.newest; one !== undefined; one = one.previous) all.push(one)
     return all.reverse()
@@ -172,13 +179,22 @@ export class Outstanding<M extends Listed> {
 
   onLastDelivery(message: M): void {
     this.add(message).isLast = true
-    if (--this.lastDeliveriesUntilRefresh === 0) this.refresh()
+    if (--this.lastDeliveriesUntilRefresh > 0) return
+    // The application may never settle the last deliveries of earlier epochs.
+    for (const one of this.all) {
+      if (!one.isLast || stateOf(one.message) !== State.outdated) continue
+      one.isLast = false
+      this.removeUnlessNeeded(one)
+    }
+    this.lastDeliveriesUntilRefresh = Math.max(firstRefreshAfter, this.size)
   }
 
   /** Called by the message's entry. */
   onState(one: OutstandingMessage<M>, state: State): void {
     if (state !== State.queued) one.isReturned = false
-    if (state === State.queued || state === State.taken || !isUnsettled(state)) one.isLast = false
+    if (state === State.queued || state === State.taken || !(isUnsettled(state) || state === State.outdated)) {
+      one.isLast = false
+    }
     if (state !== State.taken) one.keeper?.onChanged()
     this.removeUnlessNeeded(one)
   }
@@ -191,13 +207,8 @@ export class Outstanding<M extends Listed> {
       one.isReturned = false
       this.removeUnlessNeeded(one)
     }
-    this.refresh()
-  }
-
-  /** An entry learns of a new epoch or a cumulative acknowledgement only when its state is read, which nobody else may do. */
-  private refresh(): void {
+    // An entry learns of a new epoch only when its state is read, which nobody else may do.
     for (const { isLast, isReturned, message } of this.all) if (isLast || isReturned) stateOf(message)
-    this.lastDeliveriesUntilRefresh = Math.max(firstRefreshAfter, this.size)
   }
 
   // ---- the list ------------------------------------------------------------------------------------------------

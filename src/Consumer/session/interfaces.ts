@@ -98,6 +98,7 @@ export type AckWait = Pick<Receipt, "await">
 export interface OrderedLoops extends Holding {
   readonly budget: Budget
   readonly holdsKeys: boolean
+  place(): void
   onNewEpoch(session: Session): void
   onQueueSetAside(session: Session): void
   onAckTimeout(received: DeliveredEntry, batchIndex: number): void

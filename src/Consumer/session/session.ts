@@ -81,7 +81,7 @@ class WiredSession implements ConsumerSession {
   readonly schemas: WriterSchemas
   readonly flow: SessionBuffer
   readonly delivered: DeliveryList
-  readonly outstanding = new Outstanding<Envelope>()
+  readonly outstanding = new Outstanding<Envelope>(() => this.consumer.holds.place())
   readonly holds: Holding
   readonly returns: Returning
   readonly redelivery: Redelivery

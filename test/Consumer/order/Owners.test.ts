@@ -3,6 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Deferred, Effect, Fiber } from "effect"
 import * as Codec from "../../../src/Codec.ts"
 import { receive, settle } from "../../support/consuming.ts"
+import { topicName } from "../../support/memoryClient.ts"
 import { after, keyed } from "./support.ts"
 
 const same = assert.deepStrictEqual
@@ -106,3 +107,51 @@ describe.each(["single entries", "one batch"])("an acknowledgement by id, among 
       same(counts, [0, 1, 2])
     }))
 })
+
+describe("a non-durable runBatches that is still collecting its group", () => {
+  const options = { type: "failover", durable: false, priorityLevel: 1 } as const
+  const start = Effect.gen(function*() {
+    const staged = yield* keyed({ failoverDelay: 0 })
+    const handled: Array<string> = []
+    const note = ({ value }: { readonly value: string }) => Effect.sync(() => handled.push(value))
+    const consumer = yield* staged.consume(options)
+    staged.send("a1", "a2")
+    yield* Effect.forkScoped(consumer.runBatches(Effect.forEach(note), { maxWait: 20_000 }))
+    yield* settle
+    return { ...staged, handled, note }
+  })
+
+  it.effect("leaves the group to a peer that takes over after a reconnect", () =>
+    Effect.gen(function*() {
+      const { broker, consume, handled, note, send } = yield* start
+      broker.dropConnections()
+      yield* after(2000, 4)
+      yield* Effect.forkScoped((yield* consume({ ...options, priorityLevel: 0 })).run(note))
+      send("a3")
+      yield* after(60_000, 6)
+      same(handled, ["a1", "a2", "a3"])
+    }))
+
+  it.effect("keeps the order if a peer comes and goes", () =>
+    Effect.gen(function*() {
+      const { consume, handled, send } = yield* start
+      yield* Effect.scoped(Effect.andThen(consume({ ...options, priorityLevel: 0 }), settle))
+      send("a3")
+      yield* after(180_000, 18)
+      same(handled, ["a1", "a2", "a3"])
+    }))
+})
+
+it.effect("after a reconnect, a nack by id of a last delivery makes a dead letter, as that of the message does", () =>
+  Effect.gen(function*() {
+    const { broker, consume, send } = yield* keyed()
+    const consumer = yield* consume({ nackDelay: 0, deadLetter: { maxRedeliverCount: 1 } })
+    send("a1")
+    yield* Effect.andThen(consumer.nack(yield* consumer.receive), after(1000))
+    const { messageId } = yield* consumer.receive
+    broker.dropConnections()
+    yield* after(2000, 4)
+    yield* consumer.nack(messageId)
+    yield* after(2000, 4)
+    same([broker.backlog(`${topicName}-s-DLQ`, "s"), broker.backlog(topicName, "s")], [1, 0])
+  }))
