@@ -50,6 +50,11 @@ export class Cursor {
    * requested.
    */
   private dropped: MessageId | undefined
+  /**
+   * The furthest entry that has arrived before a resubscribe. A message that is put back moves `dropped` back, and the acknowledged
+   * entries up to here must not come again with it. Only some of them would, so a key could end on an older message.
+   */
+  private passed: EntryId | undefined
   /** The furthest entry that has arrived since the last subscribe. */
   furthest: EntryId | undefined
   /** The entries that await redelivery. Later entries may already have been delivered. */
@@ -80,7 +85,7 @@ export class Cursor {
     this.dropped = place?.after
     this.from = place?.from
     this.isFromEarliest = place !== undefined && compareEntries(place.from, earliest) === 0
-    this.furthest = this.furthestFrom = undefined
+    this.furthest = this.furthestFrom = this.passed = undefined
     this.delivered = this.deliveredBefore = EntrySet.empty
     this.acks = new LocalAcks(this.isShared)
     this.wanted.clear()
@@ -128,8 +133,10 @@ export class Cursor {
   /** Whether to drop the message in these entries, because it is before the start or was already delivered. */
   isDropped(entries: ReadonlyArray<EntryId>, batchIndex: number): boolean {
     const last = entries.length === 1 ? entries[0] : lastOf(entries)
-    return isUpTo(last, batchIndex, this.start) ||
-      (isUpTo(last, batchIndex, this.dropped) && !this.isWanted(entries))
+    if (isUpTo(last, batchIndex, this.start)) return true
+    const isAcknowledged = this.passed !== undefined && compareEntries(last, this.passed) <= 0 &&
+      this.acks.covers(entries)
+    return (isAcknowledged || isUpTo(last, batchIndex, this.dropped)) && !this.isWanted(entries)
   }
 
   /** Whether an entry's message may still wait in the receiver queue after a resubscribe. Only a reader keeps its queue. */
@@ -268,6 +275,7 @@ export class Cursor {
     else if (this.from !== undefined) candidates.push(this.from)
     this.from = candidates.sort(comparePositions)[0]
     if (this.from !== undefined && !isEnd(this.from)) this.furthestFrom = further(this.furthestFrom, this.from)
+    if (this.furthest !== undefined) this.passed = further(this.passed, this.furthest)
     this.furthest = undefined
     return this.from
   }
