@@ -143,11 +143,11 @@ export class Envelope {
     return this.source instanceof BatchView ? this.source.buffer : this.payload?.buffer
   }
 
-  /** @internal The bytes that this message keeps alive: its buffers, its properties, and four for each message of its batch. */
+  /** @internal The bytes that this message keeps alive: its buffers, its properties, and six for each message of its batch. */
   get keptBytes(): number {
     const { properties } = this.single ?? this.metadata
     const bytes = (this.buffer?.byteLength ?? 0) + (this.received.packed?.buffer.byteLength ?? 0) +
-      4 * this.received.batchSize
+      6 * this.received.batchSize
     return properties.reduce((sum, { key, value }) => sum + propertyBytes + key.length + value.length, bytes)
   }
 
