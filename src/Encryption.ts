@@ -99,8 +99,8 @@ export interface ConsumerOptions {
   /**
    * What happens to a message that can't be decrypted, because none of its keys is available or its bytes were altered:
    *
-   * - `"fail"`, the default: the message is not delivered. The consumer requests redelivery after `nackDelay` or
-   *   `nackBackoff` (at least a second), until this or another consumer has the key.
+   * - `"fail"`, the default: the message is not delivered. It is tried again after `nackDelay` or `nackBackoff` (at least a
+   *   second), until this or another consumer has the key. An ordered loop holds the message's key meanwhile, except on Shared.
    * - `"discard"`: the message is acknowledged, and so is lost.
    * - `"consume"`: `deliveries` delivers the message still encrypted, as an `Undecodable` with an
    *   {@link EncryptionContext}. For all other ways of receiving, `onUndecodable` decides.

@@ -44,6 +44,10 @@ export const strandsChunks = (serverVersion: string): boolean =>
 /** Whether `acknowledgmentAtBatchIndexLevelEnabled` is on unless an operator has changed it. */
 export const acknowledgesPartsByDefault = (serverVersion: string): boolean => !isBefore(serverVersion, "4.2")
 
+/** Whether a partly acknowledged batch outlasts an unload. 4.2.4 forgets it, and 5.0.2 is the first version known not to. */
+export const storesParts = (serverVersion: string): boolean =>
+  serverVersion.startsWith("Pulsar Server") && !isBefore(serverVersion, "5.0.2")
+
 /** Whether the broker knows the access mode ExclusiveWithFencing. Otherwise it reads the mode as Shared. */
 export const fencesProducers = (serverVersion: string): boolean => !isBefore(serverVersion, "2.11")
 

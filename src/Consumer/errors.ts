@@ -20,3 +20,6 @@ export const ofAnotherCluster =
 /** For a log line: what becomes of a message that is not acknowledged. */
 export const fateOn = ({ isPersistent }: { readonly isPersistent: boolean }): string =>
   isPersistent ? "will be redelivered" : "will not come again, because the topic is non-persistent"
+
+export const isWithdrawn =
+  "will be delivered again, because the consumer has started over after a lost connection or a takeover"

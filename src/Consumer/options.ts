@@ -295,7 +295,7 @@ export interface Options<A> {
    * of several sequential calls takes `maxDelay`. Acknowledge many messages at once, or set that delay to 0. Default
    * false: the calls succeed at once.
    *
-   * With either value, the consumer resends unconfirmed acknowledgements after a reconnect.
+   * With either value, the consumer resends unconfirmed acknowledgements after a reconnect, unless an ordered loop starts over.
    *
    * With `true`, the calls wait across reconnects. They also fail if the broker refuses, or if the consumer closes
    * first. After a timeout the consumer still tries to send the acknowledgement. `run` doesn't wait for receipts, but a
@@ -464,10 +464,12 @@ export interface RunOptions<in A, in E> {
    *
    * With an ordering, a failed message keeps its place. The consumer tries it again from memory after the pause of `nackDelay`, and
    * the later messages of its key or partition wait. That covers a failure, a defect, the handler's own `nack`, an ack timeout, an
-   * undecodable message, a failed fetch, and a dead letter that wasn't written. A non-persistent topic holds no failed message.
+   * undecodable or undecryptable message, a failed fetch, and a dead letter that wasn't written. A non-persistent topic holds no failed message.
    *
    * - An acknowledgement, a dead letter or `reconsumeLater` ends the hold. So do a seek, and a lost connection or a takeover after
    *   which the broker redelivers the message. A loop that stops returns its messages to the receiver queue, in order.
+   * - On a durable Exclusive, Failover or Key_Shared subscription, each key ends on its newest message. For that, a lost connection, an
+   *   unload or a takeover may interrupt the handlers of `run` and `runBatches`, which uses no attempt. A held message that expires is dropped.
    * - Failed and waiting messages free their permits. The consumer keeps at most 9,000 of them, and `maxReceiveBytes`, with 2 KiB
    *   for the objects of each. Then it takes no more, and logs `consumer_held_up`.
    * - With `"partition"`, a busy partition's messages stay in the receiver queue. So it holds up no other, unless its chunked

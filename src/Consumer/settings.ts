@@ -132,6 +132,10 @@ export const handsOverInOrder = ({ durable, keySharedMeta, subType }: Settings["
   subType === subTypes.failover ||
   (subType === subTypes.keyShared && durable === true && keySharedMeta?.allowOutOfOrderDelivery !== true)
 
+/** Whether `run` and `runBatches` make each key end on its newest message, if they have an ordering. */
+export const keepsNewest = ({ positionKind, singleActive, subscribe }: Settings): boolean =>
+  positionKind === "durable" && (singleActive || handsOverInOrder(subscribe))
+
 /**
  * The settings for the retry topic. Brokers delay messages only on Shared and Key_Shared subscriptions. The
  * subscription starts at the earliest message, so that no waiting retry is skipped.

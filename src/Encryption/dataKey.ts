@@ -150,3 +150,6 @@ const all = (failed: ReadonlyArray<EncryptionError>): EncryptionError =>
     kind: failed.some(({ kind }) => kind === "source") ? "source" : "key",
     cause: failed[0]
   })
+
+/** How long a consumer remembers that a data key could not be recovered, in milliseconds. No message is tried again sooner. */
+export const failureMillis = 1000

@@ -22,7 +22,8 @@ const isNull = 2
 const isCompactedOut = 4
 const isUnusual = 8
 const hasOrderingKey = 16
-const oneProperty = 32
+const hasKey = 32
+const oneProperty = 64
 
 const decodeMetadata = (bytes: Uint8Array, start: number): SingleMessageMetadata =>
   pulsar.proto.SingleMessageMetadata.decode(new OwningReader(bytes, start + 4), readU32(bytes, start))
@@ -109,6 +110,11 @@ export class BatchView {
   /** Reads the properties without the rest of the metadata. */
   propertiesAt(index: number): Properties {
     return this.usualFieldsAt(index)?.readProperties() ?? fromPairs(this.metadataAt(index)?.properties ?? [])
+  }
+
+  /** Whether any message has a key or an ordering key. */
+  hasKeys(): boolean {
+    return this.traits.some((trait) => (trait & (hasKey | hasOrderingKey)) !== 0)
   }
 
   /** Whether the messages differ in the key by which Key_Shared spreads them: the ordering key, or else the key. */
@@ -203,6 +209,7 @@ class MetadataScanner {
     this.payloadSize = payloadSize
     this.sequenceId = Object.hasOwn(metadata, "sequenceId") ? sequenceId.high * 2 ** 32 + (sequenceId.low >>> 0) : -1
     this.traits = hasMetadata + isUnusual + (nullValue ? isNull : 0) + (compactedOut ? isCompactedOut : 0) +
+      (Object.hasOwn(metadata, "partitionKey") || Object.hasOwn(metadata, "orderingKey") ? hasKey : 0) +
       properties.length * oneProperty
   }
 
@@ -218,6 +225,7 @@ class MetadataScanner {
     }
     this.at = fieldEnd
     if (tag === tags.orderingKey) this.traits |= hasOrderingKey
+    if (tag === tags.partitionKey) this.traits |= hasKey
     return tag === tags.partitionKey || tag === tags.orderingKey
   }
 

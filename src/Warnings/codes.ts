@@ -30,6 +30,8 @@ export const codes = [
   "own_messages_skipped",
   "batch_mixes_keys",
   "consumer_held_up",
+  "held_message_expired",
+  "acks_waiting",
   "settled_too_late",
   "closed_inside_batch",
   "keys_moved",

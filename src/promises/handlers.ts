@@ -20,7 +20,10 @@ import { fromAsync } from "./userCode.ts"
 
 /** The second argument of a handler. */
 export interface HandlerContext {
-  /** Aborts when the client stops waiting for this call: after `timeout`, or after `drainTimeout` at a close. */
+  /**
+   * Aborts when the client stops waiting for this call: after `timeout`, after `drainTimeout` at a close, or when an ordered loop starts
+   * over because another consumer may have its message.
+   */
   readonly signal: AbortSignal
   /** 1 at first, and one more for each retry of the option `retry`. After a failure that counts, it begins at 1 again. */
   readonly attempt: number

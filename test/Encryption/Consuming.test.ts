@@ -27,6 +27,7 @@ import {
   assertPermits,
   batchBody,
   complaintsOf,
+  pass,
   receive,
   redeliveriesOf,
   rest,
@@ -207,9 +208,10 @@ describe("decryption in a consumer", () => {
       yield* TestClock.adjust("10 seconds")
       assert.deepStrictEqual(yield* rest(consumer), [])
       // The one question that hangs is over, and the next one is answered.
+      const receiving = yield* Effect.forkChild(receive(consumer, 2))
       yield* TestClock.adjust("1 minute")
       yield* TestClock.adjust("2 seconds")
-      const messages = yield* receive(consumer, 2)
+      const messages = yield* Fiber.join(receiving)
       assert.deepStrictEqual([...valuesOf(messages)].sort(), ["1", "2"])
       yield* consumer.ackAll(messages)
       yield* done(consumer, broker)
@@ -354,13 +356,14 @@ describe("messages that can't be decrypted", () => {
         )
         assert(events[0]._tag === "ConsumerDecryptionFailed")
         assert.include(events[0].attributes.error, "the vault is sealed")
+        const receiving = yield* Effect.forkChild(receive(consumer, 5))
         for (let i = 0; i < 5; i++) yield* TestClock.adjust("1 second")
         assert.isAbove(redeliveriesOf(broker).length + anewOf(broker).length, 3)
         assert.deepStrictEqual(acksOf(broker), [{ ids: [5] }])
-        assert.deepStrictEqual(yield* rest(consumer), [])
+        assert.isUndefined(receiving.pollUnsafe())
         state.mood = "good"
         yield* TestClock.adjust("3 seconds")
-        const messages = yield* receive(consumer, 5)
+        const messages = yield* Fiber.join(receiving)
         assert.sameMembers([...valuesOf(messages)], ["1", "x", "y", "z", "aaaabbbbcccc"])
         for (const message of messages) yield* consumer.ack(message)
         yield* done(consumer, broker)
@@ -563,7 +566,7 @@ describe("messages that can't be decrypted", () => {
       for (const type of ["shared", "exclusive"] as const) {
         const { broker, consume, sealed } = yield* begin()
         const { source, state } = moody("bad")
-        yield* consume({ type, nackDelay: 0, encryption: { keys: source } })
+        yield* Effect.forkChild((yield* consume({ type, nackDelay: 0, encryption: { keys: source } })).receive)
         sealed.put("1")
         for (let i = 0; i < 100; i++) yield* TestClock.adjust("100 millis")
         const times = redeliveriesOf(broker).length + anewOf(broker).length
@@ -639,5 +642,77 @@ describe("dead letters of encrypted messages", () => {
       assert.sameMembers([...texts], ["secret", "aaaabbbbcccc"])
       yield* TestClock.adjust("1 second")
       yield* done(consumer, broker)
+    }))
+})
+
+describe.each(["exclusive", "failover", "keyShared"] as const)("in an ordered loop on %s", (type) => {
+  const a = { partitionKey: "a" }
+  const start = Effect.fnUntraced(function*(options: Partial<Consumer.Options<string>> = {}, onFailure?: "consume") {
+    const staged = yield* begin()
+    const { source, state } = moody("bad")
+    const consumer = yield* staged.consume({ type, encryption: { keys: source, onFailure }, ...options })
+    const handled: Array<string> = []
+    const run = Effect.forkScoped(consumer.run(({ value }) => Effect.sync(() => handled.push(value))))
+    return { ...staged, consumer, handled, run, state }
+  })
+  const shapes: Record<string, (sealed: Effect.Success<ReturnType<typeof begin>>["sealed"]) => unknown> = {
+    "a1": ({ put }) => put("a1", a),
+    "a1 a1b": ({ put }) => put(batchBody(["a1", "a1b"], () => a), { ...a, numMessagesInBatch: 2 }),
+    "aaaabbbb": ({ put }) =>
+      ["aaaa", "bbbb"].forEach((part, chunkId) =>
+        put(part, {
+          ...a,
+          producerName: "p",
+          sequenceId: 0,
+          uuid: "u",
+          chunkId,
+          numChunksFromMsg: 2,
+          totalChunkMsgSize: 8
+        })
+      )
+  }
+
+  for (const onFailure of [undefined, "consume"] as const) {
+    for (const [values, send] of Object.entries(shapes)) {
+      it.effect(`${values} holds its key until it can be decrypted, with onFailure ${onFailure}`, () =>
+        Effect.gen(function*() {
+          const { broker, consumer, handled, plain, run, sealed, state } = yield* start({}, onFailure)
+          send(sealed)
+          plain("a2", a)
+          plain("b1", { partitionKey: "b" })
+          // The loop begins only after the failure.
+          yield* Effect.all([settle, run, pass(5)])
+          assert.deepStrictEqual([handled, (yield* consumer.heldKeys).map(({ key }) => key)], [["b1"], ["a"]])
+          state.mood = "good"
+          yield* pass(6)
+          assert.deepStrictEqual(handled.join(" "), `b1 ${values} a2`)
+          assertAllAcked(broker)
+        }))
+    }
+  }
+
+  it.effect("the waiting messages of a key follow at once, and share one request for the data key", () =>
+    Effect.gen(function*() {
+      const { handled, run, sealed, state } = yield* start({ nackDelay: 0, receiverQueueSize: 1000 })
+      for (let i = 0; i < 200; i++) sealed.put(`${i}`, { partitionKey: `${i % 20}` })
+      yield* Effect.andThen(run, pass(10))
+      assert.isAtMost(state.asked, 2 * 11)
+      state.mood = "good"
+      yield* pass(3)
+      assert.strictEqual(handled.length, 200)
+    }))
+
+  it.effect("a changed message never becomes a dead letter, and an operator can skip it", () =>
+    Effect.gen(function*() {
+      const deadLetter = { maxRedeliverCount: 1, encryption: { keyNames: ["a"], keys } } as const
+      const { broker, consumer, handled, run, sealed, state } = yield* start({ deadLetter })
+      state.mood = "good"
+      sealed.put("a1", a, one, flipped)
+      sealed.put("a2", a)
+      yield* Effect.andThen(run, pass(10))
+      assert.deepStrictEqual([handled, broker.backlog(deadTopic, "s")], [[], 0])
+      yield* Effect.andThen(consumer.ack((yield* consumer.heldKeys)[0]), pass(1))
+      assert.deepStrictEqual(handled, ["a2"])
+      assertAllAcked(broker)
     }))
 })

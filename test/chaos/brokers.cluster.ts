@@ -11,6 +11,7 @@ import * as Producer from "../../src/Producer.ts"
 import * as PulsarClient from "../../src/PulsarClient.ts"
 import { type Event, Telemetry } from "../../src/Telemetry.ts"
 import * as Topic from "../../src/Topic.ts"
+import { holdInMixedBatch } from "../conformance/newest.ts"
 import { admin } from "../pulsar/admin.ts"
 import { type Cluster, startCluster } from "../pulsar/cluster.ts"
 import { Ledger, payloadOf } from "./Ledger.ts"
@@ -210,6 +211,17 @@ describe("a cluster of two brokers", () => {
         listener
       )
     }))
+
+  for (const type of ["exclusive", "failover"] as const) {
+    it.live(`${type}: a key ends on its newest message, if its batch is half done when the topic moves`, () => {
+      const topic = Topic.make(fresh("newest", 1)[0], { codec: Codec.string })
+      const move = Effect.promise(async () => {
+        const owner = await ownerOf(topic.name)
+        await transfer(topic.name, cluster.brokers.find((broker) => broker.serviceUrl !== owner)!.adminUrl)
+      })
+      return onClient(cluster.serviceUrl, holdInMixedBatch({ topic, subscription: "s", type }, move), () => {})
+    })
+  }
 
   it.live("producers and consumers behind a Pulsar proxy recover when a broker is killed", () =>
     killUnderLoad(() => cluster.proxy.serviceUrl, "proxy"))

@@ -8,6 +8,7 @@ import { cutTransactions } from "./cutTransactions.ts"
 import { deliveries } from "./deliveries.ts"
 import { encrypted } from "./encryption.ts"
 import { letters } from "./letters.ts"
+import { newest } from "./newest.ts"
 import { nonPersistent } from "./nonPersistent.ts"
 import { observing } from "./observing.ts"
 import { ownership } from "./ownership.ts"
@@ -52,6 +53,7 @@ describe.concurrent("side by side", () => {
   nonPersistent("non-persistent topics on the TestBroker", () => broker)
   refusals("refusals of the TestBroker", () => broker)
   takeover("takeover on the TestBroker", () => broker, ["exclusive", "failover", "shared", "keyShared"])
+  newest("the newest message on the TestBroker", () => broker)
   topics("topics on the TestBroker", () => broker)
 })
 

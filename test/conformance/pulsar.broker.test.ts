@@ -4,6 +4,7 @@ import { ofPulsar } from "./broker.ts"
 import { deliveries } from "./deliveries.ts"
 import { encrypted } from "./encryption.ts"
 import { letters } from "./letters.ts"
+import { newest } from "./newest.ts"
 import { nonPersistent } from "./nonPersistent.ts"
 import { observing } from "./observing.ts"
 import { ownership } from "./ownership.ts"
@@ -44,6 +45,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
     refusals("refusals of Pulsar", () => broker)
     activity("activity on Pulsar", () => broker)
     takeover("takeover on Pulsar", () => broker, ["keyShared"], (way) => way !== "runTransactions")
+    newest("the newest message on Pulsar", () => broker)
     topics("topics on Pulsar", () => broker)
   })
 

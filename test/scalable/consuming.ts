@@ -3,6 +3,7 @@ import { Effect, Exit, Fiber, Layer, Scope, Stream } from "effect"
 import { randomUUID } from "node:crypto"
 import { Codec, Consumer, MessageId, Producer, PulsarAdmin, PulsarClient, Reader, Topic } from "../../src/index.ts"
 import type { BaseCommand } from "../../src/Protocol/PulsarApiGenerated.js"
+import { holdInMixedBatch } from "../conformance/newest.ts"
 import { nothingFor, rawProducer, receiveN } from "../conformance/support.ts"
 import { eventually } from "../support/eventually.ts"
 import { logged } from "../Warnings/support.ts"
@@ -56,6 +57,15 @@ export const consuming = (title: string, getBroker: () => ScalableBroker, { isMe
         const { value } = yield* consumer.receive
         assert.deepStrictEqual([value, log.codes()], [isMended ? "key0:0" : "key0:1", unprotected])
       })))
+
+    for (const type of ["exclusive", "keyShared"] as const) {
+      test(`${type}: a key ends on its newest message after a hold in its batch and a restart`, (broker) =>
+        Effect.gen(function*() {
+          const topic = yield* scalableTopic(broker)
+          yield* holdInMixedBatch({ topic, subscription: "s", type }, "restart", (to, ...values) => send(to, values))
+          yield* drained(broker, topic.name)
+        }))
+    }
 
     test("a segment that is sealed while idle after an unload holds back its children until it is acknowledged", (broker) =>
       Effect.gen(function*() {

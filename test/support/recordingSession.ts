@@ -28,6 +28,7 @@ export const recordingSession = (topic = "persistent://public/default/t") => {
     schemas: { sourceOf: () => ({ answer: {} }) } as never,
     acks: {
       ackGuard: undefined,
+      onTakenInOrder: () => {},
       acknowledge: record("ack"),
       acknowledgePart: ({ ackSet }) => void calls.push(`left ${(ackSet[0].low >>> 0).toString(2)}`),
       acknowledgeAgain: record("confirm"),
@@ -61,6 +62,7 @@ export const recordingSession = (topic = "persistent://public/default/t") => {
       },
       standingOf: (epoch) => epoch < session.movedAt ? "void" : epoch === session.epoch ? "ours" : "repeated",
       isCurrent: (epoch) => epoch === session.epoch,
+      moves: 0,
       isBeforeReset: () => false,
       onPutBack: () => {}
     },

@@ -38,6 +38,7 @@ import * as Transaction from "../../Transaction.ts"
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
 import { logError } from "../../Warnings/log.ts"
 import { isTimeAsDelay } from "../../Warnings/timeUnit.ts"
+import { isWithdrawn } from "../errors.ts"
 import { raise, type Receipt, stateOf } from "../messages/deliveredEntry.ts"
 import { copiesKeyOf } from "../messages/messageKeys.ts"
 import { Event, State, step } from "../messages/messageState.ts"
@@ -405,6 +406,9 @@ export class LetterWriter {
       // retry message would be handled beside its original.
       const isApart = isInTransaction && transaction.isScalable !== TopicName.isScalable(addressed.target.topic)
       if (isApart && addressed.kind === "later") return refused(operation, retryOfOtherKind, message)
+      if (stateOf(message) === State.withdrawn) {
+        return refused(operation, `message ${message.messageId} ${isWithdrawn}`, message)
+      }
       const event = isInTransaction ? Event.deadLetterInTransaction : Event.deadLetter
       if (this.inFlight.has(copiesKeyOf(message)) || raise(message, event) !== "writeLetter") {
         return refused(

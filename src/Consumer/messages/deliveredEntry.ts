@@ -16,7 +16,7 @@ import type { CompressionError } from "../../Protocol/compression.ts"
 import type { BrokerEntryMetadata, CommandMessage, MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { ReceiveStats } from "../stats.ts"
-import { type Acked, mark } from "./ackedBatch.ts"
+import { type Acked, mark, spare } from "./ackedBatch.ts"
 import type { CumulativeAckGuard } from "./cumulativeAck.ts"
 import type { DeliveryList, Link } from "./deliveryLog.ts"
 import { type Action, Event, isClaimed, isFinal, isUnsettled, State, step } from "./messageState.ts"
@@ -65,6 +65,8 @@ export interface EntryMessage {
 export interface Acknowledging {
   /** Protects undelivered entries from a cumulative acknowledgement. Absent where the consumer has none. */
   readonly ackGuard: CumulativeAckGuard | undefined
+  /** Called when `run` or `runBatches` takes a message with an ordering, unless the entry `isOrdered` already. */
+  onTakenInOrder(received: DeliveredEntry, isByPartition: boolean): void
   /** Acknowledges an entry whose messages are all acknowledged. */
   acknowledge(received: DeliveredEntry): Receipt | undefined
   /** Sends the ack set of a partly acknowledged batch, with `batchIndexAck`. */
@@ -118,6 +120,7 @@ export interface Returning {
 /** What a delivered entry asks of its session's position. `SessionPosition` and `ClusterHistory` describe each member. */
 interface Placing {
   readonly epoch: number
+  readonly moves: number
   readonly history: {
     readonly switches: number
     switchesBefore(epoch: number): number
@@ -222,6 +225,13 @@ export class DeliveredEntry {
   readonly batchSize: number
   /** Whether the broker has left out messages of the batch, because they are acknowledged. */
   isPartial = false
+  /** What the messages of a batch have for keys. Its reader sets it where the session `keepsNewest`. */
+  batchKeys: "none" | "some" | "mixed" = "none"
+  /**
+   * Whether the entry has a key that must end on its newest message. Its acknowledgement may then wait, or be withdrawn.
+   * `onTakenInOrder` sets it.
+   */
+  isOrdered = false
   /** The session's guard when the entry was received. */
   readonly ackGuard: CumulativeAckGuard | undefined
   /**
@@ -325,6 +335,11 @@ export class DeliveredEntry {
     return this.session.position.isCurrent(this.epoch)
   }
 
+  /** Whether the payload is still encrypted. */
+  get isSealed(): boolean {
+    return this.metadata[0].encryptionKeys.length > 0
+  }
+
   get isOfEarlierCluster(): boolean {
     return this.session.position.history.isForeign(this.epoch)
   }
@@ -424,6 +439,11 @@ export class DeliveredEntry {
     if (this.cover(batchIndex) && this.acked !== undefined) (this.acked.skipped ??= []).push(batchIndex)
   }
 
+  /** Called for a message whose handler goes on although its session withdraws. */
+  spare(batchIndex: number): void {
+    if (this.states !== undefined) spare(this.acked ??= this.session.acks.ackedOf(this), batchIndex)
+  }
+
   /** Records that the application has nacked a message, dead-lettered it or sent it to the retry topic. */
   decline(batchIndex: number): void {
     this.declined ??= new Set()
@@ -441,8 +461,9 @@ export class DeliveredEntry {
 
   /** Whether a delivered message is no longer this consumer's work. */
   isGivenUp(batchIndex: number): boolean {
+    const state = this.stateOf(batchIndex)
     // Nothing brings back a message that its handler has acknowledged early.
-    return this.stateOf(batchIndex) !== State.acknowledged && !isStillOurs(this.standing)
+    return state === State.withdrawn || (state !== State.acknowledged && !isStillOurs(this.standing))
   }
 
   /** The indexes of the messages that the application has, and has not settled. */
@@ -560,6 +581,10 @@ export class DeliveredEntry {
   /** Whether the broker needs no further acknowledgement for the entry. */
   get isDone(): boolean {
     return this.isWhole || this.session.acks.isCovered(this)
+  }
+
+  get orderedMessages(): number {
+    return this.isOrdered ? Math.max(1, this.batchSize) : 0
   }
 
   get hasSkipped(): boolean {

@@ -46,7 +46,9 @@ export const State = {
   outdated: 10,
   acknowledged: 11,
   /** Received before a seek or a switch of clusters. Settling it does nothing. */
-  void: 12
+  void: 12,
+  /** An ordered loop had it when its session withdrew. The broker delivers it again, and settling it does nothing. */
+  withdrawn: 13
 } as const
 export type State = typeof State[keyof typeof State]
 
@@ -86,7 +88,9 @@ export const Event = {
   newEpoch: 16,
   seek: 17,
   /** An ordered loop keeps a message for another attempt, in place of the broker's redelivery. */
-  retry: 18
+  retry: 18,
+  /** A peer may have the message of an ordered loop, or earlier messages of its key may come again. */
+  withdraw: 19
 } as const
 export type Event = typeof Event[keyof typeof Event]
 
@@ -109,7 +113,7 @@ export type Action =
   /** Nack the message as the application would, which dead-letters it if it has reached `maxRedeliverCount`. */
   | "nack"
   | "writeLetter"
-  /** The transaction must not commit, because the message would be handled and also dead-lettered. */
+  /** The transaction must not commit, because the message would also be dead-lettered, or is withdrawn. */
   | "conflict"
 
 export interface Transition {
@@ -137,7 +141,8 @@ const unsettled: Row = {
   ackInTransaction: ["inTransaction"],
   deadLetter: ["deadLettering", "writeLetter"],
   giveUp: ["deadLetteringDetached", "writeLetter"],
-  newEpoch: ["outdated"]
+  newEpoch: ["outdated"],
+  withdraw: ["withdrawn"]
 }
 
 const rows: Record<StateName, Row> = {
@@ -190,18 +195,21 @@ const rows: Record<StateName, Row> = {
     nack: ["deadLetteringDetached"],
     giveUp: ["deadLetteringDetached"],
     ackInTransaction: ["deadLettering", "conflict"],
-    letterFailed: ["delivered", "startAckTimeout"]
+    letterFailed: ["delivered", "startAckTimeout"],
+    withdraw: ["withdrawn"]
   },
   deadLetteringDetached: {
     ...unfinished,
     ackInTransaction: ["deadLetteringDetached", "conflict"],
-    letterFailed: ["nacked", "redeliverLater"]
+    letterFailed: ["nacked", "redeliverLater"],
+    withdraw: ["withdrawn"]
   },
   nacked: {
     ...unfinished,
     retry: ["taken"],
     ackInTransaction: ["inTransactionNacked"],
-    deadLetterInTransaction: ["nacked", "writeLetter"]
+    deadLetterInTransaction: ["nacked", "writeLetter"],
+    withdraw: ["withdrawn"]
   },
   redelivering: {
     ...unfinished,
@@ -210,7 +218,8 @@ const rows: Record<StateName, Row> = {
     giveUp: ["nacked"],
     retry: ["taken"],
     ackInTransaction: ["inTransaction"],
-    deadLetterInTransaction: ["redelivering", "writeLetter"]
+    deadLetterInTransaction: ["redelivering", "writeLetter"],
+    withdraw: ["withdrawn"]
   },
   outdated: {
     ...unsettled,
@@ -223,6 +232,9 @@ const rows: Record<StateName, Row> = {
     deadLetter: ["void", "writeLetter"],
     deadLetterInTransaction: ["void", "writeLetter"],
     giveUp: ["void", "writeLetter"]
+  },
+  withdrawn: {
+    ackInTransaction: ["withdrawn", "conflict"]
   }
 }
 

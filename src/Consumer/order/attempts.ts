@@ -22,9 +22,14 @@ export class Attempts {
     return attempt?.phase === "late" ? attempt.ticket : undefined
   }
 
-  /** Whether a handler that has these messages only holds up later ones. */
+  /**
+   * Whether a handler that has these messages only holds up later ones. A late one does so as soon as one is settled, because the others
+   * have their own retries, and the broker may give the settled one's key to a peer.
+   */
   isNeedless(messages: ReadonlyArray<EntryMessage>): boolean {
-    return messages.some((it) => this.byMessage.get(it)?.isNeedless) && messages.every((it) => isFinal(stateOf(it)))
+    const needless = messages.flatMap((it) => this.byMessage.get(it) ?? []).filter(({ isNeedless }) => isNeedless)
+    return needless.some(({ phase }) => phase === "late") ||
+      (needless.length > 0 && messages.every((it) => isFinal(stateOf(it))))
   }
 
   /** Called when the ticket needs another attempt than this one. */

@@ -230,7 +230,12 @@ export class Runs<A> {
       const turn = new Turn(fiber.getRef(Scheduler.Scheduler).makeDispatcher())
       const order = ordering === "none"
         ? undefined
-        : new OrderedSource({ hasSeveralTopics, keepsBatches, ordering }, { holds, plain, queue })
+        : new OrderedSource({
+          hasSeveralTopics,
+          isTransactional: operation === "runTransactions",
+          keepsBatches,
+          ordering
+        }, { holds, plain, queue })
       const jobs = jobsOf({
         ...deps,
         order,

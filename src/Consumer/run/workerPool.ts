@@ -22,6 +22,7 @@ import type { Taking } from "../delivery/delivery.ts"
 import type { Turn } from "../delivery/turn.ts"
 import type { Why } from "../messages/whyReturned.ts"
 import type { OrderedSource } from "../order/orderedSource.ts"
+import type { Workers } from "../order/runningHandlers.ts"
 import { CurrentWorker } from "./retryPause.ts"
 
 /**
@@ -82,7 +83,7 @@ interface Slot<J> {
   fiber?: Fiber.Fiber<unknown, unknown>
 }
 
-export class WorkerPool<J, R> implements Loop {
+export class WorkerPool<J, R> implements Loop, Workers {
   private readonly jobs: Jobs<J, R>
   private readonly settings: PoolSettings
   private readonly slots: Array<Slot<J>> = []
@@ -250,9 +251,9 @@ export class WorkerPool<J, R> implements Loop {
     })
   }
 
-  private readonly stopHandlers = (isNeedless: (messages: ReadonlyArray<Envelope>) => boolean): void => {
+  stopHandlers(mustStop: (messages: ReadonlyArray<Envelope>) => boolean): void {
     for (const slot of this.slots) {
-      if (slot.job === undefined || !isNeedless(this.jobs.messagesOf(slot.job))) continue
+      if (slot.job === undefined || !mustStop(this.jobs.messagesOf(slot.job))) continue
       slot.hasGivenUp = true
       slot.fiber!.interruptUnsafe()
     }
@@ -286,7 +287,7 @@ export class WorkerPool<J, R> implements Loop {
     Effect.gen({ self: this }, function*() {
       const { concurrency, drainMillis, ending, graceMillis } = this.settings
       this.hasBegun = true
-      this.leaveOrder = this.settings.order?.join(this.stopHandlers)
+      this.leaveOrder = this.settings.order?.join(this)
       const workers: Array<Fiber.Fiber<void>> = []
       for (let i = 0; i < concurrency; i++) {
         this.slots.push({ job: undefined, hasGivenUp: false })
@@ -310,6 +311,7 @@ export class WorkerPool<J, R> implements Loop {
         { startImmediately: true }
       )
       yield* ending(all)
+      this.settings.order?.onDrained(this)
       deadline.interruptUnsafe()
       this.finished.resolve(Effect.void)
       if (Exit.isFailure(exit)) return yield* Exit.failCause(exit.cause)

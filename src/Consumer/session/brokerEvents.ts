@@ -18,6 +18,7 @@ import type { EntryReader } from "./receiving/entryReader.ts"
 import { SessionComponent } from "./sessionComponent.ts"
 import { brokerOf, targetOf } from "./subscription.ts"
 import type { SessionWatch } from "./watch/interface.ts"
+import type { Withdrawal } from "./withdrawal.ts"
 
 interface Deps {
   readonly ackSender: AckSender
@@ -26,6 +27,7 @@ interface Deps {
   readonly epochs: Epochs
   readonly end: EndWatch
   readonly watch: SessionWatch
+  readonly withdrawal: Withdrawal
 }
 
 export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHandler {
@@ -52,7 +54,7 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
 
   onActiveChange({ isActive }: Pick<CommandActiveConsumerChange, "isActive">): void {
     if (!isActive && this.role.isChosen) this.deps.position.onTakenOver()
-    if (!isActive) this.stepDown()
+    if (!isActive && this.stepDown()) this.deps.withdrawal.withdraw("certain")
     this.role.onNotice(isActive)
     if (!isActive) this.deps.watch.onPassive()
     this.reportActive()
@@ -91,7 +93,7 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
     const { subscription } = this.deps
     subscription.wasOnClosedTopic = true
     subscription.closedTopics++
-    this.stepDown()
+    if (this.stepDown()) this.deps.withdrawal.withdraw("possible")
     subscription.sessionState.leave()
     this.lose({ error: undefined })
   }
@@ -109,17 +111,19 @@ export class BrokerEvents extends SessionComponent<Deps> implements ConsumerHand
       this.deps.subscription.wasCutOff = true
       this.deps.position.onDisconnected()
       this.deps.position.reader?.onCutOff(how.error !== undefined)
-      this.stepDown()
+      if (this.stepDown()) this.deps.withdrawal.withdraw("possible")
     }
     this.deps.subscription.sessionState.lose(how)
   }
 
   /**
    * Drops the undelivered messages of a Failover or Key_Shared consumer, before the application can learn that a peer may have them.
-   * A non-persistent topic delivers a message only once.
+   * A non-persistent topic delivers a message only once. Returns whether it has dropped them.
    */
-  private stepDown(): void {
+  private stepDown(): boolean {
     const { deps: { epochs, subscription }, settings: { isPersistent, subscribe } } = this
-    if (isPersistent && handsOverInOrder(subscribe) && subscription.connection !== undefined) epochs.startOver()
+    if (!isPersistent || !handsOverInOrder(subscribe) || subscription.connection === undefined) return false
+    epochs.startOver()
+    return true
   }
 }

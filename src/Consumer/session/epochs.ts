@@ -56,7 +56,7 @@ export class Epochs extends SessionComponent<Deps> {
     // On a non-durable subscription a resubscribe doesn't bring back the messages that the application holds, so their ack
     // timeouts keep running.
     redelivery.forgetEpoch(!position.cursor.isLocal || hasMoved)
-    ackSender.unconfirmed.forgetEpoch(position.cursor.furthest)
+    ackSender.forgetEpoch(position.cursor.furthest)
     entryReader.forgetEpoch()
     this.deps.subscription.role.endDoubt()
     return forgotten
@@ -107,6 +107,7 @@ export class Epochs extends SessionComponent<Deps> {
     if (subscription.role.current !== "passive" && cursor.isPastUnacknowledged) this.deps.onRedelivery()
     if (connection === undefined) return this.redeliverAfterReconnect()
     if (this.settings.singleActive) return position.passesUnsettled ? this.goBack(connection) : this.resubscribe()
+    ackSender.stopWaiting()
     ackSender.flush()
     // Send the redelivery request before `begin` grants new permits. Otherwise messages sent for those permits would be
     // redelivered too.

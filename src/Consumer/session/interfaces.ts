@@ -34,10 +34,12 @@ export interface ConsumerSession extends Omit<Session, "chunks">, Lifetime, Obse
   /** A reader's own part of the position. A consumer has none, and neither has a non-persistent topic. */
   readonly reader: ReaderHooks | undefined
   /**
-   * Gets from the broker what another attempt at a message lacks: a transferred payload, or a schema that was unavailable. Undefined
-   * if nothing is lacking. The effect gives undefined if the payload can't be read.
+   * Gets from the broker what another attempt at a message lacks: a transferred payload, or a schema or data key that was unavailable.
+   * Undefined if nothing is lacking. The effect gives undefined if the payload can't be read.
    */
   renew(message: Message<never>): Effect.Effect<Message<never> | undefined> | undefined
+  /** `Decryption` describes it. */
+  unseal(message: Envelope): boolean
 }
 
 /** For the code that opens, supervises and closes a session. */
@@ -94,6 +96,9 @@ export interface Settling {
 /** What the caller of an acknowledgement waits for: the check of its id, its ack receipt, or both. */
 export type AckWait = Pick<Receipt, "await">
 
+/** Whether a peer has a session's messages, as a passive notice says, or only may have them. */
+export type Loss = "certain" | "possible"
+
 /** What a session tells and asks its consumer's ordered loops. `Holds` describes each member. */
 export interface OrderedLoops extends Holding {
   readonly budget: Budget
@@ -101,6 +106,7 @@ export interface OrderedLoops extends Holding {
   place(): void
   onNewEpoch(session: Session): void
   onQueueSetAside(session: Session): void
+  withdraw(session: Session, loss: Loss): void
   onAckTimeout(received: DeliveredEntry, batchIndex: number): void
   forget(message: Envelope): void
 }

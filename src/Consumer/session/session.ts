@@ -54,6 +54,7 @@ import { Subscribing } from "./subscribing.ts"
 import { Subscription } from "./subscription.ts"
 import type { SessionWatch } from "./watch/interface.ts"
 import { Watch } from "./watch/watch.ts"
+import { Withdrawal } from "./withdrawal.ts"
 
 interface Deps extends ConsumerDeps {
   readonly runFork: RunFork
@@ -212,7 +213,8 @@ class WiredSession implements ConsumerSession {
       ? new Seal(core, { ackSender, buffer, chunks, epochs, redelivery })
       : new Termination(core, { ackSender, buffer, entryReader, epochs, redelivery })
     const seeking = this.seeking = new Repositioning(core, { ackSender, buffer, delivered, epochs, shared })
-    const events = new BrokerEvents(core, { ackSender, buffer, end, entryReader, epochs, watch })
+    const withdrawal = new Withdrawal(core, { ackSender, session: this })
+    const events = new BrokerEvents(core, { ackSender, buffer, end, entryReader, epochs, watch, withdrawal })
     const watchers = [schemas, watch, end, shared]
     const subscribing = new Subscribing(core, {
       ackSender,
@@ -222,7 +224,8 @@ class WiredSession implements ConsumerSession {
       events,
       redelivery,
       seeking,
-      watchers
+      watchers,
+      withdrawal
     })
 
     this.attach = (connection, time) => subscribing.attach(connection, time)
@@ -290,9 +293,17 @@ class WiredSession implements ConsumerSession {
   }
 
   renew(message: Message<never>): Effect.Effect<Message<never> | undefined> | undefined {
-    const payload = message.hasLostPayload ? readAgain(message, this.stored, this.settings) : undefined
+    const payload = message.hasLostPayload
+      ? readAgain(message, this.stored, this.settings)
+      : message.received.isSealed && this.settings.decryption !== undefined
+      ? this.entryReader.decryption.awaitKey(message)
+      : undefined
     const schema = this.schemas.askAgain(message.received)
     return schema === undefined ? payload : Effect.andThen(schema, payload ?? Effect.succeed(message))
+  }
+
+  unseal(message: Envelope): boolean {
+    return this.entryReader.decryption.unseal(message)
   }
 
   resubscribe(): void {

@@ -25,6 +25,7 @@ import type { Repositioning } from "./repositioning.ts"
 import { SessionComponent } from "./sessionComponent.ts"
 import type { Acknowledgements } from "./settling/acknowledgements.ts"
 import { brokerOf } from "./subscription.ts"
+import type { Withdrawal } from "./withdrawal.ts"
 
 interface Deps {
   readonly buffer: SessionBuffer
@@ -34,6 +35,7 @@ interface Deps {
   readonly redelivery: Redelivery
   readonly seeking: Repositioning
   readonly events: BrokerEvents
+  readonly withdrawal: Withdrawal
   /** The components that begin anew with each subscribe. */
   readonly watchers: ReadonlyArray<{ onSubscribing?(): void; onSubscribed?(connection: Connection): void } | undefined>
 }
@@ -83,6 +85,7 @@ export class Subscribing extends SessionComponent<Deps> {
     const { ackSender, acks, buffer, epochs, events, position, seeking, subscription, watchers } = this.deps
     // 1. Drop what the broker will send again, and choose the start.
     const from = epochs.startOver()
+    this.deps.withdrawal.onSubscribing()
     acks.beforeSubscribe()
     buffer.close()
     for (const watcher of watchers) watcher?.onSubscribing?.()
@@ -220,6 +223,7 @@ export class Subscribing extends SessionComponent<Deps> {
       // A non-durable subscribe has begun at an id of the old topic.
       return !position.cursor.isLocal
     }
+    this.deps.withdrawal.onLocated(verdict, mark, wasCutOff)
     if (verdict === "reset" || verdict === "maybeReset") {
       acks.onReset(verdict === "reset", position.onReset(verdict === "reset"))
       onReset?.()

@@ -20,7 +20,7 @@ describe("the state machine of a message", () => {
     const table = /\| event \| in state \|.*\n.*\n((?:\|.*\n)+)/.exec(guide)![1]
     const groups: Record<string, ReadonlyArray<string>> = {
       open: ["queued", "taken", "delivered", "outdated"],
-      unfinished: states.filter((state) => state !== "acknowledged" && state !== "void")
+      unfinished: states.filter((state) => !isFinal(State[state]))
     }
     const rows = table.trim().split("\n").map((line) =>
       line.split("|").slice(1, 5).map((cell) => (cell.match(/\w+/g) ?? []).flatMap((word) => groups[word] ?? [word]))
@@ -41,8 +41,17 @@ describe("the state machine of a message", () => {
     )
   })
 
-  it("a message stops being unsettled only by an acknowledgement, a redelivery or a seek", () => {
-    const reasons = ["acknowledge", "redeliverLater", "redeliverNow", "covered", "entryRedelivered", "newEpoch", "seek"]
+  it("a message stops being unsettled only by an acknowledgement, a redelivery, a seek or a withdrawal", () => {
+    const reasons = [
+      "acknowledge",
+      "redeliverLater",
+      "redeliverNow",
+      "covered",
+      "entryRedelivered",
+      "newEpoch",
+      "seek",
+      "withdraw"
+    ]
     const forgotten = all.filter(({ action, event, next, state }) =>
       isUnsettled(State[state]) && !isUnsettled(State[next]) && !reasons.includes(action ?? event)
     )
@@ -56,9 +65,9 @@ describe("the state machine of a message", () => {
     assert.deepStrictEqual(requests.map(({ event }) => event), ["letterFailed"])
   })
 
-  it("no event leaves the states acknowledged and void", () => {
+  it("no event leaves the states acknowledged, void and withdrawn", () => {
     const final = states.filter((state) => all.every((it) => it.state !== state || it.next === state))
     assert.deepStrictEqual(states.filter((state) => isFinal(State[state])), final)
-    assert.deepStrictEqual(final, ["acknowledged", "void"])
+    assert.deepStrictEqual(final, ["acknowledged", "void", "withdrawn"])
   })
 })

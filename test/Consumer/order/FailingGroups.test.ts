@@ -127,7 +127,7 @@ describe.each([true, false])("runBatches on Failover with durable: %s", (durable
       const log = logs()
       const { calls, peer } = yield* log.within(takenOver(10_000))
       same([calls, valuesOf(yield* receive(peer, 4))], [["a1 a2 a3 a4"], ["a1", "a2", "a3", "a4"]])
-      same(log.lines.filter((line) => !line.includes("handler failed")), [])
+      same(log.lines.filter((line) => !line.includes("handler failed") && !line.startsWith("Info")), [])
     }))
 
   for (const [when, millis] of [["after", 10_000], ["before", 2000]] as const) {

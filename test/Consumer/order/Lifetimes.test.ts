@@ -55,16 +55,6 @@ describe("a hold", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("never begins with a message that can't be decrypted", () =>
-    Effect.gen(function*() {
-      const { consume, plain, send } = yield* keyed()
-      const { calls, handler } = script()
-      plain("a1", { partitionKey: "a", encryptionKeys: [{ key: "k", value: Uint8Array.of(1) }] })
-      send("a2")
-      yield* Effect.andThen(Effect.forkScoped((yield* consume()).run(handler)), after(1000))
-      same(calls, ["a2"])
-    }))
-
   it.effect("ends in a group that has the order of arrival", () =>
     Effect.gen(function*() {
       const { consume, send } = yield* keyed()

@@ -7,10 +7,13 @@
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Option from "effect/Option"
+import * as BrokerVersion from "../../../Client/brokerVersion.ts"
 import type { Connection } from "../../../Client/connection/connection.ts"
 import type { Request } from "../../../Client/connection/requests.ts"
+import { lacksTransactions } from "../../../Client/transactions/coordinatorSession.ts"
 import { Completion } from "../../../internal/completion.ts"
 import * as MessageId from "../../../MessageId.ts"
+import { isBefore } from "../../../MessageId/entryOrder.ts"
 import * as Frame from "../../../Protocol/frame.ts"
 import { type MessageIdDataInput, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../../PulsarError.ts"
@@ -22,6 +25,9 @@ import { IdChecks } from "./idChecks.ts"
 import { type Acks, type Part, UnconfirmedAcks } from "./unconfirmedAcks.ts"
 
 const ackType = pulsar.proto.CommandAck.AckType
+
+/** The number of waiting messages at the first warning. Each further warning comes at twice the number. */
+const manyWaiting = 10_000
 
 export class AckSender extends SessionComponent {
   readonly unconfirmed = new UnconfirmedAcks<Receipt>(
@@ -41,6 +47,11 @@ export class AckSender extends SessionComponent {
   private hasWarned = false
   /** The groups of acknowledgements that await the broker's answer, each with a function that cancels its pending requests. */
   private readonly asked = new Map<Acks<Receipt>, () => void>()
+  /** The furthest entry whose acknowledgement the broker has confirmed since the last seek. */
+  private furthestConfirmed: MessageId.EntryId | undefined
+  /** For each connection that `sendsWaitingAsParts` has asked: whether its broker has said that it has no transactions. */
+  private readonly withoutTransactions = new WeakMap<Connection, boolean>()
+  private waitingToWarn = manyWaiting
 
   /** Sends the pending acknowledgements. With `ackReceipt` and a connection it waits for the receipts, so that their callers get them. */
   drain(): Effect.Effect<void> {
@@ -61,9 +72,27 @@ export class AckSender extends SessionComponent {
    * Drops the pending acknowledgements after a seek or a cluster switch, and completes their receipts with `outcome`.
    */
   void(outcome: Exit.Exit<void, PulsarError.PulsarError> = Exit.void): void {
+    this.furthestConfirmed = undefined
     this.idChecks.void(outcome)
     for (const receipt of this.unconfirmed.void()) receipt.resolve(outcome)
     this.forgetAnswers()
+  }
+
+  /** Forgets the acknowledgements of ordered loops that the broker has not confirmed, and fails their receipts. */
+  withdraw(keepsSpared: boolean): void {
+    const receipts = this.unconfirmed.withdraw(keepsSpared)
+    this.forgetAnswers()
+    if (receipts.length === 0) return
+    this.deps.timers.startIn(this.flush, this.settings.ackGroupMillis)
+    const message = "the consumer has started over before the broker confirmed, so the message may be delivered again"
+    const error = PulsarError.make("ack", new PulsarError.ConnectionError({ message }), this.settings.topic)
+    // The callers run at once, and the session is in the middle of a change.
+    queueMicrotask(() => receipts.forEach((receipt) => receipt.resolve(Effect.fail(error))))
+  }
+
+  /** Whether the broker has confirmed an acknowledgement that this mark-delete position doesn't cover. */
+  hasConfirmedAfter(mark: MessageId.EntryId | undefined): boolean {
+    return this.furthestConfirmed !== undefined && (mark === undefined || isBefore(mark, this.furthestConfirmed))
   }
 
   /** Stops sending because the consumer is closed. Pending receipts fail with `AlreadyClosedError`. */
@@ -86,17 +115,89 @@ export class AckSender extends SessionComponent {
 
   /**
    * Acknowledges all entries of a message together. `hasSkipped` means that the entry is a batch, and that the broker left
-   * some of its messages out of this delivery.
+   * some of its messages out of this delivery. `ordered` counts the messages if the entry `isOrdered`. An acknowledgement that waits
+   * has no receipt, because its caller may keep the batch that it waits for from ending.
    */
-  addEntries(entries: ReadonlyArray<MessageId.EntryId>, hasSkipped = false): Receipt | undefined {
+  addEntries(entries: ReadonlyArray<MessageId.EntryId>, hasSkipped = false, ordered = 0): Receipt | undefined {
     if (this.isCommitted) {
       this.unconfirmed.ackGuard.settled(entries)
       if (!hasSkipped) this.duplicates.onDone(entries)
+      this.stopWaitingFor(entries)
       return undefined
     }
     this.deps.position.localAcks?.onAcknowledged(entries)
-    this.unconfirmed.add(entries)
-    return this.schedule()
+    const goesOut = this.unconfirmed.add(entries, ordered)
+    const receipt = this.schedule()
+    return goesOut ? receipt : undefined
+  }
+
+  onArrived(entry: MessageId.EntryId): void {
+    const { unconfirmed } = this
+    unconfirmed.compacted?.onArrived(entry)
+    if (unconfirmed.waiting.onArrived(entry) && unconfirmed.enqueueFree()) this.schedule()
+  }
+
+  /** Called for entries that are done without an acknowledgement, or that another consumer may finish. */
+  stopWaitingFor(entries: ReadonlyArray<MessageId.EntryId>): void {
+    for (const entry of entries) this.unconfirmed.waiting.end(entry)
+    if (this.unconfirmed.enqueueFree()) this.schedule()
+  }
+
+  /** Like `stopWaitingFor`, for all batches. */
+  stopWaiting(): void {
+    this.unconfirmed.waiting.endAll()
+    this.stopWaitingFor([])
+  }
+
+  forgetEpoch(furthest: MessageId.EntryId | undefined): void {
+    this.unconfirmed.forgetEpoch(furthest)
+    if (this.settings.singleActive) this.unconfirmed.waiting.awaitAgain()
+  }
+
+  /**
+   * Whether the waiting entries go out at once as empty ack sets. Before Pulsar 5.0.2 an unload forgets the ack set of the batch before
+   * them, so there only `batchIndexAck` asks for that. On Key_Shared an ack set can make a peer's transaction conflict for ever.
+   */
+  sendsWaitingAsParts(connection: Connection): boolean {
+    const { batchIndexAck, singleActive } = this.settings
+    if (batchIndexAck) return true
+    if (!BrokerVersion.storesParts(connection.serverVersion)) return false
+    return singleActive || this.withoutTransactions.get(connection) === true
+  }
+
+  private onWaiting(connection: Connection): void {
+    if (this.sendsWaitingAsParts(connection)) return this.unconfirmed.addWaitingAsParts()
+    this.warnIfManyWait()
+    if (!BrokerVersion.storesParts(connection.serverVersion) || this.withoutTransactions.has(connection)) return
+    this.withoutTransactions.set(connection, false)
+    this.deps.timers.runUntilStopped(Effect.map(lacksTransactions(connection), (lacks) => {
+      this.withoutTransactions.set(connection, lacks)
+      this.deps.timers.startIn(this.flush, 0)
+    }))
+  }
+
+  private warnIfManyWait(): void {
+    const { messageCount, oldest } = this.unconfirmed.waiting
+    if (oldest === undefined || messageCount < this.waitingToWarn) return
+    this.waitingToWarn = 2 * messageCount
+    const { acked: { done }, entry: { entryId, ledgerId } } = oldest
+    const { partition, segment, subscribe } = this.settings
+    const held = new MessageId.MessageId(
+      ledgerId,
+      entryId,
+      partition,
+      done.indexOf(0),
+      done.length,
+      undefined,
+      undefined,
+      segment
+    )
+    this.warn(
+      "acks_waiting",
+      `a restart of subscription ${subscribe.subscription}'s consumer would repeat ${messageCount} handled messages. Their ` +
+        `acknowledgements wait for message ${held}, which is unfinished in a batch of several keys; mend its cause or end it with a ` +
+        "dead letter, and let the producer batch by key"
+    )
   }
 
   /**
@@ -163,6 +264,8 @@ export class AckSender extends SessionComponent {
     // An acknowledgement sent during a seek would apply to the new position, so it waits.
     const { connection, isSeeking } = this.deps.subscription
     if (connection === undefined || isSeeking) return
+    if (this.unconfirmed.waiting.hasUnsent) this.onWaiting(connection)
+    else this.waitingToWarn = manyWaiting
     // Acknowledgements that are resent need a new ack receipt even if nobody waits for it, because its timeout triggers the
     // next resend.
     if (this.unconfirmed.lacksReceipt) this.unconfirmed.receipt(this.beginGroup)
@@ -180,11 +283,17 @@ export class AckSender extends SessionComponent {
       if (Exit.isFailure(answer)) exit = answer
       // After a lost connection the acknowledgements stay unconfirmed, and are resent on the next one.
       if (--unanswered > 0 || connection.lost !== undefined) return
-      if (Exit.isSuccess(exit)) this.deps.position.continuity.onConfirmed(acks.upTo, acks.entries)
+      if (Exit.isSuccess(exit)) this.onConfirmed(acks)
       this.onAnswered(acks, exit)
     }
     const ids = commands.map((command) => connection.ask("ack", this.settings.topic, command, onAnswer))
     this.asked.set(acks, () => ids.forEach((id) => connection.forget(id)))
+  }
+
+  private onConfirmed({ entries, parts, upTo }: Acks<Receipt>): void {
+    this.deps.position.continuity.onConfirmed(upTo, entries)
+    for (const entry of entries) this.furthestConfirmed = MessageId.further(this.furthestConfirmed, entry)
+    for (const part of parts) this.furthestConfirmed = MessageId.further(this.furthestConfirmed, part.entries[0])
   }
 
   /**

@@ -12,7 +12,8 @@
 import { BoundedMap } from "../../../internal/boundedMap.ts"
 import { compareEntries, type EntryId, further, keyOf } from "../../../MessageId.ts"
 import * as EntrySet from "../../../MessageId/entrySet.ts"
-import { type Acked, newBatch } from "../../messages/ackedBatch.ts"
+import { type Acked, forgetMarks, newBatch } from "../../messages/ackedBatch.ts"
+import type { WaitingAcks } from "./waitingAcks.ts"
 
 /** A set of acknowledged entries: all up to `upTo`, and the later ones in `done`. */
 export interface Marks {
@@ -51,9 +52,12 @@ export class AckedDuplicates {
   private readonly batches = new BoundedMap<string, { readonly entry: EntryId; readonly acked: Acked }>(maxBatches)
   /** The batches that were acknowledged in part when the broker closed the consumer. Empty while it is subscribed. */
   readonly halfDoneAtClose = new Set<string>()
+  /** The broker delivers the entries whose acknowledgements wait after each subscribe. */
+  private readonly waiting: Pick<WaitingAcks, "has"> | undefined
 
-  constructor(isPersistent: boolean) {
+  constructor(isPersistent: boolean, waiting?: WaitingAcks) {
     this.isPersistent = isPersistent
+    this.waiting = waiting
   }
 
   /** Whether an entry may have been delivered before, or may be redelivered. */
@@ -62,7 +66,8 @@ export class AckedDuplicates {
   }
 
   isDone(entry: EntryId): boolean {
-    return covers(this.upTo, entry) || (this.done.size > 0 && EntrySet.has(this.done, entry))
+    return covers(this.upTo, entry) || (this.done.size > 0 && EntrySet.has(this.done, entry)) ||
+      this.waiting?.has(entry) === true
   }
 
   /**
@@ -137,6 +142,12 @@ export class AckedDuplicates {
     )
   }
 
+  /** Whether a batch is acknowledged in part, or was when the broker closed the consumer. */
+  get hadHalfDone(): boolean {
+    return this.halfDoneAtClose.size > 0 ||
+      [...this.batches.values()].some(({ acked }) => acked.left < acked.done.length)
+  }
+
   onBatchDone(entry: EntryId): void {
     this.batches.delete(keyOf(entry))
   }
@@ -167,10 +178,13 @@ export class AckedDuplicates {
    */
   onReset(): void {
     this.subscribe()
-    for (const { acked } of this.batches.values()) {
-      acked.left = acked.done.fill(0).length
-      delete acked.skipped
-    }
+    for (const { acked } of this.batches.values()) forgetMarks(acked, false)
+  }
+
+  /** Forgets the acknowledgements of these entries, and the marks of the batches that an ordered loop has had. */
+  withdraw(entries: EntrySet.EntrySet, keepsSpared: boolean): void {
+    this.done = EntrySet.without(this.done, entries)
+    for (const { acked } of this.batches.values()) if (acked.isOrdered === true) forgetMarks(acked, keepsSpared)
   }
 
   /** Forgets all acknowledgements and redelivery requests after a seek, because the broker may deliver any entry again. */

@@ -2,13 +2,16 @@
  * The acknowledgements that are unsent, or sent and unconfirmed. Mutable, one per session, without an Effect runtime or
  * a clock. It decides the content of the next ACK command, but not its time.
  *
- * Each acknowledgement is kept until the broker has answered, and is resent after a lost connection.
+ * Each acknowledgement is kept until the broker has answered, and is resent after a lost connection, unless it is withdrawn.
  */
 import { type EntryId, further, keyOf } from "../../../MessageId.ts"
+import * as EntrySet from "../../../MessageId/entrySet.ts"
+import type { Acked } from "../../messages/ackedBatch.ts"
 import { CumulativeAckGuard } from "../../messages/cumulativeAck.ts"
-import type { Word } from "../../messages/deliveredEntry.ts"
+import { ackSetOf, type Word } from "../../messages/deliveredEntry.ts"
 import { AckedDuplicates } from "./ackedDuplicates.ts"
 import type { CompactedMark } from "./compactedMark.ts"
+import { WaitingAcks } from "./waitingAcks.ts"
 
 /** A partly acknowledged batch. Its ack set is read only when the command is sent. */
 export interface Part {
@@ -17,13 +20,26 @@ export interface Part {
   readonly isDone: boolean
   /** The ack set, with a 1 bit for each unacknowledged message. */
   readonly ackSet: ReadonlyArray<Word>
+  /** Whether a withdrawal forgets it. */
+  readonly isOrdered?: boolean | undefined
 }
+
+/** A batch's present ack set. The application never got the skipped messages, so another consumer may still need them. */
+export const partOf = (entry: EntryId, { done, isOrdered, skipped }: Acked): Part => {
+  const unseen = new Set(skipped)
+  const ackSet = ackSetOf(done.length, (index) => done[index] === 0 || unseen.has(index))
+  return { entries: [entry], isDone: false, ackSet, isOrdered }
+}
+
+const emptyAckSet = ackSetOf(1, () => false)
 
 /** A group of acknowledgements that are sent together. Callers wait on a `Receipt` for the broker's confirmation. */
 export interface Acks<out Receipt> {
   /** The position of the cumulative acknowledgement, if any. */
   readonly upTo: EntryId | undefined
   readonly entries: ReadonlyArray<EntryId>
+  /** Those of `entries` that a withdrawal forgets. */
+  readonly ordered: ReadonlyArray<EntryId>
   readonly parts: ReadonlyArray<Part>
   readonly receipts: ReadonlyArray<Waiting<Receipt>>
 }
@@ -44,10 +60,12 @@ export class UnconfirmedAcks<Receipt> {
   private earlier: CumulativeAckGuard | undefined
   /** Only a durable subscription with `readCompacted` has it. */
   readonly compacted: CompactedMark | undefined
+  readonly waiting = new WaitingAcks()
   readonly duplicates: AckedDuplicates
   private readonly groupSize: number
   private readonly makeReceipt: () => Receipt
   private entries: Array<EntryId> = []
+  private ordered: Array<EntryId> = []
   private upTo: EntryId | undefined
   private readonly parts = new Set<Part>()
   /** The ack receipt of the acknowledgements being collected. `again` has the receipts of those that await a resend. */
@@ -58,19 +76,49 @@ export class UnconfirmedAcks<Receipt> {
   constructor(groupSize: number, makeReceipt: () => Receipt, isPersistent = true, compacted?: CompactedMark) {
     this.compacted = compacted
     this.groupSize = groupSize
-    this.duplicates = new AckedDuplicates(isPersistent)
+    this.duplicates = new AckedDuplicates(isPersistent, this.waiting)
     this.makeReceipt = makeReceipt
   }
 
   /**
    * Adds the acknowledgements of all entries of a message. They are sent together, because acknowledging only some chunks
-   * would lose the message.
+   * would lose the message. `ordered` counts the messages if the entry `isOrdered`. Returns false if the acknowledgement waits.
    */
-  add(entries: ReadonlyArray<EntryId>): void {
-    for (const entry of entries) this.entries.push(entry)
+  add(entries: ReadonlyArray<EntryId>, ordered = 0): boolean {
+    // A batch that is finished by an id has no message to tell.
+    if (entries.length === 1 && this.waiting.end(entries[0])) ordered ||= 1
     this.ackGuard.settled(entries)
+    const waits = this.waiting.keep(entries, ordered)
+    if (waits) this.duplicates.onDone(entries)
+    else this.enqueue(entries, ordered > 0)
+    this.enqueueFree()
+    return !waits
+  }
+
+  private enqueue(entries: ReadonlyArray<EntryId>, isOrdered: boolean): void {
+    for (const entry of entries) this.entries.push(entry)
+    if (isOrdered) { for (const entry of entries) this.ordered.push(entry) }
     this.duplicates.onDone(entries)
     this.passRemoved(entries)
+  }
+
+  /** Lets the acknowledgements go whose wait has ended. Returns whether there are any. */
+  enqueueFree(): boolean {
+    const free = this.waiting.takeFree()
+    if (free.length > 0) this.enqueue(free, true)
+    return free.length > 0
+  }
+
+  /**
+   * Adds the waiting entries as empty ack sets, after the ack sets of the batches before them. A broker with batch index acknowledgement
+   * applies both, and one without it ignores both.
+   */
+  addWaitingAsParts(): void {
+    const { batches, entries } = this.waiting.takeUnsent()
+    for (const { acked, entry } of batches) this.parts.add(partOf(entry, acked))
+    for (const entry of entries) {
+      this.parts.add({ entries: [entry], isDone: false, ackSet: emptyAckSet, isOrdered: true })
+    }
   }
 
   /** Lets the next cumulative acknowledgement cover what compaction has removed around these acknowledged entries. */
@@ -99,7 +147,11 @@ export class UnconfirmedAcks<Receipt> {
     this.upTo = further(this.upTo, taken.upTo)
     this.duplicates.onDoneUpTo(taken.upTo, taken.entries)
     this.compacted?.onAcknowledgedUpTo(taken.upTo)
-    this.add(taken.entries)
+    this.waiting.endUpTo(taken.upTo)
+    for (const one of taken.entries) this.waiting.end(one)
+    this.ackGuard.settled(taken.entries)
+    this.enqueue(taken.entries, false)
+    this.enqueueFree()
     return taken
   }
 
@@ -125,17 +177,18 @@ export class UnconfirmedAcks<Receipt> {
 
   /** Takes the acknowledgements to send, and marks them as in flight. Undefined if there are none. */
   take(): Acks<Receipt> | undefined {
-    const { again, current, entries, upTo } = this
+    const { again, current, entries, ordered, upTo } = this
     const parts: Array<Part> = []
     for (const part of this.parts) if (!part.isDone) parts.push(part)
     this.upTo = undefined
     this.entries = []
+    this.ordered = []
     this.parts.clear()
     this.current = undefined
     this.again = []
     const receipts = current === undefined ? again : [...again, current]
     if (upTo === undefined && entries.length === 0 && parts.length === 0 && receipts.length === 0) return undefined
-    const acks = { upTo, entries, parts, receipts }
+    const acks = { upTo, entries, ordered, parts, receipts }
     this.unanswered.add(acks)
     return acks
   }
@@ -165,6 +218,7 @@ export class UnconfirmedAcks<Receipt> {
     for (const acks of flushes) {
       this.unanswered.delete(acks)
       for (const entry of acks.entries) entries.push(entry)
+      for (const entry of acks.ordered) this.ordered.push(entry)
       if (acks.upTo !== undefined) this.upTo = further(this.upTo, acks.upTo)
       for (const part of acks.parts) {
         // Skip the ack set of a batch that is fully acknowledged by now, because its whole entry is acknowledged instead.
@@ -204,9 +258,28 @@ export class UnconfirmedAcks<Receipt> {
     return given
   }
 
+  /**
+   * Forgets the ordered acknowledgements that the broker has not confirmed, and the marks of their batches. Returns the receipts that
+   * may stand for one of them.
+   */
+  withdraw(keepsSpared: boolean): ReadonlyArray<Receipt> {
+    const hasOrdered = [{ ordered: this.ordered, parts: [...this.parts] }, ...this.unanswered]
+      .some(({ ordered, parts }) => ordered.length > 0 || parts.some(({ isOrdered }) => isOrdered))
+    if (hasOrdered) this.takeBack([...this.unanswered])
+    const forgotten = EntrySet.addAll(this.waiting.clear(), this.ordered)
+    this.duplicates.withdraw(forgotten, keepsSpared)
+    if (!hasOrdered) return []
+    const ordered = new Set(this.ordered.splice(0).map(keyOf))
+    this.entries = this.entries.filter((entry) => !ordered.has(keyOf(entry)))
+    for (const part of this.parts) if (part.isOrdered === true) this.parts.delete(part)
+    if (this.compacted !== undefined) this.upTo = undefined
+    return this.giveUp(Infinity)
+  }
+
   /** Drops all pending and unconfirmed acknowledgements after a seek. Returns their receipts. */
   void(): ReadonlyArray<Receipt> {
     this.requeue()
+    this.waiting.clear()
     this.duplicates.void()
     this.compacted?.void()
     this.earlier = undefined
@@ -231,7 +304,7 @@ export class UnconfirmedAcks<Receipt> {
     this.duplicates.onDone(this.entries)
   }
 
-  /** Pending acknowledgements outlast an epoch. */
+  /** Pending and waiting acknowledgements outlast an epoch. */
   forgetEpoch(furthest: EntryId | undefined): void {
     this.duplicates.forgetEpoch(furthest)
     this.compacted?.forgetEpoch()

@@ -303,7 +303,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     // Some of those chunks may be on their way.
     const all = [...received.entries, ...rest]
     ackSender.duplicates.onAsked(all)
-    const receipt = ackSender.addEntries(all)
+    const receipt = ackSender.addEntries(all, false, received.orderedMessages)
     this.cut(received.metadata[0])
     return receipt
   }

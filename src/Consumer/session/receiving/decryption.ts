@@ -7,9 +7,12 @@
  *
  * Each chunk is decrypted separately, before assembly. If the first chunk of a message fails, its other chunks fail
  * too, even if the key has become available.
+ *
+ * Where the subscription keeps an order, an entry that fails is queued *sealed*, so that an ordered loop can hold its key. Each take
+ * tries it again.
  */
 import * as Effect from "effect/Effect"
-import type * as Fiber from "effect/Fiber"
+import * as Fiber from "effect/Fiber"
 import * as Result from "effect/Result"
 import { createHash } from "node:crypto"
 import * as ChunkAssembly from "../../../Chunking/reducer.ts"
@@ -18,6 +21,7 @@ import * as DataKey from "../../../Encryption/dataKey.ts"
 import * as EncryptionContext from "../../../Encryption/encryptionContext.ts"
 import { BoundedMap } from "../../../internal/boundedMap.ts"
 import { Fifo } from "../../../internal/fifo.ts"
+import type { Envelope } from "../../../Message.ts"
 import type { EntryId } from "../../../MessageId.ts"
 import type { Entry } from "../../../Protocol/frame.ts"
 import { type EncryptionKeys, type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
@@ -44,8 +48,6 @@ interface Failed {
 
 /** The most data keys to cache. A producer uses one at a time. */
 const maxKnown = 1000
-/** How long a failed key request is cached, in milliseconds. */
-export const failureMillis = 1000
 const maxAsking = 16
 /** The most chunked messages to remember whose first chunk could not be decrypted. */
 const maxBroken = 1000
@@ -143,9 +145,9 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
       this.deps.subscription.recycle(payload)
     } else if (Result.isFailure(plain)) {
       if (isHead) this.broken.set(messageOf(metadata), plain.failure)
-      // Never deliver a later chunk still encrypted, even with `onFailure: "consume"`. The message's earlier chunks are
+      // Never queue a later chunk still encrypted, even with `onFailure: "consume"`. The message's earlier chunks are
       // decrypted, and the mix would be useless.
-      this.fail(arrived, plain.failure, isTail && onFailure === "consume" ? "fail" : onFailure)
+      this.fail(arrived, plain.failure, isTail && onFailure === "consume" ? "fail" : onFailure, !isTail)
     }
   }
 
@@ -154,7 +156,7 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
     this.deps.reader.onEntry(arrived)
   }
 
-  private fail(arrived: Arrived, error: EncryptionError, action: OnDecryptionFailure): void {
+  private fail(arrived: Arrived, error: EncryptionError, action: OnDecryptionFailure, maySeal = true): void {
     const { deps } = this
     const { command, entry, metadata, payload } = arrived
     deps.consumer.emit?.({
@@ -173,10 +175,53 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
     if (error.kind === "payload") {
       this.report(`entry ${entry.ledgerId}:${entry.entryId}: ${error.message}`, action)
     }
-    if (action === "consume") return this.letThrough(arrived, error)
+    const isSealed = action === "consume" || (action === "fail" && maySeal && this.mayHoldKeys)
+    if (isSealed) return this.letThrough(arrived, error)
     if (action === "fail") return deps.reader.redeliverLater(arrived)
     deps.ackSender.refuseEntries([entry], pulsar.proto.CommandAck.ValidationError.DecryptionError)
     deps.buffer.permits.giveBack(arrived.cost)
+  }
+
+  private get mayHoldKeys(): boolean {
+    const { isPersistent, subscribe: { keySharedMeta, subType } } = this.settings
+    return isPersistent && this.deps.position.reader === undefined &&
+      subType !== pulsar.proto.CommandSubscribe.SubType.Shared && keySharedMeta?.allowOutOfOrderDelivery !== true
+  }
+
+  // ---- sealed messages -----------------------------------------------------------------------------------------
+
+  /** Decrypts a sealed message in place, if its data key is known by now. Returns whether the application may get the message. */
+  unseal(message: Envelope): boolean {
+    const { decryption } = this.settings
+    const opened = isOneMessage(message) ? this.openFirstEntry(message) : undefined
+    if (opened === undefined) return decryption === undefined || decryption.onFailure === "consume"
+    EncryptionContext.markOpened(message.received.metadata[0], opened.keys, message.payload!.length)
+    Object.assign(message, { payload: opened.plain, checksum: undefined, entrySum: undefined })
+    return true
+  }
+
+  /**
+   * Asks again for a sealed message's data key, before its next attempt. Gives undefined if it can be decrypted now, and is a batch or
+   * has chunks. Those must arrive again.
+   */
+  awaitKey<M extends Envelope>(message: M): Effect.Effect<M | undefined> {
+    return Effect.gen({ self: this }, function*() {
+      const keys = message.received.metadata[0].encryptionKeys
+      this.requestKey(keys)
+      const asking = this.asking.get(idOf(keys))
+      if (asking !== undefined) yield* Fiber.await(asking)
+      if (this.openFirstEntry(message) !== undefined) return isOneMessage(message) ? message : undefined
+      // Without this, a `nackDelay` of 0 would spin.
+      yield* Effect.sleep(Math.max(0, DataKey.failureMillis - this.settings.retryDelayOf(message.redeliveryCount)))
+      return message
+    })
+  }
+
+  private openFirstEntry({ encryption, payload, received: { metadata: [metadata] } }: Envelope) {
+    const found = this.known.use(idOf(metadata.encryptionKeys))
+    if (found === undefined || payload === null) return undefined
+    const plain = Cipher.open(found.dataKey, metadata.encryptionParam, payload.subarray(0, encryption!.parts[0].size))
+    return Result.isSuccess(plain) ? { keys: found.keys, plain: plain.success } : undefined
   }
 
   private report(message: string, action: OnDecryptionFailure): void {
@@ -209,7 +254,7 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
         this.known.set(id, { dataKey: result.success, keys: wrapped })
       } else {
         this.report(result.failure.message, decryption.onFailure)
-        this.failures.set(id, { error: result.failure, until: this.deps.timers.now + failureMillis })
+        this.failures.set(id, { error: result.failure, until: this.deps.timers.now + DataKey.failureMillis })
       }
       this.drain()
     })
@@ -231,6 +276,9 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
     this.deps.buffer.onReadEnd()
   }
 }
+
+const isOneMessage = ({ received: { chunk, metadata } }: Envelope): boolean =>
+  chunk === undefined && !Object.hasOwn(metadata[0], "numMessagesInBatch")
 
 const messageOf = ({ producerName, uuid }: MessageMetadata): string => `${producerName} ${uuid}`
 

@@ -7,6 +7,7 @@ import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
 import * as ChunkSplitter from "../../../Chunking/chunkSplitter.ts"
 import * as ChunkAssembly from "../../../Chunking/reducer.ts"
+import { failureMillis } from "../../../Encryption/dataKey.ts"
 import { forbidTransfer } from "../../../internal/bytes.ts"
 import { Message } from "../../../Message.ts"
 import * as MessageId from "../../../MessageId.ts"
@@ -21,6 +22,7 @@ import { fateOn } from "../../errors.ts"
 import { allOf, type Arrived, DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
 import { entrySumOf } from "../../messages/payloadSum.ts"
 import { QueuedBatch, weightOf } from "../../messages/queuedBatch.ts"
+import { keepsNewest } from "../../settings.ts"
 import { covers } from "../acknowledging/ackedDuplicates.ts"
 import { ChunkReceiver } from "../chunks/chunkReceiver.ts"
 import type { SharedChunks } from "../chunks/sharedChunks.ts"
@@ -29,7 +31,7 @@ import type { Lifetime } from "../interfaces.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { SessionWatch } from "../watch/interface.ts"
-import { Decryption, type DecryptionDeps, failureMillis } from "./decryption.ts"
+import { Decryption, type DecryptionDeps } from "./decryption.ts"
 
 /** The permits that an entry uses: one per unacknowledged message of a batch, or else 1. */
 const costOf = (command: CommandMessage, metadata: MessageMetadata | undefined): number => {
@@ -124,7 +126,7 @@ export class EntryReader extends SessionComponent<Deps> {
       if (subscription.isOutdated(command)) return this.skipEntry(command, body)
     }
     position.onArrived(entry)
-    ackSender.unconfirmed.compacted?.onArrived(entry)
+    ackSender.onArrived(entry)
     this.firstArrived ??= entry
     const { duplicates } = ackSender
     if (duplicates.mayRepeat(entry) && duplicates.isDone(entry)) {
@@ -320,6 +322,11 @@ export class EntryReader extends SessionComponent<Deps> {
       return this.onDamaged(arrived, validation.BatchDeSerializeError, messages.failure)
     }
     received.isPartial = cost < batchSize
+    if (keepsNewest(this.settings) && messages.success.hasKeys()) {
+      // On a classic topic, Key_Shared keeps no order for a batch of several keys.
+      const { groupsKeys, singleActive } = this.settings
+      received.batchKeys = (singleActive || groupsKeys === true) && messages.success.mixesKeys() ? "mixed" : "some"
+    }
     this.deps.consumer.traps.onBatch(received, messages.success)
     const wanted = wantedIndexesOf(
       command,

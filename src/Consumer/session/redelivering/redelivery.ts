@@ -2,6 +2,7 @@
  * Gets single messages redelivered: nacked ones, those past their ack timeout, and the chunks of incomplete ones.
  * `epochs.ts` redelivers everything at once.
  */
+import { failureMillis } from "../../../Encryption/dataKey.ts"
 import { type EntryId, lastOf, type MessageId } from "../../../MessageId.ts"
 import { fateOn } from "../../errors.ts"
 import {
@@ -74,7 +75,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     this.stopAckTimeout(received.entries)
     position.cursor.want(received.entries)
     if (received.chunk?.complete === false) this.scheduleIncomplete(allOf(received), received.redeliveryCount)
-    else this.scheduleRedelivery(allOf(received), redeliveryCount)
+    else this.scheduleRedelivery(allOf(received), redeliveryCount, received.isSealed ? failureMillis : undefined)
   }
 
   unfitForNack(id: MessageId): string | undefined {
@@ -194,6 +195,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     // Resubscribe if the broker can't redeliver single entries: on Exclusive and Failover, or if they are before the position
     // at which a non-durable subscription was recreated.
     if (this.settings.singleActive || cursor.isBeforeStart(entries)) return this.resubscribeAfterStreams()
+    ackSender.stopWaitingFor(entries)
     // Send the pending acknowledgements first, so that acknowledged messages are not redelivered too.
     ackSender.flush()
     ackSender.duplicates.onAsked(entries)
@@ -241,6 +243,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
     // or they would arrive twice.
     if (this.settings.singleActive) return this.deps.redeliverAll()
     for (const entries of messages) this.stopAckTimeout(entries)
+    this.deps.ackSender.stopWaitingFor(messages.flat())
     this.deps.ackSender.duplicates.onAsked(messages.flat())
     this.deps.onRequested(messages.flat(), false)
   }

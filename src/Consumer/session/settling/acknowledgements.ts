@@ -21,8 +21,10 @@ import {
   type Receipt
 } from "../../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../../messages/deliveryLog.ts"
+import { keepsNewest } from "../../settings.ts"
 import { covers, type Marks } from "../acknowledging/ackedDuplicates.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
+import { partOf } from "../acknowledging/unconfirmedAcks.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
 import type { AckWait } from "../interfaces.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
@@ -35,8 +37,14 @@ interface Deps {
   readonly delivered: DeliveryList
 }
 
+const hasKey = ({ batchKeys, batchSize, metadata }: DeliveredEntry): boolean =>
+  batchSize > 0
+    ? batchKeys !== "none"
+    : Object.hasOwn(metadata[0], "partitionKey") || Object.hasOwn(metadata[0], "orderingKey")
+
 export class Acknowledgements extends SessionComponent<Deps> implements Acknowledging {
   private readonly duplicates = this.deps.ackSender.duplicates
+  private readonly keepsNewest = keepsNewest(this.settings)
   /**
    * What was acknowledged before the last resubscribe, if that included a cumulative acknowledgement. It applies only to
    * messages received before `beforeEpoch`, not to their redeliveries.
@@ -49,6 +57,15 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
 
   // ---- by message ----------------------------------------------------------------------------------------------
 
+  onTakenInOrder(received: DeliveredEntry, isByPartition: boolean): void {
+    if (!this.keepsNewest || !(isByPartition || hasKey(received))) return
+    received.isOrdered = true
+    if (received.batchSize < 2) return
+    const acked = this.ackedOf(received)
+    acked.isOrdered = true
+    if (received.batchKeys === "mixed") this.deps.ackSender.unconfirmed.waiting.onTaken(received.entries[0], acked)
+  }
+
   acknowledge(received: DeliveredEntry): Receipt | undefined {
     const { ackSender, chunks, redelivery } = this.deps
     if (received.standing === "void") return undefined
@@ -59,7 +76,7 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
     redelivery.cancel(entries)
     redelivery.counts.onAcknowledged(received)
     if (received.batchSize > 1) this.duplicates.onBatchDone(entries[0])
-    const receipt = ackSender.addEntries(allOf(received), received.hasSkipped)
+    const receipt = ackSender.addEntries(allOf(received), received.hasSkipped, received.orderedMessages)
     chunks.onAcknowledged(received)
     return receipt
   }
@@ -115,11 +132,10 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
         this.deps.consumer.traps.onCloseInsideBatch(this.settings.topic, connection.serverVersion, isSafe)
       }
       if (!isSafe || subscription.connection !== connection) return
-      for (const { acked: { done, skipped }, entry } of this.duplicates.halfDone) {
-        // The application never got the skipped messages, so another consumer may still need them.
-        const unseen = new Set(skipped)
-        const ackSet = ackSetOf(done.length, (index) => done[index] === 0 || unseen.has(index))
-        ackSender.addPart({ entries: [entry], isDone: false, ackSet })
+      // The ack set of a later batch would overtake the entries that wait.
+      const last = ackSender.sendsWaitingAsParts(connection) ? undefined : ackSender.unconfirmed.waiting.oldest?.entry
+      for (const { acked, entry } of this.duplicates.halfDone) {
+        if (last === undefined || covers(last, entry)) ackSender.addPart(partOf(entry, acked))
       }
     })
   }

@@ -13,10 +13,18 @@ import type { MessageIdDataInput } from "../../../Protocol/PulsarApiGenerated.js
 import { notAllowed, type PulsarError } from "../../../PulsarError.ts"
 import type { Outcome } from "../../../Transaction/commands.ts"
 import type { AckParticipant, OpenTransaction } from "../../../Transaction/openTransaction.ts"
-import { ofAnotherCluster } from "../../errors.ts"
-import { ackSetOf, allOf, type DeliveredEntry, entriesOf, giveBack, raise } from "../../messages/deliveredEntry.ts"
+import { isWithdrawn, ofAnotherCluster } from "../../errors.ts"
+import {
+  ackSetOf,
+  allOf,
+  type DeliveredEntry,
+  entriesOf,
+  giveBack,
+  raise,
+  stateOf
+} from "../../messages/deliveredEntry.ts"
 import { noteRefusal } from "../../messages/loopRefusals.ts"
-import { Event } from "../../messages/messageState.ts"
+import { Event, State } from "../../messages/messageState.ts"
 import { handsOverInOrder } from "../../settings.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import type { ChunkReceiver } from "../chunks/chunkReceiver.ts"
@@ -86,7 +94,10 @@ export class TransactionAcks extends SessionComponent<Deps> implements AckPartic
       return this.doomForConflict(movedBySeek)
     }
     if (raise(message, Event.ackInTransaction) === "conflict") {
-      return this.doomForConflict(`message ${message.messageId} is being written to a dead letter or retry topic`)
+      const why = stateOf(message) === State.withdrawn
+        ? isWithdrawn
+        : "is being written to a dead letter or retry topic"
+      return this.doomForConflict(`message ${message.messageId} ${why}`)
     }
     note.messages.set(batchIndex, message)
     note.received ??= received

@@ -1,0 +1,93 @@
+/**
+ * Interrupts the handlers of a consumer's ordered loops: those that another attempt has made needless, and those whose messages a peer
+ * may have. Mutable, without an Effect runtime.
+ */
+import { BoundedMap } from "../../internal/boundedMap.ts"
+import type { Envelope } from "../../Message.ts"
+import { keyOf } from "../../MessageId.ts"
+import { raise, stateOf } from "../messages/deliveredEntry.ts"
+import { Event, State, step } from "../messages/messageState.ts"
+import { outstandingOf } from "../messages/outstanding.ts"
+import type { ConsumerSession, Loss } from "../session/interfaces.ts"
+import type { Attempts } from "./attempts.ts"
+import type { Ticket } from "./ticket.ts"
+
+/** The messages of one call of a handler. */
+type Call = ReadonlyArray<Envelope>
+
+/** The workers of an ordered loop. */
+export interface Workers {
+  readonly running: ReadonlyArray<Call>
+  /** Ends these handlers without a failure, and gives their messages back as unused. */
+  stopHandlers(mustStop: (call: Call) => boolean): void
+}
+
+/** The most interrupted messages to remember. An earlier one can be interrupted once more. */
+const maxInterrupted = 10_000
+
+/** All deliveries of a message between two seeks share it. */
+const nameOf = ({ batchIndex, received: { entries, session, topic } }: Envelope): string =>
+  `${topic} ${session.position.moves} ${keyOf(entries[0])}:${batchIndex}`
+
+export class RunningHandlers {
+  /** Each loop from its start until its last handler has ended, with whether it is one of `runTransactions`. */
+  private readonly loops = new Map<Workers, boolean>()
+  private readonly interrupted = new BoundedMap<string, true>(maxInterrupted)
+  private readonly attempts: Attempts
+
+  constructor(attempts: Attempts) {
+    this.attempts = attempts
+  }
+
+  add(workers: Workers, isTransactional: boolean): void {
+    this.loops.set(workers, isTransactional)
+  }
+
+  delete(workers: Workers): void {
+    this.loops.delete(workers)
+  }
+
+  /** The interruption waits, because the code that asks for it is not finished. */
+  stop(mustStop: (call: Call) => boolean): void {
+    queueMicrotask(() => this.loops.forEach((_, workers) => workers.stopHandlers(mustStop)))
+  }
+
+  /**
+   * Withdraws a session's messages that have a lane, and interrupts their handlers. Returns how many handlers those are.
+   *
+   * A transaction goes on, because its commit conflicts. So does a call with a message that was interrupted before, unless the loss is
+   * certain. Otherwise a long job would never end on a flaky link.
+   */
+  withdraw(session: ConsumerSession, loss: Loss): number {
+    const calls = [...this.loops].flatMap(([{ running }, isTransactional]) =>
+      running.map((call) => ({ call, goesOn: isTransactional || (loss === "possible" && call.some(this.isRetry)) }))
+    )
+    const lostOf = (messages: ReadonlyArray<Envelope>) => messages.filter((message) => this.isLost(message, session))
+    const spared = calls.flatMap(({ call, goesOn }) => goesOn ? lostOf(call) : [])
+    for (const { batchIndex, received } of spared) received.spare(batchIndex)
+    // After an ack timeout, several objects can stand for one message.
+    const goingOn = new Set(spared.map(outstandingOf))
+    const withdrawnOf = (messages: ReadonlyArray<Envelope>) =>
+      lostOf(messages).filter((it) => !goingOn.has(outstandingOf(it)))
+    const stopped = calls.map(({ call }) => withdrawnOf(call)).filter((lost) => lost.length > 0)
+    const messages = new Set(stopped.flat())
+    for (const message of [...messages, ...withdrawnOf(session.outstanding.all.map(({ message }) => message))]) {
+      raise(message, Event.withdraw)
+    }
+    for (const message of messages) this.interrupted.set(nameOf(message), true)
+    if (messages.size > 0) this.stop((call) => call.some((message) => messages.has(message)))
+    return stopped.length
+  }
+
+  /** A group may have messages that another session has just withdrawn, for the same loss. */
+  private readonly isRetry = (message: Envelope): boolean =>
+    stateOf(message) !== State.withdrawn && this.interrupted.has(nameOf(message))
+
+  /** Whether a message of this session has a key, and is neither settled nor in a transaction. */
+  private isLost(message: Envelope, session: ConsumerSession): boolean {
+    const { batchIndex, received } = message
+    const ticket = this.attempts.ticketIfLate(message) ?? received.keeperOf(batchIndex) as Ticket | undefined
+    return received.session === session && received.isOrdered && ticket?.lane !== undefined &&
+      step(stateOf(message), Event.withdraw).next !== stateOf(message)
+  }
+}

@@ -1,0 +1,154 @@
+/**
+ * Keeps back the acknowledgements that lie behind a half-done batch of several keys, a *mixed* batch. Mutable, one per session,
+ * without an Effect runtime.
+ *
+ * After a restart the broker may deliver such a batch as a whole. If the later entries were acknowledged, each of its finished keys would
+ * end on its older message. A batch of one key needs no such wait, because no later message of that key is done.
+ */
+import { compareEntries, type EntryId, lastOf } from "../../../MessageId.ts"
+import * as EntrySet from "../../../MessageId/entrySet.ts"
+import type { Acked } from "../../messages/ackedBatch.ts"
+
+export interface MixedBatch {
+  readonly entry: EntryId
+  acked: Acked
+  /** How many of its messages were left when its ack set was last sent. */
+  leftWhenSent: number | undefined
+  /** How many messages wait between this batch and the next. */
+  waiting: number
+}
+
+const isHalfDone = ({ acked }: MixedBatch): boolean => acked.left < acked.done.length
+
+export class WaitingAcks {
+  /** The unfinished mixed batches that an ordered loop has begun to take, in the order of the topic. */
+  private batches: Array<MixedBatch> = []
+  /** Those of an earlier epoch that have not arrived again, the last first. */
+  private awaited: Array<MixedBatch> = []
+  /** The done entries behind the oldest half-done batch. Those that didn't have to wait are among them, so that the ranges stay few. */
+  private done = EntrySet.makeMutable()
+  /** Those of them that have not gone out as empty ack sets. */
+  private unsent = EntrySet.makeMutable()
+  /** The waiting chunked messages that have other entries between their chunks, so that a batch could part them. */
+  private scattered: Array<ReadonlyArray<EntryId>> = []
+
+  /** The oldest half-done batch. */
+  get oldest(): MixedBatch | undefined {
+    return this.batches.find(isHalfDone)
+  }
+
+  has(entry: EntryId): boolean {
+    return this.done.size > 0 && EntrySet.has(this.done, entry)
+  }
+
+  get hasUnsent(): boolean {
+    return this.unsent.size > 0
+  }
+
+  get messageCount(): number {
+    return this.batches.reduce((sum, { waiting }) => sum + waiting, 0)
+  }
+
+  /** Called when an ordered loop takes the first message of a mixed batch's delivery. */
+  onTaken(entry: EntryId, acked: Acked): void {
+    const at = this.lastUpTo(entry)
+    if (at >= 0 && EntrySet.equals(this.batches[at].entry, entry)) this.batches[at].acked = acked
+    else this.batches.splice(at + 1, 0, { entry, acked, leftWhenSent: undefined, waiting: 0 })
+  }
+
+  /** Ends the wait for a batch, and returns whether it was one of the mixed ones. Call `takeFree` afterwards. */
+  end(entry: EntryId): boolean {
+    const at = this.batches.findIndex((batch) => compareEntries(batch.entry, entry) >= 0)
+    if (at < 0 || !EntrySet.equals(this.batches[at].entry, entry)) return false
+    const [{ waiting }] = this.batches.splice(at, 1)
+    if (at > 0) this.batches[at - 1].waiting += waiting
+    return true
+  }
+
+  /** Like `end`, for a cumulative acknowledgement. */
+  endUpTo(entry: EntryId): void {
+    this.batches.splice(0, this.lastUpTo(entry) + 1)
+  }
+
+  /**
+   * Takes the acknowledgement of all entries of a message or a batch, and returns whether it waits. `ordered` counts its messages if it
+   * must keep their keys' order, and is 0 otherwise.
+   */
+  keep(entries: ReadonlyArray<EntryId>, ordered: number): boolean {
+    const { oldest } = this
+    if (oldest === undefined || entries.length === 0) return false
+    const last = lastOf(entries)
+    if (this.has(last)) return true
+    if (compareEntries(last, oldest.entry) < 0) return false
+    EntrySet.addInPlace(this.done, entries)
+    if (EntrySet.fromEntries(entries).runs.length > 1) this.scattered.push(entries)
+    if (ordered > 0 || this.hasUnsent) EntrySet.addInPlace(this.unsent, entries)
+    this.batches[this.lastUpTo(last)].waiting += ordered
+    return ordered > 0
+  }
+
+  /** Removes and returns the entries that no half-done batch lies before any more. */
+  takeFree(): ReadonlyArray<EntryId> {
+    if (this.done.size === 0) return []
+    const { oldest } = this
+    if (oldest !== undefined && compareEntries(oldest.entry, EntrySet.first(this.done)!) < 0) return []
+    this.scattered = this.scattered.filter((chunks) => oldest && compareEntries(oldest.entry, lastOf(chunks)) < 0)
+    const before = oldest === undefined ? this.done : EntrySet.upTo(this.done, oldest.entry)
+    const free = EntrySet.without(before, EntrySet.fromEntries(this.scattered.flat()))
+    const entries = EntrySet.toArray(free)
+    this.unsent = EntrySet.makeMutable(EntrySet.without(this.unsent, free))
+    this.done = EntrySet.makeMutable(EntrySet.without(this.done, free))
+    for (const batch of this.batches) {
+      if (batch === oldest) break
+      batch.waiting = 0
+    }
+    return entries
+  }
+
+  /** The entries that have begun to wait since the last call, and the half-done batches that have changed since. */
+  takeUnsent(): { readonly batches: ReadonlyArray<MixedBatch>; readonly entries: ReadonlyArray<EntryId> } {
+    const batches = this.batches.filter((batch) => isHalfDone(batch) && batch.leftWhenSent !== batch.acked.left)
+    for (const batch of batches) batch.leftWhenSent = batch.acked.left
+    const entries = EntrySet.toArray(this.unsent)
+    this.unsent = EntrySet.makeMutable()
+    return { batches, entries }
+  }
+
+  /** Called at a new epoch on Exclusive and Failover, where the unacknowledged entries then arrive again in their order. */
+  awaitAgain(): void {
+    this.awaited = this.batches.toReversed()
+  }
+
+  /**
+   * Ends the wait for the batches that the broker has passed over, because they have expired or someone else has acknowledged them.
+   * Returns whether there were any.
+   */
+  onArrived(entry: EntryId): boolean {
+    let hasEnded = false
+    while (this.awaited.length > 0 && compareEntries(this.awaited.at(-1)!.entry, entry) <= 0) {
+      const passed = this.awaited.pop()!.entry
+      if (!EntrySet.equals(passed, entry) && this.end(passed)) hasEnded = true
+    }
+    return hasEnded
+  }
+
+  /** Like `end`, for all batches. */
+  endAll(): void {
+    this.batches = []
+    this.awaited = []
+  }
+
+  /** Forgets all batches and waiting entries, and returns those entries. */
+  clear(): EntrySet.EntrySet {
+    const { done } = this
+    this.endAll()
+    this.done = EntrySet.makeMutable()
+    this.unsent = EntrySet.makeMutable()
+    this.scattered = []
+    return done
+  }
+
+  private lastUpTo(entry: EntryId): number {
+    return this.batches.findLastIndex((batch) => compareEntries(batch.entry, entry) <= 0)
+  }
+}
