@@ -1,23 +1,25 @@
 /**
  * Plays seeded random histories of keys that fail (test/order), and judges their order:
  *
- *     npm run verify -- order -- [--on memory|3.0.7|4.0.8|5.0.2]... [--first SEED] [--histories N] [--at-once 8]
+ *     npm run verify -- order -- [--on memory|3.0.7|4.0.8|4.2.4|5.0.2]... [--first SEED] [--histories N] [--at-once 8] [--kills 3]
  *
- * By default, 5,000 histories run on TestBroker and a simulated clock, and 300 on each of the three versions. A failure prints its seed
+ * By default, 5,000 histories run on TestBroker and a simulated clock, and 300 on each of the four versions. Then each real broker is
+ * killed three times, each time amid 16 further histories. A failure prints its seed
  * and the history of one key. On TestBroker a seed repeats its history. On Pulsar it repeats the inputs, but not the timing.
- * With PULSAR_URL and PULSAR_ADMIN_URL, name that broker's version in `--on`, and give it the settings below.
+ * With PULSAR_URL and PULSAR_ADMIN_URL, name that broker's version in `--on`, and give it the settings below. It is not killed.
  */
 import { parseArgs } from "node:util"
-import { checkOnPulsar, checkOnTestBroker } from "../../test/order/check.ts"
-import { startBroker } from "../../test/pulsar/broker.ts"
+import { checkOnPulsar, checkOnTestBroker, historyOnPulsar, type Verdict } from "../../test/order/check.ts"
+import { type RunningBroker, startBroker } from "../../test/pulsar/broker.ts"
 import { parseVersion } from "../../test/pulsar/versions.ts"
 
 const { values } = parseArgs({
   options: {
-    "on": { type: "string", multiple: true, default: ["memory", "3.0.7", "4.0.8", "5.0.2"] },
+    "on": { type: "string", multiple: true, default: ["memory", "3.0.7", "4.0.8", "4.2.4", "5.0.2"] },
     "first": { type: "string", default: "0" },
     "histories": { type: "string" },
-    "at-once": { type: "string", default: "8" }
+    "at-once": { type: "string", default: "8" },
+    "kills": { type: "string", default: "3" }
   }
 })
 
@@ -28,36 +30,83 @@ const settings = {
   dispatcherDispatchMessagesInSubscriptionThread: "false"
 }
 
-const playAll = async (on: string, usual: number, atOnce: number, check: (seed: number) => Promise<string | void>) => {
-  const count = Number(values.histories ?? usual)
-  const seeds = Array.from({ length: count }, (_, i) => Number(values.first) + i).values()
-  const failed: Array<number> = []
+const historiesPerKill = 16
+
+const report = (title: string, verdicts: ReadonlyMap<number, Verdict>) => {
+  const all = [...verdicts.values()]
+  const failed = [...verdicts].filter(([, { faults }]) => faults !== undefined).map(([seed]) => seed)
+  console.log(
+    `${title}: ${failed.length} of ${all.length} histories have failed, ${
+      all.filter((it) => it.isStale).length
+    } with a stale key; ` +
+      `${all.reduce((sum, { repeats }) => sum + repeats, 0)} repeats ${failed.slice(0, 50).join(" ")}`
+  )
+  if (failed.length > 0) process.exitCode = 1
+}
+
+const playAll = async (
+  seeds: Iterator<number> & Iterable<number>,
+  atOnce: number,
+  check: (seed: number) => Promise<Verdict>
+) => {
+  const verdicts = new Map<number, Verdict>()
   await Promise.all(Array.from({ length: atOnce }, async () => {
     for (const seed of seeds) {
-      const faults = await check(seed)
-      if (faults === undefined) continue
-      failed.push(seed)
-      console.log(faults)
+      const verdict = await check(seed)
+      verdicts.set(seed, verdict)
+      if (verdict.faults !== undefined) console.log(verdict.faults)
     }
   }))
-  console.log(`${on}: ${failed.length} of ${count} histories have failed ${failed.slice(0, 50).join(" ")}`)
-  if (failed.length > 0) process.exitCode = 1
+  return verdicts
+}
+
+const seedsFor = (usual: number) =>
+  Array.from({ length: Number(values.histories ?? usual) }, (_, i) => Number(values.first) + i).values()
+
+/** The broker is killed when each of the histories has reached its crash, so that none is amid a send. */
+const playWithKill = (seeds: ReadonlyArray<number>, broker: RunningBroker, version: string) => {
+  const onTheirWay = new Set(seeds)
+  const { promise: allThere, resolve } = Promise.withResolvers<void>()
+  const restarted = allThere.then(() => broker.kill()).then(() => broker.restart())
+  const arrive = (seed: number) => {
+    if (onTheirWay.delete(seed) && onTheirWay.size === 0) resolve()
+    return restarted
+  }
+  const { adminUrl, serviceUrl } = broker
+  return playAll(
+    seeds.values(),
+    seeds.length,
+    (seed) => checkOnPulsar(seed, { serviceUrl, adminUrl, version }, () => arrive(seed)).finally(() => arrive(seed))
+  )
+}
+
+const playWithKills = async (broker: RunningBroker, version: string) => {
+  const verdicts: Array<readonly [number, Verdict]> = []
+  for (let seed = Number(values.first), kill = 0; kill < Number(values.kills); kill++) {
+    const seeds: Array<number> = []
+    for (; seeds.length < historiesPerKill; seed++) {
+      if (historyOnPulsar(seed, version, true).troubles.some(({ kind }) => kind === "crash")) seeds.push(seed)
+    }
+    verdicts.push(...await playWithKill(seeds, broker, version))
+  }
+  return new Map(verdicts)
 }
 
 const { PULSAR_ADMIN_URL, PULSAR_URL } = process.env
 for (const on of values.on) {
   if (on === "memory") {
-    await playAll(on, 5000, 1, checkOnTestBroker)
+    report(on, await playAll(seedsFor(5000), 1, checkOnTestBroker))
     continue
   }
   const version = parseVersion(on)
-  const broker = PULSAR_URL === undefined
-    ? await startBroker({ version, settings })
-    : { serviceUrl: PULSAR_URL, adminUrl: PULSAR_ADMIN_URL ?? "http://127.0.0.1:8080", stop: async () => {} }
-  const { adminUrl, serviceUrl } = broker
+  const own = PULSAR_URL === undefined ? await startBroker({ version, settings }) : undefined
+  const { adminUrl, serviceUrl } = own ??
+    { serviceUrl: PULSAR_URL!, adminUrl: PULSAR_ADMIN_URL ?? "http://127.0.0.1:8080" }
   try {
-    await playAll(on, 300, Number(values["at-once"]), (seed) => checkOnPulsar(seed, { serviceUrl, adminUrl, version }))
+    const check = (seed: number) => checkOnPulsar(seed, { serviceUrl, adminUrl, version })
+    report(on, await playAll(seedsFor(300), Number(values["at-once"]), check))
+    if (own !== undefined) report(`${on} with a kill`, await playWithKills(own, version))
   } finally {
-    await broker.stop()
+    await own?.stop()
   }
 }

@@ -20,6 +20,8 @@ export const applicationOf = (history: History, record: Record, clock: Clock.Clo
   const dead = new Set<string>()
   const succeeded = new Set<Send>()
   const met = new Map<Send, number>()
+  /** The attempt that has caused an error. */
+  const culprits = new WeakMap<object, Attempt>()
   let tick = 0
   let activeAt = 0
   let isStoreDown = false
@@ -60,11 +62,13 @@ export const applicationOf = (history: History, record: Record, clock: Clock.Clo
     const endAll = (outcomeOf: (send: Send) => Outcome) => {
       if (isAlive) { for (const attempt of attempts) finish(attempt, outcomeOf(attempt.send)) }
     }
+    const error = fails ? new Error(flaw) : undefined
+    if (error !== undefined) culprits.set(error, attempts.find(({ send }) => send === culprit)!)
     return {
       millis: flaw === "overruns" ? 2.5 * timeLimitMillis : Math.max(...attempts.map(({ send }) => send.handlerMillis)),
       overruns: flaw === "overruns",
       nacks: messages.filter((_, i) => isNacked(attempts[i].send)),
-      error: fails ? new Error(flaw) : undefined,
+      error,
       dies: flaw === "dies",
       check: (message: M, bytes: Uint8Array) => {
         if (!bytesOf(sends.get(nameOf(message))!).equals(bytes)) {
@@ -81,8 +85,10 @@ export const applicationOf = (history: History, record: Record, clock: Clock.Clo
 
   const onFailure = (error: unknown, message: Envelope) => {
     if ((error as Error).message !== "rejected") return "nack"
-    const last = record.attempts.findLast(({ outcome, send }) => send.name === nameOf(message) && outcome === "failed")
-    if (history.onFailure === "ack" && last?.send.flaw === "rejected") last.outcome = "dropped"
+    const attempt = culprits.get(error as Error)!
+    const isDropped = history.onFailure === "ack" && attempt.outcome === "failed" &&
+      attempt.send.name === nameOf(message)
+    if (isDropped) attempt.outcome = "dropped"
     return history.onFailure!
   }
 

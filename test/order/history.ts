@@ -33,6 +33,8 @@ export interface Trouble {
     | "kill"
     | "cut"
     | "unload"
+    /** The broker is killed, and forgets its latest acknowledgements. */
+    | "crash"
     | "seek"
     | "storeDown"
     | "lettersRefused"
@@ -47,7 +49,12 @@ export interface Limits {
   readonly isReal: boolean
   /** Before Pulsar 4.0, a consumer that joins Key_Shared waits for all earlier entries. */
   readonly joinersWait: boolean
+  /** What the broker does with the acknowledged parts of a batch. Without it, the history chooses. */
+  readonly ackSets?: AckSets
 }
+
+/** They are ignored by default before Pulsar 4.2, forgotten at an unload before 5.0.2, and stored from then on. */
+export type AckSets = "ignored" | "forgotten" | "stored"
 
 export type History = ReturnType<typeof historyOf>
 
@@ -72,6 +79,15 @@ export interface Variant {
   readonly hasTwoLoops?: boolean
   readonly isByPartition?: boolean
   readonly neverAcknowledges?: boolean
+  /** Whether the producer puts several keys into a batch, as Java's does by default. */
+  readonly mixesKeys?: boolean
+  readonly ackSets?: AckSets
+  /** The delay of each frame on the way to a real broker and back. */
+  readonly lag?: number
+  /** The time at which the broker is killed. */
+  readonly crashAt?: number | undefined
+  /** Further troubles, as in a rolling deploy. The handlers are then slower, so that most troubles meet a running one. */
+  readonly deploy?: ReadonlyArray<Trouble> | undefined
 }
 
 /** It has dice of its own, so a seed with the variant `{}` is a history with none of these. */
@@ -83,11 +99,22 @@ export const variantOf = (seed: number): Variant => {
     seeks: Array.from({ length: oneOf(0, 0, 0, 0, 0, 0, 1, 2) }, () => below(4000)),
     hasTwoLoops: oneIn(5),
     isByPartition: oneIn(3),
-    neverAcknowledges
+    neverAcknowledges,
+    mixesKeys: oneIn(2),
+    ackSets: oneOf("ignored", "forgotten", "stored"),
+    lag: oneOf(0, 0, 15),
+    crashAt: oneIn(4) ? below(4000) : undefined,
+    deploy: oneIn(2)
+      ? Array.from(
+        { length: 2 + below(4) },
+        () => ({ kind: oneOf("join", "leave", "kill", "cut", "unload"), at: below(4000), pick: below(12) })
+      )
+      : undefined
   }
 }
 
-export const historyOf = (seed: number, { isReal, joinersWait }: Limits, variant = variantOf(seed)) => {
+export const historyOf = (seed: number, limits: Limits, variant = variantOf(seed)) => {
+  const { isReal, joinersWait } = limits
   const { below, oneIn, oneOf } = diceOf(seed)
 
   const type = oneOf("exclusive", "failover", "keyShared", "keyShared")
@@ -105,6 +132,8 @@ export const historyOf = (seed: number, { isReal, joinersWait }: Limits, variant
   const loops = variant.hasTwoLoops && settles ? 2 : 1
   // The manual allows a seek of a non-durable subscription only without peers.
   const isAlone = type === "exclusive" || !settles || (!durable && seeks.length > 0)
+  const keepsNewest = durable && hasOptions
+  const deploy = keepsNewest ? variant.deploy?.filter(({ kind }) => kind !== "join" || !isAlone) : undefined
   const wanted = oneOf(
     "small",
     "small",
@@ -149,7 +178,7 @@ export const historyOf = (seed: number, { isReal, joinersWait }: Limits, variant
       key: key === "_" ? undefined : key,
       place,
       isLarge: payloads !== "small" && oneIn(3),
-      handlerMillis: oneOf(0, 0, 1, 10, 40, 200),
+      handlerMillis: deploy === undefined ? oneOf(0, 0, 1, 10, 40, 200) : oneOf(0, 1, 10, 40, 200, 350),
       flaw,
       times: flaw === "rejected" || isHopeless ? Infinity : 1 + below(2)
     }
@@ -170,11 +199,15 @@ export const historyOf = (seed: number, { isReal, joinersWait }: Limits, variant
     return { kind: oneOf(...suitable), at: below(4000), pick: below(12) }
   }).filter(({ kind }, i, all) => mayAllBeAway || kind !== "cut" || all.findIndex((it) => it.kind === kind) === i)
   for (const at of seeks) troubles.push({ kind: "seek", at, pick: at })
+  if (variant.crashAt !== undefined && keepsNewest) {
+    troubles.push({ kind: "crash", at: variant.crashAt, pick: seed % 12 })
+  }
+  troubles.push(...deploy ?? [])
   if (payloads === "claims") troubles.push({ kind: "storeDown", at: below(1500), pick: 0 })
   const hasLetters = maxRedeliverCount !== undefined || onFailure === "deadLetter"
   if (hasLetters && !isReal && oneIn(3)) troubles.push({ kind: "lettersRefused", at: 0, pick: 0 })
 
-  return {
+  const drawn = {
     seed,
     type,
     api,
@@ -201,9 +234,16 @@ export const historyOf = (seed: number, { isReal, joinersWait }: Limits, variant
     maxReceiveBytes,
     batchIndexAck: oneIn(4),
     decodeConcurrency: payloads === "claims" ? oneOf(undefined, 4) : undefined,
-    latency: isReal ? 0 : oneOf(0, 1, 15),
+    latency: isReal ? variant.lag ?? 0 : oneOf(0, 1, 15),
     sends,
     bursts,
     troubles: troubles.toSorted((a, b) => a.at - b.at)
   }
+  const needsAckSets = drawn.batchIndexAck || loop === "runTransactions"
+  const ackSets = limits.ackSets ?? (needsAckSets ? undefined : variant.ackSets)
+  // The manual promises no order for mixed batches on Key_Shared, or if an unload forgets the ack sets of `batchIndexAck`.
+  // In `runTransactions`, a failed message holds all keys of its batch.
+  const mixesKeys = variant.mixesKeys === true && loop !== "runTransactions" && type !== "keyShared" &&
+    !(drawn.batchIndexAck && ackSets === "forgotten")
+  return { ...drawn, ackSets, mixesKeys }
 }

@@ -24,6 +24,8 @@ interface Story extends Partial<History> {
   readonly seeks?: ReadonlyArray<number>
   /** The time at which `a0` has become a dead letter. */
   readonly letterAt?: number | undefined
+  /** Whether `a2` is a dead letter in the end. */
+  readonly isLastLetter?: boolean
   /** The flaw of `a0`. */
   readonly flaw?: Send["flaw"]
   readonly output?: ReadonlyArray<number>
@@ -43,7 +45,9 @@ const plain: History = {
 }
 
 /** The kinds of the faults, such as `overtaking`. */
-const kindsOf = ({ calls, flaw, happenings = [], letterAt, output = [], seeks = [], ...options }: Story) => {
+const kindsOf = (
+  { calls, flaw, happenings = [], isLastLetter, letterAt, output = [], seeks = [], ...options }: Story
+) => {
   const sends = [0, 1, 2].map((place): Send => (
     {
       name: `a${place}`,
@@ -66,6 +70,7 @@ const kindsOf = ({ calls, flaw, happenings = [], letterAt, output = [], seeks = 
   }
   record.seeks.push(...seeks.map(moment))
   if (letterAt !== undefined) record.letters.set("a0", letterAt)
+  if (isLastLetter) record.letters.set("a2", Infinity)
   record.output.push(...output.map((place) => sends[place].name))
   return faultsOf({ ...plain, ...options, sends }, record, noticeMillis).map(({ text }) => text.split(":")[0])
 }
@@ -145,12 +150,26 @@ exception("a repeat that leaves out a message", "overtaking", {
 
 const repeated = [call(1000, 0), call(1020, 1), call(1040, 0)]
 
-for (const kind of ["leave", "kill", "cut", "unload", "seek"] as const) {
-  exception(`a repeat after the trouble "${kind}"`, "repeat", { calls: repeated, happenings: [[kind, 600]] }, {
+for (const kind of ["leave", "kill", "cut", "unload", "crash", "seek"] as const) {
+  exception(`a repeat after the trouble "${kind}"`, "repeat", {
+    type: "failover",
+    calls: repeated,
+    happenings: [[kind, 600]]
+  }, {
     "long after it": { happenings: [[kind, 400]] },
     "before it": { happenings: [[kind, 1050]] }
   })
 }
+
+exception("a repeat after the backoff of an Exclusive consumer", "repeat", {
+  type: "exclusive",
+  calls: repeated,
+  happenings: [["cut", 0]]
+}, {
+  "long after it": { happenings: [["cut", -3000]] },
+  "on Failover": { type: "failover" },
+  "on a non-durable subscription": { durable: false }
+})
 
 exception("a repeat after a join", "repeat", { type: "failover", calls: repeated, happenings: [["join", 1030]] }, {
   "on Key_Shared": { type: "keyShared" },
@@ -168,7 +187,13 @@ exception("a repeat of a transaction's success", "repeat", { loop: "runTransacti
 
 const copied = [call(0, 0), call(2000, 1), call(3000, 0, onPeer)]
 
-exception("a peer's late copy", "repeat", { type: "keyShared", calls: copied, happenings: [["cut", 5]] }, {
+exception("a peer's late copy", "repeat", {
+  type: "keyShared",
+  durable: false,
+  calls: copied,
+  happenings: [["cut", 5]]
+}, {
+  "on a durable subscription": { durable: true },
   "on Failover": { type: "failover" },
   "without a rewind": { happenings: [] },
   "on the same worker": { calls: copied.map((it) => ({ ...it, worker: "w0" })) }
@@ -179,6 +204,61 @@ exception("a repeat for a consumer that never acknowledges", "repeat", {
   calls: repeated,
   happenings: [["cut", 1030], ["unload", 1030]]
 }, { "on a non-durable subscription": { durable: false } })
+
+// ---- the last value --------------------------------------------------------------------------------------------
+
+const goneBack = [...inOrder, call(1000, 1)]
+/** A peer handles two messages while the first still runs here. */
+const overtaken = (
+  at: number,
+  to: number
+) => [call(at, 0, { to }), call(at + 100, 0, onPeer), call(at + 120, 1, onPeer)]
+
+exception("a repeat that goes on to the newest message", "stale", { calls: [...goneBack, call(1020, 2)] }, {
+  "if it stops before": { calls: goneBack },
+  "if the older one ends later": { calls: [...inOrder, call(1000, 1, { to: 2000 }), call(1020, 2, onPeer)] }
+})
+
+exception("an older last value without the promise", "stale", { calls: goneBack, durable: false }, {
+  "on a durable subscription": { durable: true },
+  "with runBatches": { durable: true, loop: "runBatches" }
+})
+
+exception("an older last value before a dead letter", "stale", {
+  calls: [...goneBack, failed(1020, 2)],
+  isLastLetter: true
+}, {
+  "without the letter": { isLastLetter: false },
+  "if the failure came before": { calls: [...inOrder, failed(500, 2), call(1000, 1)] }
+})
+
+exception("an older last value before a dropped repeat", "stale", {
+  calls: [...goneBack, call(1020, 2, { outcome: "dropped" })]
+}, {
+  "if the repeat was only interrupted": { calls: [...goneBack, call(1020, 2, { outcome: "undone" })] }
+})
+
+exception("an older last value of a handler that ignores its signal", "stale", {
+  timeLimit: "timeout",
+  calls: overtaken(0, 2500)
+}, { "if it honours the signal": { timeLimit: "ackTimeout" }, "within its time limit": { calls: overtaken(0, 900) } })
+
+exception("an older last value of a handler that outlasts its consumer's seek", "stale", {
+  calls: overtaken(0, 900),
+  happenings: [["seek", 50]]
+}, { "after the handler's end": { happenings: [["seek", 950]] }, "at a cut": { happenings: [["cut", 50]] } })
+
+const interrupted = call(0, 0, { outcome: "undone" })
+
+exception("an older last value after two cuts during one message", "stale", {
+  calls: [interrupted, ...overtaken(2000, 2900)],
+  happenings: [["cut", 10], ["cut", 2050]]
+}, {
+  "after only the first": { happenings: [["cut", 10]] },
+  "after only the second": { happenings: [["cut", 2050]] },
+  "if the second is a takeover": { happenings: [["cut", 10], ["join", 2050]] },
+  "if the first has met another worker": { calls: [{ ...interrupted, worker: "w2" }, ...overtaken(2000, 2900)] }
+})
 
 // ---- seeks -----------------------------------------------------------------------------------------------------
 
@@ -205,9 +285,14 @@ exception("a key on two workers", "overlap", {
 
 exception("a call beside a peer's copy", "overlap", {
   type: "keyShared",
+  durable: false,
   calls: [call(0, 0), call(2000, 0, { ...onPeer, to: 3000 }), call(2500, 1)],
   happenings: [["cut", 5]]
-}, { "on Failover": { type: "failover" }, "without a rewind": { happenings: [] } })
+}, {
+  "on a durable subscription": { durable: true },
+  "on Failover": { type: "failover" },
+  "without a rewind": { happenings: [] }
+})
 
 /** Each group starts after the ack timeout of the one before it, and all of them still run when the last one starts. */
 const overrunning = (...groups: ReadonlyArray<ReadonlyArray<number>>) =>

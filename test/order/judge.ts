@@ -7,6 +7,7 @@
  * - A worker never has a key in two calls at once, except that it retries messages beside their calls that have met the ack timeout.
  *   If a late call lacks some of the retried messages, its own must stand before them in the retry.
  * - Every message ends, and only one that has used up its own attempts is a dead letter.
+ * - On a durable subscription with `run` or `runBatches`, a key's last success is that of its newest message that has succeeded.
  * - The committed output of `runTransactions` has each message once, and each key in order.
  *
  * Delivery is at least once, so the broker may *rewind* a key when a worker loses it. Only across a rewind may a key go back to a
@@ -18,7 +19,7 @@
  * message must come again in its order. A non-durable consumer that never acknowledges resumes after its latest message, so a lost
  * connection is no rewind for it.
  *
- * On Key_Shared a rewind can leave two workers with a copy of one message each. The first acknowledgement frees the key, and nobody tells
+ * With `runTransactions` or a non-durable subscription, a rewind on Key_Shared can leave two workers with a copy of one message each. The first acknowledgement frees the key, and nobody tells
  * the other worker, which goes on with its copy. If their transactions conflict over a part of a batch, the rest comes again later.
  */
 import { timeLimitMillis } from "./application.ts"
@@ -34,12 +35,27 @@ export interface Fault {
 /** The messages of one key in one call of a handler. */
 type Call = ReadonlyArray<Attempt>
 
+/** An Exclusive consumer goes on through an outage, and starts over only when it is back. After several cuts that takes up to this long. */
+const backoffMillis = 3200
+
 const hasEnded = ({ outcome }: Attempt) => outcome === "ok" || outcome === "late" || outcome === "dropped"
 
 const isAmong = (some: Call, all: Call) => some.every(({ send }) => all.some((it) => it.send === send))
 
+const cutsOff = (kind: Happening["kind"]) => kind === "cut" || kind === "unload" || kind === "crash"
+
+const hasSucceeded = ({ outcome }: Attempt) => outcome === "ok" || outcome === "late"
+
+const keepsNewest = ({ durable, loop }: History) => durable && (loop === "run" || loop === "runBatches")
+
+/** How many successes were not their message's first. */
+export const repeatsOf = ({ attempts }: Record): number => {
+  const succeeded = attempts.filter(hasSucceeded).map(({ send }) => send)
+  return succeeded.length - new Set(succeeded).size
+}
+
 const rewinds = ({ durable, loop, type }: History, { kind }: Happening) =>
-  kind === "cut" || kind === "unload"
+  cutsOff(kind)
     ? durable || loop !== "receive"
     : kind === "leave" || kind === "kill" || kind === "seek" || (kind === "join" && type === "failover")
 
@@ -50,6 +66,29 @@ const counts = ({ seeks }: Record, { start }: Attempt, tick = Infinity) =>
 /** The messages that no handler has ended since the latest seek. */
 export const unended = ({ sends }: History, record: Record): ReadonlyArray<Send> =>
   sends.filter((send) => !record.attempts.some((it) => it.send === send && hasEnded(it) && counts(record, it)))
+
+/** The manual's limits of the promise that a key ends on its newest message. `last` is the key's last success. */
+const isBeyondPromise = (history: History, { attempts, happenings }: Record, last: Attempt, noticeMillis: number) => {
+  const meets = ({ end, start }: Attempt, isOfKind: (happening: Happening) => boolean) =>
+    happenings.some((it) =>
+      isOfKind(it) && it.from <= (end?.millis ?? Infinity) && start.millis <= it.to + noticeMillis
+    )
+  const isLoss = ({ kind }: Happening) => cutsOff(kind) || kind === "seek"
+  const wasInterrupted = ({ send, start, worker }: Attempt) =>
+    attempts.some((it) =>
+      it.send === send && it.worker === worker && it.outcome === "undone" && it.end!.tick < start.tick &&
+      meets(it, isLoss)
+    )
+  const isCutOffTwice = attempts.some((own) =>
+    own.send.key === last.send.key && meets(own, isLoss) &&
+    attempts.some((it) => it.start === own.start && wasInterrupted(it))
+  )
+  const ignoresSignal = history.timeLimit === "timeout" && last.end!.millis - last.start.millis > timeLimitMillis
+  const outlastsOwnSeek = happenings.some(({ from, kind, target }) =>
+    kind === "seek" && target === last.worker && last.start.millis <= from && from <= last.end!.millis
+  )
+  return isCutOffTwice || ignoresSignal || outlastsOwnSeek
+}
 
 /** `noticeMillis` is how long a worker may go on with its old messages after a rewind. */
 function* faultsOfKey(history: History, record: Record, sends: ReadonlyArray<Send>, noticeMillis: number) {
@@ -64,13 +103,17 @@ function* faultsOfKey(history: History, record: Record, sends: ReadonlyArray<Sen
       it.send === send && others.length === 0 && it.outcome === "failed" && isOver(it, next) &&
       it.redeliveryCount >= (history.maxRedeliverCount ?? Infinity)
     )
+  const isBackFromOutage = (from: number, to: number) =>
+    history.type === "exclusive" && keepsNewest(history) &&
+    record.happenings.some((it) => cutsOff(it.kind) && it.from <= to && from <= it.to + backoffMillis)
   const isRewound = (from: number, to: number) =>
     record.happenings.some((it) => rewinds(history, it) && it.from <= to && from <= it.to + noticeMillis)
   const isCopy = ({ send, start, worker }: Attempt) =>
-    history.type === "keyShared" &&
+    history.type === "keyShared" && !keepsNewest(history) &&
     attempts.some((it) =>
       it.send === send && it.worker !== worker && it.start.tick < start.tick &&
-      isRewound(it.start.millis, start.millis)
+      // A non-durable consumer keeps its waiting messages through a reconnect, for however long their key is held.
+      isRewound(history.durable ? it.start.millis : 0, start.millis)
     )
   const mayBeInConflict = ({ place }: Send) =>
     history.loop === "runTransactions" && history.batchIndexAck &&
@@ -114,12 +157,28 @@ function* faultsOfKey(history: History, record: Record, sends: ReadonlyArray<Sen
     // A success counts only with its commit, which a handler doesn't see. The output shows it.
     if (history.loop === "runTransactions") continue
     const due = previous.find(({ outcome }) => outcome !== "ok" && outcome !== "dropped")
-    if (place < (due?.send.place ?? previous.at(-1)!.send.place + 1)) yield `repeat: ${name} comes again for no reason`
+    const isRepeat = place < (due?.send.place ?? previous.at(-1)!.send.place + 1)
+    if (isRepeat && !isBackFromOutage(previous[0].start.millis, first.start.millis)) {
+      yield `repeat: ${name} comes again for no reason`
+    }
     const skipped = previous.find(({ send, start }) =>
       send.place < place && !isLetterBy(send, first) &&
       !attempts.some((other) => other.send === send && hasEnded(other) && other.end!.tick > start.tick)
     )
     if (skipped !== undefined) yield `overtaking: ${name} starts before the repeat of ${skipped.send.name} has ended`
+  }
+
+  const succeeded = attempts.filter(hasSucceeded).sort((a, b) => a.end!.tick - b.end!.tick)
+  const last = succeeded.at(-1)
+  if (last !== undefined && keepsNewest(history) && !isBeyondPromise(history, record, last, noticeMillis)) {
+    /** Whether a message's repeat has failed for good. */
+    const hasRelapsed = (send: Send) =>
+      attempts.some((it) =>
+        it.send === send && isOver(last, it) &&
+        (it.outcome === "dropped" || (it.outcome === "failed" && record.letters.has(send.name)))
+      )
+    const newer = succeeded.findLast(({ send }) => send.place > last.send.place && !hasRelapsed(send))
+    if (newer !== undefined) yield `stale: the key ends on ${last.send.name}, after ${newer.send.name}`
   }
 
   const committed = record.output.flatMap((name) => sends.find((send) => send.name === name) ?? [])

@@ -8,9 +8,11 @@ const rewound = [2042, 2605]
 
 const check = (seed: number, variant?: Variant) =>
   it(`history ${seed}`, async () => {
-    const faults = await checkOnTestBroker(seed, variant)
+    const { faults } = await checkOnTestBroker(seed, variant)
     if (faults !== undefined) assert.fail(faults)
   })
 
 for (let seed = 0; seed < 30; seed++) check(seed)
+/** In these, a key ends on an older message unless its consumer starts over, and its acknowledgements wait. */
+for (const seed of [56, 66, 221, 227, 278, 383, 425, 502, 507, 515, 2511, 3622]) check(seed)
 for (const seed of rewound) check(seed, {})

@@ -13,6 +13,7 @@ import {
 } from "../../src/index.ts"
 import { Transport } from "../../src/Transport.ts"
 import type { Broker } from "../conformance/broker.ts"
+import { until } from "../support/eventually.ts"
 import { ownRegistry } from "../support/metrics.ts"
 import { applicationOf, bytesOf, nameOf } from "./application.ts"
 import { type History, largeBytes, type Trouble } from "./history.ts"
@@ -22,12 +23,14 @@ import type { Happening, Record } from "./record.ts"
 import { startWorker, subscriptionOf, type Worker } from "./workers.ts"
 
 export interface Stage
-  extends Pick<Broker, "serviceUrl" | "createPartitionedTopic" | "backlog" | "subscriptions" | "unload">
+  extends Pick<Broker, "serviceUrl" | "createPartitionedTopic" | "backlog" | "clients" | "unload">
 {
   /** The full name of a topic that no other history uses. */
   readonly topic: string
   /** Refuses the producers of a topic, until the result is called. */
   readonly refuseProducers?: (topic: string) => () => void
+  /** Kills the broker and starts it again. `pick` may choose how much it forgets. */
+  readonly crash: (pick: number) => Effect.Effect<void>
 }
 
 /** How long all handlers may be idle beyond the longest pause. A key that moves amid a chunked message can wait for 70 seconds. */
@@ -58,9 +61,10 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
   }
   const parts = yield* PulsarClient.partitions(input)
   const routing = history.ordering && (({ key }: { readonly key: string | undefined }) => "abc".indexOf(key![0]))
+  const batching = history.mixesKeys ? { mixKeys: true } : undefined
   const producer = yield* history.payloads === "small" || history.payloads === "claims"
-    ? Producer.make({ topic: input, routing })
-    : Producer.make({ topic: input, routing, sending: "auto", maxMessageSize: largeBytes })
+    ? Producer.make({ topic: input, routing, batching })
+    : Producer.make({ topic: input, routing, batching, sending: "auto", maxMessageSize: largeBytes })
 
   interface Member extends Worker {
     readonly name: string
@@ -98,14 +102,26 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
     // The broker may not have noticed yet that the previous Exclusive consumer is gone.
   }).pipe(Effect.retry({ while: isBusy, schedule: Schedule.spaced(200), times: 100 }))
 
-  /** An unload during a send would store the message twice. */
+  /** An unload or a crash during a send would store the message twice. */
   const exclusively = Semaphore.withPermit(yield* Semaphore.make(1))
   const meanwhile = (millis: number, undo: Effect.Effect<void>) => Effect.forkScoped(Effect.delay(undo, millis))
+
+  const allAreBack = until(
+    () => Promise.all(parts.map((part) => stage.clients(part).then(({ consumers }) => consumers, () => 0))),
+    (counts) => counts.every((count) => count >= members.length),
+    250
+  )
 
   const cause = Effect.fnUntraced(function*({ kind, pick }: Trouble) {
     const member = members[pick % members.length]
     const part = pick % parts.length
-    const target = kind === "unload" ? `part ${part}` : kind === "join" ? `w${started}` : member.name
+    const target = kind === "unload"
+      ? `part ${part}`
+      : kind === "join"
+      ? `w${started}`
+      : kind === "crash"
+      ? "broker"
+      : member.name
     const happening: Happening = { kind, target, from: now(), to: Infinity }
     record.happenings.push(happening)
     if (kind === "leave" || kind === "kill") members.splice(members.indexOf(member), 1)
@@ -135,6 +151,11 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
         break
       case "unload":
         yield* exclusively(Effect.promise(() => stage.unload(parts[part])))
+        break
+      case "crash":
+        yield* exclusively(stage.crash(pick))
+        // A Failover consumer that returns after its backoff can take over.
+        yield* Effect.forkScoped(Effect.map(allAreBack, () => happening.to = now()))
         break
       case "seek": {
         const isAlone = history.workers === 1 && !history.troubles.some((it) => it.kind === "join")
@@ -176,11 +197,9 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
 
   const calmAt = now()
   const subscription = subscriptionOf(history)
-  const backlogOf = async (part: string) =>
-    history.durable || (await stage.subscriptions(part)).includes(subscription)
-      ? stage.backlog(part, subscription)
-      // A non-durable subscription is missing while its consumers reconnect.
-      : Infinity
+  // A non-durable subscription is missing while its consumers reconnect.
+  const backlogOf = (part: string) =>
+    history.durable ? stage.backlog(part, subscription) : stage.backlog(part, subscription).catch(() => Infinity)
   /** A non-durable consumer resumes behind the messages that it keeps in memory, so the broker's backlog leaves those out. */
   const owed = () => unended(history, record).filter(({ flaw }) => !history.hasLetters || flaw === undefined).length
   const backlog = Effect.promise(async () => [
