@@ -208,10 +208,9 @@ describe("decryption in a consumer", () => {
       yield* TestClock.adjust("10 seconds")
       assert.deepStrictEqual(yield* rest(consumer), [])
       // The one question that hangs is over, and the next one is answered.
-      const receiving = yield* Effect.forkChild(receive(consumer, 2))
       yield* TestClock.adjust("1 minute")
       yield* TestClock.adjust("2 seconds")
-      const messages = yield* Fiber.join(receiving)
+      const messages = yield* receive(consumer, 2)
       assert.deepStrictEqual([...valuesOf(messages)].sort(), ["1", "2"])
       yield* consumer.ackAll(messages)
       yield* done(consumer, broker)
@@ -356,14 +355,13 @@ describe("messages that can't be decrypted", () => {
         )
         assert(events[0]._tag === "ConsumerDecryptionFailed")
         assert.include(events[0].attributes.error, "the vault is sealed")
-        const receiving = yield* Effect.forkChild(receive(consumer, 5))
         for (let i = 0; i < 5; i++) yield* TestClock.adjust("1 second")
         assert.isAbove(redeliveriesOf(broker).length + anewOf(broker).length, 3)
         assert.deepStrictEqual(acksOf(broker), [{ ids: [5] }])
-        assert.isUndefined(receiving.pollUnsafe())
+        assert.deepStrictEqual(yield* rest(consumer), [])
         state.mood = "good"
         yield* TestClock.adjust("3 seconds")
-        const messages = yield* Fiber.join(receiving)
+        const messages = yield* receive(consumer, 5)
         assert.sameMembers([...valuesOf(messages)], ["1", "x", "y", "z", "aaaabbbbcccc"])
         for (const message of messages) yield* consumer.ack(message)
         yield* done(consumer, broker)
@@ -566,7 +564,7 @@ describe("messages that can't be decrypted", () => {
       for (const type of ["shared", "exclusive"] as const) {
         const { broker, consume, sealed } = yield* begin()
         const { source, state } = moody("bad")
-        yield* Effect.forkChild((yield* consume({ type, nackDelay: 0, encryption: { keys: source } })).receive)
+        yield* consume({ type, nackDelay: 0, encryption: { keys: source } })
         sealed.put("1")
         for (let i = 0; i < 100; i++) yield* TestClock.adjust("100 millis")
         const times = redeliveriesOf(broker).length + anewOf(broker).length
@@ -700,6 +698,74 @@ describe.each(["exclusive", "failover", "keyShared"] as const)("in an ordered lo
       state.mood = "good"
       yield* pass(3)
       assert.strictEqual(handled.length, 200)
+    }))
+
+  it.effect("the waiting messages of a key ask for their other data keys at once", () =>
+    Effect.gen(function*() {
+      const { handled, run, sealed, state } = yield* start({ nackDelay: "10 seconds" })
+      for (const value of ["1", "2", "3"]) sealed.put(value, a, makeKey("b"))
+      yield* Effect.andThen(run, pass(5))
+      state.mood = "good"
+      yield* pass(7)
+      assert.deepStrictEqual(handled, ["1", "2", "3"])
+    }))
+
+  for (const ordering of type === "keyShared" ? ["key"] as const : ["key", "none"] as const) {
+    it.effect(`an outage of the key source uses no attempt, with the ordering ${ordering}`, () =>
+      Effect.gen(function*() {
+        const { consumer, sealed, state } = yield* start()
+        const counts: Array<number> = []
+        sealed.put("a1", a)
+        yield* Effect.forkScoped(consumer.run((it) => Effect.sync(() => counts.push(it.redeliveryCount)), { ordering }))
+        yield* pass(6)
+        state.mood = "good"
+        yield* pass(6)
+        assert.deepStrictEqual(counts, [0])
+      }))
+  }
+
+  it.effect("messages without a key take no room in the consumer", () =>
+    Effect.gen(function*() {
+      const { handled, plain, run, sealed } = yield* start({ maxReceiveBytes: 10_000, nackDelay: "1 minute" })
+      for (let i = 0; i < 20; i++) sealed.put(`${i}`)
+      plain("b1")
+      yield* Effect.andThen(run, pass(3))
+      assert.deepStrictEqual(handled, ["b1"])
+    }))
+
+  it.effect("a streamed message holds its key with only its first chunk in memory", () =>
+    Effect.gen(function*() {
+      const { broker, client, plain, sealed } = yield* begin()
+      const { source, state } = moody("bad")
+      const options = { type, assembly: "stream", nackDelay: 1000, encryption: { keys: source } }
+      const consumer =
+        (yield* stageOf(broker, client).consumeAs(Codec.bytes, options as never)) as unknown as Consumer.Consumer<
+          Consumer.ByteStream
+        >
+      const metadata = {
+        ...a,
+        producerName: "p",
+        sequenceId: 0,
+        uuid: "u",
+        numChunksFromMsg: 50,
+        totalChunkMsgSize: 500_000
+      }
+      for (let chunkId = 0; chunkId < 50; chunkId++) sealed.put("x".repeat(10_000), { ...metadata, chunkId })
+      plain("a2", a)
+      yield* settle
+      assert.isBelow(yield* consumer.queuedBytes, 20_000)
+      const sizes: Array<number> = []
+      yield* Effect.forkScoped(
+        consumer.run(({ value }) =>
+          Effect.map(Stream.runCollect(value), (all) => sizes.push(Buffer.concat(all).length))
+        )
+      )
+      yield* pass(5)
+      assert.deepStrictEqual([sizes, redeliveriesOf(broker), anewOf(broker)], [[], [], []])
+      state.mood = "good"
+      yield* pass(6)
+      assert.deepStrictEqual(sizes, [500_000, 2])
+      assertAllAcked(broker)
     }))
 
   it.effect("a changed message never becomes a dead letter, and an operator can skip it", () =>

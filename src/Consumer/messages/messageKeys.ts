@@ -1,6 +1,7 @@
-/** Texts that identify an entry or a message of a consumer, over all its deliveries. */
+/** Texts that identify an entry or a message of a consumer, over all its deliveries, and whether an entry has a key. */
 import type { Envelope } from "../../Message.ts"
 import { type EntryId, keyOf, lastOf } from "../../MessageId.ts"
+import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 
 /** Identifies an entry, over all its deliveries. */
 export const entryKeyOf = (topic: string, entry: EntryId): string => `${topic} ${keyOf(entry)}`
@@ -16,3 +17,7 @@ export const copiesKeyOf = ({ batchIndex, received }: Envelope): string =>
     : received.session.settings.isPersistent
     ? `${received.switchesBefore} ${entryKeyOf(received.topic, lastOf(received.entries))}:${batchIndex}`
     : `${received.takenAs} ${batchIndex}`
+
+/** Whether an entry's own metadata has a key or an ordering key. */
+export const hasKey = (metadata: MessageMetadata): boolean =>
+  Object.hasOwn(metadata, "partitionKey") || Object.hasOwn(metadata, "orderingKey")

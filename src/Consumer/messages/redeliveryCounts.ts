@@ -16,6 +16,8 @@ interface Deps {
   /** Whether the broker counts the redeliveries that the session requests. */
   readonly isCountedByBroker: boolean
   readonly isPersistent: boolean
+  /** Whether the application gets the messages that can't be decrypted. Otherwise their nacks are no attempts. */
+  readonly deliversSealed: boolean
   readonly standingOf: (epoch: number) => Standing
   readonly mayRepeat: (entry: EntryId) => boolean
   readonly onCounted: (count: number) => void
@@ -45,6 +47,7 @@ export class RedeliveryCounts {
     const { counts, entries: [entry], epoch } = received
     const isLeftToBroker = this.deps.isCountedByBroker && counts === undefined && !received.isRetriedHere(batchIndex)
     if (isLeftToBroker || !this.deps.isPersistent || !isStillOurs(received.standing)) return
+    if (received.isSealed && !this.deps.deliversSealed) return
     received.counts = this.add(entry, batchIndex, epoch, received.countOf(batchIndex))
   }
 

@@ -10,7 +10,7 @@ export type Why =
   | "failed"
   /** It has failed with its group, or for another cause than its content. It is nacked, and becomes no dead letter. */
   | "blameless"
-  /** Its payload was spent before its attempt. An ordered loop reads it from the topic, which uses no attempt. Otherwise it is nacked. */
+  /** Its payload was spent before its attempt, or is still encrypted. An ordered loop gets it anew, which uses no attempt. Otherwise it is nacked. */
   | "spent"
   /** It is no longer this consumer's, so no handler may begin with it. */
   | "lost"

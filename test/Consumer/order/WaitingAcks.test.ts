@@ -220,22 +220,26 @@ it.effect("with ackReceipt, an ack whose entry waits succeeds at once, and so do
     same(backlog(), 2)
   }))
 
-it.effect("from 10,000 waiting messages on, a warning counts them and names the held one", () =>
-  Effect.gen(function*() {
-    const log = logs()
-    const { batch, run, sendBatch } = yield* start()
-    const { ledgerId } = sendBatch("a1", "x1")
-    const sendMany = (count: number) => {
-      batch(new Array<string>(count).fill("a"), {}, () => ({ partitionKey: "a" }))
-      return Effect.map(after(500, 5), () => log.lines.filter((line) => line.includes("would repeat")))
-    }
-    yield* log.within(run())
-    same(yield* sendMany(9_998), [])
-    const [warning, ...more] = yield* sendMany(2)
-    assert.include(warning, "would repeat 10000 handled messages")
-    assert.include(warning, `message ${ledgerId}:0:-1:1`)
-    same([more, (yield* sendMany(100)).length], [[], 1])
-  }))
+it.effect.each([{}, pulsar5])(
+  "from 10,000 waiting messages on, a warning counts them and names the held one, with %j",
+  (on) =>
+    Effect.gen(function*() {
+      const log = logs()
+      const { batch, run, sendBatch } = yield* start({}, on)
+      const { ledgerId } = sendBatch("a1", "x1")
+      const sendMany = (count: number) => {
+        batch(new Array<string>(count).fill("a"), {}, () => ({ partitionKey: "a" }))
+        return Effect.map(after(500, 5), () => log.lines.filter((line) => line.includes("would repeat")))
+      }
+      yield* log.within(run())
+      same(yield* sendMany(9_998), [])
+      const [warning, ...more] = yield* sendMany(2)
+      assert.include(warning, "would repeat 10000 handled messages")
+      assert.include(warning, `message ${ledgerId}:0:-1:1`)
+      same(warning.includes("unless the broker has"), on === pulsar5)
+      same([more, (yield* sendMany(100)).length], [[], 1])
+    })
+)
 
 it("the waiting entries take memory by ranges, also between entries without a key", () => {
   const waiting = new WaitingAcks()

@@ -166,8 +166,9 @@ export class AckSender extends SessionComponent {
   }
 
   private onWaiting(connection: Connection): void {
-    if (this.sendsWaitingAsParts(connection)) return this.unconfirmed.addWaitingAsParts()
-    this.warnIfManyWait()
+    const sendsParts = this.sendsWaitingAsParts(connection)
+    this.warnIfManyWait(sendsParts)
+    if (sendsParts) return this.unconfirmed.addWaitingAsParts()
     if (!BrokerVersion.storesParts(connection.serverVersion) || this.withoutTransactions.has(connection)) return
     this.withoutTransactions.set(connection, false)
     this.deps.timers.runUntilStopped(Effect.map(lacksTransactions(connection), (lacks) => {
@@ -176,8 +177,9 @@ export class AckSender extends SessionComponent {
     }))
   }
 
-  private warnIfManyWait(): void {
+  private warnIfManyWait(sendsParts: boolean): void {
     const { messageCount, oldest } = this.unconfirmed.waiting
+    if (messageCount < manyWaiting) this.waitingToWarn = manyWaiting
     if (oldest === undefined || messageCount < this.waitingToWarn) return
     this.waitingToWarn = 2 * messageCount
     const { acked: { done }, entry: { entryId, ledgerId } } = oldest
@@ -194,8 +196,9 @@ export class AckSender extends SessionComponent {
     )
     this.warn(
       "acks_waiting",
-      `a restart of subscription ${subscribe.subscription}'s consumer would repeat ${messageCount} handled messages. Their ` +
-        `acknowledgements wait for message ${held}, which is unfinished in a batch of several keys; mend its cause or end it with a ` +
+      `a restart of subscription ${subscribe.subscription}'s consumer would repeat ${messageCount} handled messages` +
+        (sendsParts ? ", unless the broker has acknowledgmentAtBatchIndexLevelEnabled" : "") +
+        `. Their acknowledgements wait for message ${held}, which is unfinished in a batch of several keys; mend its cause or end it with a ` +
         "dead letter, and let the producer batch by key"
     )
   }
@@ -265,7 +268,6 @@ export class AckSender extends SessionComponent {
     const { connection, isSeeking } = this.deps.subscription
     if (connection === undefined || isSeeking) return
     if (this.unconfirmed.waiting.hasUnsent) this.onWaiting(connection)
-    else this.waitingToWarn = manyWaiting
     // Acknowledgements that are resent need a new ack receipt even if nobody waits for it, because its timeout triggers the
     // next resend.
     if (this.unconfirmed.lacksReceipt) this.unconfirmed.receipt(this.beginGroup)

@@ -8,7 +8,7 @@
  * Each chunk is decrypted separately, before assembly. If the first chunk of a message fails, its other chunks fail
  * too, even if the key has become available.
  *
- * Where the subscription keeps an order, an entry that fails is queued *sealed*, so that an ordered loop can hold its key. Each take
+ * Where the subscription keeps an order, an entry with a key that fails is queued *sealed*, so that an ordered loop can hold that key. Each take
  * tries it again.
  */
 import * as Effect from "effect/Effect"
@@ -27,15 +27,16 @@ import type { Entry } from "../../../Protocol/frame.ts"
 import { type EncryptionKeys, type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import { EncryptionError } from "../../../PulsarError.ts"
 import { fateOn } from "../../errors.ts"
-import type { Arrived } from "../../messages/deliveredEntry.ts"
+import type { Arrived, DeliveredEntry } from "../../messages/deliveredEntry.ts"
+import { hasKey } from "../../messages/messageKeys.ts"
 import type { OnDecryptionFailure } from "../../settings.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 
 export interface DecryptionDeps {
-  /** `onEntry` gets each entry, decrypted or unchanged. `redeliverLater` gets one that could not be decrypted. */
-  readonly reader: { onEntry(arrived: Arrived): void; redeliverLater(arrived: Arrived): void }
+  /** `onEntry` gets each entry, decrypted or unchanged. The others get one that could not be decrypted. */
+  readonly reader: Record<"onEntry" | "redeliverLater" | "onSealedChunk", (arrived: Arrived) => void>
   readonly ackSender: AckSender
   /** Counts the bytes of waiting entries, and queues the messages that are decrypted after their socket read. */
   readonly buffer: SessionBuffer
@@ -59,6 +60,8 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
   private readonly failures = new BoundedMap<string, Failed>(maxKnown)
   private readonly asking = new Map<string, Fiber.Fiber<void>>()
   private readonly broken = new BoundedMap<string, EncryptionError>(maxBroken)
+  /** How many pauses `awaitKey` has made for each sealed message. They are no attempts, because no handler has had it. */
+  private readonly pauses = new WeakMap<DeliveredEntry, number>()
 
   /** Whether entries wait for a data key, so that new entries must queue after them. */
   get awaitsKey(): boolean {
@@ -175,16 +178,25 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
     if (error.kind === "payload") {
       this.report(`entry ${entry.ledgerId}:${entry.entryId}: ${error.message}`, action)
     }
-    const isSealed = action === "consume" || (action === "fail" && maySeal && this.mayHoldKeys)
-    if (isSealed) return this.letThrough(arrived, error)
-    if (action === "fail") return deps.reader.redeliverLater(arrived)
+    if (action === "consume") return this.letThrough(arrived, error)
+    if (action === "fail") {
+      return maySeal && this.mayHoldKey(metadata)
+        ? this.seal(arrived, error)
+        : deps.reader.redeliverLater(arrived)
+    }
     deps.ackSender.refuseEntries([entry], pulsar.proto.CommandAck.ValidationError.DecryptionError)
     deps.buffer.permits.giveBack(arrived.cost)
   }
 
-  private get mayHoldKeys(): boolean {
+  private seal(arrived: Arrived, error: EncryptionError): void {
+    if (!this.settings.streaming || !ChunkAssembly.isChunk(arrived.metadata)) return this.letThrough(arrived, error)
+    EncryptionContext.markSealed(arrived.metadata, arrived.payload.length, error)
+    this.deps.reader.onSealedChunk(arrived)
+  }
+
+  private mayHoldKey(metadata: MessageMetadata): boolean {
     const { isPersistent, subscribe: { keySharedMeta, subType } } = this.settings
-    return isPersistent && this.deps.position.reader === undefined &&
+    return hasKey(metadata) && isPersistent && this.deps.position.reader === undefined &&
       subType !== pulsar.proto.CommandSubscribe.SubType.Shared && keySharedMeta?.allowOutOfOrderDelivery !== true
   }
 
@@ -201,8 +213,8 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
   }
 
   /**
-   * Asks again for a sealed message's data key, before its next attempt. Gives undefined if it can be decrypted now, and is a batch or
-   * has chunks. Those must arrive again.
+   * Asks again for a sealed message's data key, and pauses if that doesn't help. Gives undefined if the message can be
+   * decrypted now, and is a batch or has chunks. Those must arrive again.
    */
   awaitKey<M extends Envelope>(message: M): Effect.Effect<M | undefined> {
     return Effect.gen({ self: this }, function*() {
@@ -211,8 +223,11 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
       const asking = this.asking.get(idOf(keys))
       if (asking !== undefined) yield* Fiber.await(asking)
       if (this.openFirstEntry(message) !== undefined) return isOneMessage(message) ? message : undefined
-      // Without this, a `nackDelay` of 0 would spin.
-      yield* Effect.sleep(Math.max(0, DataKey.failureMillis - this.settings.retryDelayOf(message.redeliveryCount)))
+      // With `"consume"` the message fails as undecodable, and so has its pause already.
+      if (this.settings.decryption!.onFailure === "consume") return message
+      const count = this.pauses.get(message.received) ?? 0
+      this.pauses.set(message.received, count + 1)
+      yield* Effect.sleep(Math.max(DataKey.failureMillis, this.settings.retryDelayOf(count)))
       return message
     })
   }

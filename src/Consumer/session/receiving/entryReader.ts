@@ -32,6 +32,7 @@ import type { Redelivery } from "../redelivering/redelivery.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { SessionWatch } from "../watch/interface.ts"
 import { Decryption, type DecryptionDeps } from "./decryption.ts"
+import { SealedChunks } from "./sealedChunks.ts"
 
 /** The permits that an entry uses: one per unacknowledged message of a batch, or else 1. */
 const costOf = (command: CommandMessage, metadata: MessageMetadata | undefined): number => {
@@ -107,6 +108,7 @@ export class EntryReader extends SessionComponent<Deps> {
   firstArrived: MessageId.EntryId | undefined
   /** The entries that have arrived damaged, and not whole since. */
   private readonly askedAgain = EntrySet.makeMutable()
+  private readonly sealedChunks = new SealedChunks()
   readonly decryption: Decryption = new Decryption(this.deps, { ...this.deps, reader: this })
 
   onMessage(command: CommandMessage, body: Uint8Array | undefined): void {
@@ -377,6 +379,25 @@ export class EntryReader extends SessionComponent<Deps> {
     buffer.permits.giveBack(cost)
   }
 
+  /** Each chunk is due for redelivery until its message is whole, because the last one may never come. */
+  onSealedChunk(arrived: Arrived): void {
+    const { buffer, redelivery, session } = this.deps
+    this.redeliverLater(arrived)
+    const sealed = this.sealedChunks.add(arrived)
+    if (sealed === undefined) return
+    const { entries, first: { command: { redeliveryCount }, metadata, payload, weight } } = sealed
+    for (const entry of entries) redelivery.cancel([entry])
+    const chunk = { uuid: metadata.uuid, numChunks: entries.length, receivedChunks: entries.length, complete: true }
+    const received = new DeliveredEntry(session, {
+      entries,
+      metadata: [metadata],
+      redeliveryCount,
+      batchSize: 0,
+      chunk
+    })
+    buffer.addMessage(new Message<never>(received, -1, payload, undefined, -1, 0), weight)
+  }
+
   /**
    * Handles a message that fails to decompress after it has left the queue: it is redelivered, unless it is a damaged stream and
    * `onUndecodable` is `"ack"`. Its permits are already free.
@@ -408,6 +429,7 @@ export class EntryReader extends SessionComponent<Deps> {
   /** The broker redelivers the entries that wait for decryption or assembly, so they are dropped. */
   forgetEpoch(): void {
     this.firstArrived = undefined
+    this.sealedChunks.clear()
     this.deps.chunks.forgetEpoch()
     this.deps.watch.forgetEpoch()
     for (const { cost, weight } of this.decryption.forgetEpoch()) this.deps.buffer.permits.giveBack(cost, weight)

@@ -41,6 +41,7 @@ export class Redelivery extends SessionComponent<Deps> implements Redelivering {
   readonly counts = new RedeliveryCounts({
     isCountedByBroker: !this.settings.singleActive,
     isPersistent: this.settings.isPersistent,
+    deliversSealed: this.settings.decryption?.onFailure !== "fail",
     standingOf: (epoch) => this.deps.position.standingOf(epoch),
     mayRepeat: (entry) => this.deps.ackSender.duplicates.mayRepeat(entry),
     onCounted: (count) => this.deps.consumer.traps.onRedelivered(this.settings.topic, count)

@@ -21,6 +21,7 @@ import {
   type Receipt
 } from "../../messages/deliveredEntry.ts"
 import type { DeliveryList } from "../../messages/deliveryLog.ts"
+import { hasKey } from "../../messages/messageKeys.ts"
 import { keepsNewest } from "../../settings.ts"
 import { covers, type Marks } from "../acknowledging/ackedDuplicates.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
@@ -37,10 +38,8 @@ interface Deps {
   readonly delivered: DeliveryList
 }
 
-const hasKey = ({ batchKeys, batchSize, metadata }: DeliveredEntry): boolean =>
-  batchSize > 0
-    ? batchKeys !== "none"
-    : Object.hasOwn(metadata[0], "partitionKey") || Object.hasOwn(metadata[0], "orderingKey")
+const hasKeys = ({ batchKeys, batchSize, metadata }: DeliveredEntry): boolean =>
+  batchSize > 0 ? batchKeys !== "none" : hasKey(metadata[0])
 
 export class Acknowledgements extends SessionComponent<Deps> implements Acknowledging {
   private readonly duplicates = this.deps.ackSender.duplicates
@@ -58,7 +57,7 @@ export class Acknowledgements extends SessionComponent<Deps> implements Acknowle
   // ---- by message ----------------------------------------------------------------------------------------------
 
   onTakenInOrder(received: DeliveredEntry, isByPartition: boolean): void {
-    if (!this.keepsNewest || !(isByPartition || hasKey(received))) return
+    if (!this.keepsNewest || !(isByPartition || hasKeys(received))) return
     received.isOrdered = true
     if (received.batchSize < 2) return
     const acked = this.ackedOf(received)
