@@ -246,7 +246,7 @@ it.live.each(["shared", "exclusive", "keyShared"] as const)(
     }).pipe(Effect.scoped, Effect.provide(clientOn(access, "tls")))
 )
 
-it.live("a consumer by the listener works and warns if its admin request is never answered", () =>
+it.live("a consumer by the listener works if its admin request is never answered, and needs no warning on Pulsar 5.0.2", () =>
   logged(Effect.fnUntraced(function*(log) {
     const topic = yield* scalableTopic(operator.brokers[1], 2, operator.namespace)
     const silent = Layer.succeed(HttpClient.HttpClient, HttpClient.make(() => Effect.never))
@@ -255,5 +255,5 @@ it.live("a consumer by the listener works and warns if its admin request is neve
     )
     yield* (yield* Producer.make({ topic })).send("a")
     yield* consumer.ack(yield* consumer.receive)
-    assert.include(log.codes(), "subscription_unprotected")
+    assert.notInclude(log.codes(), "subscription_unprotected")
   })).pipe(Effect.scoped, Effect.provide(clientOn(access, "listener"))))
