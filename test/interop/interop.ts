@@ -2,11 +2,11 @@
  * What interop tests share: this client on the broker of the run, in a few words.
  */
 import { Effect, Layer } from "effect"
-import { spawnSync } from "node:child_process"
 import { createHash, randomUUID } from "node:crypto"
 import { inject } from "vitest"
 import { Codec, NodeTransport, PulsarClient, Topic } from "../../src/index.ts"
 import { isMissing } from "../support/skipping.ts"
+import { findPython, needsPython } from "./python.ts"
 
 const given = inject("broker")
 
@@ -32,8 +32,4 @@ export const withClient = <A, E>(
   body: Effect.Effect<A, E, PulsarClient.PulsarClient | import("effect").Scope.Scope>
 ) => Effect.provide(Effect.scoped(body), client)
 
-export const lacksPython = () =>
-  !missing && isMissing(
-    spawnSync("python3", ["-c", "import ensurepip, venv"]).status === 0,
-    "the Python client needs Python 3 with venv (Debian: apt-get install python3 python3-venv)"
-  )
+export const lacksPython = () => !missing && isMissing(findPython(), needsPython)

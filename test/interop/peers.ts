@@ -13,6 +13,7 @@ import { fileURLToPath } from "node:url"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { cached, exec, javaCommand, maven, requireJava, run } from "../pulsar/cache.ts"
 import { ensureJars } from "../pulsar/versions.ts"
+import { findPython, needsPython, pythonVersion } from "./python.ts"
 
 /** What `produce` prints of a message. */
 export interface ProducedLine {
@@ -132,14 +133,14 @@ const archiveClasses = (args: ReadonlyArray<string>, file: string): Promise<void
     )
   })))
 
-/** The Python client; needs a Python 3 with venv and, the first time, pip. */
+/** The Python client; needs the Python of `.python-version` with venv and, the first time, pip. */
 export const pythonPeer = async (): Promise<Peer> => {
   const source = here("python/interop.py")
-  const { stdout } = await run("python3", ["-c", "import sys; print('%d.%d' % sys.version_info[:2], sys.executable)"])
-  const version = stdout.split(" ", 1)[0]
-  const key = createHash("sha256").update(stdout).digest("hex").slice(0, 8)
-  const dir = await cached(`interop-python-${pythonClientVersion}-${version}-${key}`, async (dir) => {
-    await run("python3", ["-m", "venv", dir])
+  const python = findPython()
+  if (python === undefined) throw new Error(needsPython)
+  const key = createHash("sha256").update(python).digest("hex").slice(0, 8)
+  const dir = await cached(`interop-python-${pythonClientVersion}-${pythonVersion}-${key}`, async (dir) => {
+    await run(python, ["-m", "venv", dir])
     const pip = ["-m", "pip", "install", "-q", "--disable-pip-version-check", `pulsar-client==${pythonClientVersion}`]
     await run(join(dir, "bin", "python"), pip)
   })

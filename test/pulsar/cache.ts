@@ -57,8 +57,7 @@ const hints: Record<string, string> = {
   javac: "install a JDK 17 or later (Debian: apt-get install openjdk-17-jdk-headless)",
   mvn: "install Apache Maven (Debian: apt-get install maven)",
   tar: "install tar",
-  openssl: "install OpenSSL (Debian: apt-get install openssl)",
-  python3: "install Python 3 (Debian: apt-get install python3 python3-venv)"
+  openssl: "install OpenSSL (Debian: apt-get install openssl)"
 }
 
 export interface RunOptions {
