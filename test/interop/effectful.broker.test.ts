@@ -20,7 +20,7 @@ interface Guide {
 const loadGuide = (): Promise<Guide> => {
   const root = `${import.meta.dirname}/../..`
   const [, code] = /## Schemas with services[^]*?```ts test\n([^]*?)^it\.effect/m.exec(
-    readFileSync(`${root}/docs/codecs.md`, "utf8")
+    readFileSync(`${root}/docs/codec-reference.md`, "utf8")
   )!
   mkdirSync(`${root}/.cache`, { recursive: true })
   writeFileSync(`${root}/.cache/sealedField.ts`, code.replaceAll(/^import .*"effect-pulsar.*$/gm, ""))

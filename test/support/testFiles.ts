@@ -30,6 +30,7 @@ export const slowWithoutBroker = [
   "test/conformance/",
   "test/docs.test.ts",
   "test/examples.test.ts",
+  "test/guides.test.ts",
   "test/package.test.ts",
   "test/progress/",
   "test/released/",
