@@ -70,7 +70,7 @@ describe("PulsarClient: options", () => {
         () => set(own)
       )
       assert.strictEqual(error.reason._tag, "InvalidConfigError")
-      assert.include(error.message, "needs Node.js 22.19")
+      assert.include(error.message, "needs Node.js 26")
     }))
 
   it.effect("every client option that is omitted or undefined gets its default", () =>

@@ -1,5 +1,5 @@
 /**
- * Tests the last commit on the versions that `npm test` leaves out: the oldest Node of `engines`, the newest long-term release of Node, and
+ * Tests the last commit on the versions that `npm test` leaves out: the oldest Node of `engines`, and
  * the newest Effect of the peer range, which may be newer than the lock file's.
  *
  *     npm run verify -- versions
@@ -13,16 +13,6 @@ import { makeClone, manifest } from "../verify/clone.ts"
 const { devDependencies, engines, peerDependencies } = manifest
 const { effectIn, install, run } = makeClone()
 const newestEffect = effectIn(peerDependencies.effect)
-
-const { promises = [], others = [] } = Object.groupBy(
-  filesInMemory(),
-  (file) => file.startsWith("test/promises/") ? "promises" : "others"
-)
-const runs = [
-  [...others, "conformance/TestBroker"],
-  // These tests have `await using`, which Vite translates for Node 22.
-  [...promises, "--experimental.viteModuleRunner=true"]
-]
 
 // The two test commands run all generated cases, and a twentieth of them shows whether a version differs.
 const fewCases = {
@@ -39,8 +29,8 @@ const test = (args: ReadonlyArray<string>) => run("test:only", args, env)
 const node = (version: string) => [`node@${version}`]
 
 // Each step changes one version.
-for (const packages of [node(engines.node.replace(">=", "")), newestEffect, node("26"), node(devDependencies.node)]) {
+for (const packages of [node(engines.node.replace(">=", "")), newestEffect, node(devDependencies.node)]) {
   install(packages)
-  runs.forEach(test)
+  test([...filesInMemory(), "conformance/TestBroker"])
 }
 test(["test/Sql/", "test/promises/postgres"])

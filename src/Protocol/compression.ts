@@ -234,7 +234,7 @@ const algorithms: Readonly<Record<CompressionType, Algorithm>> = {
     missing: () =>
       typeof zlib.zstdDecompressSync === "function"
         ? undefined
-        : `this package needs Node.js 22.19 or newer, and runs on ${process.version}, which has no Zstandard`,
+        : `this package needs Node.js 26 or newer, and runs on ${process.version}, which has no Zstandard`,
     compress: (bytes) => zlib.zstdCompressSync(bytes, zstdHeader(bytes)),
     compressAsync: (bytes, done) => zlib.zstdCompress(bytes, zstdHeader(bytes), done),
     hasSeveral: hasSeveralFrames,

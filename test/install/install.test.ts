@@ -79,7 +79,7 @@ const installNewest = async (source: string) => {
     "@effect/platform-node",
     "zod@4",
     ...shopPackages,
-    "@types/node@24"
+    "@types/node@26"
   ])
 }
 
@@ -112,11 +112,11 @@ const installTools = () =>
     "--prefer-offline",
     `node@${oldest(manifest.engines.node)}`,
     "bun@1.5.0",
-    "deno@2.9.6",
+    "deno@2.9.10",
     "esbuild@0.28.2",
     "jest@30.5.2",
     "typescript@5.9.3",
-    "webpack@5.114.4"
+    "webpack@5.114.6"
   ], {
     allowScripts: { node: true, bun: true, deno: true, esbuild: true }
   })
@@ -184,7 +184,7 @@ const assertReadme = async (folder: string, node: string) => {
 }
 
 describe.skipIf(isSkipped).each([
-  { name: "a tarball, the newest Effect and Node 24", folder: fromTarball, node: process.execPath },
+  { name: "a tarball, the newest Effect and Node", folder: fromTarball, node: process.execPath },
   { name: `${usesGit ? "a git URL" : "a tarball"}, the oldest Effect and Node`, folder: withOldest, node: tool("node") }
 ])("$name", ({ folder, node }) => {
   it("the README's programs receive their messages from the command line's broker", () => assertReadme(folder, node))

@@ -31,7 +31,9 @@ describe("async context", () => {
       const multi = await client.createMultiProducer({ codec: input.codec, encryption: { keyNames: ["k"], keys } })
       return async () => {
         await multi.send("input", "a")
-        await client.withTransaction(async () => Promise.all([lazy.send("a"), consumer.ack(await consumer.receive())]))
+        await client.withTransaction(() =>
+          Promise.all([lazy.send("a"), consumer.receive().then((it) => consumer.ack(it))])
+        )
       }
     })
     await storage.run("second request", roundTrip)

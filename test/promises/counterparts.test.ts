@@ -131,7 +131,7 @@ describe("the counterparts of the Effect API", () => {
       : T extends Duration.Input | Date | Uint8Array | Core.MessageId.MessageId | AbortSignal | Promises.Auth.Auth ?
         never
       : T extends (...args: any) => infer Result ? Leaks<Awaited<Result>, `${Path}()`>
-      : T extends ReadonlyArray<infer Item> ? Leaks<Item, `${Path}[]`>
+      : T extends ReadonlyArray<infer Item> | ReadonlyMap<unknown, infer Item> ? Leaks<Item, `${Path}[]`>
       : T extends object ? { [K in Exclude<keyof T & string, "topic" | "codec">]: Leaks<T[K], `${Path}.${K}`> }[
           Exclude<keyof T & string, "topic" | "codec">
         ]

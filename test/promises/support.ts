@@ -22,9 +22,8 @@ export const setUp = async (
     codes: () => logs.flatMap(({ code }) => code ?? []),
     /** Sends each value to `input` in an entry of its own. */
     fill: async (...values: ReadonlyArray<string>) => {
-      // Tests outside this folder import this file untranslated, and Node 22 has no `await using`.
-      const producer = await client.createProducer({ topic: input, batching: false })
-      await producer.sendAll(values).finally(() => producer.close())
+      await using producer = await client.createProducer({ topic: input, batching: false })
+      await producer.sendAll(values)
     },
     sent: async (topic = output) => (await broker.messages(topic)).map(({ value }) => value)
   }

@@ -6,7 +6,7 @@
  */
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
-import { API, type Checker, SignatureKind, type Symbol, SymbolFlags, type Type } from "typescript/unstable/sync"
+import { API, type Checker, SignatureKind, type Symbol, SymbolFlags, type Type } from "typescript/sync"
 import { exportedFiles } from "../../scripts/build/exports.ts"
 
 const root = join(import.meta.dirname, "../..")
@@ -79,7 +79,7 @@ const takersIn = (checker: Checker, modules: ReadonlyArray<readonly [name: strin
 export const findTakers = (): Readonly<Record<string, ReadonlyArray<string>>> => {
   const api = new API({ cwd: root })
   try {
-    const [{ checker, program }] = api.updateSnapshot({ openProjects: [join(root, "tsconfig.build.json")] })
+    const [{ checker, program }] = api.createSnapshot({ openProjects: [join(root, "tsconfig.build.json")] })
       .getProjects()
     const modules = Object.entries(exportedFiles(readFileSync(join(root, "package.json"), "utf8")))
       .filter(([key, built]) => key !== "." && built.endsWith(".js"))

@@ -34,7 +34,7 @@ const attach = (socket: Net.Socket, accept: (wire: Wire) => Session): void => {
     pause: () => socket.pause(),
     resume: () => socket.resume()
   })
-  socket.on("data", (chunk) => session.receive(chunk))
+  socket.on("data", (chunk: Buffer) => session.receive(chunk))
   socket.on("close", () => session.closed())
   // Ignore errors from a client that disconnects abruptly. A "close" event follows.
   socket.on("error", () => {})
