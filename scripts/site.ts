@@ -44,6 +44,14 @@ const linkExamples = (page: string): string =>
     return `](${up ?? ""}${file}.txt)`
   })
 
+/** A link to a source file points to a doc comment. The site has that in its API reference, to which `layout.js` links the name. */
+const pointers: Record<string, Array<string>> = {}
+const withoutSources = (page: string): string =>
+  read(page).replace(/\[`([\w.]+)`\]\(\.\.\/src\/[^)]+\.ts\)/g, (_, name: string) => {
+    pointers[titleOf(page)] = [...pointers[titleOf(page)] ?? [], name]
+    return `\`${name}\``
+  })
+
 // TypeDoc reads the declarations that the package publishes. In the sources it would follow `@internal` members to their types.
 rmSync(stage, { recursive: true, force: true })
 const tsc = join(dirname(createRequire(import.meta.url).resolve("typescript/package.json")), "bin/tsc")
@@ -59,7 +67,9 @@ for (
 
 // TypeDoc takes a page's title from front matter. It needs tags to see a module's header, and a constant as a function.
 write("README.md", linkExamples(readme))
-for (const page of pages) write(page, `---\ntitle: ${JSON.stringify(titleOf(page))}\n---\n${linkExamples(read(page))}`)
+for (const page of pages) {
+  write(page, `---\ntitle: ${JSON.stringify(titleOf(page))}\n---\n${linkExamples(withoutSources(page))}`)
+}
 for (const file of globSync("src/**/*.d.ts", { cwd: stage })) {
   write(
     file,
@@ -75,6 +85,7 @@ for (const file of modules) {
   write(file, `${header.replace(/\*\/$/, "\n * @module\n */")}\n${declarations}`)
 }
 write("groups.json", JSON.stringify(groups))
+write("pointers.json", JSON.stringify(pointers))
 const settings = JSON.parse(read("scripts/site/typedoc.json"))
 write(
   "typedoc.json",

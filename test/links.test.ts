@@ -27,6 +27,17 @@ describe("links", () => {
     assert.deepStrictEqual(linksOf(new URL(page, root)).filter(isBroken).map(String), [])
   })
 
+  it.each(docs)("each name that %s links to a source file is declared there", (page) => {
+    const url = new URL(page, root)
+    const missing = [...proseOf(url).matchAll(/\[`(?:[\w.]+\.)?(\w+)`\]\((\.\.\/src\/[^)]+\.ts)\)/g)]
+      .filter(([, name, file]) => !file.toLowerCase().endsWith(`/${name.toLowerCase()}.ts`))
+      .filter(([, name, file]) => {
+        const declaration = new RegExp(`^ *(export \\w+|readonly|async) ${name}\\b`, "m")
+        return !declaration.test(readFileSync(new URL(file, url), "utf8"))
+      })
+    assert.deepStrictEqual(missing.map(([link]) => link), [])
+  })
+
   it("the README links to every page", () => {
     const linked = linksOf(new URL("README.md", root)).map(({ pathname }) => pathname)
     assert.deepStrictEqual(docs.filter((page) => !linked.includes(new URL(page, root).pathname)), [])

@@ -44,30 +44,34 @@ export const keywords = {
     "Seek": "reset cursor offset",
     "Unsubscribe": "delete"
   },
-  "Redelivery, retries and dead letters": {
+  "Failures, retries and dead letters": {
     "": "retries attempts requeue reject",
-    "Dead letters": "queue poison"
+    "Dead letters": "queue poison",
+    "Resend dead letters": "redrive replay dlq"
   },
+  "Rebuild a read model": { "": "replay reprocess projection backfill" },
   "Readers and table views": {
     "Where to begin": "serialize store id",
     "Table views": "compacted compaction latest tombstone ktable"
   },
   "Codecs and schemas": {
     "": "json serialize deserialize typed validation binary raw bytes",
-    "A codec of your own": "custom serializer",
     "Messages that can't be decoded": "malformed invalid poison deserialization parse"
   },
+  "Codec reference": { "A codec of your own": "custom serializer" },
   "Schema evolution": { "": "registry compatibility incompatible version", "What may change": "add field breaking" },
   "Errors": {
     "": "catch handling retryable types",
     "Reasons": "permission denied unauthorized refused econnrefused found busy"
   },
+  "Guarantees": { "": "at least once delivery semantics" },
   "Resilience": {
-    "Guarantees": "at least once delivery semantics loss duplicates",
     "What reconnects": "connection lost automatic",
-    "Time limits": "keepalive heartbeat connection",
+    "Time limits": "keepalive heartbeat connection"
+  },
+  "Deploying": {
     "Health": "health check readiness liveness probe kubernetes status",
-    "Deploying": "rolling restart"
+    "Stop and replace a worker": "rolling restart"
   },
   "Security": {
     "TLS": "mtls mutual",

@@ -43,6 +43,7 @@ const labelCells = (table) => {
 export const load = (app) => {
   app.renderer.defineTheme("manual", ManualTheme)
   app.renderer.hooks.on("sidebar.begin", sidebar(JSON.parse(readFileSync("groups.json", "utf8"))))
+  const pointers = JSON.parse(readFileSync("pointers.json", "utf8"))
   let finder
   app.renderer.on(RendererEvent.BEGIN, ({ project }) => {
     const missing = Object.keys(homes).filter((title) => !project.documents.some(({ name }) => name === title))
@@ -53,5 +54,8 @@ export const load = (app) => {
     const { model, url } = page
     const subject = model.isDeclaration() ? { module: pathOf(model).split(".")[0] } : { title: model.name }
     page.contents = linkNames(page.contents.replace(/<table>[^]*?<\/table>/g, labelCells), { ...subject, url }, finder)
+    const isLinked = (name) => new RegExp(`class="name"[^>]*><code>${name}</code>`).test(page.contents)
+    const plain = pointers[subject.title]?.filter((name) => !isLinked(name)) ?? []
+    if (plain.length > 0) throw new Error(`${subject.title} points to comments without an entry: ${plain.join(", ")}`)
   })
 }
