@@ -66,6 +66,14 @@ besidePostgres("the guides", ({ broker, test }) => {
     assert.strictEqual(yield* letters, 3)
     yield* old.stop
 
+    // A letter that fails again becomes a new dead letter.
+    const unmended = launch(programOf("redelivery", "promises"))
+    yield* producer.send("a shelf", { key: "customer-7" })
+    yield* unmended.printed(/charged for a shelf/)
+    yield* command(resendOne)
+    yield* until(letters, (found) => found === 3)
+    yield* unmended.stop
+
     const mended = launch(program.replace(`"a lamp"`, `"nothing"`))
     yield* producer.send("a chair", { key: "customer-7" })
     yield* mended.printed(/charged for a chair/)
@@ -77,8 +85,8 @@ besidePostgres("the guides", ({ broker, test }) => {
     assert.strictEqual(yield* letters, 0)
 
     yield* producer.send("the end")
-    const audited = (yield* receiveN(audit, 6)).map(({ value }) => value)
-    assert.deepStrictEqual(audited.slice(3), ["a desk", "a chair", "the end"])
+    const audited = (yield* receiveN(audit, 7)).map(({ value }) => value)
+    assert.deepStrictEqual(audited.slice(3), ["a desk", "a shelf", "a chair", "the end"])
   })
 
   const execute = (sql: SqlClient.SqlClient, script: string) =>
