@@ -61,7 +61,7 @@ export interface Options {
   readonly headers?: Readonly<Record<string, Redacted.Redacted | string | undefined>> | undefined
   /**
    * How long the bucket may be silent before a request is repeated, with a warning. An upload gets as long again for each 2 MiB of
-   * its body, because socket buffers hide its end, and a copy for each 64 MiB. The limit doubles with each repeat. Default 10 seconds.
+   * its body, because socket buffers hide its end, and a copy for each 64 MiB. Each repeat gets more time. Default 10 seconds.
    *
    * The claim check's `timeout` ends all repeats. A direct call of the store has a minute instead, or six times this limit if that is longer.
    */

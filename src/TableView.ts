@@ -63,6 +63,15 @@ export type Change<A> = TableChange<A>
  * It also serves its last values while it rereads the topic. It rereads after a switch of clusters, when partitions are
  * added, after a first read that lost its connection, and when the broker has deleted the messages at its position.
  *
+ * If a reread doesn't find a key, that key was either deleted or trimmed. The view warns, and drops the key only in these cases:
+ *
+ * - The topic is compacted, so trimming loses no key. The view knows that once it gets a message from a ledger that the broker has
+ *   deleted. If compaction has kept no such message, the view can't know.
+ * - The topic is on another cluster, or didn't exist when the view resubscribed.
+ *
+ * So a deleted key can stay in the view. That happens if the broker removed its tombstone before the view read it, or if the topic
+ * was deleted and created again before the view resubscribed.
+ *
  * @category models
  */
 export interface TableView<out A> {

@@ -91,6 +91,17 @@ export const policy: (topic: string) => Effect.Effect<Policy, PulsarError.Pulsar
  * doesn't examine the digits. It checks neither other classes, such as `URI`, nor a map's keys. It also skips a record that has
  * only plain `int`s, floating-point numbers, booleans and enums.
  *
+ * Neither this check nor a producer notices these cases, in which Java reads a wrong value or fails:
+ *
+ * - Java parses a map's key or a text into a class of its own, such as `URI`, and fails.
+ * - JSON lacks a field that only the topic's definition has, or has a symbol that Java's enum lacks. Java's annotations can rename both.
+ * - A Protobuf value leaves a field unset or uses a new symbol, so that Java takes its own default, or fails for a `required` field.
+ * - A Protobuf field or symbol has both another number and another name, or its old number keeps its type under a new name.
+ * - `Codec.protobuf` has one of the differences that only a native schema describes.
+ * - The latest two versions that have the field share your codec's mistake.
+ *
+ * A producer also overlooks a field that only a far earlier version has. This check reports that for Avro and JSON.
+ *
  * @example A check for CI
  * ```ts
  * import { Effect, Schema } from "effect"
