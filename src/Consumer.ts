@@ -67,6 +67,7 @@ export type {
    * @category models
    */
   Options,
+  PauseAction,
   /**
    * @category models
    */

@@ -10,6 +10,7 @@ import * as Schedule from "effect/Schedule"
 import type * as Scope from "effect/Scope"
 import type { SqlClient } from "effect/sql/SqlClient"
 import type { SqlError } from "effect/sql/SqlError"
+import { setNote } from "./Consumer/messages/callNotes.ts"
 import { noteRefusal } from "./Consumer/messages/loopRefusals.ts"
 import { metered } from "./internal/meter.ts"
 import { counter } from "./internal/metricNames.ts"
@@ -18,7 +19,7 @@ import * as O from "./options/rules.ts"
 import * as PulsarError from "./PulsarError.ts"
 import { defaultLimit, outsideTransaction, within, withoutSpans } from "./Sql/backgroundQuery.ts"
 import { inTransaction } from "./Sql/foreignTransaction.ts"
-import { createTable, idProperty, openTable, reasonOf, tableRule } from "./Sql/table.ts"
+import { createTable, idProperty, isConnectionLost, openTable, reasonOf, tableRule } from "./Sql/table.ts"
 import { poolerAdvice, warnOfWaits } from "./Sql/warnings.ts"
 import { withoutCommit } from "./SqlInbox/commitGuard.ts"
 import { layout, makeIds, storedForm } from "./SqlInbox/ids.ts"
@@ -211,10 +212,19 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
       const ids = yield* Effect.forEach(messages, idOf)
       const all = messages.map((message, index) => ({ rows: rowsOf(ids[index], message), message }))
       if (!isIdChecked && all.length > 0) yield* warnOfMessageId(ids[0], messages[0])
+      // The application's own transaction has its connection already.
+      const isOwn = (yield* Effect.serviceOption(sql.transactionService))._tag === "None"
+      const noteConnection = (hasOne: boolean) =>
+        Effect.sync(() => setNote(messages, hasOne || !isOwn ? undefined : { _tag: "NoDatabase" }))
+      yield* noteConnection(false)
       const { reused, skipped } = yield* withAdvice(warnOfWaits(subject, (waitsFor) => {
         const handleFresh = Effect.gen(function*() {
+          yield* noteConnection(true)
           yield* waitsFor(`the id ${ids[0]}${ids.length > 1 ? " and others" : ""}; ${heldId}`)
-          const inserted = yield* record(all.flatMap(({ rows }) => listOf(rows)))
+          const inserted = yield* Effect.tapError(
+            record(all.flatMap(({ rows }) => listOf(rows))),
+            (error) => noteConnection(!isConnectionLost(error))
+          )
           yield* waitsFor(undefined)
           const verdicts = judge(all.map(({ rows }) => rows), inserted)
           const { duplicate = [], new: first = [], reused = [] } = Object.groupBy(all, (_, index) => verdicts[index])

@@ -323,6 +323,7 @@ const tables = [
       ...group,
       concurrency: positiveCount,
       ordering: choice,
+      onFailure: callback,
       timeout: transactionTime
     }
   ),

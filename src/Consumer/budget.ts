@@ -9,12 +9,18 @@ export const maxWaitingMessages = 9000
 /** The estimated size of a waiting message's objects. */
 export const bytesOfObjects = 2048
 
+/** A waiting message that can give up its payload. It then corrects its share of the budget. */
+export interface Sheddable {
+  shed(): void
+}
+
 export class Budget {
   readonly maxBytes: number
   messages = 0
   bytes = 0
   /** The part of the delayed messages. */
   readonly delayed = { messages: 0, bytes: 0 }
+  private readonly sheddable = new Set<Sheddable>()
 
   constructor(maxReceiveBytes: number) {
     this.maxBytes = maxReceiveBytes || Infinity
@@ -32,6 +38,7 @@ export class Budget {
     return messages >= maxWaitingMessages || bytes >= this.maxBytes
   }
 
+  /** Call `makeRoom` when the message's owner is ready for that. */
   add(bytes: number, messages = 1): void {
     this.messages += messages
     this.bytes += bytes
@@ -39,6 +46,19 @@ export class Budget {
 
   remove(bytes: number): void {
     this.add(-bytes, -1)
+  }
+
+  setSheddable(message: Sheddable, isSheddable: boolean): void {
+    if (isSheddable) this.sheddable.add(message)
+    else if (this.sheddable.size > 0) this.sheddable.delete(message)
+  }
+
+  /** If the bytes are used up, lets the latest messages shed their payloads, because they will probably wait longest. */
+  makeRoom(): void {
+    if (this.bytes < this.maxBytes) return
+    for (const message of [...this.sheddable].reverse()) {
+      if (this.bytes >= this.maxBytes && this.sheddable.delete(message)) message.shed()
+    }
   }
 
   addDelayed(bytes: number, messages: 1 | -1): void {

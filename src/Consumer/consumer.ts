@@ -104,7 +104,7 @@ export interface Consumer<out A> {
    * A key's messages are handled in order, and other keys go on while one fails. `RunOptions.ordering` has the details.
    *
    * Failures are counted in `pulsar_consumer_handler_failures`, and logged: as info if `onFailure` is set, otherwise as
-   * a warning. A defect is logged as an error.
+   * a warning. A defect is logged as an error. Repeats are summed up once a minute.
    *
    * Runs until it is interrupted, the consumer closes, or it has read a terminated topic to its end. Then it waits for
    * the running handlers.
@@ -135,8 +135,9 @@ export interface Consumer<out A> {
    * failure the handler is called again with each half, until the bad messages fail alone, as they would in `run`. So
    * the handler must be atomic, or safe to repeat.
    *
-   * A timeout, or an error whose `isRetryable` is true, fails the whole group without halving. A message becomes a dead
-   * letter only after it has failed alone.
+   * A timeout, an error whose `isRetryable` is true, or the action `"outage"` fails the whole group without halving. From the
+   * third such failure, the first message of a random key is tried alone, and if that succeeds, the rest is halved. A
+   * message becomes a dead letter only after it has failed alone.
    *
    * The halves leave out the messages that the handler has settled itself. The ack timeout restarts with each call of
    * the handler.
@@ -172,7 +173,8 @@ export interface Consumer<out A> {
    *
    * - If another consumer has acknowledged a message, the loop aborts, drops that message and retries the others.
    * - If the producer's connection is lost, the handler fails with a send's `TimeoutError`, or the broker ends the
-   *   transaction, the loop retries the group before any later message. It nacks the group after five more tries.
+   *   transaction, the loop retries the group before any later message. After five more tries it nacks the group,
+   *   or pauses it without using an attempt if a send has failed.
    * - If the consumer's connection is lost, or the commit fails or has an unknown outcome, the loop leaves the
    *   uncommitted messages to the broker's redelivery.
    * - If no coordinator is reachable, or it refuses the credentials, the loop warns and keeps trying.
@@ -188,7 +190,7 @@ export interface Consumer<out A> {
    */
   readonly runTransactions: <E, R>(
     handler: (messages: ReadonlyArray<Message<A>>) => Effect.Effect<unknown, E, R>,
-    options?: RunTransactionsOptions
+    options?: RunTransactionsOptions<A, E>
   ) => Effect.Effect<void, PulsarError.PulsarError, R>
   /**
    * Acknowledges a message, given as itself or by its id. The broker does not redeliver it to this subscription, unless

@@ -38,6 +38,10 @@ const oldestHeld = gauge(
   "pulsar_consumer_oldest_held_age_seconds",
   "The time since the first failure of the oldest held key"
 )
+const outageMessages = gauge(
+  "pulsar_consumer_outage_messages",
+  "Messages that pause because a dependency or a send has had an outage"
+)
 const handlerFailures = counter(
   "pulsar_consumer_handler_failures",
   "Messages whose handler failed, died or was interrupted"
@@ -98,6 +102,7 @@ interface Member {
 export interface Work {
   readonly countHandlers: () => number
   readonly heldKeys: () => ReadonlyArray<HeldKey>
+  readonly countOutageMessages: () => number
   readonly oldestUnsettled: () => ConsumerView["oldestUnsettled"]
 }
 
@@ -143,6 +148,7 @@ const meterSession = sharedMetering((shared: SharedMeter<Member>) => {
   shared.gauge(oldestUnsettled, ({ work }) => (work.oldestUnsettled()?.ageMillis ?? 0) / 1000, Math.max)
   shared.gauge(heldKeys, ({ work }) => work.heldKeys().length)
   shared.gauge(oldestHeld, ({ work }) => (work.heldKeys().at(0)?.ageMillis ?? 0) / 1000, Math.max)
+  shared.gauge(outageMessages, ({ work }) => work.countOutageMessages())
   for (const kind of ["error", "defect", "interrupted"] as const) {
     shared.counter(handlerFailures, ({ session }) => session.stats.handlerFailures[kind], { kind })
   }

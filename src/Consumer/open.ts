@@ -225,6 +225,7 @@ export const open = Effect.fnUntraced(function*<A>(
     sessions.isClosed = true
     activity.close()
     messageDelivery.holds.close()
+    messageDelivery.failures.close()
     queue.shut(() => closedError("receive", topic))
   })
   yield* Effect.addFinalizer(() => Effect.andThen(shut, messageDelivery.decodings.afterClose))

@@ -146,10 +146,11 @@ export const runBatchesRules = O.struct<RunBatchesOptions<never, never>>()({
   drainTimeout
 })
 
-export const runTransactionsRules = O.struct<RunTransactionsOptions>()({
+export const runTransactionsRules = O.struct<RunTransactionsOptions<never, never>>()({
   ...groupRules(500),
   concurrency,
   ordering,
+  onFailure,
   timeout: timeoutRule
 })
 

@@ -441,13 +441,38 @@ export type UndecodableAction = "nack" | "ack" | "deadLetter"
  * - `"ack"` acknowledges the message.
  * - `"deadLetter"` writes it to the dead letter topic.
  * - `{ reconsumeLater }` writes it to the retry topic, to be delivered after that delay.
+ * - `{ retryAfter }` and `"outage"` pause it without using an attempt. {@link PauseAction} describes them.
  *
- * The last two need the consumer's option `deadLetter`. Without it, or if the write fails, the consumer logs an error
- * and nacks the message.
+ * `"deadLetter"` and `{ reconsumeLater }` need the consumer's option `deadLetter`. Without it, or if the write fails, the
+ * consumer logs an error and nacks the message.
  *
  * @category models
  */
-export type FailureAction = "nack" | "ack" | "deadLetter" | { readonly reconsumeLater: Duration.Input }
+export type FailureAction = "nack" | "ack" | "deadLetter" | { readonly reconsumeLater: Duration.Input } | PauseAction
+
+/**
+ * The actions for a failure that is not the message's fault. They use no attempt, so `redeliveryCount` doesn't rise, and
+ * `maxRedeliverCount` makes no dead letter. The message stays with this consumer, and is tried again from memory.
+ *
+ * `{ retryAfter }` suits a limit or a fault that concerns some keys, such as one tenant's. The message is tried again no earlier than
+ * after that time, unless a reconnect or a restart of the loop ends the pause.
+ *
+ * `"outage"` suits a dependency that all keys need:
+ *
+ * - The message pauses for 1 second at first, and then twice as long each time, up to 30 seconds.
+ * - After five such calls without a success in between, the loop is in an outage, and logs the warning `outage`. It then starts only one
+ *   call after each pause, and those pauses double from about 1 to 10 seconds. That call gets a message that hasn't failed, or else the
+ *   one that has waited longest.
+ * - The success of a call that began in the outage ends it, and all waiting messages are due at once.
+ * - A message that still fails after another has succeeded doesn't count towards the five.
+ *
+ * A pause takes no worker, no ack timeout runs in it, and a shutdown doesn't wait for it. With an ordering the later messages of the key
+ * wait, and without one they overtake. Paused messages count towards the limits that `ordering` names. An ack timeout still uses an
+ * attempt, so keep a handler's own time limit below it.
+ *
+ * @category models
+ */
+export type PauseAction = "outage" | { readonly retryAfter: Duration.Input }
 
 /**
  * The options of `consumer.run`.
@@ -471,7 +496,8 @@ export interface RunOptions<in A, in E> {
    * - On a durable Exclusive, Failover or Key_Shared subscription, each key ends on its newest message. For that, a lost connection, an
    *   unload or a takeover may interrupt the handlers of `run` and `runBatches`, which uses no attempt. A held message that expires is dropped.
    * - Failed and waiting messages free their permits. The consumer keeps at most 9,000 of them, and `maxReceiveBytes`, with 2 KiB
-   *   for the objects of each. Then it takes no more, and logs `consumer_held_up`.
+   *   for the objects of each. Then it takes no more, and logs `consumer_held_up`. On a durable subscription a message of 512 KiB or
+   *   more first gives up its bytes, and is read from the topic again at its turn, if the broker allows that.
    * - With `"partition"`, a busy partition's messages stay in the receiver queue. So it holds up no other, unless its chunked
    *   messages fill `maxReceiveBytes`.
    * - A handler that waits for a later message of its key waits for ever, so it needs `"none"`.
@@ -480,6 +506,13 @@ export interface RunOptions<in A, in E> {
   /**
    * Chooses the action for a message whose handler has failed with this error. Default `"nack"`. The consumer logs the
    * failure and the chosen action at level Info. If the handler dies or this function throws, the message is nacked.
+   *
+   * The client knows two failures that are not the message's fault, and for those `"nack"` uses no attempt:
+   *
+   * - If an inbox hasn't reached its database, `"nack"` means `"outage"`.
+   * - If the handler fails with the error of a send, and its reason is `ConnectionError`, `TimeoutError`, `ServiceNotReadyError`,
+   *   `ServerError`, `QueueFullError` or `QuotaExceededError`, the message pauses as for `"outage"`. The loop goes on, because other
+   *   keys may send elsewhere.
    */
   readonly onFailure?: ((error: E, message: Message<A>) => FailureAction) | undefined
   /**
@@ -492,8 +525,7 @@ export interface RunOptions<in A, in E> {
    * `timeout`.
    *
    * A loop never waits if a handler has started it, even through a fork or a timer, because that handler may be waiting
-   * for the loop. With promises, the client recognizes only the handlers of a loop that has a `signal`. On Node 22,
-   * tracking those handlers makes each `await` of the process a little slower.
+   * for the loop. With promises, the client recognizes only the handlers of a loop that has a `signal`.
    */
   readonly drainTimeout?: Duration.Input | undefined
 }
@@ -520,8 +552,8 @@ export interface RunBatchesOptions<in A, in E> extends Pick<RunOptions<A, E>, "d
   /**
    * Chooses the action for a failed message, as in `run`. Default `"nack"`.
    *
-   * After a timeout or a retryable error this function is called for each message of the group. Before a message is
-   * acknowledged or dead-lettered for such a failure, the handler is called once more with that message alone.
+   * This function is called for each message of a failed group, also for the innocent ones. The messages for which it returns
+   * `{ retryAfter }` leave the group and pause. A message is acknowledged or dead-lettered only after it has failed alone.
    */
   readonly onFailure?: ((error: E, message: Message<A>) => FailureAction) | undefined
 }
@@ -531,7 +563,7 @@ export interface RunBatchesOptions<in A, in E> extends Pick<RunOptions<A, E>, "d
  *
  * @category models
  */
-export interface RunTransactionsOptions {
+export interface RunTransactionsOptions<in A = unknown, in E = unknown> {
   /**
    * The most messages in one transaction. Without `batchIndexAck` a batch is never split, and may exceed this limit.
    * Default 500.
@@ -550,6 +582,15 @@ export interface RunTransactionsOptions {
    * its failure holds them all.
    */
   readonly ordering?: RunOptions<never, never>["ordering"]
+  /**
+   * Chooses the action for each message of a group whose handler has failed, as in `run`. Default `"nack"`. The transaction has aborted
+   * by then. If any message asks for a pause, the whole group takes the longest one.
+   *
+   * The error may also be that of the transaction's `timeout`, or of a send that was refused before the commit.
+   */
+  readonly onFailure?:
+    | ((error: E | PulsarError.PulsarError | PulsarError.TransactionError, message: Message<A>) => "nack" | PauseAction)
+    | undefined
   /**
    * How long each transaction, including its handler call, may take before it aborts. Default 1 minute. It must suffice
    * for a whole batch. `ackTimeout` doesn't apply.

@@ -49,7 +49,7 @@ export class Timers {
 
   /** Runs a background request, which `stop` interrupts. */
   runUntilStopped(effect: Effect.Effect<void>): Fiber.Fiber<void> {
-    const fiber = this.runFork(effect)
+    const fiber = this.runFork(this.isStopped ? Effect.void : effect)
     this.work.add(fiber)
     fiber.addObserver(() => this.work.delete(fiber))
     return fiber

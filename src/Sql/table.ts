@@ -94,6 +94,10 @@ export const sqlStateOf = (error: unknown): string | undefined => {
   return severity === undefined ? undefined : code
 }
 
+/** Whether a statement has failed because the connection is gone: without the server's answer, or with its farewell. */
+export const isConnectionLost = (error: unknown): boolean =>
+  isSqlError(error) && error.reason.cause instanceof Error && /^(08|57P)/.test(sqlStateOf(error) ?? "08")
+
 /** The text of a database failure for the log. The driver's own message is generic, and PostgreSQL's is in its cause. */
 export const reasonOf = (cause: Cause.Cause<unknown>): string => {
   const error = Cause.squash(cause)

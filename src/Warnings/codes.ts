@@ -18,6 +18,8 @@ export const codes = [
   "handler_failed",
   "handler_defect",
   "handler_outlives_timeout",
+  "handler_abandoned",
+  "outage",
   "drain_timed_out",
   "ack_timeout",
   "stream_blocked",
@@ -70,6 +72,7 @@ export const codes = [
   "data_key_not_renewed",
   // Values and schemas
   "message_skipped",
+  "undecodable_holds_key",
   "entry_damaged",
   "out_of_memory",
   "schema_unavailable",

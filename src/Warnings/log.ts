@@ -36,6 +36,28 @@ export interface Warning {
  */
 export const annotation = "pulsar_code"
 
+/** What a line about a consumer's failure concerns. */
+export interface Subject {
+  readonly topic: string
+  readonly subscription: string
+  readonly messageId?: object | undefined
+}
+
+/** The names of the log annotations that hold a `Subject`. */
+export const subjectFields = {
+  topic: "pulsar_topic",
+  subscription: "pulsar_subscription",
+  messageId: "pulsar_message_id"
+} as const
+
+/** Adds the fields by which an operator can search for a line. */
+export const aboutMessage = (line: Effect.Effect<void>, { messageId, subscription, topic }: Subject) =>
+  Effect.annotateLogs(line, {
+    [subjectFields.topic]: topic,
+    [subjectFields.subscription]: subscription,
+    ...messageId && { [subjectFields.messageId]: String(messageId) }
+  })
+
 /** The codes whose lines are not logged. */
 export const Silenced = Context.Reference<ReadonlySet<string>>(
   "effect-pulsar/Warnings/Silenced",

@@ -65,7 +65,7 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
    */
   runTransactions(
     handler: Handler<ReadonlyArray<Message<A>>>,
-    options?: Core.RunTransactionsOptions & Pick<HandlerOptions, "signal">
+    options?: Core.RunTransactionsOptions<A, unknown> & Pick<HandlerOptions, "signal">
   ): Promise<void> {
     const { signal, ...rest } = options ?? {}
     const call = { operation: "runTransactions", topic: this.topic }

@@ -8,7 +8,7 @@ import { format } from "node:util"
 import { muteIfPromise } from "../internal/userResult.ts"
 import * as O from "../options/rules.ts"
 import { annotation, type Code } from "../Warnings.ts"
-import { errorOfLine } from "../Warnings/log.ts"
+import { errorOfLine, subjectFields } from "../Warnings/log.ts"
 import { inContextOf } from "./userCode.ts"
 
 /** The level of a log line. */
@@ -24,10 +24,18 @@ export interface LogEntry {
   readonly code: Code | undefined
   /** The error behind the line, such as what a handler has thrown. Unlike `message`, it may hold secrets and data. */
   readonly error: unknown
+  /** The topic, in a line about a consumer's failure. */
+  readonly topic?: string
+  /** The subscription, in such a line. */
+  readonly subscription?: string
+  /** The id of the message, in such a line. For a group it is that of the first message. */
+  readonly messageId?: string
 }
 
 /**
  * A function for each line, or an object like pino's, which gets `({ pulsar_code, err }, message)` with a cleaned copy of the error.
+ *
+ * A line about a consumer's failure also has the fields `pulsar_topic`, `pulsar_subscription` and `pulsar_message_id`.
  *
  * The copy has the name of your error's class, but is no instance of it.
  */
@@ -73,7 +81,11 @@ export const consoleContext = (): Context.Context<never> => loggingContext(toCon
 export const loggingContext = (logger: Logger, lowest: LogLevel | "silent"): Context.Context<never> => {
   const adapter = EffectLogger.make(({ cause, fiber, logLevel, message: parts }) => {
     const level = lineLevels.find((level) => levels[level] === logLevel) ?? (logLevel === "Fatal" ? "error" : "debug")
-    const code = fiber.getRef(References.CurrentLogAnnotations)[annotation] as Code | undefined
+    const annotations = fiber.getRef(References.CurrentLogAnnotations)
+    const code = annotations[annotation] as Code | undefined
+    const present = Object.entries(subjectFields).filter(([, field]) => field in annotations)
+    const subject = Object.fromEntries(present.map(([name, field]) => [name, annotations[field]]))
+    const fields = Object.fromEntries(present.map(([, field]) => [field, annotations[field]]))
     // The application's function decides what it shows of an error. The console and pino would print all of it.
     const error = errorOfLine(fiber, cause, typeof logger === "function" && logger !== toConsole ? "original" : "copy")
     const message = [parts].flat().map((part) => format("%s", part)).join(" ")
@@ -81,8 +93,8 @@ export const loggingContext = (logger: Logger, lowest: LogLevel | "silent"): Con
       muteIfPromise(
         inContextOf(fiber, () =>
           typeof logger === "function"
-            ? logger({ level, message, code, error })
-            : logger[level]({ [annotation]: code, err: error }, message))
+            ? logger({ level, message, code, error, ...subject })
+            : logger[level]({ [annotation]: code, ...fields, err: error }, message))
       )
     } catch {
       // A broken logger must not stop the fiber that logs, which may be one that reconnects.

@@ -8,7 +8,7 @@ import type * as Fiber from "effect/Fiber"
 import * as Tracer from "effect/Tracer"
 import { FirstAttributes, ReceivedProperties, SentProperties } from "../internal/spanProperties.ts"
 import * as O from "../options/rules.ts"
-import { countAttribute, propertiesOf, shownIn } from "../Tracing.ts"
+import { countAttribute, propertiesOf } from "../Tracing.ts"
 
 /**
  * What the client uses of `import * as api from "@opentelemetry/api"`.
@@ -94,11 +94,6 @@ class BridgedSpan extends Tracer.NativeSpan {
   /** Runs the application's code with this span as the active one. */
   enter<A>(work: () => A): A {
     return this.#api.context.with(this.#context, work) as A
-  }
-
-  /** Records a failed attempt that doesn't end the span. */
-  noteFailure(error: unknown): void {
-    this.#span.recordException(Cause.squash(shownIn(this, Cause.fail(error))))
   }
 
   override attribute(name: string, value: unknown): void {

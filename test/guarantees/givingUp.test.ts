@@ -385,6 +385,7 @@ describe.each(Object.entries(loops))("retry in %s", (_, loop) => {
   }
 
   for (const type of ["exclusive", "shared", "failover", "keyShared"] as const) {
+    const before = type === "shared" ? ["a1", "b1"] : ["a1"]
     test(`on ${type}, calls no handler during an outage, and keeps the order after it`, function*({ broker, plain }) {
       const consumer = yield* subscribe(broker, { type })
       for (const value of ["a", "b"]) plain(value, { partitionKey: "k" })
@@ -395,24 +396,25 @@ describe.each(Object.entries(loops))("retry in %s", (_, loop) => {
         }, { retry: { times: 1, min: "2 seconds" } })
       ))
       yield* Effect.all([settle, broker.stop, pass(4)])
-      assert.deepStrictEqual(calls, ["a1"])
+      assert.deepStrictEqual(calls, before)
       yield* Effect.andThen(broker.start, pass(10))
-      assert.deepStrictEqual([calls, broker.backlog("t", "s")], [["a1", "a1", "b1"], 0])
+      const expected = type === "shared" ? ["a1", "b1", "a1"] : ["a1", "a1", "b1"]
+      assert.deepStrictEqual([calls, broker.backlog("t", "s")], [expected, 0])
     })
   }
 
-  test("goes on after the handler's own early acknowledgement", function*({ broker, plain }) {
+  test("passes the error to onFailure after the handler's own early acknowledgement", function*({ broker, plain }) {
     const consumer = yield* subscribe(broker)
     plain("a")
-    const attempts: Array<number> = []
+    const events: Array<unknown> = []
     yield* fork(attempt(() =>
       loop(consumer, async (message, context) => {
         await consumer.ack(message)
-        if (attempts.push(context.attempt) === 1) throw new Error("down")
-      }, { retry: { times: 1 } })
+        if (events.push(context.attempt) === 1) throw new Error("down")
+      }, { retry: { times: 1 }, onFailure: (error) => (events.push(String(error)), "nack") })
     ))
     yield* pass(2)
-    assert.deepStrictEqual(attempts, [1, 2])
+    assert.deepStrictEqual(events, [1, "Error: down"])
   })
 
   test("ends after a takeover of a non-durable subscription", function*({ broker, consume }) {
@@ -452,9 +454,9 @@ describe.each(Object.entries(loops))("retry in %s", (_, loop) => {
     assert.deepStrictEqual(attempts, [2])
   })
 
-  for (const [ordering, last] of [["none", 2], ["key", 4]] as const) {
+  for (const ordering of ["none", "key"] as const) {
     test(
-      `with ordering ${ordering}, makes ${last} attempts at a chunked stream that the second begins to read`,
+      `with ordering ${ordering}, makes all attempts at a chunked stream that the second begins to read`,
       function*({ broker, chunk }) {
         const client = yield* promiseClient(broker)
         const topic = Topic.make("t", { codec: Codec.bytes })
@@ -470,7 +472,7 @@ describe.each(Object.entries(loops))("retry in %s", (_, loop) => {
           }, { ordering, retry: { times: 3 }, onFailure: (error) => (failures.push(String(error)), "ack") })
         ))
         yield* pass(5)
-        assert.deepStrictEqual(failures, [`Error: attempt ${last}`])
+        assert.deepStrictEqual(failures, ["Error: attempt 4"])
       }
     )
   }

@@ -20,7 +20,7 @@ export const applicationOf = (history: History, record: Record, clock: Clock.Clo
   const dead = new Set<string>()
   const succeeded = new Set<Send>()
   const met = new Map<Send, number>()
-  /** The attempt that has caused an error. */
+  /** The attempt that has caused an error alone. In a group, the answer of `onFailure` ends no message. */
   const culprits = new WeakMap<object, Attempt>()
   let tick = 0
   let activeAt = 0
@@ -63,7 +63,7 @@ export const applicationOf = (history: History, record: Record, clock: Clock.Clo
       if (isAlive) { for (const attempt of attempts) finish(attempt, outcomeOf(attempt.send)) }
     }
     const error = fails ? new Error(flaw) : undefined
-    if (error !== undefined) culprits.set(error, attempts.find(({ send }) => send === culprit)!)
+    if (error !== undefined && attempts.length === 1) culprits.set(error, attempts[0])
     return {
       millis: flaw === "overruns" ? 2.5 * timeLimitMillis : Math.max(...attempts.map(({ send }) => send.handlerMillis)),
       overruns: flaw === "overruns",
@@ -83,12 +83,10 @@ export const applicationOf = (history: History, record: Record, clock: Clock.Clo
     }
   }
 
-  const onFailure = (error: unknown, message: Envelope) => {
+  const onFailure = (error: unknown) => {
     if ((error as Error).message !== "rejected") return "nack"
-    const attempt = culprits.get(error as Error)!
-    const isDropped = history.onFailure === "ack" && attempt.outcome === "failed" &&
-      attempt.send.name === nameOf(message)
-    if (isDropped) attempt.outcome = "dropped"
+    const attempt = culprits.get(error as Error)
+    if (history.onFailure === "ack" && attempt?.outcome === "failed") attempt.outcome = "dropped"
     return history.onFailure!
   }
 

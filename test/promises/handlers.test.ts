@@ -45,7 +45,7 @@ describe("an async handler", () => {
     assert.include(JSON.stringify(letterInfo(letter)), "the card has expired")
   })
 
-  it("is retried in place with growing pauses, while the next message waits", async () => {
+  it("is retried with growing pauses, while the next message overtakes", async () => {
     const { broker, client, fill, logs } = await setUp()
     await fill("a", "b")
     const calls: Array<string> = []
@@ -54,9 +54,9 @@ describe("an async handler", () => {
       if (value === "a" && attempt < 4) throw new Error("busy")
     }, { retry: { times: Infinity, min: "1 minute", max: "3 minutes" } })
     await broker.advance("20 seconds")
-    assert.deepStrictEqual(calls, ["a1"])
-    for (const pause of ["40 seconds", "2 minutes", "3 minutes"] as const) await broker.advance(pause)
-    assert.deepStrictEqual(calls, ["a1", "a2", "a3", "a4", "b1"])
+    assert.deepStrictEqual(calls, ["a1", "b1"])
+    for (const pause of ["41 seconds", "121 seconds", "181 seconds"] as const) await broker.advance(pause)
+    assert.deepStrictEqual(calls, ["a1", "b1", "a2", "a3", "a4"])
     assert.deepStrictEqual(logs.map(({ message }) => /(\d+) ms/.exec(message)?.[1]), ["60000", "120000", "180000"])
     assert.strictEqual(broker.backlog("input", "work"), 0)
   })
@@ -69,8 +69,11 @@ describe("an async handler", () => {
       retry: { times: 2, min: 0, when: (error) => (error === "busy" || undefined)! },
       onFailure: (error) => (failed.push(error), "ack")
     })
-    await vi.waitFor(() => assert.deepStrictEqual(failed, ["busy", "invalid"]), { interval: 2, timeout: 10_000 })
-    assert.deepStrictEqual(calls, ["busy", "busy", "busy", "invalid"])
+    await vi.waitFor(() => assert.deepStrictEqual(failed.toSorted(), ["busy", "invalid"]), {
+      interval: 2,
+      timeout: 10_000
+    })
+    assert.deepStrictEqual(calls.toSorted(), ["busy", "busy", "busy", "invalid"])
   })
 
   it("is aborted at its timeout, and its late rejection is not unhandled", async () => {

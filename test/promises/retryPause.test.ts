@@ -53,14 +53,15 @@ describe("a close during a retry's pause", () => {
     assert.deepStrictEqual(values, ["first", "second"])
   })
 
-  it("a retry that fits into the close still happens", async () => {
-    const { broker, client, fill } = await setUp()
+  it("on Shared, a close waits for no pause, however short", async () => {
+    const { broker, client, codes, fill } = await setUp()
     await fill("first")
-    await (await client.subscribe(work)).run((_, { attempt }) => {
-      if (attempt > 1) return
-      void client.close()
-      throw new Error("down")
-    }, { retry: { times: 1, min: 20 } })
-    assert.strictEqual(broker.backlog(input.name, "work"), 0)
+    let calls = 0
+    const running = (await client.subscribe(work)).run(() => Promise.reject(new Error(`down ${++calls}`)), {
+      retry: { times: 10, min: 3000, multiplier: 1 }
+    })
+    await vi.waitUntil(() => codes().includes("handler_failed"), 30_000)
+    await Promise.all([client.close(), running])
+    assert.deepStrictEqual([calls, broker.backlog(input.name, "work")], [1, 1])
   })
 })

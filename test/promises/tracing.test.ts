@@ -45,13 +45,13 @@ describe("tracing", () => {
     void (await client.subscribe(work)).run(({ value }) => {
       throw new Error(`cannot ${value}`)
     }, { retry: { times: 1, min: 1 } })
-    await vi.waitUntil(() => spans("process").length === 1, 30_000)
+    await vi.waitUntil(() => spans("process").length === 2, 30_000)
     const [{ events, status }] = spans("process")
-    assert.deepStrictEqual([events.length, status.message], [2, "cannot …"])
+    assert.deepStrictEqual([events.length, status.message], [1, "cannot …"])
     assert.notInclude(JSON.stringify(events), "DE0212")
   })
 
-  it("retries in place, a redelivery and the retry topic stay in the trace, and each failure is an event", async () => {
+  it("retries, a redelivery and the retry topic stay in the trace, and each call is a span", async () => {
     const { pathsTo, spans } = startSdk()
     const { client, fill } = await setUp({ tracing: api })
     const consumer = await client.subscribe({
@@ -64,14 +64,14 @@ describe("tracing", () => {
     void consumer.run(() => {
       if (seen.push(activeHeaders()) < 6) throw new Error("not yet")
     }, { retry: { times: 1, min: 1 }, onFailure: () => seen.length === 2 ? "nack" : { reconsumeLater: 1 } })
-    await vi.waitUntil(() => spans("process").length === 3, 30_000)
+    await vi.waitUntil(() => spans("process").length === 6, 30_000)
     assert.deepStrictEqual(seen, Array(6).fill(headersOf(1)))
-    assert.deepStrictEqual(pathsTo("process"), Array(3).fill("request > send > process"))
+    assert.deepStrictEqual(pathsTo("process"), Array(6).fill("request > send > process"))
     const { ERROR, UNSET } = api.SpanStatusCode
-    assert.deepStrictEqual(spans("process").map((it) => [it.events.length, it.status.code]), [[2, ERROR], [2, ERROR], [
-      1,
-      UNSET
-    ]])
+    assert.deepStrictEqual(spans("process").map((it) => [it.events.length, it.status.code]), [
+      ...Array.from({ length: 5 }, () => [1, ERROR]),
+      [0, UNSET]
+    ])
     assert.deepStrictEqual([spans("send")[0].kind, spans("process")[0].kind], [
       api.SpanKind.PRODUCER,
       api.SpanKind.CONSUMER

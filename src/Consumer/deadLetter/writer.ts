@@ -27,7 +27,6 @@ import { Completion } from "../../internal/completion.ts"
 import type { Properties } from "../../internal/properties.ts"
 import { makeRunFork, type RunFork } from "../../internal/runFork.ts"
 import type { Envelope, UndecodableMessage } from "../../Message.ts"
-import * as O from "../../options/rules.ts"
 import * as Producer from "../../Producer.ts"
 import { PulsarClient } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
@@ -37,7 +36,7 @@ import * as TopicName from "../../TopicName.ts"
 import * as Transaction from "../../Transaction.ts"
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
 import { logError } from "../../Warnings/log.ts"
-import { isTimeAsDelay } from "../../Warnings/timeUnit.ts"
+import { delayMillisOf, wholeMillis } from "../delays.ts"
 import { isWithdrawn } from "../errors.ts"
 import { raise, type Receipt, stateOf } from "../messages/deliveredEntry.ts"
 import { copiesKeyOf } from "../messages/messageKeys.ts"
@@ -87,7 +86,7 @@ type AddressedLetter =
   )
 
 /** The actions of `onFailure` that write a dead letter or a retry message. */
-type LetterAction = "deadLetter" | { readonly reconsumeLater: Duration.Input }
+export type LetterAction = "deadLetter" | { readonly reconsumeLater: Duration.Input }
 
 const noRetryTopic = "there is no retry topic; set deadLetter.retryTopic to true, or to a name"
 
@@ -227,12 +226,7 @@ export class LetterWriter {
 
   /** The delay of a retry message. A string says what is wrong. */
   millisOf(given: Duration.Input, name: string): number | string {
-    const delay = O.read(O.required(O.timeLeft), given, name)
-    if (delay._tag === "Failure") return delay.failure
-    const millis = wholeMillis(delay.success)
-    return isTimeAsDelay(millis, this.deps.clock.currentTimeMillisUnsafe())
-      ? `${name} is a time since 1970, and would delay the message by decades; subtract the present time`
-      : millis
+    return delayMillisOf(given, name, this.deps.clock.currentTimeMillisUnsafe())
   }
 
   /** Whether the action would write the message to the dead letter topic, and not to the retry topic. */
@@ -523,9 +517,6 @@ export class LetterWriter {
 }
 
 const delayed = (effect: Effect.Effect<void>, millis: number) => millis > 0 ? Effect.delay(effect, millis) : effect
-
-/** Rounds a delay up to whole milliseconds. */
-const wholeMillis = (duration: Duration.Duration): number => Math.max(0, Math.ceil(Duration.toMillis(duration)))
 
 const payloadOf = ({ payload, received }: Envelope) => received.storedPayload ?? payload
 

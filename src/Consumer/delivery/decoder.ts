@@ -111,7 +111,7 @@ const decoderWith = <A>(codec: Topic.Readable<A>["codec"], services: Context.Con
   const mayShareBytes = !copiedFormats.test((codec as Partial<Codec<A>>).contentType ?? "")
   const decode = (message: Message<never>, schema?: SchemaInfo) => {
     const { payload } = message
-    // An ordered loop's next attempt decodes this payload again, so it must notice if the codec or the handler changes it.
+    // A loop's next attempt decodes this payload again, so it must notice if the codec or the handler changes it.
     if (mayShareBytes && payload !== null && message.received.session.holds.hasLoop) {
       message.checksum = message.entrySum ?? crc32c(payload)
     }

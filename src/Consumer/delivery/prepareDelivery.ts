@@ -9,6 +9,8 @@ import * as Compression from "../../Protocol/compression.ts"
 import { DecodeError } from "../../PulsarError.ts"
 import { giveBack } from "../messages/deliveredEntry.ts"
 import { keepingHead } from "../messages/payloadHead.ts"
+import { isShed, lostPayload } from "../messages/shedPayload.ts"
+import type { ConsumerSession } from "../session/interfaces.ts"
 import type { Checked } from "../settings.ts"
 import { leavePacked } from "./packedPayload.ts"
 
@@ -46,11 +48,19 @@ export const sizeOnceTaken = (
 
 export const prepare = <A>(message: Message<never>, decode: Decode<A>, settings: Settings): Prepared<A> => {
   const { payload, received } = message
+  if (isShed(message)) return readShed(message, decode, settings)
   if (received.damage !== undefined) return damaged(message, received.damage)
   if (isPacked(message)) return decompress(message, payload!, decode, settings)
   if (received.chunk !== undefined && payload !== null && !message.isReady) setWhole(message, payload)
   return valueOf(message, decode)
 }
+
+const readShed = <A>(message: Message<never>, decode: Decode<A>, settings: Settings): Prepared<A> =>
+  Effect.flatMap((message.received.session as ConsumerSession).renew(message)!, (whole) => {
+    if (whole === undefined || message.isReady) message.payload = whole?.payload ?? lostPayload
+    else setWhole(message, whole.payload!)
+    return asEffect(prepareAgain(message, decode, settings))
+  })
 
 const damaged = (message: Envelope, damage: string) => {
   message.received.damage = damage
@@ -59,7 +69,7 @@ const damaged = (message: Envelope, damage: string) => {
 
 /** Prepares a message whose codec has run before. If that has transferred or changed the payload, it must be got again. */
 export const prepareAgain = <A>(message: Message<never>, decode: Decode<A>, settings: Settings): Prepared<A> =>
-  message.hasLostPayload ? void giveBack([message], "spent") : prepare(message, decode, settings)
+  message.hasLostPayload && !isShed(message) ? void giveBack([message], "spent") : prepare(message, decode, settings)
 
 const setWhole = <M extends Envelope>(message: M, payload: Uint8Array): M => {
   const { received } = message

@@ -34,6 +34,7 @@ export class Returns implements Returning {
 
   giveBack(messages: ReadonlyArray<Envelope>, why: Why): void {
     const { holds, letters } = this.deps
+    const { nack } = this
     switch (why) {
       case "unused":
         return this.requeue(messages.filter((message) => !holds.release(message)))
@@ -41,8 +42,8 @@ export class Returns implements Returning {
         for (const message of messages) this.unseen.add(message)
         return this.requeue(messages)
       case "interrupted":
-        messages.filter((message) => stateOf(message) === State.delivered).forEach(nack)
-        return this.requeue(messages)
+        this.current(messages).filter((message) => stateOf(message) === State.delivered).forEach(nack)
+        return this.requeue(this.current(messages))
       case "failed":
         for (const message of this.current(messages)) {
           if (letters?.deadLetterIfExhausted(message) !== true) nack(message)
@@ -56,6 +57,12 @@ export class Returns implements Returning {
         // A durable subscription has outdated the others. A non-durable one redelivers only on request.
         return messages.filter(isInUse).forEach(nack)
     }
+  }
+
+  /** An ordered loop then tries the message again from memory. Any other is requested from the broker after the nack delay. */
+  private readonly nack = (message: Envelope): void => {
+    this.deps.holds.records.forget(message)
+    message.received.nack(message.batchIndex)
   }
 
   /** Leaves out the objects of past attempts, whose nack would hit the next attempt. */
@@ -101,8 +108,5 @@ export class Returns implements Returning {
     return isDecoding || isUnseen || message._tag === "Incomplete" ? message as Undecoded : message.undecoded()
   }
 }
-
-/** An ordered loop then tries the message again from memory. Any other is requested from the broker after the nack delay. */
-const nack = ({ batchIndex, received }: Envelope): void => received.nack(batchIndex)
 
 const isInUse = (message: Envelope): boolean => stateOf(message) === State.taken || stateOf(message) === State.delivered

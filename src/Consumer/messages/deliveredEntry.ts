@@ -108,8 +108,7 @@ export interface Holding {
   readonly hasLoop: boolean
   keeps(received: DeliveredEntry, batchIndex: number): boolean
   retriesOf(message: EntryMessage): number
-  pauseAfterRelease(message: EntryMessage, millis: number): void
-  holdUntil(message: EntryMessage, running: PromiseLike<unknown>): void
+  holdUntil(messages: ReadonlyArray<EntryMessage>, running: PromiseLike<unknown>, timeoutMillis: number): void
 }
 
 /** Takes a consumer's messages back. */
@@ -488,10 +487,13 @@ export class DeliveredEntry {
   /**
    * Whether the ack timeout must wait, because a message of the entry is with the client and not the application. It may
    * wait for a handler, a transaction or a dead letter write. An ordered loop repeats single messages, so it needs no such wait.
+   * Nor does a paused message, because its redelivered copy takes over the pause.
    */
   get isTimeoutSuspended(): boolean {
-    return this.indexes.some((index) => this.stateOf(index) === State.taken || isClaimed(this.stateOf(index))) &&
-      !this.deliveredIndexes.every((index) => this.isRetriedHere(index))
+    const isWithClient = (index: number) =>
+      isClaimed(this.stateOf(index)) ||
+      (this.stateOf(index) === State.taken && this.keeperOf(index)?.isWaitingOrFailed !== true)
+    return this.indexes.some(isWithClient) && !this.deliveredIndexes.every((index) => this.isRetriedHere(index))
   }
 
   private get indexes(): ReadonlyArray<number> {

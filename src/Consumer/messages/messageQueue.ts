@@ -66,7 +66,7 @@ export class MessageQueue {
   private chosen = ""
   /** Set by an ordered loop, which takes the messages in another order. */
   preview: ((count: number, queued: ReadonlyArray<Undecoded>) => Array<Undecoded>) | undefined
-  /** The ordered loops that wait. Unlike `takers`, they may wait although the queue has messages. */
+  /** The loops that wait for more than an arrival. Unlike `takers`, they may wait although the queue has messages. */
   private readonly watchers = new Set<() => void>()
   private readonly takers = new Set<() => void>()
   private isWakeScheduled = false
@@ -77,6 +77,11 @@ export class MessageQueue {
 
   get isEmpty(): boolean {
     return this.messages.length === 0 && this.returned.length === 0 && this.aside.size === 0
+  }
+
+  /** Whether the next message is one that was put back. */
+  get hasReturned(): boolean {
+    return this.returned.length > 0
   }
 
   /** Whether the application waits for a message. */

@@ -47,7 +47,10 @@ export const State = {
   acknowledged: 11,
   /** Received before a seek or a switch of clusters. Settling it does nothing. */
   void: 12,
-  /** An ordered loop had it when its session withdrew. The broker delivers it again, and settling it does nothing. */
+  /**
+   * An ordered loop had it when its session withdrew, or a copy has taken over its pause. Another delivery replaces it, and settling it
+   * does nothing.
+   */
   withdrawn: 13
 } as const
 export type State = typeof State[keyof typeof State]
@@ -89,7 +92,7 @@ export const Event = {
   seek: 17,
   /** An ordered loop keeps a message for another attempt, in place of the broker's redelivery. */
   retry: 18,
-  /** A peer may have the message of an ordered loop, or earlier messages of its key may come again. */
+  /** A peer may have the message of an ordered loop, earlier messages of its key may come again, or a copy has replaced it. */
   withdraw: 19
 } as const
 export type Event = typeof Event[keyof typeof Event]

@@ -51,16 +51,20 @@ export class Attempts {
   }
 
   /** Lets an attempt linger until a promise of its handler has settled, and then calls back. */
-  awaitPromise(message: EntryMessage, ticket: Ticket, promise: PromiseLike<unknown>, onSettled: () => void): void {
+  awaitPromise(message: EntryMessage, ticket: Ticket, promise: Promise<void>, onSettled: () => void): void {
     const attempt = this.attemptOf(message, ticket)
-    attempt.promises++
+    attempt.promises = [...attempt.promises, promise]
     updateLingering(attempt)
-    const end = () => {
-      attempt.promises--
+    void promise.then(() => {
+      attempt.promises = attempt.promises.filter((other) => other !== promise)
       updateLingering(attempt)
       onSettled()
-    }
-    promise.then(end, end)
+    })
+  }
+
+  /** The promises of earlier calls with this object that hold its key. */
+  promisesOf(message: EntryMessage): ReadonlyArray<Promise<void>> {
+    return this.byMessage.get(message)?.promises ?? []
   }
 
   /** Called when one attempt has settled the ticket's message, while handlers of others may run. */
@@ -69,7 +73,7 @@ export class Attempts {
   }
 
   private attemptOf(message: EntryMessage, ticket: Ticket): Attempt {
-    const attempt = this.byMessage.get(message) ?? { ticket, phase: "current", promises: 0, isNeedless: false }
+    const attempt = this.byMessage.get(message) ?? { ticket, phase: "current", promises: [], isNeedless: false }
     this.byMessage.set(message, attempt)
     return attempt
   }
@@ -78,5 +82,5 @@ export class Attempts {
 const updateLingering = (attempt: Attempt): void => {
   const { phase, promises, ticket } = attempt
   const others = ticket.lingering.filter((other) => other !== attempt)
-  ticket.lingering = phase === "late" || promises > 0 ? [...others, attempt] : others
+  ticket.lingering = phase === "late" || promises.length > 0 ? [...others, attempt] : others
 }

@@ -6,6 +6,7 @@ import type * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import * as Random from "effect/Random"
 import * as Scheduler from "effect/Scheduler"
 import * as Semaphore from "effect/Semaphore"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
@@ -27,6 +28,7 @@ import type { MessageQueue } from "../messages/messageQueue.ts"
 import { type CheckedOptions, runBatchesRules, runRules, runTransactionsRules } from "../optionRules.ts"
 import type { Ordering } from "../order/laneName.ts"
 import { OrderedSource } from "../order/orderedSource.ts"
+import { UnorderedSource } from "../order/unorderedSource.ts"
 import type { ConsumerSession } from "../session/interfaces.ts"
 import type { Settlement } from "../settlement.ts"
 import type { Selection } from "../topics.ts"
@@ -34,6 +36,7 @@ import { batchJobs } from "./batchLoop.ts"
 import type { GroupDeps } from "./groupLoop.ts"
 import { InHandler, isInHandler } from "./inHandler.ts"
 import { messageJobs } from "./messageLoop.ts"
+import { Outage } from "./outage.ts"
 import { transactionJobs } from "./transactionLoop.ts"
 import { WaitingCopies } from "./waitingCopies.ts"
 import { type Jobs, type Loop, type PoolSettings, type Work, WorkerPool } from "./workerPool.ts"
@@ -100,6 +103,10 @@ export class Runs<A> {
       for (const [first] of loop.running) if (first.received.session === session) count++
     }
     return count
+  }
+
+  get hasOutage(): boolean {
+    return [...this.loops.keys()].some(({ hasOutage }) => hasOutage)
   }
 
   get hasHandlers(): boolean {
@@ -173,7 +180,7 @@ export class Runs<A> {
           graceMillis: Infinity,
           handOverMillis: own.timeoutMillis
         },
-        (deps) => transactionJobs({ ...deps, ...own }, handler, limits)
+        (deps) => transactionJobs({ ...deps, ...own }, handler, limits, given?.onFailure)
       )
     })
 
@@ -236,9 +243,21 @@ export class Runs<A> {
           keepsBatches,
           ordering
         }, { holds, plain, queue })
+      const source = order ?? new UnorderedSource({ holds, plain, queue })
+      // The loop logs in its caller's fiber, and the consumer's own layer may have silenced codes too.
+      const silenced = new Set([...fiber.getRef(Silenced), ...Context.get(deps.context, Silenced)])
+      const random = fiber.getRef(Random.Random)
+      const outage = new Outage({ keepsBatches, subscription: options.subscription, topic }, {
+        clock,
+        paused: holds.paused,
+        random: () => random.nextDoubleUnsafe(),
+        runFork: Effect.runForkWith(Context.add(fiber.context, Silenced, silenced))
+      })
       const jobs = jobsOf({
         ...deps,
         order,
+        source,
+        outage,
         tracing: options.tracing ?? internals.tracing
           ? { subscription: options.subscription, serviceUrl: () => internals.clusters.link.cluster.serviceUrl }
           : undefined,
@@ -247,14 +266,19 @@ export class Runs<A> {
         gathering: this.gathering,
         turn
       })
-      const loop = new WorkerPool(jobs, { ...pool, ending: internals.ending, order, turn })
+      const loop = new WorkerPool(jobs, {
+        ...pool,
+        ending: internals.ending,
+        isOrdered: order !== undefined,
+        outage,
+        source,
+        turn
+      })
       const keepsOrder = ordering !== "none" || (pool.concurrency === 1 && options.type !== "shared")
       // A handler that waits for its new loop would otherwise wait for itself.
       const waits = keepsOrder && !isInHandler(fiber)
       const ready = waits && this.loops.size > 0 ? this.takeOver : Effect.void
       this.loops.set(loop, operation)
-      // The loop logs in its caller's fiber, and the consumer's own layer may have silenced codes too.
-      const silenced = new Set([...fiber.getRef(Silenced), ...Context.get(deps.context, Silenced)])
       return Effect.andThen(ready, loop.effect).pipe(
         Effect.provideService(Silenced, silenced),
         Effect.provideService(InHandler, true),
@@ -263,7 +287,10 @@ export class Runs<A> {
             ? Effect.fail(closedError(operation, topic))
             : Effect.logInfo(`${topic}: the topic is terminated and read to its end, so run ends`)
         ),
-        Effect.ensuring(Effect.sync(() => void this.loops.delete(loop)))
+        Effect.ensuring(Effect.sync(() => {
+          this.loops.delete(loop)
+          if (!holds.hasLoop) holds.records.clear()
+        }))
       )
     })
   }

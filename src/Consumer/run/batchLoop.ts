@@ -1,100 +1,230 @@
 /**
  * How `consumer.runBatches` handles messages: a group of them for each call of the handler.
  *
- * A group that fails is halved until the bad messages fail alone. A failure that says nothing about the messages, such as
- * an outage, fails the whole group instead. No message is dead-lettered or acknowledged as failed before it has failed
- * alone.
+ * A group that fails is halved until the bad messages fail alone. No message is dead-lettered or acknowledged as failed before that.
+ *
+ * A timeout or an outage may say nothing about the messages, and halving would then cost two slow calls for each. So the whole group waits.
+ * From its third such failure, one message is tried alone. Its success shows that a message is to blame, and the rest is halved.
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
+import * as Random from "effect/Random"
 import * as Result from "effect/Result"
 import type { Envelope, Message } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import { logWarning } from "../../Warnings/log.ts"
+import { isSpent } from "../delivery/delivery.ts"
 import type { Limits } from "../delivery/gather.ts"
 import { giveBack, stateOf } from "../messages/deliveredEntry.ts"
 import { refusalAmong } from "../messages/loopRefusals.ts"
 import { Event, State } from "../messages/messageState.ts"
-import type { RunOptions } from "../options.ts"
-import { inFailedSpan } from "../tracing.ts"
+import type { OnFailure, Wait } from "./failureChoice.ts"
+import { failedOn } from "./failureTexts.ts"
 import {
   type Group,
   type GroupDeps,
   type GroupJob,
   groupJobs,
   halve,
+  hasFailedOften,
   inTurn,
   takeBack,
   takeBackAfterFailure
 } from "./groupLoop.ts"
-import { failedOn, HandlerCalls, loggable } from "./handlerCalls.ts"
+import { type Choices, type FailedCall, HandlerCalls, loggable } from "./handlerCalls.ts"
+import { pauseAll } from "./pausing.ts"
 import { Suspects } from "./suspects.ts"
-import type { Jobs } from "./workerPool.ts"
+import type { Jobs, Work } from "./workerPool.ts"
+
+type Handler<A, E, R> = (messages: Group<A>) => Effect.Effect<unknown, E, R>
+
+/** How long a search waits for the promise of a call that has timed out. The next call must not run beside it. */
+const abortMillis = 1000
+
+/** Leaves messages to a later group. */
+const atOnce: Wait = { _tag: "Wait", millis: 0 }
+
+/**
+ * A search for the message that makes its group time out. One bad message fails once on each level of halving. A longer row of failures
+ * looks like an outage, and ends the search.
+ */
+class Search {
+  private readonly limit: number
+  private failuresLeft = 0
+
+  constructor(size: number) {
+    this.limit = Math.ceil(Math.log2(size)) + 3
+  }
+
+  get goesOn(): boolean {
+    return this.failuresLeft > 0
+  }
+
+  note(hasSucceeded: boolean): void {
+    this.failuresLeft = hasSucceeded ? this.limit : this.failuresLeft - 1
+  }
+}
 
 export const batchJobs = <A, E, R>(
   deps: GroupDeps<A>,
-  handler: (messages: ReadonlyArray<Message<A>>) => Effect.Effect<unknown, E, R>,
+  handler: Handler<A, E, R>,
   limits: Limits,
-  onFailure: RunOptions<A, E>["onFailure"]
+  onFailure: OnFailure<A, E>
 ): Jobs<GroupJob<A>, R> => {
-  const { letters, messageDelivery, messageDelivery: { holds } } = deps
-  const calls = new HandlerCalls(deps, onFailure)
-  const suspects = new Suspects()
-  // At `maxRedeliverCount`, any failure of a message's group would dead-letter it, even an outage or an ack timeout.
-  const isAlone = (message: Envelope) => letters?.isLast(message) === true || suspects.has(message)
+  const loop = new BatchLoop(deps, handler, onFailure)
+  const isApart = (first: Envelope, next: Envelope | undefined) =>
+    deps.outage.isOn || loop.isAlone(first) || (next !== undefined && loop.isAlone(next))
+  return groupJobs(deps, { ...limits, isApart }, (messages) => loop.attempt(messages))
+}
 
-  /** Calls the handler once with a group of messages. If it fails, returns the messages that must be retried in two halves. */
-  const attempt = Effect.fnUntraced(function*(taken: Group<A>): Effect.fn.Return<Group<A>, PulsarError, R> {
+class BatchLoop<A, E, R> {
+  private readonly deps: GroupDeps<A>
+  private readonly handler: Handler<A, E, R>
+  private readonly calls: HandlerCalls<A, E>
+  private readonly suspects = new Suspects()
+
+  constructor(deps: GroupDeps<A>, handler: Handler<A, E, R>, onFailure: OnFailure<A, E>) {
+    this.deps = deps
+    this.handler = handler
+    this.calls = new HandlerCalls(deps, onFailure)
+  }
+
+  /** At `maxRedeliverCount`, any failure of a message's group would dead-letter it, even an ack timeout. */
+  isAlone(message: Envelope): boolean {
+    return this.deps.letters?.isLast(message) === true || this.suspects.has(message)
+  }
+
+  /** Calls the handler with a group of messages, and after a failure with its parts. */
+  readonly attempt: (taken: Group<A>, search?: Search) => Work<R> = Effect.fnUntraced({ self: this }, function*(
+    this: BatchLoop<A, E, R>,
+    taken: Group<A>,
+    search?: Search
+  ): Effect.fn.Return<void, PulsarError, R> {
+    const { calls, deps, deps: { messageDelivery, outage } } = this
     yield* calls.pause
     const messages = inTurn(deps, takeBack(deps, taken)).filter(messageDelivery.deliver)
-    if (messages.length === 0) return []
-    const exit = yield* Effect.exit(calls.traced(messages, calls.call(handler, messages)))
-    if (Exit.isSuccess(exit)) {
-      const late = messages.filter((message) => holds.attempts.isPast(message))
-      // The messages behind one that the handler has nacked are handled again after it.
-      const isCurrent = (message: Envelope) => stateOf(message) !== State.nacked && !holds.attempts.isPast(message)
-      const handled = messages.every(isCurrent)
-        ? messages
-        : [...inTurn(deps, messages.filter(isCurrent)), ...late]
-      for (const { batchIndex, received } of handled) received.ack(batchIndex, Event.handled)
-      return []
-    }
+    if (messages.length === 0) return
+    const { mark } = outage
+    const exit = yield* Effect.exit(calls.traced(messages, calls.call(this.handler, messages)))
+    search?.note(Exit.isSuccess(exit))
+    if (Exit.isSuccess(exit)) return this.acknowledge(messages, mark)
     const refusal = refusalAmong(messages)
     if (refusal !== undefined) return yield* refusal
-    const { cause } = exit
-    if (messages.length === 1) return yield* Effect.as(calls.fail(messages[0], cause), [])
-    suspects.addSpent(messages)
+    const call = { cause: exit.cause, mark }
+    yield* messages.length === 1 ? calls.fail(messages[0], call) : this.afterFailure(messages, call, search)
+  })
+
+  private acknowledge(messages: Group<A>, mark: number): void {
+    const { deps, deps: { messageDelivery: { holds } } } = this
+    const late = messages.filter((message) => holds.attempts.isPast(message))
+    // The messages behind one that the handler has nacked are handled again after it.
+    const isCurrent = (message: Envelope) => stateOf(message) !== State.nacked && !holds.attempts.isPast(message)
+    const handled = messages.every(isCurrent) ? messages : [...inTurn(deps, messages.filter(isCurrent)), ...late]
+    for (const message of handled) {
+      message.received.ack(message.batchIndex, Event.handled)
+      holds.records.forget(message)
+    }
+    this.calls.onSuccess(mark)
+  }
+
+  private readonly afterFailure = Effect.fnUntraced({ self: this }, function*(
+    this: BatchLoop<A, E, R>,
+    messages: Group<A>,
+    call: FailedCall<E>,
+    search: Search | undefined
+  ): Effect.fn.Return<void, PulsarError, R> {
+    const { calls, deps } = this
+    const { cause } = call
+    this.suspects.addSpent(messages)
+    // Halving would call a throttled message early, and can't use a spent payload. So those that ask for a pause begin it at once.
+    const { leaving = [], staying = [] } = Object.groupBy(
+      calls.choose(takeBack(deps, messages), cause),
+      ([message, choice]) =>
+        choice._tag === "Wait" && (choice.millis !== undefined || isSpent(message)) ? "leaving" : "staying"
+    )
+    const reported = leaving.length === 0 ? undefined : calls.failAll(leaving, call)
     const open = new Set(takeBackAfterFailure(deps, messages))
     // Nack the messages that the failed handler left in an open transaction or a dead letter write. If that transaction or
     // write fails too, nothing else would redeliver them.
     giveBack(messages.filter((message) => !open.has(message)), "blameless")
-    if (open.size === 0) {
+    if (reported !== undefined) yield* reported
+    else if (open.size === 0) {
       const line = logWarning("handler_failed", messages[0].topic, failedOn(messages), loggable(cause, messages))
-      yield* calls.report(messages, cause, line)
-      return []
+      return yield* calls.report(messages, cause, "handler_failed", line)
     }
-    if (isTransient(cause)) return yield* Effect.as(failTogether([...open], cause), [])
+    const choices = staying.filter(([message]) => open.has(message))
+    const { down = [], others = [] } = Object.groupBy(choices, ([, { _tag }]) => _tag === "Wait" ? "down" : "others")
+    if (leaving.length > 0 || down.length > 0) {
+      // The failure may belong to the messages that wait, so the others get a call without them.
+      if (down.length > 0) yield* this.waitOrSearch(down, call, search)
+      if (others.length === 0) return
+      const mayGoOn = !deps.outage.isOn && (yield* this.haveCallsEnded(messagesOf(others)))
+      if (mayGoOn) yield* this.attempt(messagesOf(others), search)
+      else pauseAll(deps, [[takeBack(deps, messagesOf(others)), atOnce]], call)
+    } else if (isTransient(cause)) yield* this.waitOrSearch(others, call, search)
+    else yield* this.halve(messagesOf(others), call, search)
+  })
+
+  private halve(messages: Group<A>, { cause }: FailedCall<E>, search: Search | undefined): Work<R> {
     const line = Effect.logInfo(`${failedOn(messages)}; it is called again with each half`)
-    yield* inFailedSpan(messages[0], Effect.ignoreCause(line))
-    return [...open]
-  })
-
-  const failTogether = Effect.fnUntraced(function*(messages: Group<A>, cause: Cause.Cause<E>) {
-    const { alone = [], together = [] } = Object.groupBy(
-      messages.map((message) => [message, calls.choose(message, cause)] as const),
-      ([message, choice]) => Result.isSuccess(choice) && calls.isFinal(message, choice.success) ? "alone" : "together"
+    return Effect.andThen(
+      this.calls.log(messages, cause, undefined, line),
+      halve(messages, (half) => Effect.as(this.attempt(half, search), []))
     )
-    if (together.length > 0) yield* calls.failAll(together, cause)
-    for (const [message] of alone) yield* attempt([message])
+  }
+
+  /** Follows a failure that may say nothing about the messages. */
+  private readonly waitOrSearch = Effect.fnUntraced({ self: this }, function*(
+    this: BatchLoop<A, E, R>,
+    choices: Choices<A>,
+    call: FailedCall<E>,
+    begun: Search | undefined
+  ): Effect.fn.Return<void, PulsarError, R> {
+    const { deps } = this
+    const messages = messagesOf(choices)
+    const isDue = begun?.goesOn ?? hasFailedOften(deps, messages)
+    // In an outage, the loop's probes are the messages that are tried alone.
+    if (!isDue || deps.outage.isOn) return yield* this.failTogether(choices, call)
+    if (!(yield* this.haveCallsEnded(messages))) {
+      this.suspects.add(messages)
+      return yield* this.failTogether(choices, call)
+    }
+    if (begun !== undefined) return yield* this.halve(messages, call, begun)
+    const search = new Search(messages.length)
+    const firsts = [...Map.groupBy(messages, (message) => deps.order?.laneOf(message) ?? message).values()]
+    const [single] = firsts[Math.floor(firsts.length * (yield* Random.next))]
+    yield* this.attempt([single], search)
+    const rest = choices.filter(([message]) => message !== single)
+    if (rest.length === 0) return
+    yield* search.goesOn ? this.halve(messagesOf(rest), call, search) : this.failTogether(rest, call)
   })
 
-  return groupJobs(
-    deps,
-    { ...limits, isApart: (first, next) => isAlone(first) || (next !== undefined && isAlone(next)) },
-    (messages) => Effect.flatMap(attempt(messages), (failed) => halve(failed, attempt))
-  )
+  /** Waits briefly for the promises of a handler whose signal has aborted. */
+  private haveCallsEnded(messages: Group<A>): Effect.Effect<boolean> {
+    const { attempts } = this.deps.messageDelivery.holds
+    const promises = new Set(messages.flatMap((message) => attempts.promisesOf(message)))
+    if (promises.size === 0) return Effect.succeed(true)
+    const ended = Effect.timeoutOption(Effect.promise(() => Promise.all(promises)), abortMillis)
+    return Effect.map(ended, ({ _tag }) => _tag === "Some")
+  }
+
+  private readonly failTogether = Effect.fnUntraced({ self: this }, function*(
+    this: BatchLoop<A, E, R>,
+    choices: Choices<A>,
+    call: FailedCall<E>
+  ): Effect.fn.Return<void, PulsarError, R> {
+    const open = new Set(takeBack(this.deps, messagesOf(choices)))
+    const { alone = [], together = [] } = Object.groupBy(
+      choices.filter(([message]) => open.has(message)),
+      ([message, choice]) => this.calls.isFinal(message, choice) ? "alone" : "together"
+    )
+    if (together.length > 0) yield* this.calls.failAll(together, call)
+    for (const [message] of alone) yield* this.attempt([message])
+  })
 }
+
+const messagesOf = <A>(choices: Choices<A>): Array<Message<A>> => choices.map(([message]) => message)
 
 /** Whether a failure is a timeout, or has `isRetryable` set. */
 const isTransient = (cause: Cause.Cause<unknown>): boolean => {

@@ -9,6 +9,7 @@ import { withoutSpent } from "../delivery/delivery.ts"
 import { gather, type Rules } from "../delivery/gather.ts"
 import { giveBack, raise, stateOf } from "../messages/deliveredEntry.ts"
 import { Event, State } from "../messages/messageState.ts"
+import { byArrival } from "../order/ticket.ts"
 import { HandlerCalls, type LoopDeps, start } from "./handlerCalls.ts"
 import type { Jobs, Work } from "./workerPool.ts"
 
@@ -37,10 +38,10 @@ export const groupJobs = <A, R>(
   rules: Omit<Rules, "waitsForFirst">,
   handle: (messages: Group<A>) => Work<R>
 ): Jobs<GroupJob<A>, R> => {
-  const { copies, gathering, messageDelivery, messageDelivery: { holds }, order } = deps
+  const { copies, gathering, messageDelivery, messageDelivery: { holds }, order, source } = deps
   const gathered = gather(
     messageDelivery,
-    order ?? messageDelivery.plain,
+    source,
     { ...rules, waitsForFirst: true, lock: rules.keepsBatches === true ? gathering : undefined },
     // Messages that have waited take turns with new ones.
     (messages): GroupJob<A> => ({
@@ -63,16 +64,14 @@ export const groupJobs = <A, R>(
     },
     end: ({ gathered, started = [] }) => {
       const waiting = started.flatMap((message) => copies.end(message) ?? [])
-      if (order !== undefined) { for (const message of gathered) holds.release(message) }
+      if (order === undefined) holds.wake()
+      else for (const message of gathered) holds.release(message)
       giveBack(waiting, "unused")
     },
     reportCrash: ({ gathered }, cause) => new HandlerCalls(deps).reportBug(gathered, cause),
     giveBack: ({ gathered, started }, why) => giveBack(started ?? gathered, why)
   }
 }
-
-const byArrival = (a: Message<unknown>, b: Message<unknown>): number =>
-  a.received.takenAs - b.received.takenAs || a.batchIndex - b.batchIndex
 
 /** Those of these messages that no earlier message of their key holds up. The others leave the group, and wait. */
 export const inTurn = <A>({ messageDelivery, order }: LoopDeps<A>, messages: Group<A>): Group<A> =>
@@ -93,6 +92,10 @@ export const takeBack = <A>({ messageDelivery, order }: LoopDeps<A>, messages: G
  */
 export const takeBackAfterFailure = <A>(deps: LoopDeps<A>, messages: Group<A>): Group<A> =>
   withoutSpent(takeBack(deps, messages))
+
+/** Whether a group's present failure is at least the third of one of its messages, with or without an attempt. */
+export const hasFailedOften = <A>({ messageDelivery: { holds } }: LoopDeps<A>, messages: Group<A>): boolean =>
+  messages.some((message) => message.redeliveryCount + (holds.records.get(message)?.pauses ?? 0) >= 2)
 
 /**
  * Splits a failed group of messages in two, and calls `attempt` on each half in order. `attempt` returns the messages that

@@ -4,25 +4,29 @@
  * A message is settled before its failure is logged, because printing the application's error may fail too.
  */
 import * as Cause from "effect/Cause"
+import type * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as ErrorReporter from "effect/ErrorReporter"
-import * as Result from "effect/Result"
 import { tagOf } from "../../internal/errors/errorText.ts"
-import { cleanCause, errorLine, LoggedError } from "../../internal/errors/loggedError.ts"
-import { handlerEffect, muteIfPromise } from "../../internal/userResult.ts"
+import { cleanCause, LoggedError } from "../../internal/errors/loggedError.ts"
+import { handlerEffect } from "../../internal/userResult.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import { forgetPassedOn } from "../../Producer/passedOnIds.ts"
+import type { Code } from "../../Warnings/codes.ts"
 import { logError, logHandlerFailure, logLazily } from "../../Warnings/log.ts"
-import { type LetterWriter, missingTopicFor } from "../deadLetter/writer.ts"
+import type { LetterWriter } from "../deadLetter/writer.ts"
 import type { MessageDelivery } from "../delivery/delivery.ts"
 import type { Turn } from "../delivery/turn.ts"
-import { fateOn } from "../errors.ts"
 import { giveBack, stateOf } from "../messages/deliveredEntry.ts"
+import type { Source } from "../messages/messageQueue.ts"
 import { Event, State } from "../messages/messageState.ts"
 import { payloadsOf } from "../messages/payloadHead.ts"
-import type { FailureAction, RunOptions } from "../options.ts"
 import type { OrderedSource } from "../order/orderedSource.ts"
 import { inFailedSpan, type TraceContext, traceGroup } from "../tracing.ts"
+import { type Choice, choose, type OnFailure } from "./failureChoice.ts"
+import { describeOutcome, failedOn } from "./failureTexts.ts"
+import type { Outage } from "./outage.ts"
+import { pauseAll } from "./pausing.ts"
 import type { WaitingCopies } from "./waitingCopies.ts"
 
 /** The parts of a consumer that `run`, `runBatches` and `runTransactions` use. */
@@ -30,6 +34,9 @@ export interface LoopDeps<A> {
   readonly messageDelivery: MessageDelivery<A>
   /** Undefined for `ordering: "none"`. */
   readonly order: OrderedSource | undefined
+  readonly source: Source
+  readonly outage: Outage
+  readonly clock: Clock.Clock
   readonly copies: WaitingCopies<A>
   readonly letters: LetterWriter | undefined
   /** The attributes for handler spans. Undefined without tracing. */
@@ -39,21 +46,27 @@ export interface LoopDeps<A> {
   readonly turn: Turn
 }
 
-/** Registers a message as running. Returns false for a redelivered copy that waits for the handler of an earlier delivery. */
+/** Registers a message as running. Returns false for a redelivered copy that waits for the pause or the handler of an earlier delivery. */
 export const start = <A>({ copies, messageDelivery }: LoopDeps<A>, message: Message<A>): boolean => {
+  if (messageDelivery.holds.inheritsPause(message)) return false
   if (copies.start(message)) return true
   messageDelivery.holds.forget(message)
   return false
 }
 
-/** The action that `onFailure` has chosen, or the defect that kept it from choosing. */
-type Choice = Result.Result<FailureAction, Cause.Cause<unknown>>
+/** A call of the handler that has failed. `mark` is that of the loop's outage at its start. */
+export interface FailedCall<E> {
+  readonly cause: Cause.Cause<E>
+  readonly mark: number
+}
+
+export type Choices<A> = ReadonlyArray<readonly [Message<A>, Choice]>
 
 export class HandlerCalls<A, E> {
   private readonly deps: LoopDeps<A>
-  private readonly onFailure: RunOptions<A, E>["onFailure"]
+  private readonly onFailure: OnFailure<A, E>
 
-  constructor(deps: LoopDeps<A>, onFailure?: RunOptions<A, E>["onFailure"]) {
+  constructor(deps: LoopDeps<A>, onFailure?: OnFailure<A, E>) {
     this.deps = deps
     this.onFailure = onFailure
   }
@@ -95,55 +108,52 @@ export class HandlerCalls<A, E> {
   readonly pause: Effect.Effect<void> = Effect.suspend(() => this.deps.turn.isOver ? this.nextTurn : Effect.void)
   private readonly nextTurn: Effect.Effect<void> = Effect.andThen(Effect.yieldNow, this.pause)
 
-  /**
-   * Asks `onFailure` what to do with a failed message. If the handler died or `onFailure` throws, returns that defect
-   * instead of an action.
-   */
-  choose(message: Message<A>, cause: Cause.Cause<E>): Choice {
-    const error = Cause.findErrorOption(cause)
-    if (error._tag === "None") return Result.fail(cause)
-    const { onFailure = () => "nack" } = this
-    const action = Result.try(() => onFailure(error.value, message))
-    return Result.isSuccess(action) && muteIfPromise(action.success)
-      ? Result.fail(Cause.die(new TypeError("onFailure returned a promise; it must return its action at once")))
-      : Result.mapError(action, Cause.die)
+  onSuccess(mark: number): void {
+    this.deps.messageDelivery.holds.records.successes++
+    this.deps.outage.onSuccess(mark)
   }
 
-  /** Whether an action ends a message's retries, by acknowledging or dead-lettering it. */
-  isFinal(message: Envelope, action: FailureAction): boolean {
-    const { letters } = this.deps
-    if (action === "ack" || action === "nack") return action === "ack"
-    return this.unfit(action) === undefined && letters!.isFinal(message, action)
+  choose(messages: ReadonlyArray<Message<A>>, cause: Cause.Cause<E>): Choices<A> {
+    return messages.map((message) => [message, choose(message, cause, this.onFailure, this.deps)])
+  }
+
+  /** Whether a choice ends a message's retries, by acknowledging or dead-lettering it. */
+  isFinal(message: Envelope, choice: Choice): boolean {
+    if (choice._tag !== "Settle" || choice.action === "nack") return false
+    return choice.action === "ack" || this.deps.letters!.isFinal(message, choice.action)
   }
 
   /** Settles a message whose handler has failed, and reports it. */
-  fail(message: Message<A>, cause: Cause.Cause<E>): Effect.Effect<void> {
-    return this.failAll([[message, this.choose(message, cause)]], cause)
+  fail(message: Message<A>, call: FailedCall<E>): Effect.Effect<void> {
+    return this.failAll(this.choose([message], call.cause), call)
   }
 
-  /** Settles the messages of one failed call, each by its own action, and logs one line for all. */
-  failAll(
-    choices: ReadonlyArray<readonly [Message<A>, Choice]>,
-    cause: Cause.Cause<E>
-  ): Effect.Effect<void> {
+  /** Settles or pauses the messages of one failed call, each by its own choice, and logs one line for all. */
+  failAll(choices: Choices<A>, call: FailedCall<E>): Effect.Effect<void> {
+    const { cause } = call
     const messages = choices.map(([message]) => message)
     this.noteError(messages, cause)
-    const wrongs = choices.map(([message, choice]) => this.settle(message, actionOf(choice)))
-    const bug = choices.map(([, choice]) => choice).find(Result.isFailure)
-    if (bug !== undefined) {
-      const isBypassed = this.onFailure !== undefined && bug.failure === cause && Cause.hasDies(cause)
-      return this.reportBug(messages, bug.failure, isBypassed ? bypassText : "")
+    const waits = choices.flatMap(([message, choice]) => choice._tag === "Wait" ? [[[message], choice] as const] : [])
+    const [pauseMillis] = pauseAll(this.deps, waits, call)
+    for (const [message, choice] of choices) this.settle(message, choice)
+    const defect = choices.map(([, choice]) => choice).find((choice) => choice._tag === "Defect")
+    if (defect !== undefined) {
+      const isBypassed = this.onFailure !== undefined && defect.cause === cause && Cause.hasDies(cause)
+      return this.reportBug(messages, defect.cause, isBypassed ? bypassText : "")
     }
-    const wrong = wrongs.find((it) => it !== undefined)
-    const fate = describeOutcome(choices[0][0], actionOf(choices[0][1]), this.deps)
-    const isExpected = this.onFailure !== undefined && wrong === undefined
+    const wrong = choices.map(([, choice]) => choice).find((choice) => choice._tag === "Unfit")?.text
+    const [first, choice] = choices[0]
+    const fate = describeOutcome(first, choice, pauseMillis, this.deps)
+    const isRetry = choice._tag === "Wait" && choice.isRetry === true
+    const isExpected = this.onFailure !== undefined && wrong === undefined && !isRetry
     const line = Effect.suspend(() => {
       const error = new LoggedError(Cause.squash(cause), messages.flatMap(payloadsOf))
       const text = () => [failedOn(messages), fate, wrong, error.line()].filter((part) => part !== undefined).join("; ")
-      if (wrong !== undefined) return logError("handler_defect", messages[0].topic, text)
-      return isExpected ? logLazily("Info", text) : logHandlerFailure(messages[0].topic, text, error)
-    })
-    return this.report(messages, cause, Effect.andThen(line, logLazily("Debug", loggable(cause, messages))), isExpected)
+      if (wrong !== undefined) return logError("handler_defect", first.topic, text)
+      return isExpected ? logLazily("Info", text) : logHandlerFailure(first.topic, text, error)
+    }).pipe(Effect.andThen(logLazily("Debug", loggable(cause, messages))))
+    const code = wrong !== undefined ? "handler_defect" : isExpected ? undefined : "handler_failed"
+    return isRetry ? this.log(messages, cause, code, line) : this.report(messages, cause, code, line)
   }
 
   /** Remembers a handler's error in case these messages become dead letters, and reports it to the inspector. */
@@ -153,100 +163,74 @@ export class HandlerCalls<A, E> {
     messages[0]?.received.session.stats.onIncident?.(`a handler failed with ${tagOf(error)}`)
   }
 
-  /**
-   * Applies the action that `onFailure` has chosen for a message. For an invalid action it nacks the message, and returns
-   * an error text.
-   */
-  private settle(message: Envelope, action: FailureAction): string | undefined {
-    const { letters } = this.deps
+  private settle(message: Envelope, choice: Choice): void {
     const { batchIndex, received } = message
-    if (received.isOfEarlierCluster) return undefined
-    if (action === "ack") return void received.ack(batchIndex, Event.handled)
-    const wrong = action === "nack" ? undefined : this.unfit(action)
-    if (action === "nack" || wrong !== undefined) giveBack([message], "failed")
-    else if (!letters!.applyAction(message, action)) giveBack([message], "blameless")
-    return wrong
-  }
-
-  private unfit(action: Exclude<FailureAction, "ack" | "nack">): string | undefined {
-    const { letters } = this.deps
-    if (letters === undefined) return missingTopicFor(action === "deadLetter" ? action : "reconsumeLater")
-    return action === "deadLetter" || action?.reconsumeLater !== undefined
-      ? letters.unfit(action)
-      : `onFailure returned ${Object(action) === action ? "an object" : errorLine(action, [])}, which is no action`
+    if (choice._tag === "Wait" || received.isOfEarlierCluster) return
+    this.deps.messageDelivery.holds.records.forget(message)
+    const action = choice._tag === "Settle" ? choice.action : "nack"
+    if (action === "ack") received.ack(batchIndex, Event.handled)
+    else if (action === "nack") giveBack([message], "failed")
+    else if (!this.deps.letters!.applyAction(message, action)) giveBack([message], "blameless")
   }
 
   reportBug(messages: ReadonlyArray<Envelope>, cause: Cause.Cause<unknown>, note = ""): Effect.Effect<void> {
     const line = logError("handler_defect", messages[0].topic, failedOn(messages) + note, loggable(cause, messages))
-    return this.report(messages, cause, line)
+    return this.report(messages, cause, "handler_defect", line)
   }
 
   /**
    * Counts messages whose handler did not succeed, writes the log line, and calls the `ErrorReporter`s. They don't get an expected
-   * failure, which is one that `onFailure` has handled.
+   * failure, which is one that `onFailure` has handled. Its line has no code.
    */
   report(
     messages: ReadonlyArray<Envelope>,
     cause: Cause.Cause<unknown>,
-    line: Effect.Effect<void>,
-    isExpected = false
+    code: Code | undefined,
+    line: Effect.Effect<void>
   ): Effect.Effect<void> {
     const kind = Cause.hasFails(cause) ? "error" : Cause.hasInterruptsOnly(cause) ? "interrupted" : "defect"
-    const logged = Effect.suspend(() => {
+    return Effect.suspend(() => {
       for (const { received } of messages) received.session.stats.handlerFailures[kind]++
-      return line
+      const logged = this.log(messages, cause, code, line)
+      return code === undefined ? logged : Effect.andThen(logged, inFailedSpan(messages[0], reportError(cause)))
+    })
+  }
+
+  /** Writes the line about a failure, unless it is a repeat. */
+  log(
+    messages: ReadonlyArray<Envelope>,
+    cause: Cause.Cause<unknown>,
+    code: Code | undefined,
+    line: Effect.Effect<void>
+  ): Effect.Effect<void> {
+    const [message] = messages
+    const logged = Effect.suspend(() => {
+      const failure = { message, code, kind: tagOf(Cause.squash(cause)), isFinal: messages.some(isGone) }
+      return this.deps.messageDelivery.failures.line(failure, line)
     }).pipe(
       // Formatting the application's error may throw, and so may the application's logger. Neither must stop the consumer.
       Effect.catchDefect(() =>
-        logError("handler_defect", messages[0].topic, `${failedOn(messages)}, with an error that can't be printed`)
+        logError("handler_defect", message.topic, `${failedOn(messages)}, with an error that can't be printed`)
       ),
       Effect.ignoreCause
     )
-    return inFailedSpan(messages[0], isExpected ? logged : Effect.andThen(logged, reportError(cause)))
+    return inFailedSpan(message, logged)
   }
+}
+
+/** Whether a failed message gets no further attempt on its topic. */
+const isGone = (message: Envelope): boolean => {
+  const state = stateOf(message)
+  return state === State.acknowledged || state === State.deadLetteringDetached ||
+    (state === State.nacked && !message.received.session.settings.isPersistent)
 }
 
 /** Passes a handler's failure to the application's `ErrorReporter`s. A reporter that throws must not stop the consumer. */
 export const reportError = (cause: Cause.Cause<unknown>): Effect.Effect<void> =>
   Effect.ignoreCause(ErrorReporter.report(cause))
 
-export const failedOn = ([{ messageId, topic }, ...others]: ReadonlyArray<Envelope>): string =>
-  `${topic}: the handler failed on message ${messageId}${others.length === 0 ? "" : ` and ${others.length} more`}`
-
 /** A handler's failure as the log may show it, for `logLazily`. */
 export const loggable = (cause: Cause.Cause<unknown>, messages: ReadonlyArray<Envelope>) => (): Cause.Cause<unknown> =>
   cleanCause(cause, messages.flatMap(payloadsOf))
 
 const bypassText = "; onFailure gets no defects, so wrap code that can throw in Effect.try or Effect.tryPromise"
-
-const actionOf = (choice: Choice): FailureAction => Result.getOrElse(choice, () => "nack")
-
-const isForRetryTopic = (message: Envelope, action: FailureAction, letters: LetterWriter | undefined): boolean =>
-  typeof action === "object" && letters?.unfit(action) === undefined && !letters!.isFinal(message, action)
-
-/** Describes, for the log, what has happened to a failed message. */
-const describeOutcome = <A>(
-  message: Envelope,
-  action: FailureAction,
-  { letters, messageDelivery }: LoopDeps<A>
-): string => {
-  switch (stateOf(message)) {
-    case State.void:
-      return message.received.isOfEarlierCluster
-        ? "it stays on its old cluster"
-        : "a seek has moved the subscription"
-    case State.acknowledged:
-      return action === "ack" ? "it is acknowledged" : "it was acknowledged before"
-    case State.deadLetteringDetached:
-      return `it goes to the ${isForRetryTopic(message, action, letters) ? "retry" : "dead letter"} topic`
-    default:
-      // A nack does nothing to an incomplete message. Whether it comes again depends on why its stream has failed.
-      if (message.received.streamed?.isLost === true) return "its stream has broken off"
-      if (message.received.isRetriedHere(message.batchIndex) && !message.received.isGivenUp(message.batchIndex)) {
-        return `it will be tried again${
-          messageDelivery.holds.holdsUp(message) ? ", and later messages wait for it" : ""
-        }`
-      }
-      return `it ${fateOn(message.received.session.settings)}`
-  }
-}

@@ -16,8 +16,7 @@ export const messageJobs = <A, E, R>(
   handler: (message: Message<A>) => Effect.Effect<unknown, E, R>,
   onFailure: RunOptions<A, E>["onFailure"]
 ): Jobs<Message<A>, R> => {
-  const { copies, messageDelivery, messageDelivery: { holds }, order, tracing } = deps
-  const source = order ?? messageDelivery.plain
+  const { copies, messageDelivery, messageDelivery: { holds }, order, outage, source, tracing } = deps
   const calls = new HandlerCalls(deps, onFailure)
   return {
     next: messageDelivery.next(source),
@@ -27,6 +26,7 @@ export const messageJobs = <A, E, R>(
     handler: (goOn) => {
       let current: Message<A> | undefined
       let since = 0
+      let mark = 0
       const call = Effect.suspend(() => handlerEffect(handler(current!)))
       const end = (): Message<A> => {
         const message = current!
@@ -36,14 +36,16 @@ export const messageJobs = <A, E, R>(
       }
       const outcomes = {
         onSuccess: () => {
-          const { batchIndex, received } = end()
-          received.ack(batchIndex, Event.handled)
+          const message = end()
+          message.received.ack(message.batchIndex, Event.handled)
+          holds.records.forget(message)
+          calls.onSuccess(mark)
           return goOn()
         },
         // Also reached when the handler interrupts itself, which counts as a failure. Not reached when `run` is interrupted.
         onFailure: (cause: Cause.Cause<E>) => {
           const message = end()
-          return refusalAmong([message]) ?? Effect.flatMap(calls.fail(message, cause), goOn)
+          return refusalAmong([message]) ?? Effect.flatMap(calls.fail(message, { cause, mark }), goOn)
         }
       }
       const handle = Effect.matchCauseEffect(call, outcomes)
@@ -51,12 +53,14 @@ export const messageJobs = <A, E, R>(
         if (!start(deps, message) || !messageDelivery.deliver(message)) return Effect.suspend(goOn)
         current = message
         since = calls.start()
+        mark = outage.mark
         return tracing ? Effect.matchCauseEffect(traceHandler(message, tracing, call), outcomes) : handle
       }
     },
     end: (message) => {
       const copy = copies.end(message)
       if (order !== undefined) holds.release(message)
+      else holds.wake()
       if (copy !== undefined) giveBack([copy], "unused")
     },
     reportCrash: (message, cause) => calls.reportBug([message], cause),

@@ -6,33 +6,39 @@
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
+import { errorLine } from "../../internal/errors/loggedError.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import type { Internals } from "../../PulsarClient.ts"
 import { isPulsarError, isTransactionError, notAllowed, type PulsarError } from "../../PulsarError.ts"
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
 import { type Settings, transact } from "../../Transaction/transact.ts"
-import { logError, logWarning } from "../../Warnings/log.ts"
+import { logError, logLazily, logWarning } from "../../Warnings/log.ts"
 import { isSpent } from "../delivery/delivery.ts"
 import type { Limits } from "../delivery/gather.ts"
 import { type DeliveredEntry, giveBack, stateOf } from "../messages/deliveredEntry.ts"
 import { refusalAmong } from "../messages/loopRefusals.ts"
 import { State } from "../messages/messageState.ts"
+import { payloadsOf } from "../messages/payloadHead.ts"
 import type { Settlement } from "../settlement.ts"
 import { inFailedSpan } from "../tracing.ts"
+import { type Choice, isSendOutage, longestWait, type OnFailure, sendOutage, type Wait } from "./failureChoice.ts"
+import { describeWait } from "./failureTexts.ts"
 import {
   type Group,
   type GroupDeps,
   type GroupJob,
   groupJobs,
   halve,
+  hasFailedOften,
   inTurn,
   takeBack,
   takeBackAfterFailure
 } from "./groupLoop.ts"
-import { HandlerCalls, loggable, reportError } from "./handlerCalls.ts"
+import { type FailedCall, HandlerCalls, loggable, reportError } from "./handlerCalls.ts"
 import { InputOrder } from "./inputOrder.ts"
+import { pauseAll } from "./pausing.ts"
 import { Suspects } from "./suspects.ts"
-import type { Jobs } from "./workerPool.ts"
+import type { Jobs, Work } from "./workerPool.ts"
 
 export interface Deps<A> extends GroupDeps<A>, Settings {
   readonly topic: string
@@ -49,6 +55,19 @@ interface Setback {
   readonly cause: Cause.Cause<unknown>
 }
 
+/** A failure after which the whole group pauses, without using an attempt. It ends a search for bad messages too. */
+class Pausing implements FailedCall<unknown> {
+  readonly wait: Wait
+  readonly cause: Cause.Cause<unknown>
+  readonly mark: number
+
+  constructor(wait: Wait, { cause, mark }: FailedCall<unknown>) {
+    this.wait = wait
+    this.cause = cause
+    this.mark = mark
+  }
+}
+
 /** The pause before a transaction is retried, if it could not begin or has been aborted more than once. */
 const pauseMillis = 1000
 /**
@@ -60,12 +79,13 @@ const maxBrokenOff = 5
 export const transactionJobs = <A, R>(
   deps: Deps<A>,
   handler: (messages: Group<A>) => Effect.Effect<unknown, unknown, R>,
-  limits: Limits
+  limits: Limits,
+  onFailure: OnFailure<A, any>
 ): Jobs<GroupJob<A>, R> => {
-  const loop = new TransactionLoop(deps, handler)
+  const loop = new TransactionLoop(deps, handler, onFailure)
   const isApart = (first: Envelope, next: Envelope | undefined) =>
     next?.received !== first.received &&
-    (loop.hasFailedBefore(first) || (next !== undefined && loop.hasFailedBefore(next)))
+    (deps.outage.isOn || loop.hasFailedBefore(first) || (next !== undefined && loop.hasFailedBefore(next)))
   return groupJobs(deps, { ...limits, keepsBatches: !deps.batchIndexAck, isApart }, loop.handle)
 }
 
@@ -73,15 +93,21 @@ class TransactionLoop<A, R> {
   private readonly deps: Deps<A>
   private readonly handler: (messages: Group<A>) => Effect.Effect<unknown, unknown, R>
   private readonly calls: HandlerCalls<A, unknown>
+  private readonly hasOnFailure: boolean
   private readonly order: InputOrder | undefined
   private readonly suspects = new Suspects()
   /** The batches whose last attempt has failed and spent their payloads, so that the search for bad messages needs the next delivery. */
   private readonly unsearched = new Suspects()
 
-  constructor(deps: Deps<A>, handler: (messages: Group<A>) => Effect.Effect<unknown, unknown, R>) {
+  constructor(
+    deps: Deps<A>,
+    handler: (messages: Group<A>) => Effect.Effect<unknown, unknown, R>,
+    onFailure: OnFailure<A, unknown>
+  ) {
     this.deps = deps
     this.handler = handler
-    this.calls = new HandlerCalls(deps)
+    this.calls = new HandlerCalls(deps, onFailure)
+    this.hasOnFailure = onFailure !== undefined
     this.order = deps.keepsOrder ? new InputOrder(deps) : undefined
   }
 
@@ -93,7 +119,27 @@ class TransactionLoop<A, R> {
     return message.redeliveryCount > 0 || this.suspects.has(message)
   }
 
-  readonly handle = Effect.fnUntraced({ self: this }, function*(this: TransactionLoop<A, R>, group: Group<A>) {
+  readonly handle = (group: Group<A>): Work<R> =>
+    Effect.catch(
+      this.settle(group),
+      (error) => error instanceof Pausing ? this.pause(group, error) : Effect.fail(error)
+    )
+
+  private pause(group: Group<A>, pausing: Pausing): Effect.Effect<void> {
+    const { cause, wait } = pausing
+    const messages = takeBack(this.deps, group)
+    // One entry that always waits must not hold up the others for ever.
+    if (hasFailedOften(this.deps, messages)) this.suspects.add(messages)
+    const [millis] = pauseAll(this.deps, [[messages, wait]], pausing)
+    const fate = millis === undefined
+      ? "they will be redelivered"
+      : `they will be tried again ${describeWait(wait, millis)}`
+    if (!this.hasOnFailure) return this.reportFailure(group, cause, fate)
+    const text = () => `${this.failedWith(group, fate)}; ${errorLine(Cause.squash(cause), group.flatMap(payloadsOf))}`
+    return this.calls.report(group, cause, undefined, logLazily("Info", text))
+  }
+
+  private readonly settle = Effect.fnUntraced({ self: this }, function*(this: TransactionLoop<A, R>, group: Group<A>) {
     const { batchIndexAck, letters } = this.deps
     const unfit = this.deps.scalable
       ? group.map(({ received }) => received.session.settings.transactionRefusal).find(Boolean)
@@ -156,8 +202,8 @@ class TransactionLoop<A, R> {
    */
   private findFailing(
     messages: Group<A>,
-    attempt: (half: Group<A>) => Effect.Effect<Cause.Cause<unknown> | undefined, PulsarError, R>
-  ): Effect.Effect<Group<A>, PulsarError, R> {
+    attempt: (half: Group<A>) => Effect.Effect<Cause.Cause<unknown> | undefined, PulsarError | Pausing, R>
+  ): Effect.Effect<Group<A>, PulsarError | Pausing, R> {
     const bad: Array<Message<A>> = []
     const tryHalf = (half: Group<A>) =>
       Effect.map(attempt(half), (cause) => {
@@ -176,11 +222,12 @@ class TransactionLoop<A, R> {
     this: TransactionLoop<A, R>,
     group: Group<A>,
     bad: Group<A>
-  ): Effect.fn.Return<Cause.Cause<unknown> | undefined, PulsarError, R> {
+  ): Effect.fn.Return<Cause.Cause<unknown> | undefined, PulsarError | Pausing, R> {
     const badOnes = new Set(bad)
     let messages = yield* this.committable(group)
     for (let brokenOff = 0; messages.length > 0;) {
       const tried = messages
+      const { mark } = this.deps.outage
       const setback = yield* this.attempt(
         tried.filter((message) => !badOnes.has(message)),
         tried.filter((message) => badOnes.has(message)),
@@ -191,7 +238,11 @@ class TransactionLoop<A, R> {
           return isInTurn ? this.deps.settlement.ackAll(open) : Effect.fail(noLongerTaken)
         })
       )
-      if (setback === undefined) return undefined
+      if (setback === undefined) {
+        for (const message of tried) this.deps.messageDelivery.holds.records.forget(message)
+        if (tried.length > bad.length) this.calls.onSuccess(mark)
+        return undefined
+      }
       const { cause, step } = setback
       const error = Cause.squash(cause)
       if (step === "begin" && isPulsarError(error) && isFinal(error)) return yield* error
@@ -206,6 +257,7 @@ class TransactionLoop<A, R> {
       }
       if (isHandlersFault(setback)) return cause
       if (step === "letters" || isRefusal(error) || (step !== "begin" && ++brokenOff > maxBrokenOff)) {
+        if (step !== "letters" && isLostSend(error)) return yield* Effect.fail(new Pausing(sendOutage, { cause, mark }))
         giveBack(messages, "blameless")
         yield* this.reportSetback(tried, setback, "they will be redelivered")
         return undefined
@@ -221,7 +273,7 @@ class TransactionLoop<A, R> {
   /**
    * Runs the handler in a transaction that always aborts. Gives the cause when the handler is to blame for a failure.
    */
-  private trial(half: Group<A>): Effect.Effect<Cause.Cause<unknown> | undefined, never, R> {
+  private trial(half: Group<A>): Effect.Effect<Cause.Cause<unknown> | undefined, Pausing, R> {
     const messages = takeBack(this.deps, half)
     if (messages.length === 0) return Effect.undefined
     const abort = Effect.flatMap(CurrentTransaction, (transaction) => Effect.fail(transaction!.doomed ?? trialPassed))
@@ -239,9 +291,10 @@ class TransactionLoop<A, R> {
     good: Group<A>,
     bad: Group<A>,
     finish: Effect.Effect<unknown, unknown>
-  ): Effect.Effect<Setback | undefined, never, R> {
+  ): Effect.Effect<Setback | undefined, Pausing, R> {
     const { calls, deps: { internals, letters }, handler } = this
     const all = [...good, ...bad]
+    const { mark } = this.deps.outage
     let step: Setback["step"] = "begin"
     const work = Effect.gen(function*() {
       yield* calls.pause
@@ -255,24 +308,47 @@ class TransactionLoop<A, R> {
       yield* finish
     })
     return calls.traced(all, transact(work, internals, this.deps)).pipe(
-      Effect.tapCause((cause) =>
-        Effect.sync(() => isHandlersFault({ step, cause }) && this.onHandlersFault(good, cause))
-      ),
       // An abort restarts the messages' ack timeout. Suspend it again, because they wait for the next attempt.
       Effect.onError(() => Effect.sync(() => takeBack(this.deps, all))),
-      Effect.matchCause({
-        onSuccess: () => undefined,
+      Effect.matchCauseEffect({
+        onSuccess: () => Effect.undefined,
         // A stopped loop doesn't get here, so it uses no attempt for a spent payload.
-        onFailure: (cause) => {
-          if (step !== "begin") takeBackAfterFailure(this.deps, all)
-          return { step, cause }
-        }
+        onFailure: (cause) => this.afterAbort(good, all, { step, cause }, mark)
       })
     )
   }
 
-  private onHandlersFault(messages: Group<A>, cause: Cause.Cause<unknown>): void {
-    this.calls.noteError(messages, cause)
+  private readonly afterAbort = Effect.fnUntraced({ self: this }, function*(
+    this: TransactionLoop<A, R>,
+    good: Group<A>,
+    all: Group<A>,
+    setback: Setback,
+    mark: number
+  ): Effect.fn.Return<Setback, Pausing> {
+    const { cause, step } = setback
+    if (isHandlersFault(setback)) {
+      const wait = refusalAmong(good) === undefined ? yield* this.askForWait(good, cause) : undefined
+      this.calls.noteError(good, cause)
+      if (wait !== undefined) return yield* Effect.fail(new Pausing(wait, { cause, mark }))
+      this.onHandlersFault(good)
+    } else if (step === "handler" && isLostSend(Cause.squash(cause)) && all.some(isSpent)) {
+      return yield* Effect.fail(new Pausing(sendOutage, { cause, mark }))
+    }
+    if (step !== "begin") takeBackAfterFailure(this.deps, all)
+    return setback
+  })
+
+  /** Asks `onFailure` for each message. An answer that a transaction can't follow is logged, and counts as `"nack"`. */
+  private askForWait(messages: Group<A>, cause: Cause.Cause<unknown>): Effect.Effect<Wait | undefined> {
+    const choices = this.calls.choose(messages, cause).map(([, choice]) => choice)
+    const mistake = choices.map((choice) => mistakeIn(choice, cause)).find((it) => it !== undefined)
+    if (mistake === undefined) return Effect.succeed(longestWait(choices))
+    const { topic } = this.deps
+    const line = logError("handler_defect", topic, `${topic}: ${mistake}; it counts as "nack"`)
+    return Effect.as(this.calls.log(messages, cause, "handler_defect", line), longestWait(choices))
+  }
+
+  private onHandlersFault(messages: Group<A>): void {
     this.suspects.addSpent(messages)
     // A payload that can't be read again is not held for another transaction, so its dead letter is written outside one.
     if (messages.length === 1 && isSpent(messages[0])) giveBack(messages, "failed")
@@ -324,18 +400,22 @@ class TransactionLoop<A, R> {
   }
 
   private reportFailure(messages: Group<A>, cause: Cause.Cause<unknown>, fate: string): Effect.Effect<void> {
-    return this.calls.report(messages, cause, this.log(messages, cause, fate))
+    return this.calls.report(messages, cause, "transaction_failed", this.log(messages, cause, fate))
   }
 
   /** Logs a failure for which the handler is not to blame. It is also reported if it has made the handler fail. */
   private reportSetback(messages: Group<A>, { cause, step }: Setback, fate: string): Effect.Effect<void> {
-    const logged = this.log(messages, cause, fate)
-    return inFailedSpan(messages[0], step === "handler" ? Effect.andThen(logged, reportError(cause)) : logged)
+    const logged = this.calls.log(messages, cause, "transaction_failed", this.log(messages, cause, fate))
+    return step === "handler" ? Effect.andThen(logged, inFailedSpan(messages[0], reportError(cause))) : logged
+  }
+
+  private failedWith(messages: Group<A>, fate: string): string {
+    return `${this.deps.topic}: a transaction has failed, with ${messages.length} messages from ` +
+      `${messages[0].messageId} on; ${fate}`
   }
 
   private log(messages: Group<A>, cause: Cause.Cause<unknown>, fate: string): Effect.Effect<void> {
-    const line = `${this.deps.topic}: a transaction has failed, with ${messages.length} messages from ` +
-      `${messages[0].messageId} on; ${fate}`
+    const line = this.failedWith(messages, fate)
     const log = (...more: Array<unknown>) =>
       (Cause.hasDies(cause) ? logError : logWarning)("transaction_failed", this.deps.topic, line, ...more)
     // If formatting the handler's error throws, log the line without the error.
@@ -352,6 +432,16 @@ const countUnacknowledged = (received: DeliveredEntry): number => {
   return count
 }
 
+const mistakeIn = (choice: Choice, cause: Cause.Cause<unknown>): string | undefined => {
+  if (choice._tag === "Unfit") return choice.text
+  if (choice._tag === "Defect" && choice.cause !== cause) {
+    return `onFailure has failed: ${errorLine(Cause.squash(choice.cause), [])}`
+  }
+  return choice._tag === "Settle" && choice.action !== "nack"
+    ? `in runTransactions, onFailure may return only "nack", "outage" or { retryAfter }`
+    : undefined
+}
+
 const kindOf = (error: unknown) =>
   isTransactionError(error)
     ? error.reason._tag === "TransactionAbortedError" ? error.reason.kind : "unknown"
@@ -366,6 +456,9 @@ const isBrokenOff = (error: unknown): boolean =>
   kindOf(error) === "disconnected" || kindOf(error) === "broker" ||
   (isPulsarError(error) && (isOfSend(error) || error.operation === "transaction") &&
     error.reason._tag === "TimeoutError")
+
+/** Whether a send has failed for an outage. In a transaction, the loss of its connection shows as an abort. */
+const isLostSend = (error: unknown): boolean => isSendOutage(error) || kindOf(error) === "disconnected"
 
 /** A handler may wrap the error of a send, so check the transaction itself for an abort by the cluster. */
 const blameClusterFirst = (cause: Cause.Cause<unknown>): Effect.Effect<never, unknown> =>

@@ -8,22 +8,18 @@
  * A handler is the application's code, and may do what its type forbids. A worker that it takes down is replaced.
  */
 import * as Cause from "effect/Cause"
-import * as Clock from "effect/Clock"
-import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
 import { Completion } from "../../internal/completion.ts"
 import { Fifo } from "../../internal/fifo.ts"
-import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import type { Envelope } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { Taking } from "../delivery/delivery.ts"
 import type { Turn } from "../delivery/turn.ts"
 import type { Why } from "../messages/whyReturned.ts"
-import type { OrderedSource } from "../order/orderedSource.ts"
 import type { Workers } from "../order/runningHandlers.ts"
-import { CurrentWorker } from "./retryPause.ts"
+import type { Outage } from "./outage.ts"
 
 /**
  * The effect that a worker runs to handle messages. If it fails, the whole call of `run`, `runBatches` or
@@ -52,8 +48,12 @@ export interface Jobs<J, R> {
 
 export interface PoolSettings {
   readonly concurrency: number
-  /** Undefined for `ordering: "none"`. */
-  readonly order: OrderedSource | undefined
+  readonly source: {
+    join(workers: Workers): () => void
+    onDrained(workers: Workers): void
+  }
+  readonly isOrdered: boolean
+  readonly outage: Outage
   /** How long running handlers may continue at shutdown before they are interrupted. */
   readonly drainMillis: number
   /** How long a closing consumer waits for the handlers after it has interrupted them. */
@@ -69,6 +69,7 @@ export interface PoolSettings {
 export interface Loop {
   /** The messages of each running handler. */
   readonly running: ReadonlyArray<ReadonlyArray<Envelope>>
+  readonly hasOutage: boolean
   /** Stops taking messages. Completes when the handlers have ended, or the drain and grace periods have passed. */
   readonly stop: Effect.Effect<void>
   /** Waits for the handlers if the loop is stopping, for at most `handOverMillis`. Otherwise it completes at once. */
@@ -89,14 +90,13 @@ export class WorkerPool<J, R> implements Loop, Workers {
   private readonly slots: Array<Slot<J>> = []
   private readonly idle = new Fifo<Completion>()
   private readonly stopped = new Completion()
-  private readonly drainEnd = Deferred.makeUnsafe<number>()
   private readonly finished = new Completion()
   /** Why the pool has stopped taking jobs. Undefined while it runs. */
   private end: Exit.Exit<void, PulsarError> | undefined
   private taker: Fiber.Fiber<unknown, unknown> | undefined
   /** The job that was taken, until a worker starts it. */
   private ready: J | undefined
-  private leaveOrder: (() => void) | undefined
+  private leaveSource: (() => void) | undefined
   private hasBegun = false
   private isWakeScheduled = false
 
@@ -120,16 +120,21 @@ export class WorkerPool<J, R> implements Loop, Workers {
     return this.slots.flatMap(({ job }) => job === undefined ? [] : [this.jobs.messagesOf(job)])
   }
 
+  get hasOutage(): boolean {
+    return this.settings.outage.isOn
+  }
+
   // ---- taking --------------------------------------------------------------------------------------------------
 
   private readonly take: Effect.Effect<void>
 
   private get mayTake(): boolean {
-    return this.end === undefined && this.taker === undefined && this.ready === undefined
+    return this.end === undefined && this.taker === undefined && this.ready === undefined &&
+      this.settings.outage.mayStart
   }
 
   private admit(job: J): void {
-    if (this.end === undefined) this.ready = job
+    if (this.end === undefined && this.settings.outage.admits(job)) this.ready = job
     else this.jobs.giveBack(job, "unused")
   }
 
@@ -145,9 +150,10 @@ export class WorkerPool<J, R> implements Loop, Workers {
 
   private stopTaking(): void {
     this.end ??= Exit.void
-    const { leaveOrder, ready } = this
-    this.leaveOrder = this.ready = undefined
-    leaveOrder?.()
+    const { leaveSource, ready } = this
+    this.leaveSource = this.ready = undefined
+    leaveSource?.()
+    this.settings.outage.stop()
     if (ready !== undefined) this.jobs.giveBack(ready, "unused")
     this.wakeAll()
     this.taker?.interruptUnsafe()
@@ -197,6 +203,7 @@ export class WorkerPool<J, R> implements Loop, Workers {
 
   private release(slot: Slot<J>): void {
     this.jobs.end(slot.job!)
+    this.settings.outage.onJobEnded(slot.job)
     slot.job = undefined
     this.scheduleWake()
   }
@@ -206,7 +213,7 @@ export class WorkerPool<J, R> implements Loop, Workers {
    * set in one synchronous step.
    */
   private work(slot: Slot<J>): Work<R> {
-    const { jobs, settings: { order, turn } } = this
+    const { jobs, settings: { isOrdered, turn } } = this
     return Effect.withFiber((fiber) => {
       slot.fiber = fiber
       const handle = jobs.handler(() => {
@@ -232,17 +239,12 @@ export class WorkerPool<J, R> implements Loop, Workers {
         return handle(job)
       }
       slot.hasGivenUp = false
-      const giveUp = Effect.callback<never>(() => {
-        slot.hasGivenUp = true
-        queueMicrotask(() => fiber.interruptUnsafe())
-      })
-      const worker = { drainEnd: Deferred.await(this.drainEnd), giveUp }
       return Effect.onInterrupt(
-        Effect.provideService(Effect.suspend(next), CurrentWorker, worker),
+        Effect.suspend(next),
         () =>
           Effect.sync(() => {
             if (slot.job === undefined) return
-            jobs.giveBack(slot.job, slot.hasGivenUp || order !== undefined ? "unused" : "interrupted")
+            jobs.giveBack(slot.job, slot.hasGivenUp || isOrdered ? "unused" : "interrupted")
             this.release(slot)
             // The idle workers end only after the last job.
             this.wakeAll()
@@ -260,7 +262,7 @@ export class WorkerPool<J, R> implements Loop, Workers {
   }
 
   /**
-   * Runs one worker, and restarts it after a crash or `giveUp`. A non-Effect value inside a handler's effect ends the fiber without
+   * Runs one worker, and restarts it after a crash or `stopHandlers`. A non-Effect value inside a handler's effect ends the fiber without
    * running finalizers, so the job is settled here.
    */
   private worker(slot: Slot<J>): Effect.Effect<void, never, R> {
@@ -287,7 +289,8 @@ export class WorkerPool<J, R> implements Loop, Workers {
     Effect.gen({ self: this }, function*() {
       const { concurrency, drainMillis, ending, graceMillis } = this.settings
       this.hasBegun = true
-      this.leaveOrder = this.settings.order?.join(this)
+      this.leaveSource = this.settings.source.join(this)
+      this.settings.outage.start(this.scheduleWake)
       const workers: Array<Fiber.Fiber<void>> = []
       for (let i = 0; i < concurrency; i++) {
         this.slots.push({ job: undefined, hasGivenUp: false })
@@ -296,7 +299,6 @@ export class WorkerPool<J, R> implements Loop, Workers {
       const all = Fiber.awaitAll(workers)
       const exit = yield* Effect.exit(restore(Effect.raceFirst(all, this.stopped.await)))
       this.stopTaking()
-      yield* Deferred.succeed(this.drainEnd, monotonicMillis(yield* Clock.Clock) + drainMillis)
       const deadline = yield* Effect.forkChild(
         Effect.interruptible(Effect.all([
           Effect.sleep(drainMillis),
@@ -311,7 +313,7 @@ export class WorkerPool<J, R> implements Loop, Workers {
         { startImmediately: true }
       )
       yield* ending(all)
-      this.settings.order?.onDrained(this)
+      this.settings.source.onDrained(this)
       deadline.interruptUnsafe()
       this.finished.resolve(Effect.void)
       if (Exit.isFailure(exit)) return yield* Exit.failCause(exit.cause)

@@ -12,6 +12,7 @@ import type { Decodings } from "../delivery/decodings.ts"
 import { type DeliveryLog, oldestOf, unsettledOf } from "../messages/deliveryLog.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import type { CheckedOptions } from "../optionRules.ts"
+import type { Holds } from "../order/holds.ts"
 import type { Runs } from "../run/activeRuns.ts"
 import type { Sessions } from "../sessions.ts"
 import * as Stalls from "./stalls.ts"
@@ -20,10 +21,13 @@ interface Deps {
   readonly topic: string
   readonly letters: { readonly hasBegun: boolean } | undefined
   readonly log: DeliveryLog
-  readonly messageDelivery: { readonly decodings: Pick<Decodings<unknown>, "awaited"> }
+  readonly messageDelivery: {
+    readonly decodings: Pick<Decodings<unknown>, "awaited">
+    readonly holds: Pick<Holds, "records">
+  }
   readonly once: Once
   readonly queue: MessageQueue
-  readonly runs: Pick<Runs<unknown>, "hasHandlers" | "oldestHandled">
+  readonly runs: Pick<Runs<unknown>, "hasHandlers" | "hasOutage" | "oldestHandled">
   readonly sessions: Sessions
 }
 
@@ -74,7 +78,7 @@ export const watchProgress = Effect.fnUntraced(function*(options: CheckedOptions
       now,
       isPaused: sessions.isPaused,
       // Without a queue, one message may wait there after an interrupted `receive`. An ordered loop may wait beside a full one.
-      hasQueued: !queue.isEmpty && !queue.isWatched && options.receiverQueueSize > 0,
+      hasQueued: !queue.isEmpty && !queue.isWatched && !runs.hasOutage && options.receiverQueueSize > 0,
       hasHandlers: runs.hasHandlers,
       handled: runs.oldestHandled(),
       decoded: oldestOf(messageDelivery.decodings.awaited.map((message) => unsettledOf([message]))),
@@ -98,6 +102,7 @@ export const watchProgress = Effect.fnUntraced(function*(options: CheckedOptions
       const isUntouched = sessions.all.every(({ settings, stats }) =>
         settings.isPersistent && stats.acknowledged + stats.nacked + stats.timedOut === 0
       )
+      if (messageDelivery.holds.records.hasBegun) return
       // The counts of a segment or a pattern's topic have gone with its session.
       if (!isUntouched || letters?.hasBegun || (!sessions.canEnd && log.furthestSettled > 0)) return
       once.warn(

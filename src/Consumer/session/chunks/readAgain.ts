@@ -1,4 +1,4 @@
-/** Reads a message's payload from the topic again, after the application has changed it, or transferred its buffer to another thread. */
+/** Reads a message's payload from the topic again, after it was shed, or the application has changed it or transferred it to another thread. */
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import type { Message } from "../../../Message.ts"

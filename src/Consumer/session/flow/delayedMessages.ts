@@ -4,10 +4,11 @@
  */
 import * as Uint64 from "../../../Protocol/uint64.ts"
 import * as PulsarError from "../../../PulsarError.ts"
-import { type Budget, bytesOfObjects } from "../../budget.ts"
+import { type Budget, bytesOfObjects, type Sheddable } from "../../budget.ts"
 import { DueQueue } from "../../dueQueue.ts"
 import type { DeliveredEntry } from "../../messages/deliveredEntry.ts"
 import type { Undecoded } from "../../messages/messageQueue.ts"
+import { canShed, shed } from "../../messages/shedPayload.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import type { FlowControl } from "./flowControl.ts"
 
@@ -23,13 +24,13 @@ interface Deps {
   readonly onReleased: () => void
 }
 
-interface Delayed {
-  readonly message: Undecoded
+interface Delayed extends Sheddable {
+  message: Undecoded
   /** Its delivery time, by the wall clock and by the monotonic one. */
   readonly at: number
   readonly dueAt: number
   /** What it counts against the budget. Undefined for a message that waits only a moment, and keeps its permit. */
-  readonly bytes: number | undefined
+  bytes: number | undefined
   readonly release: (message: Undecoded) => void
 }
 
@@ -79,8 +80,17 @@ export class DelayedMessages extends SessionComponent<Deps> {
     }
     const dueAt = timers.now + millis
     const at = Uint64.toNumber(message.received.metadata[0].deliverAtTime)
-    this.waiting.add({ message, at, dueAt, bytes, release }, at)
+    const delayed: Delayed = { message, at, dueAt, bytes, release, shed: () => this.shed(delayed) }
+    this.waiting.add(delayed, at)
     this.wakeAt(dueAt)
+    budget.setSheddable(delayed, bytes !== undefined && !isParked && canShed(message))
+    budget.makeRoom()
+  }
+
+  private shed(delayed: Delayed): void {
+    this.budget.addDelayed(-delayed.bytes!, -1)
+    delayed.message = shed(delayed.message)
+    this.budget.addDelayed(delayed.bytes = delayed.message.keptBytes + bytesOfObjects, 1)
   }
 
   /** Frees a message's share of the receiver queue, so that later ones arrive while it waits. */
@@ -124,7 +134,10 @@ export class DelayedMessages extends SessionComponent<Deps> {
   }
 
   private outOfBudget(taken: ReadonlyArray<Delayed>): ReadonlyArray<Delayed> {
-    for (const { bytes } of taken) if (bytes !== undefined) this.budget.addDelayed(-bytes, -1)
+    for (const delayed of taken) {
+      if (delayed.bytes !== undefined) this.budget.addDelayed(-delayed.bytes, -1)
+      this.budget.setSheddable(delayed, false)
+    }
     return taken
   }
 

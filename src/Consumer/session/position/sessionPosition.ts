@@ -122,7 +122,9 @@ export class SessionPosition {
     if (epoch === this.epoch) return isTakenAway ? "cutOff" : "ours"
     // A non-durable subscription resumes after the messages that have left the receiver queue.
     if (this.cursor.isLocal && !this.isUnsubscribed) return isTakenAway ? "takenOver" : "ours"
-    return isTakenAway ? "lost" : "repeated"
+    if (isTakenAway) return "lost"
+    // A non-persistent topic repeats nothing, so a message that waits for its next attempt must stay.
+    return this.settings.isPersistent ? "repeated" : "ours"
   }
 
   private isTakenAway(epoch: number): boolean {
