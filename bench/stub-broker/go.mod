@@ -1,5 +1,5 @@
 module stub-broker
 
-go 1.26
+go 1.27
 
 require google.golang.org/protobuf v1.36.12
