@@ -4,7 +4,7 @@
 import { cpSync, globSync, mkdirSync } from "node:fs"
 import { basename, delimiter, join, resolve } from "node:path"
 import { javaV5Args } from "../test/interop/peers.ts"
-import { javaCommand, maven, run } from "../test/pulsar/cache.ts"
+import { javaCommand, maven, nettyAccess, run } from "../test/pulsar/cache.ts"
 import { installNodePeers } from "./nodePeers.ts"
 import type { Client, Command } from "./table.ts"
 
@@ -67,7 +67,13 @@ const buildJava = async (): Promise<Command> => {
   await maven("copy-dependencies", { outputDirectory: jars, includeScope: "runtime" }, pom)
   const sources = globSync(join(root, "bench/drivers/java/*.java"))
   await run(javaCommand("javac"), ["-proc:none", "-cp", join(jars, "*"), "-d", classes, ...sources])
-  return [javaCommand(), "-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "-cp", classes + delimiter + join(jars, "*")]
+  return [
+    javaCommand(),
+    ...nettyAccess,
+    "-Dorg.slf4j.simpleLogger.defaultLogLevel=off",
+    "-cp",
+    classes + delimiter + join(jars, "*")
+  ]
 }
 
 const buildGo = async (folder: string): Promise<string> => {

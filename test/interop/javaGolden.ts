@@ -15,7 +15,7 @@ const build = async (): Promise<string> => {
   const protos = globSync("*.proto", { cwd: folder }).sort()
   const hash = createHash("sha256")
   for (const file of [source, pom, ...protos.map((name) => `${folder}/${name}`)]) hash.update(readFileSync(file))
-  await requireJava(17)
+  await requireJava()
   return cached(`interop-java-golden-${hash.digest("hex").slice(0, 12)}`, async (dir) => {
     const platform = `${process.platform === "darwin" ? "osx" : "linux"}-${
       process.arch === "arm64" ? "aarch_64" : "x86_64"

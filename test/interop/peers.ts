@@ -11,7 +11,7 @@ import { devNull } from "node:os"
 import { delimiter, join } from "node:path"
 import { fileURLToPath } from "node:url"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
-import { cached, exec, javaCommand, maven, requireJava, run } from "../pulsar/cache.ts"
+import { cached, exec, javaCommand, maven, nettyAccess, requireJava, run } from "../pulsar/cache.ts"
 import { ensureJars } from "../pulsar/versions.ts"
 import { findPython, needsPython, pythonVersion } from "./python.ts"
 
@@ -62,12 +62,13 @@ export interface Peer {
   consume(args: ReadonlyArray<string>, options?: PeerRunOptions): Promise<Array<ConsumedLine>>
 }
 
+/** The shaded jar of 5.0.1 fails with `NoClassDefFoundError`. `javaV5Args` gives the client of Pulsar 5. */
 export const javaClientVersion = "4.2.4"
 export const pythonClientVersion = "3.13.0"
 
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url))
 
-/** The Java client; needs a JDK 17 and, the first time, Maven. */
+/** The Java client; needs a JDK 25 and, the first time, Maven. */
 export const javaPeer = async (): Promise<Peer> =>
   makePeer("java", javaClientVersion, javaCommand(), [...await javaArgs(), "Interop"])
 
@@ -97,18 +98,24 @@ export const spawnJava = async (program: string, ...args: ReadonlyArray<string>)
 
 /** Compiles programs for the Java v5 client, which is among the jars of Pulsar 5. Gives the arguments of `java` that find them. */
 export const javaV5Args = async (...sources: ReadonlyArray<string>): Promise<ReadonlyArray<string>> => {
-  await requireJava(17)
+  await requireJava()
   const jars = join(await ensureJars("5.0.2"), "lib", "*")
   const classes = await cached(`interop-v5-${await hashOf(...sources)}`, async (dir) => {
     await run(javaCommand("javac"), ["-proc:none", "-cp", jars, "-d", dir, ...sources])
   })
-  return ["-Dlog4j2.level=off", `-Djava.util.logging.config.file=${devNull}`, "-cp", classes + delimiter + jars]
+  return [
+    ...nettyAccess,
+    "-Dlog4j2.level=off",
+    `-Djava.util.logging.config.file=${devNull}`,
+    "-cp",
+    classes + delimiter + jars
+  ]
 }
 
 const javaArgs = async (): Promise<ReadonlyArray<string>> => {
   const sources = ["Interop", "Schemas", "Transactions", "Differential"].map((name) => here(`java/${name}.java`))
   const pom = here("java/pom.xml")
-  await requireJava(17)
+  await requireJava()
   const name = `interop-jar-${javaClientVersion}-${await hashOf(...sources, pom)}`
   const dir = await cached(name, async (dir) => {
     await maven("copy-dependencies", { outputDirectory: join(dir, "lib"), includeScope: "runtime" }, pom)
@@ -117,7 +124,7 @@ const javaArgs = async (): Promise<ReadonlyArray<string>> => {
   })
   const args = [
     ...["-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"],
-    ...["-Xlog:disable", "-cp", join(dir, "lib", "*")]
+    ...[...nettyAccess, "-Xlog:disable", "-cp", join(dir, "lib", "*")]
   ]
   const archive = await cached(`${name}-classes`, (dir) => archiveClasses(args, join(dir, "classes.jsa")))
   return [...args, `-XX:SharedArchiveFile=${join(archive, "classes.jsa")}`]

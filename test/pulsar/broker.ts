@@ -11,18 +11,10 @@ import { join, resolve } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { admin } from "./admin.ts"
 import { cached, maven, requireJava, run } from "./cache.ts"
-import { findJava } from "./java.ts"
 import { freePort, isFree } from "./ports.ts"
 import { makeTlsFiles, type TlsFiles } from "./tls.ts"
 import { signToken } from "./token.ts"
-import {
-  ensureJars,
-  javaArguments,
-  javaVersionFor,
-  type PulsarVersion,
-  standaloneConfiguration,
-  startTimeoutMs
-} from "./versions.ts"
+import { ensureJars, javaArguments, type PulsarVersion, standaloneConfiguration, startTimeoutMs } from "./versions.ts"
 
 export const pulsarVersion = "4.0.8"
 
@@ -118,8 +110,7 @@ export const ensureDistribution = (): Promise<string> =>
 /** Starts a broker and waits until it is healthy. */
 export const startBroker = async (options: BrokerOptions = {}): Promise<RunningBroker> => {
   const { version = pulsarVersion } = options
-  // The distribution's script takes the Java of `JAVA_HOME` or of the `PATH` by itself.
-  const java = version === pulsarVersion ? await requireJava(17) : await findJava(javaVersionFor(version))
+  const java = await requireJava()
   const home = await (version === pulsarVersion ? ensureDistribution() : ensureJars(version))
   for (let tries = 1;; tries++) {
     try {

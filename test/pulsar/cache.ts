@@ -52,10 +52,13 @@ const buildOnce = async (target: string, build: (dir: string) => Promise<void>):
   return target
 }
 
+const javaVersion = 25
+const installJava = `install a JDK ${javaVersion} or later, and set JAVA_HOME to its folder`
+
 const hints: Record<string, string> = {
-  java: "install a Java 17 or later (Debian: apt-get install openjdk-17-jdk-headless)",
-  javac: "install a JDK 17 or later (Debian: apt-get install openjdk-17-jdk-headless)",
-  mvn: "install Apache Maven (Debian: apt-get install maven)",
+  java: installJava,
+  javac: installJava,
+  mvn: "install Apache Maven 3.10 or later",
   tar: "install tar",
   openssl: "install OpenSSL (Debian: apt-get install openssl)"
 }
@@ -121,11 +124,11 @@ export const run = async (
 
 const tail = (text: string): string => text.trim().split("\n").slice(-12).join("\n")
 
-/** The default `java`. Fails in one line if it is older than this version. */
-export const requireJava = async (major: number): Promise<string> => {
+/** The default `java`. Fails in one line if it is too old. */
+export const requireJava = async (): Promise<string> => {
   const { stderr, stdout } = await run(javaCommand(), ["-version"])
   const found = /version "(?:1\.)?(\d+)/.exec(stderr + stdout)?.[1]
-  if (found !== undefined && Number(found) < major) throw new Error(`java is version ${found}: ${hints["java"]}`)
+  if (found !== undefined && Number(found) < javaVersion) throw new Error(`java is version ${found}: ${installJava}`)
   return javaCommand()
 }
 
@@ -135,7 +138,10 @@ export const javaCommand = (tool = "java"): string => {
   return home && existsSync(join(home, "bin", tool)) ? join(home, "bin", tool) : tool
 }
 
-export const dependencyPlugin = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1"
+/** Netty uses native code and `Unsafe`. `bin/pulsar` allows both too, and Java warns of them otherwise. */
+export const nettyAccess = ["--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow"]
+
+const dependencyPlugin = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0"
 
 /** A goal of Maven's dependency plugin. */
 export const maven = (goal: string, options: Readonly<Record<string, string>>, pom?: string): Promise<RunResult> =>

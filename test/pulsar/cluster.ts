@@ -11,9 +11,8 @@ import { join, resolve } from "node:path"
 import { admin } from "./admin.ts"
 import { BrokerProcess, edit, ensureDistribution, environment, quickStart } from "./broker.ts"
 import { requireJava, run } from "./cache.ts"
-import { findJava } from "./java.ts"
 import { freePort } from "./ports.ts"
-import { ensureJars, javaArguments, javaVersionFor, startTimeoutMs } from "./versions.ts"
+import { ensureJars, javaArguments, startTimeoutMs } from "./versions.ts"
 
 export interface ClusterBroker {
   readonly serviceUrl: string
@@ -64,7 +63,7 @@ const listens = (port: number): Promise<boolean> =>
   })
 
 export const startCluster = async (options: ClusterOptions = {}): Promise<Cluster> => {
-  await requireJava(17)
+  const java = await requireJava()
   const home = await ensureDistribution()
   const temporary = options.dataDir === undefined
   const dir = options.dataDir === undefined
@@ -73,12 +72,11 @@ export const startCluster = async (options: ClusterOptions = {}): Promise<Cluste
   const timeoutMs = startTimeoutMs
   const answers = (adminUrl: string, path: string) =>
     admin(adminUrl, options.token, "5 seconds").request("GET", path).then(() => true, () => false)
-  const jars = options.version &&
-    { home: await ensureJars(options.version), java: await findJava(javaVersionFor(options.version)) }
+  const jars = options.version && await ensureJars(options.version)
   /** A command of `bin/pulsar`, or its main class in the brokers' own version. */
   const commandLine = (command: string, main: ReadonlyArray<string> | undefined, own: string, memory: string) =>
     jars && main
-      ? [jars.java, ...javaArguments(jars.home, own, `${memory} ${quickStart} -Dlog4j2.level=info`), ...main]
+      ? [java, ...javaArguments(jars, own, `${memory} ${quickStart} -Dlog4j2.level=info`), ...main]
       : [join(home, "bin", "pulsar"), command]
   const taken = new Set(options.taken)
   const port = async () => {

@@ -2,9 +2,9 @@
  * The versions of Pulsar that tests run on. Maven Central has a whole distribution of the default version only. The other
  * versions run from the jars of `pulsar-broker` and its dependencies.
  */
-import { rm, writeFile } from "node:fs/promises"
+import { writeFile } from "node:fs/promises"
 import { join } from "node:path"
-import { cached, dependencyPlugin, maven, run } from "./cache.ts"
+import { cached, maven, nettyAccess } from "./cache.ts"
 
 export const pulsarVersions = ["2.10.5", "3.0.7", "4.0.8", "4.2.4", "5.0.2"] as const
 
@@ -19,9 +19,6 @@ export const parseVersion = (text: string): PulsarVersion => {
   if (version === undefined) throw new Error(`the version is one of ${pulsarVersions.join(", ")}, not ${text}`)
   return version
 }
-
-/** The oldest Java that runs a version. */
-export const javaVersionFor = (version: PulsarVersion): number => version === "5.0.2" ? 21 : 17
 
 interface Build {
   /** The poms that keep the dependencies in step. */
@@ -54,15 +51,6 @@ const dependency = (coordinates: string, more = ""): string => {
   </dependency>`
 }
 
-/** Maven 3.8 never finishes the dependency graph of Pulsar 2.10. Maven 3.9 does, with its breadth-first collector. */
-const ensureMaven = (): Promise<string> =>
-  cached("apache-maven-3.9.9", async (dir) => {
-    await maven("copy", { artifact: "org.apache.maven:apache-maven:3.9.9:tar.gz:bin", outputDirectory: dir })
-    const archive = join(dir, "apache-maven-3.9.9-bin.tar.gz")
-    await run("tar", ["-xzf", archive, "-C", dir, "--strip-components=1"])
-    await rm(archive)
-  })
-
 /** The folder with a broker's jars in `lib`. Fetches them if the cache lacks them. */
 export const ensureJars = (version: keyof typeof builds): Promise<string> =>
   cached(`pulsar-broker-${version}`, async (dir) => {
@@ -84,15 +72,13 @@ export const ensureJars = (version: keyof typeof builds): Promise<string> =>
         </dependencies>
       </project>`
     )
-    await run(join(await ensureMaven(), "bin", "mvn"), [
-      "-q",
-      "-B",
-      `${dependencyPlugin}:copy-dependencies`,
-      "-Daether.dependencyCollector.impl=bf",
-      "-DincludeScope=runtime",
-      "-Dmdep.prependGroupId=true",
-      "-DoutputDirectory=lib"
-    ], { cwd: dir })
+    await maven("copy-dependencies", {
+      // The depth-first collector never finishes the dependency graph of Pulsar 2.10.
+      "aether.dependencyCollector.impl": "bf",
+      "includeScope": "runtime",
+      "mdep.prependGroupId": "true",
+      "outputDirectory": "lib"
+    }, join(dir, "pom.xml"))
   })
 
 /** The settings that a distribution's `standalone.conf` would give. */
@@ -123,6 +109,7 @@ const openedPackages = [
 export const javaArguments = (home: string, dataDir: string, memory: string): ReadonlyArray<string> => [
   ...memory.split(" "),
   ...openedPackages.flatMap((name) => ["--add-opens", `${name}=ALL-UNNAMED`]),
+  ...nettyAccess,
   "-XX:+PerfDisableSharedMem",
   "-Djava.net.preferIPv4Stack=true",
   "-Dzookeeper.4lw.commands.whitelist=*",

@@ -3,8 +3,6 @@
  */
 import { afterAll, beforeAll, describe, inject } from "vitest"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
-import { findJava } from "../pulsar/java.ts"
-import { isMissing } from "../support/skipping.ts"
 import { admin } from "./admin.ts"
 import { besideJava } from "./besideJava.ts"
 import { ofPulsar5, type ScalableBroker } from "./broker.ts"
@@ -19,10 +17,7 @@ import { soak } from "./soak.ts"
 import { transactions } from "./transactions.ts"
 import { wire } from "./wire.ts"
 
-const java21 = await findJava(21).catch(() => undefined)
-const isSkipped = "missing" in inject("broker") || isMissing(java21, "Pulsar 5 needs Java 21 or later")
-
-describe.skipIf(isSkipped)("a real Pulsar 5", () => {
+describe.skipIf("missing" in inject("broker"))("a real Pulsar 5", () => {
   let own: RunningBroker | undefined
   let broker: ScalableBroker
   beforeAll(async () => {
