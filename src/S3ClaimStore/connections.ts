@@ -29,14 +29,17 @@ const withoutTraceHeaders = HttpClient.transformResponse(
   Effect.provideService(HttpClient.TracerPropagationEnabled, false)<any, any, never>
 )
 
-/** If undici finds no global dispatcher of its own version, loading it replaces that of `fetch`, which may have a proxy or certificates. */
+/**
+ * Unless undici 8 finds a global dispatcher of its own version, loading it replaces that of older versions. The application may have
+ * given that one a proxy or certificates.
+ */
 const loadUndici = async () => {
-  const [ofFetch, ofUndici] = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`))
-  // Node sets its dispatcher at the first use of such a class.
+  const [ofOlder, ofUndici] = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`))
+  const kept = ofUndici in globalThis ? undefined : Reflect.get(globalThis, ofOlder)
+  // Node loads its own undici at the first use of such a class, so that `fetch` doesn't get the dispatcher of ours.
   void new Headers()
-  const [kept, isReplaced] = [Reflect.get(globalThis, ofFetch), !(ofUndici in globalThis)]
   const undici = await import("@effect/platform-node/Undici")
-  if (isReplaced) Reflect.set(globalThis, ofFetch, kept)
+  if (kept !== undefined) Reflect.set(globalThis, ofOlder, kept)
   return undici
 }
 
