@@ -1,5 +1,5 @@
 /**
- * Measures what 20 failing keys do to their own order and to the other 480 keys, beside Java with nacks:
+ * Measures what 20 failing keys do to their own order and to the other 480 keys, and what an outage of all keys does, beside Java with nacks:
  *
  *     node bench/isolation.ts [--only PATTERN] [--url URL --admin-url URL] [--beside CHECKOUT]...
  *
@@ -36,24 +36,47 @@ const broker = values.url === undefined
   : { serviceUrl: values.url, adminUrl: values["admin-url"], stop: async () => {} }
 const client = new Client({ serviceUrl: broker.serviceUrl })
 
-const open = async (label: string, [program, ...args]: Command, hasOutage: boolean) => {
+const failingKeysOf = { no: 0, partial: failingKeys, total: keyCount }
+type Outage = keyof typeof failingKeysOf
+
+const open = async (label: string, [program, ...args]: Command, outage: Outage) => {
   const topic = Topic.make(`isolation-${randomUUID()}`, { codec: Codec.string })
   await admin(broker.adminUrl).createPartitionedTopic(topic.name, 4)
   const producer = await client.createProducer({ topic })
-  const child = spawn(program, [...args, broker.serviceUrl, topic.name, `${handlerMillis}`], {
+  const child = spawn(program, [...args, broker.serviceUrl, topic.name, `${handlerMillis}`, outage], {
     stdio: ["pipe", "pipe", "inherit"]
   })
   /** When each message first succeeded, in that order. */
   const ends = new Map<number, number>()
+  const failed = { calls: 0 }
   await new Promise((resolve, reject) => {
     child.on("exit", () => reject(new Error(`${label} has ended`)))
     createInterface({ input: child.stdout }).on("line", (line) => {
       const [number, time] = line.split(" ").map(Number)
       if (line === "ready") resolve(undefined)
+      else if (line === "failed") failed.calls++
       else if (!ends.has(number)) ends.set(number, time)
     })
   })
-  return { label, hasOutage, producer, ends, stop: () => child.stdin.end() }
+  return { label, outage, producer, ends, failed, stop: () => child.stdin.end() }
+}
+
+const countOvertaken = (ends: ReadonlyMap<number, number>): number => {
+  const newest = new Map<number, number>()
+  let overtaken = 0
+  for (const number of ends.keys()) {
+    if (number < (newest.get(keys[number]) ?? -1)) overtaken++
+    else newest.set(keys[number], number)
+  }
+  return overtaken
+}
+
+const countDeadLetters = async (source: string): Promise<number> => {
+  const topic = Topic.make(`${source}-dead`, { codec: Codec.string })
+  await using reader = await client.createReader({ topic, start: "earliest" })
+  let count = 0
+  for (; await reader.hasNext(); count++) await reader.readNext()
+  return count
 }
 
 const printRow = (...cells: ReadonlyArray<number | string>) => console.log(`| ${cells.join(" | ")} |`)
@@ -61,7 +84,9 @@ const printRow = (...cells: ReadonlyArray<number | string>) => console.log(`| ${
 try {
   const rows = await Promise.all(
     [...built.peers("isolation"), ...built.own("isolation")].filter(({ label }) => new RegExp(values.only).test(label))
-      .flatMap(({ command, label }) => [open(label, command, false), open(label, command, true)])
+      .flatMap(({ command, label }) =>
+        (["no", "partial", "total"] as const).map((outage) => open(label, command, outage))
+      )
   )
   const start = Date.now()
   const timeOf = (second: number) => start + 1000 * second
@@ -71,8 +96,8 @@ try {
     const early = timeOf(number / perSecond) - Date.now()
     if (early > 0) await sleep(early)
     sentAt.push(Date.now())
-    for (const { hasOutage, producer } of rows) {
-      const failsUntil = hasOutage && key < failingKeys && number >= downAt * perSecond ? timeOf(upAt) : 0
+    for (const { outage, producer } of rows) {
+      const failsUntil = key < failingKeysOf[outage] && number >= downAt * perSecond ? timeOf(upAt) : 0
       receipts.push(producer.send(`${number} ${failsUntil}`, { key: `tenant-${key}` }))
     }
   }
@@ -89,14 +114,9 @@ try {
   ]
   printRow("client", "outage", ...columns)
   printRow("---", "---", ...columns.map(() => "---:"))
-  for (const { ends, hasOutage, label, stop } of rows) {
-    stop()
-    const newest = new Map<number, number>()
-    let overtaken = 0
-    for (const number of ends.keys()) {
-      if (number < (newest.get(keys[number]) ?? -1)) overtaken++
-      else newest.set(keys[number], number)
-    }
+  for (const { stop } of rows) stop()
+  for (const { ends, label, outage } of rows.filter(({ outage }) => outage !== "total")) {
+    const hasOutage = outage === "partial"
     const between = (from: number, to: number) => [...keys.keys()].slice(from * perSecond, to * perSecond)
     const endOf = (number: number) => ends.get(number) ?? Infinity
     const percentile = (share: number, numbers: ReadonlyArray<number>) => {
@@ -106,9 +126,22 @@ try {
     const [during, after] = [between(downAt, upAt), between(upAt, lastSendAt)]
     const caughtUp = (Math.max(...during.filter((it) => keys[it] < failingKeys).map(endOf)) - timeOf(upAt)) / 1000
     printRow(
-      ...[label, hasOutage ? "yes" : "no", overtaken, keys.length - ends.size],
+      ...[label, hasOutage ? "yes" : "no", countOvertaken(ends), keys.length - ends.size],
       ...[percentile(0.5, during), percentile(0.99, during), percentile(0.99, after)],
       hasOutage ? `${caughtUp.toFixed(0)} s` : ""
+    )
+  }
+
+  console.log()
+  const totalColumns = ["dead letters", "out of order", "not handled", "failed calls", "at full speed"]
+  printRow("client", ...totalColumns)
+  printRow("---", ...totalColumns.map(() => "---:"))
+  for (const { ends, failed, label, producer } of rows.filter(({ outage }) => outage === "total")) {
+    const times = [...ends.values()].filter((time) => time >= timeOf(upAt))
+    const fastFrom = times.find((time, i) => times[i + perSecond] - time <= 1000) ?? Infinity
+    printRow(
+      ...[label, await countDeadLetters(producer.topic), countOvertaken(ends), keys.length - ends.size, failed.calls],
+      `${((fastFrom - timeOf(upAt)) / 1000).toFixed(0)} s`
     )
   }
 } finally {

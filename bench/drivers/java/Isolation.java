@@ -10,13 +10,17 @@ public class Isolation {
     ExecutorService workers = Executors.newFixedThreadPool(16);
     Map<String, CompletableFuture<Void>> lastOfKey = new HashMap<>();
     // One listener thread serves all partitions of a consumer, so the map needs no lock.
-    PulsarClient.builder().serviceUrl(args[0]).listenerThreads(1).build()
+    var builder = PulsarClient.builder().serviceUrl(args[0]).listenerThreads(1).build()
         .newConsumer(Schema.STRING).topic(args[1]).subscriptionName("s").subscriptionType(SubscriptionType.Key_Shared)
         .negativeAckRedeliveryBackoff(MultiplierRedeliveryBackoff.builder().minDelayMs(1000).maxDelayMs(60_000).build())
         .messageListener((consumer, message) -> lastOfKey.compute(message.getKey(), (key, last) ->
             (last == null ? CompletableFuture.<Void>completedFuture(null) : last)
-                .thenRunAsync(() -> handle(consumer, message, Long.parseLong(args[2])), workers)))
-        .subscribe();
+                .thenRunAsync(() -> handle(consumer, message, Long.parseLong(args[2])), workers)));
+    if (args[3].equals("total")) {
+      builder.deadLetterPolicy(DeadLetterPolicy.builder().maxRedeliverCount(3).deadLetterTopic(args[1] + "-dead")
+          .initialSubscriptionName("s").build());
+    }
+    builder.subscribe();
     System.out.println("ready");
     System.in.readAllBytes();
     System.exit(0);
@@ -30,6 +34,7 @@ public class Isolation {
       throw new RuntimeException(error);
     }
     if (System.currentTimeMillis() < Long.parseLong(words[1])) {
+      System.out.println("failed");
       consumer.negativeAcknowledge(message);
     } else {
       System.out.println(words[0] + " " + System.currentTimeMillis());
