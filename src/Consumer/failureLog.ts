@@ -5,6 +5,7 @@
 import * as Effect from "effect/Effect"
 import type { RunFork } from "../internal/runFork.ts"
 import type { Envelope } from "../Message.ts"
+import * as TopicName from "../TopicName.ts"
 import type { Code } from "../Warnings/codes.ts"
 import { aboutMessage, logLazily, logWarning } from "../Warnings/log.ts"
 import { copiesKeyOf } from "./messages/messageKeys.ts"
@@ -58,9 +59,11 @@ export class FailureLog {
 
   private isNews({ code, kind: given, message }: Failure): boolean {
     const { kinds } = this
-    const name = kinds.size < maxKinds || kinds.has(`${code} ${given}`) ? given : "other errors"
-    const kind = kinds.get(`${code} ${name}`) ?? { code, name, topic: message.topic, logged: new Set(), repeats: 0 }
-    kinds.set(`${code} ${name}`, kind)
+    const topic = TopicName.baseOf(message.topic)
+    const keyOf = (name: string) => `${code} ${topic} ${name}`
+    const name = kinds.size < maxKinds || kinds.has(keyOf(given)) ? given : "other errors"
+    const kind = kinds.get(keyOf(name)) ?? { code, name, topic, logged: new Set(), repeats: 0 }
+    kinds.set(keyOf(name), kind)
     this.deps.timers.startIn(this.sumUp, windowMillis)
     const key = copiesKeyOf(message)
     const isNews = kind.logged.size < maxLinesOfKind && !kind.logged.has(key)

@@ -53,6 +53,11 @@ export class PauseRecords {
     if (this.records.size > 0) this.records.delete(copiesKeyOf(message))
   }
 
+  /** Forgets the messages that the broker has taken away. A peer may get them, and then nothing else would. */
+  forgetLost(): void {
+    for (const [key, { received }] of this.records) if (!isStillOurs(received.standing)) this.records.delete(key)
+  }
+
   clear(): void {
     this.records.clear()
   }

@@ -11,6 +11,7 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Random from "effect/Random"
 import * as Result from "effect/Result"
+import { tagOf } from "../../internal/errors/errorText.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import { logWarning } from "../../Warnings/log.ts"
@@ -169,7 +170,7 @@ class BatchLoop<A, E, R> {
   private halve(messages: Group<A>, { cause }: FailedCall<E>, search: Search | undefined): Work<R> {
     const line = Effect.logInfo(`${failedOn(messages)}; it is called again with each half`)
     return Effect.andThen(
-      this.calls.log(messages, cause, undefined, line),
+      this.calls.log(messages, cause, undefined, line, (error) => `${tagOf(error)} in groups that were then halved`),
       halve(messages, (half) => Effect.as(this.attempt(half, search), []))
     )
   }

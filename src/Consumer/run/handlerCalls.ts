@@ -201,11 +201,12 @@ export class HandlerCalls<A, E> {
     messages: ReadonlyArray<Envelope>,
     cause: Cause.Cause<unknown>,
     code: Code | undefined,
-    line: Effect.Effect<void>
+    line: Effect.Effect<void>,
+    kindOf = tagOf
   ): Effect.Effect<void> {
     const [message] = messages
     const logged = Effect.suspend(() => {
-      const failure = { message, code, kind: tagOf(Cause.squash(cause)), isFinal: messages.some(isGone) }
+      const failure = { message, code, kind: kindOf(Cause.squash(cause)), isFinal: messages.some(isGone) }
       return this.deps.messageDelivery.failures.line(failure, line)
     }).pipe(
       // Formatting the application's error may throw, and so may the application's logger. Neither must stop the consumer.

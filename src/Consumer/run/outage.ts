@@ -109,8 +109,11 @@ export class Outage implements LoopOutage {
       this.close()
       this.warn("has an outage", now)
     }
-    // The probe that is due may have had no message to wait for.
-    if (this.isOn && this.mayStart) this.timers.setAt(this.look, now + freshMillis)
+  }
+
+  /** Called when messages have paused. A probe that is due may have had none to try so far. */
+  onPaused(): void {
+    if (this.isOn && this.mayStart) this.timers.startIn(this.look, freshMillis)
   }
 
   // ---- probes --------------------------------------------------------------------------------------------------

@@ -52,5 +52,6 @@ export const pauseAll = (
     const payloads = all.flatMap(([messages]) => messages.flatMap(payloadsOf))
     outage.onFailure(mark, counts, () => new LoggedError(Cause.squash(cause), payloads).line())
   }
+  outage.onPaused()
   return lengths
 }

@@ -158,7 +158,7 @@ describe("an outage", () => {
 
 describe("a handler's send", () => {
   const failed = (reason: PulsarError.Reason) => PulsarError.make("send", reason, "output")
-  const quota = failed(new PulsarError.TimeoutError({ message: "no receipt", afterMillis: 1 }))
+  const timedOut = failed(new PulsarError.TimeoutError({ message: "no receipt", afterMillis: 1 }))
 
   it.effect.each(loops)(
     "that times out under %s uses no attempt, and begins no outage",
@@ -168,7 +168,7 @@ describe("a handler's send", () => {
         const { broker, consume, send } = yield* keyed()
         send(...round(1))
         let isDown = true
-        const errorOf = (value: string) => isDown && value[0] !== "x" ? quota : undefined
+        const errorOf = (value: string) => isDown && value[0] !== "x" ? timedOut : undefined
         const consumer = yield* consume({ deadLetter })
         const run = yield* log.within(start(consumer, loop, errorOf, { concurrency: 32, maxMessages: 1 }))
         yield* after(60_000, 60)
@@ -182,13 +182,28 @@ describe("a handler's send", () => {
       })
   )
 
+  it.effect("that fails late in an outage is tried again, although no other message comes", () =>
+    Effect.gen(function*() {
+      const { broker, consume, send } = yield* keyed()
+      send("s1", "a1", "b1", "c1", "d1", "e1")
+      const seen = new Set<string>()
+      const consumer = yield* consume()
+      yield* Effect.forkScoped(consumer.run(({ value }): Effect.Effect<void, unknown> => {
+        if (seen.has(value)) return value === "s1" ? Effect.void : Effect.fail("hopeless")
+        seen.add(value)
+        return value === "s1" ? Effect.delay(Effect.fail(timedOut), "20 seconds") : Effect.fail("down")
+      }, { concurrency: 2, onFailure: (error) => error === "hopeless" ? "ack" : onFailure(error) }))
+      yield* after(30_000, 120)
+      assert.strictEqual(backlogOn(broker), 0)
+    }))
+
   it.effect("uses attempts if its value can't be encoded, and other answers of onFailure stand", () =>
     Effect.gen(function*() {
       const { broker, consume, send } = yield* keyed()
       send("a1", "b1")
       const unfit = failed(new PulsarError.EncodeError({ message: "unfit", cause: { isRetryable: true } }))
       const consumer = yield* consume({ deadLetter, nackDelay: 100 })
-      yield* Effect.forkScoped(consumer.run(({ value }) => Effect.fail(value === "a1" ? unfit : quota), {
+      yield* Effect.forkScoped(consumer.run(({ value }) => Effect.fail(value === "a1" ? unfit : timedOut), {
         onFailure: (_, { value }) => value === "a1" ? "nack" : "deadLetter"
       }))
       yield* after(2000, 20)
