@@ -31,7 +31,7 @@ const copyFiles = (patterns: ReadonlyArray<string>, from: string, to: string) =>
 /** What the compiler says of the programs in a folder. */
 const compile = (name: string, options: Readonly<Record<string, unknown>>): string => {
   const compilerOptions = {
-    target: "ES2026",
+    target: "ES2025",
     module: "NodeNext",
     types: ["node"],
     strict: true,
