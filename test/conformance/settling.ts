@@ -314,7 +314,7 @@ export const settling = (name: string, getBroker: () => Broker) =>
         assert.strictEqual(Consumer.letterInfo(letter).error?.message, "violates a check constraint")
       }))
 
-    test("runBatches splits no batch during an outage, and handles everything after it", (broker) =>
+    test("runBatches halves no group during an outage, tries only single messages beside it, and handles everything after it", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: 500 })
@@ -328,7 +328,7 @@ export const settling = (name: string, getBroker: () => Broker) =>
           return rows.push(...valuesOf(messages))
         })))
         yield* allAcked(broker, topic.name)
-        assert.deepStrictEqual([...sizes], [100])
+        assert.deepStrictEqual([...sizes], [100, 1])
         assert.sameMembers(rows, numbered(500))
       }))
   })

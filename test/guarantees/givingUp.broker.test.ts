@@ -50,7 +50,7 @@ describe.skipIf("missing" in given)("a consumer on a real Pulsar", () => {
     const peer = await client.subscribe({ ...failover, ackReceipt: true })
     await peer.ack(await peer.receive())
     takenOver.resolve()
-    await vi.waitUntil(() => calls.length > 1 || lines.some((line) => line.includes("is not retried")), 30_000)
+    await vi.waitUntil(() => calls.length > 1 || lines.some((line) => line.includes("the handler failed")), 30_000)
     await peer.close()
     await producer.send("v2")
     await vi.waitUntil(() => calls.includes("v2"), 30_000)

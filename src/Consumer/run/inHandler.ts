@@ -9,8 +9,8 @@ export const InHandler = Context.Reference<boolean>("effect-pulsar/InHandler", {
 const inAsyncHandler = new AsyncLocalStorage<true>()
 
 /**
- * Keeps the current async context, as the one in which a loop calls its async handlers. On Node 22 a store slows every promise of the
- * process. So only a loop with a signal sets one: no other can be stopping while its consumer starts a new loop.
+ * Keeps the current async context, as the one in which a loop calls its async handlers. Only a loop with a signal marks them, because no
+ * other can be stopping while its consumer starts a new loop.
  */
 export const captureForHandlers = (signal: AbortSignal | undefined): AsyncContext =>
   signal === undefined ? captureAsyncContext() : inAsyncHandler.run(true, captureAsyncContext)
