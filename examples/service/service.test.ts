@@ -9,7 +9,7 @@ import * as TestBroker from "effect-pulsar/testing/TestBroker"
 import { HttpBody, HttpClient } from "effect/http"
 import { TestClock } from "effect/testing"
 import { deadOrders } from "./orders.ts"
-import { BankUnavailable, CardDeclined, Payments } from "./payments.ts"
+import { BankUnavailable, CardDeclined, type ChargeError, Payments, Throttled } from "./payments.ts"
 import { service } from "./service.ts"
 import { worker } from "./worker.ts"
 
@@ -20,7 +20,7 @@ const post = (body: object) =>
   Effect.map(HttpClient.post("/orders", { body: HttpBody.jsonUnsafe(body) }), ({ status }) => status)
 
 /** Starts the worker with a bank that runs `answer` at each try. The queue gets the id of each try. */
-const startWorker = Effect.fnUntraced(function*(answer: Effect.Effect<void, BankUnavailable | CardDeclined>) {
+const startWorker = Effect.fnUntraced(function*(answer: Effect.Effect<void, ChargeError>) {
   const tries = yield* Queue.unbounded<string>()
   const bank = Payments.of({ charge: ({ id }) => Effect.andThen(Queue.offer(tries, id), answer) })
   yield* Effect.forkChild(Effect.provideService(worker, Payments, bank))
@@ -49,21 +49,38 @@ it.effect("refuses a wrong order", () =>
     assert.isEmpty(broker.entries("shop-orders"))
   }).pipe(Effect.provide(app)))
 
-it.effect("lets a customer's later order wait for a retry, while other customers go on", () =>
+it.effect("lets a throttled customer wait as long as the bank asks, while other customers go on", () =>
   Effect.gen(function*() {
     let calls = 0
-    const tries = yield* startWorker(Effect.suspend(() => ++calls === 1 ? new BankUnavailable() : Effect.void))
+    const throttled = new Throttled({ retryAfter: "30 seconds" })
+    const tries = yield* startWorker(Effect.suspend(() => ++calls === 1 ? throttled : Effect.void))
     yield* post(order)
     yield* post({ ...order, id: "2" })
     yield* post({ ...order, id: "3", customer: "c8" })
     assert.deepStrictEqual(yield* Queue.takeN(tries, 2), ["1", "3"])
+    yield* TestClock.adjust("29 seconds")
+    assert.strictEqual(yield* Queue.size(tries), 0)
     yield* TestClock.adjust("2 seconds")
     assert.deepStrictEqual(yield* Queue.takeN(tries, 2), ["1", "2"])
   }).pipe(Effect.provide(app)))
 
-it.effect("writes a dead letter after four tries", () =>
+it.effect("keeps all orders through an outage of the bank, and then charges them in order", () =>
   Effect.gen(function*() {
-    const tries = yield* startWorker(Effect.fail(new BankUnavailable()))
+    const broker = yield* TestBroker.TestBroker
+    let isDown = true
+    const tries = yield* startWorker(Effect.suspend(() => isDown ? new BankUnavailable() : Effect.void))
+    for (const id of ["1", "2", "3"]) yield* post({ ...order, id })
+    yield* TestClock.adjust("5 minutes")
+    assert.deepStrictEqual(new Set(yield* Queue.clear(tries)), new Set(["1"]))
+    isDown = false
+    yield* TestClock.adjust("15 seconds")
+    assert.deepStrictEqual(yield* Queue.clear(tries), ["1", "2", "3"])
+    assert.isEmpty(broker.entries(deadOrders.name))
+  }).pipe(Effect.provide(app)))
+
+it.effect("writes a dead letter after four tries that time out", () =>
+  Effect.gen(function*() {
+    const tries = yield* startWorker(Effect.never)
     yield* post(order)
     yield* TestClock.adjust("2 minutes")
     assert.strictEqual((yield* deadLetter).value.id, "1")
