@@ -110,7 +110,10 @@ export const needsSurvey = ({ state }: Judgement, subscription: SubscriptionStat
 const messagesPerEntry = ({ msgBacklog }: SubscriptionStats, consumer: ConsumerStats): number =>
   Math.max(1, consumer.avgMessagesPerEntry, consumer.unackedMessages / msgBacklog)
 
-/** Judges a consumer that holds messages and has acknowledged none for too long. */
+/**
+ * Judges a consumer that holds messages and has acknowledged none for too long. A loop tries failed messages again from memory, so the
+ * broker can't tell a held key or an outage from a handler that hangs.
+ */
 const judgeHolder = (evidence: Evidence, holder: ConsumerStats): Judgement => {
   const { consumedSince, now, oldest, stalledAfterMillis, subscription } = evidence
   const name = nameOf(holder)
@@ -129,7 +132,8 @@ const judgeHolder = (evidence: Evidence, holder: ConsumerStats): Judgement => {
   }
   return {
     state: "notAcknowledging",
-    message: `${name} holds messages and acknowledges none; its handlers hang, fail or are very slow, so read its log`
+    message: `${name} holds messages and acknowledges none; failed or undecodable messages hold their keys, it waits ` +
+      "for the end of an outage, or its handlers hang or are very slow, so read its log"
   }
 }
 

@@ -177,7 +177,7 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
       for (
         const row of [
           /^greedy .* blocked$/m,
-          /^hung .* handlers hang$/m,
+          /^hung .* held or hanging$/m,
           /^paused .* no permits$/m,
           /^s +None +20 .* no consumer$/m
         ]
@@ -193,6 +193,20 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
       assert.deepStrictEqual((yield* json("subscriptions", name)).map(({ name }) => name), ["greedy", "hung", "paused"])
     }
   )
+
+  test("stats names held keys and outages as causes, beside hanging handlers", function*(_, name) {
+    const tried = new Set<string>()
+    for (const [subscription, action] of [["held", "nack"], ["down", "outage"]] as const) {
+      const consumer = yield* Consumer.make({ topic: texts(name), subscription, type: "keyShared" })
+      const fail = () => Effect.andThen(Effect.sync(() => tried.add(subscription)), new Declined({ message: "no" }))
+      yield* Effect.forkScoped(consumer.run(fail, { onFailure: () => action }))
+    }
+    yield* (yield* Producer.make({ topic: texts(name) })).send("x", { key: "k" })
+    yield* until(() => tried.size === 2)
+    const shown = `${yield* cli("stats", name, "--stalled-after", "0s", "--interval", "100ms")}`
+    assert.match(shown, /^down .* held or hanging\nheld .* held or hanging$/m)
+    assert.match(shown.replaceAll(/\s+/g, " "), /messages hold their keys, .* an outage, or its handlers hang/)
+  })
 
   test("stats shows the age of a message whose handler hangs while the others go on", function*(admin, name) {
     const consumer = yield* Consumer.make({ topic: texts(name), subscription: "s", type: "shared" })

@@ -123,12 +123,14 @@ export const planDrop = Effect.fnUntraced(function*(
   const partsNote =
     `${counted(parts.length, "message is", "messages are")} only a part of a batch, and may be redelivered ` +
     "unless the broker has batch index acknowledgement; an id without its fourth number drops the whole batch"
+  const consumed = areBroken ? [] : partitions.filter(({ isConsumed }) => isConsumed).map(({ topic }) => topic)
   return {
     entries: countEntries(whole),
+    /** The partitions whose consumers may have received one of the messages. */
+    consumed,
     details: [
       parts.length > 0 && partsNote,
-      !areBroken && partitions.some(({ isConsumed }) => isConsumed) &&
-      "connected consumers may still handle what they have received"
+      consumed.length > 0 && "connected consumers may still handle what they have received"
     ].filter((line) => line !== false),
     /**
      * Joins the subscription, and returns the effect that acknowledges the messages. So if the broker refuses the

@@ -11,6 +11,7 @@ import type { Envelope } from "../../Message.ts"
 import { compareEntries, type MessageId } from "../../MessageId.ts"
 import * as PulsarAdmin from "../../PulsarAdmin.ts"
 import * as TopicName from "../../TopicName.ts"
+import { unloadCommand } from "../../Warnings/commandText.ts"
 import { carryOut, type Choices } from "../change.ts"
 import * as Client from "../client.ts"
 import type { AdminConnection } from "../input/flags.ts"
@@ -191,6 +192,11 @@ const planLetters = Effect.fnUntraced(function*(input: Input, found: ReadonlyArr
   }
 })
 
+/** A consumer can ask the broker only for the mark-delete position, and a skip moves that only if no older entry waits. */
+const keptNote = (partitions: ReadonlyArray<string>): string =>
+  "a connected consumer keeps a message that it retries until an unload or a restart, unless the message is the " +
+  `oldest of the backlog; to free its key, run ${partitions.map(unloadCommand).join(" and ")}`
+
 /** Runs `skip --id`. Returns the data for the JSON output, or undefined after a dry run. */
 export const skipIds = Effect.fnUntraced(function*(input: Input) {
   const { subscription, topic } = input
@@ -199,7 +205,8 @@ export const skipIds = Effect.fnUntraced(function*(input: Input) {
   const { broken, found, hidden } = yield* findAll(input, backlog)
   const messages = found.map(({ message }) => message)
   const messageIds = [...messages, ...broken].map(({ messageId }) => messageId).concat(hidden)
-  const { check, details, entries, join } = yield* planDrop("skip", input, backlog, messageIds, found.length === 0)
+  const drop = yield* planDrop("skip", input, backlog, messageIds, found.length === 0)
+  const { check, consumed, details, entries, join } = drop
   const letters = input.deadLetter ? yield* planLetters(input, found) : undefined
 
   const cluster = yield* Client.urlOf(input)
@@ -222,7 +229,8 @@ export const skipIds = Effect.fnUntraced(function*(input: Input) {
         "if the broker has an entry filter, they may be healthy messages"
       ],
       ...letters === undefined ? [] : [letters.detail],
-      ...details
+      ...details,
+      ...consumed.length === 0 ? [] : [keptNote(consumed)]
     ],
     json: [facts]
   }

@@ -242,6 +242,9 @@ export const skip = Command.make(
       "from an old warning is safe. --dead-letter doesn't work for an unfinished message.",
       "For --id, stop the consumer of an Exclusive subscription, unless you skip only incomplete messages whose " +
       "chunks are the oldest entries.",
+      "A connected consumer keeps a message that it retries, and its key stays held, until you run effect-pulsar " +
+      "unload TOPIC or restart the consumer. Only if the message is the oldest of its partition's backlog does a loop " +
+      "with an ordering notice the skip, within a minute.",
       "--dead-letter creates a subscription of the same name if the dead letter topic has none. If you skip the " +
       "same message of a batch again, it gets no second dead letter while the first is unacknowledged. That check needs " +
       "the permission consume on the dead letter topic, and the command warns if it lacks it."

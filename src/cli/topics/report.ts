@@ -46,7 +46,7 @@ export const stateNames: Readonly<Record<PulsarAdmin.StallCause | PulsarAdmin.Su
   noBroker: "no broker",
   noConsumer: "no consumer",
   blocked: "blocked",
-  notAcknowledging: "handlers hang",
+  notAcknowledging: "held or hanging",
   redelivering: "not acknowledging",
   noPermits: "no permits",
   openTransaction: "open transaction",

@@ -192,6 +192,8 @@ export const stats = Command.make("stats", {
         "BACKLOG counts entries: a batch counts once.",
       [
         "Counting messages, and naming a chunked message that blocks, need the permission consume.",
+        "The state \"held or hanging\" has three causes that look the same to a broker: failed messages hold their " +
+        "keys, the consumer waits for the end of an outage, or its handlers hang. The consumer's log tells which.",
         "--stalled-after is measured by this machine's clock. If a consumer holds messages that were sent as one " +
         "batch, the time is multiplied by the number of its messages. A consumer that is receiving a chunked message " +
         "gets a minute after each chunk.",

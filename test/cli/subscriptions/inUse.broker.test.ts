@@ -2,7 +2,7 @@
 import { assert, describe } from "@effect/vitest"
 import { Duration, Effect } from "effect"
 import { inject } from "vitest"
-import { Consumer, PulsarAdmin } from "../../../src/index.ts"
+import { Consumer, Producer, PulsarAdmin } from "../../../src/index.ts"
 import { clientsOf } from "../../PulsarAdmin/real.ts"
 import { send, tester, texts } from "../../PulsarAdmin/suite.ts"
 import { until } from "../../support/eventually.ts"
@@ -137,6 +137,38 @@ describe.skipIf("missing" in broker).concurrent("a topic in use", () => {
       assert.include((yield* change("skip", name, "-s", "s", "--id", id, "-y"))[0], { backlog: 0 })
       yield* send(name, ["g"])
       assert.strictEqual(yield* take(consumer, 1), "g")
+    })
+  }
+
+  for (const partitions of [0, 2]) {
+    test(`skip --id names the unload that frees a held key: ${partitions} partitions`, function*(admin, name) {
+      yield* admin.topics.create(name, partitions === 0 ? undefined : { partitions })
+      const topic = texts(name)
+      const consumer = yield* Consumer.make({ topic, subscription: "s", type: "keyShared", nackDelay: 100 })
+      const calls: Array<string> = []
+      yield* Effect.forkScoped(consumer.run(({ value }) => {
+        calls.push(value)
+        return value === "next" ? Effect.void : Effect.fail("refused")
+      }, { onFailure: () => "nack" }))
+      const producer = yield* Producer.make({ topic, routing: () => 0 })
+      yield* producer.send("oldest", { key: "a" })
+      yield* producer.send("held", { key: "b" })
+      yield* producer.send("next", { key: "b" })
+      yield* until(() => calls.includes("held"))
+
+      const { h } = yield* idsIn(name)
+      assert.notInclude(yield* planOf("skip", name, "-s", "s", "--all"), "unload")
+      const { code, stderr } = yield* attempt("skip", name, "-s", "s", "--id", h, "-y")
+      assert.strictEqual(code, 0, stderr)
+      assert.include(stderr, "until an unload or a restart, unless the message is the oldest")
+      calls.length = 0
+      yield* until(() => calls.includes("held"))
+      assert.notInclude(calls, "next")
+
+      const [, unloaded] = /run effect-pulsar unload (\S+)$/m.exec(stderr)!
+      assert.strictEqual(unloaded.endsWith("-partition-0"), partitions > 0)
+      yield* change("unload", unloaded, "-y")
+      yield* until(() => calls.includes("next"))
     })
   }
 
