@@ -65,6 +65,10 @@ export interface Options<A = unknown> {
  * A message is a duplicate if its id has come before from the same topic, or with the same payload. A retry message counts as one of
  * its first topic, and a streamed message is judged by its topic alone. An inbox warns when it skips a message with a new payload.
  *
+ * While the inbox can't reach its database, the action `"nack"` means `"outage"`. So the messages wait without using attempts, and
+ * `maxRedeliverCount` makes no dead letter of them. A connection that is lost after the handler began uses an attempt, because the message may
+ * be the cause. So does any failure inside a transaction that the application has begun.
+ *
  * A duplicate waits for the transaction that handles its first copy, and a long wait causes the warning `database_slow`.
  *
  * @category models

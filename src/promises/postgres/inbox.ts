@@ -57,7 +57,13 @@ const requireMessages = (messages: unknown): void => {
   throw invalidConfig("inbox", "once and join take a whole message, and onceAll and joinAll a list of them")
 }
 
-/** Lets a handler's writes to the database happen once for each message, however often it arrives. */
+/**
+ * Lets a handler's writes to the database happen once for each message, however often it arrives.
+ *
+ * While `once` or `onceAll` can't reach the database, the action `"nack"` means `"outage"`. So the messages wait without using attempts,
+ * and `maxRedeliverCount` makes no dead letter of them. A connection that is lost after the handler began uses an attempt, because the
+ * message may be the cause. With `join` you connect yourself, so let `onFailure` return `"outage"` if that fails.
+ */
 export class Inbox<A = unknown, Db = PooledConnection> implements AsyncDisposable {
   readonly #core: Core.SqlInbox<A>
   readonly #sql: OnPool<unknown>["sql"]
