@@ -2,7 +2,7 @@
 import { type Clock, Effect } from "effect"
 import { ClaimCheck, ClaimCheckStore, Codec, PulsarError } from "../../src/index.ts"
 import type { Envelope } from "../../src/Message.ts"
-import { type History, largeBytes, type Send } from "./history.ts"
+import { type History, isBlameless, largeBytes, type Send } from "./history.ts"
 import type { Attempt, Moment, Outcome, Record } from "./record.ts"
 
 export const timeLimitMillis = 1000
@@ -22,9 +22,12 @@ export const applicationOf = (history: History, record: Record, clock: Clock.Clo
   const met = new Map<Send, number>()
   /** The attempt that has caused an error alone. In a group, the answer of `onFailure` ends no message. */
   const culprits = new WeakMap<object, Attempt>()
+  /** The pause that an error calls for, and the attempts of its call that are to get it. */
+  const pauses = new WeakMap<object, { readonly pause: NonNullable<Attempt["pause"]>; readonly of: Array<Attempt> }>()
   let tick = 0
   let activeAt = 0
   let isStoreDown = false
+  let hasOutage = false
   const now = (): Moment => ({ millis: activeAt = clock.currentTimeMillisUnsafe(), tick: tick++ })
 
   const meetsFlaw = (send: Send) => {
@@ -34,14 +37,29 @@ export const applicationOf = (history: History, record: Record, clock: Clock.Clo
     }
     if (send.flaw === undefined || (send.flaw === "relapses" && !succeeded.has(send))) return false
     met.set(send, (met.get(send) ?? 0) + 1)
-    return met.get(send)! <= send.times
+    if (met.get(send)! <= send.times) return true
+    const isOpen = (other: Send) => isBlameless(other) && !succeeded.has(other)
+    return send.flaw === "criesOutage" && history.sends.some((other) => other.key !== send.key && isOpen(other))
   }
+
+  /** In an outage, a handler gets only as far as the check that refuses a hopeless message. */
+  const isCulprit = ({ send }: Attempt) =>
+    send.flaw !== "undecodable" && (!hasOutage || send.times === Infinity) && meetsFlaw(send)
+
+  const pauseFor = (flaw: Send["flaw"]): Attempt["pause"] => {
+    if (flaw === "throttled") return { retryAfter: history.waits!.retryAfter! }
+    return flaw === "criesOutage" || (flaw === undefined && hasOutage) ? "outage" : undefined
+  }
+
+  /** Whether the answer `"nack"` applies although a message hasn't failed alone, because the call has spent its payload. */
+  const isNackedInGroup = ({ isLarge }: Send) =>
+    history.loop === "runBatches" && isLarge && (history.payloads === "streams" || history.payloads === "transfers")
 
   const finish = (attempt: Attempt, outcome: Outcome) => {
     if (attempt.end !== undefined) return
     attempt.end = now()
     const isLate = history.timeLimit !== undefined && attempt.end.millis - attempt.start.millis > timeLimitMillis / 2
-    attempt.outcome = outcome === "ok" && isLate ? "late" : outcome
+    attempt.outcome = isLate && outcome === "ok" ? "late" : isLate && outcome === "paused" ? "undone" : outcome
     if (outcome === "ok") succeeded.add(attempt.send)
   }
 
@@ -54,16 +72,23 @@ export const applicationOf = (history: History, record: Record, clock: Clock.Clo
     // A killed worker still runs in this process, but nothing that it does has happened.
     const isAlive = !dead.has(worker)
     if (isAlive) record.attempts.push(...attempts)
-    const culprit = attempts.find(({ send }) => isAlive && send.flaw !== "undecodable" && meetsFlaw(send))?.send
+    const culprit = isAlive ? attempts.find(isCulprit)?.send : undefined
     const flaw = culprit?.flaw
+    const pause = pauseFor(flaw)
     // A handler that nacks a message of its group also leaves the later ones of that key.
     const isNacked = ({ key, place }: Send) => flaw === "nacks" && key === culprit!.key && place >= culprit!.place
     const fails = flaw !== undefined && flaw !== "nacks" && flaw !== "overruns"
     const endAll = (outcomeOf: (send: Send) => Outcome) => {
       if (isAlive) { for (const attempt of attempts) finish(attempt, outcomeOf(attempt.send)) }
     }
-    const error = fails ? new Error(flaw) : undefined
+    const error = fails || pause !== undefined ? new Error(flaw ?? "outage") : undefined
     if (error !== undefined && attempts.length === 1) culprits.set(error, attempts[0])
+    const getsPause = (send: Send) => culprit === undefined || send === culprit || !history.waits!.namesCulprit
+    if (pause !== undefined) pauses.set(error!, { pause, of: attempts.filter(({ send }) => getsPause(send)) })
+    const outcomeOf = (send: Send): Outcome => {
+      if (pause !== undefined) return getsPause(send) || !isNackedInGroup(send) ? "paused" : "undone"
+      return isNacked(send) || (fails && send === culprit) ? "failed" : fails ? "undone" : "ok"
+    }
     return {
       millis: flaw === "overruns" ? 2.5 * timeLimitMillis : Math.max(...attempts.map(({ send }) => send.handlerMillis)),
       overruns: flaw === "overruns",
@@ -77,13 +102,16 @@ export const applicationOf = (history: History, record: Record, clock: Clock.Clo
         const isOwn = message.chunk !== undefined && bytes.byteLength === bytes.buffer.byteLength
         if (history.payloads === "transfers" && isOwn) (bytes.buffer as ArrayBuffer).transfer()
       },
-      end: () => endAll((send) => isNacked(send) || (fails && send === culprit) ? "failed" : fails ? "undone" : "ok"),
+      end: () => endAll(outcomeOf),
       /** Does nothing after `end`. */
       breakOff: () => endAll(() => "undone")
     }
   }
 
-  const onFailure = (error: unknown) => {
+  const onFailure = (error: unknown, message: Envelope) => {
+    const asked = pauses.get(error as Error)
+    const pausing = asked?.of.find(({ send }) => send.name === nameOf(message))
+    if (pausing !== undefined) return pausing.pause = asked!.pause
     if ((error as Error).message !== "rejected") return "nack"
     const attempt = culprits.get(error as Error)
     if (history.onFailure === "ack" && attempt?.outcome === "failed") attempt.outcome = "dropped"
@@ -115,7 +143,7 @@ export const applicationOf = (history: History, record: Record, clock: Clock.Clo
   return {
     begin,
     now,
-    onFailure: history.onFailure && onFailure,
+    onFailure: (history.onFailure ?? history.waits) && onFailure,
     codec: history.payloads === "claims"
       ? ClaimCheck.wrap(fussy, { store, threshold: largeBytes })
       : history.payloads === "streams" || history.payloads === "transfers"
@@ -124,6 +152,7 @@ export const applicationOf = (history: History, record: Record, clock: Clock.Clo
     /** When a handler or the codec last did something. */
     activeAt: () => activeAt,
     setStoreDown: (isDown: boolean) => void (isStoreDown = isDown),
+    setOutage: (isOn: boolean) => void (hasOutage = isOn),
     kill: (worker: string) => {
       dead.add(worker)
       for (const attempt of record.attempts) if (attempt.worker === worker) finish(attempt, "undone")

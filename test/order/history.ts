@@ -8,8 +8,23 @@ import { Effect, Random } from "effect"
  * - `undecodable`: the codec fails.
  * - `rejected`: the handler fails, and `onFailure` ends the message.
  * - `outlasts`: the handler fails until the messages of all other keys have ended.
+ * - `throttled`: the handler fails, and `onFailure` returns `{ retryAfter }`.
+ * - `criesOutage`: like `outlasts`, but `onFailure` returns `"outage"`.
  */
-export type Flaw = "fails" | "dies" | "nacks" | "overruns" | "relapses" | "undecodable" | "rejected" | "outlasts"
+export type Flaw =
+  | "fails"
+  | "dies"
+  | "nacks"
+  | "overruns"
+  | "relapses"
+  | "undecodable"
+  | "rejected"
+  | "outlasts"
+  | "throttled"
+  | "criesOutage"
+
+/** Whether a message never fails in a way that uses an attempt, so that it must be handled in the end. */
+export const isBlameless = ({ flaw }: Send) => flaw === undefined || flaw === "throttled" || flaw === "criesOutage"
 
 export interface Send {
   /** The key and the message's place in it, as in `a3`. Messages without a key are `_0`, `_1` and so on. */
@@ -38,6 +53,8 @@ export interface Trouble {
     | "seek"
     | "storeDown"
     | "lettersRefused"
+    /** A dependency of all keys is down, and `onFailure` returns `"outage"`. */
+    | "outage"
   readonly at: number
   /** Chooses the worker or the partition. */
   readonly pick: number
@@ -71,6 +88,18 @@ const diceOf = (seed: number | string) => {
   }
 }
 
+/** The failures that are not a message's fault. */
+export interface Waits {
+  /** The pause that throttled messages ask for. Without it, none is throttled. */
+  readonly retryAfter: number | undefined
+  /** Whether one message has the flaw `criesOutage`. */
+  readonly criesOutage: boolean
+  /** The start of the trouble `outage`. */
+  readonly outageAt: number | undefined
+  /** Whether `onFailure` asks for a pause only for the message that has caused it, and not for its whole group. */
+  readonly namesCulprit: boolean
+}
+
 /** The less usual ways to consume. A history leaves out those that don't suit its other options. */
 export interface Variant {
   readonly isNonDurable?: boolean
@@ -88,6 +117,7 @@ export interface Variant {
   readonly crashAt?: number | undefined
   /** Further troubles, as in a rolling deploy. The handlers are then slower, so that most troubles meet a running one. */
   readonly deploy?: ReadonlyArray<Trouble> | undefined
+  readonly waits?: Waits | undefined
 }
 
 /** It has dice of its own, so a seed with the variant `{}` is a history with none of these. */
@@ -109,9 +139,23 @@ export const variantOf = (seed: number): Variant => {
         { length: 2 + below(4) },
         () => ({ kind: oneOf("join", "leave", "kill", "cut", "unload"), at: below(4000), pick: below(12) })
       )
+      : undefined,
+    waits: oneIn(2)
+      ? {
+        retryAfter: oneOf(undefined, 400, 2500),
+        criesOutage: oneIn(2),
+        outageAt: oneIn(3) ? undefined : below(1500),
+        namesCulprit: oneIn(2)
+      }
       : undefined
   }
 }
+
+/** A key of its own: the first poison message is met in an outage, and the second after it, because it waits behind a good one. */
+const poisonedKey = (flaw: Flaw): ReadonlyArray<Send> =>
+  [flaw, undefined, flaw].map((flaw, place) => (
+    { name: `p${place}`, key: "p", place, isLarge: false, handlerMillis: 1, flaw, times: Infinity }
+  ))
 
 export const historyOf = (seed: number, limits: Limits, variant = variantOf(seed)) => {
   const { isReal, joinersWait } = limits
@@ -149,6 +193,8 @@ export const historyOf = (seed: number, limits: Limits, variant = variantOf(seed
   const timeLimit = hasOptions ? oneOf(undefined, "ackTimeout", api === "promises" ? "timeout" : undefined) : undefined
   const onFailure = hasOptions ? oneOf(undefined, "deadLetter", "ack") : undefined
   const maxReceiveBytes = oneIn(6) ? 4 * largeBytes : undefined
+  const hasLetters = maxRedeliverCount !== undefined || onFailure === "deadLetter"
+  const waits = settles ? variant.waits : undefined
 
   const flaws: Array<Flaw> = ["fails", "fails", "dies", "relapses"]
   if (hasOptions) flaws.push("nacks")
@@ -161,9 +207,18 @@ export const historyOf = (seed: number, limits: Limits, variant = variantOf(seed
     : [..."abcdefghijkl".slice(0, oneOf(1, 3, 6, 12)), ...oneIn(4) ? ["_"] : []]
   const count = 20 + below(60)
   const flawed = settles ? 1 + below(8) : 0
-  // A full budget stops the other keys too, and a limit would end the message.
-  const canOutlast = settles && maxRedeliverCount === undefined && maxReceiveBytes === undefined && !mayWait
+  // A full budget stops the other keys too.
+  const othersGoOn = settles && maxReceiveBytes === undefined && !mayWait
+  const crying = othersGoOn && waits?.criesOutage ? below(count / 2) : undefined
+  // A limit would end the message, and two such messages would wait for each other.
+  const canOutlast = othersGoOn && maxRedeliverCount === undefined && crying === undefined
   const outlasting = canOutlast && oneIn(2) ? below(count / 2) : undefined
+  const flawAt = (i: number): Flaw | undefined => {
+    if (i === outlasting) return "outlasts"
+    if (i === crying) return "criesOutage"
+    if (below(count) < flawed) return oneOf(...flaws)
+    return waits?.retryAfter !== undefined && oneIn(15) ? "throttled" : undefined
+  }
   const places = new Map<string, number>()
   let key = keys[0]
   const sends = Array.from({ length: count }, (_, i): Send => {
@@ -171,8 +226,9 @@ export const historyOf = (seed: number, limits: Limits, variant = variantOf(seed
     if (!oneIn(3)) key = oneOf(...keys)
     const place = places.get(key) ?? 0
     places.set(key, place + 1)
-    const flaw = i === outlasting ? "outlasts" : below(count) < flawed ? oneOf(...flaws) : undefined
-    const isHopeless = maxRedeliverCount !== undefined && flaw !== "overruns" && oneIn(3)
+    const flaw = flawAt(i)
+    const pauses = flaw === "throttled" || flaw === "criesOutage"
+    const isHopeless = maxRedeliverCount !== undefined && flaw !== "overruns" && !pauses && oneIn(3)
     return {
       name: `${key}${place}`,
       key: key === "_" ? undefined : key,
@@ -180,12 +236,19 @@ export const historyOf = (seed: number, limits: Limits, variant = variantOf(seed
       isLarge: payloads !== "small" && oneIn(3),
       handlerMillis: deploy === undefined ? oneOf(0, 0, 1, 10, 40, 200) : oneOf(0, 1, 10, 40, 200, 350),
       flaw,
-      times: flaw === "rejected" || isHopeless ? Infinity : 1 + below(2)
+      // Three pauses would exceed `maxRedeliverCount` if they used attempts.
+      times: flaw === "rejected" || isHopeless ? Infinity : 1 + below(pauses ? 4 : 2)
     }
   })
   const bursts: Array<{ readonly after: number; readonly sends: ReadonlyArray<Send> }> = []
   for (const rest = [...sends]; rest.length > 0;) {
     bursts.push({ after: oneOf(0, 20, 300, 900), sends: rest.splice(0, 1 + below(25)) })
+  }
+  const isPoisoned = waits?.outageAt !== undefined && hasLetters && ordering === undefined
+  const poisoned = isPoisoned ? poisonedKey(maxRedeliverCount === undefined ? "rejected" : "fails") : []
+  if (isPoisoned) {
+    // A transaction writes a dead letter when it commits the rest of the batch, which it can't in an outage.
+    bursts.push({ after: oneOf(1500, 5000), sends: poisoned.slice(0, 1) }, { after: 20, sends: poisoned.slice(1) })
   }
 
   const kinds: Array<Trouble["kind"]> = ["stop", "stop", "pause", "leave", "kill", "cut", "unload"]
@@ -204,7 +267,7 @@ export const historyOf = (seed: number, limits: Limits, variant = variantOf(seed
   }
   troubles.push(...deploy ?? [])
   if (payloads === "claims") troubles.push({ kind: "storeDown", at: below(1500), pick: 0 })
-  const hasLetters = maxRedeliverCount !== undefined || onFailure === "deadLetter"
+  if (waits?.outageAt !== undefined) troubles.push({ kind: "outage", at: waits.outageAt, pick: 0 })
   if (hasLetters && !isReal && oneIn(3)) troubles.push({ kind: "lettersRefused", at: 0, pick: 0 })
 
   const drawn = {
@@ -235,7 +298,11 @@ export const historyOf = (seed: number, limits: Limits, variant = variantOf(seed
     batchIndexAck: oneIn(4),
     decodeConcurrency: payloads === "claims" ? oneOf(undefined, 4) : undefined,
     latency: isReal ? variant.lag ?? 0 : oneOf(0, 1, 15),
-    sends,
+    waits,
+    outageMillis: waits?.outageAt === undefined ? 0 : isReal ? oneOf(3000, 10_000) : oneOf(3000, 20_000, 60_000),
+    // The outage goes on until this message is a dead letter. That can take many probes, which are ten seconds apart.
+    outageAwaits: othersGoOn && !isReal ? poisoned.at(0)?.name : undefined,
+    sends: [...sends, ...poisoned],
     bursts,
     troubles: troubles.toSorted((a, b) => a.at - b.at)
   }

@@ -5,7 +5,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { type History, historyOf, type Send, type Trouble } from "./history.ts"
 import { faultsOf } from "./judge.ts"
-import { type Outcome, Record } from "./record.ts"
+import { type Attempt, type Outcome, Record } from "./record.ts"
 
 /** A call of a handler, with the places of its messages. By default it is on `w0`, takes 10 ms, and succeeds. */
 interface Call {
@@ -15,6 +15,7 @@ interface Call {
   readonly worker?: string
   readonly outcome?: Outcome
   readonly count?: number
+  readonly pause?: Attempt["pause"]
 }
 
 interface Story extends Partial<History> {
@@ -61,8 +62,8 @@ const kindsOf = (
   ))
   const moment = (millis: number) => ({ millis, tick: millis })
   const record = new Record()
-  for (const { at, count = 0, outcome = "ok", places, to = at + 10, worker = "w0" } of calls) {
-    const call = { worker, redeliveryCount: count, start: moment(at), end: moment(to), outcome }
+  for (const { at, count = 0, outcome = "ok", pause, places, to = at + 10, worker = "w0" } of calls) {
+    const call = { worker, redeliveryCount: count, start: moment(at), end: moment(to), outcome, ...pause && { pause } }
     record.attempts.push(...places.map((place) => ({ ...call, send: sends[place] })))
   }
   for (const [kind, at] of [...happenings, ...seeks.map((at) => ["seek", at] as const)]) {
@@ -393,4 +394,47 @@ exception("a further retry after a stop", "limit", {
 }, {
   "twice": { calls: failures(8) },
   "after a stop that came later": { happenings: [["stop", 500]] }
+})
+
+// ---- pauses ----------------------------------------------------------------------------------------------------
+
+const throttled = call(0, 0, { outcome: "paused", pause: { retryAfter: 2000 } })
+const inOutage = call(0, 0, { outcome: "paused", pause: "outage" })
+
+exception("a dead letter after pauses and failures", "letter", { ...lettered, calls: [inOutage, ...failures(3)] }, {
+  "if a pause stands for a failure": { calls: [inOutage, ...failures(2)] },
+  "after pauses alone": { calls: [inOutage, inOutage, inOutage] }
+})
+
+for (const kind of ["cut", "storeDown"] as const) {
+  exception(`a higher count after a pause and a ${kind}`, "attempt", {
+    calls: [inOutage, call(3000, 0, { count: 1 })],
+    happenings: [[kind, 100]]
+  }, {
+    "after the pause alone": { happenings: [] },
+    "after a stop": { happenings: [["stop", 100]] },
+    "if that came later": { happenings: [[kind, 4000]] }
+  })
+}
+
+exception("a call at the end of retryAfter", "early", { calls: [throttled, call(2010, 0)] }, {
+  "just before it": { calls: [throttled, call(2007, 0)] }
+})
+
+for (const kind of ["cut", "stop"] as const) {
+  exception(`an early call after a ${kind}`, "early", { calls: [throttled, call(500, 0)], happenings: [[kind, 100]] }, {
+    "after a pause of the consumer": { happenings: [["pause", 100]] },
+    "in an outage": { happenings: [["outage", 100]] },
+    "if that came later": { happenings: [[kind, 600]] }
+  })
+}
+
+exception("a late call on a busy worker", "overdue", { calls: [throttled, call(20, 1, { to: 5000 }), call(5000, 0)] }, {
+  "on an idle one": { calls: [throttled, call(5000, 0)] },
+  "if only a peer is busy": { calls: [throttled, call(20, 1, { to: 5000, ...onPeer }), call(5000, 0)] }
+})
+
+exception("a wait for the longest pause and a probe", "overdue", { calls: [inOutage, call(40_000, 0)] }, {
+  "for longer": { calls: [inOutage, call(41_000, 0)] },
+  "after a success has ended the outage": { calls: [inOutage, call(1000, 1), call(40_000, 0)] }
 })

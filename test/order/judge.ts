@@ -9,6 +9,8 @@
  * - Every message ends, and only one that has used up its own attempts is a dead letter.
  * - On a durable subscription with `run` or `runBatches`, a key's last success is that of its newest message that has succeeded.
  * - The committed output of `runTransactions` has each message once, and each key in order.
+ * - `{ retryAfter }` and `"outage"` use no attempt. The message comes again no earlier than `retryAfter` says, and once it is due, its
+ *   worker is not idle, except between the probes of an outage. A rewind or a loop's restart may end a pause.
  *
  * Delivery is at least once, so the broker may *rewind* a key when a worker loses it. Only across a rewind may a key go back to a
  * message that has ended, or run on two workers at once. The repeats then keep the order too. They may leave out messages, but never
@@ -37,6 +39,13 @@ type Call = ReadonlyArray<Attempt>
 
 /** An Exclusive consumer goes on through an outage, and starts over only when it is back. After several cuts that takes up to this long. */
 const backoffMillis = 3200
+
+/** The limits that the comment of `PauseAction` gives. */
+const longestOutagePauseMillis = 30_000
+const longestProbePauseMillis = 10_000
+
+/** The client's clock and Node's timers each count whole milliseconds. */
+const roundingMillis = 2
 
 const hasEnded = ({ outcome }: Attempt) => outcome === "ok" || outcome === "late" || outcome === "dropped"
 
@@ -206,7 +215,7 @@ function* faultsOfMessage(history: History, record: Record, send: Send) {
   const { loop, maxRedeliverCount: limit = Infinity, retries = 0 } = history
   if (isLetter && send.flaw !== "rejected") {
     // A failed group uses an attempt too. So do a failed fetch and a transaction's failed batch, which no handler sees.
-    const used = attempts.filter(({ outcome }) => outcome !== "ok").length + undecoded
+    const used = attempts.filter(({ outcome }) => outcome !== "ok" && outcome !== "paused").length + undecoded
     const seesAll = history.payloads !== "claims" && loop !== "runTransactions"
     // The dead letter breaks off the call that has met the ack timeout, which is a failure all the same.
     const hasTimedOut = send.flaw === "overruns" && history.timeLimit === "ackTimeout" &&
@@ -218,7 +227,7 @@ function* faultsOfMessage(history: History, record: Record, send: Send) {
       yield `letter: ${name} is a dead letter after ${failures} failures of its own`
     }
   }
-  const isCountedOnce = !record.happenings.some(({ kind }) => kind !== "stop" && kind !== "join" && kind !== "pause") &&
+  const isCountedOnce = record.happenings.every(({ kind }) => ["stop", "join", "pause", "outage"].includes(kind)) &&
     !record.happenings.some((it) => rewinds(history, it))
   // The option `retry` belongs to one loop, so the next loop begins with attempt 1.
   const stops = record.happenings.filter(({ from, kind, target }) =>
@@ -230,14 +239,71 @@ function* faultsOfMessage(history: History, record: Record, send: Send) {
   }
 }
 
+/** The longest time between `from` and `to` in which a worker runs no call. */
+const longestIdleMillis = ({ attempts }: Record, worker: string, from: number, to: number) => {
+  let longest = 0
+  let busyUntil = from
+  for (const { end, start } of attempts.filter((it) => it.worker === worker && it.start.millis <= to)) {
+    longest = Math.max(longest, start.millis - busyUntil)
+    busyUntil = Math.max(busyUntil, end?.millis ?? Infinity)
+  }
+  return longest
+}
+
+/** From when on an attempt's worker has surely been in no outage. A success ends only that of its own loop. */
+const outageEndBefore = ({ loops }: History, { attempts }: Record, { start, worker }: Attempt): number => {
+  const earlier = attempts.filter((it) => it.worker === worker && it.start.tick < start.tick)
+  const failures = earlier.filter(({ pause }) => pause === "outage")
+  if (failures.length === 0) return -Infinity
+  const lastTick = Math.max(...failures.map(({ end }) => end!.tick))
+  const success = earlier.find((it) => it.outcome === "ok" && it.start.tick > lastTick)
+  return loops === 1 && success !== undefined ? success.end!.millis : Infinity
+}
+
+/** Compares each attempt that has ended in a pause with the message's next one. */
+function* faultsOfPauses(history: History, record: Record, send: Send, noticeMillis: number) {
+  const attempts = record.attempts.filter((attempt) => attempt.send === send)
+  for (const [i, next] of attempts.entries()) {
+    const paused = attempts[i - 1]
+    if (paused?.outcome !== "paused") continue
+    const { end, pause, redeliveryCount, start, worker } = paused
+    const meets = (isOfKind: (happening: Happening) => boolean) =>
+      record.happenings.some((it) =>
+        isOfKind(it) && it.from <= next.start.millis && start.millis <= it.to + noticeMillis
+      )
+    if (meets((it) => rewinds(history, it))) continue
+    // A failed fetch of the value is a nack.
+    const mayMissStore = meets(({ kind }) => kind === "storeDown")
+    if (next.redeliveryCount > redeliveryCount && !mayMissStore) {
+      yield `attempt: a pause has raised the count of ${send.name}`
+    }
+
+    if (pause === undefined || meets(({ kind, target }) => kind === "stop" && target === worker)) continue
+    if (pause !== "outage" && next.start.millis + roundingMillis < end!.millis + pause.retryAfter) {
+      yield `early: ${send.name} comes again after ${Math.round(next.start.millis - end!.millis)} ms`
+    }
+
+    const isFirstOfKey = !record.attempts.some((it) =>
+      it.start === start && it.send.key === send.key && it.send.place < send.place
+    )
+    if (!isFirstOfKey || mayMissStore || meets(({ kind }) => kind === "pause")) continue
+    const dueAt = end!.millis + (pause === "outage" ? longestOutagePauseMillis : pause.retryAfter)
+    const idleFrom = (from: number) => longestIdleMillis(record, worker, Math.max(dueAt, from), next.start.millis)
+    const isIdle = idleFrom(dueAt) > longestProbePauseMillis + noticeMillis ||
+      idleFrom(outageEndBefore(history, record, next)) > noticeMillis
+    if (isIdle) yield `overdue: ${send.name} is due, and ${worker} is idle`
+  }
+}
+
 export const faultsOf = (history: History, record: Record, noticeMillis: number): ReadonlyArray<Fault> => {
   const about = (key: string | undefined, texts: Iterable<string>) => Array.from(texts, (text) => ({ key, text }))
   const keys = [...Map.groupBy(history.sends, ({ key }) => key)].filter(([key]) => key !== undefined)
   const open = unended(history, record).filter(({ name }) => !record.letters.has(name))
   return [
     ...keys.flatMap(([key, sends]) => about(key, faultsOfKey(history, record, sends, noticeMillis))),
-    ...about((open.find(({ flaw }) => flaw !== "outlasts") ?? open[0])?.key, record.faults),
-    ...history.sends.flatMap((send) => about(send.key, faultsOfMessage(history, record, send)))
+    ...about((open.find(({ flaw }) => flaw !== "outlasts" && flaw !== "criesOutage") ?? open[0])?.key, record.faults),
+    ...history.sends.flatMap((send) => about(send.key, faultsOfMessage(history, record, send))),
+    ...history.sends.flatMap((send) => about(send.key, faultsOfPauses(history, record, send, noticeMillis)))
   ]
 }
 

@@ -16,7 +16,7 @@ import type { Broker } from "../conformance/broker.ts"
 import { until } from "../support/eventually.ts"
 import { ownRegistry } from "../support/metrics.ts"
 import { applicationOf, bytesOf, nameOf } from "./application.ts"
-import { type History, largeBytes, type Trouble } from "./history.ts"
+import { type History, isBlameless, largeBytes, type Trouble } from "./history.ts"
 import { unended } from "./judge.ts"
 import { linkTo } from "./link.ts"
 import type { Happening, Record } from "./record.ts"
@@ -104,13 +104,18 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
 
   /** An unload or a crash during a send would store the message twice. */
   const exclusively = Semaphore.withPermit(yield* Semaphore.make(1))
-  const meanwhile = (millis: number, undo: Effect.Effect<void>) => Effect.forkScoped(Effect.delay(undo, millis))
 
   const allAreBack = until(
     () => Promise.all(parts.map((part) => stage.clients(part).then(({ consumers }) => consumers, () => 0))),
     (counts) => counts.every((count) => count >= members.length),
     250
   )
+
+  const awaitLetter = (name: string) =>
+    Effect.scoped(Effect.flatMap(
+      Reader.make({ topic: letters, start: "earliest" }),
+      ({ messages }) => Stream.runHead(Stream.filter(messages, (letter) => nameOf(letter) === name))
+    ))
 
   const cause = Effect.fnUntraced(function*({ kind, pick }: Trouble) {
     const member = members[pick % members.length]
@@ -121,9 +126,14 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
       ? `w${started}`
       : kind === "crash"
       ? "broker"
+      : kind === "outage"
+      ? "dependency"
       : member.name
     const happening: Happening = { kind, target, from: now(), to: Infinity }
     record.happenings.push(happening)
+    const noteEnd = Effect.sync(() => happening.to = now())
+    const meanwhile = (millis: number, undo: Effect.Effect<void>) =>
+      Effect.forkScoped(Effect.andThen(Effect.delay(undo, millis), noteEnd))
     if (kind === "leave" || kind === "kill") members.splice(members.indexOf(member), 1)
     switch (kind) {
       case "stop":
@@ -155,7 +165,7 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
       case "crash":
         yield* exclusively(stage.crash(pick))
         // A Failover consumer that returns after its backoff can take over.
-        yield* Effect.forkScoped(Effect.map(allAreBack, () => happening.to = now()))
+        yield* Effect.forkScoped(Effect.andThen(allAreBack, noteEnd))
         break
       case "seek": {
         const isAlone = history.workers === 1 && !history.troubles.some((it) => it.kind === "join")
@@ -170,6 +180,15 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
       case "storeDown":
         application.setStoreDown(true)
         yield* meanwhile(1500, Effect.sync(() => application.setStoreDown(false)))
+        break
+      case "outage":
+        application.setOutage(true)
+        yield* Effect.forkScoped(Effect.gen(function*() {
+          yield* Effect.sleep(history.outageMillis)
+          if (history.outageAwaits !== undefined) yield* awaitLetter(history.outageAwaits)
+          application.setOutage(false)
+          yield* noteEnd
+        }))
         break
       case "lettersRefused":
         yield* meanwhile(5000, Effect.sync(stage.refuseProducers!(letters.name)))
@@ -201,7 +220,7 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
   const backlogOf = (part: string) =>
     history.durable ? stage.backlog(part, subscription) : stage.backlog(part, subscription).catch(() => Infinity)
   /** A non-durable consumer resumes behind the messages that it keeps in memory, so the broker's backlog leaves those out. */
-  const owed = () => unended(history, record).filter(({ flaw }) => !history.hasLetters || flaw === undefined).length
+  const owed = () => unended(history, record).filter((send) => !history.hasLetters || isBlameless(send)).length
   const backlog = Effect.promise(async () => [
     ...history.loop === "receive" ? [] : await Promise.all(parts.map(backlogOf)),
     ...history.loop === "receive" || !history.durable ? [owed()] : []

@@ -11,9 +11,10 @@ export interface Moment {
  * - `late`: a success, which the consumer may have counted as a failure, because it came after a time limit.
  * - `dropped`: a failure for which `onFailure` has chosen `"ack"`.
  * - `failed`: a failure, a defect or a nack that this message has caused.
+ * - `paused`: the call has failed for a throttled message or an outage, which uses no attempt of any of its messages.
  * - `undone`: the message was fine, but its group has failed, or the call was interrupted or killed.
  */
-export type Outcome = "ok" | "late" | "dropped" | "failed" | "undone"
+export type Outcome = "ok" | "late" | "dropped" | "failed" | "paused" | "undone"
 
 /** One message in one call of a handler. The messages of a group share their `start`. */
 export interface Attempt {
@@ -23,6 +24,8 @@ export interface Attempt {
   readonly start: Moment
   end?: Moment
   outcome?: Outcome
+  /** The pause that `onFailure` has chosen for this message. */
+  pause?: "outage" | { readonly retryAfter: number }
 }
 
 export interface Happening {

@@ -64,8 +64,15 @@ const loopOptions = ({ application: { onFailure }, history }: Setting) => {
   return {
     run: { ordering, concurrency, drainTimeout, onFailure },
     runBatches: { ordering, concurrency, drainTimeout, onFailure, maxMessages },
-    // A killed worker's transaction holds its messages for this long.
-    runTransactions: { ordering, concurrency, maxMessages, timeout: 10_000 }
+    runTransactions: {
+      ordering,
+      concurrency,
+      maxMessages,
+      // No message of this loop is `rejected`, so the answer is a nack or a pause.
+      onFailure: onFailure as Consumer.RunTransactionsOptions["onFailure"],
+      // A killed worker's transaction holds its messages for this long.
+      timeout: 10_000
+    }
   }
 }
 
