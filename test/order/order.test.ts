@@ -17,4 +17,6 @@ for (let seed = 0; seed < 30; seed++) check(seed)
 for (const seed of [56, 66, 221, 227, 278, 383, 425, 502, 507, 515, 2511, 3622]) {
   check(seed, { ...variantOf(seed), waits: undefined })
 }
+/** In three of these a group pauses a message while its loop drains. In 895 a late call settles a part of a retried group. */
+for (const seed of [626, 895, 1459, 1469]) check(seed)
 for (const seed of rewound) check(seed, {})

@@ -4,8 +4,7 @@
  * Each attempt has a message object of its own, so what a handler does with its object can't be taken for a later attempt's result.
  * An attempt gets its record only when it fails or outlasts its worker.
  */
-import { type EntryMessage, stateOf } from "../messages/deliveredEntry.ts"
-import { isFinal } from "../messages/messageState.ts"
+import type { EntryMessage } from "../messages/deliveredEntry.ts"
 import type { Attempt, Ticket } from "./ticket.ts"
 
 export class Attempts {
@@ -23,13 +22,11 @@ export class Attempts {
   }
 
   /**
-   * Whether a handler that has these messages only holds up later ones. A late one does so as soon as one is settled, because the others
-   * have their own retries, and the broker may give the settled one's key to a peer.
+   * Whether another attempt has settled one of a handler's messages. The broker may then give that key to a peer, so the handler must stop.
+   * Its other messages get a further attempt.
    */
   isNeedless(messages: ReadonlyArray<EntryMessage>): boolean {
-    const needless = messages.flatMap((it) => this.byMessage.get(it) ?? []).filter(({ isNeedless }) => isNeedless)
-    return needless.some(({ phase }) => phase === "late") ||
-      (needless.length > 0 && messages.every((it) => isFinal(stateOf(it))))
+    return messages.some((message) => this.byMessage.get(message)?.isNeedless === true)
   }
 
   /** Called when the ticket needs another attempt than this one. */
