@@ -110,6 +110,8 @@ export const diagnose = (
   Effect.flatMap(
     PulsarAdmin,
     (admin) =>
-      Effect.flatMap(Effect.promise(() => import("./PulsarAdmin/diagnosis.ts")), ({ diagnose }) =>
-        diagnose(admin, topic, options))
+      Effect.flatMap(
+        Effect.promise(() => import("./PulsarAdmin/diagnosis.ts")),
+        ({ diagnose }) => diagnose(admin, topic, options)
+      )
   )

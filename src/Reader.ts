@@ -24,8 +24,8 @@ import type * as ConnectionState from "./ConnectionState.ts"
 import * as Consumer from "./Consumer.ts"
 import { open as openConsumer } from "./Consumer/open.ts"
 import { receivingRules } from "./Consumer/optionRules.ts"
-import * as TopicPosition from "./Consumer/position.ts"
 import type { Destination } from "./Consumer/position.ts"
+import * as TopicPosition from "./Consumer/position.ts"
 import type { ConsumerSession } from "./Consumer/session/interfaces.ts"
 import type * as Encryption from "./Encryption.ts"
 import { withInspection } from "./internal/withInspection.ts"
@@ -245,8 +245,10 @@ export const makeWithInternals = <A>(
   hooks: Hooks = {}
 ): Effect.Effect<Internals<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   // Close the reader again if it can't seek to its start position.
-  Effect.flatMap(PulsarClient, (client) =>
-    Supervisor.allOrNothing(Effect.provideService(open(options, hooks), PulsarClient, client)))
+  Effect.flatMap(
+    PulsarClient,
+    (client) => Supervisor.allOrNothing(Effect.provideService(open(options, hooks), PulsarClient, client))
+  )
 
 const rules = O.struct<Options<unknown>>()({
   ...receivingRules,

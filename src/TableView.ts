@@ -134,29 +134,32 @@ export const make = Effect.fnUntraced(function*<A>(
   const signs = new Signs()
   const waitsForStore = onUndecodable !== "fail"
   const decoder = waitsForStore ? { decode: deferringRefusals(codec, yield* Effect.context<never>()) } : codec
-  const source = yield* Reader.makeWithInternals<Value<A>>({
-    ...options,
-    subscriptionPrefix: options.subscriptionPrefix ?? "table-view",
-    topic: {
-      name,
-      codec: {
-        schemaInfo: codec.schemaInfo,
-        needsSchema: codec.needsSchema,
-        // An empty payload deletes the key, as in the broker's compaction. Copy other payloads: a decoded value may be
-        // a view, which would keep its whole batch in memory.
-        decode: withClaimFinder(
-          claimFinderOf(codec),
-          (bytes: Uint8Array | null, context?: DecodeContext) =>
-            bytes === null || bytes.length === 0 ? Effect.succeed(null) : decoder.decode(standalone(bytes), context)
-        )
-      }
+  const source = yield* Reader.makeWithInternals<Value<A>>(
+    {
+      ...options,
+      subscriptionPrefix: options.subscriptionPrefix ?? "table-view",
+      topic: {
+        name,
+        codec: {
+          schemaInfo: codec.schemaInfo,
+          needsSchema: codec.needsSchema,
+          // An empty payload deletes the key, as in the broker's compaction. Copy other payloads: a decoded value may be
+          // a view, which would keep its whole batch in memory.
+          decode: withClaimFinder(
+            claimFinderOf(codec),
+            (bytes: Uint8Array | null, context?: DecodeContext) =>
+              bytes === null || bytes.length === 0 ? Effect.succeed(null) : decoder.decode(standalone(bytes), context)
+          )
+        }
+      },
+      start: "earliest",
+      readCompacted: !TopicName.isScalable(String(name)),
+      onUndecodable: options.onUndecodable,
+      // The view rereads its topic, which may have the values in its compacted part.
+      onMissed: "skip"
     },
-    start: "earliest",
-    readCompacted: !TopicName.isScalable(String(name)),
-    onUndecodable: options.onUndecodable,
-    // The view rereads its topic, which may have the values in its compacted part.
-    onMissed: "skip"
-  }, { positionOf: (deps) => new ViewPosition(deps, signs) })
+    { positionOf: (deps) => new ViewPosition(deps, signs) }
+  )
   const { connection, topic } = source.reader
   const table = new Table<A>()
   const follower = new Follower(source, table, signs, onUndecodable, Boolean(options.encryption))

@@ -72,8 +72,10 @@ describe("the inspector's counters", () => {
   it.effect("failure counters start at zero, and disappear when their owner closes", () =>
     Effect.gen(function*() {
       const names = ["pulsar_consumer_letters", "pulsar_consumer_handler_failures", "pulsar_producer_failures"]
-      const counts = Effect.forEach(names, (name) =>
-        Effect.map(states(name), (all) => [...new Set(all.map(({ count }) => count))]))
+      const counts = Effect.forEach(
+        names,
+        (name) => Effect.map(states(name), (all) => [...new Set(all.map(({ count }) => count))])
+      )
       yield* Effect.scoped(Effect.gen(function*() {
         const consumer = yield* Consumer.make({ topic: texts("t"), subscription: "s", deadLetter: {} })
         const producer = yield* Producer.make({ topic: texts("t"), batching: false })
@@ -114,12 +116,12 @@ describe("the inspector's counters", () => {
           consumer.run(() => Effect.delay(Effect.fail("no"), 20), { onFailure: () => "deadLetter" })
         )
         yield* (yield* Producer.make({ topic: texts("t") })).send("a")
-        const all = yield* until(Metric.snapshot, (all) =>
-          all.some(({ id, state }) => id.includes("letters") && "count" in state && state.count === 1))
+        const all = yield* until(
+          Metric.snapshot,
+          (all) => all.some(({ id, state }) => id.includes("letters") && "count" in state && state.count === 1)
+        )
         for (
-          const { attributes, id, type } of all.filter(({ id }) =>
-            id.startsWith("pulsar_")
-          )
+          const { attributes, id, type } of all.filter(({ id }) => id.startsWith("pulsar_"))
         ) {
           assert.strictEqual(id.endsWith("_total"), convention === "prometheus" && type === "Counter", id)
           assert.strictEqual(attributes?.["unit"] !== undefined, convention === "opentelemetry", id)

@@ -63,9 +63,10 @@ describe("a damaged entry", () => {
     damage(broker, "t-partition-1")
     broker.publishRaw("t-partition-1", {}, "b")
     damage(broker, "t-partition-1")
-    const { reader } = yield* Reader.makeWithInternals({ topic, start }, {
-      onOmitted: ({ id, topic, why }) => seen.push(`${why} ${id?.entryId} ${id?.partition} ${topic.at(-1)}`)
-    })
+    const { reader } = yield* Reader.makeWithInternals(
+      { topic, start },
+      { onOmitted: ({ id, topic, why }) => seen.push(`${why} ${id?.entryId} ${id?.partition} ${topic.at(-1)}`) }
+    )
     yield* Stream.runForEach(reader.messagesToEnd, ({ value }) => Effect.sync(() => seen.push(value)))
     assert.deepStrictEqual(seen, ["a", "damaged 1 1 1", "b", "damaged 3 1 1"])
   })
@@ -128,11 +129,10 @@ describe("a view whose latest message of a key is undecodable", () => {
           assert.deepStrictEqual([tagOf(error), error.message.includes("Send a new value")], ["DecodeError", true])
           assert.strictEqual(yield* failureOf(view.entries), "DecodeError")
           assert.strictEqual(yield* failureOf(Stream.runHead(view.changes)), "DecodeError")
-          assert.deepStrictEqual([yield* view.get("b"), yield* view.get("c"), yield* view.size], [
-            "active",
-            "active",
-            3
-          ])
+          assert.deepStrictEqual(
+            [yield* view.get("b"), yield* view.get("c"), yield* view.size],
+            ["active", "active", 3]
+          )
 
           put("a", newer)
           yield* view.refresh

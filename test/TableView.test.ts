@@ -62,10 +62,17 @@ describe("TableView", () => {
         const broker = yield* TestBroker.TestBroker
         if (partitions > 0) broker.createPartitionedTopic("prices", partitions)
         const producer = yield* Producer.make({ topic: anything })
-        yield* put(producer, ["a", "1"], ["b", "2"], ["a", "3"], ["c", "4"], ["c", null], ["d", "5"], ["d", ""], [
-          undefined,
-          "6"
-        ])
+        yield* put(
+          producer,
+          ["a", "1"],
+          ["b", "2"],
+          ["a", "3"],
+          ["c", "4"],
+          ["c", null],
+          ["d", "5"],
+          ["d", ""],
+          [undefined, "6"]
+        )
         const view = yield* TableView.make({ topic: prices })
         assert.deepStrictEqual(yield* entriesOf(view), { a: 3, b: 2 })
         assert.strictEqual(yield* view.get("a"), 3)

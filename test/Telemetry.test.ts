@@ -151,9 +151,16 @@ describe("a plain listener", () => {
   it.effect("an Effect that a listener returns is run", () =>
     Effect.gen(function*() {
       const sent: Array<number> = []
-      yield* observe(Layer.succeed(Telemetry.Telemetry, (event) =>
-        Effect.map(Effect.yieldNow, () =>
-          event._tag === "ProducerChunkSent" && sent.push(event.measurements.chunk_id))))
+      yield* observe(
+        Layer.succeed(
+          Telemetry.Telemetry,
+          (event) =>
+            Effect.map(
+              Effect.yieldNow,
+              () => event._tag === "ProducerChunkSent" && sent.push(event.measurements.chunk_id)
+            )
+        )
+      )
       assert.deepStrictEqual(sent, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9])
     }))
 

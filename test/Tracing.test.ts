@@ -137,11 +137,10 @@ describe("tracing", () => {
       )
       yield* settle
       const [foreign, without] = named(spans, "process")
-      assert.deepStrictEqual([foreign.traceId, parentOf(foreign), foreign.sampled], [
-        "a".repeat(32),
-        "b".repeat(16),
-        false
-      ])
+      assert.deepStrictEqual(
+        [foreign.traceId, parentOf(foreign), foreign.sampled],
+        ["a".repeat(32), "b".repeat(16), false]
+      )
       assert.isUndefined(parentOf(without))
       const [own, same] = propertiesOn("next")
       assert.deepStrictEqual(own, {

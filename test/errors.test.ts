@@ -66,10 +66,10 @@ it.each(["PulsarError", "ClaimCheck/errors"])(
       assert.deepStrictEqual(classesOf(error), [name])
       assert.strictEqual(PulsarError.isPulsarError(error), name === "PulsarError")
       class Special extends ours[name] {}
-      assert.deepStrictEqual([error instanceof Special, Object.create(Special.prototype) instanceof Special], [
-        false,
-        true
-      ])
+      assert.deepStrictEqual(
+        [error instanceof Special, Object.create(Special.prototype) instanceof Special],
+        [false, true]
+      )
       assert.isEmpty(
         [null, "", { name: error.name }, Object.assign(new Error(), { name: error.name })].flatMap(classesOf)
       )

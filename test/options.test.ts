@@ -655,12 +655,10 @@ describe("other spellings", () => {
         properties: { pid: 7 }
       })
       const [{ command }] = yield* broker.received("SUBSCRIBE")
-      assert.deepInclude({ ...command.subscribe }, {
-        consumerName: "mine",
-        subType: 2,
-        initialPosition: 1,
-        durable: false
-      })
+      assert.deepInclude(
+        { ...command.subscribe },
+        { consumerName: "mine", subType: 2, initialPosition: 1, durable: false }
+      )
       assert.strictEqual(command.subscribe!.metadata[0].value, "7")
     })))
 

@@ -39,9 +39,11 @@ export const buildCommonJs = async (sources: string, dist: string, modules: Read
     const file = join(dir, `${name}.d.cts`)
     writeFileSync(file, `export * from "${relative(dirname(file), join(dist, name)).replaceAll("\\", "/")}.js"\n`)
   }
-  const licences = [["effect", "LICENSE"], ["@effect/platform-node", "LICENSE"], ["uuid", "LICENSE.md"], [
-    "@exodus/bytes",
-    "LICENSE"
-  ]]
+  const licences = [
+    ["effect", "LICENSE"],
+    ["@effect/platform-node", "LICENSE"],
+    ["uuid", "LICENSE.md"],
+    ["@exodus/bytes", "LICENSE"]
+  ]
   writeFileSync(join(dir, "LICENSES.txt"), licences.map(([name, file]) => licenceOf(name, file)).join("\n"))
 }

@@ -64,12 +64,17 @@ for (const type of types) {
     logFile: values.log
   })
   try {
-    const ours = await Effect.runPromise(moveUnderFire({
-      ...ofPulsar(broker.serviceUrl, broker.adminUrl),
-      moveCoordinators: () => admin(broker.adminUrl).unloadNamespace("pulsar/system"),
-      describe: (topic) => describe(broker.adminUrl, topic.replace("persistent://", "")),
-      kill: () => broker.kill().then(() => broker.restart())
-    }, { type, messages, faults, kills, seed, chaos: values.chaos, log }))
+    const ours = await Effect.runPromise(
+      moveUnderFire(
+        {
+          ...ofPulsar(broker.serviceUrl, broker.adminUrl),
+          moveCoordinators: () => admin(broker.adminUrl).unloadNamespace("pulsar/system"),
+          describe: (topic) => describe(broker.adminUrl, topic.replace("persistent://", "")),
+          kill: () => broker.kill().then(() => broker.restart())
+        },
+        { type, messages, faults, kills, seed, chaos: values.chaos, log }
+      )
+    )
     log(ours.outcomes.join(", "))
     const java = tally((await javaTransactions(["read", broker.serviceUrl, ours.output, lastValue])).flat(), messages)
     for (const [reader, { missing, repeated }] of Object.entries({ ours, java })) {

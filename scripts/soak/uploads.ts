@@ -279,11 +279,13 @@ try {
     assert.equal(Fs.existsSync(letter), isPoison, `the dead letter of ${name}`)
     if (kind === "cancelled") {
       assert(!parts.some(({ output }) => output.includes(`writing ${name}\n`)), `${name} has left a chunk`)
-    } else {assert.equal(
+    } else {
+      assert.equal(
         await digestOf(Fs.createReadStream(isPoison ? letter : file)),
         await digestOf(piecesOf(upload)),
         name
-      )}
+      )
+    }
   }
   say("all checksums are right")
 

@@ -247,48 +247,49 @@ export const pendingOf = <M>(
  *
  * @category reducing
  */
-export const step = (config: Config) =>
-<M>(
-  state: State<M>,
-  event: Event<M>
-): readonly [State<M>, ReadonlyArray<Output<M>>] => {
-  const outputs: Array<Output<M>> = []
-  const turn = new AssemblyStep(config, state, event._tag === "Chunk" ? event.source.topic : event.topic, outputs)
-  switch (event._tag) {
-    case "Chunk": {
-      arrive(turn, event)
-      return [fit(config, turn.end(), event.source.topic, event.now, outputs), outputs]
+export const step =
+  (config: Config) =>
+  <M>(
+    state: State<M>,
+    event: Event<M>
+  ): readonly [State<M>, ReadonlyArray<Output<M>>] => {
+    const outputs: Array<Output<M>> = []
+    const turn = new AssemblyStep(config, state, event._tag === "Chunk" ? event.source.topic : event.topic, outputs)
+    switch (event._tag) {
+      case "Chunk": {
+        arrive(turn, event)
+        return [fit(config, turn.end(), event.source.topic, event.now, outputs), outputs]
+      }
+      case "Sweep": {
+        sweep(turn, event)
+        if (HashMap.isEmpty(turn.parked)) break
+        giveUpSurplus(turn, event.now)
+        return [fit(config, turn.end(), event.topic, event.now, outputs), outputs]
+      }
+      case "Verdict": {
+        judged(turn, event)
+        break
+      }
+      case "Epoch": {
+        epoch(turn, event.sparesExpired === true)
+        break
+      }
+      case "Stalled": {
+        stalled(turn, event.before, event.uuids)
+        break
+      }
+      case "Taken": {
+        taken(turn, keyOf(event.producerName, event.uuid), event)
+        break
+      }
+      case "Cut": {
+        cut(turn, keyOf(event.producerName, event.uuid))
+        break
+      }
+      case "Acknowledged": {
+        acknowledged(turn, keyOf(event.producerName, event.uuid))
+        break
+      }
     }
-    case "Sweep": {
-      sweep(turn, event)
-      if (HashMap.isEmpty(turn.parked)) break
-      giveUpSurplus(turn, event.now)
-      return [fit(config, turn.end(), event.topic, event.now, outputs), outputs]
-    }
-    case "Verdict": {
-      judged(turn, event)
-      break
-    }
-    case "Epoch": {
-      epoch(turn, event.sparesExpired === true)
-      break
-    }
-    case "Stalled": {
-      stalled(turn, event.before, event.uuids)
-      break
-    }
-    case "Taken": {
-      taken(turn, keyOf(event.producerName, event.uuid), event)
-      break
-    }
-    case "Cut": {
-      cut(turn, keyOf(event.producerName, event.uuid))
-      break
-    }
-    case "Acknowledged": {
-      acknowledged(turn, keyOf(event.producerName, event.uuid))
-      break
-    }
+    return [turn.end(), outputs]
   }
-  return [turn.end(), outputs]
-}

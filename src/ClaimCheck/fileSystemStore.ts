@@ -280,8 +280,10 @@ export const make = Effect.fnUntraced(function*(
       }))
       const content = meter.content()
       const key = keyOf(content)
-      yield* at(key, (target, shards) =>
-        request(named(key, "put")(publish(file, target, shards, hasDigest(target, content.sha256)))))
+      yield* at(
+        key,
+        (target, shards) => request(named(key, "put")(publish(file, target, shards, hasDigest(target, content.sha256))))
+      )
       return key
     }))
 
@@ -289,8 +291,12 @@ export const make = Effect.fnUntraced(function*(
     at(
       key,
       (file) =>
-        request(Effect.catch(read(key, file), (error) =>
-          isMissing(error) ? checkFolder(key, "get") : Effect.fail(failed(key, "get")(error))))
+        request(
+          Effect.catch(
+            read(key, file),
+            (error) => isMissing(error) ? checkFolder(key, "get") : Effect.fail(failed(key, "get")(error))
+          )
+        )
     )
 
   const getStream = (key: string): Stream.Stream<Uint8Array, StoreError> =>

@@ -236,14 +236,10 @@ export const open = Effect.fnUntraced(function*<A>(
   // acknowledge.
   yield* Effect.addFinalizer(() => runs.close)
 
-  const settlement = new Settlement({ ...settings, topic, type: options.type, hasSeveral, isOfRetry }, {
-    sessions,
-    scalable,
-    letters,
-    client: internals,
-    runs,
-    traps
-  })
+  const settlement = new Settlement(
+    { ...settings, topic, type: options.type, hasSeveral, isOfRetry },
+    { sessions, scalable, letters, client: internals, runs, traps }
+  )
   const poison = new PoisonMessages({ clock, runFork, ackTimeoutOf: settings.ackTimeoutOf })
   const streamOf = messageStreams(messageDelivery, { letters, maxMessagesPerPull, poison, queue, sessions })
   const failAtEnd = <B>(operation: string, taking: Taking<B>) =>

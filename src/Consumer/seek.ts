@@ -20,8 +20,8 @@ import type { Consumer } from "./consumer.ts"
 import type { UnsettledMessages } from "./delivery/unsettledMessages.ts"
 import { closedError, terminatedError } from "./errors.ts"
 import { seekRules } from "./optionRules.ts"
-import * as TopicPosition from "./position.ts"
 import type { Destination, TopicMessageId } from "./position.ts"
+import * as TopicPosition from "./position.ts"
 import type { ConsumerSession } from "./session/interfaces.ts"
 import { Sessions } from "./sessions.ts"
 import * as Topics from "./topics.ts"
@@ -150,9 +150,11 @@ export const seekCallsOf = Effect.fnUntraced(
               ({ session, to }) => unlessGone(session, session.seeking[step](to, limit)),
               { concurrency: "unbounded", discard: true }
             )
-          return Effect.andThen(onAll("requireReached"), onAll("seek")).pipe(Effect.onError(() =>
-            Effect.sync(() => moves.success.forEach(({ session }) => session.flow.restoreSetAside()))
-          ))
+          return Effect.andThen(onAll("requireReached"), onAll("seek")).pipe(
+            Effect.onError(() =>
+              Effect.sync(() => moves.success.forEach(({ session }) => session.flow.restoreSetAside()))
+            )
+          )
         }
       ).pipe(Effect.andThen(warnOfEmitted), seeking.withPermit)
 

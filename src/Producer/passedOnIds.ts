@@ -76,8 +76,10 @@ export const checkingIds = <A>(topic: string, calls: Calls<A>): Calls<A> => {
       typeof options !== "function" && !isMarked(options) ?
         calls.sendAll(values, options) :
         checked((take) =>
-          calls.sendAll(values, (value, index) =>
-            take(value, typeof options === "function" ? options(value, index) : options!))
+          calls.sendAll(
+            values,
+            (value, index) => take(value, typeof options === "function" ? options(value, index) : options!)
+          )
         )
   }
 }

@@ -401,8 +401,11 @@ export const decompressAsync = (
       const done = (result: Result.Result<Uint8Array, CompressionError>) =>
         resume(Effect.fromResult(unlessSeveral(type, bytes, uncompressedSize, result)))
       try {
-        algorithms[type].decompressAsync(bytes, uncompressedSize, (error, out) =>
-          done(error ? failed(type, error, uncompressedSize) : sized(out, uncompressedSize)))
+        algorithms[type].decompressAsync(
+          bytes,
+          uncompressedSize,
+          (error, out) => done(error ? failed(type, error, uncompressedSize) : sized(out, uncompressedSize))
+        )
       } catch (error) {
         done(failed(type, error, uncompressedSize))
       }

@@ -69,19 +69,20 @@ const backlogIn = (name: string) => ({ missingPartitions, subscriptions }: Topic
 /** The path of the subscription on a topic or partition. */
 type PathOn = (target: Target) => string
 
-const onSubscription = <Args extends ReadonlyArray<unknown>, A>(
-  verb: string,
-  call: (subject: { readonly topic: Target; readonly name: string; readonly on: PathOn }, ...args: Args) => Call<A>,
-  scalable?: (topic: ScalableTarget, name: string, ...args: Args) => Call<A>
-) =>
-(topic: string, name: string, ...args: Args): Call<A> =>
-  onTopic(`subscriptions.${verb}`, topic, (topic) =>
-    Effect.flatMap(
-      segmentOf("subscription", name),
-      // Encode the subscription's name a second time, because a broker URL-decodes it twice.
-      (segment) =>
-        call({ topic, name, on: ({ path }) => `${path}/subscription/${encodeURIComponent(segment)}` }, ...args)
-    ), scalable && ((topic) => scalable(topic, name, ...args)))
+const onSubscription =
+  <Args extends ReadonlyArray<unknown>, A>(
+    verb: string,
+    call: (subject: { readonly topic: Target; readonly name: string; readonly on: PathOn }, ...args: Args) => Call<A>,
+    scalable?: (topic: ScalableTarget, name: string, ...args: Args) => Call<A>
+  ) =>
+  (topic: string, name: string, ...args: Args): Call<A> =>
+    onTopic(`subscriptions.${verb}`, topic, (topic) =>
+      Effect.flatMap(
+        segmentOf("subscription", name),
+        // Encode the subscription's name a second time, because a broker URL-decodes it twice.
+        (segment) =>
+          call({ topic, name, on: ({ path }) => `${path}/subscription/${encodeURIComponent(segment)}` }, ...args)
+      ), scalable && ((topic) => scalable(topic, name, ...args)))
 
 export const makeSubscriptions = (rest: Rest): Subscriptions => {
   const scalable = makeScalableSubscriptions(rest)

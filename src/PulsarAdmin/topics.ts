@@ -40,10 +40,16 @@ export const eachStoredPartition = <A>(
   call: (part: Target) => Call<A>
 ): Call<ByPartition<A>> =>
   Effect.map(
-    eachPartition(rest, topic, (part) =>
-      Effect.catchIf(Effect.asSome(call(part)), (error) =>
-        part !== topic && isNotFound(error), () =>
-        Effect.succeedNone)),
+    eachPartition(
+      rest,
+      topic,
+      (part) =>
+        Effect.catchIf(
+          Effect.asSome(call(part)),
+          (error) => part !== topic && isNotFound(error),
+          () => Effect.succeedNone
+        )
+    ),
     Record.getSomes
   )
 
@@ -218,14 +224,16 @@ export const makeTopics = (rest: Rest): Topics => {
         "topics.delete",
         topic,
         (target) =>
-          Effect.flatMap(Effect.zip(checkDelete(options), countPartitions(rest, target)), ([{ force }, count]) =>
-            rest.send(
-              "DELETE",
-              // All partitions share one schema, which Pulsar 2.10 would delete along with a single partition.
-              `${target.path}${count > 0 ? "/partitions" : ""}?force=${force}&deleteSchema=${target.partition < 0}`
-            )),
-        (target) =>
-          deleteScalable(rest, target, options)
+          Effect.flatMap(
+            Effect.zip(checkDelete(options), countPartitions(rest, target)),
+            ([{ force }, count]) =>
+              rest.send(
+                "DELETE",
+                // All partitions share one schema, which Pulsar 2.10 would delete along with a single partition.
+                `${target.path}${count > 0 ? "/partitions" : ""}?force=${force}&deleteSchema=${target.partition < 0}`
+              )
+          ),
+        (target) => deleteScalable(rest, target, options)
       ),
     unload: (topic) => onTopic("topics.unload", topic, ({ path }) => rest.send("PUT", `${path}/unload`)),
     terminate: onEach(

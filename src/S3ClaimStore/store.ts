@@ -123,11 +123,14 @@ export const makeStore = (
       }),
     getStream: (key) =>
       Stream.unwrap(
-        Effect.map(nameOf(key), (name) =>
-          Stream.mapError(download(bucket, name, Content.parse(key)), (failure) =>
-            isAbsent(failure)
-              ? new ClaimNotFoundError({ key, message: `${bucketUrl} has no object ${shown(name)}` })
-              : failed("get", key)(failure)))
+        Effect.map(
+          nameOf(key),
+          (name) =>
+            Stream.mapError(download(bucket, name, Content.parse(key)), (failure) =>
+              isAbsent(failure)
+                ? new ClaimNotFoundError({ key, message: `${bucketUrl} has no object ${shown(name)}` })
+                : failed("get", key)(failure))
+        )
       ),
     size,
     has: (key) => Effect.map(size(key), (bytes) => bytes !== undefined),

@@ -6,10 +6,13 @@
 const token = /--|\/\*|e?'|"|\$(?!\d)[\w\x80-\uffff]*\$|[\w\x80-\uffff][\w$\x80-\uffff]*|;/gi
 
 /** The signs that matter inside each kind of comment or quotation. */
-const signs = new Map([["--", /[\n\r]/g], ["/*", /\/\*|\*\//g], ["'", /'/g], ["e'", /\\[^]|'[ \t]*[\n\r]\s*'|''?/g], [
-  `"`,
-  /"/g
-]])
+const signs = new Map([
+  ["--", /[\n\r]/g],
+  ["/*", /\/\*|\*\//g],
+  ["'", /'/g],
+  ["e'", /\\[^]|'[ \t]*[\n\r]\s*'|''?/g],
+  [`"`, /"/g]
+])
 
 /** The position after a comment or a quotation. Block comments nest, and other long signs are escapes or continue a text. */
 const endOf = (sign: RegExp, text: string, from: number): number => {

@@ -65,8 +65,8 @@ export const makeIds = (sql: SqlClient, table: string, inbox: string) => {
       const { length } = yield* sql`
         WITH deleted AS (
           DELETE FROM ${from} WHERE name = ${name} AND id = ANY (ARRAY(SELECT ${
-        setOf(ids)
-      })) AND ${yield* isOpen} RETURNING 1
+            setOf(ids)
+          })) AND ${yield* isOpen} RETURNING 1
         ) SELECT 1 FROM deleted`.unprepared
       if (length !== ids.length) yield* notDeleted(length, ids.length)
     }),

@@ -45,8 +45,7 @@ const listedBytes = 16 * 1024
 export type Rows = ReturnType<typeof makeRows>
 
 /** Where the table's name leads on the current connection, as `database.schema`. */
-const locationOf = (sql: SqlClient, table: string) =>
-  sql`(
+const locationOf = (sql: SqlClient, table: string) => sql`(
     SELECT current_database() || '.' || relnamespace::regnamespace::text FROM pg_class WHERE oid = ${table}::text::regclass::oid
   )`
 

@@ -373,10 +373,10 @@ describe("late chunks of completed or given-up messages", () => {
   it("with rememberedMessages 0, a resent message is delivered a second time", () => {
     const consumer = new Consumer({ rememberedMessages: 0 })
     consumer.chunk("u", 0, 2).chunk("u", 1, 2).chunk("u", 0, 2).chunk("u", 1, 2)
-    assert.deepStrictEqual(consumer.delivered.map((message) => message.entries.map(id)), [["1:0", "1:1"], [
-      "1:2",
-      "1:3"
-    ]])
+    assert.deepStrictEqual(consumer.delivered.map((message) => message.entries.map(id)), [
+      ["1:0", "1:1"],
+      ["1:2", "1:3"]
+    ])
   })
 
   it("a redelivered message is assembled again, with the highest redelivery count of its chunks", () => {

@@ -220,10 +220,10 @@ describe("a message that stalls", () => {
     assert.deepStrictEqual(ChunkAssembly.pendingOf(state, topic), [
       { producerName: "p", uuid: "u", entry: { ledgerId: 1n, entryId: 10n } }
     ])
-    assert.deepStrictEqual([ChunkAssembly.pendingMessages(state, topic), ChunkAssembly.isIdle(state, topic)], [
-      1,
-      false
-    ])
+    assert.deepStrictEqual(
+      [ChunkAssembly.pendingMessages(state, topic), ChunkAssembly.isIdle(state, topic)],
+      [1, false]
+    )
     words.stall().did("flow lost stalled", "redeliver 10 now", "discard stalled")
   })
 

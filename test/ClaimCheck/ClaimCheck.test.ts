@@ -458,11 +458,13 @@ describe("ClaimCheck", () => {
         store: {
           ...memory,
           get: () =>
-            Effect.andThen(Deferred.succeed(started, undefined), Effect.never).pipe(Effect.onInterrupt(() =>
-              Effect.sync(() => {
-                gone = true
-              })
-            ))
+            Effect.andThen(Deferred.succeed(started, undefined), Effect.never).pipe(
+              Effect.onInterrupt(() =>
+                Effect.sync(() => {
+                  gone = true
+                })
+              )
+            )
         }
       })
       const fiber = yield* Effect.forkChild(codec.decode(claimOf("k")))

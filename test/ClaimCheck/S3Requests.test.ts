@@ -199,11 +199,10 @@ describe("the S3 store's time limits", () => {
   it.effect("credentials that fail or hang are asked again, and the error has their cause", () =>
     Effect.gen(function*() {
       const failing = Effect.tryPromise(() => Promise.reject(new Error("the vault is sealed")))
-      const cases = [[failing, "the vault is sealed", 4], [
-        Effect.uninterruptible(Effect.never),
-        "credentials gave no result",
-        3
-      ]] as const
+      const cases = [
+        [failing, "the vault is sealed", 4],
+        [Effect.uninterruptible(Effect.never), "credentials gave no result", 3]
+      ] as const
       for (const [given, words, times] of cases) {
         let asked = 0
         const store = yield* storeWith(() => Effect.sync(stored), {
@@ -258,10 +257,11 @@ describe("a bucket that sends neither an ETag nor a request id", () => {
         const store = yield* serving(page, object)
         assert.isTrue(object.equals((yield* stepped(store.get(key)))!))
         assert.deepStrictEqual([yield* store.has(key), yield* store.size(key)], [true, length])
-        const others = [[store, "own-key"], [yield* serving(page), key], [
-          yield* serving(Buffer.alloc(length, "b")),
-          key
-        ]] as const
+        const others = [
+          [store, "own-key"],
+          [yield* serving(page), key],
+          [yield* serving(Buffer.alloc(length, "b")), key]
+        ] as const
         for (const [other, name] of others) {
           for (const call of [Effect.asVoid(other.get(name)), Effect.asVoid(other.has(name))]) {
             assert.include((yield* stepped(Effect.flip(call))).message, "check that bucketUrl")

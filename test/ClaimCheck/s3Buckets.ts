@@ -146,10 +146,10 @@ export const buckets = () => {
       const store = yield* limitedStore({ partBytes: 5 * MiB }, { bucketUrl, prefix })
       const upload = yield* Effect.forkChild(store.putStream(Stream.make(large.subarray(0, 5 * MiB + 1)), keyOf))
       assert.isTrue(Exit.hasInterrupts(yield* Fiber.await(upload)))
-      assert.deepStrictEqual([
-        ...yield* temporaries(prefix, "versioned"),
-        ...yield* names(prefix, "uploads", "versioned")
-      ], [])
+      assert.deepStrictEqual(
+        [...yield* temporaries(prefix, "versioned"), ...yield* names(prefix, "uploads", "versioned")],
+        []
+      )
     }
   })
 

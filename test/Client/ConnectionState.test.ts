@@ -81,8 +81,10 @@ describe("connection state", () => {
       const sender = yield* producer(client)
       const away: Array<number> = []
       yield* Effect.forkScoped(
-        Stream.runForEach(sender.connection.changes, (state) =>
-          Effect.sync(() => state._tag === "Reconnecting" && away.push(state.topics.length))),
+        Stream.runForEach(
+          sender.connection.changes,
+          (state) => Effect.sync(() => state._tag === "Reconnecting" && away.push(state.topics.length))
+        ),
         { startImmediately: true }
       )
       broker.dropConnections()

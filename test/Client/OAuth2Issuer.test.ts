@@ -52,9 +52,10 @@ describe.each([["fetch", FetchHttpClient.layer], ["Node's client", NodeHttpClien
 
     it.live("sends the client secret as Basic auth if the issuer supports only that, and redacts it in errors", () =>
       Effect.gen(function*() {
-        const { seen, url } = yield* startIssuer({
-          "/token": ({ authorization }) => [401, { error: "invalid_client", error_description: authorization }]
-        }, { token_endpoint_auth_methods_supported: ["client_secret_basic"] })
+        const { seen, url } = yield* startIssuer(
+          { "/token": ({ authorization }) => [401, { error: "invalid_client", error_description: authorization }] },
+          { token_endpoint_auth_methods_supported: ["client_secret_basic"] }
+        )
         assert.match((yield* Effect.flip(fetchToken(url))).message, /invalid_client: Basic <redacted>$/)
         assert.deepStrictEqual(seen[1], {
           path: "/token",
@@ -65,8 +66,10 @@ describe.each([["fetch", FetchHttpClient.layer], ["Node's client", NodeHttpClien
 
     it.live("an answer that is cut off is retryable", () =>
       Effect.gen(function*() {
-        const { url } = yield* startGateway(undefined, (_, response) =>
-          response.writeHead(200).write("{", () => response.socket!.end()))
+        const { url } = yield* startGateway(
+          undefined,
+          (_, response) => response.writeHead(200).write("{", () => response.socket!.end())
+        )
         const error = yield* Effect.flip(fetchToken(url))
         assert.isTrue(error.isRetryable, error.message)
       }))

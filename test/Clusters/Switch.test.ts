@@ -372,15 +372,15 @@ describe("a reader during a cluster switch", () => {
     Effect.gen(function*() {
       const { b, client, use } = yield* startReplicated
       yield* TestClock.setTime(1_000_000)
-      const readers = yield* Effect.forEach(["earliest", 160_000, "latest"] as const, (start) =>
-        use(Reader.make({ topic, start })))
+      const readers = yield* Effect.forEach(
+        ["earliest", 160_000, "latest"] as const,
+        (start) => use(Reader.make({ topic, start }))
+      )
       const consumer = yield* use(Consumer.make({ ...subscription, durable: false }))
       b.publishRaw("t", { publishTime: 1_000_001 }, "during the outage")
       yield* client.switchTo(b)
       const firsts = yield* Effect.all([
-        ...readers.map(({ readNext }) =>
-          readNext
-        ),
+        ...readers.map(({ readNext }) => readNext),
         consumer.receive
       ])
       assert.deepStrictEqual(valuesOf(firsts), ["0", "9", "during the outage", "during the outage"])
@@ -388,15 +388,19 @@ describe("a reader during a cluster switch", () => {
 
   it.live("a table view that was still loading reloads from the new cluster", () =>
     Effect.gen(function*() {
-      const { b, client, use } = yield* startPair().pipe(Effect.tap(({ a }) =>
-        Effect.sync(() =>
-          ["a", "switch"].map((value) => a.publishRaw("t", { publishTime: 100_000, partitionKey: value }, value))
+      const { b, client, use } = yield* startPair().pipe(
+        Effect.tap(({ a }) =>
+          Effect.sync(() =>
+            ["a", "switch"].map((value) => a.publishRaw("t", { publishTime: 100_000, partitionKey: value }, value))
+          )
         )
-      ))
+      )
       b.publishRaw("t", { publishTime: 1, partitionKey: "old" }, "old")
       const decode = (bytes: Uint8Array | null) =>
-        Effect.tap(Codec.string.decode(bytes), (value) =>
-          value === "switch" ? Effect.orDie(client.switchTo(b)) : Effect.void)
+        Effect.tap(
+          Codec.string.decode(bytes),
+          (value) => value === "switch" ? Effect.orDie(client.switchTo(b)) : Effect.void
+        )
       const table = yield* use(TableView.make({ topic: { name: "t", codec: { ...Codec.string, decode } } }))
       assert.deepStrictEqual([...yield* table.entries], [["old", "old"]])
     }))

@@ -185,9 +185,11 @@ describe.skipIf("missing" in inject("broker"))("two real clusters", { timeout: 4
       yield* b.plain("new", { publishTime, partitionKey: "price" })
       const table = yield* TableView.make({ topic })
       yield* (yield* PulsarClient.PulsarClient).switchTo(clusterOf(1))
-      yield* eventually("the new values", () =>
-        Effect.runPromise(table.entries), (all) =>
-        [...all].join() === "price,new")
+      yield* eventually(
+        "the new values",
+        () => Effect.runPromise(table.entries),
+        (all) => [...all].join() === "price,new"
+      )
     }).pipe(Effect.scoped, clientOf(clusterOf(0))))
 
   /** Makes an observer on the first cluster, and switches to the second, where only `end` is as new as the first's messages. */

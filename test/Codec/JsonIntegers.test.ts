@@ -14,9 +14,12 @@ const jsonOf = (n: Schema.Codec<any, any>, type: unknown) => () => Codec.json(Sc
 const lacking = /n: the definition needs a value here/
 
 const cases: ReadonlyArray<readonly [string, () => Codec.Codec<any>, fits: unknown, unfit: unknown, why?: RegExp]> = [
-  ["a decimal's text", jsonOf(Schema.BigDecimal, "long"), { n: BigDecimal.make(19n, 0) }, {
-    n: BigDecimal.make(1999n, 2)
-  }],
+  [
+    "a decimal's text",
+    jsonOf(Schema.BigDecimal, "long"),
+    { n: BigDecimal.make(19n, 0) },
+    { n: BigDecimal.make(1999n, 2) }
+  ],
   ["a bigint's text", jsonOf(Schema.BigInt, "long"), { n: 2n ** 63n - 1n }, { n: 2n ** 63n }],
   ["an absent number", jsonOf(Schema.optionalKey(Schema.Finite), "double"), { n: 0 }, {}, lacking],
   ["null for a boolean", jsonOf(Schema.NullOr(Schema.Boolean), "boolean"), { n: false }, { n: null }, lacking],
@@ -33,18 +36,27 @@ const cases: ReadonlyArray<readonly [string, () => Codec.Codec<any>, fits: unkno
   ["a large int", () => Codec.json(plain, definitionOf("int")), { n: -(2 ** 31) }, { n: 2 ** 31 }],
   ["a long", () => Codec.json(plain, definitionOf("long")), { n: 3e9 }, { n: 1e19 }],
   ["a price for a long", () => Codec.json(plain, definitionOf("long")), { n: 19 }, { n: 19.99 }],
-  ["an annotated long", () => Codec.json(Schema.Struct({ n: Schema.Finite.annotate({ avro: "long" }) })), { n: 19 }, {
-    n: 19.99
-  }],
+  [
+    "an annotated long",
+    () => Codec.json(Schema.Struct({ n: Schema.Finite.annotate({ avro: "long" }) })),
+    { n: 19 },
+    { n: 19.99 }
+  ],
   ["NaN", () => Codec.json(Schema.Struct({ n: Schema.Number }), definitionOf("long")), { n: 1 }, { n: NaN }],
   ["a renamed field", () => Codec.json(renamed, definitionOf("int")), { m: 1 }, { m: 1.5 }],
-  ["an annotated int", () => Codec.json(Schema.Struct({ n: Schema.Int.annotate({ avro: "int" }) }), { name: "R" }), {
-    n: 1
-  }, { n: 3e9 }],
+  [
+    "an annotated int",
+    () => Codec.json(Schema.Struct({ n: Schema.Int.annotate({ avro: "int" }) }), { name: "R" }),
+    { n: 1 },
+    { n: 3e9 }
+  ],
   ["a Standard Schema's int", () => standard(["null", "int"]), { n: null }, { n: 3e9 }],
-  ["lists in a map", () => standard({ type: "map", values: { type: "array", items: "int" } }), { n: { a: [1] } }, {
-    n: { a: [1, 1.5] }
-  }]
+  [
+    "lists in a map",
+    () => standard({ type: "map", values: { type: "array", items: "int" } }),
+    { n: { a: [1] } },
+    { n: { a: [1, 1.5] } }
+  ]
 ]
 
 // A codec that is used often writes with generated code.

@@ -89,8 +89,10 @@ describe("partitions", () => {
         const it: Consumer.Consumer<string> = yield* consumer(client, { receiverQueueSize: 10 }).pipe(
           Scope.provide(scope)
         )
-        const waiting = yield* Effect.forEach(Array.from({ length: 5 }), () =>
-          Effect.forkChild(Effect.flip(it.receive), { startImmediately: true }))
+        const waiting = yield* Effect.forEach(
+          Array.from({ length: 5 }),
+          () => Effect.forkChild(Effect.flip(it.receive), { startImmediately: true })
+        )
         yield* settle
         yield* way === "close" ? Scope.close(scope, Exit.void) : it.unsubscribe
         for (const fiber of waiting) {

@@ -46,12 +46,14 @@ export const test = (
   options?: TestBroker.Options
 ) =>
   it(title, async () => {
-    const exit = await runToEnd(logged((log) =>
-      TestBroker.TestBroker.use((broker) => Effect.gen(() => body(worldOf(broker, log)))).pipe(
-        Effect.scoped,
-        Effect.provide(TestBroker.layer(options))
+    const exit = await runToEnd(
+      logged((log) =>
+        TestBroker.TestBroker.use((broker) => Effect.gen(() => body(worldOf(broker, log)))).pipe(
+          Effect.scoped,
+          Effect.provide(TestBroker.layer(options))
+        )
       )
-    ))
+    )
     assert.isDefined(exit, "the test never ends")
     await Effect.runPromise(exit)
   })

@@ -13,8 +13,8 @@ import * as DataKey from "../../src/Encryption/dataKey.ts"
 import type { Delivery } from "../../src/Message.ts"
 import { readBatch } from "../../src/Protocol/batchView.ts"
 import * as Compression from "../../src/Protocol/compression.ts"
-import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import type { MessageMetadataInput } from "../../src/Protocol/PulsarApiGenerated.js"
+import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import { PulsarClient } from "../../src/PulsarClient.ts"
 import * as Reader from "../../src/Reader.ts"
 import { type Event, Telemetry } from "../../src/Telemetry.ts"
@@ -585,10 +585,11 @@ describe("messages that can't be decrypted", () => {
       }
       const consumer = yield* consume({ type: "shared", encryption: { keys: nonsense } })
       const [recipient] = one.recipients
-      sealed.put("1", {}, {
-        ...one,
-        recipients: Array.from({ length: 1000 }, (_, i) => ({ ...recipient, key: `${i}` }))
-      })
+      sealed.put(
+        "1",
+        {},
+        { ...one, recipients: Array.from({ length: 1000 }, (_, i) => ({ ...recipient, key: `${i}` })) }
+      )
       sealed.put("2")
       plain("3")
       assert.strictEqual((yield* consumer.receive).value, "3")

@@ -471,8 +471,10 @@ describe("renewing the data key", () => {
       const sending: Array<Fiber.Fiber<unknown, unknown>> = []
       const send = (seed: number, key: string) =>
         Effect.andThen(
-          Effect.map(Effect.forkChild(it.send(noise(10, seed), { key }), { startImmediately: true }), (fiber) =>
-            sending.push(fiber)),
+          Effect.map(
+            Effect.forkChild(it.send(noise(10, seed), { key }), { startImmediately: true }),
+            (fiber) => sending.push(fiber)
+          ),
           settle
         )
       yield* send(1, "0")

@@ -34,9 +34,13 @@ it.live("a second value with one message's id is refused on the same topic", () 
     yield* (yield* Producer.make({ topic: text("other") })).send("parcel", options)
     const out = yield* Consumer.make({ topic: text("out"), subscription: "s", initialPosition: "earliest" })
     const sent = yield* Effect.replicateEffect(out.receive, 3)
-    const expected = [["invoice", withId.properties], ["invoice", withId.properties], ["parcel", {
-      OUTBOX_ID: "17-parcel"
-    }]]
+    const expected = [
+      ["invoice", withId.properties],
+      ["invoice", withId.properties],
+      ["parcel", {
+        OUTBOX_ID: "17-parcel"
+      }]
+    ]
     assert.deepStrictEqual(sent.map(({ properties, value }) => [value, properties]), expected)
   }).pipe(Effect.provide(TestBroker.layer())))
 

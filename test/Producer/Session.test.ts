@@ -99,248 +99,249 @@ const sealing = (onFailure: "fail" | "send") => {
   return { sealer, answer, time }
 }
 
-const histories = (
-  settings: Parameters<typeof makeSession>[1],
-  limit: number,
-  onFailure?: "fail" | "send"
-) =>
-(steps: ReadonlyArray<Step>) => {
-  const budget = new MemoryBudget(limit)
-  const sealed = onFailure && sealing(onFailure)
-  const { connect, linger: timers, now, session } = makeSession(budget, settings, sealed?.sealer)
-  if (sealed !== undefined) sealed.time.now = () => now.millis
-  const linger = () => {
-    timers()
-    sealed?.answer()
-  }
-  let connection: FakeConnection | undefined = connect(5000)
-  const callers: Array<Caller> = []
-  // The memory that another producer holds, so that the session's share can be computed.
-  let others = 0
-  const other = { wake: () => budget.cancel(other) }
+const histories =
+  (
+    settings: Parameters<typeof makeSession>[1],
+    limit: number,
+    onFailure?: "fail" | "send"
+  ) =>
+  (steps: ReadonlyArray<Step>) => {
+    const budget = new MemoryBudget(limit)
+    const sealed = onFailure && sealing(onFailure)
+    const { connect, linger: timers, now, session } = makeSession(budget, settings, sealed?.sealer)
+    if (sealed !== undefined) sealed.time.now = () => now.millis
+    const linger = () => {
+      timers()
+      sealed?.answer()
+    }
+    let connection: FakeConnection | undefined = connect(5000)
+    const callers: Array<Caller> = []
+    // The memory that another producer holds, so that the session's share can be computed.
+    let others = 0
+    const other = { wake: () => budget.cancel(other) }
 
-  /** The callbacks that finish the values still being encoded, with a success or a failure. */
-  const encoding: Array<(fails: boolean) => void> = []
-  const send = (items: Array<Item>, isEncoded = true) => {
-    const caller: { heard: number; interrupted: boolean; abandon: () => void } = {
-      heard: 0,
-      interrupted: false,
-      abandon: () => {}
+    /** The callbacks that finish the values still being encoded, with a success or a failure. */
+    const encoding: Array<(fails: boolean) => void> = []
+    const send = (items: Array<Item>, isEncoded = true) => {
+      const caller: { heard: number; interrupted: boolean; abandon: () => void } = {
+        heard: 0,
+        interrupted: false,
+        abandon: () => {}
+      }
+      callers.push(caller)
+      const resume = (effect: Effect.Effect<ReadonlyArray<SendReceipt>, PulsarError.PulsarError>) => {
+        caller.heard++
+        const exit = effect as Exit.Exit<ReadonlyArray<SendReceipt>, PulsarError.PulsarError>
+        assert.isTrue(Exit.isExit(exit))
+        if (Exit.isSuccess(exit)) assert.strictEqual(exit.value.filter((it) => it !== undefined).length, items.length)
+      }
+      const { pipeline } = session
+      const group = pipeline.enter(items.length, resume)
+      caller.abandon = () => pipeline.abandon(group)
+      const encoded = (fails: boolean) => fails ? pipeline.giveUp(group, failed) : pipeline.ready(group, items)
+      if (isEncoded) encoded(false)
+      else encoding.push(encoded)
     }
-    callers.push(caller)
-    const resume = (effect: Effect.Effect<ReadonlyArray<SendReceipt>, PulsarError.PulsarError>) => {
-      caller.heard++
-      const exit = effect as Exit.Exit<ReadonlyArray<SendReceipt>, PulsarError.PulsarError>
-      assert.isTrue(Exit.isExit(exit))
-      if (Exit.isSuccess(exit)) assert.strictEqual(exit.value.filter((it) => it !== undefined).length, items.length)
+    /** Sends one message on the fast path. With `again`, the caller sends another from within its receipt callback. */
+    const sendSingly = (size: number, again: boolean) => {
+      // The pipeline doesn't learn of an interruption here: it resumes the caller anyway, and Effect ignores that.
+      const caller: Caller = { heard: 0, interrupted: false, abandon: () => void (caller.interrupted = false) }
+      const hasJoined = session.pipeline.joinBatch(item(size), (effect) => {
+        caller.heard++
+        const exit = effect as Exit.Exit<SendReceipt, PulsarError.PulsarError>
+        if (Exit.isFailure(exit)) return
+        assert.isDefined(exit.value)
+        if (again) sendSingly(size, false)
+      })
+      if (hasJoined) callers.push(caller)
+      else send([item(size)])
     }
-    const { pipeline } = session
-    const group = pipeline.enter(items.length, resume)
-    caller.abandon = () => pipeline.abandon(group)
-    const encoded = (fails: boolean) => fails ? pipeline.giveUp(group, failed) : pipeline.ready(group, items)
-    if (isEncoded) encoded(false)
-    else encoding.push(encoded)
-  }
-  /** Sends one message on the fast path. With `again`, the caller sends another from within its receipt callback. */
-  const sendSingly = (size: number, again: boolean) => {
-    // The pipeline doesn't learn of an interruption here: it resumes the caller anyway, and Effect ignores that.
-    const caller: Caller = { heard: 0, interrupted: false, abandon: () => void (caller.interrupted = false) }
-    const hasJoined = session.pipeline.joinBatch(item(size), (effect) => {
-      caller.heard++
-      const exit = effect as Exit.Exit<SendReceipt, PulsarError.PulsarError>
-      if (Exit.isFailure(exit)) return
-      assert.isDefined(exit.value)
-      if (again) sendSingly(size, false)
+    // Only the runs with their own batching have keys, which would end most batches of the others.
+    const fieldsOf = (size: number): Fields | undefined =>
+      settings?.batching === undefined ? undefined : {
+        partitionKey: `${size % 3}`,
+        partitionKeyB64Encoded: false,
+        orderingKey: undefined,
+        properties: undefined,
+        eventTime: undefined,
+        deliverAtTime: undefined,
+        sequenceId: undefined,
+        replicateTo: undefined
+      }
+    const item = (size: number): Item => ({
+      payload: filled(size),
+      fields: fieldsOf(size),
+      alone: session.entries.placement(size, undefined) === "alone" ? size : undefined
     })
-    if (hasJoined) callers.push(caller)
-    else send([item(size)])
-  }
-  // Only the runs with their own batching have keys, which would end most batches of the others.
-  const fieldsOf = (size: number): Fields | undefined =>
-    settings?.batching === undefined ? undefined : {
-      partitionKey: `${size % 3}`,
-      partitionKeyB64Encoded: false,
-      orderingKey: undefined,
-      properties: undefined,
-      eventTime: undefined,
-      deliverAtTime: undefined,
-      sequenceId: undefined,
-      replicateTo: undefined
-    }
-  const item = (size: number): Item => ({
-    payload: filled(size),
-    fields: fieldsOf(size),
-    alone: session.entries.placement(size, undefined) === "alone" ? size : undefined
-  })
-  const sources: Array<ByteStreamSource> = []
-  /** Feeds up to `bytes` bytes to a stream source as far as it wants them, and ends the stream when it is complete. */
-  const give = (source: ByteStreamSource, bytes: number) => {
-    for (let left = bytes; left > 0 && source.room > 0;) {
-      left -= source.push(filled(Math.min(left, 1500)))
-      source.onProgress?.()
-    }
-    if (source.isWanted && source.received === source.length && !source.ended) {
-      source.ended = true
-      source.onProgress?.()
-    }
-  }
-  const failed = PulsarError.make("send", new PulsarError.StreamError({ message: "x", length: 1, received: 0 }))
-  const check = (step: string) => {
-    const books = session.pipeline.inventory
-    assert.strictEqual(books.places, books.placed, `places after ${step}`)
-    assert.strictEqual(budget.used, books.bytes + others, `bytes after ${step}`)
-    assert.strictEqual(books.window, books.windowed, `window after ${step}`)
-    const { maxPendingMessages } = session.settings
-    if (maxPendingMessages > 0) assert.isAtMost(books.places, maxPendingMessages, `places after ${step}`)
-    for (const caller of callers) {
-      assert.isAtMost(caller.heard, caller.interrupted ? 0 : 1, `answers after ${step}`)
-    }
-    if (connection !== undefined) {
-      const ids = connection.written.map(({ sequenceId }) => sequenceId)
-      assert.deepStrictEqual(ids, ids.toSorted((a, b) => a - b), `order after ${step}`)
-      for (const { metadata, payload, size } of connection.written) {
-        assert.isAtMost(size, connection.maxMessageSize, `entry after ${step}`)
-        if (onFailure === undefined) continue
-        const { encryptionKeys, encryptionParam } = metadata
-        if (onFailure === "fail") assert.strictEqual(encryptionKeys.length, 2, `keys after ${step}`)
-        // An unencrypted entry must have no IV, and an entry that is marked as encrypted must decrypt.
-        if (encryptionKeys.length === 0) {
-          assert.strictEqual(encryptionParam.length, 0, `a lone IV after ${step}`)
-          continue
-        }
-        assert.isTrue(Result.isSuccess(Cipher.open(dataKey.key, encryptionParam, payload)), `opens after ${step}`)
-        const iv = Buffer.from(encryptionParam).toString("hex")
-        const bytes = Buffer.from(payload)
-        // A resend must have identical bytes, so that one IV never encrypts two different payloads.
-        assert.isTrue((ivs.get(iv) ?? bytes).equals(bytes), `an IV twice after ${step}`)
-        ivs.set(iv, bytes)
+    const sources: Array<ByteStreamSource> = []
+    /** Feeds up to `bytes` bytes to a stream source as far as it wants them, and ends the stream when it is complete. */
+    const give = (source: ByteStreamSource, bytes: number) => {
+      for (let left = bytes; left > 0 && source.room > 0;) {
+        left -= source.push(filled(Math.min(left, 1500)))
+        source.onProgress?.()
+      }
+      if (source.isWanted && source.received === source.length && !source.ended) {
+        source.ended = true
+        source.onProgress?.()
       }
     }
-  }
-  const ivs = new Map<string, Buffer>()
-  const lost = PulsarError.make("send", new PulsarError.ConnectionError({ message: "lost" }))
+    const failed = PulsarError.make("send", new PulsarError.StreamError({ message: "x", length: 1, received: 0 }))
+    const check = (step: string) => {
+      const books = session.pipeline.inventory
+      assert.strictEqual(books.places, books.placed, `places after ${step}`)
+      assert.strictEqual(budget.used, books.bytes + others, `bytes after ${step}`)
+      assert.strictEqual(books.window, books.windowed, `window after ${step}`)
+      const { maxPendingMessages } = session.settings
+      if (maxPendingMessages > 0) assert.isAtMost(books.places, maxPendingMessages, `places after ${step}`)
+      for (const caller of callers) {
+        assert.isAtMost(caller.heard, caller.interrupted ? 0 : 1, `answers after ${step}`)
+      }
+      if (connection !== undefined) {
+        const ids = connection.written.map(({ sequenceId }) => sequenceId)
+        assert.deepStrictEqual(ids, ids.toSorted((a, b) => a - b), `order after ${step}`)
+        for (const { metadata, payload, size } of connection.written) {
+          assert.isAtMost(size, connection.maxMessageSize, `entry after ${step}`)
+          if (onFailure === undefined) continue
+          const { encryptionKeys, encryptionParam } = metadata
+          if (onFailure === "fail") assert.strictEqual(encryptionKeys.length, 2, `keys after ${step}`)
+          // An unencrypted entry must have no IV, and an entry that is marked as encrypted must decrypt.
+          if (encryptionKeys.length === 0) {
+            assert.strictEqual(encryptionParam.length, 0, `a lone IV after ${step}`)
+            continue
+          }
+          assert.isTrue(Result.isSuccess(Cipher.open(dataKey.key, encryptionParam, payload)), `opens after ${step}`)
+          const iv = Buffer.from(encryptionParam).toString("hex")
+          const bytes = Buffer.from(payload)
+          // A resend must have identical bytes, so that one IV never encrypts two different payloads.
+          assert.isTrue((ivs.get(iv) ?? bytes).equals(bytes), `an IV twice after ${step}`)
+          ivs.set(iv, bytes)
+        }
+      }
+    }
+    const ivs = new Map<string, Buffer>()
+    const lost = PulsarError.make("send", new PulsarError.ConnectionError({ message: "lost" }))
 
-  for (const step of steps) {
-    switch (step.do) {
-      case "send":
-        send(step.sizes.map(item))
-        break
-      case "sendSingly":
-        for (const size of step.sizes) sendSingly(size, step.again)
-        break
-      case "sendLarge":
-        if (session.entries.checkSize(step.size, undefined) === undefined) {
-          send([{ payload: filled(step.size), fields: undefined, alone: step.size }])
+    for (const step of steps) {
+      switch (step.do) {
+        case "send":
+          send(step.sizes.map(item))
+          break
+        case "sendSingly":
+          for (const size of step.sizes) sendSingly(size, step.again)
+          break
+        case "sendLarge":
+          if (session.entries.checkSize(step.size, undefined) === undefined) {
+            send([{ payload: filled(step.size), fields: undefined, alone: step.size }])
+          }
+          break
+        case "sendStream": {
+          const source = new ByteStreamSource(step.length)
+          const streamed = { payload: filled(0), fields: undefined, alone: step.length, source }
+          if (session.entries.checkSize(step.length, undefined, streamed) === undefined) {
+            sources.push(source)
+            send([streamed])
+          }
+          break
         }
-        break
-      case "sendStream": {
-        const source = new ByteStreamSource(step.length)
-        const streamed = { payload: filled(0), fields: undefined, alone: step.length, source }
-        if (session.entries.checkSize(step.length, undefined, streamed) === undefined) {
-          sources.push(source)
-          send([streamed])
+        case "streamed":
+          for (const source of sources) give(source, step.bytes)
+          break
+        case "streamFails": {
+          const source = sources.find(({ isWanted }) => isWanted)
+          if (source !== undefined) {
+            source.error = failed
+            source.onProgress?.()
+          }
+          break
         }
-        break
-      }
-      case "streamed":
-        for (const source of sources) give(source, step.bytes)
-        break
-      case "streamFails": {
-        const source = sources.find(({ isWanted }) => isWanted)
-        if (source !== undefined) {
-          source.error = failed
-          source.onProgress?.()
+        case "receipts":
+          for (let i = 0; i < step.count; i++) connection?.receipt()
+          break
+        case "encode":
+          send(step.sizes.map(item), false)
+          break
+        case "encoded":
+          for (const encoded of encoding.splice(step.which, 1)) encoded(step.fails)
+          break
+        case "room":
+          connection?.drain(step.entries)
+          break
+        case "refuse": {
+          const oldest = connection?.written[connection.answered]
+          if (oldest !== undefined) {
+            connection!.answered++
+            connection!.refuse(codes[step.error], oldest.sequenceId)
+          }
+          break
         }
-        break
-      }
-      case "receipts":
-        for (let i = 0; i < step.count; i++) connection?.receipt()
-        break
-      case "encode":
-        send(step.sizes.map(item), false)
-        break
-      case "encoded":
-        for (const encoded of encoding.splice(step.which, 1)) encoded(step.fails)
-        break
-      case "room":
-        connection?.drain(step.entries)
-        break
-      case "refuse": {
-        const oldest = connection?.written[connection.answered]
-        if (oldest !== undefined) {
-          connection!.answered++
-          connection!.refuse(codes[step.error], oldest.sequenceId)
+        case "strayReceipt": {
+          const oldest = connection?.written[connection.answered]
+          connection?.receiptFor(Math.max(0, (oldest?.sequenceId ?? 0) + step.by))
+          break
         }
-        break
-      }
-      case "strayReceipt": {
-        const oldest = connection?.written[connection.answered]
-        connection?.receiptFor(Math.max(0, (oldest?.sequenceId ?? 0) + step.by))
-        break
-      }
-      case "lose":
-        session.onConnectionLost(lost)
-        break
-      case "connect":
-        session.onConnectionLost(lost)
-        connection = connect(step.limit)
-        break
-      case "time":
-        now.millis += step.seconds * 1000
-        session.pipeline.sweep()
-        break
-      case "interrupt": {
-        const caller = callers[step.which]
-        if (caller !== undefined && caller.heard === 0 && !caller.interrupted) {
-          caller.interrupted = true
-          caller.abandon()
+        case "lose":
+          session.onConnectionLost(lost)
+          break
+        case "connect":
+          session.onConnectionLost(lost)
+          connection = connect(step.limit)
+          break
+        case "time":
+          now.millis += step.seconds * 1000
+          session.pipeline.sweep()
+          break
+        case "interrupt": {
+          const caller = callers[step.which]
+          if (caller !== undefined && caller.heard === 0 && !caller.interrupted) {
+            caller.interrupted = true
+            caller.abandon()
+          }
+          break
         }
-        break
+        case "linger":
+          linger()
+          break
+        case "flush":
+          Effect.runFork(Effect.ignore(session.pipeline.flush))
+          break
+        case "other": {
+          const before = others
+          others = 0
+          budget.release(before)
+          if (budget.take(other, step.bytes)) others = step.bytes
+          else budget.cancel(other)
+          break
+        }
       }
-      case "linger":
-        linger()
-        break
-      case "flush":
-        Effect.runFork(Effect.ignore(session.pipeline.flush))
-        break
-      case "other": {
-        const before = others
-        others = 0
-        budget.release(before)
-        if (budget.take(other, step.bytes)) others = step.bytes
-        else budget.cancel(other)
-        break
-      }
+      if (connection !== undefined && connection.lost !== undefined) connection = undefined
+      check(JSON.stringify(step))
     }
-    if (connection !== undefined && connection.lost !== undefined) connection = undefined
-    check(JSON.stringify(step))
-  }
 
-  // Finally, a healthy broker must let all remaining sends complete.
-  budget.release(others)
-  others = 0
-  session.onConnectionLost(lost)
-  const good = connection = connect(20_000)
-  for (const encoded of encoding) encoded(false)
-  for (let i = 0; i < 2000 && session.pipeline.inventory.places + session.pipeline.inventory.waiting > 0; i++) {
-    linger()
-    for (const source of sources) give(source, 25_000)
-    good.receipt()
+    // Finally, a healthy broker must let all remaining sends complete.
+    budget.release(others)
+    others = 0
+    session.onConnectionLost(lost)
+    const good = connection = connect(20_000)
+    for (const encoded of encoding) encoded(false)
+    for (let i = 0; i < 2000 && session.pipeline.inventory.places + session.pipeline.inventory.waiting > 0; i++) {
+      linger()
+      for (const source of sources) give(source, 25_000)
+      good.receipt()
+    }
+    check("the end")
+    assert.deepStrictEqual(session.pipeline.inventory, {
+      places: 0,
+      placed: 0,
+      bytes: 0,
+      waiting: 0,
+      open: 0,
+      window: 0,
+      windowed: 0
+    })
+    assert.strictEqual(budget.used, 0)
+    assert.strictEqual(budget.waiting, 0)
+    for (const caller of callers) assert.strictEqual(caller.heard, caller.interrupted ? 0 : 1)
   }
-  check("the end")
-  assert.deepStrictEqual(session.pipeline.inventory, {
-    places: 0,
-    placed: 0,
-    bytes: 0,
-    waiting: 0,
-    open: 0,
-    window: 0,
-    windowed: 0
-  })
-  assert.strictEqual(budget.used, 0)
-  assert.strictEqual(budget.waiting, 0)
-  for (const caller of callers) assert.strictEqual(caller.heard, caller.interrupted ? 0 : 1)
-}
 
 // Require at least 20 steps, because short histories are generated most often and prove little.
 const steps = Schema.Array(Step).check(Schema.isMinLength(20), Schema.isMaxLength(60))

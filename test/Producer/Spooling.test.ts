@@ -272,11 +272,11 @@ describe("Producer: a spooled stream", () => {
       const { broker, producer } = yield* setUp({ spooling: { maxTotalBytes: 1000 } })
       const pieces = [noise(100, 2), noise(100, 4), noise(100, 6)]
       const unread = [...pieces]
-      const once = Stream.unfold(0, () =>
-        Effect.sync(() => unread.length > 0 ? [unread.shift()!, 0] as const : undefined))
-      const [body, file] = [once, Stream.fromArray(pieces)].map((stream) =>
-        producer.sendStream(stream, spool)
+      const once = Stream.unfold(
+        0,
+        () => Effect.sync(() => unread.length > 0 ? [unread.shift()!, 0] as const : undefined)
       )
+      const [body, file] = [once, Stream.fromArray(pieces)].map((stream) => producer.sendStream(stream, spool))
       const other = yield* begin(producer, filled(1000))
       yield* Effect.forEach([body, file], Effect.flip)
       yield* Fiber.interrupt(other.fiber)

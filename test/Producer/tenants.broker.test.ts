@@ -57,16 +57,18 @@ describe.skipIf("missing" in given)("a topic for each tenant", () => {
       }
       yield* Fiber.joinAll(unloads)
       assert.strictEqual(most, maxOpen)
-      yield* Effect.forEach(range(tenants), (tenant) =>
-        Reader.make({ topic: Topic.make(`${namespace}/t-${tenant}`, { codec }), start: "earliest" }).pipe(
-          Effect.flatMap((reader) =>
-            Stream.runCollect(reader.messagesToEnd)
+      yield* Effect.forEach(
+        range(tenants),
+        (tenant) =>
+          Reader.make({ topic: Topic.make(`${namespace}/t-${tenant}`, { codec }), start: "earliest" }).pipe(
+            Effect.flatMap((reader) => Stream.runCollect(reader.messagesToEnd)),
+            // Without deduplication, a send whose receipt an unload has lost is stored twice.
+            Effect.map((stored) =>
+              assert.deepStrictEqual([...new Set(stored.map(({ value }) => Number(value)))], range(12))
+            ),
+            Effect.scoped
           ),
-          // Without deduplication, a send whose receipt an unload has lost is stored twice.
-          Effect.map((stored) =>
-            assert.deepStrictEqual([...new Set(stored.map(({ value }) => Number(value)))], range(12))
-          ),
-          Effect.scoped
-        ), { concurrency: 50 })
+        { concurrency: 50 }
+      )
     }), { metrics: "namespace", operationTimeout: "2 minutes" })
 })

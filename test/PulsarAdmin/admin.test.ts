@@ -169,10 +169,10 @@ describe.each([["Node's client", PulsarAdmin.layerHttpClient()], ["fetch", Fetch
     it.live("after a 401 the request is retried once with a fresh token", () =>
       Effect.gen(function*() {
         const { seen, tenants } = yield* against([[401]], { auth: { ...auth, forget: () => true } })
-        assert.deepStrictEqual([(yield* Effect.flip(tenants.list)).reason._tag, seen.length], [
-          "AuthenticationError",
-          2
-        ])
+        assert.deepStrictEqual(
+          [(yield* Effect.flip(tenants.list)).reason._tag, seen.length],
+          ["AuthenticationError", 2]
+        )
       }))
 
     it.live("each kind of failed response maps to its error reason", () =>
@@ -213,10 +213,10 @@ describe.each([["Node's client", PulsarAdmin.layerHttpClient()], ["fetch", Fetch
         assert.include((yield* findings([412, `{"reason":"Failed to find ownership for topic:t"}`]))[0], {
           cause: "noBroker"
         })
-        const consumers = [{ unackedMessages: 1, lastAckedTimestamp: 2 * Date.now() }, {
-          consumerName: "b",
-          unackedMessages: 1
-        }]
+        const consumers = [
+          { unackedMessages: 1, lastAckedTimestamp: 2 * Date.now() },
+          { consumerName: "b", unackedMessages: 1 }
+        ]
         const subscriptions = {
           stuck: { type: "Shared", msgBacklog: 2, consumers },
           later: { type: "Shared", msgBacklog: 2, msgDelayed: 2, consumers },

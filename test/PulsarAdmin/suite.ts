@@ -20,21 +20,22 @@ export const assertRefused = (call: PulsarAdmin.Call<unknown>, guard: (error: Pu
   Effect.map(Effect.flip(call), (error) => assert.isTrue(guard(error), `${error.reason._tag}: ${error.message}`))
 
 /** Makes tests that get the admin client and the name of a topic that does not exist yet. */
-export const tester = (layer: Layer.Layer<Services, unknown>) =>
-(
-  title: string,
-  body: (
-    admin: PulsarAdmin.PulsarAdmin,
-    topic: string
-  ) => Generator<Effect.Effect<unknown, unknown, Services | Scope.Scope>, void, never>
-) =>
-  it.live(
-    title,
-    () =>
-      PulsarAdmin.PulsarAdmin.use((admin) =>
-        Effect.gen(() => body(admin, `persistent://public/default/admin-${randomUUID()}`))
-      ).pipe(Effect.scoped, Effect.provide(layer))
-  )
+export const tester =
+  (layer: Layer.Layer<Services, unknown>) =>
+  (
+    title: string,
+    body: (
+      admin: PulsarAdmin.PulsarAdmin,
+      topic: string
+    ) => Generator<Effect.Effect<unknown, unknown, Services | Scope.Scope>, void, never>
+  ) =>
+    it.live(
+      title,
+      () =>
+        PulsarAdmin.PulsarAdmin.use((admin) =>
+          Effect.gen(() => body(admin, `persistent://public/default/admin-${randomUUID()}`))
+        ).pipe(Effect.scoped, Effect.provide(layer))
+    )
 
 export const send = (topic: string, values: ReadonlyArray<string>) =>
   Effect.scoped(

@@ -91,9 +91,11 @@ besidePostgres("the guides", ({ broker, test }) => {
 
   const execute = (sql: SqlClient.SqlClient, script: string) =>
     Effect.scoped(
-      Effect.flatMap(sql.reserve, (connection) =>
-        Effect.forEach(script.split(";").filter(Boolean), (statement) =>
-          connection.executeRaw(statement, [])))
+      Effect.flatMap(
+        sql.reserve,
+        (connection) =>
+          Effect.forEach(script.split(";").filter(Boolean), (statement) => connection.executeRaw(statement, []))
+      )
     )
 
   test("a read model is rebuilt in place, and beside the old table", function*(sql, url) {

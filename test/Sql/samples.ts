@@ -30,8 +30,7 @@ export const sendSamples = (outbox: Pick<SqlOutbox.SqlOutbox<string | null>, "se
   )
 
 /** The stored rows, with numbers in place of their ids and without their traces. */
-export const storedSamples = Effect.flatMap(SqlClient.SqlClient, (sql) =>
-  sql`
+export const storedSamples = Effect.flatMap(SqlClient.SqlClient, (sql) => sql`
     SELECT format, schema, encode(payload, 'hex') AS payload, regexp_replace(
       regexp_replace(options, '"trace(parent|state)":"[^"]*",', '', 'g'), '"OUTBOX_ID":"[^"]*"', '"OUTBOX_ID":"' || id || '"'
     ) AS options

@@ -122,11 +122,10 @@ besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
         assert.deepInclude(full.properties, { a: "message", b: "outbox", c: "client", nul: "\0" })
         assert.include(full.properties["traceparent"], traceId)
         const sent = Consumer.sentWith(full)
-        assert.deepStrictEqual([[...sent.key as Uint8Array], [...sent.orderingKey!], sent.eventTime], [
-          [0, 255],
-          [1, 0],
-          5
-        ])
+        assert.deepStrictEqual(
+          [[...sent.key as Uint8Array], [...sent.orderingKey!], sent.eventTime],
+          [[0, 255], [1, 0], 5]
+        )
         assert.strictEqual(tombstone.key, "\0 key")
       }).pipe(Effect.scoped, Effect.provide(renaming))
     })

@@ -15,11 +15,14 @@ it.live.each(["shared", "failover"] as const)(
         batchIndexAcks: true,
         failoverDelay: 100
       })
-      const { missing, repeated } = yield* moveUnderFire({
-        ...ofTestBroker(broker),
-        moveCoordinators: async () => broker.unloadCoordinators(),
-        kill: () => Effect.runPromise(Effect.andThen(broker.stop, broker.start))
-      }, { seed: 1, type, messages: type === "shared" ? 10_000 : 4000, faults: 8, kills: 2 })
+      const { missing, repeated } = yield* moveUnderFire(
+        {
+          ...ofTestBroker(broker),
+          moveCoordinators: async () => broker.unloadCoordinators(),
+          kill: () => Effect.runPromise(Effect.andThen(broker.stop, broker.start))
+        },
+        { seed: 1, type, messages: type === "shared" ? 10_000 : 4000, faults: 8, kills: 2 }
+      )
       assert.deepStrictEqual({ missing, repeated }, { missing: [], repeated: [] })
     }),
   120_000

@@ -63,9 +63,12 @@ describe("beginning a transaction", () => {
   }, { transactionCoordinators: 0 })
 
   for (
-    const [text, options] of [["transactionCoordinatorEnabled", { transactionCoordinators: 0 }], ["Pulsar 5", {
-      scalableTopics: false
-    }]] as const
+    const [text, options] of [
+      ["transactionCoordinatorEnabled", { transactionCoordinators: 0 }],
+      ["Pulsar 5", {
+        scalableTopics: false
+      }]
+    ] as const
   ) {
     test(`a scalable transaction is refused at once where it needs ${text}`, function*(broker) {
       const error = yield* Effect.flip(

@@ -89,16 +89,17 @@ export const tap = Effect.fnUntraced(function*(
 })
 
 /** Like `testOn`, with a client whose commands the test can tap. */
-export const tappedTestOn = (getBroker: () => Broker) =>
-(
-  title: string,
-  body: (broker: Broker, wire: Tap) => Effect.gen.Return<unknown, unknown, PulsarClient.PulsarClient | Scope.Scope>,
-  options?: Partial<PulsarClient.Options>
-) =>
-  testOn(getBroker)(
-    title,
-    Effect.fnUntraced(function*(broker) {
-      const wire = yield* tap(broker.serviceUrl, { ...options, serviceUrl: broker.clientUrl })
-      yield* Effect.provideService(Effect.gen(() => body(broker, wire)), PulsarClient.PulsarClient, wire.client)
-    })
-  )
+export const tappedTestOn =
+  (getBroker: () => Broker) =>
+  (
+    title: string,
+    body: (broker: Broker, wire: Tap) => Effect.gen.Return<unknown, unknown, PulsarClient.PulsarClient | Scope.Scope>,
+    options?: Partial<PulsarClient.Options>
+  ) =>
+    testOn(getBroker)(
+      title,
+      Effect.fnUntraced(function*(broker) {
+        const wire = yield* tap(broker.serviceUrl, { ...options, serviceUrl: broker.clientUrl })
+        yield* Effect.provideService(Effect.gen(() => body(broker, wire)), PulsarClient.PulsarClient, wire.client)
+      })
+    )

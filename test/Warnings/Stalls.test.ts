@@ -167,13 +167,14 @@ describe("no false alarm", () => {
         assert.deepStrictEqual(log.lines, [])
       }, { maxMessageSize: 20_000 })
     )
-  const consuming = <E>(
-    count: number,
-    options: Partial<Consumer.Options<string>>,
-    work: (consumer: Consumer.Consumer<string>) => Effect.Effect<unknown, E>,
-    batching = true
-  ) =>
-  () => Effect.flatMap(withMessages(count, options, batching), ({ consumer }) => Effect.forkScoped(work(consumer)))
+  const consuming =
+    <E>(
+      count: number,
+      options: Partial<Consumer.Options<string>>,
+      work: (consumer: Consumer.Consumer<string>) => Effect.Effect<unknown, E>,
+      batching = true
+    ) =>
+    () => Effect.flatMap(withMessages(count, options, batching), ({ consumer }) => Effect.forkScoped(work(consumer)))
   const slowly = Effect.sleep("20 seconds")
 
   quiet("an idle consumer", () => Consumer.make({ topic, subscription: "s" }))
@@ -193,11 +194,15 @@ describe("no false alarm", () => {
       {},
       (it) =>
         Stream.runDrain(
-          Stream.mapEffect(Stream.buffer(it.messages, { capacity: 500 }), (message) =>
-            Effect.andThen(Effect.sleep(message.value.endsWith("0") ? "60 seconds" : "20 seconds"), it.ack(message)), {
-            concurrency: 3,
-            unordered: true
-          })
+          Stream.mapEffect(
+            Stream.buffer(it.messages, { capacity: 500 }),
+            (message) =>
+              Effect.andThen(Effect.sleep(message.value.endsWith("0") ? "60 seconds" : "20 seconds"), it.ack(message)),
+            {
+              concurrency: 3,
+              unordered: true
+            }
+          )
         ),
       false
     )

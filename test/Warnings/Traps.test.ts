@@ -100,10 +100,11 @@ describe("a line says what becomes of a message", () => {
   )
 
   for (
-    const [onUndecodable, fate] of [["nack", "nacked"], ["ack", "dropped"], [
-      "deadLetter",
-      "sent to the dead letter topic"
-    ]] as const
+    const [onUndecodable, fate] of [
+      ["nack", "nacked"],
+      ["ack", "dropped"],
+      ["deadLetter", "sent to the dead letter topic"]
+    ] as const
   ) {
     it.effect(
       `an undecodable one is ${fate}`,
@@ -310,8 +311,10 @@ describe("traps of a producer", () => {
   trap("sequence_id_not_rising", "row ids in commit order, but not a replay", function*(isWrong) {
     const send = (ids: Array<number>) =>
       Effect.scoped(
-        Effect.flatMap(Producer.make({ topic, name: "p" }), (it) =>
-          Effect.forEach(ids, (sequenceId) => it.send("a", { sequenceId })))
+        Effect.flatMap(
+          Producer.make({ topic, name: "p" }),
+          (it) => Effect.forEach(ids, (sequenceId) => it.send("a", { sequenceId }))
+        )
       )
     yield* send([1, 2, 3])
     yield* send(isWrong ? [5, 4] : [2, 3, 4])

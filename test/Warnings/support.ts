@@ -35,17 +35,18 @@ export const logged = <A, E, R>(test: (log: Log) => Effect.Effect<A, E, R>) =>
   })
 
 /** Like `logged`, with a broker and a client. */
-export const program = <Step extends Effect.Effect<unknown, unknown, unknown>>(
-  test: (log: Log, broker: TestBroker.TestBroker) => Generator<Step, void, never>,
-  options?: Parameters<typeof TestBroker.layer>[0]
-) =>
-() =>
-  logged((log) =>
-    Effect.flatMap(TestBroker.TestBroker, (broker) => Effect.gen(() => test(log, broker))).pipe(
-      Effect.scoped,
-      Effect.provide(TestBroker.layer(options))
+export const program =
+  <Step extends Effect.Effect<unknown, unknown, unknown>>(
+    test: (log: Log, broker: TestBroker.TestBroker) => Generator<Step, void, never>,
+    options?: Parameters<typeof TestBroker.layer>[0]
+  ) =>
+  () =>
+    logged((log) =>
+      Effect.flatMap(TestBroker.TestBroker, (broker) => Effect.gen(() => test(log, broker))).pipe(
+        Effect.scoped,
+        Effect.provide(TestBroker.layer(options))
+      )
     )
-  )
 
 export const minutes = (count: number) => TestClock.adjust(count * 60_000)
 

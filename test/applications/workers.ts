@@ -8,14 +8,15 @@ type Handler = (message: Message.Envelope) => Effect.Effect<void, "failed">
 type Worker = (consumer: Consumer.Consumer<Uint8Array>, handle: Handler) => Effect.Effect<unknown, unknown>
 
 /** A Stream whose handler acknowledges, and whose failure ends the Stream. */
-const streaming = (
-  build: (
-    consumer: Consumer.Consumer<Uint8Array>,
-    settle: (message: Message.Envelope) => Effect.Effect<void, unknown>
-  ) => Stream.Stream<unknown, unknown>
-): Worker =>
-(consumer, handle) =>
-  Stream.runDrain(build(consumer, (message) => Effect.andThen(handle(message), consumer.ack(message))))
+const streaming =
+  (
+    build: (
+      consumer: Consumer.Consumer<Uint8Array>,
+      settle: (message: Message.Envelope) => Effect.Effect<void, unknown>
+    ) => Stream.Stream<unknown, unknown>
+  ): Worker =>
+  (consumer, handle) =>
+    Stream.runDrain(build(consumer, (message) => Effect.andThen(handle(message), consumer.ack(message))))
 
 export const workers = {
   run: (consumer, handle) => consumer.run(handle, { drainTimeout: 0 }),

@@ -32,10 +32,15 @@ it("100,000 messages are moved exactly once while the broker of the first coordi
     moves++
     await victim.start()
   }
-  const { missing, repeated } = await Effect.runPromise(moveUnderFire({
-    ...ofPulsar(cluster.proxy.serviceUrl, a.adminUrl),
-    moveCoordinators: () => admin(a.adminUrl).unloadNamespace("pulsar/system"),
-    kill
-  }, { type: "shared", messages: 100_000, faults: 8, kills: 2, seed: 1, log: console.log }))
+  const { missing, repeated } = await Effect.runPromise(
+    moveUnderFire(
+      {
+        ...ofPulsar(cluster.proxy.serviceUrl, a.adminUrl),
+        moveCoordinators: () => admin(a.adminUrl).unloadNamespace("pulsar/system"),
+        kill
+      },
+      { type: "shared", messages: 100_000, faults: 8, kills: 2, seed: 1, log: console.log }
+    )
+  )
   assert.deepStrictEqual({ missing, repeated, moves }, { missing: [], repeated: [], moves: 2 })
 }, 900_000)

@@ -326,11 +326,12 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     assert.match(`${stdout}`, /\nno letters; 2 messages name no origin\n$/)
     assert.match(stderr, /warn: .* may not be a dead letter topic.*; dead letters are in TOPIC-SUBSCRIPTION-DLQ\n$/)
     for (
-      const args of [[name, "--json"], ["resend", name, "--to", retry, "--dry-run"], [retry], [
-        "drop",
-        retry,
-        "--dry-run"
-      ]]
+      const args of [
+        [name, "--json"],
+        ["resend", name, "--to", retry, "--dry-run"],
+        [retry],
+        ["drop", retry, "--dry-run"]
+      ]
     ) {
       assert.match((yield* attempt("letters", ...args)).stderr, /warn: .* may not be a dead letter topic/, `${args}`)
     }

@@ -56,11 +56,10 @@ describe.skipIf("missing" in broker)("the command line on a real broker", () => 
   claims(Effect.succeed(real))
 
   for (
-    const [title, make, compression] of [["random bytes", () => randomBytes(hundredMiB), "none"], [
-      "text",
-      text,
-      "zstd"
-    ]] as const
+    const [title, make, compression] of [
+      ["random bytes", () => randomBytes(hundredMiB), "none"],
+      ["text", text, "zstd"]
+    ] as const
   ) {
     it.live(`100 MiB of ${title}, compression ${compression}: the file arrives intact, and leaves no backlog or client`, () =>
       Effect.gen(function*() {

@@ -99,10 +99,13 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
   test("read and consume show Java's Avro and Protobuf values with all their digits", function*(_, prefix) {
     const valueOf = (line: unknown) => (parseJson(String(line)) as { value: object }).value
     for (
-      const [kind, fields] of [["avro-order", { big: -(2n ** 63n) }], ["protobuf-native", {
-        color: "GREEN",
-        stock: { x: -7 }
-      }]] as const
+      const [kind, fields] of [
+        ["avro-order", { big: -(2n ** 63n) }],
+        ["protobuf-native", {
+          color: "GREEN",
+          stock: { x: -7 }
+        }]
+      ] as const
     ) {
       const { messages: [{ hex }], schema } = caseOf(kind)
       const topic = Topic.make(`${prefix}-${kind}`, { codec: Codec.encodedAs("message") })

@@ -104,10 +104,10 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
       assertFailure(yield* as("shop", "read", dlq), 1, /not allowed.*--subscription-prefix/)
       assert.strictEqual(`${yield* outputAs("shop", "read", dlq, ...prefix)}`, "a\nb\nc\n")
       yield* outputAs("shop", "letters", "resend", dlq, "-y", "-n1", "--whole-batches", ...prefix)
-      assert.deepStrictEqual([
-        yield* subscriptions.backlog(orders, "shop-s"),
-        yield* subscriptions.backlog(dlq, "shop-s")
-      ], [3, 0])
+      assert.deepStrictEqual(
+        [yield* subscriptions.backlog(orders, "shop-s"), yield* subscriptions.backlog(dlq, "shop-s")],
+        [3, 0]
+      )
       const change = (...args: ReadonlyArray<string>) =>
         Effect.map(outputAs("shop", ...args, dlq, "-s", "shop-s", "-y", "--json"), (out) => jsonLines(out)[0])
       assert.deepInclude(yield* change("reset", "--to", "1h"), { repeated: { entries: 1 }, backlog: 1 })

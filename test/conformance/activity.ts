@@ -128,21 +128,25 @@ export const activity = (name: string, getBroker: () => Broker) =>
         yield* only.hasSeen(true, false, true)
       }))
 
-    test("a forced unsubscribe removes a subscription that others use, with its backlog", (broker) =>
-      Effect.gen(function*() {
-        yield* needs("3.2.0", "force is ignored")
-        const topic = textTopic()
-        const leaving = yield* Consumer.make({ topic, subscription: "s", type: "shared" })
-        const other = yield* watched({ topic, type: "shared" })
-        yield* (yield* Producer.make({ topic })).send("a")
-        assert.include((yield* Effect.flip(leaving.unsubscribe)).message, "force")
-        yield* leaving.unsubscribeWith({ force: true })
-        yield* other.hasSeen(true, false, true)
-        assert.strictEqual(
-          yield* Effect.promise(() => broker.backlog(topic.name, "s")),
-          0
-        )
-      }), { backoff: { initial: "1 second", max: "1 second" } })
+    test(
+      "a forced unsubscribe removes a subscription that others use, with its backlog",
+      (broker) =>
+        Effect.gen(function*() {
+          yield* needs("3.2.0", "force is ignored")
+          const topic = textTopic()
+          const leaving = yield* Consumer.make({ topic, subscription: "s", type: "shared" })
+          const other = yield* watched({ topic, type: "shared" })
+          yield* (yield* Producer.make({ topic })).send("a")
+          assert.include((yield* Effect.flip(leaving.unsubscribe)).message, "force")
+          yield* leaving.unsubscribeWith({ force: true })
+          yield* other.hasSeen(true, false, true)
+          assert.strictEqual(
+            yield* Effect.promise(() => broker.backlog(topic.name, "s")),
+            0
+          )
+        }),
+      { backoff: { initial: "1 second", max: "1 second" } }
+    )
 
     test("asking for the partitions of a topic doesn't create it", () =>
       Effect.gen(function*() {

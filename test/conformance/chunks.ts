@@ -434,35 +434,38 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         yield* Effect.forEach(["exclusive", "shared"] as const, brings, { concurrency: 2, discard: true })
       }))
 
-    test("a seek to a chunked id lands on its first chunk or after it, also with an id from bytes", () =>
-      Effect.gen(function*() {
-        const topic = bytesTopic()
-        const consumer = yield* Consumer.make({ topic, subscription: "s" })
-        const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 18 })
-        const sent = Array.from({ length: 5 }, () =>
-          noise(100).toString("hex"))
-        const ids = (yield* Effect.forEach(sent, (value) => producer.send(Buffer.from(value, "hex")))).map(idOf)
-        const expect = (from: number) =>
-          Effect.gen(function*() {
-            const messages = yield* receiveN(consumer, 5 - from)
-            assert.deepStrictEqual(
-              messages.map((message) => Buffer.from(message.value).toString("hex")),
-              sent.slice(from)
-            )
-            yield* nothingFor(consumer, 100)
-          })
-        yield* expect(0)
-        yield* consumer.seek(ids[1], { inclusive: true })
-        yield* expect(1)
-        yield* consumer.seek(ids[1])
-        yield* expect(2)
-        const stored = MessageId.fromBytes(MessageId.toBytes(ids[2]))
-        assert(stored._tag === "Success")
-        yield* consumer.seek(stored.success, { inclusive: true })
-        yield* expect(2)
-        yield* consumer.seek(stored.success)
-        yield* expect(3)
-      }), { backoff: { initial: "20 millis", max: "100 millis" } })
+    test(
+      "a seek to a chunked id lands on its first chunk or after it, also with an id from bytes",
+      () =>
+        Effect.gen(function*() {
+          const topic = bytesTopic()
+          const consumer = yield* Consumer.make({ topic, subscription: "s" })
+          const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 18 })
+          const sent = Array.from({ length: 5 }, () => noise(100).toString("hex"))
+          const ids = (yield* Effect.forEach(sent, (value) => producer.send(Buffer.from(value, "hex")))).map(idOf)
+          const expect = (from: number) =>
+            Effect.gen(function*() {
+              const messages = yield* receiveN(consumer, 5 - from)
+              assert.deepStrictEqual(
+                messages.map((message) => Buffer.from(message.value).toString("hex")),
+                sent.slice(from)
+              )
+              yield* nothingFor(consumer, 100)
+            })
+          yield* expect(0)
+          yield* consumer.seek(ids[1], { inclusive: true })
+          yield* expect(1)
+          yield* consumer.seek(ids[1])
+          yield* expect(2)
+          const stored = MessageId.fromBytes(MessageId.toBytes(ids[2]))
+          assert(stored._tag === "Success")
+          yield* consumer.seek(stored.success, { inclusive: true })
+          yield* expect(2)
+          yield* consumer.seek(stored.success)
+          yield* expect(3)
+        }),
+      { backoff: { initial: "20 millis", max: "100 millis" } }
+    )
 
     test("after a seek into a chunked message, its remaining chunks don't block later messages", (broker) =>
       Effect.gen(function*() {
@@ -480,9 +483,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         const { entryId, ledgerId } = message.messageId.chunks![1]
         yield* consumer.seek(new MessageId.MessageId(ledgerId, entryId), { inclusive: true })
         assert.deepStrictEqual(values(yield* receiveN(consumer, 1)), [whole.join("")])
-        yield* eventually("permits", () =>
-          broker.permits(topic.name, "s"), (n) =>
-          n > 5 && n <= 10)
+        yield* eventually("permits", () => broker.permits(topic.name, "s"), (n) => n > 5 && n <= 10)
       }))
 
     test("chunked load on a partitioned topic leaves each partition's permits and backlog correct", (broker) =>

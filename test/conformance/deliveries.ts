@@ -44,8 +44,10 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         const topic = textTopic()
         const options = { topic, subscription: "s", type: "failover" } as const
         const scopes = [yield* Scope.make(), yield* Scope.make()]
-        const consumers = yield* Effect.forEach(["a", "b"], (consumerName, i) =>
-          Consumer.make({ ...options, consumerName }).pipe(Scope.provide(scopes[i])))
+        const consumers = yield* Effect.forEach(
+          ["a", "b"],
+          (consumerName, i) => Consumer.make({ ...options, consumerName }).pipe(Scope.provide(scopes[i]))
+        )
         const producer = yield* Producer.make({ topic, batching: false })
         yield* producer.sendAll(numbers(4))
         // Which one is active is the broker's choice.
@@ -75,15 +77,15 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         } as const
         const consumers = [yield* Consumer.make(options), yield* Consumer.make(options)]
         const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 100 })
-        const sent = Array.from({ length: 10 }, () =>
-          noise(400))
+        const sent = Array.from({ length: 10 }, () => noise(400))
         const got: Array<string> = []
-        yield* Effect.forEach(consumers, (consumer) =>
-          Effect.forkScoped(consumer.run((message) =>
-            Effect.sync(() =>
-              got.push(Buffer.from(message.value).toString("hex"))
+        yield* Effect.forEach(
+          consumers,
+          (consumer) =>
+            Effect.forkScoped(
+              consumer.run((message) => Effect.sync(() => got.push(Buffer.from(message.value).toString("hex"))))
             )
-          )))
+        )
         yield* Effect.forEach(sent, (value) => producer.send(value))
         yield* eventually("messages", async () => got.length, (n) => n >= 10)
         assert.deepStrictEqual([...got].sort(), sent.map((value) => value.toString("hex")).sort())
@@ -102,13 +104,16 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         ]
         const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 100 })
         const got: Array<readonly [consumer: number, key: string | undefined, size: number]> = []
-        yield* Effect.forEach(consumers, (consumer, i) =>
-          Effect.forkScoped(consumer.run((message) =>
-            Effect.sync(() => {
-              const key = message.orderingKey === undefined ? message.key : String(message.orderingKey)
-              got.push([i, key, message.value.length])
-            })
-          )))
+        yield* Effect.forEach(
+          consumers,
+          (consumer, i) =>
+            Effect.forkScoped(consumer.run((message) =>
+              Effect.sync(() => {
+                const key = message.orderingKey === undefined ? message.key : String(message.orderingKey)
+                got.push([i, key, message.value.length])
+              })
+            ))
+        )
         for (let i = 0; i < 30; i++) {
           yield* producer.send(noise(399), {
             ...(i % 3 === 1 ? { key: `k${i % 10}` } : undefined),
@@ -215,9 +220,11 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         }))
         yield* Effect.promise(() => broker.unload(topic.name))
         // It takes a moment until the broker has the topic again; the consumer's return shows that it has.
-        yield* eventually("clients", () =>
-          broker.clients(topic.name).catch(() => ({ consumers: 0 })), ({ consumers }) =>
-          consumers === 1)
+        yield* eventually(
+          "clients",
+          () => broker.clients(topic.name).catch(() => ({ consumers: 0 })),
+          ({ consumers }) => consumers === 1
+        )
         const raw = yield* rawProducer(broker, topic.name)
         for (const id of [2, 3]) {
           yield* raw.chunk("u", id, parts)
@@ -252,9 +259,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
           assert.deepStrictEqual(values(messages), ["before", "between", "w0w1"])
           yield* consumer.ackCumulative(messages[2])
           yield* consumer.flushAcks
-          yield* eventually("backlog", () =>
-            broker.backlog(topic.name, "s"), (n) =>
-            n === 1)
+          yield* eventually("backlog", () => broker.backlog(topic.name, "s"), (n) => n === 1)
         }))
         yield* raw.chunk("held", 1, held)
         const consumer = yield* consume
@@ -358,9 +363,11 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         yield* consumer.ackAll(messages)
         yield* Fiber.join(unloading)
         // What is written to a broker that has let the topic go is lost: the consumer has to have heard of it.
-        yield* eventually("clients", () =>
-          broker.clients(topic.name).catch(() => ({ consumers: 0 })), ({ consumers }) =>
-          consumers === 1)
+        yield* eventually(
+          "clients",
+          () => broker.clients(topic.name).catch(() => ({ consumers: 0 })),
+          ({ consumers }) => consumers === 1
+        )
         // Some of 4 and 5 may have been queued before; in the end only they are left.
         const left = new Set<string>()
         while (left.size < 2) {
@@ -389,9 +396,11 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         // The queues are full of what comes again.
         yield* Effect.sleep("200 millis")
         yield* Effect.promise(() => broker.unload(topic.name))
-        yield* eventually("clients", () =>
-          broker.clients(topic.name).catch(() => ({ consumers: 0 })), ({ consumers }) =>
-          consumers === 2)
+        yield* eventually(
+          "clients",
+          () => broker.clients(topic.name).catch(() => ({ consumers: 0 })),
+          ({ consumers }) => consumers === 2
+        )
         yield* producer.send("f")
         assert.deepStrictEqual(values(yield* receiveN(taking, 4)), ["c", "d", "e", "f"])
         assert.deepStrictEqual(values(yield* receiveN(fresh, 6)), ["a", "b", "c", "d", "e", "f"])
@@ -403,9 +412,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const producer = yield* Producer.make({ topic, sending: "auto" })
-        const batch = yield* producer.sendAll(["a", "b", "c"].map((value) =>
-          Buffer.from(value)
-        ))
+        const batch = yield* producer.sendAll(["a", "b", "c"].map((value) => Buffer.from(value)))
         const chunked = yield* producer.send(noise(6 * 1024 * 1024))
         const last = yield* producer.send(Buffer.from("last"))
         const after = (startAfter: MessageId.MessageId, subscription: string) =>

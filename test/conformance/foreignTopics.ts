@@ -164,10 +164,12 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
         const row = recordOf({ id: "int", total, created_at: created }, "Value")
         const envelope = withFields(optional("before", row), optional("after", "Value"), optional("ts_ms", "long"))
         const separated = { encoding: "separated" } as const
-        yield* write(name, Codec.keyValue(Codec.avro(recordOf({ id: "int" })), Codec.avro(envelope), separated), {
-          key: { id: 1 },
-          value: { after: { id: 1, total: "12.30", created_at: 5000n }, ts_ms: 7n }
-        }, { key: { id: 1 }, value: null })
+        yield* write(
+          name,
+          Codec.keyValue(Codec.avro(recordOf({ id: "int" })), Codec.avro(envelope), separated),
+          { key: { id: 1 }, value: { after: { id: 1, total: "12.30", created_at: 5000n }, ts_ms: 7n } },
+          { key: { id: 1 }, value: null }
+        )
         const Row = Schema.Struct({ total: Schema.BigDecimal, created_at: Schema.Date })
         const Change = Schema.Struct({ after: Schema.NullOr(Row), ts_ms: Schema.NullOr(Schema.DateFromMillis) })
         const options = { register: false }

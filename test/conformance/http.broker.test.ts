@@ -46,19 +46,20 @@ describe.skipIf("missing" in given)("an http:// service URL on Pulsar", () => {
       for (const codec of [Codec.bytes, ...codecs] as ReadonlyArray<Codec.Codec<unknown>>) {
         const topic = Topic.make(topicName(), { codec })
         yield* Producer.make({ topic })
-        const [byRest, byConnection] = yield* Effect.forEach(clients, ({ internals }) =>
-          Effect.map(fetchSchemas(internals, topic.name), (all) =>
-            all.map((
-              { schema: { name, properties, schemaData, type }, version }
-            ) => [
-              version,
-              name,
-              type,
-              properties.map(({ key, value }) =>
-                `${key}=${value}`
-              ).sort(),
-              [...schemaData]
-            ])))
+        const [byRest, byConnection] = yield* Effect.forEach(
+          clients,
+          ({ internals }) =>
+            Effect.map(fetchSchemas(internals, topic.name), (all) =>
+              all.map((
+                { schema: { name, properties, schemaData, type }, version }
+              ) => [
+                version,
+                name,
+                type,
+                properties.map(({ key, value }) => `${key}=${value}`).sort(),
+                [...schemaData]
+              ]))
+        )
         assert.lengthOf(byConnection, codec === Codec.bytes ? 0 : 1, codec.schemaInfo?.type)
         assert.deepStrictEqual(byRest, byConnection)
       }

@@ -168,11 +168,10 @@ export const ledgerEnds = (name: string, getBroker: () => Broker, getAdmin: () =
               const seen: Array<string | null> = []
               const read = Stream.runForEach(reader.messagesToEnd, ({ value }) => Effect.sync(() => seen.push(value)))
               const error = yield* Effect.flip(read)
-              assert.deepStrictEqual([seen, error.reason._tag, error.isRetryable], [
-                ["0"],
-                "MessagesMissedError",
-                false
-              ])
+              assert.deepStrictEqual(
+                [seen, error.reason._tag, error.isRetryable],
+                [["0"], "MessagesMissedError", false]
+              )
               assert.include(error.message, `onMissed: "skip"`)
               assert.deepStrictEqual(yield* readAll(reader), newer)
             }))

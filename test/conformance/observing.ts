@@ -85,19 +85,21 @@ export const observing = (name: string, getBroker: () => Broker) =>
           yield* take(7)
           const broken = Stream.concat(Stream.make(noise(2500)), Stream.fail("no more"))
           yield* Effect.flip(producer.sendStream(broken, { length: 5000 }))
-          yield* eventually("expiry", async () =>
-            events.map(({ _tag }) => _tag), (tags) =>
-            tags.includes("ConsumerChunkExpired"))
+          yield* eventually(
+            "expiry",
+            async () => events.map(({ _tag }) => _tag),
+            (tags) => tags.includes("ConsumerChunkExpired")
+          )
           yield* agrees("a message has expired", 0)
-          const granted = events.reduce((sum, it) =>
-            sum + (it._tag === "ConsumerPermitsGranted" ? it.measurements.permits : 0), 0)
+          const granted = events.reduce(
+            (sum, it) => sum + (it._tag === "ConsumerPermitsGranted" ? it.measurements.permits : 0),
+            0
+          )
           assert.strictEqual(granted - (33 + 37 + 2), (yield* consumer.permits)[0].available)
           yield* allAcked(broker, topic.name)
 
           yield* acksStored(broker, topic.name)
-          yield* Effect.promise(() =>
-            broker.unload(topic.name)
-          )
+          yield* Effect.promise(() => broker.unload(topic.name))
           yield* producer.sendAll([noise(1), noise(1), noise(2500)])
           yield* agrees("after a reconnect", 3)
         }))
@@ -106,9 +108,7 @@ export const observing = (name: string, getBroker: () => Broker) =>
     test("consumer.permits reports each partition separately", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
-        yield* Effect.promise(() =>
-          broker.createPartitionedTopic(topic.name, 2)
-        )
+        yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 2))
         const consumer = yield* Consumer.make({ topic, subscription: "s", receiverQueueSize: 4 })
         yield* consumer.pause
         assert.deepStrictEqual(

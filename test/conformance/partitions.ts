@@ -207,37 +207,34 @@ export const partitions = (name: string, getBroker: () => Broker) =>
         const handled: Array<readonly [consumer: number, key: string]> = []
         const deliveries = new Map<string, object>()
         let stuck = -1
-        yield* Effect.forEach(consumers, (consumer, i) =>
-          Effect.forkScoped(consumer.run((message) =>
-            Effect.gen(function*() {
-              if (message.key === "slow") {
-                stuck = i
-                yield* Deferred.await(release)
-              }
-              // A broker may deliver an entry twice. One delivery that is handled twice still counts, and fails the test.
-              const first = deliveries.get(`${message.messageId}`) ?? message.received
-              deliveries.set(`${message.messageId}`, first)
-              if (first === message.received) {
-                handled.push([i, message.key!])
-              }
-            })
-          )))
+        yield* Effect.forEach(
+          consumers,
+          (consumer, i) =>
+            Effect.forkScoped(consumer.run((message) =>
+              Effect.gen(function*() {
+                if (message.key === "slow") {
+                  stuck = i
+                  yield* Deferred.await(release)
+                }
+                // A broker may deliver an entry twice. One delivery that is handled twice still counts, and fails the test.
+                const first = deliveries.get(`${message.messageId}`) ?? message.received
+                deliveries.set(`${message.messageId}`, first)
+                if (first === message.received) {
+                  handled.push([i, message.key!])
+                }
+              })
+            ))
+        )
         const producer = yield* Producer.make({ topic, batching: false })
         const keys = Array.from({ length: 500 }, (_, i) => `k${i % 150}`)
         // A first round shows which consumer owns each key.
         yield* producer.sendAll(keys.slice(0, 150), (key) => ({ key }))
-        yield* eventually("each key", async () =>
-          handled.length, (n) =>
-          n >= 150, 30)
+        yield* eventually("each key", async () => handled.length, (n) => n >= 150, 30)
         const owners = new Map(handled.splice(0).map(([consumer, key]) => [key, consumer]))
         yield* producer.send("slow", { key: "slow" })
-        yield* eventually("the slow one", async () =>
-          stuck, (i) =>
-          i >= 0)
+        yield* eventually("the slow one", async () => stuck, (i) => i >= 0)
         yield* producer.sendAll(keys, (key) => ({ key }))
-        const ofOthers = keys.filter((key) =>
-          owners.get(key) !== stuck
-        )
+        const ofOthers = keys.filter((key) => owners.get(key) !== stuck)
         yield* eventually("the others' keys", async () => handled.length, (n) => n >= ofOthers.length, 30)
         const meanwhile = [...handled]
         assert.isTrue(meanwhile.every(([consumer]) => consumer !== stuck))

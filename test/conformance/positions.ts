@@ -231,15 +231,15 @@ export const positions = (name: string, getBroker: () => Broker) =>
         const topic = textTopic()
         const plain = yield* Producer.make({ topic, batching: false })
         const batches = yield* Producer.make({ topic })
-        const chunks = yield* Effect.forEach([1, 2, 3], () =>
-          Producer.make({ topic, sending: "chunk", maxMessageSize: 50 }))
+        const chunks = yield* Effect.forEach(
+          [1, 2, 3],
+          () => Producer.make({ topic, sending: "chunk", maxMessageSize: 50 })
+        )
         for (let round = 0; round < 10; round++) {
           yield* Effect.all([
             plain.sendAll(numbers(5, round * 100)),
             batches.sendAll(numbers(5, round * 100 + 10)),
-            ...chunks.map((producer, i) =>
-              producer.send(`${round} ${i} `.padEnd(400, "x"))
-            )
+            ...chunks.map((producer, i) => producer.send(`${round} ${i} `.padEnd(400, "x")))
           ], { concurrency: "unbounded" })
         }
         const undisturbed = yield* Effect.flatMap(Reader.make({ topic, start: "earliest" }), readAll)

@@ -85,44 +85,47 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
 
     for (const way of ways) {
       test(`${way.title}: plain, batched and chunked messages are redelivered whole, counted, without holes`, (broker) =>
-        Effect.forEach(cases, ({ batching, count, kind, sending, size, type, wanted }) =>
-          Effect.scoped(Effect.gen(function*() {
-            const topic = bytesTopic()
-            const consumer = yield* Consumer.make({ topic, subscription: "s", type, ...way.options })
-            const producer = yield* Producer.make(
-              sending === "chunk" ? { topic, sending, maxMessageSize: 50_000 } : { topic, batching }
-            )
-            const sent = Array.from({ length: count }, () =>
-              noise(size))
-            yield* producer.sendAll(sent)
-            // Otherwise the first message's ack timeout could pass before a slow broker has delivered the last.
-            yield* eventually("all queued", () => Effect.runPromise(consumer.queuedBytes), (n) => n >= count * size)
-            let expected = sent
-            for (let round = 0; round <= rounds; round++) {
-              const received = Date.now()
-              const messages = yield* receiveN(consumer, expected.length)
-              for (const [i, message] of messages.entries()) {
-                assert.isTrue(Buffer.from(expected[i]).equals(message.value), `${kind} ${round} ${i}`)
-                assert.strictEqual(message.redeliveryCount, round, kind)
-                assert.strictEqual(message.numBrokerMessages, kind === "chunked" ? 3 : 1)
+        Effect.forEach(
+          cases,
+          ({ batching, count, kind, sending, size, type, wanted }) =>
+            Effect.scoped(Effect.gen(function*() {
+              const topic = bytesTopic()
+              const consumer = yield* Consumer.make({ topic, subscription: "s", type, ...way.options })
+              const producer = yield* Producer.make(
+                sending === "chunk" ? { topic, sending, maxMessageSize: 50_000 } : { topic, batching }
+              )
+              const sent = Array.from({ length: count }, () => noise(size))
+              yield* producer.sendAll(sent)
+              // Otherwise the first message's ack timeout could pass before a slow broker has delivered the last.
+              yield* eventually("all queued", () => Effect.runPromise(consumer.queuedBytes), (n) => n >= count * size)
+              let expected = sent
+              for (let round = 0; round <= rounds; round++) {
+                const received = Date.now()
+                const messages = yield* receiveN(consumer, expected.length)
+                for (const [i, message] of messages.entries()) {
+                  assert.isTrue(Buffer.from(expected[i]).equals(message.value), `${kind} ${round} ${i}`)
+                  assert.strictEqual(message.redeliveryCount, round, kind)
+                  assert.strictEqual(message.numBrokerMessages, kind === "chunked" ? 3 : 1)
+                }
+                if (round === rounds) {
+                  yield* consumer.ackAll(messages)
+                  break
+                }
+                const at = expected.indexOf(sent[wanted])
+                yield* consumer.ackAll(messages.filter((_, i) => i !== at))
+                yield* way.ask(consumer, messages[at])
+                // The entry is what comes again; what is acknowledged of a batch isn't handed over again.
+                expected = [sent[wanted]]
+                yield* eventually("queued", () => Effect.runPromise(consumer.queuedBytes), (n) => n > 0)
+                const after = way.after(round)
+                assert.isAtLeast(Date.now() - received, after, `${kind} came early`)
               }
-              if (round === rounds) {
-                yield* consumer.ackAll(messages)
-                break
-              }
-              const at = expected.indexOf(sent[wanted])
-              yield* consumer.ackAll(messages.filter((_, i) => i !== at))
-              yield* way.ask(consumer, messages[at])
-              // The entry is what comes again; what is acknowledged of a batch isn't handed over again.
-              expected = [sent[wanted]]
-              yield* eventually("queued", () => Effect.runPromise(consumer.queuedBytes), (n) => n > 0)
-              const after = way.after(round)
-              assert.isAtLeast(Date.now() - received, after, `${kind} came early`)
-            }
-            yield* consumer.flushAcks
-            yield* allAcked(broker, topic.name)
-            yield* nothingFor(consumer, 100)
-          })), { concurrency: "unbounded" }))
+              yield* consumer.flushAcks
+              yield* allAcked(broker, topic.name)
+              yield* nothingFor(consumer, 100)
+            })),
+          { concurrency: "unbounded" }
+        ))
     }
 
     for (const type of ["shared", "failover", "exclusive"] as const) {
@@ -133,9 +136,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
             Effect.scoped(Effect.gen(function*() {
               const topic = textTopic()
               if (partitions > 0) {
-                yield* Effect.promise(() =>
-                  broker.createPartitionedTopic(topic.name, partitions)
-                )
+                yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, partitions))
               }
               const consumer = yield* Consumer.make({ topic, subscription: "s", type, nackDelay: 100 })
               const producer = yield* Producer.make({ topic, batching: batched ? { maxMessages: 5 } : false })
@@ -313,9 +314,12 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
             yield* producer.sendAll(sent)
             const messages = yield* receiveN(consumer, 20)
             yield* Effect.promise(() => broker.unload(topic.name))
-            yield* eventually("copies", () =>
-              Effect.runPromise(consumer.queuedBytes), (n) =>
-              n >= sent.join("").length, 30)
+            yield* eventually(
+              "copies",
+              () => Effect.runPromise(consumer.queuedBytes),
+              (n) => n >= sent.join("").length,
+              30
+            )
             yield* consumer.ackAll(messages.slice(0, 19))
             assert.deepStrictEqual(values(yield* receiveN(consumer, 1)), sent.slice(19))
             yield* consumer.ack(messages[19])
@@ -340,9 +344,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
         const producer = yield* Producer.make({ topic, batching: false })
         yield* producer.sendAll(numbers(5))
         const messages = yield* receiveN(consumer, 5)
-        yield* Effect.promise(() =>
-          broker.unload(topic.name)
-        )
+        yield* Effect.promise(() => broker.unload(topic.name))
         yield* producer.send("new")
         yield* consumer.ackAll([...messages.slice(2), ...yield* receiveN(consumer, 1)])
         yield* consumer.nack(messages[1])
@@ -386,9 +388,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
     test("after a nack or a new consumer, only a batch's unacknowledged messages are redelivered", (broker) =>
       Effect.gen(function*() {
         if (
-          !(yield* Effect.promise(() =>
-            broker.takesBatchIndexAcks()
-          ))
+          !(yield* Effect.promise(() => broker.takesBatchIndexAcks()))
         ) {
           return
         }

@@ -58,10 +58,10 @@ describe.skipIf("missing" in given)("a topic that rolls over", () => {
     Effect.map(Stream.runCollect(messages), (all) => new Map(all.map(({ key, value }) => [key!, value])))
 
   const assertSame = (actual: ReadonlyMap<string, string>, expected: ReadonlyMap<string, string>) =>
-    assert.deepStrictEqual([actual.size, [...expected].find(([key, value]) => actual.get(key) !== value)], [
-      expected.size,
-      undefined
-    ])
+    assert.deepStrictEqual(
+      [actual.size, [...expected].find(([key, value]) => actual.get(key) !== value)],
+      [expected.size, undefined]
+    )
 
   test("a new view and new readers read a quiet topic once, and the view keeps its keys after a trim", () =>
     logged(Effect.fnUntraced(function*(log) {

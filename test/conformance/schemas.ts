@@ -266,10 +266,12 @@ export const schemas = (title: string, getBroker: () => Broker) =>
         yield* write(name, v2)
         yield* producer.sendAll([first, second, second])
         const got = yield* readDeliveries(name, v2, 4)
-        assert.deepStrictEqual(got.map((it) => [versionOf(it), outcomeOf(it)]), [[0, old], [0, old], [1, newer], [
-          1,
-          newer
-        ]])
+        assert.deepStrictEqual(got.map((it) => [versionOf(it), outcomeOf(it)]), [
+          [0, old],
+          [0, old],
+          [1, newer],
+          [1, newer]
+        ])
       })
     )
 
@@ -341,10 +343,13 @@ export const schemas = (title: string, getBroker: () => Broker) =>
           old,
           null
         ])
-        assert.deepStrictEqual([...yield* (yield* TableView.make({ topic })).entries], [[btoa("b"), {
-          key: "b",
-          value: old
-        }]])
+        assert.deepStrictEqual(
+          [...yield* (yield* TableView.make({ topic })).entries],
+          [[btoa("b"), {
+            key: "b",
+            value: old
+          }]]
+        )
       }, Effect.provide(ClaimCheckStore.layerMemory))
     )
 

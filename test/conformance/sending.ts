@@ -176,18 +176,19 @@ export const sending = (name: string, getBroker: () => Broker) =>
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
         yield* Effect.promise(() => broker.deduplicate(topic.name))
         const producer = yield* Producer.make({ topic, name: "me" })
-        const receipts = yield* Effect.forEach(numbers(5), (fiber) =>
-          Effect.forEach(numbers(200), (n) => producer.send(`${fiber} ${n}`), { concurrency: "unbounded" }), {
-          concurrency: "unbounded"
-        })
+        const receipts = yield* Effect.forEach(
+          numbers(5),
+          (fiber) => Effect.forEach(numbers(200), (n) => producer.send(`${fiber} ${n}`), { concurrency: "unbounded" }),
+          {
+            concurrency: "unbounded"
+          }
+        )
         for (const receipt of receipts.flat()) {
           idOf(receipt)
         }
         const messages = yield* receiveN(consumer, 1000)
         assert.strictEqual(
-          new Set(messages.map((message) =>
-            message.value
-          )).size,
+          new Set(messages.map((message) => message.value)).size,
           1000
         )
       }))
@@ -301,8 +302,12 @@ export const sending = (name: string, getBroker: () => Broker) =>
       }))
 
     const failureOf = ({ connection }: Producer.Producer<string>) =>
-      Stream.runHead(Stream.flatMap(connection.changes, (state) =>
-        state._tag === "Failed" ? Stream.make(state.error.reason._tag) : Stream.empty))
+      Stream.runHead(
+        Stream.flatMap(
+          connection.changes,
+          (state) => state._tag === "Failed" ? Stream.make(state.error.reason._tag) : Stream.empty
+        )
+      )
         .pipe(Effect.flatMap(Effect.fromOption), Effect.timeout("20 seconds"))
 
     const cutOff = Effect.fnUntraced(function*(broker: Broker, options: Producer.Options<string>) {
@@ -335,9 +340,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
             assert.strictEqual(yield* failureOf(leader), "ProducerFencedError")
           } else yield* leader.send("text")
           assert.strictEqual(
-            (yield* Effect.promise(() =>
-              broker.clients(leader.topic)
-            )).producers,
+            (yield* Effect.promise(() => broker.clients(leader.topic))).producers,
             1
           )
           if (wasReplaced) yield* shared.send("text")

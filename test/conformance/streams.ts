@@ -35,8 +35,11 @@ export const streams = (name: string, getBroker: () => Broker) =>
         const producer = yield* Producer.make({ topic, sending: "chunk" })
         let read = 0
         // The second half is sent when some of the first has been read.
-        const { digest, stream } = generated(64 * MiB, MiB, (bytes) =>
-          bytes <= 32 * MiB ? Effect.void : Effect.ignore(eventually("read", async () => read, (n) => n > 0)))
+        const { digest, stream } = generated(
+          64 * MiB,
+          MiB,
+          (bytes) => bytes <= 32 * MiB ? Effect.void : Effect.ignore(eventually("read", async () => read, (n) => n > 0))
+        )
         const sending = yield* Effect.forkScoped(producer.sendStream(stream, { length: 64 * MiB }))
         const message = yield* consumer.receive
         const hash = createHash("sha256")
@@ -50,8 +53,7 @@ export const streams = (name: string, getBroker: () => Broker) =>
         assert.strictEqual(message.chunk?.complete, true)
         yield* consumer.ack(message)
         yield* consumer.flushAcks
-        yield* eventually("backlog", () =>
-          broker.backlog(topic.name, "s"), (n) => n === 0)
+        yield* eventually("backlog", () => broker.backlog(topic.name, "s"), (n) => n === 0)
         assert.strictEqual(yield* Effect.promise(() => broker.ackHoles(topic.name, "s")), 0)
       }))
 
@@ -132,8 +134,10 @@ export const streams = (name: string, getBroker: () => Broker) =>
         })
         // Two messages of 4 MiB whose chunks alternate on the topic.
         const values = [noise(4 * MiB), noise(4 * MiB)]
-        const producers = yield* Effect.forEach([0, 1], () =>
-          Producer.make({ topic, sending: "chunk", maxMessageSize: 500_000 }))
+        const producers = yield* Effect.forEach(
+          [0, 1],
+          () => Producer.make({ topic, sending: "chunk", maxMessageSize: 500_000 })
+        )
         let turn = 0
         yield* Effect.forEach(values, (value, i) => {
           let at = 0
@@ -144,9 +148,7 @@ export const streams = (name: string, getBroker: () => Broker) =>
             }
             const piece = value.subarray(at, at + 500_000)
             at += piece.length
-            const mine = Effect.ignore(eventually("turn", async () =>
-              turn, (n) =>
-              n === i || n === -1))
+            const mine = Effect.ignore(eventually("turn", async () => turn, (n) => n === i || n === -1))
             return Effect.as(Effect.andThen(mine, Effect.sync(() => turn = turn === -1 ? -1 : 1 - i)), [piece] as const)
           })))
           return producers[i].sendStream(pieces, { length: value.length })

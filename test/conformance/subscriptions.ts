@@ -104,13 +104,14 @@ export const subscriptions = (name: string, getBroker: () => Broker) =>
             ...(orderingKey === undefined ? undefined : { orderingKey: Buffer.from(orderingKey) })
           })
         }
-        yield* Effect.forEach(Array.from({ length: 300 }, (_, n) => n), (n) =>
-          send(`${n}`, `key-${n}`, n % 3 === 0 ? `order-${n}` : undefined), {
-          concurrency: "unbounded"
-        })
-        yield* eventually("messages", async () =>
-          got.reduce((sum, { size }) =>
-            sum + size, 0), (n) => n === 300)
+        yield* Effect.forEach(
+          Array.from({ length: 300 }, (_, n) => n),
+          (n) => send(`${n}`, `key-${n}`, n % 3 === 0 ? `order-${n}` : undefined),
+          {
+            concurrency: "unbounded"
+          }
+        )
+        yield* eventually("messages", async () => got.reduce((sum, { size }) => sum + size, 0), (n) => n === 300)
         assert.deepStrictEqual(got.map((values) => [...values].sort()), sent.map((values) => [...values].sort()))
         for (const { size } of sent) assert.isAbove(size, 50)
       }))

@@ -185,15 +185,17 @@ export const conformance = (name: string, getBroker: () => Broker) =>
         yield* producer.sendAll(Array.from({ length: 200 }, (_, i) => String(i)))
         const seen: Array<string> = []
         const counts = [0, 0]
-        const fibers = yield* Effect.forEach(consumers, (consumer, i) =>
-          Effect.forkScoped(consumer.run((message) =>
-            Effect.sync(() => {
-              seen.push(message.value)
-              counts[i]++
-            })
-          )))
-        yield* eventually("messages", async () => seen.length, (n) =>
-          n >= 200)
+        const fibers = yield* Effect.forEach(
+          consumers,
+          (consumer, i) =>
+            Effect.forkScoped(consumer.run((message) =>
+              Effect.sync(() => {
+                seen.push(message.value)
+                counts[i]++
+              })
+            ))
+        )
+        yield* eventually("messages", async () => seen.length, (n) => n >= 200)
         yield* Effect.forEach(fibers, Fiber.interrupt)
         yield* Effect.forEach(consumers, (consumer) => consumer.flushAcks)
         assert.strictEqual(new Set(seen).size, 200)
@@ -211,10 +213,12 @@ export const conformance = (name: string, getBroker: () => Broker) =>
         const values = Array.from({ length: 200 }, (_, i) => `${i % 20}:${i}`)
         yield* producer.sendAll(values, (value) => ({ key: value.split(":")[0] }))
         const seen: Array<readonly [number, string]> = []
-        yield* Effect.forEach(consumers, (consumer, i) =>
-          Effect.forkScoped(consumer.run((message) => Effect.sync(() => seen.push([i, message.value])))))
-        yield* eventually("messages", async () =>
-          seen.length, (n) => n >= 200)
+        yield* Effect.forEach(
+          consumers,
+          (consumer, i) =>
+            Effect.forkScoped(consumer.run((message) => Effect.sync(() => seen.push([i, message.value]))))
+        )
+        yield* eventually("messages", async () => seen.length, (n) => n >= 200)
         for (let key = 0; key < 20; key++) {
           const own = seen.filter(([, value]) => value.startsWith(`${key}:`))
           assert.strictEqual(new Set(own.map(([consumer]) => consumer)).size, 1, `key ${key}`)
@@ -443,30 +447,31 @@ export const conformance = (name: string, getBroker: () => Broker) =>
       }))
 
     // Pulsar 2.10 may never answer a request that meets an unload. The second attempt must come before the send timeout.
-    test("a topic that is unloaded in the middle of chunked messages: each arrives whole", (broker) =>
-      Effect.gen(function*() {
-        const topic = bytesTopic()
-        const consumer = yield* Consumer.make({ topic, subscription: "s" })
-        const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 100_000 })
-        const values = Array.from({ length: 6 }, () =>
-          noise(4_000_000))
-        const wanted = new Set(values.map((value) =>
-          value.toString("latin1")
-        ))
-        yield* Effect.forkScoped(consumer.run((message) =>
-          Effect.sync(() => {
-            assert.strictEqual(message.value.length, 4_000_000)
-            wanted.delete(Buffer.from(message.value).toString("latin1"))
-          })
-        ))
-        const sends = yield* Effect.forkScoped(Effect.forEach(values, (value) => producer.send(value)))
-        for (let i = 0; i < 3; i++) {
-          yield* Effect.sleep("30 millis")
-          yield* Effect.promise(() => broker.unload(topic.name))
-        }
-        yield* Fiber.join(sends)
-        yield* eventually("messages", async () => wanted.size, (n) => n === 0, 30)
-      }), { operationTimeout: "10 seconds" })
+    test(
+      "a topic that is unloaded in the middle of chunked messages: each arrives whole",
+      (broker) =>
+        Effect.gen(function*() {
+          const topic = bytesTopic()
+          const consumer = yield* Consumer.make({ topic, subscription: "s" })
+          const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 100_000 })
+          const values = Array.from({ length: 6 }, () => noise(4_000_000))
+          const wanted = new Set(values.map((value) => value.toString("latin1")))
+          yield* Effect.forkScoped(consumer.run((message) =>
+            Effect.sync(() => {
+              assert.strictEqual(message.value.length, 4_000_000)
+              wanted.delete(Buffer.from(message.value).toString("latin1"))
+            })
+          ))
+          const sends = yield* Effect.forkScoped(Effect.forEach(values, (value) => producer.send(value)))
+          for (let i = 0; i < 3; i++) {
+            yield* Effect.sleep("30 millis")
+            yield* Effect.promise(() => broker.unload(topic.name))
+          }
+          yield* Fiber.join(sends)
+          yield* eventually("messages", async () => wanted.size, (n) => n === 0, 30)
+        }),
+      { operationTimeout: "10 seconds" }
+    )
 
     test("a terminated topic ends the stream, and refuses a send", (broker) =>
       Effect.gen(function*() {
@@ -474,9 +479,7 @@ export const conformance = (name: string, getBroker: () => Broker) =>
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
         const producer = yield* Producer.make({ topic })
         yield* producer.sendAll(["a", "b"])
-        yield* Effect.promise(() =>
-          broker.terminate(topic.name)
-        )
+        yield* Effect.promise(() => broker.terminate(topic.name))
         const seen: Array<Message.Message<string>> = []
         yield* consumer.messages.pipe(
           Stream.runForEach((message) => {

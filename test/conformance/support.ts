@@ -45,22 +45,23 @@ export const needs = Effect.fnUntraced(function*(version: string, otherwise: str
 })
 
 /** How a suite writes its tests: each with a client of the broker under test. */
-export const testOn = (getBroker: () => Broker, timeout = 60_000) =>
-(
-  title: string,
-  body: (broker: Broker) => Effect.Effect<unknown, unknown, PulsarClient.PulsarClient | Scope.Scope>,
-  options: Omit<PulsarClient.Options, "serviceUrl"> = {}
-) =>
-  it.live(title, (context) =>
-    Effect.suspend(() => {
-      const broker = getBroker()
-      const client = PulsarClient.layer({ serviceUrl: broker.clientUrl, ...options }).pipe(
-        Layer.provide(NodeTransport.layer)
-      )
-      return Effect.provide(Effect.scoped(body(broker)), client).pipe(
-        Effect.catchIf((error) => error instanceof TooOld, ({ note }) => Effect.sync(() => context.skip(note)))
-      )
-    }), timeout)
+export const testOn =
+  (getBroker: () => Broker, timeout = 60_000) =>
+  (
+    title: string,
+    body: (broker: Broker) => Effect.Effect<unknown, unknown, PulsarClient.PulsarClient | Scope.Scope>,
+    options: Omit<PulsarClient.Options, "serviceUrl"> = {}
+  ) =>
+    it.live(title, (context) =>
+      Effect.suspend(() => {
+        const broker = getBroker()
+        const client = PulsarClient.layer({ serviceUrl: broker.clientUrl, ...options }).pipe(
+          Layer.provide(NodeTransport.layer)
+        )
+        return Effect.provide(Effect.scoped(body(broker)), client).pipe(
+          Effect.catchIf((error) => error instanceof TooOld, ({ note }) => Effect.sync(() => context.skip(note)))
+        )
+      }), timeout)
 
 /** Puts entries on a topic without this client's producer, so that they can be in any order and say anything. */
 export const rawProducer = Effect.fnUntraced(function*(broker: Broker, topic: string, producerName = "raw") {
@@ -80,15 +81,19 @@ export const rawProducer = Effect.fnUntraced(function*(broker: Broker, topic: st
       ),
     chunk: (uuid: string, chunkId: number, parts: ReadonlyArray<string>) =>
       Effect.andThen(
-        client.sendEntry({ producerId: 1, sequenceId: sequenceId++, isChunk: true }, {
-          producerName,
-          // A copy of a chunk is the same byte for byte.
-          sequenceId: 0,
-          uuid,
-          chunkId,
-          numChunksFromMsg: parts.length,
-          totalChunkMsgSize: Buffer.byteLength(parts.join(""))
-        }, parts[chunkId]),
+        client.sendEntry(
+          { producerId: 1, sequenceId: sequenceId++, isChunk: true },
+          {
+            producerName,
+            // A copy of a chunk is the same byte for byte.
+            sequenceId: 0,
+            uuid,
+            chunkId,
+            numChunksFromMsg: parts.length,
+            totalChunkMsgSize: Buffer.byteLength(parts.join(""))
+          },
+          parts[chunkId]
+        ),
         stored
       )
   }

@@ -46,24 +46,27 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       yield* allAcked(broker, input.name)
     })
 
-    testOn(getBroker)("a switch of clusters leaves no transaction open on the old one", (broker) =>
-      Effect.gen(function*() {
-        const standby = yield* TestBroker.make()
-        const client = yield* Effect.provide(PulsarClient.make({ serviceUrl: broker.clientUrl }), NodeTransport.layer)
-        const use = Effect.provideService(PulsarClient.PulsarClient, client)
-        const { consumer, consumerOptions, feed, move, output } = yield* use(pipeline())
-        yield* feed("a")
-        const message = yield* consumer.receive
-        const moved = yield* Deferred.make<void>()
-        const work = Effect.all([move(message), Deferred.succeed(moved, undefined), Effect.never])
-        const working = yield* Effect.forkChild(outcomeOf(use(committed(work))))
-        yield* Deferred.await(moved)
-        yield* client.switchTo({ serviceUrl: standby.serviceUrl })
-        assert.strictEqual(yield* Fiber.join(working), "disconnected")
-        // An open transaction would hide the later messages for its time to live, 95 seconds.
-        assert.deepStrictEqual(yield* Effect.timeout(contentOf(output), "20 seconds"), [])
-        assert.strictEqual((yield* (yield* Consumer.make(consumerOptions)).receive).value, "a")
-      }))
+    testOn(getBroker)(
+      "a switch of clusters leaves no transaction open on the old one",
+      (broker) =>
+        Effect.gen(function*() {
+          const standby = yield* TestBroker.make()
+          const client = yield* Effect.provide(PulsarClient.make({ serviceUrl: broker.clientUrl }), NodeTransport.layer)
+          const use = Effect.provideService(PulsarClient.PulsarClient, client)
+          const { consumer, consumerOptions, feed, move, output } = yield* use(pipeline())
+          yield* feed("a")
+          const message = yield* consumer.receive
+          const moved = yield* Deferred.make<void>()
+          const work = Effect.all([move(message), Deferred.succeed(moved, undefined), Effect.never])
+          const working = yield* Effect.forkChild(outcomeOf(use(committed(work))))
+          yield* Deferred.await(moved)
+          yield* client.switchTo({ serviceUrl: standby.serviceUrl })
+          assert.strictEqual(yield* Fiber.join(working), "disconnected")
+          // An open transaction would hide the later messages for its time to live, 95 seconds.
+          assert.deepStrictEqual(yield* Effect.timeout(contentOf(output), "20 seconds"), [])
+          assert.strictEqual((yield* (yield* Consumer.make(consumerOptions)).receive).value, "a")
+        })
+    )
 
     for (const fork of ["forkScoped", "forkChild"] as const) {
       test(`a commit includes the first send to a partition that ${fork} has started`, function*() {
@@ -86,9 +89,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
 
     test("one transaction spans partitions and subscriptions, and registers each once", function*(broker, wire) {
       const topic = textTopic()
-      yield* Effect.promise(() =>
-        broker.createPartitionedTopic(topic.name, 3)
-      )
+      yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 3))
       const consumers = yield* Effect.forEach(["s", "t"], (subscription) => Consumer.make({ topic, subscription }))
       const producer = yield* Producer.make({ topic, batching: false })
       yield* committed(Effect.andThen(producer.sendAll(numbered(6)), producer.send("last")))
@@ -180,14 +181,16 @@ export const transactions = (name: string, getBroker: () => Broker) =>
         const { consumer, consumerOptions, feed, input, move, output, producer } = yield* pipeline({ type })
         yield* feed("a", "b", "c")
         const messages = yield* receiveN(consumer, 3)
-        yield* Effect.scoped(Effect.flatMap(Consumer.make({ ...consumerOptions, startPaused: true }), (rival) =>
-          committed(Effect.andThen(producer.send("b"), rival.ack(messages[1].messageId)))))
+        yield* Effect.scoped(
+          Effect.flatMap(
+            Consumer.make({ ...consumerOptions, startPaused: true }),
+            (rival) => committed(Effect.andThen(producer.send("b"), rival.ack(messages[1].messageId)))
+          )
+        )
         assert.strictEqual(yield* outcomeOf(committed(move(...messages))), "conflict")
         const again = yield* receiveN(consumer, 2)
         assert.deepStrictEqual(
-          again.map(({ redeliveryCount }) =>
-            redeliveryCount
-          ),
+          again.map(({ redeliveryCount }) => redeliveryCount),
           [1, 1]
         )
         yield* committed(move(...again))
@@ -386,9 +389,9 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       const consumer = yield* Consumer.make({ topic: [input, other], subscription: "s", createTopic: false })
       const handled: Array<string> = []
       const log = logs()
-      yield* Effect.forkScoped(log.within(consumer.runTransactions((messages) =>
-        Effect.sync(() => handled.push(...valuesOf(messages)))
-      )))
+      yield* Effect.forkScoped(
+        log.within(consumer.runTransactions((messages) => Effect.sync(() => handled.push(...valuesOf(messages)))))
+      )
       yield* eventually("the warning", async () => log.lines.join(), (text) => text.includes("holds earlier messages"))
       yield* Effect.promise(() => broker.deleteTopic(input.name))
       for (const value of ["a", "b"]) {

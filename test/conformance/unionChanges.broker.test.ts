@@ -12,10 +12,15 @@ import { run } from "../cli/runCli.ts"
 import { pick, type Random, seeded, shuffled } from "../Codec/randomDefinitions.ts"
 import { produce, pulsarSchemaAdmin, topicUnder } from "../Codec/topics.ts"
 
-const fieldTypes = ["int", "long", "string", "boolean", ["null", "string"], { type: "array", items: "int" }, {
-  type: "array",
-  items: "string"
-}]
+const fieldTypes = [
+  "int",
+  "long",
+  "string",
+  "boolean",
+  ["null", "string"],
+  { type: "array", items: "int" },
+  { type: "array", items: "string" }
+]
 
 const fieldOf = (random: Random, name: string) =>
   random(3) === 0 ? { name, type: ["null", "string"], default: null } : { name, type: pick(random, fieldTypes) }

@@ -102,9 +102,14 @@ export const makeHistory = (seed: number): History => {
       () => [...some(any), check],
       () => [{ _tag: "outage" }, ...some(any), ...some(any), { _tag: "restore" }],
       () => [send(), { _tag: "compact" }, { _tag: "take", count: 1000 }, { _tag: "trim" }],
-      () => [{ _tag: "outage" }, send(), { _tag: "compact" }, { _tag: "expire" }, { _tag: "trim" }, {
-        _tag: "restore"
-      }],
+      () => [
+        { _tag: "outage" },
+        send(),
+        { _tag: "compact" },
+        { _tag: "expire" },
+        { _tag: "trim" },
+        { _tag: "restore" }
+      ],
       () => [{ _tag: "send", sends: [sendOf("batched")] }, take(), reset()]
     )()
 

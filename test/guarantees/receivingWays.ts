@@ -46,8 +46,10 @@ export const unsubscribeSlowly = (broker: Broker, duration: Duration.Input) =>
       // The client ignores the broker's own answer, because it knows no such request.
       Object.assign(command.unsubscribe!, { requestId: { ...requestId, low: 2 ** 30 } })
       handle()
-      return Effect.map(Effect.sleep(duration), () =>
-        connection.send({ type: CommandType.SUCCESS, success: { requestId } }))
+      return Effect.map(
+        Effect.sleep(duration),
+        () => connection.send({ type: CommandType.SUCCESS, success: { requestId } })
+      )
     })
   )
 

@@ -100,11 +100,10 @@ table(
     )
     for (const { message, text } of yield* Effect.replicateEffect(next, 2)) {
       // Node reads the invalid form of a lone surrogate as three replacement characters.
-      assert.deepStrictEqual([message.properties["a\uFFFD"], message.eventTime, [...message.orderingKey!]], [
-        "a\uFFFD",
-        7,
-        [1, 2]
-      ])
+      assert.deepStrictEqual(
+        [message.properties["a\uFFFD"], message.eventTime, [...message.orderingKey!]],
+        ["a\uFFFD", 7, [1, 2]]
+      )
       if (takesKey(way, wrapper)) assert.strictEqual(message.key, ["a\uFFFD", "AQI="][parseInt(text)])
     }
   })
@@ -254,9 +253,10 @@ test("a stopped sink has stored a beginning of each partition's share", function
   yield* Effect.andThen(settle, Fiber.interrupt(sending))
   broker.releaseReceipts()
   yield* flush
-  assert.deepStrictEqual([0, 1].map((i) => storedOn(broker, `t-partition-${i}`).map((it) => parseInt(it))), [[0, 2], [
-    1
-  ]])
+  assert.deepStrictEqual([0, 1].map((i) => storedOn(broker, `t-partition-${i}`).map((it) => parseInt(it))), [
+    [0, 2],
+    [1]
+  ])
 }, { client: tightMemory })
 
 test("a piece of text fails putStream, and doesn't become an empty object", function*() {

@@ -276,12 +276,12 @@ describe.skipIf(isSkipped).concurrent("the set-ups of plain Node", () => {
     })
     await run(folder, tool("esbuild"), "main.cjs", "--bundle", "--platform=node", "--outfile=bundle.cjs")
     for (
-      const command of [[tool("node"), "main.cjs"], ["node", "bundle.cjs"], [tool("bun"), "--no-install", "main.cjs"], [
-        tool("deno"),
-        "run",
-        "--allow-all",
-        "main.cjs"
-      ]]
+      const command of [
+        [tool("node"), "main.cjs"],
+        ["node", "bundle.cjs"],
+        [tool("bun"), "--no-install", "main.cjs"],
+        [tool("deno"), "run", "--allow-all", "main.cjs"]
+      ]
     ) {
       assert.strictEqual(await run(folder, ...command), "true", command[0])
     }

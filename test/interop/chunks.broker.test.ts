@@ -42,11 +42,14 @@ const javaReads = (topic: string, subscription: string, count: number, ...args: 
 const weSend = (topic: ReturnType<typeof newTopic>, count: number) =>
   Effect.gen(function*() {
     const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 10_000 })
-    return yield* Effect.forEach(Array.from({ length: count }, () => randomBytes(45_000)), (value) =>
-      Effect.map(producer.send(value), (receipt) => {
-        assert(receipt._tag === "MessageId")
-        return { sha256: sha256(value), id: receipt }
-      }))
+    return yield* Effect.forEach(
+      Array.from({ length: count }, () => randomBytes(45_000)),
+      (value) =>
+        Effect.map(producer.send(value), (receipt) => {
+          assert(receipt._tag === "MessageId")
+          return { sha256: sha256(value), id: receipt }
+        })
+    )
   })
 
 const backlog = (topic: string, subscription: string, entries: number) =>

@@ -77,9 +77,11 @@ describe.skipIf(missing)("Pulsar's usual traps", { timeout: 180_000 }, () => {
       const handled = yield* Queue.unbounded<string>()
       const consumer = yield* Consumer.make({ topic, subscription, type: "keyShared" })
       for (const value of ["a1", "a2", "b1"]) yield* send(topic.name, value, { key: value[0] })
-      yield* Effect.forkScoped(consumer.run(({ redeliveryCount, value }) =>
-        value === "a1" && redeliveryCount === 0 ? Effect.fail("busy") : Queue.offer(handled, value)
-      ))
+      yield* Effect.forkScoped(
+        consumer.run(({ redeliveryCount, value }) =>
+          value === "a1" && redeliveryCount === 0 ? Effect.fail("busy") : Queue.offer(handled, value)
+        )
+      )
       return (yield* Queue.takeN(handled, 3)).join(" ")
     }))
 

@@ -352,10 +352,10 @@ if (isFull) {
     } as const
 
     for (
-      const [title, survivors] of [["survivors rescue a message whose consumer is killed", 2], [
-        "the only consumer gets a message in which it has reconnected",
-        0
-      ]] as const
+      const [title, survivors] of [
+        ["survivors rescue a message whose consumer is killed", 2],
+        ["the only consumer gets a message in which it has reconnected", 0]
+      ] as const
     ) {
       test(title, function*({ arrive, cleared, holding, stats, warnings, worker, writer }) {
         const { client, link } = yield* behindLink()

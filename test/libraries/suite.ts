@@ -39,8 +39,7 @@ const offline = {
   PRISMA_SCHEMA_ENGINE_BINARY: "/bin/false"
 }
 /** Only its configuration keeps a build of Next.js from asking for security advisories. */
-const withoutAdvisories = (config: string) =>
-  `${config.replace("export default", "const config =")}
+const withoutAdvisories = (config: string) => `${config.replace("export default", "const config =")}
   export default { ...config, experimental: { agentUpgrade: false } }`
 
 besidePostgres("common set-ups", ({ broker, postgres }) => {

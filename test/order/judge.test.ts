@@ -96,26 +96,39 @@ it("finds no fault in messages that succeed one after the other", () => assert.i
 
 // ---- overtaking ------------------------------------------------------------------------------------------------
 
-exception("a start beside an earlier message of the group", "overtaking", { calls: [call(0, [0, 1])] }, {
-  "if the group leaves one out": { calls: [call(0, [0, 2])] }
-})
+exception(
+  "a start beside an earlier message of the group",
+  "overtaking",
+  { calls: [call(0, [0, 1])] },
+  { "if the group leaves one out": { calls: [call(0, [0, 2])] } }
+)
 
-exception("a group", "group", { calls: [call(0, [0, 1])] }, {
-  "in the wrong order": { calls: [call(0, [1, 0])] },
-  "with a message twice": { calls: [call(0, [0, 0])] }
-})
+exception(
+  "a group",
+  "group",
+  { calls: [call(0, [0, 1])] },
+  { "in the wrong order": { calls: [call(0, [1, 0])] }, "with a message twice": { calls: [call(0, [0, 0])] } }
+)
 
 for (const outcome of ["late", "dropped"] as const) {
-  exception(`a start after a ${outcome} call`, "overtaking", { calls: [call(0, 0, { outcome }), call(20, 1)] }, {
-    "while it runs": { calls: [call(0, 0, { outcome, to: 30 }), call(20, 1)] },
-    "after a failed one": { calls: [failed(0, 0), call(20, 1)] },
-    "after an interrupted one": { calls: [call(0, 0, { outcome: "undone" }), call(20, 1)] }
-  })
+  exception(
+    `a start after a ${outcome} call`,
+    "overtaking",
+    { calls: [call(0, 0, { outcome }), call(20, 1)] },
+    {
+      "while it runs": { calls: [call(0, 0, { outcome, to: 30 }), call(20, 1)] },
+      "after a failed one": { calls: [failed(0, 0), call(20, 1)] },
+      "after an interrupted one": { calls: [call(0, 0, { outcome: "undone" }), call(20, 1)] }
+    }
+  )
 }
 
-exception("a start after a dead letter", "overtaking", { calls: [failed(0, 0), call(20, 1)], letterAt: 15 }, {
-  "before the letter is written": { letterAt: 25 }
-})
+exception(
+  "a start after a dead letter",
+  "overtaking",
+  { calls: [failed(0, 0), call(20, 1)], letterAt: 15 },
+  { "before the letter is written": { letterAt: 25 } }
+)
 
 exception("a start before the dead letter of a transaction", "overtaking", {
   loop: "runTransactions",
@@ -142,10 +155,12 @@ exception("a start before the rest of a batch in conflict", "overtaking", {
   "without a copy": { calls: [call(0, 0), call(40, 2)] }
 })
 
-exception("a repeat that leaves out a message", "overtaking", {
-  calls: [...inOrder, call(1000, 0), call(1020, 2)],
-  happenings: [["cut", 100]]
-}, { "whose repeat has just failed": { calls: [...inOrder, failed(1000, 0), call(1020, 2)] } })
+exception(
+  "a repeat that leaves out a message",
+  "overtaking",
+  { calls: [...inOrder, call(1000, 0), call(1020, 2)], happenings: [["cut", 100]] },
+  { "whose repeat has just failed": { calls: [...inOrder, failed(1000, 0), call(1020, 2)] } }
+)
 
 // ---- repeats ---------------------------------------------------------------------------------------------------
 
@@ -172,19 +187,30 @@ exception("a repeat after the backoff of an Exclusive consumer", "repeat", {
   "on a non-durable subscription": { durable: false }
 })
 
-exception("a repeat after a join", "repeat", { type: "failover", calls: repeated, happenings: [["join", 1030]] }, {
-  "on Key_Shared": { type: "keyShared" },
-  "after a stop": { happenings: [["stop", 1030]] },
-  "after a pause": { happenings: [["pause", 1030]] }
-})
+exception(
+  "a repeat after a join",
+  "repeat",
+  { type: "failover", calls: repeated, happenings: [["join", 1030]] },
+  {
+    "on Key_Shared": { type: "keyShared" },
+    "after a stop": { happenings: [["stop", 1030]] },
+    "after a pause": { happenings: [["pause", 1030]] }
+  }
+)
 
-exception("a repeat of a message that has failed", "repeat", { calls: [call(0, 0), failed(20, 1), call(40, 1)] }, {
-  "if it takes an earlier one along": { calls: [call(0, 0), failed(20, 1), call(40, [0, 1])] }
-})
+exception(
+  "a repeat of a message that has failed",
+  "repeat",
+  { calls: [call(0, 0), failed(20, 1), call(40, 1)] },
+  { "if it takes an earlier one along": { calls: [call(0, 0), failed(20, 1), call(40, [0, 1])] } }
+)
 
-exception("a repeat of a transaction's success", "repeat", { loop: "runTransactions", calls: repeated }, {
-  "in another loop": { loop: "run" }
-})
+exception(
+  "a repeat of a transaction's success",
+  "repeat",
+  { loop: "runTransactions", calls: repeated },
+  { "in another loop": { loop: "run" } }
+)
 
 const copied = [call(0, 0), call(2000, 1), call(3000, 0, onPeer)]
 
@@ -200,11 +226,12 @@ exception("a peer's late copy", "repeat", {
   "on the same worker": { calls: copied.map((it) => ({ ...it, worker: "w0" })) }
 })
 
-exception("a repeat for a consumer that never acknowledges", "repeat", {
-  loop: "receive",
-  calls: repeated,
-  happenings: [["cut", 1030], ["unload", 1030]]
-}, { "on a non-durable subscription": { durable: false } })
+exception(
+  "a repeat for a consumer that never acknowledges",
+  "repeat",
+  { loop: "receive", calls: repeated, happenings: [["cut", 1030], ["unload", 1030]] },
+  { "on a non-durable subscription": { durable: false } }
+)
 
 // ---- the last value --------------------------------------------------------------------------------------------
 
@@ -215,15 +242,22 @@ const overtaken = (
   to: number
 ) => [call(at, 0, { to }), call(at + 100, 0, onPeer), call(at + 120, 1, onPeer)]
 
-exception("a repeat that goes on to the newest message", "stale", { calls: [...goneBack, call(1020, 2)] }, {
-  "if it stops before": { calls: goneBack },
-  "if the older one ends later": { calls: [...inOrder, call(1000, 1, { to: 2000 }), call(1020, 2, onPeer)] }
-})
+exception(
+  "a repeat that goes on to the newest message",
+  "stale",
+  { calls: [...goneBack, call(1020, 2)] },
+  {
+    "if it stops before": { calls: goneBack },
+    "if the older one ends later": { calls: [...inOrder, call(1000, 1, { to: 2000 }), call(1020, 2, onPeer)] }
+  }
+)
 
-exception("an older last value without the promise", "stale", { calls: goneBack, durable: false }, {
-  "on a durable subscription": { durable: true },
-  "with runBatches": { durable: true, loop: "runBatches" }
-})
+exception(
+  "an older last value without the promise",
+  "stale",
+  { calls: goneBack, durable: false },
+  { "on a durable subscription": { durable: true }, "with runBatches": { durable: true, loop: "runBatches" } }
+)
 
 exception("an older last value before a dead letter", "stale", {
   calls: [...goneBack, failed(1020, 2)],
@@ -239,15 +273,19 @@ exception("an older last value before a dropped repeat", "stale", {
   "if the repeat was only interrupted": { calls: [...goneBack, call(1020, 2, { outcome: "undone" })] }
 })
 
-exception("an older last value of a handler that ignores its signal", "stale", {
-  timeLimit: "timeout",
-  calls: overtaken(0, 2500)
-}, { "if it honours the signal": { timeLimit: "ackTimeout" }, "within its time limit": { calls: overtaken(0, 900) } })
+exception(
+  "an older last value of a handler that ignores its signal",
+  "stale",
+  { timeLimit: "timeout", calls: overtaken(0, 2500) },
+  { "if it honours the signal": { timeLimit: "ackTimeout" }, "within its time limit": { calls: overtaken(0, 900) } }
+)
 
-exception("an older last value of a handler that outlasts its consumer's seek", "stale", {
-  calls: overtaken(0, 900),
-  happenings: [["seek", 50]]
-}, { "after the handler's end": { happenings: [["seek", 950]] }, "at a cut": { happenings: [["cut", 50]] } })
+exception(
+  "an older last value of a handler that outlasts its consumer's seek",
+  "stale",
+  { calls: overtaken(0, 900), happenings: [["seek", 50]] },
+  { "after the handler's end": { happenings: [["seek", 950]] }, "at a cut": { happenings: [["cut", 50]] } }
+)
 
 const interrupted = call(0, 0, { outcome: "undone" })
 
@@ -263,15 +301,22 @@ exception("an older last value after two cuts during one message", "stale", {
 
 // ---- seeks -----------------------------------------------------------------------------------------------------
 
-exception("a start after a seek", "overtaking", { calls: [call(0, 0), call(20, 0), call(40, 1)], seeks: [15] }, {
-  "at the old position": { calls: [call(0, 0), call(40, 1)] },
-  "if the replay leaves out a message": { calls: [...inOrder, call(100, 0), call(120, 2)], seeks: [60] }
-})
+exception(
+  "a start after a seek",
+  "overtaking",
+  { calls: [call(0, 0), call(20, 0), call(40, 1)], seeks: [15] },
+  {
+    "at the old position": { calls: [call(0, 0), call(40, 1)] },
+    "if the replay leaves out a message": { calls: [...inOrder, call(100, 0), call(120, 2)], seeks: [60] }
+  }
+)
 
-exception("a message that is not handled again after a peer's seek", "loss", {
-  calls: inOrder,
-  happenings: [["seek", 60]]
-}, { "after the only worker's seek": { seeks: [60] } })
+exception(
+  "a message that is not handled again after a peer's seek",
+  "loss",
+  { calls: inOrder, happenings: [["seek", 60]] },
+  { "after the only worker's seek": { seeks: [60] } }
+)
 
 // ---- overlaps --------------------------------------------------------------------------------------------------
 
@@ -324,31 +369,49 @@ exception("output that overtakes a hidden message", "output", {
   "with a message twice": { output: [0, 1, 0] }
 })
 
-exception("output that overtakes the rest of a batch in conflict", "output", {
-  type: "keyShared",
-  loop: "runTransactions",
-  batchIndexAck: true,
-  calls: [call(0, 0), call(20, 0, onPeer), call(40, 2), call(60, 1)],
-  happenings: [["cut", 15]],
-  output: [0, 2, 1]
-}, { "without batch index acknowledgement": { batchIndexAck: false } })
+exception(
+  "output that overtakes the rest of a batch in conflict",
+  "output",
+  {
+    type: "keyShared",
+    loop: "runTransactions",
+    batchIndexAck: true,
+    calls: [call(0, 0), call(20, 0, onPeer), call(40, 2), call(60, 1)],
+    happenings: [["cut", 15]],
+    output: [0, 2, 1]
+  },
+  { "without batch index acknowledgement": { batchIndexAck: false } }
+)
 
-exception("a message that never succeeds", "loss", { calls: [failed(0, 0), ...inOrder.slice(1)], letterAt: 15 }, {
-  "without a dead letter": { letterAt: undefined },
-  "if its successors' transactions never commit": { loop: "runTransactions" }
-})
+exception(
+  "a message that never succeeds",
+  "loss",
+  { calls: [failed(0, 0), ...inOrder.slice(1)], letterAt: 15 },
+  {
+    "without a dead letter": { letterAt: undefined },
+    "if its successors' transactions never commit": { loop: "runTransactions" }
+  }
+)
 
 const failures = (count: number) => Array.from({ length: count }, (_, i) => failed(20 * i, 0))
 const lettered = { maxRedeliverCount: 2, letterAt: 5000 } as const
 
-exception("a dead letter", "letter", { ...lettered, calls: [...failures(2), call(40, 0, { outcome: "undone" })] }, {
-  "with an attempt left": { calls: failures(2) },
-  "without a failure of its own": { calls: failures(3).map((it) => ({ ...it, outcome: "undone" })) }
-})
+exception(
+  "a dead letter",
+  "letter",
+  { ...lettered, calls: [...failures(2), call(40, 0, { outcome: "undone" })] },
+  {
+    "with an attempt left": { calls: failures(2) },
+    "without a failure of its own": { calls: failures(3).map((it) => ({ ...it, outcome: "undone" })) }
+  }
+)
 
-exception("a dead letter that onFailure has chosen", "letter", { ...lettered, calls: failures(1), flaw: "rejected" }, {
-  "for another failure": { flaw: "fails" }
-})
+exception(
+  "a dead letter that onFailure has chosen",
+  "letter",
+  { ...lettered, calls: failures(1), flaw: "rejected" },
+  { "for another failure": { flaw: "fails" } }
+)
 
 for (const unseen of [{ payloads: "claims" }, { loop: "runTransactions" }] as const) {
   exception(`a dead letter after unseen attempts of ${Object.values(unseen)}`, "letter", {
@@ -401,10 +464,15 @@ exception("a further retry after a stop", "limit", {
 const throttled = call(0, 0, { outcome: "paused", pause: { retryAfter: 2000 } })
 const inOutage = call(0, 0, { outcome: "paused", pause: "outage" })
 
-exception("a dead letter after pauses and failures", "letter", { ...lettered, calls: [inOutage, ...failures(3)] }, {
-  "if a pause stands for a failure": { calls: [inOutage, ...failures(2)] },
-  "after pauses alone": { calls: [inOutage, inOutage, inOutage] }
-})
+exception(
+  "a dead letter after pauses and failures",
+  "letter",
+  { ...lettered, calls: [inOutage, ...failures(3)] },
+  {
+    "if a pause stands for a failure": { calls: [inOutage, ...failures(2)] },
+    "after pauses alone": { calls: [inOutage, inOutage, inOutage] }
+  }
+)
 
 for (const kind of ["cut", "storeDown"] as const) {
   exception(`a higher count after a pause and a ${kind}`, "attempt", {
@@ -417,24 +485,42 @@ for (const kind of ["cut", "storeDown"] as const) {
   })
 }
 
-exception("a call at the end of retryAfter", "early", { calls: [throttled, call(2010, 0)] }, {
-  "just before it": { calls: [throttled, call(2007, 0)] }
-})
+exception(
+  "a call at the end of retryAfter",
+  "early",
+  { calls: [throttled, call(2010, 0)] },
+  { "just before it": { calls: [throttled, call(2007, 0)] } }
+)
 
 for (const kind of ["cut", "stop"] as const) {
-  exception(`an early call after a ${kind}`, "early", { calls: [throttled, call(500, 0)], happenings: [[kind, 100]] }, {
-    "after a pause of the consumer": { happenings: [["pause", 100]] },
-    "in an outage": { happenings: [["outage", 100]] },
-    "if that came later": { happenings: [[kind, 600]] }
-  })
+  exception(
+    `an early call after a ${kind}`,
+    "early",
+    { calls: [throttled, call(500, 0)], happenings: [[kind, 100]] },
+    {
+      "after a pause of the consumer": { happenings: [["pause", 100]] },
+      "in an outage": { happenings: [["outage", 100]] },
+      "if that came later": { happenings: [[kind, 600]] }
+    }
+  )
 }
 
-exception("a late call on a busy worker", "overdue", { calls: [throttled, call(20, 1, { to: 5000 }), call(5000, 0)] }, {
-  "on an idle one": { calls: [throttled, call(5000, 0)] },
-  "if only a peer is busy": { calls: [throttled, call(20, 1, { to: 5000, ...onPeer }), call(5000, 0)] }
-})
+exception(
+  "a late call on a busy worker",
+  "overdue",
+  { calls: [throttled, call(20, 1, { to: 5000 }), call(5000, 0)] },
+  {
+    "on an idle one": { calls: [throttled, call(5000, 0)] },
+    "if only a peer is busy": { calls: [throttled, call(20, 1, { to: 5000, ...onPeer }), call(5000, 0)] }
+  }
+)
 
-exception("a wait for the longest pause and a probe", "overdue", { calls: [inOutage, call(40_000, 0)] }, {
-  "for longer": { calls: [inOutage, call(41_000, 0)] },
-  "after a success has ended the outage": { calls: [inOutage, call(1000, 1), call(40_000, 0)] }
-})
+exception(
+  "a wait for the longest pause and a probe",
+  "overdue",
+  { calls: [inOutage, call(40_000, 0)] },
+  {
+    "for longer": { calls: [inOutage, call(41_000, 0)] },
+    "after a success has ended the outage": { calls: [inOutage, call(1000, 1), call(40_000, 0)] }
+  }
+)

@@ -89,11 +89,13 @@ const write = Effect.fnUntraced(function*(sends: ReadonlyArray<Send>, record: Re
     if (mishap === "cancel" || mishap === "kill") yield* Effect.flip(sending)
     else if (twist === "aborted") {
       yield* Effect.flip(Transaction.withTransaction(Effect.andThen(sending, Effect.fail(twist))))
-    } else {record.sent.push({
+    } else {
+      record.sent.push({
         ...send,
         id: (yield* sending) as MessageId.MessageId,
         at: yield* Clock.currentTimeMillis
-      })}
+      })
+    }
   }
   record.writtenAt = yield* Clock.currentTimeMillis
 })

@@ -174,11 +174,10 @@ describe("plain values", () => {
     await producer.send("a")
     await client.switchTo(failover[1])
     await producer.send("b")
-    assert.deepStrictEqual([await one.sent(), await two.sent(), client.serviceUrl], [
-      ["a"],
-      ["b"],
-      failover[1].serviceUrl
-    ])
+    assert.deepStrictEqual(
+      [await one.sent(), await two.sent(), client.serviceUrl],
+      [["a"], ["b"], failover[1].serviceUrl]
+    )
   })
 })
 
@@ -196,19 +195,23 @@ describe("observing", () => {
       error = this.warn
     }
     const [logger, quiet, silenced] = [new Pino(), new Pino(), new Pino()]
-    const settings = [{ logger }, { logger: quiet, logLevel: "error" }, {
-      logger: silenced,
-      silence: ["pattern_matches_nothing"]
-    }] as const
+    const settings = [
+      { logger },
+      { logger: quiet, logLevel: "error" },
+      { logger: silenced, silence: ["pattern_matches_nothing"] }
+    ] as const
     for (const options of settings) await (await setUp(options)).client.subscribe(idle)
-    assert.deepStrictEqual([logger.lines, quiet.lines, silenced.lines], [
-      [[
-        { pulsar_code: "pattern_matches_nothing", err: undefined },
-        "no topic matches yet"
-      ]],
-      [],
-      []
-    ])
+    assert.deepStrictEqual(
+      [logger.lines, quiet.lines, silenced.lines],
+      [
+        [[
+          { pulsar_code: "pattern_matches_nothing", err: undefined },
+          "no topic matches yet"
+        ]],
+        [],
+        []
+      ]
+    )
   })
 
   it("a logger like pino's, which prints an error's fields, gets none of their values", async () => {
@@ -286,9 +289,17 @@ describe("a topic's name from JavaScript", () => {
     () => client.createTableView({ topic })
   ]
 
-  it.each([[7], [["7"]], [{ toString: () => "7" }], [["a", "b"]], [{}], [undefined], [null], [Promise.resolve("a")], [
-    () => "a"
-  ]])(
+  it.each([
+    [7],
+    [["7"]],
+    [{ toString: () => "7" }],
+    [["a", "b"]],
+    [{}],
+    [undefined],
+    [null],
+    [Promise.resolve("a")],
+    [() => "a"]
+  ])(
     "is refused: %o",
     async (name) => {
       const { client } = await setUp()

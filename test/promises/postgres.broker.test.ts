@@ -433,11 +433,10 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
     await libraries.pg(pool).transact((tx) => outbox.send(tx, "a".repeat(5e6)))
     expect(await outbox.backlog()).toEqual({ rows: 1, oldestAge: expect.any(Number) })
     const [{ id, payloadBytes }] = await outbox.waiting()
-    assert.deepStrictEqual([payloadBytes, (await outbox.remove(id))?.payload?.length, await outbox.remove(id)], [
-      5e6,
-      5e6,
-      undefined
-    ])
+    assert.deepStrictEqual(
+      [payloadBytes, (await outbox.remove(id))?.payload?.length, await outbox.remove(id)],
+      [5e6, 5e6, undefined]
+    )
   })
 
   it("a trace and its baggage pass the outbox and the inbox", async () => {

@@ -72,10 +72,10 @@ describe("tracing", () => {
       ...Array.from({ length: 5 }, () => [1, ERROR]),
       [0, UNSET]
     ])
-    assert.deepStrictEqual([spans("send")[0].kind, spans("process")[0].kind], [
-      api.SpanKind.PRODUCER,
-      api.SpanKind.CONSUMER
-    ])
+    assert.deepStrictEqual(
+      [spans("send")[0].kind, spans("process")[0].kind],
+      [api.SpanKind.PRODUCER, api.SpanKind.CONSUMER]
+    )
   })
 
   it("a transaction is the parent of its sends, and a group links to its messages", async () => {

@@ -170,10 +170,11 @@ describe("the bytes of Java's v5 client", () => {
   })
 
   it("a checkpoint has an id for each segment, or names an end", () => {
-    const kinds = [[new Map([[3, id]]), "00 00000001 0000000000000003 00000006 086410303000"], ["earliest", "01"], [
-      "latest",
-      "02"
-    ]] as const
+    const kinds = [
+      [new Map([[3, id]]), "00 00000001 0000000000000003 00000006 086410303000"],
+      ["earliest", "01"],
+      ["latest", "02"]
+    ] as const
     for (const [positions, bytes] of kinds) {
       assert.deepStrictEqual([...Checkpoint.toBytes(Checkpoint.make(positions))], [...hex(bytes)])
       assert.deepStrictEqual(Result.getOrThrow(Checkpoint.fromBytes(hex(bytes))).positions, positions)

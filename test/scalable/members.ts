@@ -67,15 +67,15 @@ export const members: Suite = (title, getBroker) =>
       Effect.fnUntraced(function*(broker) {
         const topic = yield* scalableTopic(broker, 4)
         const [first, second] = [yield* startPod(broker, topic), yield* startPod(broker, topic)]
-        yield* eventually("shares", () =>
-          subscriptionsOf(broker, topic), ({ s }) =>
-          Object.values(s.segments).every((it) => it.consumerCount === 1))
+        yield* eventually(
+          "shares",
+          () => subscriptionsOf(broker, topic),
+          ({ s }) => Object.values(s.segments).every((it) => it.consumerCount === 1)
+        )
         const producer = yield* Producer.make({ topic })
         yield* producer.sendAll(keyed(100), byKey)
         yield* untilReceived(100, first, second)
-        const keys = [first, second].map(({ values }) =>
-          new Set(values.map((value) => byKey(value).key)).size
-        )
+        const keys = [first, second].map(({ values }) => new Set(values.map((value) => byKey(value).key)).size)
         assert.isTrue(keys[0] > 0 && keys[1] > 0 && keys[0] + keys[1] === 20, String(keys))
         yield* Effect.promise(() => broker.split(topic.name, 0))
         yield* first.close

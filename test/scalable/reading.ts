@@ -166,27 +166,28 @@ export const reading: Suite = (title, getBroker) =>
         assert.deepStrictEqual(log.codes(), [])
       })))
 
-    slow("a view keeps the keys of a pruned segment, and a reader that had not finished it warns", (broker) =>
-      logged(Effect.fnUntraced(function*(log) {
-        const topic = yield* scalableTopic(broker, 1, "public/default")
-        const view = yield* TableView.make({ topic })
-        const reader = yield* Reader.make({ topic, start: "earliest" })
-        const producer = yield* Producer.make({ topic })
-        yield* producer.sendAll(keyed(20), byKey)
-        yield* reader.readNext
-        const checkpoint = yield* reader.checkpoint
-        yield* Effect.promise(() =>
-          broker.split(topic.name, 0)
-        )
-        yield* producer.send("new:1", { key: "new" })
-        yield* view.refresh
-        yield* untilPruned(broker, topic.name, 2)
-        yield* view.refresh
-        assert.strictEqual(yield* view.size, 21)
-        assert.strictEqual((yield* valuesOf(reader.messagesToEnd)).at(-1), "new:1")
-        assert.deepStrictEqual(yield* readFrom(topic, checkpoint), ["new:1"])
-        assert.deepStrictEqual(log.codes(), ["reader_missed_messages", "reader_missed_messages"])
-      })))
+    slow(
+      "a view keeps the keys of a pruned segment, and a reader that had not finished it warns",
+      (broker) =>
+        logged(Effect.fnUntraced(function*(log) {
+          const topic = yield* scalableTopic(broker, 1, "public/default")
+          const view = yield* TableView.make({ topic })
+          const reader = yield* Reader.make({ topic, start: "earliest" })
+          const producer = yield* Producer.make({ topic })
+          yield* producer.sendAll(keyed(20), byKey)
+          yield* reader.readNext
+          const checkpoint = yield* reader.checkpoint
+          yield* Effect.promise(() => broker.split(topic.name, 0))
+          yield* producer.send("new:1", { key: "new" })
+          yield* view.refresh
+          yield* untilPruned(broker, topic.name, 2)
+          yield* view.refresh
+          assert.strictEqual(yield* view.size, 21)
+          assert.strictEqual((yield* valuesOf(reader.messagesToEnd)).at(-1), "new:1")
+          assert.deepStrictEqual(yield* readFrom(topic, checkpoint), ["new:1"])
+          assert.deepStrictEqual(log.codes(), ["reader_missed_messages", "reader_missed_messages"])
+        }))
+    )
 
     test("a position of the other kind of topic is refused with the reason", (broker) =>
       Effect.gen(function*() {

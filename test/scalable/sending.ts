@@ -431,9 +431,12 @@ export const sending: Suite = (title, getBroker) =>
     test("options that need partitions or one line of sequence ids are refused", (broker) =>
       Effect.gen(function*() {
         const topic = yield* scalableTopic(broker)
-        const refused = [{ routing: "roundRobin" }, { hashingScheme: "murmur3" }, { initialSubscription: "s" }, {
-          initialSequenceId: 0
-        }] as const
+        const refused = [
+          { routing: "roundRobin" },
+          { hashingScheme: "murmur3" },
+          { initialSubscription: "s" },
+          { initialSequenceId: 0 }
+        ] as const
         const producer = yield* Producer.make({ topic, routing: undefined })
         const errors = yield* Effect.forEach([
           ...refused.map((options) => Effect.asVoid(Producer.make({ topic, ...options }))),

@@ -102,40 +102,42 @@ export const soak: Suite = (title, getBroker) =>
         )
     )
 
-    slow("the heap and the metric series are the same after 500 changes as after 50", (broker) =>
-      logged(Effect.fnUntraced(function*() {
-        const topic = yield* scalableTopic(broker, 1, "public/default")
-        const producer = yield* Producer.make({ topic })
-        let [sent, received] = [0, 0]
-        const count = () =>
-          Effect.sync(() => received++)
-        for (const type of ["shared", "exclusive"] as const) {
-          const consumer = yield* Consumer.make({ topic, subscription: type, type, ackGrouping: { maxDelay: 1 } })
-          yield* Effect.forkScoped(consumer.run(count))
-        }
-        const reader = yield* Reader.make({ topic, start: "earliest" })
-        yield* Effect.forkScoped(Stream.runDrain(reader.messages))
-        const measureAfter = Effect.fnUntraced(function*(changes: number) {
-          for (let i = 0; i < changes; i++) {
-            yield* changeAtRandom(broker, topic.name)
-            yield* producer.sendAll(keyed(20), byKey)
-            sent += 20
-            yield* eventually("received", async () => received, (now) => now >= 2 * sent, 30)
+    slow(
+      "the heap and the metric series are the same after 500 changes as after 50",
+      (broker) =>
+        logged(Effect.fnUntraced(function*() {
+          const topic = yield* scalableTopic(broker, 1, "public/default")
+          const producer = yield* Producer.make({ topic })
+          let [sent, received] = [0, 0]
+          const count = () => Effect.sync(() => received++)
+          for (const type of ["shared", "exclusive"] as const) {
+            const consumer = yield* Consumer.make({ topic, subscription: type, type, ackGrouping: { maxDelay: 1 } })
+            yield* Effect.forkScoped(consumer.run(count))
           }
-          assert.isFalse(yield* reader.hasNext)
-          return {
-            heap: heldMemory().heap,
-            series: (yield* Metric.snapshot).filter(({ id }) => id !== "pulsar_warnings")
-              .map(({ attributes, id }) => `${id} ${JSON.stringify(attributes)}`)
-          }
-        })
-        // A histogram without values joins the registry only when a first snapshot reads it.
-        yield* Metric.snapshot
-        const [early, late] = [yield* measureAfter(50), yield* measureAfter(450)]
-        console.log({ heap: [early.heap, late.heap], series: [early.series.length, late.series.length] })
-        assert.sameMembers(late.series, early.series)
-        // A session that stayed would take over 15 kB, and there were about 2,700. The four layouts rightly have the 700 segments
-        // that the broker has not pruned yet, and compiled code accounts for the rest.
-        assert.isBelow(late.heap - early.heap, 3_000_000)
-      }, Random.withSeed(seed))))
+          const reader = yield* Reader.make({ topic, start: "earliest" })
+          yield* Effect.forkScoped(Stream.runDrain(reader.messages))
+          const measureAfter = Effect.fnUntraced(function*(changes: number) {
+            for (let i = 0; i < changes; i++) {
+              yield* changeAtRandom(broker, topic.name)
+              yield* producer.sendAll(keyed(20), byKey)
+              sent += 20
+              yield* eventually("received", async () => received, (now) => now >= 2 * sent, 30)
+            }
+            assert.isFalse(yield* reader.hasNext)
+            return {
+              heap: heldMemory().heap,
+              series: (yield* Metric.snapshot).filter(({ id }) => id !== "pulsar_warnings")
+                .map(({ attributes, id }) => `${id} ${JSON.stringify(attributes)}`)
+            }
+          })
+          // A histogram without values joins the registry only when a first snapshot reads it.
+          yield* Metric.snapshot
+          const [early, late] = [yield* measureAfter(50), yield* measureAfter(450)]
+          console.log({ heap: [early.heap, late.heap], series: [early.series.length, late.series.length] })
+          assert.sameMembers(late.series, early.series)
+          // A session that stayed would take over 15 kB, and there were about 2,700. The four layouts rightly have the 700 segments
+          // that the broker has not pruned yet, and compiled code accounts for the rest.
+          assert.isBelow(late.heap - early.heap, 3_000_000)
+        }, Random.withSeed(seed)))
+    )
   })

@@ -125,11 +125,12 @@ export const wire = (title: string, getBroker: () => ScalableBroker, { isMended 
         yield* split()
         const producer = yield* peer.producer(segmentOf(name, 1, low))
         yield* producer.send("before")
-        const consumers = yield* Effect.forEach(["member", "admin", "left", "plain"], (subscription) =>
-          peer.consumer(segmentOf(name, 1, low), subscription, latest))
+        const consumers = yield* Effect.forEach(
+          ["member", "admin", "left", "plain"],
+          (subscription) => peer.consumer(segmentOf(name, 1, low), subscription, latest)
+        )
         yield* producer.send("after")
-        const firsts = yield* Effect.forEach(consumers, ({ values }) =>
-          values(1))
+        const firsts = yield* Effect.forEach(consumers, ({ values }) => values(1))
         const ofOthers = isMended ? "before" : "after"
         assert.deepStrictEqual(firsts.flat(), ["before", "before", ofOthers, ofOthers])
       }))
@@ -229,11 +230,10 @@ export const wire = (title: string, getBroker: () => ScalableBroker, { isMended 
         }
         // The buckets of these keys are 1, 2 and 3.
         for (const key of ["a", "abc", "hello"]) yield* producer.send(key, { partitionKey: key })
-        assert.deepStrictEqual([yield* a.values(1), yield* b.values(2), yield* c.values(4)], [
-          ["0"],
-          ["1", "a"],
-          ["2", "3", "abc", "hello"]
-        ])
+        assert.deepStrictEqual(
+          [yield* a.values(1), yield* b.values(2), yield* c.values(4)],
+          [["0"], ["1", "a"], ["2", "3", "abc", "hello"]]
+        )
       }))
 
     test("buckets are dealt by name and then id, and the first of too many consumers gets none", (broker) =>
@@ -332,11 +332,10 @@ export const wire = (title: string, getBroker: () => ScalableBroker, { isMended 
         yield* split()
         yield* producer.closed
         assert.isEmpty(yield* peer.others(200))
-        assert.deepStrictEqual([yield* sending.commit, yield* sending.commit, yield* sending.abort], [
-          undefined,
-          undefined,
-          21
-        ])
+        assert.deepStrictEqual(
+          [yield* sending.commit, yield* sending.commit, yield* sending.abort],
+          [undefined, undefined, 21]
+        )
         const message = yield* consumer.receive
         assert.isUndefined(errorIn((yield* consumer.ack(message, acking.id)).ackResponse))
         yield* acking.commit

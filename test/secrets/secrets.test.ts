@@ -110,10 +110,10 @@ describe.skipIf(lacksOpenssl())("secrets", () => {
         assert.include((yield* run(`topics public/default ${start} ${secret}`, {})).stderr, "is not expected here")
       }
       for (
-        const [line, words] of [[`x-amz-server-side-encryption-customer-key: ${secret}`, "AccessDenied"], [
-          secret,
-          "line 1"
-        ]]
+        const [line, words] of [
+          [`x-amz-server-side-encryption-customer-key: ${secret}`, "AccessDenied"],
+          [secret, "line 1"]
+        ]
       ) {
         const { stderr } = yield* run("claim orphans t", {
           "--url": broker.serviceUrl,

@@ -130,8 +130,10 @@ export const usesIn = (
       withClient(each(
         [...keyTexts.map((k) => Encryption.fromPem({ privateKeys: { k: Redacted.make(k) } })), ...mistaken],
         (keys) =>
-          Effect.flatMap(run(make(decrypting(keys))), (it) =>
-            run<unknown, unknown, never>("entries" in it ? it.entries : Stream.runHead(it.deliveries)))
+          Effect.flatMap(
+            run(make(decrypting(keys))),
+            (it) => run<unknown, unknown, never>("entries" in it ? it.entries : Stream.runHead(it.deliveries))
+          )
       ))
     )
 

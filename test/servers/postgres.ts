@@ -65,10 +65,11 @@ const start = async (tool: string, args: ReadonlyArray<string>, settings: Readon
 
 /** With `synchronous`, each commit waits for a standby. */
 export const startPostgres = ({ fsync = false, synchronous = false } = {}): Promise<Postgres> =>
-  start("initdb", ["-A", "trust", "-E", "UTF8"], [
-    `fsync=${fsync}`,
-    `synchronous_standby_names=${synchronous ? "*" : ""}`
-  ])
+  start(
+    "initdb",
+    ["-A", "trust", "-E", "UTF8"],
+    [`fsync=${fsync}`, `synchronous_standby_names=${synchronous ? "*" : ""}`]
+  )
 
 /** A standby that follows the primary, until `SELECT pg_promote()`. */
 export const startStandby = (primary: Postgres): Promise<Postgres> =>

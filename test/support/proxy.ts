@@ -75,6 +75,8 @@ export const scopedProxy = (target: Target, relay?: Relay) =>
 export const transportThrough = ({ port }: Pick<TcpProxy, "port">, exceptPort?: number) =>
   Layer.effect(
     Transport,
-    Effect.map(Transport, ({ connect }) =>
-      Transport.of({ connect: (to) => connect(to.port === exceptPort ? to : { ...to, host, port }) }))
+    Effect.map(
+      Transport,
+      ({ connect }) => Transport.of({ connect: (to) => connect(to.port === exceptPort ? to : { ...to, host, port }) })
+    )
   ).pipe(Layer.provide(NodeTransport.layer))

@@ -18,9 +18,7 @@ export const crashInTransaction: Program["run"] = function*(world) {
   broker.unload(topic.name)
   yield* fill(world, "a2 a3 a4 a5")
   // The first message stays acknowledged in a transaction whose end never reaches the broker.
-  broker.on("END_TXN", "always", { _tag: "Drop" }, {
-    where: ({ command }) => command.endTxn!.txnidLeastBits.low === 0
-  })
+  broker.on("END_TXN", "always", { _tag: "Drop" }, { where: ({ command }) => command.endTxn!.txnidLeastBits.low === 0 })
   yield* Effect.forkChild(world.aside(Effect.gen(function*() {
     const consumer = yield* subscribe(world)
     yield* Effect.forkDetach(api.Transaction.withTransaction(consumer.ack(yield* consumer.receive)))

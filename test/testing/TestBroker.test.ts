@@ -124,11 +124,10 @@ describe("TestBroker: connection", () => {
       assert.match(String(yield* metadata("a//b")), /^error 17/)
       yield* client.send({ type: type.LOOKUP, lookupTopic: { topic: "p-partition-1", requestId: 2 } })
       const lookup = (yield* client.expect("LOOKUP_RESPONSE")).command.lookupTopicResponse!
-      assert.deepStrictEqual([lookup.response, lookup.brokerServiceUrl, lookup.authoritative], [
-        1,
-        broker.serviceUrl,
-        true
-      ])
+      assert.deepStrictEqual(
+        [lookup.response, lookup.brokerServiceUrl, lookup.authoritative],
+        [1, broker.serviceUrl, true]
+      )
       yield* client.send(Raw.producer("missing", 1, 3))
       assert.strictEqual((yield* client.expect("ERROR")).command.error!.error, 11)
       yield* client.send(Raw.subscribe("p-partition-7", "s", 1, 4))

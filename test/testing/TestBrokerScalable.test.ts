@@ -41,10 +41,11 @@ describe("TestBroker: scalable topics", () => {
         ids.push(yield* producer.send("3", { key: "a" }))
         const sent = yield* broker.messages(orders)
         assert.deepStrictEqual(sent.map(({ messageId }) => String(messageId)), ids.map(String))
-        assert.deepStrictEqual(sent.map(({ messageId, topic }) => [topic, messageId.segment]), [[name, 0], [name, 1], [
-          name,
-          3
-        ]])
+        assert.deepStrictEqual(sent.map(({ messageId, topic }) => [topic, messageId.segment]), [
+          [name, 0],
+          [name, 1],
+          [name, 3]
+        ])
         assert.strictEqual(broker.backlog(name, "s"), 3)
         const received = yield* consumer.messages.pipe(Stream.tap(consumer.ack), Stream.take(3), Stream.runCollect)
         assert.sameMembers(received.map(({ value }) => value), ["1", "2", "3"])
@@ -81,11 +82,10 @@ describe("TestBroker: scalable topics", () => {
       yield* (yield* producing(client, child.topic)).plain("x".repeat(200))
       yield* client.expect("SEND_ERROR")
       const stats = broker.stats(name)
-      assert.deepStrictEqual([stats.numberOfEntries, stats.publishers.length, stats.subscriptions.s.msgBacklog], [
-        4,
-        1,
-        4
-      ])
+      assert.deepStrictEqual(
+        [stats.numberOfEntries, stats.publishers.length, stats.subscriptions.s.msgBacklog],
+        [4, 1, 4]
+      )
       assert.strictEqual(broker.closeProducer({ topic: name }), 1)
       assert.deepStrictEqual(broker.topics(), [name])
       broker.deleteTopic(name)

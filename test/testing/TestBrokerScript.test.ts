@@ -281,11 +281,10 @@ describe("TestBroker: broker-initiated events", () => {
       a.broker.redirect("t", b.broker, { authoritative: false })
       yield* client.send({ type: type.LOOKUP, lookupTopic: { topic, requestId: 1 } })
       const lookup = (yield* client.expect("LOOKUP_RESPONSE")).command.lookupTopicResponse!
-      assert.deepStrictEqual([lookup.response, lookup.brokerServiceUrl, lookup.authoritative], [
-        0,
-        b.broker.serviceUrl,
-        false
-      ])
+      assert.deepStrictEqual(
+        [lookup.response, lookup.brokerServiceUrl, lookup.authoritative],
+        [0, b.broker.serviceUrl, false]
+      )
       yield* client.send(Raw.producer(topic, 1, 2))
       assert.strictEqual((yield* client.expect("ERROR")).command.error!.error, 6)
       a.broker.redirect("t", undefined)
@@ -421,10 +420,10 @@ describe("TestBroker: over the network", () => {
         yield* client.expect("CONNECTED")
         yield* client.send({ type: type.LOOKUP, lookupTopic: { topic, requestId: 1 } })
         const lookup = (yield* client.expect("LOOKUP_RESPONSE")).command.lookupTopicResponse!
-        assert.deepStrictEqual([lookup.brokerServiceUrl, lookup.brokerServiceUrlTls], [
-          broker.serviceUrl,
-          broker.tlsServiceUrl
-        ])
+        assert.deepStrictEqual(
+          [lookup.brokerServiceUrl, lookup.brokerServiceUrlTls],
+          [broker.serviceUrl, broker.tlsServiceUrl]
+        )
         broker.dropConnections()
         yield* client.closed
       })

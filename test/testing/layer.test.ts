@@ -107,11 +107,12 @@ describe("TestBroker.layer", () => {
       const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared" })
       const producer = yield* Producer.make({ topic })
       let handled = 0
-      yield* Effect.forkScoped(consumer.run(() =>
-        Effect.repeat(Effect.yieldNow, { times: 20 }).pipe(Effect.andThen(Effect.sync(() => void handled++)))
-      ))
-      yield* Effect.forEach(["a", "b", "c", "d", "e"], (value) =>
-        producer.send(value), { concurrency: 2 })
+      yield* Effect.forkScoped(
+        consumer.run(() =>
+          Effect.repeat(Effect.yieldNow, { times: 20 }).pipe(Effect.andThen(Effect.sync(() => void handled++)))
+        )
+      )
+      yield* Effect.forEach(["a", "b", "c", "d", "e"], (value) => producer.send(value), { concurrency: 2 })
       yield* broker.received("ACK", { where: () => broker.backlog("t", "s") === 0 })
       assert.strictEqual(handled, 5)
     }).pipe(Effect.provide(TestBroker.layer())))

@@ -134,13 +134,13 @@ export const make = Effect.fnUntraced(function*(
           }
         }).pipe(Effect.mapError((error) => explain(key.target, error)))
         if (abandoned !== undefined) connection.die(abandoned)
-        yield* Effect.acquireRelease(Effect.sync(() => open.add(connection)), () =>
-          Effect.sync(() => open.delete(connection)))
+        yield* Effect.acquireRelease(
+          Effect.sync(() => open.add(connection)),
+          () => Effect.sync(() => open.delete(connection))
+        )
         // Remove an idle connection from the pool before it closes (the finalizer added last runs first). Closing may
         // take a moment, and `get` must not return the connection meanwhile.
-        yield* Effect.addFinalizer(() =>
-          Effect.sync(() => leave(key))
-        )
+        yield* Effect.addFinalizer(() => Effect.sync(() => leave(key)))
         yield* checkVersion(connection)
         yield* checkPassword(key.target)
         const before = made

@@ -25,8 +25,10 @@ export const makeIsListed = (
           const serial = ++requests
           const topics = yield* list(namespace).pipe(
             Effect.retry({ times: 1, while: ({ isRetryable }) => isRetryable }),
-            Effect.catchIf((error) => !isHostFailure(error) && error.reason._tag !== "ServiceNotReadyError", () =>
-              Effect.undefined)
+            Effect.catchIf(
+              (error) => !isHostFailure(error) && error.reason._tag !== "ServiceNotReadyError",
+              () => Effect.undefined
+            )
           )
           lists.set(namespace, { serial, topics: topics && new Set(topics) })
         }

@@ -88,11 +88,12 @@ export const make = Effect.fnUntraced(function*(
    */
   const brokerOfScalable = (pool: ConnectionPool, topic: string) =>
     brokerOf(topic).pipe(
-      Effect.catchIf(isTopicNotFound, (missing) =>
-        Effect.mapError(brokerOf(`non-${classicOf(topic)}`), (error) => error.isRetryable ? error : missing)),
-      Effect.tap(() =>
-        Effect.sync(() => lastScalable = topic)
+      Effect.catchIf(
+        isTopicNotFound,
+        (missing) =>
+          Effect.mapError(brokerOf(`non-${classicOf(topic)}`), (error) => error.isRetryable ? error : missing)
       ),
+      Effect.tap(() => Effect.sync(() => lastScalable = topic)),
       Effect.catchIf((error) => !isHostFailure(error), (error) => explainMissing(pool, topic, error))
     )
 

@@ -61,13 +61,14 @@ export const generateAvroReader = (
     })
 
   /** Statements that decode the value of an expression. */
-  const decode = (target: Target, encoded: string): string =>
-    `it = ${encoded}${target.nullAs === "undefined" ? " ?? undefined" : ""}
+  const decode = (
+    target: Target,
+    encoded: string
+  ): string => `it = ${encoded}${target.nullAs === "undefined" ? " ?? undefined" : ""}
     ${target.nullAs === "absent" ? "if (it !== null)" : ""} ${assign(target, `${decoderOf(target.shape)}(it)`)}`
 
   /** Gives up at an item that takes no bytes, because the plain reader has the limit for those. */
-  const readList = ({ item }: List, readItem: Read): string =>
-    `const list = new Array(${call(readBlock)})
+  const readList = ({ item }: List, readItem: Read): string => `const list = new Array(${call(readBlock)})
     let it, item
     input.enter(0)
     for (let i = 0; i < list.length;) {

@@ -80,8 +80,7 @@ export const generateAvroWriter = (
     if (shape.kind === "number" && kind === "double") return "(out.writeFloat(it, 8), true)"
     if (shape.kind !== "list" && shape.kind !== "struct") return writeAsIs(type, path, "it")
     if (shape.kind === "list" && type.kind === "array" && kind !== undefined) {
-      return call(() =>
-        `out.enter()
+      return call(() => `out.enter()
         if (value.length > 0) out.writeLong(value.length)
         for (let i = 0; i < value.length; i++) {
           let it = value[i]
@@ -89,8 +88,7 @@ export const generateAvroWriter = (
         }
         out.writeLong(0)
         out.leave()
-        return true`
-      )
+        return true`)
     }
     if (shape.kind === "struct" && type.kind === "record" && kind !== undefined && type.member !== undefined) {
       return call(() => {

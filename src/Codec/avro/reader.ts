@@ -16,8 +16,8 @@ import { boxFor } from "./binding.ts"
 import { encodeDefault } from "./defaults.ts"
 import type { Step } from "./generatedFields.ts"
 import { nanosPerMilli, rescale } from "./logicalTypes.ts"
-import * as Values from "./readValues.ts"
 import type { Read, ReadCount } from "./readValues.ts"
+import * as Values from "./readValues.ts"
 import { branchFor, hasName, isReadable, pairFields } from "./resolution.ts"
 import {
   branchesOf,

@@ -115,25 +115,21 @@ export const generateJsonWriter = (root: Shape): Generated<unknown, Uint8Array> 
           }`
         })
       case "list":
-        return call(() =>
-          `(out, list) {
+        return call(() => `(out, list) {
             out.byte(${openList})
             for (let i = 0; i < list.length; i++) {
               const it = list[i]
               if (!(${write(shape.item)} && out.byte(${comma}))) return false
             }
             return out.close(${closeList})
-          }`
-        )
+          }`)
       case "struct":
-        return call(() =>
-          `(out, struct) {
+        return call(() => `(out, struct) {
             let it
             out.byte(${openObject})
             ${shape.fields.map(writeField).join("\n")}
             return out.close(${closeObject})
-          }`
-        )
+          }`)
       default:
         return `out.${shape.kind}(it)`
     }

@@ -174,14 +174,15 @@ export const makeProtobuf = <A>(
   const { typeName } = type
   const parts = partsOf<A>(schemaType, [...withImports(type.file)], typeName, options, () => bufbuildSerializer(type))
   const loaded = Effect.flatten(Effect.promise(importBufbuild))
-  const whenLoaded = <I, O, E>(
-    run: (input: I) => Effect.Effect<O, E>,
-    fail: (subject: string, cause: unknown) => Effect.Effect<never, E>
-  ) =>
-  (input: I): Effect.Effect<O, E> =>
-    bufbuild !== undefined
-      ? run(input)
-      : Effect.matchEffect(loaded, { onSuccess: () => run(input), onFailure: (error) => fail(typeName, error) })
+  const whenLoaded =
+    <I, O, E>(
+      run: (input: I) => Effect.Effect<O, E>,
+      fail: (subject: string, cause: unknown) => Effect.Effect<never, E>
+    ) =>
+    (input: I): Effect.Effect<O, E> =>
+      bufbuild !== undefined
+        ? run(input)
+        : Effect.matchEffect(loaded, { onSuccess: () => run(input), onFailure: (error) => fail(typeName, error) })
   return {
     ...parts,
     loaded,

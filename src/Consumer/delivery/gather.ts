@@ -107,13 +107,13 @@ export const gather = <A, B>(
       if (!group.add(message, fetchedBytes)) giveBack([message], "unused")
     }
     const takeOne = (isOver?: () => boolean) =>
-      Effect.map(from.take(1, from.wholeOnly, { accepts: group.accepts, isOver, source }), ([message]) =>
-        message && add(message, fetchedBytesOf(message)))
+      Effect.map(
+        from.take(1, from.wholeOnly, { accepts: group.accepts, isOver, source }),
+        ([message]) => message && add(message, fetchedBytesOf(message))
+      )
     // Decode the first message without a time limit. Otherwise a slow codec would leave every group empty.
     const takeQueued = Effect.catchIf(
-      takeOne(() =>
-        true
-      ),
+      takeOne(() => true),
       Cause.isDone,
       () => Effect.void
     )

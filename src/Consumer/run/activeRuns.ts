@@ -237,22 +237,23 @@ export class Runs<A> {
       const turn = new Turn(fiber.getRef(Scheduler.Scheduler).makeDispatcher())
       const order = ordering === "none"
         ? undefined
-        : new OrderedSource({
-          hasSeveralTopics,
-          isTransactional: operation === "runTransactions",
-          keepsBatches,
-          ordering
-        }, { holds, plain, queue })
+        : new OrderedSource(
+          { hasSeveralTopics, isTransactional: operation === "runTransactions", keepsBatches, ordering },
+          { holds, plain, queue }
+        )
       const source = order ?? new UnorderedSource({ holds, plain, queue })
       // The loop logs in its caller's fiber, and the consumer's own layer may have silenced codes too.
       const silenced = new Set([...fiber.getRef(Silenced), ...Context.get(deps.context, Silenced)])
       const random = fiber.getRef(Random.Random)
-      const outage = new Outage({ keepsBatches, subscription: options.subscription, topic }, {
-        clock,
-        paused: holds.paused,
-        random: () => random.nextDoubleUnsafe(),
-        runFork: Effect.runForkWith(Context.add(fiber.context, Silenced, silenced))
-      })
+      const outage = new Outage(
+        { keepsBatches, subscription: options.subscription, topic },
+        {
+          clock,
+          paused: holds.paused,
+          random: () => random.nextDoubleUnsafe(),
+          runFork: Effect.runForkWith(Context.add(fiber.context, Silenced, silenced))
+        }
+      )
       const jobs = jobsOf({
         ...deps,
         order,

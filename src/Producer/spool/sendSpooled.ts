@@ -101,6 +101,8 @@ export const sendSpooled = <E, R>(
         Effect.scoped,
         Effect.forkDetach({ startImmediately: true })
       )
-      return yield* Effect.onInterrupt(restore(Fiber.join(fiber)), () =>
-        source?.isUnstoppable === true ? Effect.void : Fiber.interrupt(fiber))
+      return yield* Effect.onInterrupt(
+        restore(Fiber.join(fiber)),
+        () => source?.isUnstoppable === true ? Effect.void : Fiber.interrupt(fiber)
+      )
     })))

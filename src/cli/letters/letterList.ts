@@ -174,8 +174,11 @@ export const chosenLetters = Effect.fnUntraced(function*(input: Choice, keeper: 
     partitions,
     (topic) =>
       // Treat a missing partition as empty, because a broker may delete an idle partition and keep the topic.
-      Effect.catchIf(Stream.runCollect(chosenOfPartition({ ...input, topic }, keeper)), PulsarAdmin.isNotFound, () =>
-        Effect.succeed([])),
+      Effect.catchIf(
+        Stream.runCollect(chosenOfPartition({ ...input, topic }, keeper)),
+        PulsarAdmin.isNotFound,
+        () => Effect.succeed([])
+      ),
     { concurrency: 8 }
   )
   const all = byTime(parts, ({ publishTime }) => Date.parse(publishTime ?? "") || 0)

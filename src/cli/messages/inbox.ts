@@ -113,8 +113,10 @@ export const make = Effect.fnUntraced(function*(
           error.reason._tag === "AlreadyExists"
             ? taken(error)
             // Some file systems have no hard links. There, check that the name is free and then rename.
-            : Effect.flatMap(fs.exists(path), (exists) =>
-              exists ? taken(error) : Effect.as(fs.rename(temporary, path), path))
+            : Effect.flatMap(
+              fs.exists(path),
+              (exists) => exists ? taken(error) : Effect.as(fs.rename(temporary, path), path)
+            )
         )
       )
     }

@@ -152,12 +152,13 @@ export const topicOf = (topic: string, { partition }: MessageId.MessageId): stri
 
 export const isEmpty = ({ entryId }: MessageId.EntryId): boolean => BigInt.asIntN(64, entryId) < 0n
 
-export const matcher = (
-  filter: { readonly key: Option.Option<string>; readonly property: ReadonlyArray<readonly [string, string]> }
-) =>
-(message: Pick<Envelope, "key" | "properties">): boolean =>
-  (Option.isNone(filter.key) || filter.key.value === message.key) &&
-  filter.property.every(([name, value]) => message.properties[name] === value)
+export const matcher =
+  (
+    filter: { readonly key: Option.Option<string>; readonly property: ReadonlyArray<readonly [string, string]> }
+  ) =>
+  (message: Pick<Envelope, "key" | "properties">): boolean =>
+    (Option.isNone(filter.key) || filter.key.value === message.key) &&
+    filter.property.every(([name, value]) => message.properties[name] === value)
 
 /**
  * Yields start positions that lie further and further before a message. They may name a ledger that doesn't exist, because

@@ -26,10 +26,13 @@ import { moduleOf } from "./schemaModule.ts"
 
 const choice = <A extends string>(name: string, description: string, ...words: ReadonlyArray<A>) =>
   Flag.optional(
-    Flags.parsed(name, words.join("|"), description, (text) =>
-      words.find((it) =>
-        it === text.toLowerCase()
-      ), words.join(" or "))
+    Flags.parsed(
+      name,
+      words.join("|"),
+      description,
+      (text) => words.find((it) => it === text.toLowerCase()),
+      words.join(" or ")
+    )
   )
 
 const flags = {

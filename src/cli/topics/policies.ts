@@ -93,11 +93,12 @@ const change = (input: Input) =>
       details: [...steps.map(({ text }) => text), ...expiring, ...warningsOf(changes)],
       facts: { [level]: name, changes: inNumbers(changes) },
       act: Effect.tapError(applyInOrder(steps, apply), warnOfPart),
-      check: Effect.map(calls.policies(name), (after) =>
-        Object.entries(changes).filter(([policy, value]) =>
-          (value !== null) !== (policy in after)
-        )
-          .map(([policy]) => `the broker does not show the change of ${policy}`))
+      check: Effect.map(
+        calls.policies(name),
+        (after) =>
+          Object.entries(changes).filter(([policy, value]) => (value !== null) !== (policy in after))
+            .map(([policy]) => `the broker does not show the change of ${policy}`)
+      )
     }
   })
 

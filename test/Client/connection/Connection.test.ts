@@ -316,8 +316,11 @@ describe("keep-alive", () => {
       broker.on("PING", "always", TestBroker.drop)
       const connection = yield* connect(broker, { keepAliveInterval: Duration.seconds(1) })
       const [link] = broker.connections
-      yield* every(500, 20, () =>
-        link.send({ type: type.ACTIVE_CONSUMER_CHANGE, activeConsumerChange: { consumerId: 1, isActive: true } }))
+      yield* every(
+        500,
+        20,
+        () => link.send({ type: type.ACTIVE_CONSUMER_CHANGE, activeConsumerChange: { consumerId: 1, isActive: true } })
+      )
       assert.strictEqual(connection.state, "Ready")
     }))
 

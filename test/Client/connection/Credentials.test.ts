@@ -219,10 +219,10 @@ describe("OAuth 2", () => {
     for (const wellKnownPath of [undefined, "/.well-known/oauth-authorization-server"]) {
       yield* (yield* Auth.oauth2({ ...options, issuerUrl: `${url}/realms/a/`, wellKnownPath })).data
     }
-    assert.deepStrictEqual([paths[0], paths[2]], [
-      "/realms/a/.well-known/openid-configuration",
-      "/.well-known/oauth-authorization-server/realms/a"
-    ])
+    assert.deepStrictEqual(
+      [paths[0], paths[2]],
+      ["/realms/a/.well-known/openid-configuration", "/.well-known/oauth-authorization-server/realms/a"]
+    )
   })
 
   test(

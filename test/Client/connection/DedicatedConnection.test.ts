@@ -46,11 +46,10 @@ describe("a dedicated connection", () => {
         yield* TestClock.adjust("2 seconds")
         assert.deepStrictEqual(takeOpened(a), ["other", "t0,t1"])
         yield* Effect.andThen(client.switchTo(b), TestClock.adjust("2 seconds"))
-        assert.deepStrictEqual([takeOpened(b), a.connections.length, b.connections.length], [
-          ["other", "t0,t1,t2"],
-          0,
-          2
-        ])
+        assert.deepStrictEqual(
+          [takeOpened(b), a.connections.length, b.connections.length],
+          [["other", "t0,t1,t2"], 0, 2]
+        )
         yield* Scope.close(scope, Exit.void)
         assert.lengthOf(b.connections, 1)
         assert.lengthOf(b.commands.filter(({ type }) => type.startsWith("CLOSE_")), 3)

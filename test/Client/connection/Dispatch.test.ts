@@ -99,11 +99,14 @@ describe("dispatch", () => {
           const link = broker.connections.at(-1)!
           connection.handlers.addProducer(1, silent())
           connection.handlers.addConsumer(1, silent())
-          const requests = yield* Effect.forEach([0, 1, 2], () =>
-            start(Effect.exit(connection.request("unsubscribe", "t", (requestId) => ({
-              type: type.UNSUBSCRIBE,
-              unsubscribe: { consumerId: 1, requestId }
-            })))))
+          const requests = yield* Effect.forEach(
+            [0, 1, 2],
+            () =>
+              start(Effect.exit(connection.request("unsubscribe", "t", (requestId) => ({
+                type: type.UNSUBSCRIBE,
+                unsubscribe: { consumerId: 1, requestId }
+              }))))
+          )
           // Replace the connection after 40 frames, so that fresh requests and handlers are exercised too.
           for (let n = 0; n < 40 && connection.state === "Ready"; n++, sent++) {
             link.sendBytes(mutated(next))

@@ -222,10 +222,11 @@ describe("lookup responses", () => {
       const secure = yield* lookupOf([broker], { url: secureUrl })
       assert.deepStrictEqual((yield* plain.broker(topic)).address, { host: "one", port: 6650 })
       assert.deepStrictEqual((yield* secure.broker(topic)).address, { host: "one", port: 6651 })
-      const cases = [[plain, /named "pulsar\+ssl:\/\/one:6651" as the topic's address$/], [
-        secure,
-        /named "" as the topic's TLS address$/
-      ], [plain, /named "nonsense" as the topic's address$/]] as const
+      const cases = [
+        [plain, /named "pulsar\+ssl:\/\/one:6651" as the topic's address$/],
+        [secure, /named "" as the topic's TLS address$/],
+        [plain, /named "nonsense" as the topic's address$/]
+      ] as const
       for (const [lookup, message] of cases) {
         const error = yield* failureWithin(lookup.broker(topic), 0)
         assert.strictEqual(error.reason._tag, "ProtocolError")

@@ -70,10 +70,10 @@ describe("after a pause of the process", () => {
       const { broker, skipped } = yield* startFreezable
       Object.assign(skipped, { wall: 70_000, monotonic: 70_000 })
       yield* TestClock.adjust("10 seconds")
-      assert.deepStrictEqual([broker.connectionCount, broker.commands.filter(({ type }) => type === "PING").length], [
-        1,
-        1
-      ])
+      assert.deepStrictEqual(
+        [broker.connectionCount, broker.commands.filter(({ type }) => type === "PING").length],
+        [1, 1]
+      )
     }))
 
   it.effect("a process freeze of a few seconds doesn't close a slow connection", () =>

@@ -79,12 +79,15 @@ describe("an http:// service URL", () => {
       )
       const client = yield* clientOf(`${url}/p/`, { auth: Auth.token(Redacted.make("secret")), listenerName: "a b" })
       assert.strictEqual((yield* (yield* roundTrip(client)).schema)?.type, "STRING")
-      assert.deepStrictEqual([...new Set(requests.map(({ url }) => url))], [
-        "/admin/v2/persistent/public/default/t/partitions?checkAllowAutoCreation=true",
-        "/lookup/v2/topic/persistent/public/default/t?listenerName=a%20b",
-        "/admin/v2/schemas/public/default/t/schema",
-        "/admin/v2/schemas/public/default/t/schema/0"
-      ])
+      assert.deepStrictEqual(
+        [...new Set(requests.map(({ url }) => url))],
+        [
+          "/admin/v2/persistent/public/default/t/partitions?checkAllowAutoCreation=true",
+          "/lookup/v2/topic/persistent/public/default/t?listenerName=a%20b",
+          "/admin/v2/schemas/public/default/t/schema",
+          "/admin/v2/schemas/public/default/t/schema/0"
+        ]
+      )
       assert.strictEqual(new Set(requests.map(({ socket }) => socket)).size, 1)
       assert.notMatch(broker.commands.map(({ type }) => type).join(), /LOOKUP|PARTITIONED|GET_SCHEMA/)
       assert.match(yield* refusal(`${url}/p`), /^AuthenticationError: .*set its option auth/)

@@ -226,11 +226,10 @@ describe("Codec.avro", () => {
   })
 
   it("a union's default belongs to the first branch that it fits", () => {
-    const fields = [{ name: "a", type: ["float", "null"], default: null }, {
-      name: "b",
-      type: ["null", "int"],
-      default: 5
-    }]
+    const fields = [
+      { name: "a", type: ["float", "null"], default: null },
+      { name: "b", type: ["null", "int"], default: 5 }
+    ]
     const codec = Codec.avro({ ...recordOf({}), fields })
     assert.strictEqual(encode(codec, {}), "02020a")
     assert.deepStrictEqual(decode(codec, "", writerOf(recordOf({}))), { a: null, b: 5 })

@@ -85,10 +85,13 @@ for (const share of shares) {
     await run(`JSON, typed, ${name}`, Codec.json(schema, { definition }), ofJson, jsonList(json, share))
   }
   for (
-    const [name, hex] of [["messages", "0a00"], ["longs", "1001"], ["unknown fields", "7801"], ["lists", "0a024200"], [
-      "maps",
-      "0a056a0308e707"
-    ]]
+    const [name, hex] of [
+      ["messages", "0a00"],
+      ["longs", "1001"],
+      ["unknown fields", "7801"],
+      ["lists", "0a024200"],
+      ["maps", "0a056a0308e707"]
+    ]
   ) {
     await run(`Protobuf, auto, ${name}`, Codec.auto, wide.schemaInfo, repeated(fromHex(hex), share))
     await run(`Protobuf, protobufjs, ${name}`, wide, undefined, repeated(fromHex(hex), share))

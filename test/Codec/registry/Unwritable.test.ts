@@ -174,9 +174,12 @@ describe("a codec whose producer is refused", () => {
     const consumer = yield* subscribe(name, codec, { type: "shared", deadLetter })
     yield* consumer.deadLetter(yield* consumer.receive)
     yield* consumer.reconsumeLater(yield* consumer.receive, 0)
-    assert.deepStrictEqual([yield* read("dead", codec, 1), (yield* consumer.receive).value], [[{ x: "a" }], {
-      x: null
-    }])
+    assert.deepStrictEqual(
+      [yield* read("dead", codec, 1), (yield* consumer.receive).value],
+      [[{ x: "a" }], {
+        x: null
+      }]
+    )
   })
 
   test("still encodes the rows of an outbox, and its relay passes them on", function*() {

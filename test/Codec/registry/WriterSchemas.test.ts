@@ -22,8 +22,10 @@ const test = (
   it.effect(
     title,
     () =>
-      Effect.flatMap(start(), ({ broker, client }) =>
-        Effect.provideService(body(broker), PulsarClient.PulsarClient, client))
+      Effect.flatMap(
+        start(),
+        ({ broker, client }) => Effect.provideService(body(broker), PulsarClient.PulsarClient, client)
+      )
   )
 
 /** The questions since the first consumer has come. Producers ask too, before that. */
@@ -50,10 +52,11 @@ describe("the writer's schema", () => {
   )
 
   for (
-    const [what, action] of [["closed connections", TestBroker.closeSocket], [
-      "refusals that pass",
-      TestBroker.replyError("ServiceNotReady")
-    ], ["silence", TestBroker.drop]] as const
+    const [what, action] of [
+      ["closed connections", TestBroker.closeSocket],
+      ["refusals that pass", TestBroker.replyError("ServiceNotReady")],
+      ["silence", TestBroker.drop]
+    ] as const
   ) {
     test(
       `messages wait in order for their schema through ${what}`,
@@ -112,10 +115,12 @@ describe("the writer's schema", () => {
       }
     }))
   for (
-    const [words, action] of [["has type 22", answerWith(22)], ["has type 99", answerWith(99)], [
-      "was deleted",
-      answerWith(undefined)
-    ], ["is withheld", TestBroker.replyError("AuthorizationError")]] as const
+    const [words, action] of [
+      ["has type 22", answerWith(22)],
+      ["has type 99", answerWith(99)],
+      ["was deleted", answerWith(undefined)],
+      ["is withheld", TestBroker.replyError("AuthorizationError")]
+    ] as const
   ) {
     test(
       `a schema that ${words} makes messages undecodable for 30 s, and keeps the connection`,
@@ -129,11 +134,10 @@ describe("the writer's schema", () => {
         }
         yield* TestClock.adjust("30 seconds")
         yield* producer.send({ n: 3 })
-        assert.deepStrictEqual([(yield* consumer.receive).value, questions(broker), broker.connectionCount], [
-          { n: 3 },
-          2,
-          1
-        ])
+        assert.deepStrictEqual(
+          [(yield* consumer.receive).value, questions(broker), broker.connectionCount],
+          [{ n: 3 }, 2, 1]
+        )
       })
     )
   }
@@ -186,11 +190,10 @@ describe("a producer's schema", () => {
   const values = ["a", "b", "c".repeat(5000)].map((text) => ({ text }))
   const asEncoded = values.map((value) => ({ payload: fromHex(encode(Text, value)), schema: Text.schemaInfo }))
   for (
-    const [what, codec, sent] of [["its own", Text, values], [
-      "a message's",
-      Codec.encodedAs("message"),
-      asEncoded
-    ]] as const
+    const [what, codec, sent] of [
+      ["its own", Text, values],
+      ["a message's", Codec.encodedAs("message"), asEncoded]
+    ] as const
   ) {
     test(
       `${what}: resent entries carry the new connection's schema version`,

@@ -306,10 +306,10 @@ describe("the values of Codec.standard", () => {
 
   const endless: z.ZodType = z.object({ x: z.number(), next: z.lazy(() => endless).optional() })
 
-  it.each([["at: this string is refused", z.object({ x: z.number(), at: z.date().optional() })], [
-    "have no end",
-    endless
-  ]])(
+  it.each([
+    ["at: this string is refused", z.object({ x: z.number(), at: z.date().optional() })],
+    ["have no end", endless]
+  ])(
     "are refused if a getter can't be stored: %s",
     (words, schema) => assert.include(whyNotEncoded(Codec.standard(schema as AnySchema), new Counter()), words)
   )

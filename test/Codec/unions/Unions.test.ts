@@ -119,9 +119,10 @@ describe("classes with the same fields", () => {
         assert.deepStrictEqual(values.map((value) => encode(given, value)), [deposit, withdrawal])
         for (const codec of [given, Codec.avro(schemaOf(Schema.Union(members)))]) {
           const classOf = (value: any) => Object.values(value).map((it: any) => (it.value ?? it).constructor.name)
-          assert.deepStrictEqual(values.map((it) => classOf(decode(codec, encode(codec, it)))), [["Deposit"], [
-            "Withdrawal"
-          ]])
+          assert.deepStrictEqual(values.map((it) => classOf(decode(codec, encode(codec, it)))), [
+            ["Deposit"],
+            ["Withdrawal"]
+          ])
         }
       }
     )

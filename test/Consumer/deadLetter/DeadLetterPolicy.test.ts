@@ -150,12 +150,10 @@ describe("the properties of dead letters and retry messages", () => {
     const key = { partitionKey: "AQI=", partitionKeyB64Encoded: true }
     const { letter } = DeadLetter.retryLetter(policy, messageOf({ a: "b", RECONSUMETIMES: "1" }, key), 1500)
     const again = DeadLetter.sentWith(messageOf(letter.properties, { ...key, eventTime: 7 }))
-    assert.deepStrictEqual({ ...again, key: [...again.key as Uint8Array] }, {
-      key: [1, 2],
-      orderingKey: undefined,
-      eventTime: 7,
-      properties: { a: "b" }
-    })
+    assert.deepStrictEqual(
+      { ...again, key: [...again.key as Uint8Array] },
+      { key: [1, 2], orderingKey: undefined, eventTime: 7, properties: { a: "b" } }
+    )
     assert.isFalse(DeadLetter.retryLetter(policy, messageOf(again.properties), 0).isDead)
   })
 

@@ -72,12 +72,10 @@ describe("the dead letter of a streamed message", () => {
           yield* put("abcdef")
           const { key, properties, value } = yield* nextLetter()
           yield* cleared
-          assert.deepStrictEqual([key, value, seen.length, Number(seen[0].messageId.entryId)], [
-            "abcdef",
-            "abcdef",
-            isCounted ? 2 : 1,
-            5
-          ])
+          assert.deepStrictEqual(
+            [key, value, seen.length, Number(seen[0].messageId.entryId)],
+            ["abcdef", "abcdef", isCounted ? 2 : 1, 5]
+          )
           assert.includeMembers(Object.values(properties), ["poison", `${seen[0].messageId}`])
         }
       )

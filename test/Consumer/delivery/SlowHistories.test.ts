@@ -33,8 +33,10 @@ const loops: Record<
   receiveBatch: (it, use) =>
     Effect.forever(
       Effect.uninterruptibleMask((restore) =>
-        Effect.flatMap(restore(it.receiveBatch({ maxWait: "1 second", maxBytes: 30_000 })), (all) =>
-          Effect.forEach(all, use))
+        Effect.flatMap(
+          restore(it.receiveBatch({ maxWait: "1 second", maxBytes: 30_000 })),
+          (all) => Effect.forEach(all, use)
+        )
       )
     ),
   messages: (it, use) => Stream.runForEach(it.messages, (message) => Effect.uninterruptible(use(message))),

@@ -48,9 +48,11 @@ describe.each(["runBatches", "runTransactions"] as const)("%s", (loop) => {
       const consumer = yield* consume()
       const { done, handler } = script(() => false)
       send("a1", "b1", "a2")
-      yield* Effect.forkScoped(consumer[loop]((messages: ReadonlyArray<Message<string>>) =>
-        Effect.andThen(handler(messages), Effect.forEach(messages.filter(firstOf("a1")), consumer.nack))
-      ))
+      yield* Effect.forkScoped(
+        consumer[loop]((messages: ReadonlyArray<Message<string>>) =>
+          Effect.andThen(handler(messages), Effect.forEach(messages.filter(firstOf("a1")), consumer.nack))
+        )
+      )
       yield* after(800, 4)
       same(yield* heldOf(consumer), [{ attempts: 1, key: "a", waiting: 1 }])
       yield* after(3000, 10)

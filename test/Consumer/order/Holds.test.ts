@@ -266,14 +266,10 @@ describe("the end of a hold", () => {
     Effect.gen(function*() {
       const { broker, calls, consumer } = yield* held()
       const [key] = yield* consumer.heldKeys
-      same({ ...key, messageId: key.messageId.entryId }, {
-        key: "a",
-        topic: topicName,
-        messageId: 0n,
-        attempts: 1,
-        ageMillis: 3000,
-        waiting: 2
-      })
+      same(
+        { ...key, messageId: key.messageId.entryId },
+        { key: "a", topic: topicName, messageId: 0n, attempts: 1, ageMillis: 3000, waiting: 2 }
+      )
       const gauges = (yield* Metric.snapshot).filter(({ id }) => id.includes("held"))
       same(gauges.map(({ id, state }) => [id, (state as { value: number }).value]), [
         ["pulsar_consumer_held_keys", 1],
@@ -350,9 +346,10 @@ describe("the end of a hold", () => {
           const [peer] = yield* Effect.all([consume(options), after(2000, 4)], { concurrency: 2 })
           yield* Effect.forkScoped(peer.run(handler))
           yield* Effect.all([Scope.close(scope, Exit.void), after(5000, 10)], { concurrency: 2 })
-          same([calls.filter((it) => it[0] === "a"), calls.filter((it) => it[0] === "b")], [["a1!", "a1", "a2"], [
-            "b1"
-          ]])
+          same(
+            [calls.filter((it) => it[0] === "a"), calls.filter((it) => it[0] === "b")],
+            [["a1!", "a1", "a2"], ["b1"]]
+          )
         }))
     }
   }
@@ -404,9 +401,11 @@ describe("what a hold leaves alone", () => {
         Effect.provideService(PulsarClient.PulsarClient, yield* clientOf([broker]))
       )
       const done: Array<string> = []
-      yield* Effect.forkScoped(consumer.run(({ value }) =>
-        value === "payment" && done.length === 0 ? Effect.fail("no order") : Effect.succeed(done.push(value))
-      ))
+      yield* Effect.forkScoped(
+        consumer.run(({ value }) =>
+          value === "payment" && done.length === 0 ? Effect.fail("no order") : Effect.succeed(done.push(value))
+        )
+      )
       broker.publishRaw(payments.name, { partitionKey: "7" }, "payment")
       yield* settle
       broker.publishRaw(orders.name, { partitionKey: "7" }, "order")

@@ -31,11 +31,17 @@ describe("the budget", () => {
       send("b1")
       yield* Effect.forkScoped(consumer.run(handler))
       yield* after(15_000, 15)
-      same([calls, yield* heldOf(consumer)], [["bad!"], [{
-        attempts: 1,
-        key: "secret",
-        waiting: maxWaitingMessages - 1
-      }]])
+      same(
+        [calls, yield* heldOf(consumer)],
+        [
+          ["bad!"],
+          [{
+            attempts: 1,
+            key: "secret",
+            waiting: maxWaitingMessages - 1
+          }]
+        ]
+      )
       same(log.lines.length, 2)
       assert.match(log.lines[1], /takes no more messages.* Message \d+:0\S* has failed 1 times, and holds up 8999/)
       assert.notInclude(log.lines.join(), "secret")

@@ -50,9 +50,13 @@ describe("a large message", () => {
       let isBad = true
       const done: Array<string> = []
       const consumer = yield* consume({ maxReceiveBytes: undefined, nackDelay: "1 minute" })
-      yield* Effect.forkScoped(consumer.run(({ value }) =>
-        isBad && value !== "z1" ? Effect.fail("bad") : Effect.sync(() => done.push(`${nameOf(value)} ${value.length}`))
-      ))
+      yield* Effect.forkScoped(
+        consumer.run(({ value }) =>
+          isBad && value !== "z1"
+            ? Effect.fail("bad")
+            : Effect.sync(() => done.push(`${nameOf(value)} ${value.length}`))
+        )
+      )
       yield* after(5000, 5)
       assert.deepStrictEqual(done, ["z1 2"])
       isBad = false

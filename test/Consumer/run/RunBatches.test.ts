@@ -66,12 +66,17 @@ describe("runBatches", () => {
   it.effect("runBatches halves a failed group at once, and applies onFailure only to the message that fails alone", () =>
     Effect.gen(function*() {
       const judged: Array<string> = []
-      const { broker, calls } = yield* start("abcdefgh", failsOn("c"), {
-        onFailure: (error, { value }) => {
-          judged.push(error === "bad" ? value : "?")
-          return "deadLetter"
-        }
-      }, { deadLetter })
+      const { broker, calls } = yield* start(
+        "abcdefgh",
+        failsOn("c"),
+        {
+          onFailure: (error, { value }) => {
+            judged.push(error === "bad" ? value : "?")
+            return "deadLetter"
+          }
+        },
+        { deadLetter }
+      )
       assert.deepStrictEqual(calls, ["abcdefgh", "abcd", "ab", "cd", "c", "d", "efgh"])
       assert.deepStrictEqual([judged.join(""), lettersOn(broker)], ["abcdefgh" + "abcd" + "cd" + "c", ["c"]])
       assertAllAcked(broker)

@@ -81,15 +81,18 @@ describe("effect-pulsar schema", () => {
         "the codec reads all versions\nthe codec may write\n"
       )
       const { code, stdout } = yield* run(["schema", newer, "--check", module, "--only", "read", "--json"])
-      assert.deepStrictEqual([code, jsonLines(stdout)], [1, [
-        {
-          use: "read",
-          severity: "error",
-          versions: [0],
-          path: "id",
-          message: "the writer's string can't be read as long"
-        }
-      ]])
+      assert.deepStrictEqual(
+        [code, jsonLines(stdout)],
+        [1, [
+          {
+            use: "read",
+            severity: "error",
+            versions: [0],
+            path: "id",
+            message: "the writer's string can't be read as long"
+          }
+        ]]
+      )
       writeFileSync(newer, "{}")
       assertFailure(yield* run(["schema", newer]), 1, /newer.avsc is not an Avro definition/)
       writeFileSync(newer, JSON.stringify(recordOf({ none: [] })))

@@ -79,10 +79,11 @@ describe.skipIf("missing" in broker).concurrent("a chunked message that holds a 
   const verdictOn = (name: string, state: PulsarAdmin.SubscriptionState) =>
     soon(
       `the state ${state}`,
-      Effect.map(Effect.delay(PulsarAdmin.diagnose(name, { stalledAfter: 300 }), 200), ({ verdicts }) =>
-        verdicts.find((it) => it.chunkedMessage)!),
-      (verdict) =>
-        verdict?.state === state
+      Effect.map(
+        Effect.delay(PulsarAdmin.diagnose(name, { stalledAfter: 300 }), 200),
+        ({ verdicts }) => verdicts.find((it) => it.chunkedMessage)!
+      ),
+      (verdict) => verdict?.state === state
     )
   const backlogIs = (name: string, count: number, subscription = "s") =>
     PulsarAdmin.PulsarAdmin.use(({ subscriptions }) =>

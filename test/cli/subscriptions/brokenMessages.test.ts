@@ -71,11 +71,10 @@ describe("the diagnosis of a consumer that acknowledges nothing", () => {
           yield* until(look, ({ stats }) => stats!.subscriptions.s.msgOutCounter === entries.split(" ").length)
           const before = subscribes()
           const [verdict] = (yield* look).verdicts
-          assert.deepStrictEqual([verdict.state, verdict.chunkedMessage?.problem, subscribes()], [
-            state,
-            problem,
-            before
-          ])
+          assert.deepStrictEqual(
+            [verdict.state, verdict.chunkedMessage?.problem, subscribes()],
+            [state, problem, before]
+          )
         }).pipe(consume(broker, "failover"))
       }))
   }

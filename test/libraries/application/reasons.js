@@ -33,10 +33,12 @@ const inserts = {
   postgres: (rows) => sql`INSERT INTO users ${sql(rows)}`
 }
 const email = `o'SECRET - "SECRET"}\nSECRET`
-const failures = [[4711, /users_pkey/], [-4711, /users_age_check/], [47114711471147, /out of range/], [
-  email,
-  /type integer|Expected Int/
-]]
+const failures = [
+  [4711, /users_pkey/],
+  [-4711, /users_age_check/],
+  [47114711471147, /out of range/],
+  [email, /type integer|Expected Int/]
+]
 
 const client = new Client({ serviceUrl: process.env.PULSAR_URL, logLevel: "silent" })
 const [topic, dead] = [1, 2].map(() => Topic.make(`reasons-${randomUUID()}`, { codec: Codec.string }))

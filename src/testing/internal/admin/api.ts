@@ -136,8 +136,9 @@ export const answer = (
     if (content instanceof Response) return content
     return content === undefined ? new Response(null, { status: 204 }) : Response.json(content)
   } catch (error) {
-    return Response.json({ reason: (error as Error).message }, {
-      status: error instanceof Refused ? error.status : 500
-    })
+    return Response.json(
+      { reason: (error as Error).message },
+      { status: error instanceof Refused ? error.status : 500 }
+    )
   }
 }

@@ -17,11 +17,10 @@ describe("on Shared", () => {
       world.put("a", 5)
       for (const name of numbered(10)) world.put(name)
       yield* Effect.andThen(world.worker(), Effect.sleep("1 minute"))
-      assert.deepStrictEqual([world.handled.length, world.backlog(), world.warnings("first_chunk_missing")], [
-        11,
-        1,
-        []
-      ])
+      assert.deepStrictEqual(
+        [world.handled.length, world.backlog(), world.warnings("first_chunk_missing")],
+        [11, 1, []]
+      )
     })
   }
 

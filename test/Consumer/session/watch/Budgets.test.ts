@@ -176,10 +176,13 @@ describe("after an hour", () => {
       traffic: Effect.andThen(Effect.replicateEffect(sendDelayed(48 * hour), 2), every(minute, send("a")))
     }, standing],
     // Each gap after an undelayed message looks like a stall, so this service pays for a prompt search.
-    "occasional messages, half of them delayed": [{
-      replicas: workers("shared"),
-      traffic: every(minute, Effect.flatMap(Random.next, (r) => r < 0.5 ? send("a") : sendDelayed(r * hour)))
-    }, { ...standing, subscriptions: eachOf(60) }],
+    "occasional messages, half of them delayed": [
+      {
+        replicas: workers("shared"),
+        traffic: every(minute, Effect.flatMap(Random.next, (r) => r < 0.5 ? send("a") : sendDelayed(r * hour)))
+      },
+      { ...standing, subscriptions: eachOf(60) }
+    ],
     "all messages delayed, but for a chunked one": [{
       replicas: workers("shared", 1),
       traffic: Effect.all([sendDelayed(48 * hour), sendChunked, every(minute, sendDelayed(48 * hour))])

@@ -22,10 +22,10 @@ describe("a passive consumer", () => {
     for (const minutes of [0, 30]) {
       it.effect(`takes over unannounced after ${minutes} minutes, with durable: ${durable}`, () =>
         Effect.gen(function*() {
-          const { closePeer, consumer, plain } = yield* standby({ overlooksTakeover: true }, {
-            durable,
-            receiverQueueSize: 4
-          })
+          const { closePeer, consumer, plain } = yield* standby(
+            { overlooksTakeover: true },
+            { durable, receiverQueueSize: 4 }
+          )
           yield* passMinutes(minutes)
           plain("a")
           yield* closePeer

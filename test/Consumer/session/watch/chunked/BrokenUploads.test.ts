@@ -192,12 +192,10 @@ describe.each(types)("a dead message, %s", (type) => {
   test("is acknowledged, with a warning and a metric", function*({ backlog, handled, warnings, worker }) {
     const { breakOff, send } = yield* writer()
     yield* Effect.all([worker({ type }), breakOff, send("next"), Effect.sleep("3 minutes")])
-    assert.deepStrictEqual([handled, backlog(), warnings("message_abandoned").length, yield* abandoned], [
-      ["next:0"],
-      0,
-      1,
-      1
-    ])
+    assert.deepStrictEqual(
+      [handled, backlog(), warnings("message_abandoned").length, yield* abandoned],
+      [["next:0"], 0, 1, 1]
+    )
   })
 
   test("makes no dead letter by default", function*({ backlog, broker, put, small, warnings, worker }) {

@@ -84,10 +84,11 @@ for (const limit of [5, 12]) {
 }
 
 for (
-  const [limit, most] of [[{ receiverQueueSize: 1 }, 2], [{ maxReceiveBytes: 1 }, 2], [
-    { receiverQueueSize: 0 },
-    1
-  ]] as const
+  const [limit, most] of [
+    [{ receiverQueueSize: 1 }, 2],
+    [{ maxReceiveBytes: 1 }, 2],
+    [{ receiverQueueSize: 0 }, 1]
+  ] as const
 ) {
   test(`an idle Key_Shared consumer with ${JSON.stringify(limit)} grants ${most} permits in all`, function*(world) {
     yield* Effect.all([delay(world, 1), world.worker({ type: "keyShared", ...limit }), Effect.sleep("5 seconds")])

@@ -96,9 +96,12 @@ describe("a withheld message", () => {
       Effect.sleep("2 minutes")
     ])
     const { other, ...rest } = world.broker.stats(topic.name).subscriptions
-    assert.deepStrictEqual([world.backlog(), Object.keys(rest).filter((name) => !name.startsWith("other-held"))], [0, [
-      "s"
-    ]])
+    assert.deepStrictEqual(
+      [world.backlog(), Object.keys(rest).filter((name) => !name.startsWith("other-held"))],
+      [0, [
+        "s"
+      ]]
+    )
     assert.deepStrictEqual([world.broker.backlog(topic.name, "other"), other.consumers[0].permits.spent], [6, 6])
   })
 
@@ -346,10 +349,10 @@ describe("a rescued message", () => {
     yield* Effect.forkScoped(consumer.runTransactions((all) => producer.sendAll(all.map(({ value }) => value.trim()))))
     yield* Effect.sleep("3 minutes")
     assert.isAbove(world.count("END_TXN"), 1)
-    assert.deepStrictEqual([(yield* world.broker.messages(output)).map(({ value }) => value), world.backlog()], [
-      ["a"],
-      0
-    ])
+    assert.deepStrictEqual(
+      [(yield* world.broker.messages(output)).map(({ value }) => value), world.backlog()],
+      [["a"], 0]
+    )
   })
 })
 
@@ -536,9 +539,12 @@ describe("the default rescue", () => {
     for (const name of "bc") world.put(name)
     world.put("a", 3)
     yield* Effect.sleep("11 minutes")
-    assert.deepStrictEqual([calls.toSorted(), world.backlog(), world.subscriptions()], [["a:0", "b:0", "c:0"], 0, [
-      "s"
-    ]])
+    assert.deepStrictEqual(
+      [calls.toSorted(), world.backlog(), world.subscriptions()],
+      [["a:0", "b:0", "c:0"], 0, [
+        "s"
+      ]]
+    )
   })
 
   test("spares a held message from a peer with a shorter time", function*(world) {
