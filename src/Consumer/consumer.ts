@@ -71,7 +71,7 @@ export interface Consumer<out A> {
    *
    * - The decoding keeps the context of its first caller. If it fails after that caller has left, the next call tries it
    *   once more.
-   * - A call that finds an abandoned decoding older than 30 seconds starts it again, and that limit doubles each time. A
+   * - A call that finds an abandoned decoding older than 30 seconds may start it again, in case it hangs. A
    *   decompression is never started again.
    * - A Stream that fails with unsettled messages ends the decoding of the next one, because all are decoded again in order.
    * - A close waits up to a second for the finalizers of a step.

@@ -230,7 +230,7 @@ export interface Options<A> {
    * then still runs at its message's turn. A store or codec of your own is not read ahead, nor is your wrapper around ours.
    *
    * - Messages keep their order, and an ack timeout begins only with the delivery.
-   * - Nothing is read ahead at first, or after a seek or a reconnect. Each delivered message then allows one more.
+   * - Reading ahead starts slowly, also after a seek or a reconnect, so a consumer that takes few messages fetches few.
    * - What is read ahead may take `maxReceiveBytes`, or 64 MiB if that is 0. A claim that doesn't fit, or whose key has no
    *   length, is fetched at its turn.
    * - If work that began before a message's turn fails, it is done again at the turn, and reading ahead begins anew.
@@ -251,7 +251,7 @@ export interface Options<A> {
    * Default 1 on Failover, with `ackTimeout`, and on a durable Key_Shared subscription of a persistent topic without
    * `allowOutOfOrder`. Otherwise half of `receiverQueueSize`.
    *
-   * The pulls of a Stream begin with one message, and double up to this number or 8 MiB. Between pulls it yields to the
+   * The first pulls of a Stream are smaller, and a pull of several messages has at most 8 MiB. Between pulls it yields to the
    * event loop every 10 milliseconds, as `run` does. `Stream.groupedWithin` takes a turn of the event loop for each
    * pull, so raise this option to the size of your groups.
    */
