@@ -85,6 +85,25 @@ describe.skipIf(missing)("Pulsar's usual traps", { timeout: 180_000 }, () => {
       return (yield* Queue.takeN(handled, 3)).join(" ")
     }))
 
+  trap("outage", ["good is a dead letter", "handled"], (topic) =>
+    Effect.gen(function*() {
+      const handled = yield* Queue.unbounded<string>()
+      const consumer = yield* Consumer.make({
+        topic,
+        subscription,
+        type: "keyShared",
+        deadLetter: { maxRedeliverCount: 2 }
+      })
+      yield* send(topic.name, "good")
+      let calls = 0
+      yield* Effect.forkScoped(
+        consumer.run(() => ++calls > 3 ? Queue.offer(handled, "handled") : Effect.fail("down"), {
+          onFailure: () => "outage"
+        })
+      )
+      return yield* Queue.take(handled)
+    }))
+
   trap("batches", ["split", "whole"], (topic) =>
     Effect.gen(function*() {
       const arrivals = yield* Queue.unbounded<string>()

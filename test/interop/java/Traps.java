@@ -68,6 +68,20 @@ public class Traps {
     return String.join(" ", new TreeSet<>(List.of(handled.take(), handled.take())));
   }
 
+  /** The dependency is down for the first three calls, and the message may be redelivered twice. */
+  static Object outage(String topic) throws Exception {
+    try (Consumer<String> consumer = consumer(SubscriptionType.Key_Shared).topic(topic).negativeAckRedeliveryDelay(100, TimeUnit.MILLISECONDS)
+        .deadLetterPolicy(DeadLetterPolicy.builder().maxRedeliverCount(2).initialSubscriptionName("s").build()).subscribe()) {
+      producer(topic).send("good");
+      int calls = 0;
+      for (Message<String> message; (message = consumer.receive(5, TimeUnit.SECONDS)) != null;) {
+        if (++calls > 3) return "handled";
+        consumer.negativeAcknowledge(message);
+      }
+      return consumer(SubscriptionType.Shared).topic(topic + "-s-DLQ").subscribe().receive().getValue() + " is a dead letter";
+    }
+  }
+
   static Object batches(String topic) throws Exception {
     BlockingQueue<String> arrivals = new LinkedBlockingQueue<>();
     for (String name : List.of("x", "y")) {
