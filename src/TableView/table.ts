@@ -4,6 +4,7 @@
 import * as Arr from "effect/Array"
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
 import * as Latch from "effect/Latch"
 import * as Stream from "effect/Stream"
 import type { PulsarError } from "../PulsarError.ts"
@@ -66,6 +67,9 @@ class Listener<A> {
 /** How many keys `replace` compares in one turn of the event loop. */
 const keysPerTurn = 20_000
 
+/** The table of each view. Through it the promises API reads a key without a fiber, which would cost ten times as much. */
+export const tables = new WeakMap<object, Table<any>>()
+
 export class Table<A> {
   private values = new Map<string, Cell<A>>()
   private readonly listeners = new Set<Listener<A>>()
@@ -84,11 +88,13 @@ export class Table<A> {
   }
 
   read<B>(look: (values: ReadonlyMap<string, Cell<A>>) => B | Unreadable): Effect.Effect<B, PulsarError> {
-    return Effect.suspend(() => {
-      if (this.failure !== undefined) return Effect.fail(this.failure)
-      const result = look(this.values)
-      return result instanceof Unreadable ? Effect.fail(result.error) : Effect.succeed(result)
-    })
+    return Effect.suspend(() => this.readNow(look))
+  }
+
+  readNow<B>(look: (values: ReadonlyMap<string, Cell<A>>) => B | Unreadable): Exit.Exit<B, PulsarError> {
+    if (this.failure !== undefined) return Exit.fail(this.failure)
+    const result = look(this.values)
+    return result instanceof Unreadable ? Exit.fail(result.error) : Exit.succeed(result)
   }
 
   private snapshot(): ReadonlyMap<string, A> | Unreadable {
