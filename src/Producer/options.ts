@@ -49,6 +49,8 @@ export interface Settings extends Part {
     readonly maxMessages: number
     readonly maxBytes: number
     readonly maxDelay: Duration.Duration
+    /** Whether the application has left `maxDelay` out. */
+    readonly isDefaultDelay?: boolean
     /** Whether each key gets its own batch. */
     readonly byKey: boolean
     /** Whether a batch goes on where the key changes. */
@@ -92,7 +94,10 @@ export interface BatchOptions {
   readonly maxMessages?: number | undefined
   /** The maximum payload bytes in a batch, before compression. Default 131072 (128 KiB). */
   readonly maxBytes?: Size | undefined
-  /** The longest time that the first message of a batch waits for more messages. Default 1 millisecond. */
+  /**
+   * The longest time that the first message of a batch waits for more messages. Default: 1 millisecond, but no wait while a single caller
+   * sends each message as soon as it has the receipt of the last.
+   */
   readonly maxDelay?: Duration.Input | undefined
   /**
    * Keeps a batch open for each key, which makes larger batches where a few keys take turns. The limits on messages and
@@ -589,10 +594,11 @@ export interface EncryptionSettings {
 const batchRules = O.struct<BatchOptions>()({
   maxMessages: O.withDefault(O.integer(1), 1000),
   maxBytes: O.withDefault(O.byteSize(1), "128 KiB"),
-  maxDelay: O.withDefault(O.duration, 1),
+  maxDelay: O.duration,
   byKey: O.withDefault(O.flag, false),
   mixKeys: O.withDefault(O.flag, false)
 })
+const defaultBatchDelay = Duration.millis(1)
 const defaultBatching = O.defaultsOf(batchRules)
 
 const spoolingRules = O.struct<SpoolingOptions>()({
@@ -684,7 +690,11 @@ export const commonSettingsOf = (
     chunking: sending !== "batch",
     batching: sending === "chunk" || batching === false
       ? undefined
-      : { ...batch, maxDelay: Duration.min(batch.maxDelay, longestGathering) },
+      : {
+        ...batch,
+        maxDelay: Duration.min(batch.maxDelay ?? defaultBatchDelay, longestGathering),
+        isDefaultDelay: batch.maxDelay === undefined
+      },
     // An infinite send timeout is stored as zero, which means no timeout.
     sendTimeout: Duration.isFinite(sendTimeout) ? sendTimeout : Duration.zero,
     chunkWindow: chunkWindowBytes,

@@ -40,6 +40,7 @@ import type { PayloadEncryption } from "./encryption.ts"
 import { EntryWriter } from "./entryWriter.ts"
 import { isQuotaException, narrowLink, type Outage, whyNoReceipt } from "./failures.ts"
 import { longestClose, type Settings } from "./options.ts"
+import type { BatchDelay } from "./pipeline/batchDelay.ts"
 import { ChunkEvents } from "./pipeline/chunkEvents.ts"
 import { SendPipeline } from "./pipeline/pipeline.ts"
 import { ProducerSchemas, type Registered } from "./schemas.ts"
@@ -63,7 +64,7 @@ const unknownAccessMode = ({ serverVersion }: Connection, topic: string): Pulsar
 }
 
 interface Deps {
-  readonly batchTimer: SharedTimer
+  readonly batchDelay: BatchDelay
   /** The timer that looks for sends that have timed out. It runs only while there are sends. */
   readonly sweepTimer?: SharedTimer | undefined
   readonly budget: MemoryBudget
@@ -133,7 +134,7 @@ export class ProducerSession implements ProducerHandler {
         return isTaken
       },
       whyNoReceipt: (since) => this.whyNoReceipt(since),
-      afterBatchDelay: (f) => this.deps.batchTimer.start(this, f),
+      afterBatchDelay: (f) => this.deps.batchDelay.start(this, f),
       onSend: () => this.onSend()
     })
     const { producerId } = settings
@@ -188,6 +189,7 @@ export class ProducerSession implements ProducerHandler {
 
   onReceipt(receipt: CommandSendReceipt): void {
     this.link.onAnswer()
+    if (this.pipeline.pendingMessages === 1) this.deps.batchDelay.onLoneReceipt()
     const { messageId } = receipt
     const isDuplicate = messageId == null || Uint64.isMax(messageId.ledgerId)
     if (this.pipeline.receipts.onReceipt(Uint64.toNumber(receipt.sequenceId), isDuplicate ? undefined : messageId)) {
@@ -253,7 +255,7 @@ export class ProducerSession implements ProducerHandler {
   }
 
   protected stopTimers(): void {
-    this.deps.batchTimer.cancel(this)
+    this.deps.batchDelay.cancel(this)
     this.deps.sweepTimer?.cancel(this)
     this.isSweepDue = false
   }

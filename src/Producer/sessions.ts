@@ -23,6 +23,7 @@ import { Once } from "../Warnings/once.ts"
 import { makePayloadEncryption } from "./encryption.ts"
 import * as Metrics from "./metrics.ts"
 import { type Checked, type Settings, sweepMillisOf } from "./options.ts"
+import { BatchDelay } from "./pipeline/batchDelay.ts"
 import { makeSegments, type Segments } from "./segments/segments.ts"
 import { ProducerSession } from "./session.ts"
 import type { SendTraps } from "./traps.ts"
@@ -122,9 +123,14 @@ export const openSessions = Effect.fnUntraced(
         )
     }
 
+    const hasOneMessage = () => {
+      let count = 0
+      for (const { pipeline } of begun) if ((count += pipeline.pendingMessages) > 1) return false
+      return true
+    }
     const shared = {
       linkShare,
-      batchTimer,
+      batchDelay: new BatchDelay(batchTimer, settings.batching?.isDefaultDelay === true ? hasOneMessage : undefined),
       sweepTimer,
       budget,
       clock,

@@ -14,12 +14,47 @@ import * as Uint64 from "../../src/Protocol/uint64.ts"
 import type { PulsarError } from "../../src/PulsarError.ts"
 import type * as TestBroker from "../../src/testing/TestBroker.ts"
 import * as Topic from "../../src/Topic.ts"
+import { settle } from "../support/consuming.ts"
 import { bytesTopic, filled, noise, sends, start, textTopic } from "../support/producing.ts"
 
 const reasonOf = (error: PulsarError) => error.reason._tag
 const topic = textTopic.name
 const all = { concurrency: "unbounded" } as const
 const texts = (count: number) => Array.from({ length: count }, (_, i) => `my-message-${i}`)
+
+describe("Producer: one send after another", () => {
+  /** Sends three messages in turn, and lets one batch delay pass. Gives the number of those that were stored. */
+  const sendInTurn = Effect.fnUntraced(function*(partitions: number, batching?: { readonly maxDelay: number }) {
+    const { broker, producer } = yield* start()
+    broker.createPartitionedTopic(topic, partitions)
+    const it = yield* producer({ topic: textTopic, batching })
+    let stored = 0
+    yield* Effect.forkChild(Effect.forEach(texts(3), (key) => Effect.map(it.send("", { key }), () => stored++)))
+    yield* Effect.all([settle, TestClock.adjust(1), settle])
+    return stored
+  })
+
+  it.effect.each([1, 8])(
+    "waits for a batch only once, with %i partitions",
+    (partitions) => Effect.map(sendInTurn(partitions), (stored) => assert.strictEqual(stored, 3))
+  )
+
+  it.effect("keeps a maxDelay that the application has set", () =>
+    Effect.map(sendInTurn(1, { maxDelay: 1 }), (stored) => assert.strictEqual(stored, 1)))
+
+  it.effect("doesn't keep a burst after it, or a later trickle, from being batched", () =>
+    Effect.gen(function*() {
+      const { broker, producer } = yield* start()
+      const it = yield* producer({ topic: textTopic })
+      yield* Effect.forkChild(
+        Effect.all([it.send("a"), Effect.forEach(texts(5), (text) => it.send(text), all), it.send("b")])
+      )
+      yield* Effect.replicateEffect(Effect.all([settle, TestClock.adjust(1), settle]), 2)
+      for (const text of texts(4)) yield* Effect.andThen(Effect.forkChild(it.send(text)), settle)
+      yield* Effect.andThen(TestClock.adjust(1), settle)
+      assert.deepStrictEqual(broker.entries(topic).map(({ messages }) => messages), [1, 5, 1, 4])
+    }))
+})
 
 describe("Producer: batches", () => {
   it.effect("batching.maxBytes of 600 splits 50 messages into two entries", () =>

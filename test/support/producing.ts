@@ -16,6 +16,7 @@ import { Completion } from "../../src/internal/completion.ts"
 import * as Producer from "../../src/Producer.ts"
 import type { PayloadEncryption } from "../../src/Producer/encryption.ts"
 import type { Settings } from "../../src/Producer/options.ts"
+import { BatchDelay } from "../../src/Producer/pipeline/batchDelay.ts"
 import type { Item, SendReceipt } from "../../src/Producer/pipeline/pendingSend.ts"
 import { ProducerSession } from "../../src/Producer/session.ts"
 import * as Frame from "../../src/Protocol/frame.ts"
@@ -272,7 +273,7 @@ export const makeSession = (
       ...settings
     },
     {
-      batchTimer: new SharedTimer(Effect.void, runFork),
+      batchDelay: new BatchDelay(new SharedTimer(Effect.void, runFork)),
       budget,
       clock: {
         currentTimeMillisUnsafe: () => now.millis,
