@@ -9,7 +9,7 @@ export const maxWaitingMessages = 9000
 /** The estimated size of a waiting message's objects. */
 export const bytesOfObjects = 2048
 
-/** A waiting message that can give up its payload. It then corrects its share of the budget. */
+/** A large waiting message. If it can give up its payload now, `shed` does that, and corrects its share of the budget. */
 export interface Sheddable {
   shed(): void
 }
@@ -57,7 +57,7 @@ export class Budget {
   makeRoom(): void {
     if (this.bytes < this.maxBytes) return
     for (const message of [...this.sheddable].reverse()) {
-      if (this.bytes >= this.maxBytes && this.sheddable.delete(message)) message.shed()
+      if (this.bytes >= this.maxBytes && this.sheddable.has(message)) message.shed()
     }
   }
 

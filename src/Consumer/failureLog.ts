@@ -77,7 +77,7 @@ export class FailureLog {
     for (const { code, name, repeats, topic } of this.kinds.values()) {
       if (repeats === 0) continue
       const text =
-        `${topic}: subscription ${subscription} had further failures with ${name} in the last minute: ${repeats}`
+        `${topic}: subscription ${subscription} had ${repeats} more failures in the last minute than the log shows (${name})`
       const line = code === undefined ? logLazily("Info", text) : logWarning(code, topic, text)
       this.deps.runFork(Effect.ignoreCause(aboutMessage(line, { subscription, topic })))
     }

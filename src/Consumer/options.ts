@@ -464,7 +464,8 @@ export type FailureAction = "nack" | "ack" | "deadLetter" | { readonly reconsume
  *   call after each pause, and those pauses double from about 1 to 10 seconds. That call gets a message that hasn't failed, or else the
  *   one that has waited longest.
  * - The success of a call that began in the outage ends it, and all waiting messages are due at once.
- * - A message that still fails after another has succeeded doesn't count towards the five.
+ * - Once any call has succeeded since a message's first such failure, the dependency can't be down for all. So the further failures of that
+ *   message don't count towards the five.
  *
  * A pause takes no worker, no ack timeout runs in it, and a shutdown doesn't wait for it. With an ordering the later messages of the key
  * wait, and without one they overtake. Paused messages count towards the limits that `ordering` names. An ack timeout still uses an
@@ -496,8 +497,8 @@ export interface RunOptions<in A, in E> {
    * - On a durable Exclusive, Failover or Key_Shared subscription, each key ends on its newest message. For that, a lost connection, an
    *   unload or a takeover may interrupt the handlers of `run` and `runBatches`, which uses no attempt. A held message that expires is dropped.
    * - Failed and waiting messages free their permits. The consumer keeps at most 9,000 of them, and `maxReceiveBytes`, with 2 KiB
-   *   for the objects of each. Then it takes no more, and logs `consumer_held_up`. On a durable subscription a message of 512 KiB or
-   *   more first gives up its bytes, and is read from the topic again at its turn, if the broker allows that.
+   *   for the objects of each. Then it takes no more, and logs `consumer_held_up`. If the bytes run short on a durable subscription, a failed message of 512 KiB
+   *   or more, or one behind a failed one, first gives up its bytes, and is read from the topic again at its turn, if the broker allows that.
    * - With `"partition"`, a busy partition's messages stay in the receiver queue. So it holds up no other, unless its chunked
    *   messages fill `maxReceiveBytes`.
    * - A handler that waits for a later message of its key waits for ever, so it needs `"none"`.
@@ -553,7 +554,11 @@ export interface RunBatchesOptions<in A, in E> extends Pick<RunOptions<A, E>, "d
    * Chooses the action for a failed message, as in `run`. Default `"nack"`.
    *
    * This function is called for each message of a failed group, also for the innocent ones. The messages for which it returns
-   * `{ retryAfter }` leave the group and pause. A message is acknowledged or dead-lettered only after it has failed alone.
+   * `{ retryAfter }` leave the group and pause, so return that only for the messages that the error concerns, if you can tell. From their
+   * second such pause on, messages are called in two halves. A streamed or transferred payload can't be tried again in a part of its
+   * group, so there `"nack"` uses an attempt of an innocent message too.
+   *
+   * A message is acknowledged or dead-lettered only after it has failed alone.
    */
   readonly onFailure?: ((error: E, message: Message<A>) => FailureAction) | undefined
 }

@@ -38,7 +38,7 @@ export type Handler<Input> = (input: Input, context: HandlerContext) => unknown
  * failure, so `onFailure` is not called. A redelivery then begins with attempt 1, and so does a message that a stopped loop has put back. The
  * retries go on if nothing would redeliver the message, as after a reconnect of a non-durable consumer.
  *
- * A message that the handler has acknowledged gets no retry. Nor does a payload that was streamed or transferred to another thread, if the
+ * A message that the handler has acknowledged or nacked gets no retry. Nor does a payload that was streamed or transferred to another thread, if the
  * consumer can't get it again. Both fail with the handler's error.
  */
 export interface RetryOptions {

@@ -403,19 +403,21 @@ describe.each(Object.entries(loops))("retry in %s", (_, loop) => {
     })
   }
 
-  test("passes the error to onFailure after the handler's own early acknowledgement", function*({ broker, plain }) {
-    const consumer = yield* subscribe(broker)
-    plain("a")
-    const events: Array<unknown> = []
-    yield* fork(attempt(() =>
-      loop(consumer, async (message, context) => {
-        await consumer.ack(message)
-        if (events.push(context.attempt) === 1) throw new Error("down")
-      }, { retry: { times: 1 }, onFailure: (error) => (events.push(String(error)), "nack") })
-    ))
-    yield* pass(2)
-    assert.deepStrictEqual(events, [1, "Error: down"])
-  })
+  for (const call of ["ack", "nack"] as const) {
+    test(`passes the error to onFailure after the handler's own ${call}`, function*({ broker, plain }) {
+      const consumer = yield* subscribe(broker, { nackDelay: "1 minute" })
+      plain("a")
+      const events: Array<unknown> = []
+      yield* fork(attempt(() =>
+        loop(consumer, async (message, context) => {
+          await consumer[call](message)
+          if (events.push(context.attempt) === 1) throw new Error("down")
+        }, { retry: { times: 1 }, onFailure: (error) => (events.push(String(error)), "nack") })
+      ))
+      yield* pass(2)
+      assert.deepStrictEqual(events, [1, "Error: down"])
+    })
+  }
 
   test("ends after a takeover of a non-durable subscription", function*({ broker, consume }) {
     broker.createPartitionedTopic("t", 1)

@@ -76,7 +76,10 @@ describe("the log of failures", () => {
     assert.strictEqual(new Set(logs.map(({ messageId }) => messageId)).size, 20)
     assert.lengthOf(logs, 20)
     await broker.advance("1 minute")
-    assert.match(logs[20].message, /subscription work had further failures with RangeError in the last minute: 70$/)
+    assert.match(
+      logs[20].message,
+      /subscription work had 70 more failures in the last minute than the log shows \(RangeError\)$/
+    )
     assert.deepStrictEqual([logs.length, logs[20].code, logs[20].subscription], [21, "handler_failed", "work"])
   })
 

@@ -17,9 +17,10 @@ export interface PauseRecord {
   received: DeliveredEntry
   /** Its pause, until the next attempt begins. */
   pause: Pause | undefined
-  /** How many pauses there were: in all, for the option `retry`, and for outages. */
+  /** How many pauses there were: in all, for the option `retry`, for the action `retryAfter`, and for outages. */
   pauses: number
   retries: number
+  throttles: number
   outages: number
   /** The consumer's number of successful calls when the message first failed for an outage. */
   successesBefore: number | undefined
@@ -42,7 +43,7 @@ export class PauseRecords {
   open(message: Envelope): PauseRecord {
     const { received } = message
     const record = this.get(message) ??
-      { received, pause: undefined, pauses: 0, retries: 0, outages: 0, successesBefore: undefined }
+      { received, pause: undefined, pauses: 0, retries: 0, throttles: 0, outages: 0, successesBefore: undefined }
     record.received = received
     this.records.set(copiesKeyOf(message), record)
     this.hasBegun = true

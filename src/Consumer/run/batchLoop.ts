@@ -76,7 +76,7 @@ export const batchJobs = <A, E, R>(
   const loop = new BatchLoop(deps, handler, onFailure)
   const isApart = (first: Envelope, next: Envelope | undefined) =>
     deps.outage.isOn || loop.isAlone(first) || (next !== undefined && loop.isAlone(next))
-  return groupJobs(deps, { ...limits, isApart }, (messages) => loop.attempt(messages))
+  return groupJobs(deps, { ...limits, isApart }, (messages) => loop.handle(messages))
 }
 
 class BatchLoop<A, E, R> {
@@ -94,6 +94,26 @@ class BatchLoop<A, E, R> {
   /** At `maxRedeliverCount`, any failure of a message's group would dead-letter it, even an ack timeout. */
   isAlone(message: Envelope): boolean {
     return this.deps.letters?.isLast(message) === true || this.suspects.has(message)
+  }
+
+  /**
+   * If `onFailure` gives each message the same `retryAfter`, they are due together, and one throttled key would hold up the others for
+   * ever. Calling a part again at once would be too early. So from their second such pause on, they are called in two halves.
+   */
+  handle(messages: Group<A>): Work<R> {
+    const { messageDelivery: { holds: { records } }, order } = this.deps
+    const throttled = messages.filter((message) => (records.get(message)?.throttles ?? 0) >= 2)
+    if (throttled.length === 0) return this.attempt(messages)
+    const keys = Map.groupBy(throttled, (message) => order?.laneOf(message) ?? message.spreadingKey ?? message)
+    return Effect.flatMap(Random.shuffle(keys.values()), (shuffled) => {
+      const firstHalf = new Set(shuffled.slice(shuffled.length >> 1).flat())
+      const both = new Set(throttled)
+      const { first = [], others = [], second = [] } = Object.groupBy(
+        messages,
+        (message) => firstHalf.has(message) ? "first" : both.has(message) ? "second" : "others"
+      )
+      return Effect.forEach([first, second, others], (part) => this.attempt(part), { discard: true })
+    })
   }
 
   /** Calls the handler with a group of messages, and after a failure with its parts. */
@@ -135,14 +155,35 @@ class BatchLoop<A, E, R> {
     call: FailedCall<E>,
     search: Search | undefined
   ): Effect.fn.Return<void, PulsarError, R> {
+    const { deps } = this
+    const { hasAnyLeft, staying } = yield* this.sortOut(messages, call)
+    const { down = [], others = [] } = Object.groupBy(staying, ([, { _tag }]) => _tag === "Wait" ? "down" : "others")
+    if (down.length > 0) yield* this.waitOrSearch(down, call, search)
+    if (others.length === 0) return
+    if (!hasAnyLeft && down.length === 0) {
+      return yield* isTransient(call.cause)
+        ? this.waitOrSearch(others, call, search)
+        : this.halve(messagesOf(others), call, search)
+    }
+    // The failure may belong to the messages that wait, so the others get a call without them.
+    const mayGoOn = !deps.outage.isOn && (yield* this.haveCallsEnded(messagesOf(others)))
+    if (mayGoOn) yield* this.attempt(messagesOf(others), search)
+    else pauseAll(deps, [[takeBack(deps, messagesOf(others)), atOnce]], call)
+  })
+
+  /** Asks `onFailure` about each message of a failed group, and lets those leave that can have no further call in it. */
+  private readonly sortOut = Effect.fnUntraced({ self: this }, function*(
+    this: BatchLoop<A, E, R>,
+    messages: Group<A>,
+    call: FailedCall<E>
+  ) {
     const { calls, deps } = this
     const { cause } = call
     this.suspects.addSpent(messages)
+    const choices = calls.choose(takeBack(deps, messages), cause)
     // Halving would call a throttled message early, and can't use a spent payload. So those that ask for a pause begin it at once.
-    const { leaving = [], staying = [] } = Object.groupBy(
-      calls.choose(takeBack(deps, messages), cause),
-      ([message, choice]) =>
-        choice._tag === "Wait" && (choice.millis !== undefined || isSpent(message)) ? "leaving" : "staying"
+    const leaving = choices.filter(([message, choice]) =>
+      choice._tag === "Wait" && (choice.millis !== undefined || isSpent(message))
     )
     const reported = leaving.length === 0 ? undefined : calls.failAll(leaving, call)
     const open = new Set(takeBackAfterFailure(deps, messages))
@@ -152,19 +193,9 @@ class BatchLoop<A, E, R> {
     if (reported !== undefined) yield* reported
     else if (open.size === 0) {
       const line = logWarning("handler_failed", messages[0].topic, failedOn(messages), loggable(cause, messages))
-      return yield* calls.report(messages, cause, "handler_failed", line)
+      yield* calls.report(messages, cause, "handler_failed", line)
     }
-    const choices = staying.filter(([message]) => open.has(message))
-    const { down = [], others = [] } = Object.groupBy(choices, ([, { _tag }]) => _tag === "Wait" ? "down" : "others")
-    if (leaving.length > 0 || down.length > 0) {
-      // The failure may belong to the messages that wait, so the others get a call without them.
-      if (down.length > 0) yield* this.waitOrSearch(down, call, search)
-      if (others.length === 0) return
-      const mayGoOn = !deps.outage.isOn && (yield* this.haveCallsEnded(messagesOf(others)))
-      if (mayGoOn) yield* this.attempt(messagesOf(others), search)
-      else pauseAll(deps, [[takeBack(deps, messagesOf(others)), atOnce]], call)
-    } else if (isTransient(cause)) yield* this.waitOrSearch(others, call, search)
-    else yield* this.halve(messagesOf(others), call, search)
+    return { hasAnyLeft: leaving.length > 0, staying: choices.filter(([message]) => open.has(message)) }
   })
 
   private halve(messages: Group<A>, { cause }: FailedCall<E>, search: Search | undefined): Work<R> {

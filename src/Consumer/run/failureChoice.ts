@@ -10,7 +10,7 @@ import { type LetterAction, type LetterWriter, missingTopicFor } from "../deadLe
 import { delayMillisOf } from "../delays.ts"
 import { takeNote } from "../messages/callNotes.ts"
 import { stateOf } from "../messages/deliveredEntry.ts"
-import { State } from "../messages/messageState.ts"
+import { isClaimed, State } from "../messages/messageState.ts"
 import type { FailureAction } from "../options.ts"
 
 /** A pause that uses no attempt. */
@@ -49,7 +49,7 @@ export const choose = <A, E>(
   deps: Deps
 ): Choice => {
   const note = takeNote(message)
-  if (note?._tag === "Retry" && stateOf(message) !== State.acknowledged) {
+  if (note?._tag === "Retry" && !isSettledByHandler(stateOf(message))) {
     return { _tag: "Wait", millis: note.millis, isRetry: true }
   }
   const lacksDatabase = note?._tag === "NoDatabase"
@@ -63,6 +63,9 @@ export const choose = <A, E>(
   })
   return Result.getOrElse(choice, (defect): Choice => ({ _tag: "Defect", cause: Cause.die(defect) }))
 }
+
+const isSettledByHandler = (state: State): boolean =>
+  state === State.acknowledged || state === State.nacked || isClaimed(state)
 
 const choiceOf = (action: FailureAction, { clock, letters }: Deps): Choice => {
   if (action === "outage") return outage

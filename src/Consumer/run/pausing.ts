@@ -35,6 +35,7 @@ export const pauseAll = (
       const record = records.open(message)
       record.pauses++
       if (wait.isRetry === true) record.retries++
+      else if (wait.millis !== undefined) record.throttles++
       if (wait.outage !== undefined) millis = Math.max(millis, messagePauseMillis(record.outages++))
       // A message that still fails after another has succeeded says nothing about the dependency.
       if (wait.outage === "all" && (record.successesBefore ??= records.successes) === records.successes) counts = true

@@ -38,6 +38,7 @@ export interface ConsumerSession extends Omit<Session, "chunks">, Lifetime, Obse
    * Undefined if nothing is lacking. The effect gives undefined if the payload can't be read.
    */
   renew(message: Message<never>): Effect.Effect<Message<never> | undefined> | undefined
+  readonly sheddingTrial: { ask(received: DeliveredEntry, onEnded: () => void): "passed" | "failed" | "running" }
   /** `Decryption` describes it. */
   unseal(message: Envelope): boolean
 }

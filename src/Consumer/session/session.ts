@@ -32,6 +32,7 @@ import { BrokerEvents } from "./brokerEvents.ts"
 import { ChunkReceiver } from "./chunks/chunkReceiver.ts"
 import { readAgain } from "./chunks/readAgain.ts"
 import { SharedChunks } from "./chunks/sharedChunks.ts"
+import { SheddingTrial } from "./chunks/sheddingTrial.ts"
 import { SlowMessages } from "./chunks/slowMessages.ts"
 import { StoredChunks } from "./chunks/storedChunks.ts"
 import type { EndWatch } from "./end/endWatch.ts"
@@ -94,6 +95,7 @@ class WiredSession implements ConsumerSession {
   readonly settling: Settling
   readonly attach: Lifetime["attach"]
   private readonly consumer: ConsumerDeps
+  readonly sheddingTrial: SheddingTrial
   private readonly timers: Timers
   private readonly ackSender: AckSender
   private readonly shared: SharedChunks | undefined
@@ -157,6 +159,7 @@ class WiredSession implements ConsumerSession {
     const stored = this.stored = new StoredChunks(core, {
       decrypt: (entry) => this.entryReader.decryption.decryptApart(entry)
     })
+    this.sheddingTrial = new SheddingTrial(stored, timers)
     this.chunks = new ChunkReceiver(core, {
       ackSender,
       buffer,

@@ -2,10 +2,11 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Clock, Effect } from "effect"
 import * as Codec from "../../../src/Codec.ts"
+import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import { settle } from "../../support/consuming.ts"
 import { heldMemory } from "../../support/memory.ts"
 import { after, keyed } from "../order/support.ts"
-import { backlogOn, deadLetter, types } from "./support.ts"
+import { backlogOn, deadLetter, start, types } from "./support.ts"
 
 const mebibyte = 1024 * 1024
 const large = (name: string, size = mebibyte) => name.padEnd(size, name)
@@ -81,6 +82,32 @@ describe("a large message", () => {
       assert.deepStrictEqual(done, ["z1"])
       yield* after(80_000, 40)
       assert.deepStrictEqual([done.slice(1), backlogOn(broker)], [names, 0])
+    }))
+
+  it.effect("behind a key that is only busy keeps its bytes, and isn't read twice", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* keyed()
+      for (let i = 10; i < 22; i++) plain(large(String(i)), { partitionKey: "a" })
+      const consumer = yield* consume({ maxReceiveBytes: 3 * mebibyte })
+      yield* Effect.forkScoped(consumer.run(() => Effect.sleep(1000), { concurrency: 4 }))
+      yield* after(15_000, 15)
+      const readings = broker.commands.filter(({ command }) => command.subscribe?.subscription.includes("chunks"))
+      assert.deepStrictEqual([backlogOn(broker), readings.length], [0, 0])
+    }))
+
+  it.effect("keeps its bytes and its attempts if the broker refuses a second reading", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* keyed()
+      const names = [..."abcdef"].map((key) => `${key}1`)
+      for (const name of names) plain(large(name))
+      const consumer = yield* consume({ type: "shared", maxReceiveBytes: 3 * mebibyte })
+      broker.on("SUBSCRIBE", "always", TestBroker.replyError("NotAllowedError", "too many"))
+      let calls = 0
+      const run = yield* start(consumer, "run", () => ++calls <= 3 ? "429" : undefined, {
+        onFailure: () => ({ retryAfter: 4000 })
+      })
+      yield* after(6000, 12)
+      assert.deepStrictEqual([backlogOn(broker), new Set(run.calls.flatMap(({ counts }) => counts))], [0, new Set([0])])
     }))
 
   it.effect("becomes a whole dead letter after it has given up its bytes", () =>

@@ -79,6 +79,22 @@ describe("retryAfter", () => {
     }))
 
   it.effect.each(["shared", "exclusive"] as const)(
+    "in runBatches on %s, a throttled key frees the others although all get its answer, and none is called early",
+    (type) =>
+      Effect.gen(function*() {
+        const { consume, send } = yield* keyed()
+        const names = [1, 2].flatMap((number) => [..."abcdefghijklmnop"].map((key) => `${key}${number}`))
+        send(...names)
+        const run = yield* start(yield* consume({ type }), "runBatches", (it) => it[0] === "f" ? "429" : undefined, {
+          onFailure: () => ({ retryAfter: 1000 })
+        })
+        yield* after(8000, 16)
+        assert.sameMembers(run.done(), names.filter((name) => name[0] !== "f"))
+        for (const times of names.map(run.timesOf)) assert.strictEqual(new Set(times).size, times.length)
+      })
+  )
+
+  it.effect.each(["shared", "exclusive"] as const)(
     "in runTransactions on %s the longest answer applies to the whole group",
     (type) =>
       Effect.gen(function*() {

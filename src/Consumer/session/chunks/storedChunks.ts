@@ -214,9 +214,10 @@ export class StoredChunks extends SessionComponent<Deps> {
     if (isFull) this.deps.timers.runUntilStopped(this.awaitRoom())
     this.warn(
       "chunks_not_reread",
-      `subscription ${this.settings.subscribe.subscription} can't read chunks again with a temporary subscription (${why}). ` +
+      `subscription ${this.settings.subscribe.subscription} can't read chunks or large messages again with a temporary subscription (${why}). ` +
         "So a chunked message without room is redelivered, which can change the order and raise redelivery counts, and a reader fails. " +
-        "Allow further Exclusive subscriptions, or raise chunks.maxPendingChunkedMessages and chunks.maxPendingChunkBytes"
+        "Large messages that wait stay in memory, and can stop other keys. Allow further Exclusive subscriptions, or raise " +
+        "chunks.maxPendingChunkedMessages and chunks.maxPendingChunkBytes for the first, and maxReceiveBytes for the second"
     )
   }
 }

@@ -87,7 +87,9 @@ export class DelayedMessages extends SessionComponent<Deps> {
     budget.makeRoom()
   }
 
+  /** It needs no trial, because without room the consumer would fail, or deliver too early. */
   private shed(delayed: Delayed): void {
+    this.budget.setSheddable(delayed, false)
     this.budget.addDelayed(-delayed.bytes!, -1)
     delayed.message = shed(delayed.message)
     this.budget.addDelayed(delayed.bytes = delayed.message.keptBytes + bytesOfObjects, 1)
