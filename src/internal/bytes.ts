@@ -23,6 +23,14 @@ export const pinsMore = (bytes: Uint8Array): boolean => bytes.buffer.byteLength 
 /** Bytes that are safe to keep or give to the application. Copies a view that would pin a much larger buffer. */
 export const standalone = (bytes: Uint8Array): Uint8Array => pinsMore(bytes) ? new Uint8Array(bytes) : asPlain(bytes)
 
+const gone = new ArrayBuffer(0)
+
+/**
+ * Makes a stand-in for bytes that the client has given up, which counts as transferred. A buffer that is really detached would make V8 check
+ * every access to a typed array in the process, at a cost of about 5 % of a consumer's time.
+ */
+export const goneBytes = (): Uint8Array => new Uint8Array(gone)
+
 let canForbidTransfer = true
 
 /** Makes `postMessage` refuse to transfer a buffer that several messages share. A transfer would empty all of them. */
@@ -38,7 +46,7 @@ export const forbidTransfer = (buffer: ArrayBufferLike): void => {
 
 /** Whether the buffer of a view was transferred, which leaves the view empty. */
 export const isTransferred = (bytes: Uint8Array | null): boolean =>
-  bytes !== null && bytes.length === 0 && (bytes.buffer as ArrayBuffer).detached === true
+  bytes !== null && bytes.length === 0 && (bytes.buffer === gone || (bytes.buffer as ArrayBuffer).detached === true)
 
 /** Concatenates adjacent parts of at most `smallBytes` each. Larger parts are not copied. */
 export const joinSmallParts = (parts: ReadonlyArray<Uint8Array>, smallBytes: number): Array<Uint8Array> => {

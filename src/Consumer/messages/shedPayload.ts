@@ -2,22 +2,17 @@
  * A large message that waits can *shed* its payload, so that it doesn't fill the budget. `prepareDelivery.ts` reads the payload from the
  * topic at the message's turn. Until then it looks like a transferred one, so no code can take it for the message's content.
  */
+import { goneBytes } from "../../internal/bytes.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import type { ConsumerSession } from "../session/interfaces.ts"
 
 /** A second reading needs a temporary subscription, which is worth it only for a large payload. */
 const minBytes = 512 * 1024
 
-const detached = (): Uint8Array => {
-  const bytes = new Uint8Array(1)
-  bytes.buffer.transfer()
-  return bytes
-}
-
-const shedPayload = detached()
+const shedPayload = goneBytes()
 
 /** Stands for a shed payload that the topic has not given again. */
-export const lostPayload = detached()
+export const lostPayload = goneBytes()
 
 export const isShed = ({ payload }: Envelope): boolean => payload === shedPayload
 
