@@ -264,7 +264,8 @@ const outageEndBefore = ({ loops }: History, { attempts }: Record, { start, work
 function* faultsOfPauses(history: History, record: Record, send: Send, noticeMillis: number) {
   const attempts = record.attempts.filter((attempt) => attempt.send === send)
   for (const [i, next] of attempts.entries()) {
-    const paused = attempts[i - 1]
+    // Two consumers of a non-durable subscription can each have a copy, and a pause concerns only the consumer that has asked for it.
+    const paused = attempts.slice(0, i).findLast(({ worker }) => history.durable || worker === next.worker)
     if (paused?.outcome !== "paused") continue
     const { end, pause, redeliveryCount, start, worker } = paused
     const meets = (isOfKind: (happening: Happening) => boolean) =>

@@ -117,6 +117,12 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
       ({ messages }) => Stream.runHead(Stream.filter(messages, (letter) => nameOf(letter) === name))
     ))
 
+  /** Only the first flaw of a group shows, so a poison message succeeds behind one whose handler nacks it. */
+  const awaitSuccess = (name: string) =>
+    Effect.repeat(Effect.sleep(1000), {
+      until: () => record.attempts.some(({ outcome, send }) => send.name === name && outcome === "ok")
+    })
+
   const cause = Effect.fnUntraced(function*({ kind, pick }: Trouble) {
     const member = members[pick % members.length]
     const part = pick % parts.length
@@ -185,7 +191,9 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
         application.setOutage(true)
         yield* Effect.forkScoped(Effect.gen(function*() {
           yield* Effect.sleep(history.outageMillis)
-          if (history.outageAwaits !== undefined) yield* awaitLetter(history.outageAwaits)
+          if (history.outageAwaits !== undefined) {
+            yield* Effect.raceFirst(awaitLetter(history.outageAwaits), awaitSuccess(history.outageAwaits))
+          }
           application.setOutage(false)
           yield* noteEnd
         }))
