@@ -11,8 +11,8 @@ import type { Size } from "../options/size.ts"
 export interface DecodeLimit {
   /**
    * The maximum memory for the objects and lists of one decoded message, in bytes. The size is estimated, and a message
-   * above the limit is undecodable. Default: an eighth of the JavaScript heap. In a large heap, a large message may take
-   * more: up to 32 times its encoded size.
+   * above the limit is undecodable. Default: an eighth of the JavaScript heap. A large message may take more: up to 32 times its
+   * encoded size, within a sixth of a small heap, or nearly half of a large one.
    */
   readonly maxDecodedSize?: Size | undefined
 }

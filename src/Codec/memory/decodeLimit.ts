@@ -17,14 +17,14 @@ let heapLimit: number | undefined
 
 /**
  * The default memory limit for decoding one message: an eighth of the heap, which leaves room for other messages, garbage
- * and estimation error. In a large heap, a large message may take up to 32 times its size.
+ * and estimation error. A large message may take up to 32 times its size, within a sixth of a small heap, or nearly half of a large one.
  */
 const defaultLimit = (messageSize: number): number => {
   // Assume 4 GB on Bun: its heap has no limit, and the limit in its statistics grows with use.
   heapLimit ??= "bun" in process.versions
     ? 4e9
     : process.getBuiltinModule("node:v8").getHeapStatistics().heap_size_limit
-  return Math.max(heapLimit / 8, Math.min(32 * messageSize, (heapLimit - 400e6) / 2))
+  return Math.max(heapLimit / 8, Math.min(32 * messageSize, Math.max(heapLimit / 6, (heapLimit - 400e6) / 2)))
 }
 
 /** Below this size a message comes near the default limit only in a very small heap. */
