@@ -41,9 +41,11 @@ export class Returns implements Returning {
       case "unseen":
         for (const message of messages) this.unseen.add(message)
         return this.requeue(messages)
-      case "interrupted":
-        this.current(messages).filter((message) => stateOf(message) === State.delivered).forEach(nack)
-        return this.requeue(this.current(messages))
+      case "interrupted": {
+        const current = this.current(messages)
+        current.filter((message) => stateOf(message) === State.delivered).forEach(nack)
+        return this.requeue(current)
+      }
       case "failed":
         for (const message of this.current(messages)) {
           if (letters?.deadLetterIfExhausted(message) !== true) nack(message)

@@ -87,7 +87,7 @@ const choiceOf = (action: FailureAction, { clock, letters }: Deps): Choice => {
   return text === undefined ? { _tag: "Settle", action } : unfit(text)
 }
 
-export const unfit = (text: string): Choice => ({ _tag: "Unfit", text })
+const unfit = (text: string): Choice => ({ _tag: "Unfit", text })
 
 /** `isRetryable` would be too wide, because an `EncodeError` has it if the application's cause does. */
 const outageReasons: ReadonlySet<Reason["_tag"]> = new Set([

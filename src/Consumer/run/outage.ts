@@ -6,6 +6,7 @@ import { aboutMessage, logLazily, logWarning } from "../../Warnings/log.ts"
 import type { PausedTickets } from "../order/pausedTickets.ts"
 import type { LoopOutage } from "../order/ticket.ts"
 import { Timers } from "../timers.ts"
+import { timeText } from "../warnings/timeText.ts"
 import { OutageState } from "./outageState.ts"
 
 /** How long a probe waits for a message that hasn't failed, before a paused one is offered to it. */
@@ -95,7 +96,7 @@ export class Outage implements LoopOutage {
     this.deps.paused.endAll(this)
     this.wake()
     const { subscription, topic } = this.settings
-    const time = spell(this.timers.now - since!)
+    const time = timeText((this.timers.now - since!) / 1000)
     this.log(logLazily("Info", `${topic}: the outage of subscription ${subscription} has ended after ${time}`))
   }
 
@@ -128,7 +129,9 @@ export class Outage implements LoopOutage {
     this.mayStart = true
     this.wake!()
     this.timers.setAt(this.look, now + freshMillis)
-    if (now - this.loggedAt >= reminderMillis) this.warn(`has had an outage for ${spell(now - this.state.since!)}`, now)
+    if (now - this.loggedAt >= reminderMillis) {
+      this.warn(`has had an outage for ${timeText((now - this.state.since!) / 1000)}`, now)
+    }
   }
 
   private readonly look = (now: number): void => {
@@ -155,6 +158,3 @@ export class Outage implements LoopOutage {
     this.deps.runFork(Effect.ignoreCause(aboutMessage(line, this.settings)))
   }
 }
-
-const spell = (millis: number): string =>
-  millis < 120_000 ? `${Math.round(millis / 1000)} s` : `${Math.floor(millis / 60_000)} minutes`

@@ -1,6 +1,6 @@
 /** Pauses the messages of a failed call without using an attempt, and tells the loop's outage what the call has shown. */
 import * as Cause from "effect/Cause"
-import { LoggedError } from "../../internal/errors/loggedError.ts"
+import { errorLine } from "../../internal/errors/loggedError.ts"
 import type { Message } from "../../Message.ts"
 import { giveBack, stateOf } from "../messages/deliveredEntry.ts"
 import { isClaimed } from "../messages/messageState.ts"
@@ -51,7 +51,7 @@ export const pauseAll = (
   // A failure that `retry` repeats may be one of the outage, because `onFailure` is not asked yet.
   if (all.some(([, wait]) => wait.outage === "all" || wait.isRetry === true)) {
     const payloads = all.flatMap(([messages]) => messages.flatMap(payloadsOf))
-    outage.onFailure(mark, counts, () => new LoggedError(Cause.squash(cause), payloads).line())
+    outage.onFailure(mark, counts, () => errorLine(Cause.squash(cause), payloads))
   }
   outage.onPaused()
   return lengths

@@ -80,6 +80,7 @@ export const transactionJobs = <A, R>(
   deps: Deps<A>,
   handler: (messages: Group<A>) => Effect.Effect<unknown, unknown, R>,
   limits: Limits,
+  // The public type ties the error to that of the handler, which this loop sees only as `unknown`.
   onFailure: OnFailure<A, any>
 ): Jobs<GroupJob<A>, R> => {
   const loop = new TransactionLoop(deps, handler, onFailure)

@@ -16,6 +16,7 @@ import type { Holds } from "../order/holds.ts"
 import type { Runs } from "../run/activeRuns.ts"
 import type { Sessions } from "../sessions.ts"
 import * as Stalls from "./stalls.ts"
+import { timeText } from "./timeText.ts"
 
 interface Deps {
   readonly topic: string
@@ -39,10 +40,8 @@ const limitOf = ({ ackTimeout = Duration.zero, receiverQueueSize, stalledAfter }
     ? Math.max(receiverQueueSize === 0 ? 3600 : 300, Duration.isFinite(ackTimeout) ? Duration.toSeconds(ackTimeout) : 0)
     : Duration.toSeconds(stalledAfter) || Infinity
 
-const spell = (seconds: number): string => seconds < 120 ? `${seconds} s` : `${Math.floor(seconds / 60)} minutes`
-
 const textOf = (stall: Stalls.Stall, now: number, queued: number, { subscription, type }: CheckedOptions): string => {
-  const time = spell(now - stall.since)
+  const time = timeText(now - stall.since)
   switch (stall.code) {
     case "handler_stalled":
       return `a handler of subscription ${subscription} has been running for ${time} on message ` +
