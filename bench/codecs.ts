@@ -19,24 +19,25 @@ const Trade = Schema.Struct({
   buy: Schema.Boolean,
   tags: Schema.Array(Schema.String)
 })
-const trade = {
-  id: "trade-000012345678",
+/** More numbers than fit into V8's cache of their texts, which would hide the cost of printing them. */
+const trades = Array.from({ length: 20_000 }, (_, i) => ({
+  id: `trade-0000${12_345_678 + i}`,
   account: "account-4711",
   symbol: "ACME",
-  price: 187.25,
-  fee: 0.35,
-  time: 1_700_000_000_123,
+  price: (18_725 + i) / 100,
+  fee: (35 + i % 500) / 100,
+  time: 1_700_000_000_123 + 17 * i,
   quantity: 1200,
   venue: 17,
   buy: true,
   tags: ["limit", "day"]
-}
+}))
 
-const rateOf = (step: () => unknown): number => {
+const rateOf = <A>(inputs: ReadonlyArray<A>, step: (input: A) => unknown): number => {
   let best = Infinity
   for (let round = 0; round < 15; round++) {
     const start = process.threadCpuUsage()
-    for (let i = 0; i < 100_000; i++) step()
+    for (let i = 0; i < 100_000; i++) step(inputs[i % inputs.length])
     const { system, user } = process.threadCpuUsage(start)
     best = Math.min(best, system + user)
   }
@@ -54,16 +55,20 @@ const printRow = (name: string, bytes: Uint8Array, rates: ReadonlyArray<number>)
 const java = await startJavaGolden("pulsar://127.0.0.1:6650", [])
 console.log("| codec | bytes | encodes a second | decodes a second |\n| --- | ---: | ---: | ---: |")
 for (const [format, codec] of [["avro", Codec.avro(Trade)], ["json", Codec.json(Trade)]] as const) {
-  const bytes = Effect.runSync(codec.encode(trade))!
+  const payloads = trades.map((trade) => Effect.runSync(codec.encode(trade))!)
   const context = { schema: codec.schemaInfo }
   // A codec that is used often imports Effect's compiler, which needs a turn of the event loop.
-  for (let i = 0; i < 1000; i++) Effect.runSync(codec.decode(bytes, context))
+  for (const bytes of payloads) Effect.runSync(codec.decode(bytes, context))
   await import("effect/schema/SchemaJITCompiler").then(() => setImmediate())
-  printRow(`\`Codec.${format}\``, bytes, [
-    rateOf(() => codec.encode(trade)),
-    rateOf(() => codec.decode(bytes, context))
+  printRow(`\`Codec.${format}\``, payloads[0], [
+    rateOf(trades, (trade) => codec.encode(trade)),
+    rateOf(payloads, (bytes) => codec.decode(bytes, context))
   ])
-  const rates = await java.call("speed", `trade-${format}`, Buffer.from(bytes).toString("hex"))
-  printRow(`Java \`Schema.${format.toUpperCase()}\``, bytes, rates.map(Number))
+  const rates = await java.call(
+    "speed",
+    `trade-${format}`,
+    ...payloads.map((bytes) => Buffer.from(bytes).toString("hex"))
+  )
+  printRow(`Java \`Schema.${format.toUpperCase()}\``, payloads[0], rates.map(Number))
 }
 java.stop()

@@ -145,10 +145,12 @@ const consume = Effect.gen(function*() {
   if (warmup === 0) yield* start
   const endIfAll = () => i >= total ? done.open : Effect.void
   const taking = args.variant === "run"
-    ? consumer.run((m) => {
-      check(m)
-      return endIfAll()
-    })
+    ? consumer.run((m) =>
+      Effect.promise(async () => {
+        check(m)
+        if (i >= total) done.openUnsafe()
+      })
+    )
     : args.variant === "receiveBatch"
     ? Effect.forever(
       Effect.flatMap(consumer.receiveBatch({ maxMessages: 500 }), (messages) => {

@@ -9,12 +9,12 @@ import { startRound } from "./round.js"
 
 const [serviceUrl, name, mode, format, countText, caFile] = process.argv.slice(2)
 const count = Number(countText)
-const { batching, run: runOptions, sendOptions, type } = optionsOf(mode)
+const { batching, compression, run: runOptions, sendOptions, type } = optionsOf(mode)
 const keys = mode.includes("few") ? 16 : orders.length
 const topic = Topic.make(name, { codec: format === "avro" ? Codec.avro(Order) : Codec.json(Order) })
 
 const produce = Effect.gen(function*() {
-  const producer = yield* Producer.make({ topic, batching, compression: "lz4", maxPendingMessages: 1000 })
+  const producer = yield* Producer.make({ topic, batching, compression, maxPendingMessages: 1000 })
   let next = 0
   const sendUntil = (end: number) =>
     Effect.replicateEffect(

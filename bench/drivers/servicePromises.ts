@@ -8,7 +8,7 @@ import { startRound } from "./round.js"
 
 const [serviceUrl, name, mode, format, countText, caFile] = process.argv.slice(2)
 const count = Number(countText)
-const { batching, run, sendOptions, type } = optionsOf(mode)
+const { batching, compression, run, sendOptions, type } = optionsOf(mode)
 const topic = Topic.make(name, { codec: format === "avro" ? Codec.avro(Order) : Codec.json(Order) })
 
 const client = new Client({
@@ -19,12 +19,7 @@ const client = new Client({
 })
 
 const produce = async () => {
-  const producer = await client.createProducer({
-    topic,
-    batching,
-    compression: "lz4",
-    maxPendingMessages: 1000
-  })
+  const producer = await client.createProducer({ topic, batching, compression, maxPendingMessages: 1000 })
   let next = 0
   const sendUntil = (end: number) =>
     Promise.all(Array.from({ length: 1000 }, async () => {

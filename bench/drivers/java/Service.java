@@ -24,7 +24,7 @@ public class Service {
       if (mode.startsWith("produce")) {
         Orders.Order[] orders = new Orders.Order[10_000];
         Arrays.setAll(orders, Orders::order);
-        var options = client.newProducer(schema).topic(topic).compressionType(CompressionType.LZ4)
+        var options = client.newProducer(schema).topic(topic).compressionType(byKey ? CompressionType.NONE : CompressionType.LZ4)
             .batcherBuilder(byKey ? BatcherBuilder.KEY_BASED : BatcherBuilder.DEFAULT);
         // In 4.2.4, enableTracing gives a producer no spans: its interceptor is eligible only after a call that needs it to be eligible.
         if (isTraced) options.intercept(new OpenTelemetryProducerInterceptor() {

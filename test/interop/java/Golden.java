@@ -19,7 +19,7 @@ import java.util.Objects;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Supplier;
+import java.util.function.Function;
 import org.apache.avro.reflect.AvroSchema;
 import org.apache.pulsar.client.api.*;
 import org.apache.pulsar.client.api.schema.GenericObject;
@@ -44,7 +44,7 @@ import org.apache.pulsar.shade.org.apache.avro.io.EncoderFactory;
  * read KIND TOPIC COUNT               the first values of the topic; generic records and times as text
  * roll KIND TOPIC COUNT               sends generated sales of the version v1, v2 or v3
  * sales KIND TOPIC COUNT              reads sales, and gives their fields as text
- * speed KIND VALUE                    encodings and decodings in a second of CPU time
+ * speed KIND VALUE...                 encodings and decodings in a second of CPU time
  * make KIND TOPIC OBJECT...           sends objects, given as "field=text field=text" without their nulls
  * show KIND TOPIC COUNT               reads objects, and gives them in the same form
  * put DEFINITION TOPIC JSON...        sends values of an Avro definition, given in Avro's JSON encoding
@@ -269,12 +269,12 @@ public final class Golden {
     }
 
     /** The best of several rounds. */
-    private static String rateOf(Supplier<Object> step) {
+    private static <A> String rateOf(List<A> inputs, Function<A, Object> step) {
         var threads = ManagementFactory.getThreadMXBean();
         long best = Long.MAX_VALUE;
         for (int round = 0; round < 15; round++) {
             long start = threads.getCurrentThreadCpuTime();
-            for (int i = 0; i < 100_000; i++) sink = step.get();
+            for (int i = 0; i < 100_000; i++) sink = step.apply(inputs.get(i % inputs.size()));
             best = Math.min(best, threads.getCurrentThreadCpuTime() - start);
         }
         return String.valueOf(1e14 / best);
@@ -288,9 +288,9 @@ public final class Golden {
         switch (command) {
             case "definition" -> answer.add(new String(schema.getSchemaInfo().getSchema()));
             case "speed" -> {
-                byte[] bytes = HEX.parseHex(args.get(0));
-                Object value = schema.decode(bytes);
-                answer.addAll(List.of(rateOf(() -> schema.encode(value)), rateOf(() -> schema.decode(bytes))));
+                List<byte[]> payloads = args.stream().map(HEX::parseHex).toList();
+                List<Object> values = payloads.stream().map(schema::decode).toList();
+                answer.addAll(List.of(rateOf(values, schema::encode), rateOf(payloads, schema::decode)));
             }
             case "make" -> {
                 try (var producer = client.newProducer(schema).topic(args.get(0)).create()) {
