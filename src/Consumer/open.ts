@@ -48,7 +48,7 @@ import type { Segments } from "./segments/segments.ts"
 import type { ConsumerSession } from "./session/interfaces.ts"
 import { find, Sessions } from "./sessions.ts"
 import { type Checked, settingsOf } from "./settings.ts"
-import { Settlement } from "./settlement.ts"
+import { directAcks, Settlement } from "./settlement.ts"
 import { type Supply, supplyOf } from "./supply.ts"
 import * as Topics from "./topics.ts"
 import { makeUnsubscribe, type Unsubscribe } from "./unsubscribe.ts"
@@ -240,6 +240,7 @@ export const open = Effect.fnUntraced(function*<A>(
     { ...settings, topic, type: options.type, hasSeveral, isOfRetry },
     { sessions, scalable, letters, client: internals, runs, traps }
   )
+  directAcks.set(settlement.ack, settlement.ackNow)
   const poison = new PoisonMessages({ clock, runFork, ackTimeoutOf: settings.ackTimeoutOf })
   const streamOf = messageStreams(messageDelivery, { letters, maxMessagesPerPull, poison, queue, sessions })
   const failAtEnd = <B>(operation: string, taking: Taking<B>) =>

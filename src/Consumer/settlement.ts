@@ -49,6 +49,9 @@ type Settled = Effect.Effect<void, PulsarError.PulsarError>
 /** The argument of `ack` and `nack`: a message, an id, or an id with its topic. */
 type Named = Envelope | TopicMessageId | MessageId.MessageId
 
+/** The `ackNow` of each consumer's `ack`, for the promises API. */
+export const directAcks = new WeakMap<Settlement["ack"], Settlement["ackNow"]>()
+
 export class Settlement {
   private readonly settings: Settings
   private readonly deps: Deps
@@ -74,18 +77,22 @@ export class Settlement {
     )
 
   readonly ack = (message: Named): Settled =>
-    Effect.withFiber((fiber) => {
-      const { sessions } = this.deps
-      if (fiber.getRef(CurrentTransaction) !== undefined) return this.ackAll([message])
-      if (
-        sessions.isClosed || !isMessage(message) || !sessions.has(message.received.session) ||
-        isForeign(message.received.session, message)
-      ) {
-        return this.ackAll([message])
-      }
-      const receipt = message.received.ack(message.batchIndex)
-      return receipt === undefined ? Effect.void : receipt.await
-    })
+    Effect.withFiber((fiber) =>
+      fiber.getRef(CurrentTransaction) === undefined ? this.ackNow(message) : this.ackAll([message])
+    )
+
+  /** An `ack` outside a transaction. It acknowledges an own message at once, and returns what is left to do. */
+  readonly ackNow = (message: Named): Settled => {
+    const { sessions } = this.deps
+    if (
+      sessions.isClosed || !isMessage(message) || !sessions.has(message.received.session) ||
+      isForeign(message.received.session, message)
+    ) {
+      return this.ackOutside([message])
+    }
+    const receipt = message.received.ack(message.batchIndex)
+    return receipt === undefined ? Effect.void : receipt.await
+  }
 
   readonly ackCumulative = (message: Named): Settled =>
     Effect.withFiber((fiber) => {

@@ -11,11 +11,11 @@ import { withInspection } from "../internal/withInspection.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { CurrentTransaction } from "../Transaction/openTransaction.ts"
-import { takingMessages } from "./forwarding/receivedMessage.ts"
+import { meantOptions, takingMessages } from "./forwarding/receivedMessage.ts"
 import { type Checked, longestClose } from "./options.ts"
-import { checkingIds } from "./passedOnIds.ts"
+import { checkingIds, isMarked } from "./passedOnIds.ts"
 import { awaitedCleanups } from "./pipeline/outerWaits.ts"
-import { makeSender } from "./prepareMessage.ts"
+import { directSends, makeSender } from "./prepareMessage.ts"
 import type { Producer } from "./producer.ts"
 import { openSessions } from "./sessions.ts"
 import * as SendSink from "./sink.ts"
@@ -54,15 +54,18 @@ export const openProducer = Effect.fnUntraced(function*<A>(
   const { board, segments, sessions } = yield* openSessions(settings, traps, combined)
   const fitted = yield* fittedOpenCodec(settings.topic, codec, sessions[0])
   yield* settings.spool.checkFolder(settings.topic)
-  const plain = checkingIds(
-    settings.baseTopic,
-    yield* makeSender(fitted, settings, sessions, traps, cleanups, segments)
-  )
+  const { direct, ...sender } = yield* makeSender(fitted, settings, sessions, traps, cleanups, segments)
+  const plain = checkingIds(settings.baseTopic, sender)
+  const isTraced = settings.tracing ?? internals.tracing
   const calls = takingMessages(
-    settings.tracing ?? internals.tracing
-      ? traceSends(settings.baseTopic, () => internals.clusters.link.cluster.serviceUrl, plain)
-      : plain
+    isTraced ? traceSends(settings.baseTopic, () => internals.clusters.link.cluster.serviceUrl, plain) : plain
   )
+  if (direct !== undefined && !isTraced) {
+    directSends.set(calls.send, (value, given, resume) => {
+      const options = meantOptions(given)
+      return isMarked(options) ? resume(calls.send(value, options)) : direct(value, options, resume)
+    })
+  }
 
   const { name } = sessions[0]
   const producer = withInspection<Producer<A>>({

@@ -32,7 +32,9 @@ export const markPassedOn = (message: Received, properties: Properties): Propert
   return { ...properties, [Passed]: () => values }
 }
 
-const isMarked = (options: SendOptions | undefined) => (options?.properties as Properties)?.[Passed] !== undefined
+/** Whether the options come from `sentWith`, with an id that `checkingIds` must check. */
+export const isMarked = (options: SendOptions | undefined) =>
+  (options?.properties as Properties)?.[Passed] !== undefined
 
 type Calls<A> = Pick<Producer<A>, "send" | "sendAll" | "sendStream">
 

@@ -93,6 +93,12 @@ interface Call {
 
 const plainCall: Call = { kept: undefined, added: undefined }
 
+/** A `send` outside a transaction that needs no fiber. It calls `resume` once, with its result or with the effect that finishes it. */
+export type DirectSend<A> = (value: A, options: SendOptions | undefined, resume: Resume<SendReceipt>) => void
+
+/** The direct form of each producer's `send` that has one, for the promises API. */
+export const directSends = new WeakMap<Producer<any>["send"], DirectSend<any>>()
+
 export const makeSender = Effect.fnUntraced(
   function*<A>(
     codec: Codec<A>,
@@ -306,17 +312,14 @@ export const makeSender = Effect.fnUntraced(
       return parts.put(0, item) ?? Effect.map(submit(parts), first)
     }
 
-    /**
-     * Starts a single send in the caller's fiber. If it can't join a batch at once, the caller resumes with the effect
-     * that queues it.
-     */
+    /** Starts a single send. If it can't join a batch at once, the caller resumes with the effect that queues it. */
     const beginSend = (
       value: A,
       sendOptions: SendOptions | undefined,
-      call: Call,
-      resume: Resume<SendReceipt>
+      resume: Resume<SendReceipt>,
+      call = plainCall,
+      transaction?: OpenTransaction
     ): void => {
-      const transaction = Fiber.getCurrent()!.getRef(CurrentTransaction)
       const fields = fieldsFor(value, fieldsOf(sendOptions, clock))
       if (fields instanceof PulsarError.PulsarError) return resume(Effect.fail(fields))
       const session = sessionFor(fields, transaction)
@@ -329,9 +332,12 @@ export const makeSender = Effect.fnUntraced(
     }
 
     const sendOne = (value: A, sendOptions: SendOptions | undefined, call: Call) =>
-      Effect.callback<SendReceipt, PulsarError.PulsarError>((resume) => beginSend(value, sendOptions, call, resume))
+      Effect.callback<SendReceipt, PulsarError.PulsarError>((resume) =>
+        beginSend(value, sendOptions, resume, call, Fiber.getCurrent()!.getRef(CurrentTransaction))
+      )
 
-    const send: Producer<A>["send"] = withAdded === undefined && codec.onUnsent === undefined
+    const isPlain = withAdded === undefined && codec.onUnsent === undefined
+    const send: Producer<A>["send"] = isPlain
       ? (value, sendOptions) => sendOne(value, sendOptions, plainCall)
       : (value, sendOptions) => withCall((call) => sendOne(value, sendOptions, call))
 
@@ -451,7 +457,8 @@ export const makeSender = Effect.fnUntraced(
 
     const sendStream: Producer<A>["sendStream"] = (stream, sendOptions) =>
       withCall((call) => sendBytes(stream, sendOptions, encodeStream, call))
-    return { send, sendAll, sendStream }
+    const direct: DirectSend<A> | undefined = isPlain ? beginSend : undefined
+    return { send, sendAll, sendStream, direct }
   }
 )
 

@@ -9,12 +9,14 @@ import { byteStreamOf } from "../Consumer/delivery/decoder.ts"
 import { SkipsVoid } from "../Consumer/delivery/unsettledMessages.ts"
 import { stateOf } from "../Consumer/messages/deliveredEntry.ts"
 import { State } from "../Consumer/messages/messageState.ts"
+import { directAcks } from "../Consumer/settlement.ts"
 import type { Delivery, Envelope, Message } from "../Message.ts"
 import type { MessageId } from "../MessageId.ts"
 import * as O from "../options/rules.ts"
 import { type Handler, type HandlerOptions, toEffectHandler } from "./handlers.ts"
 import type { Plain } from "./options.ts"
 import { Resource, waitFor, type WaitOptions } from "./resource.ts"
+import { isInTransaction } from "./userCode.ts"
 
 /** The options of `client.subscribe`. Only `topic` and `subscription` are required. */
 export type ConsumerOptions<A> = Plain<Core.Options<A>>
@@ -118,7 +120,10 @@ export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
     this.life.call(this.core.receiveBatch(options))
 
   /** Acknowledges a message. It waits for the broker only with the option `ackReceipt`. */
-  readonly ack = (message: Acknowledgeable): Promise<void> => this.life.call(this.core.ack(message))
+  readonly ack = (message: Acknowledgeable): Promise<void> => {
+    const direct = isInTransaction() ? undefined : directAcks.get(this.core.ack)
+    return this.life.call((direct ?? this.core.ack)(message))
+  }
 
   /** Acknowledges several messages. If one is refused, none is acknowledged. */
   readonly ackAll = (messages: Iterable<Acknowledgeable>): Promise<void> => this.life.call(this.core.ackAll(messages))

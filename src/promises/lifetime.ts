@@ -12,6 +12,7 @@ import * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import { captureForHandlers } from "../Consumer/run/inHandler.ts"
 import { isolated } from "../internal/asyncContext.ts"
+import { immediateExit } from "../internal/effectInternals.ts"
 import type { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { CurrentTransaction } from "../Transaction/openTransaction.ts"
@@ -87,7 +88,8 @@ export class Lifetime<R = PulsarClient> {
 
   /** Runs an effect that the Effect API itself ends at a close. It starts at once, so calls keep their order. */
   call<A>(effect: Work<A, R>): Promise<A> {
-    return this.#resultOf(this.#fork(effect), "call")
+    const exit = immediateExit(effect as Work<A, never>)
+    return exit?._tag === "Success" ? Promise.resolve(exit.value) : this.#resultOf(this.#fork(effect), "call")
   }
 
   /** Runs an effect that never waits. */

@@ -2,11 +2,14 @@
  * A producer with promises.
  */
 import * as Effect from "effect/Effect"
+import { immediateExit } from "../internal/effectInternals.ts"
 import type * as Core from "../Producer.ts"
+import { directSends } from "../Producer/prepareMessage.ts"
 import type { StreamOptions } from "../Producer/source/parameters.ts"
 import { withStream } from "./byteSource.ts"
 import type { Plain } from "./options.ts"
 import { Resource } from "./resource.ts"
+import { isInTransaction } from "./userCode.ts"
 
 /** The options of `client.createProducer`. `A` is the type that is sent, and `Read` the type that consumers get. */
 export type ProducerOptions<A, Read = A> = Plain<Core.Options<A, Read>>
@@ -33,8 +36,16 @@ export class Producer<A> extends Resource {
   }
 
   /** Sends one message, and resolves with the broker's receipt. Sends that overlap keep their order, and share a batch. */
-  readonly send = (value: A, options?: Core.SendOptions): Promise<Core.SendReceipt> =>
-    this.life.call(this.core.send(value, options))
+  readonly send = (value: A, options?: Core.SendOptions): Promise<Core.SendReceipt> => {
+    const direct = isInTransaction() ? undefined : directSends.get(this.core.send)
+    if (direct === undefined) return this.life.call(this.core.send(value, options))
+    return new Promise((resolve) =>
+      direct(value, options, (next) => {
+        const exit = immediateExit(next)
+        resolve(exit?._tag === "Success" ? exit.value : this.life.call(next))
+      })
+    )
+  }
 
   /** Sends many messages in order, which is the fastest way. After a rejection some of them may be stored. */
   readonly sendAll = (

@@ -13,6 +13,8 @@ import { spanOf } from "./tracing.ts"
 /** Carries a fiber's transaction through the application's promises, to the sends and acknowledgements that they make. */
 export const transactions = new AsyncLocalStorage<OpenTransaction | undefined>()
 
+export const isInTransaction = (): boolean => transactions.getStore() !== undefined
+
 /**
  * The async context in which a fiber calls the application. A call's fibers use their own, which is the caller's. All others use the
  * client's, because they serve many callers, and any of those may have started them.

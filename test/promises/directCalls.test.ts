@@ -1,0 +1,55 @@
+/** The calls that don't wait start no fiber, and behave as those that do. */
+import { Effect } from "effect"
+import { assert, describe, it } from "vitest"
+import { Codec, Topic } from "../../src/promises.ts"
+import { input, rejectionOf, rejects, setUp, work } from "./support.ts"
+
+const fibersOf = (call: () => unknown): number => {
+  const before = Effect.runFork(Effect.void).id
+  call()
+  return Effect.runFork(Effect.void).id - before - 1
+}
+
+describe("calls without a fiber", () => {
+  it("a send that joins a batch, an ack and a view's get start none", async () => {
+    const { broker, client } = await setUp()
+    const producer = await client.createProducer({ topic: input, batching: { maxDelay: "1 minute" } })
+    const consumer = await client.subscribe(work)
+    // The first call of each kind starts a timer.
+    const sends = [producer.send("a", { key: "k" })]
+    assert.strictEqual(fibersOf(() => sends.push(producer.send("b", { key: "k" }))), 0)
+    await Promise.all([producer.flush(), ...sends])
+    const [first, second] = [await consumer.receive(), await consumer.receive()]
+    assert.strictEqual(fibersOf(() => consumer.ack(first)), 0)
+    await consumer.ack(second)
+    await consumer.close()
+    assert.strictEqual(broker.backlog("input", "work"), 0)
+    const view = await client.createTableView({ topic: input })
+    assert.strictEqual(fibersOf(() => assert.strictEqual(view.get("k"), "b")), 0)
+  })
+
+  it("sends keep their order when some must wait for a queue slot", async () => {
+    const { client, sent } = await setUp()
+    const producer = await client.createProducer({ topic: input, maxPendingMessages: 3 })
+    const values = Array.from({ length: 50 }, (_, i) => `${i}`)
+    await Promise.all(values.map((value, i) => i % 7 === 3 ? producer.sendAll([value]) : producer.send(value)))
+    assert.deepStrictEqual(await sent(input), values)
+  })
+
+  it("a failure is a rejection, and never a throw", async () => {
+    const { client } = await setUp()
+    const thrown = new Error("no key")
+    const producer = await client.createProducer({ topic: Topic.make("t", { codec: Codec.string }) })
+    await rejects(producer.send(1 as never), "EncodeError")
+    const options = {
+      get key(): string {
+        throw thrown
+      }
+    }
+    assert.strictEqual(await rejectionOf(producer.send("a", options)), thrown)
+    const consumer = await client.subscribe(work)
+    await rejects(consumer.ack(undefined as never), "NotAllowedError")
+    await producer.close()
+    await rejects(producer.send("a"), "AlreadyClosedError")
+  })
+})
