@@ -8,12 +8,12 @@
  * A duplicate chunk never overwrites the first copy in the buffer. The reducer decides later which of the two counts.
  */
 import { Buffer } from "node:buffer"
+import { Loans } from "../internal/bufferPool.ts"
 import { standalone } from "../internal/bytes.ts"
 import { isParked } from "./internal/assemblyState.ts"
 import { find, isSound, keyOf, ofTopic } from "./internal/partialMessage.ts"
 import * as Slots from "./internal/slots.ts"
 import type { Chunk, Config, State } from "./reducer.ts"
-import type { SpareBuffers } from "./spareBuffers.ts"
 
 /**
  * A message's buffer is allocated only when it is at most this many times larger than the bytes received so far. So a
@@ -27,17 +27,24 @@ const made = new WeakMap<ArrayBufferLike, { readonly chunkSize: number; readonly
 /** Whether a chunk's payload was copied into the buffer in which its message is assembled. */
 export const isPlaced = (payload: Uint8Array): boolean => made.has(payload.buffer)
 
+const loans = new Loans()
+
+/** Returns an assembled message's buffer to the pool. Call it only when nothing reads the message any more. */
+export const recycle = (buffer: ArrayBufferLike): void => {
+  if (made.delete(buffer)) loans.giveBack(buffer)
+}
+
 /** Allocates the buffer for a whole message, if with this chunk enough of the message has arrived (see `credit`). */
 const bufferFor = (
   { numChunks, payload, totalSize }: Chunk<unknown>,
   arrived: number,
-  spare: SpareBuffers | undefined
+  isPooled: boolean
 ): ArrayBufferLike | undefined => {
   const isEnough = (bytes: number) => bytes * credit >= totalSize
   if (isEnough(arrived) || !isEnough(arrived + payload.length)) return undefined
   if (Math.ceil(totalSize / payload.length) !== numChunks) return undefined
   try {
-    const buffer = spare?.take(totalSize) ?? Buffer.allocUnsafeSlow(totalSize).buffer
+    const { buffer } = isPooled ? loans.take(totalSize) : Buffer.allocUnsafeSlow(totalSize)
     made.set(buffer, { chunkSize: payload.length, totalSize })
     return buffer
   } catch {
@@ -50,7 +57,7 @@ const bufferFor = (
  * Copies a chunk into its message's buffer, and returns a view of the copy. Returns the original payload if the message
  * has no buffer.
  */
-export const place = <M>(config: Config, state: State<M>, chunk: Chunk<M>, spare?: SpareBuffers): Uint8Array => {
+export const place = <M>(config: Config, state: State<M>, chunk: Chunk<M>, isPooled = false): Uint8Array => {
   const { chunkId, payload, totalSize } = chunk
   if (!isSound(config, chunk) || totalSize > config.maxTotalSize) return payload
   const assembly = find(ofTopic(state, chunk.source.topic), keyOf(chunk.producerName, chunk.uuid))
@@ -58,7 +65,7 @@ export const place = <M>(config: Config, state: State<M>, chunk: Chunk<M>, spare
   const slotOf = (id: number) => assembly && id >= 0 ? Slots.get(assembly.slots, id) : undefined
   if (slotOf(chunkId) !== undefined) return payload
   const before = slotOf(chunkId - 1)?.payload.buffer
-  const buffer = before && made.has(before) ? before : bufferFor(chunk, assembly?.payloadBytes ?? 0, spare)
+  const buffer = before && made.has(before) ? before : bufferFor(chunk, assembly?.payloadBytes ?? 0, isPooled)
   if (buffer === undefined) return payload
   const cut = made.get(buffer)!
   const start = chunkId * cut.chunkSize

@@ -364,8 +364,8 @@ export interface Options<A> {
   /** The limits and policies for assembling chunked messages. Each has a default. */
   readonly chunks?: ChunkAssembler.ChunkOptions | undefined
   /**
-   * Whether the buffer of an acknowledged chunked message is reused for a later message. That saves CPU time and
-   * memory. But the acknowledged message's `payload` is then overwritten, and so is a value that shares its memory, as
+   * Whether the buffer of an acknowledged message is reused, if the message is chunked, or has 64 KiB or more and is alone in its entry.
+   * That saves CPU time and memory. But the acknowledged message's `payload` is then overwritten, and so is a value that shares its memory, as
    * with `Codec.bytes`. Default false.
    *
    * Copy any bytes that you want to keep. Strings and parsed JSON are safe. A buffer is reused only after `run`

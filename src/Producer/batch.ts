@@ -270,7 +270,8 @@ export class BatchContainer implements BatchCollector {
 
   private write(item: Item, payload: Uint8Array, sequenceId: number): void {
     // Size the buffer like the previous batch, which is usually a good guess. The writer doubles it when needed.
-    this.writer ??= new BatchWriter(Math.max(Math.min(this.lastSize, this.limits.maxBytes), payload.length) + 256)
+    // `maxBytes` counts only payloads, so a full batch is larger by its messages' metadata.
+    this.writer ??= new BatchWriter(Math.max(Math.min(this.lastSize, 2 * this.limits.maxBytes), payload.length) + 256)
     const fields = item.fields
     if (item.payload !== null && isPlain(fields)) {
       this.writer.addPlain(sequenceId, payload)

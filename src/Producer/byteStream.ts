@@ -9,6 +9,7 @@ import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
+import { Loans } from "../internal/bufferPool.ts"
 import * as PulsarError from "../PulsarError.ts"
 
 const isLonger = (length: number) => `the stream has more than the declared length of ${length} bytes`
@@ -126,8 +127,6 @@ export const OnSource = Context.Reference<((source: ByteStreamSource) => void) |
   { defaultValue: () => undefined }
 )
 
-const maxSpare = 2
-
 export class ByteStreamSource {
   /** The stream's declared length, in bytes. */
   readonly length: number
@@ -149,7 +148,7 @@ export class ByteStreamSource {
   onRoom: (() => void) | undefined
   private readonly parts: Array<Uint8Array> = []
   private tail: Uint8Array | undefined
-  private readonly spare: Array<Uint8Array> = []
+  private readonly loans = new Loans()
   private filled = 0
   private held = 0
   private wanted = -1
@@ -198,7 +197,7 @@ export class ByteStreamSource {
     const count = Math.min(bytes.length, Math.max(0, this.room))
     if (count === 0) return 0
     // Allocate a buffer of the chunk's size, so that taking the chunk needs no second copy.
-    if (this.tail === undefined) this.tail = this.spareOf(this.room) ?? new Uint8Array(this.room)
+    this.tail ??= this.loans.take(this.room, 0)
     const fits = Math.min(count, this.tail.length - this.filled)
     this.tail.set(bytes.subarray(0, fits), this.filled)
     this.filled += fits
@@ -209,17 +208,12 @@ export class ByteStreamSource {
   }
 
   /**
-   * Keeps the buffer of a finished chunk for reuse. Otherwise a long stream creates garbage faster than it is
+   * Returns the buffer of a finished chunk to the pool. Otherwise a long stream creates garbage faster than it is
    * collected.
    */
   recycle(chunk: Uint8Array): void {
     // Reuse a chunk's buffer only if the chunk fills all of it. Otherwise its other bytes may still be in use.
-    if (this.spare.length < maxSpare && chunk.length === chunk.buffer.byteLength) this.spare.push(chunk)
-  }
-
-  private spareOf(size: number): Uint8Array | undefined {
-    const spare = this.spare.pop()
-    return spare?.length === size ? spare : undefined
+    if (this.loans.isWhole(chunk)) this.loans.giveBack(chunk.buffer)
   }
 
   private seal(): void {

@@ -2,10 +2,11 @@
  * Splits a byte stream into frames, wherever the reads end. Each byte is copied once at most.
  *
  * Small frames that arrived in one read share a buffer, which can't be transferred. Every other frame has its own
- * buffer. No buffer comes from Node's pool, because the application sees them. A frame's bytes don't change, unless its
+ * buffer. No buffer comes from Node's own pool, because the application sees them. A frame's bytes don't change, unless its
  * holder recycles it.
  */
 import { Buffer } from "node:buffer"
+import { Loans } from "../internal/bufferPool.ts"
 import { forbidTransfer } from "../internal/bytes.ts"
 import { defaultMaxMessageSize, FrameError, frameOverhead } from "./frame.ts"
 import { readU32 } from "./uint32.ts"
@@ -19,13 +20,8 @@ const minOwnSize = 4 * 1024
  * The size of a buffer that small frames share. It bounds the memory that one small message can keep from being freed.
  */
 const maxSharedSize = 16 * 1024
-/** The buffers of frames of at least this size are kept for reuse. */
-const minRecycledSize = 64 * 1024
-/**
- * The most frame buffers to keep for reuse: about as many as are in use at once while a large message is received. With
- * fewer, each burst of reads leaves garbage.
- */
-const maxSpareBuffers = 4
+/** The buffers of frames of at least this size come from the pool. */
+export const minRecycledSize = 64 * 1024
 /** From this size on, the socket reads directly into a frame's buffer. Such a frame takes several reads anyway. */
 const largeFrameSize = 512 * 1024
 /**
@@ -44,9 +40,7 @@ export class FrameSplitter {
   private prefixLength = 0
   private partial: Uint8Array | undefined
   private filled = 0
-  /** The buffers that this splitter allocated and that callers still hold. */
-  private readonly lent = new WeakSet<ArrayBufferLike>()
-  private readonly spare: Array<Buffer> = []
+  private readonly loans = new Loans()
   private failed: FrameError | undefined
 
   constructor(limit: number = defaultMaxMessageSize + frameOverhead) {
@@ -125,16 +119,11 @@ export class FrameSplitter {
    * other buffer is ignored. Fresh pages from the operating system cost more than copying a chunk into them.
    */
   recycle(view: Uint8Array): void {
-    if (!this.lent.delete(view.buffer) || this.spare.length === maxSpareBuffers) return
-    this.spare.push(Buffer.from(view.buffer as ArrayBuffer))
+    this.loans.giveBack(view.buffer)
   }
 
   private allocate(size: number): Uint8Array {
-    if (size < minRecycledSize) return Buffer.allocUnsafeSlow(size)
-    const index = this.spare.findIndex((buffer) => buffer.length >= size && buffer.length <= size * 2)
-    const buffer = index < 0 ? Buffer.allocUnsafeSlow(size + marginBytes).fill(0, size) : this.spare.splice(index, 1)[0]
-    this.lent.add(buffer.buffer)
-    return buffer.subarray(0, size)
+    return size < minRecycledSize ? Buffer.allocUnsafeSlow(size) : this.loans.take(size, marginBytes)
   }
 }
 

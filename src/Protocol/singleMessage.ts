@@ -7,6 +7,7 @@
  * reads batches.
  */
 import { Buffer } from "node:buffer"
+import { Loans } from "../internal/bufferPool.ts"
 import { maxShortLength, writeShortText } from "../internal/shortText.ts"
 import type { SingleMessageMetadataInput } from "./PulsarApiGenerated.js"
 import { pulsar } from "./PulsarApiGenerated.js"
@@ -59,24 +60,22 @@ const writeField = (bytes: Uint8Array, at: number, tag: number, text: string): b
   return writeShortText(bytes, at + 2, text)
 }
 
-/** The size of the pooled batch buffers. A full batch of the default size fits. Allocating costs more than filling. */
-const pooledBytes = 160 * 1024
-const maxPooled = 128
-const pool: Array<ArrayBufferLike> = []
-
 /** A batch up to this size uses Node's buffer pool. Key-based batching makes many such small batches. */
 const sharedBytes = 2048
+/** From this size on, a batch's buffer is reused. Allocating costs more than filling. */
+const minPooledBytes = 32 * 1024
 
-const allocate = (size: number): Buffer => {
-  if (size <= sharedBytes) return Buffer.allocUnsafe(size)
-  if (size > pooledBytes || size < pooledBytes / 5) return Buffer.allocUnsafeSlow(size)
-  return pool.length > 0 ? Buffer.from(pool.pop()!) : Buffer.allocUnsafeSlow(pooledBytes)
-}
+const loans = new Loans()
+
+const allocate = (size: number): Buffer =>
+  size <= sharedBytes
+    ? Buffer.allocUnsafe(size)
+    : size < minPooledBytes
+    ? Buffer.allocUnsafeSlow(size)
+    : Buffer.from(loans.take(size).buffer)
 
 /** Returns a buffer from `BatchWriter.take` to the pool. Call it only when nothing reads the batch any more. */
-export const recycleBatchBuffer = ({ buffer }: Uint8Array): void => {
-  if (buffer.byteLength === pooledBytes && pool.length < maxPooled) pool.push(buffer)
-}
+export const recycleBatchBuffer = (batch: Uint8Array): void => loans.giveBack(batch.buffer)
 
 /**
  * Collects the messages of one batch, and grows as needed. The result of `take` stays unchanged until it is recycled.
@@ -97,6 +96,7 @@ export class BatchWriter {
     if (this.length + extra <= this.bytes.length) return
     const larger = allocate(Math.max(this.length + extra, this.bytes.length * 2))
     larger.set(this.bytes.subarray(0, this.length))
+    recycleBatchBuffer(this.bytes)
     this.bytes = larger
   }
 

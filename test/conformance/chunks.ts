@@ -77,7 +77,8 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", poolMessages: true })
         const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 700_000 })
-        const sent = Array.from({ length: 8 }, (_, i) => noise(2_000_000 - i * 50_001))
+        // Chunked and unchunked messages take turns, and all share the pool with the producer's batches.
+        const sent = Array.from({ length: 16 }, (_, i) => noise((i % 2 === 0 ? 2_000_000 : 690_000) - i * 25_001))
         const seen: Array<number> = []
         yield* Effect.forkChild(consumer.run(
           ({ value }) => Effect.map(Effect.yieldNow, () => seen.push(sent.findIndex((it) => it.equals(value)))),

@@ -112,7 +112,9 @@ export const batchBody = (
       payload
     )
   })
-  return writer.take()
+  const body = Buffer.from(writer.take())
+  SingleMessage.recycleBatchBuffer(writer.take())
+  return body
 }
 
 /** Lets everything happen that takes no time, in up to 150 turns of the event loop. Plain turns cost a third of Effect's. */

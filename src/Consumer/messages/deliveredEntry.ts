@@ -298,6 +298,15 @@ export class DeliveredEntry {
     if (fields.batchSize > 1) this.states = noStates
   }
 
+  /** Sets `reuseBuffer`. The buffer is held weakly, because the message drops it when it is decompressed. */
+  recycleAtAck(buffer: ArrayBufferLike, recycle: (buffer: ArrayBufferLike) => void): void {
+    const reference = new WeakRef(buffer)
+    this.reuseBuffer = () => {
+      const kept = reference.deref()
+      if (kept !== undefined) recycle(kept)
+    }
+  }
+
   /** Updates a streamed message after another chunk has arrived. */
   arrived(
     parts: Pick<

@@ -6,14 +6,12 @@
  * slowly. A Stream that waits for a chunk gets extra permits, because that chunk may follow messages that are not being
  * read. A chunk beyond the memory limits is *parked*: its bytes stay on the topic until the Stream gets to it.
  *
- * The Stream emits copies, or with `reuseBuffers` views that are valid until its next pull. Either way, a chunk's frame
- * buffer is reused once the chunk is fully read.
+ * The Stream emits copies, which with `reuseBuffers` all lie in one buffer. So a chunk's frame returns to the pool once it is read.
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Stream from "effect/Stream"
-import { forbidTransfer } from "../../internal/bytes.ts"
 import { Completion } from "../../internal/completion.ts"
 import { Fifo } from "../../internal/fifo.ts"
 import * as PulsarError from "../../PulsarError.ts"
@@ -77,6 +75,7 @@ export class StreamedMessage {
   private readonly reuseBuffers: boolean
   private readonly items = new Fifo<Item>()
   private readonly ended = new Completion<void, PulsarError.PulsarError>()
+  private reused = new Uint8Array(0)
   private isRead = false
   private isSkipped = false
   private isOnTopic = false
@@ -221,24 +220,17 @@ export class StreamedMessage {
     item.at = Math.min(at + pieceBytes, payload.length)
     if (at === 0) this.events.onTaken(chunkId)
     this.events.onRead()
-    if (this.reuseBuffers) {
-      forbidTransfer(payload.buffer)
-      return payload.subarray(at, item.at)
-    }
-    const piece = new Uint8Array(payload.subarray(at, item.at))
+    const piece = this.copyOf(payload.subarray(at, item.at))
     if (item.at === payload.length) this.free(item)
     return piece
   }
 
-  /**
-   * Returns the first chunk with unread bytes, for a pull of the stream. It frees the chunk that the previous pull read to
-   * its end: with `reuseBuffers` the application may use those bytes until it pulls again.
-   */
-  private next(): Item | undefined {
-    const item = this.items.peek()
-    if (item === undefined || item.at < item.size || item.at === 0) return item
-    this.free(item)
-    return this.items.peek()
+  private copyOf(bytes: Uint8Array): Uint8Array {
+    if (!this.reuseBuffers) return new Uint8Array(bytes)
+    // A buffer that the application has transferred is empty, and so is replaced.
+    if (this.reused.length < bytes.length) this.reused = new Uint8Array(bytes.length)
+    this.reused.set(bytes)
+    return this.reused.subarray(0, bytes.length)
   }
 
   private get nextParked(): ReadonlyArray<Item> {
@@ -262,7 +254,7 @@ export class StreamedMessage {
     PulsarError.PulsarError | Cause.Done
   > = Effect.suspend(() => {
     if (this.error !== undefined) return Effect.fail(this.error)
-    const item = this.next()
+    const item = this.items.peek()
     if (item?.payload !== undefined) return Effect.succeed([this.piece(item, item.payload)])
     if (item !== undefined) return Effect.flatMap(this.events.readAgain(this.nextParked), () => this.pull)
     if (this.isSkipped) return Effect.fail(this.settledError)

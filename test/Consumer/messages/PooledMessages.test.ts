@@ -7,7 +7,7 @@ import * as TestBroker from "../../../src/testing/TestBroker.ts"
 import { settle, stage } from "../../support/consuming.ts"
 
 const start = Effect.fnUntraced(function*(options: Partial<Consumer.Options<string>> = {}) {
-  const { chunk, consume } = yield* stage()
+  const { batch, chunk, consume, plain } = yield* stage()
   const consumer = yield* consume({ poolMessages: true, type: "shared", ...options })
   let sequenceId = 0
   /** Publishes a message of two chunks, and returns its text. */
@@ -23,20 +23,63 @@ const start = Effect.fnUntraced(function*(options: Partial<Consumer.Options<stri
     assert.strictEqual(message.value, text)
     return message
   })
-  return { consumer, next, publish }
+  return { batch, consumer, next, plain, publish }
 })
 
 const isIntact = ({ payload, value }: Message<string>) => new TextDecoder().decode(payload!) === value
 
 describe("poolMessages", () => {
   for (const poolMessages of [true, undefined]) {
-    it.effect(`poolMessages ${poolMessages}: messages of similar sizes ${poolMessages ? "share one" : "each keep their"} buffer`, () =>
+    it.effect(`poolMessages ${poolMessages}: messages of one size ${poolMessages ? "share one" : "each keep their"} buffer`, () =>
       Effect.gen(function*() {
         const { consumer, next } = yield* start({ poolMessages })
-        const messages = yield* Effect.forEach([100, 110, 61], (size) => Effect.tap(next(size), consumer.ack))
+        const messages = yield* Effect.forEach([100, 100, 100], (size) => Effect.tap(next(size), consumer.ack))
         assert.strictEqual(new Set(messages.map(({ payload }) => payload!.buffer)).size, poolMessages ? 1 : 3)
       }))
   }
+
+  const large = (letter: string) => letter.repeat(70_000)
+  const fields = (letter: string) => ({
+    partitionKey: letter,
+    orderingKey: Buffer.from(letter),
+    properties: [{ key: "letter", value: letter }]
+  })
+
+  for (const poolMessages of [true, undefined]) {
+    for (const form of ["unbatched", "alone in a batch", "two in a batch"]) {
+      const isReused = poolMessages === true && form !== "two in a batch"
+      it.effect(`poolMessages ${poolMessages}: large messages, ${form}, ${isReused ? "share a buffer" : "keep their bytes"}, and keep their metadata`, () =>
+        Effect.gen(function*() {
+          const { batch, consumer, plain } = yield* start({ poolMessages })
+          const count = form === "two in a batch" ? 2 : 1
+          const messages: Array<Message<string>> = []
+          for (const letter of "abc") {
+            if (form === "unbatched") plain(large(letter), fields(letter))
+            else batch(Array(count).fill(large(letter)), {}, () => fields(letter))
+            for (let i = 0; i < count; i++) messages.push(yield* Effect.tap(consumer.receive, consumer.ack))
+          }
+          assert.strictEqual(new Set(messages.map(({ payload }) => payload!.buffer)).size, isReused ? 1 : 3)
+          assert.strictEqual(messages.every(isIntact), !isReused)
+          for (const { key, orderingKey, properties, value: [letter] } of messages) {
+            assert.deepStrictEqual(
+              [key, Buffer.from(orderingKey!).toString(), properties],
+              [letter, letter, { letter }]
+            )
+          }
+        }))
+    }
+  }
+
+  it.effect("a large message that was nacked keeps its bytes, also if it is acknowledged later", () =>
+    Effect.gen(function*() {
+      const { consumer, plain } = yield* start()
+      plain(large("a"))
+      const first = yield* Effect.tap(consumer.receive, consumer.nack)
+      yield* consumer.ack(first)
+      plain(large("b"))
+      yield* consumer.receive
+      assert.isTrue(isIntact(first))
+    }))
 
   it.live("poolMessages reads a backlog of large messages with one buffer", () =>
     Effect.gen(function*() {

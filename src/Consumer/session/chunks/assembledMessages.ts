@@ -1,7 +1,6 @@
 /** Joins a message's chunks into one payload, and queues the message. A parked one is queued without its bytes. */
 import * as ChunkPlacement from "../../../Chunking/chunkPlacement.ts"
 import type * as ChunkAssembly from "../../../Chunking/reducer.ts"
-import { SpareBuffers } from "../../../Chunking/spareBuffers.ts"
 import { Message } from "../../../Message.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { allOf, DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
@@ -17,7 +16,6 @@ export interface Deps extends ParkedDeps {
 }
 
 export class AssembledMessages extends SessionComponent<Deps> {
-  readonly spare = this.settings.poolMessages ? new SpareBuffers() : undefined
   private parked: ParkedMessages | undefined
 
   onComplete(parts: ChunkAssembly.Deliver<MessageMetadata>): void {
@@ -32,7 +30,7 @@ export class AssembledMessages extends SessionComponent<Deps> {
     if (payload === undefined) return buffer.permits.giveBack(parts.permits)
     received.ackGuard?.release(allOf(received))
     if (payload !== null) {
-      this.lendBuffer(received, payload)
+      if (this.settings.poolMessages) received.recycleAtAck(payload.buffer, ChunkPlacement.recycle)
       this.yieldAfter(payload)
     }
     this.enqueue(new Message<never>(received, -1, payload, undefined, -1, parts.permits), parts)
@@ -93,11 +91,6 @@ export class AssembledMessages extends SessionComponent<Deps> {
     })
     received.highestRedeliveryCount = parts.highestRedeliveryCount
     return received
-  }
-
-  private lendBuffer(received: DeliveredEntry, payload: Uint8Array): void {
-    if (this.spare === undefined || !ChunkPlacement.isPlaced(payload)) return
-    received.reuseBuffer = this.spare.lend(payload.buffer)
   }
 
   private yieldAfter(payload: Uint8Array): void {

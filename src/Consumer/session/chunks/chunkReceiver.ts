@@ -161,7 +161,9 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     // A chunk of a streamed message is read directly from its frame, and is not copied into an assembly buffer.
     const isStreamed = this.streamed?.canRead(metadata) === true
     chunk.isPlain ||= isStreamed
-    const placed = isStreamed ? payload : ChunkPlacement.place(this.config, this.assembly, chunk, this.assembled.spare)
+    const placed = isStreamed
+      ? payload
+      : ChunkPlacement.place(this.config, this.assembly, chunk, this.settings.poolMessages)
     chunk.payload = placed === payload && pinsMore(payload) ? new Uint8Array(payload) : placed
     session.acks.ackGuard?.exclude([entry])
     const before = this.assembly

@@ -15,6 +15,7 @@ import * as EntrySet from "../../../MessageId/entrySet.ts"
 import { BatchView } from "../../../Protocol/batchView.ts"
 import * as Compression from "../../../Protocol/compression.ts"
 import * as Frame from "../../../Protocol/frame.ts"
+import { minRecycledSize } from "../../../Protocol/frameSplitter.ts"
 import { type CommandMessage, type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import * as SingleMessage from "../../../Protocol/singleMessage.ts"
 import * as PulsarError from "../../../PulsarError.ts"
@@ -110,6 +111,8 @@ export class EntryReader extends SessionComponent<Deps> {
   private readonly askedAgain = EntrySet.makeMutable()
   private readonly sealedChunks = new SealedChunks()
   readonly decryption: Decryption = new Decryption(this.deps, { ...this.deps, reader: this })
+
+  private readonly recycleFrame = (buffer: ArrayBufferLike) => this.deps.subscription.recycle(new Uint8Array(buffer))
 
   onMessage(command: CommandMessage, body: Uint8Array | undefined): void {
     const { ackSender, buffer, position, subscription, subscription: { role } } = this.deps
@@ -271,6 +274,10 @@ export class EntryReader extends SessionComponent<Deps> {
       redeliveryCount: command.redeliveryCount,
       batchSize
     })
+    // The messages of a larger batch read their keys and properties from its buffer, also after their acknowledgement.
+    if (this.settings.poolMessages && batchSize <= 1 && payload.length >= minRecycledSize) {
+      received.recycleAtAck(payload.buffer, this.recycleFrame)
+    }
     if (batchSize < 1) {
       if (damage !== undefined) received.damage = damage
       if (cursor.isDropped(received.entries, -1)) return this.drop(received.entries, cost)

@@ -497,6 +497,23 @@ describe("streamed messages", () => {
       assertPermits(broker, 10)
     }))
 
+  it.effect("with reuseBuffers, a transferred array loses nothing, and a later message can be transferred too", () =>
+    Effect.gen(function*() {
+      const { chunk, consume, plain } = yield* streamStage()
+      const consumer = yield* consume({ reuseBuffers: true })
+      const parts = ["a".repeat(300_000), "b".repeat(300_000)]
+      const transfer = (bytes: Uint8Array) =>
+        decoder.decode(structuredClone(bytes, { transfer: [bytes.buffer as ArrayBuffer] }))
+      for (const id of [0, 1]) chunk("u", id, parts)
+      const { value } = yield* consumer.receive
+      assert.strictEqual(
+        yield* Stream.runFold(value, () => "", (text, bytes) => text + transfer(bytes)),
+        parts.join("")
+      )
+      plain(parts[0])
+      assert.strictEqual(transfer((yield* consumer.receive).payload!), parts[0])
+    }))
+
   it.effect("a second read of a streamed payload fails with NotAllowedError", () =>
     Effect.gen(function*() {
       const { chunk, consume } = yield* streamStage()
