@@ -1,89 +1,130 @@
 /**
- * The workloads with raw bytes and empty handlers, on the stub broker or on a real one.
+ * The workloads with raw bytes and handlers that only check them, on the stub broker or on a real one.
  */
 import { randomBytes, randomUUID } from "node:crypto"
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import type { Admin } from "../test/pulsar/admin.ts"
 import { buildFolder, type Settings } from "./clients.ts"
-import { type Command, Results, runDriver } from "./table.ts"
+import { type Client, type Command, inTurns, Results, runDriver } from "./table.ts"
 
-const producing = { mode: "produce", variants: ["sendAll", "send", "sink"] }
-const consuming = { mode: "consume", variants: ["receiveBatch", "messages", "run"] }
-const workloads = [
+interface Workload {
+  readonly name: string
+  readonly mode: string
+  readonly size: number
+  readonly count: number
+  /** Replaces `--max-pending`. */
+  readonly maxPending?: number
+  readonly poolMessages?: boolean
+  /** The calls of this client with Effect. */
+  readonly effect: ReadonlyArray<string>
+  readonly promises: ReadonlyArray<string>
+  /** The calls of the addon. In a workload without them, Java is the only peer. */
+  readonly addon?: ReadonlyArray<string>
+}
+
+const send = { effect: ["send"], promises: ["send"] }
+const run = { effect: ["run"], promises: ["run"] }
+const producing = {
+  mode: "produce",
+  effect: ["sendAll", "send", "sink"],
+  promises: ["sendAll", "send"],
+  addon: ["send"]
+}
+const consuming = {
+  mode: "consume",
+  effect: ["receiveBatch", "messages", "run"],
+  promises: ["receiveBatch", "run"],
+  addon: ["batchReceive", "receive", "listener"]
+}
+const pooling = { ...run, poolMessages: true }
+
+const of64KiB = { size: 65_536, count: 30_000, maxPending: 100 }
+const of1MB = { size: 1_000_000, count: 2000, maxPending: 10 }
+const of25MB = { size: 25_000_000, count: 40 }
+
+const workloads: ReadonlyArray<Workload> = [
   { name: "produce 100 B", size: 100, count: 1_000_000, ...producing },
   { name: "produce 1 KiB", size: 1024, count: 400_000, ...producing },
   { name: "consume 100 B", size: 100, count: 1_000_000, ...consuming },
   { name: "consume 1 KiB", size: 1024, count: 400_000, ...consuming },
-  { name: "produce unbatched", size: 1024, count: 100_000, mode: "produce-nobatch", variants: ["send"] },
-  { name: "produce 25 MB", size: 25_000_000, count: 40, mode: "chunked-produce", variants: ["send"] },
+  { name: "produce unbatched", mode: "produce-nobatch", size: 1024, count: 100_000, ...send, addon: ["send"] },
+  { name: "produce one after another", mode: "produce-serial", size: 1024, count: 40_000, ...send },
+  { name: "produce 64 KiB", mode: "produce", ...of64KiB, ...send },
+  { name: "consume 64 KiB", mode: "consume", ...of64KiB, ...run },
+  { name: "consume 64 KiB, pooled", mode: "consume", ...of64KiB, ...pooling },
+  { name: "produce 1 MB", mode: "produce", ...of1MB, ...send },
+  { name: "consume 1 MB", mode: "consume", ...of1MB, ...run },
+  { name: "consume 1 MB, pooled", mode: "consume", ...of1MB, ...pooling },
+  { name: "produce 25 MB", mode: "chunked-produce", ...of25MB, ...send, addon: ["send"] },
   {
     name: "consume 25 MB",
-    size: 25_000_000,
-    count: 40,
     mode: "chunked-consume",
-    variants: ["messages", "poolMessages"]
-  }
+    ...of25MB,
+    ...run,
+    effect: ["messages", "run"],
+    addon: ["receive"]
+  },
+  { name: "consume 25 MB, pooled", mode: "chunked-consume", ...of25MB, ...pooling }
 ]
 
-/** For each mode, the calls of the addon and of this client with promises. */
-const asyncCalls: Readonly<Record<string, Record<"addon" | "promises", ReadonlyArray<string>>>> = {
-  "produce": { addon: ["send"], promises: ["sendAll", "send"] },
-  "produce-nobatch": { addon: ["send"], promises: ["send"] },
-  "chunked-produce": { addon: ["send"], promises: ["send"] },
-  "consume": { addon: ["batchReceive", "receive", "listener"], promises: ["receiveBatch", "run"] },
-  "chunked-consume": { addon: ["receive"], promises: ["run"] }
-}
-
-const floors = [["no client", "stream"], ["a bare socket", "bare"]]
+const floors = [{ label: "no client", way: "stream" }, { label: "a bare socket", way: "bare" }]
 
 const payload = join(buildFolder, "payload")
 
+const driversOf = async ({ choose, clients }: Settings, workload: Workload): Promise<ReadonlyArray<Client>> => {
+  const calling = (call: string) => ({ command, label }: Client) => ({
+    label,
+    command: [...command, "--variant", call]
+  })
+  // Installing the addon can take minutes, so it is left until a row needs it.
+  const addonRows = choose((workload.addon ?? []).map((call) => ({ label: `addon, \`${call}\``, call })))
+  const addon = addonRows.length === 0 ? undefined : await clients.addon()
+  return choose([
+    ...clients.peers("bytes").filter(({ label }) => label === "Java" || workload.addon !== undefined),
+    ...workload.effect.flatMap((call) => clients.own("bytes", `\`${call}\``).map(calling(call))),
+    ...addon === undefined ? [] : addonRows.map(({ call, label }) => calling(call)({ label, command: addon })),
+    ...workload.promises.flatMap((call) => clients.own("bytesPromises", `promises, \`${call}\``).map(calling(call)))
+  ])
+}
+
+/** The stub broker makes up messages from the topic's name. */
+const madeUpTopic = ({ mode, size }: Workload) =>
+  `nb-size${size}-${mode.startsWith("chunked") ? "chunk5000000" : size < of64KiB.size ? "batch100" : "batch1"}`
+
 /** Without `broker` the URL is that of the stub broker. `prefix` goes in front of each driver's command. */
 export const compareBytes = async (settings: Settings, url: string, broker: Admin | undefined, prefix: Command) => {
-  const { clients, maxPending, only, rounds, scale } = settings
-  const asyncDrivers = [["addon", await clients.addon()], ["promises", clients.bytesByPromises]] as const
+  const { choose, clients, only, rounds, scale } = settings
   writeFileSync(payload, randomBytes(Math.max(...workloads.map(({ size }) => size))))
-  for (const { mode, name, size, variants, ...workload } of workloads.filter(({ name }) => only.test(name))) {
+  for (const workload of workloads.filter(({ name }) => only.test(name))) {
+    const { maxPending = settings.maxPending, mode, name, poolMessages, size } = workload
     const count = Math.ceil(workload.count * scale)
-    const own = variants.flatMap((variant) =>
-      clients.own("bytes").map(({ command, label }, i) => ({
-        label: i === 0 ? `\`${variant}\`` : `\`${variant}\`, ${label}`,
-        command: [...command, "--variant", variant]
-      }))
-    )
-    const withPromises = asyncDrivers.flatMap(([name, command]) =>
-      command === undefined
-        ? []
-        : asyncCalls[mode][name].map((call) => ({
-          label: `${name}, \`${call}\``,
-          command: [...command, "--variant", call]
-        }))
-    )
-    const drivers = [...clients.peers("bytes"), ...own, ...withPromises]
-    // The stub broker makes up messages from the topic's name.
-    const topic = broker === undefined
-      ? `nb-size${size}-${mode.startsWith("chunked") ? "chunk5000000" : "batch100"}`
-      : `bench-${randomUUID()}`
-    const withFlags = (command: Command, mode: string): Command => {
+    const topic = broker === undefined ? madeUpTopic(workload) : `bench-${randomUUID()}`
+    const flagsOf = (mode: string): Command => {
       // A consumer of made-up messages compares them with nothing, and the payload would only count in its memory.
       const file = broker === undefined && mode.includes("consume") ? {} : { payload }
       const flags = { url, topic, mode, size, count, warmup: count >> 1, ...file, subscription: randomUUID() }
       const words = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, String(value)])
-      return [...prefix, ...command, ...words, "--max-pending", String(maxPending)]
+      return [...words, "--max-pending", String(maxPending), ...poolMessages ? ["--pool-messages"] : []]
     }
+    const hasFloors = broker === undefined && mode === "chunked-consume" && !poolMessages
+    const rows = [
+      ...(await driversOf(settings, workload)).map((driver) => ({ ...driver, flags: () => flagsOf(mode) })),
+      ...choose(hasFloors ? floors : []).map(({ label, way }) => ({
+        label,
+        command: clients.floor("chunks"),
+        flags: () => [new URL(url).port, topic, `${size}`, `${count}`, way]
+      }))
+    ]
     await broker?.createTopic(topic)
     if (broker !== undefined && mode.includes("consume")) {
       await broker.createSubscription(topic, "keep", "earliest")
-      await runDriver(withFlags(drivers[0].command, mode.replace("consume", "produce")))
+      const [filler] = [...clients.peers("bytes").filter(({ label }) => label === "Java"), ...clients.own("bytes")]
+      await runDriver([...filler.command, ...flagsOf(mode.replace("consume", "produce"))])
     }
     const results = new Results()
-    for (let round = 0; round < rounds; round++) {
-      for (const { command, label } of drivers) await results.measure(label, withFlags(command, mode))
-      for (const [label, way] of broker === undefined && mode === "chunked-consume" ? floors : []) {
-        const words = [new URL(url).port, topic, `${size}`, `${count}`, way]
-        await results.measure(label, [...prefix, ...clients.floor("chunks"), ...words])
-      }
+    for (const { command, flags, label } of inTurns(rows, rounds)) {
+      await results.measure(label, [...prefix, ...command, ...flags()])
     }
     await broker?.deleteTopic(topic, true)
     results.print(name, count)

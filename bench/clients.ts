@@ -29,12 +29,8 @@ export interface Clients {
   readonly peers: (driver: Driver) => ReadonlyArray<Client>
   /** The typed service on a scalable topic, if Java is there. Built on demand, because it needs the jars of Pulsar 5. */
   readonly javaV5: () => Promise<ReadonlyArray<Client>>
-  /** This checkout, and those that are measured beside it. */
-  readonly own: (driver: Driver) => ReadonlyArray<Client>
-  /** The typed service of this checkout with `effect-pulsar/promises`. */
-  readonly byPromises: Client
-  /** The byte workloads of this checkout with `effect-pulsar/promises`. */
-  readonly bytesByPromises: Command
+  /** This checkout, and those that are measured beside it. With a `label`, the others' names follow it. */
+  readonly own: (driver: Driver | "servicePromises" | "bytesPromises", label?: string) => ReadonlyArray<Client>
   /** The byte workloads with the Node addon, if it loads. Installed on demand. */
   readonly addon: () => Promise<Command | undefined>
   /** A program that does the work without a client. */
@@ -46,6 +42,8 @@ export interface Settings {
   readonly clients: Clients
   /** Chooses workloads by their names. */
   readonly only: RegExp
+  /** Keeps the rows whose labels `--clients` matches. */
+  readonly choose: <Row extends { readonly label: string }>(rows: ReadonlyArray<Row>) => ReadonlyArray<Row>
   readonly rounds: number
   /** A factor for the counts of messages. */
   readonly scale: number
@@ -90,7 +88,7 @@ export const buildClients = async (checkouts: ReadonlyArray<string>): Promise<Cl
   const others = checkouts.map((checkout) => {
     const copy = resolve(checkout, ".cache/bench/drivers")
     cpSync(drivers, copy, { recursive: true })
-    return { label: basename(checkout), folder: copy }
+    return { name: basename(checkout), folder: copy }
   })
   const java = await optional("Java", buildJava)
   const go = await optional("Go", () => buildGo("drivers/go"))
@@ -104,13 +102,16 @@ export const buildClients = async (checkouts: ReadonlyArray<string>): Promise<Cl
       const args = await optional("Java v5", () => javaV5Args(...sources))
       return args === undefined ? [] : [{ label: "Java", command: [javaCommand(), ...args, "ScalableService"] }]
     },
-    own: (driver) =>
-      [{ label: "effect-pulsar", folder: drivers }, ...others].map(({ folder, label }) => ({
-        label,
-        command: [process.execPath, ...driver === "scale" ? ["--expose-gc"] : [], join(folder, `${driver}.js`)]
-      })),
-    byPromises: { label: "by promises", command: [process.execPath, join(drivers, "servicePromises.js")] },
-    bytesByPromises: [process.execPath, join(drivers, "bytesPromises.js")],
+    own: (driver, label) => {
+      const node = [process.execPath, ...driver === "scale" ? ["--expose-gc"] : []]
+      return [
+        { label: label ?? "effect-pulsar", command: [...node, join(drivers, `${driver}.js`)] },
+        ...others.map(({ folder, name }) => ({
+          label: label === undefined ? name : `${label}, ${name}`,
+          command: [...node, join(folder, `${driver}.js`)]
+        }))
+      ]
+    },
     addon: () => optional("The addon", async () => [...(await installNodePeers()).node, join(drivers, "addon.js")]),
     floor: (driver) => [process.execPath, join(drivers, `${driver}Floor.js`)],
     stubBroker: await optional("The stub broker", () => buildGo("stub-broker"))

@@ -4,8 +4,9 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { basename, join, resolve } from "node:path"
 import { run } from "../test/pulsar/cache.ts"
+import type { Settings } from "./clients.ts"
 import { installNodePeers } from "./nodePeers.ts"
-import type { Client } from "./table.ts"
+import { type Client, inTurns } from "./table.ts"
 
 const root = join(import.meta.dirname, "..")
 
@@ -24,32 +25,37 @@ const write = (checkout: string, name: string, program: string): string => {
   return join(folder, name)
 }
 
-/** `checkouts` must be built. */
-export const compareImports = async (checkouts: ReadonlyArray<string>, rounds: number) => {
-  const { esbuild, node: withPeers } = await installNodePeers()
-  const node = process.execPath
-  const folder = join(write(root, "main.ts", ownProgram), "..")
-  const [bundling] = /(?<=^npx esbuild)[^`]*/m.exec(readFileSync(join(root, "docs/install.md"), "utf8"))!
+/** The rows of one checkout. `suffix` ends their labels. */
+const programsOf = async (checkout: string, suffix: string, esbuild: string): Promise<ReadonlyArray<Client>> => {
+  const folder = join(write(checkout, "main.ts", ownProgram), "..")
+  const [bundling] = /(?<=^npx esbuild)[^`]*/m.exec(readFileSync(join(checkout, "docs/install.md"), "utf8"))!
   // Without its own tsconfig.json, esbuild would follow the checkout's to the sources.
   writeFileSync(join(folder, "tsconfig.json"), "{}")
   await run("sh", ["-c", `"$0" ${bundling}`, esbuild], { cwd: folder })
-  const own = [node, write(root, "own.mjs", ownProgram)]
-  const programs: ReadonlyArray<Client> = [
-    { label: "nothing", command: [node, write(root, "nothing.mjs", "")] },
+  const own = [process.execPath, write(checkout, "own.mjs", ownProgram)]
+  return [
+    { label: `\`effect-pulsar/promises\`${suffix}`, command: own },
+    { label: `with the compile cache${suffix}`, command: ["env", `NODE_COMPILE_CACHE=${folder}`, ...own] },
+    { label: `bundled by esbuild${suffix}`, command: [process.execPath, join(folder, "main.mjs")] }
+  ]
+}
+
+/** `checkouts` must be built. */
+export const compareImports = async (settings: Settings, checkouts: ReadonlyArray<string>) => {
+  const rounds = 5 * settings.rounds
+  const { esbuild, node: withPeers } = await installNodePeers()
+  const programs = settings.choose([
+    { label: "nothing", command: [process.execPath, write(root, "nothing.mjs", "")] },
     ...["kafkajs", "pulsar-client"].map((name) => ({
       label: `\`${name}\``,
       command: [...withPeers, write(root, `${name}.cjs`, `require("${name}")`)]
     })),
-    { label: "`effect-pulsar/promises`", command: own },
-    { label: "with the compile cache", command: ["env", `NODE_COMPILE_CACHE=${folder}`, ...own] },
-    { label: "bundled by esbuild", command: [node, join(folder, "main.mjs")] },
-    ...checkouts.map((it) => ({ label: basename(it), command: [node, write(it, "own.mjs", ownProgram)] }))
-  ]
+    ...await programsOf(root, "", esbuild),
+    ...(await Promise.all(checkouts.map((it) => programsOf(it, `, ${basename(it)}`, esbuild)))).flat()
+  ])
   const runs = programs.map((): Array<ReadonlyArray<number>> => [])
-  for (let round = 0; round < rounds; round++) {
-    for (const [i, { command: [program, ...args] }] of programs.entries()) {
-      runs[i].push(JSON.parse((await run(program, args)).stdout))
-    }
+  for (const [i, { command: [program, ...args] }] of inTurns([...programs.entries()], rounds)) {
+    runs[i].push(JSON.parse((await run(program, args)).stdout))
   }
   console.log("\n## Imports\n\n| import | CPU | time | peak RSS |\n| --- | ---: | ---: | ---: |")
   for (const [i, { label }] of programs.entries()) {

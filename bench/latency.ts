@@ -6,7 +6,7 @@ import { join } from "node:path"
 import type { RunningBroker } from "../test/pulsar/broker.ts"
 import type { Settings } from "./clients.ts"
 import { cellsOf, columns, type Period, runPeriod, startDriver, watchPauses } from "./latencyRun.ts"
-import type { Command } from "./table.ts"
+import { type Command, inTurns } from "./table.ts"
 
 interface Stage {
   /** A stage without a name only warms up. */
@@ -47,22 +47,22 @@ const runStages = async (command: Command, serviceUrl: string, stages: ReadonlyA
   }
 }
 
-export const compareLatency = async ({ clients, rounds }: Settings, broker: RunningBroker): Promise<void> => {
+export const compareLatency = async ({ choose, clients, rounds }: Settings, broker: RunningBroker): Promise<void> => {
   const floor = { label: "no client", command: [process.execPath, join(import.meta.dirname, "latencyFloor.ts")] }
-  const rows = [...clients.peers("latency"), ...clients.own("latency"), floor]
+  const rows = choose([...clients.peers("latency"), ...clients.own("latency"), floor])
   const brokerPauses = await watchPauses(broker)
   // Warms the broker up, so that the first client doesn't pay for that.
   await runStages(floor.command, broker.serviceUrl, [{ rate, periods: 10 }])
   const runs = rows.map((): Array<Array<Array<Period>>> => [])
-  for (let round = 0; round < rounds; round++) {
-    for (const [i, { command }] of rows.entries()) runs[i].push(await runStages(command, broker.serviceUrl, stages))
+  for (const [i, { command }] of inTurns([...rows.entries()], rounds)) {
+    runs[i].push(await runStages(command, broker.serviceUrl, stages))
   }
   console.log(`\n## Latency\n\n| messages a second | client | ${columns.join(" | ")} |`)
   console.log(`| --- | --- |${" ---: |".repeat(columns.length)}`)
   for (const [stage, { name }] of stages.entries()) {
     if (name === undefined) continue
     for (const [i, { label }] of rows.entries()) {
-      const cells = cellsOf(runs[i].flatMap((run) => run[stage]), brokerPauses())
+      const cells = cellsOf(runs[i].map((run) => run[stage]), brokerPauses())
       console.log(`| ${[i === 0 ? name : "", label, ...cells].join(" | ")} |`)
     }
   }

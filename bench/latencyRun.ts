@@ -73,6 +73,8 @@ const latenciesOf = ({ due, receiver }: Period) => due.map((at, i) => receiver.h
 export const columns = [
   "median",
   "99th percentile",
+  "of the median round",
+  "of each round",
   "of the median period",
   "of each period",
   "before the send",
@@ -83,10 +85,17 @@ export const columns = [
 ]
 
 /** The figures of `columns`, in milliseconds. README.md describes them. */
-export const cellsOf = (periods: ReadonlyArray<Period>, brokerPauses: ReadonlyArray<Pause>): ReadonlyArray<string> => {
+export const cellsOf = (
+  rounds: ReadonlyArray<ReadonlyArray<Period>>,
+  brokerPauses: ReadonlyArray<Pause>
+): ReadonlyArray<string> => {
+  const periods = rounds.flat()
   const latencies = periods.map(latenciesOf)
   const tail = quantile(latencies.flat(), 0.99)
-  const tails = latencies.map((each) => quantile(each, 0.99))
+  const medianAndRange = (groups: ReadonlyArray<Times>) => {
+    const tails = groups.map((each) => quantile(each, 0.99))
+    return [quantile(tails, 0.5), [Math.min(...tails), Math.max(...tails)]]
+  }
   const slowest = periods.flatMap(({ due, receiver, sender }, period) =>
     due.flatMap((at, i) => {
       if (latencies[period][i] < tail) return []
@@ -102,8 +111,8 @@ export const cellsOf = (periods: ReadonlyArray<Period>, brokerPauses: ReadonlyAr
   return [
     quantile(latencies.flat(), 0.5),
     tail,
-    quantile(tails, 0.5),
-    [Math.min(...tails), Math.max(...tails)],
+    ...medianAndRange(rounds.map((round) => round.flatMap(latenciesOf))),
+    ...medianAndRange(latencies),
     ...slowest[0].map((_, part) => sum(slowest.map((parts) => parts[part])) / slowest.length)
   ].map((cell) => [cell].flat().map((millis) => millis.toFixed(1)).join(" to "))
 }

@@ -14,13 +14,14 @@ import { compareImports } from "./imports.ts"
 import { compareLatency } from "./latency.ts"
 import { compareScale } from "./scaleWorkloads.ts"
 import { compareSegments } from "./segmentWorkloads.ts"
-import { compareCheckouts, compareServices, compareStreams } from "./serviceWorkloads.ts"
+import { compareOnOneTopic, compareServices } from "./serviceWorkloads.ts"
 import { type Command, printHeader } from "./table.ts"
 
 const { values: args } = parseArgs({
   options: {
     tables: { type: "string", default: "imports,service,stub,real,scale,latency,segments" },
     only: { type: "string", default: "" },
+    clients: { type: "string", default: "" },
     rounds: { type: "string", default: "5" },
     scale: { type: "string", default: "1" },
     "max-pending": { type: "string", default: "1000" },
@@ -36,9 +37,11 @@ if ((serviceUrl === undefined) !== (adminUrl === undefined)) {
 }
 
 const tables = args.tables.split(",")
+const labels = new RegExp(args.clients)
 const settings: Settings = {
   clients: await buildClients(args.beside),
   only: new RegExp(args.only),
+  choose: (rows) => rows.filter(({ label }) => labels.test(label)),
   rounds: Number(args.rounds),
   scale: Number(args.scale),
   maxPending: Number(args["max-pending"])
@@ -63,7 +66,7 @@ const compareOnStub = async (stubBroker: string) => {
 }
 
 if (tables.includes("imports")) {
-  await optional("The table of imports", () => compareImports(args.beside, 5 * settings.rounds))
+  await optional("The table of imports", () => compareImports(settings, args.beside))
 }
 
 if (tables.includes("service") || tables.includes("real")) {
@@ -72,8 +75,7 @@ if (tables.includes("service") || tables.includes("real")) {
     if (tables.includes("service")) {
       printHeader("A typed service")
       await compareServices(settings, broker)
-      await compareStreams(settings, broker)
-      await compareCheckouts(settings, broker)
+      await compareOnOneTopic(settings, broker)
     }
     if (tables.includes("real")) {
       printHeader("Bytes on a real broker")

@@ -5,7 +5,7 @@
 import { admin } from "../test/pulsar/admin.ts"
 import type { Settings } from "./clients.ts"
 import { type Phases, runScenario } from "./scaleRun.ts"
-import type { Client } from "./table.ts"
+import { type Client, inTurns } from "./table.ts"
 
 type Figure = readonly [name: string, unit: string, of: (phases: Phases, size: number) => number]
 
@@ -14,8 +14,8 @@ interface Workload {
   readonly sizes: ReadonlyArray<number>
   /** What a size counts. */
   readonly noun: string
-  /** The columns that have this scenario, beside this checkout. */
-  readonly also: ReadonlyArray<"Java" | "namespace" | "beside" | "no client">
+  /** The columns that have this scenario, beside the checkouts with their default metrics. */
+  readonly also: ReadonlyArray<"Java" | "namespace" | "no client">
   readonly roundTripMillis?: number
   readonly figures: ReadonlyArray<Figure>
 }
@@ -29,7 +29,7 @@ const workloads: ReadonlyArray<Workload> = [
     scenario: "producers",
     sizes: [200, 2000],
     noun: "producers",
-    also: ["Java", "namespace", "beside"],
+    also: ["Java", "namespace"],
     figures: [
       cpuEach,
       ["heap for each", "kB", ({ openHeap }, size) => openHeap.kb / size],
@@ -46,7 +46,7 @@ const workloads: ReadonlyArray<Workload> = [
     scenario: "partitions",
     sizes: [100, 1000],
     noun: "partitions",
-    also: ["Java", "namespace", "beside"],
+    also: ["Java", "namespace"],
     roundTripMillis: 0,
     figures: [
       ["heap for each, producer", "kB", ({ producerHeap }, size) => producerHeap.kb / size],
@@ -61,21 +61,21 @@ const workloads: ReadonlyArray<Workload> = [
     scenario: "ordered",
     sizes: [100],
     noun: "partitions in order",
-    also: ["beside"],
+    also: [],
     figures: [["handlers at once, of 100", "", ({ work }) => work.atOnce]]
   },
   {
     scenario: "view",
     sizes: [500_000],
     noun: "keys of a view",
-    also: ["Java", "beside", "no client"],
+    also: ["Java", "no client"],
     figures: [slowest]
   },
   {
     scenario: "large",
     sizes: [10],
     noun: "messages of 25 MB",
-    also: ["Java", "beside", "no client"],
+    also: ["Java", "no client"],
     figures: [slowest]
   },
   {
@@ -101,17 +101,16 @@ const medianOf = (runs: ReadonlyArray<Phases>, [, , of]: Figure, size: number): 
 }
 
 export const compareScale = async (
-  { clients, only, rounds }: Settings,
+  { choose, clients, only, rounds }: Settings,
   { adminUrl, serviceUrl }: { readonly adminUrl: string; readonly serviceUrl: string }
 ): Promise<void> => {
-  const [own, ...beside] = clients.own("scale")
-  const columns: ReadonlyArray<Client & { readonly kind?: Workload["also"][number] }> = [
+  const [own] = clients.own("scale")
+  const columns = choose<Client & { readonly kind?: Workload["also"][number] }>([
     ...clients.peers("scale").map((client) => ({ ...client, kind: "Java" as const })),
-    own,
-    { ...own, label: "metrics by namespace", kind: "namespace" },
-    ...beside.map((client) => ({ ...client, kind: "beside" as const })),
+    ...clients.own("scale"),
+    ...clients.own("scale", "metrics by namespace").map((client) => ({ ...client, kind: "namespace" as const })),
     { label: "no client", command: clients.floor("scale"), kind: "no client" }
-  ]
+  ])
   const byOwn = (scenario: string, size: number) => runScenario(own.command, serviceUrl, ["none", scenario, `${size}`])
 
   /** Creates the topics of a scenario, so that no client pays for that. */
@@ -130,12 +129,10 @@ export const compareScale = async (
   const compare = async ({ also, figures, noun, roundTripMillis, scenario }: Workload, size: number) => {
     await prepare(scenario, size)
     const runs = columns.map((): Array<Phases> => [])
-    for (let round = 0; round < rounds; round++) {
-      for (const [i, { command, kind }] of columns.entries()) {
-        if (kind !== undefined && !also.includes(kind)) continue
-        const args = [kind === "namespace" ? kind : "topic", scenario, `${size}`]
-        runs[i].push(await runScenario(command, serviceUrl, args, roundTripMillis))
-      }
+    for (const [i, { command, kind }] of inTurns([...columns.entries()], rounds)) {
+      if (kind !== undefined && !also.includes(kind)) continue
+      const args = [kind === "namespace" ? kind : "topic", scenario, `${size}`]
+      runs[i].push(await runScenario(command, serviceUrl, args, roundTripMillis))
     }
     const rows = figures.map((figure) => runs.map((each) => medianOf(each, figure, size)))
     for (const [i, [name, unit]] of figures.entries()) {

@@ -6,35 +6,34 @@ import { admin } from "../test/pulsar/admin.ts"
 import type { RunningBroker } from "../test/pulsar/broker.ts"
 import { keepingNamespace, ofPulsar5 } from "../test/scalable/broker.ts"
 import type { Settings } from "./clients.ts"
-import { Results } from "./table.ts"
+import { inTurns, Results } from "./table.ts"
 
 export const compareSegments = async (
-  { clients, rounds, scale }: Settings,
+  { choose, clients, rounds, scale }: Settings,
   { adminUrl, serviceUrl }: Pick<RunningBroker, "adminUrl" | "serviceUrl">
 ) => {
   const broker = await ofPulsar5(serviceUrl, adminUrl)
   const count = Math.ceil(100_000 * scale)
   const results = Object.entries({ produce: new Results(), consume: new Results() })
-  const own = clients.own("service")[0].command
-  const drivers = [
+  const own = (label: string, isScalable: boolean, byKey: boolean) =>
+    clients.own("service", label).map((client) => ({ ...client, isScalable, byKey }))
+  const drivers = choose([
     ...(await clients.javaV5()).map((java) => ({ ...java, isScalable: true, byKey: false })),
-    { label: "4 partitions", command: own, isScalable: false, byKey: true },
-    { label: "4 segments", command: own, isScalable: true, byKey: true },
-    { label: "4 segments, batches by bucket", command: own, isScalable: true, byKey: false }
-  ]
-  for (let round = 0; round < rounds; round++) {
-    for (const { byKey, command, isScalable, label } of drivers) {
-      const topic = `${isScalable ? "topic" : "persistent"}://${keepingNamespace}/bench-${randomUUID()}`
-      await (isScalable ? broker.createScalable : broker.createPartitionedTopic)(topic, 4)
-      for (const [mode, result] of results) {
-        const kind = mode === "consume" ? "-by-key" : byKey ? "-grouped-by-key" : ""
-        await result.measure(label, [...command, serviceUrl, topic, mode + kind, "json", String(count)])
-      }
-      await (isScalable ? broker.deleteScalable(topic, true) : admin(adminUrl).deleteTopic(topic, true))
+    ...own("4 partitions", false, true),
+    ...own("4 segments", true, true),
+    ...own("4 segments, batches by bucket", true, false)
+  ])
+  for (const { byKey, command, isScalable, label } of inTurns(drivers, rounds)) {
+    const topic = `${isScalable ? "topic" : "persistent"}://${keepingNamespace}/bench-${randomUUID()}`
+    await (isScalable ? broker.createScalable : broker.createPartitionedTopic)(topic, 4)
+    for (const [mode, result] of results) {
+      const kind = mode === "consume" ? "-by-key" : byKey ? "-grouped-by-key" : ""
+      await result.measure(label, [...command, serviceUrl, topic, mode + kind, "json", String(count)])
     }
+    await (isScalable ? broker.deleteScalable(topic, true) : admin(adminUrl).deleteTopic(topic, true))
   }
   for (const [mode, result] of results) result.print(`${mode} JSON by key`, count)
-  for (const { label } of drivers.slice(-2)) {
+  for (const label of ["4 segments", "4 segments, batches by bucket"]) {
     const ratios = results.map(([mode, result]) => `${result.cpuRatio(label, "4 partitions")} to ${mode}`)
     console.log(`\n${label}: the CPU to that on partitions is ${ratios.join(" and ")}.`)
   }

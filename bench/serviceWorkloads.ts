@@ -1,116 +1,144 @@
 /**
- * The workloads of the typed service. In each round a client fills a new topic, and reads it.
+ * The workloads of the typed service.
  */
-import { randomUUID } from "node:crypto"
+import { generateKeyPairSync, randomUUID } from "node:crypto"
+import { writeFileSync } from "node:fs"
+import { join } from "node:path"
 import { admin } from "../test/pulsar/admin.ts"
 import type { RunningBroker } from "../test/pulsar/broker.ts"
-import type { Settings } from "./clients.ts"
-import { Results, runDriver } from "./table.ts"
+import { buildFolder, type Clients, type Settings } from "./clients.ts"
+import { type Client, type Command, inTurns, Results, runDriver } from "./table.ts"
 
 const workloads = [
   { name: "JSON", format: "json", count: 400_000, kind: "" },
   { name: "Avro", format: "avro", count: 400_000, kind: "" },
   { name: "JSON by key", format: "json", count: 100_000, kind: "-by-key" },
+  { name: "zod by key", format: "zod", count: 100_000, kind: "-by-key" },
+  { name: "encrypted by key", format: "json", count: 100_000, kind: "-encrypted-by-key" },
   { name: "JSON with TLS", format: "json", count: 200_000, kind: "-tls" },
   { name: "JSON with tracing", format: "json", count: 400_000, kind: "-traced" }
 ]
 
-export const compareServices = async ({ clients, only, rounds, scale }: Settings, broker: RunningBroker) => {
+/** Returns the folder of a new pair of keys. Java reads a private key only as PKCS #1. */
+const writeKeys = (): string => {
+  const { privateKey, publicKey } = generateKeyPairSync("rsa", { modulusLength: 2048 })
+  writeFileSync(join(buildFolder, "public.pem"), publicKey.export({ type: "spki", format: "pem" }))
+  writeFileSync(join(buildFolder, "private.pem"), privateKey.export({ type: "pkcs1", format: "pem" }))
+  return buildFolder
+}
+
+const withBothApis = (clients: Clients) => [
+  ...clients.peers("service"),
+  ...clients.own("service"),
+  ...clients.own("servicePromises", "by promises")
+]
+
+/** What a row does in one round. */
+type Turn = (label: string, command: Command) => Promise<void>
+
+/** In each round a client fills a new topic, and reads it. */
+export const compareServices = async ({ choose, clients, only, rounds, scale }: Settings, broker: RunningBroker) => {
   const api = admin(broker.adminUrl)
   for (const { format, kind, name, ...workload } of workloads.filter(({ name }) => only.test(name))) {
     const count = Math.ceil(workload.count * scale)
-    const [url, ...caFile] = kind === "-tls" ? [broker.tlsServiceUrl!, broker.caFile!] : [broker.serviceUrl]
-    const results = Object.entries({ produce: new Results(), consume: new Results() })
-    const own = clients.own("service")
+    const [url, ...file] = kind === "-tls"
+      ? [broker.tlsServiceUrl!, broker.caFile!]
+      : [broker.serviceUrl, ...kind.includes("encrypted") ? [writeKeys()] : []]
+    const results = { produce: new Results(), consume: new Results() }
+    const argsOf = (mode: string) => [mode, format, String(count), ...file]
+    const produceAndConsume: Turn = async (label, command) => {
+      await results.produce.measure(label, [...command, ...argsOf(`produce${kind}`)])
+      await results.consume.measure(label, [...command, ...argsOf(`consume${kind}`)])
+    }
+    const consumeWithGen: Turn = (label, command) =>
+      results.consume.measure(label, [...command, ...argsOf("consume-gen")])
+    const fillAndConsumeWithGen: Turn = async (label, command) => {
+      await runDriver([...command, ...argsOf("produce")])
+      await consumeWithGen(label, command)
+    }
+    const onNewTopic = (turn: Turn): Turn => async (label, command) => {
+      const topic = `bench-${randomUUID()}`
+      await api.createPartitionedTopic(topic, 8)
+      await api.createSubscription(topic, "keep", "earliest")
+      await turn(label, [...command, url, topic])
+      await api.deleteTopic(topic, true)
+    }
     // The driver with promises has no tracing.
-    const drivers = [...clients.peers("service"), ...own, ...kind === "-traced" ? [] : [clients.byPromises]]
-    for (let round = 0; round < rounds; round++) {
-      for (const { command, label } of drivers) {
-        const topic = `bench-${randomUUID()}`
-        await api.createPartitionedTopic(topic, 8)
-        await api.createSubscription(topic, "keep", "earliest")
-        for (const [mode, result] of results) {
-          await result.measure(label, [...command, url, topic, mode + kind, format, String(count), ...caFile])
-          if (mode + kind === "consume" && label === own[0].label) {
-            await result.measure("with `Effect.gen`", [...command, url, topic, "consume-gen", format, String(count)])
-          }
-        }
-        await api.deleteTopic(topic, true)
-      }
-      for (const [mode, result] of kind === "" || kind === "-traced" ? results : []) {
-        await result.measure("no client", [...clients.floor("service"), mode + kind, format, String(count)])
-        if (mode + kind !== "consume") continue
-        await result.measure("no client, `Effect.gen`", [
-          ...clients.floor("service"),
-          "consume-gen",
-          format,
-          String(count)
-        ])
-      }
-    }
-    for (const [mode, result] of results) result.print(`${mode} ${name}`, count)
+    const drivers = kind === "-traced"
+      ? [...clients.peers("service"), ...clients.own("service")]
+      : withBothApis(clients)
+    const withGen = kind === "" ? clients.own("service", "with `Effect.gen`") : []
+    const floor = clients.floor("service")
+    const rows = [
+      ...drivers.map((driver) => ({ ...driver, turn: onNewTopic(produceAndConsume) })),
+      ...withGen.map((driver) => ({ ...driver, turn: onNewTopic(fillAndConsumeWithGen) })),
+      ...kind === "" || kind === "-traced" ? [{ label: "no client", command: floor, turn: produceAndConsume }] : [],
+      ...kind === "" ? [{ label: "no client, `Effect.gen`", command: floor, turn: consumeWithGen }] : []
+    ]
+    for (const { command, label, turn } of inTurns(choose(rows), rounds)) await turn(label, command)
+    for (const [mode, result] of Object.entries(results)) result.print(`${mode} ${name}`, count)
   }
 }
 
-const streamWorkloads = [
-  { name: "Stream of 10,000 keys", count: 50_000, fill: "produce-by-key" },
-  { name: "Stream of 16 keys", count: 200_000, fill: "produce-few-grouped-by-key" }
-]
-
-/** One message after the other on Key_Shared. All clients read the same topic. */
-export const compareStreams = async (
-  { clients, only, rounds, scale }: Settings,
-  { adminUrl, serviceUrl }: Pick<RunningBroker, "adminUrl" | "serviceUrl">
-) => {
-  const api = admin(adminUrl)
-  const own = clients.own("service")
-  for (const { fill, name, ...workload } of streamWorkloads.filter(({ name }) => only.test(name))) {
-    const count = Math.ceil(workload.count * scale)
-    const topic = `bench-${randomUUID()}`
-    const argsOf = (mode: string) => [serviceUrl, topic, mode, "json", String(count)]
-    await api.createPartitionedTopic(topic, 8)
-    await api.createSubscription(topic, "keep", "earliest")
-    await runDriver([...own[0].command, ...argsOf(fill)])
-    const results = new Results()
-    for (let round = 0; round < rounds; round++) {
-      for (const { command, label } of [...clients.peers("service"), ...own, clients.byPromises]) {
-        await results.measure(label, [...command, ...argsOf("consume-stream-by-key")])
-      }
-      await results.measure("500 at once", [...own[0].command, ...argsOf("consume-stream-arrays-by-key")])
-    }
-    await api.deleteTopic(topic, true)
-    results.print(name, count)
-  }
+interface OneTopic {
+  readonly name: string
+  readonly count: number
+  /** The mode in which this client first fills the topic. */
+  readonly fill?: string
+  readonly rows: (clients: Clients) => ReadonlyArray<Client & { readonly mode: string }>
 }
 
-const checkoutWorkloads = [
-  { name: "sends without keys", count: 400_000, fill: undefined },
-  { name: "one handler, mixed batches", count: 400_000, fill: "produce" },
-  { name: "one handler, single messages", count: 100_000, fill: "produce-by-key" }
+const inMode = (mode: string, rows: ReadonlyArray<Client>) => rows.map((row) => ({ ...row, mode }))
+
+/** One message after the other on Key_Shared. */
+const streams: OneTopic["rows"] = (clients) => [
+  ...inMode("consume-stream-by-key", withBothApis(clients)),
+  ...inMode("consume-stream-arrays-by-key", clients.own("service", "500 at once"))
 ]
 
-/** Work that is the same for each version of this client, for `--beside`. All consumers read the same topic. */
-export const compareCheckouts = async (
-  { clients, only, rounds, scale }: Settings,
-  { adminUrl, serviceUrl }: Pick<RunningBroker, "adminUrl" | "serviceUrl">
+/** Work that is the same for each version of this client. It needs `--beside`. */
+const checkouts = (mode: string): OneTopic["rows"] => (clients) =>
+  clients.own("service").length === 1 ? [] : inMode(mode, clients.own("service"))
+
+const oneTopicWorkloads: ReadonlyArray<OneTopic> = [
+  { name: "Stream of 10,000 keys", count: 50_000, fill: "produce-by-key", rows: streams },
+  { name: "Stream of 16 keys", count: 200_000, fill: "produce-few-grouped-by-key", rows: streams },
+  {
+    name: "a view's load",
+    count: 200_000,
+    fill: "produce-unique-keys",
+    rows: (clients) => inMode("view", withBothApis(clients))
+  },
+  { name: "sends without keys", count: 400_000, rows: checkouts("produce-no-keys") },
+  { name: "one handler, mixed batches", count: 400_000, fill: "produce", rows: checkouts("consume-serial") },
+  { name: "one handler, single messages", count: 100_000, fill: "produce-by-key", rows: checkouts("consume-serial") }
+]
+
+/** All clients use the same topic, so they read the same entries. */
+export const compareOnOneTopic = async (
+  { choose, clients, only, rounds, scale }: Settings,
+  { adminUrl, serviceUrl }: RunningBroker
 ) => {
   const api = admin(adminUrl)
-  const own = clients.own("service")
-  if (own.length === 1) return
-  for (const { fill, name, ...workload } of checkoutWorkloads.filter(({ name }) => only.test(name))) {
-    const count = Math.ceil(workload.count * scale)
+  for (const { fill, name, ...workload } of oneTopicWorkloads.filter(({ name }) => only.test(name))) {
+    const rows = choose(workload.rows(clients))
+    if (rows.length === 0) continue
+    // A view's topic is filled in two halves.
+    const count = 2 * Math.ceil(workload.count * scale / 2)
     const topic = `bench-${randomUUID()}`
-    const argsOf = (mode: string) => [serviceUrl, topic, mode, "json", String(count)]
+    const argsOf = (mode: string, count: number) => [serviceUrl, topic, mode, "json", String(count)]
     await api.createPartitionedTopic(topic, 8)
     if (fill !== undefined) {
       await api.createSubscription(topic, "keep", "earliest")
-      await runDriver([...own[0].command, ...argsOf(fill)])
+      // A producer sends its count twice. A consumer warms up on the first half, but a view loads the whole topic both times.
+      await runDriver([
+        ...clients.own("service")[0].command,
+        ...argsOf(fill, rows[0].mode === "view" ? count / 2 : count)
+      ])
     }
     const results = new Results()
-    for (let round = 0; round < rounds; round++) {
-      for (const { command, label } of own) {
-        await results.measure(label, [...command, ...argsOf(fill === undefined ? "produce-no-keys" : "consume-serial")])
-      }
+    for (const { command, label, mode } of inTurns(rows, rounds)) {
+      await results.measure(label, [...command, ...argsOf(mode, count)])
     }
     await api.deleteTopic(topic, true)
     results.print(name, count)

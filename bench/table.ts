@@ -16,6 +16,10 @@ export interface Figures {
   readonly peak_rss_mb: number
 }
 
+/** Lists the rows once for each round. Each round starts one row later, so that no row always has the first turn. */
+export const inTurns = <Row>(rows: ReadonlyArray<Row>, rounds: number): ReadonlyArray<Row> =>
+  Array.from({ length: rounds }, (_, round) => rows.map((_, i) => rows[(round + i) % rows.length])).flat()
+
 /** Undefined when the driver fails. */
 export const runDriver = async ([program, ...args]: Command): Promise<Figures | undefined> => {
   const { stderr, stdout } = await exec(program, args, { timeoutMs: 300_000 })

@@ -2,7 +2,7 @@
  * The byte workloads with the official Node addon, `pulsar-client`.
  */
 import { createRequire } from "node:module"
-import { args, check, isChunked, maxPending, produce } from "./asyncBytes.js"
+import { args, check, isChunked, maxPending, produce } from "./bytesWork.js"
 
 const { Client } = createRequire(import.meta.url)("pulsar-client")
 const client = new Client({ serviceUrl: args.url })

@@ -26,27 +26,6 @@ export const orders = Array.from({ length: 10_000 }, (_, i) =>
     lines: [0, 1, 2].map((k) => ({ price: 18.75, quantity: k + 1, sku: `sku-${i + k}` }))
   }))
 
-/**
- * What the words in a driver's mode mean for this client. `by-key` has the default batches and Key_Shared, `grouped` adds `byKey`,
- * and `serial` is one handler on Exclusive. Other sends with keys mix them, as Java's do.
- *
- * The default batches have no compression. Each is one small order, which this client would compress and Java would not.
- */
-export const optionsOf = (mode: string) => {
-  const isOrdered = mode.endsWith("by-key") || mode.includes("serial")
-  const hasKeys = !mode.endsWith("no-keys")
-  return {
-    batching: mode.includes("grouped") ? { byKey: true } : isOrdered || !hasKeys ? {} : { mixKeys: true },
-    compression: mode === "produce-by-key" ? "none" : "lz4",
-    sendOptions: (order: Order) => ({
-      key: hasKeys ? order.customer : undefined,
-      properties: { tenant: "north", source: "shop" }
-    }),
-    type: mode.includes("serial") ? "exclusive" : isOrdered ? "keyShared" : "shared",
-    run: mode.includes("serial") ? {} : { concurrency: 64, ordering: isOrdered ? "key" as const : "none" as const }
-  } as const
-}
-
 export interface OrderMessage {
   readonly value: Order
   readonly key: string | undefined

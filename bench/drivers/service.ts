@@ -1,27 +1,25 @@
 /**
- * The typed service with this client: `service.js URL TOPIC MODE FORMAT COUNT [CA_FILE]`. bench/README.md describes the work.
+ * The typed service with this client. `serviceWork.ts` has the arguments, and bench/README.md describes the work.
  */
-import { Effect, Latch, Layer, Stream } from "effect"
-import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic, Warnings } from "effect-pulsar"
-import { readFileSync } from "node:fs"
-import { makeHandler, optionsOf, Order, orders } from "./orders.js"
+import { Effect, Latch, Layer, Redacted, Stream } from "effect"
+import { Consumer, Encryption, NodeTransport, Producer, PulsarClient, TableView, Warnings } from "effect-pulsar"
+import { makeHandler } from "./orders.js"
 import { startRound } from "./round.js"
+import * as Work from "./serviceWork.js"
 
-const [serviceUrl, name, mode, format, countText, caFile] = process.argv.slice(2)
-const count = Number(countText)
-const { batching, compression, run: runOptions, sendOptions, type } = optionsOf(mode)
-const keys = mode.includes("few") ? 16 : orders.length
-const topic = Topic.make(name, { codec: format === "avro" ? Codec.avro(Order) : Codec.json(Order) })
+const { count, mode, orderAt, pems, sendOptions, serviceUrl, tls, topic } = Work
+const keys = pems &&
+  Encryption.fromPem({ publicKeys: { shop: pems.public }, privateKeys: { shop: Redacted.make(pems.private) } })
 
 const produce = Effect.gen(function*() {
-  const producer = yield* Producer.make({ topic, batching, compression, maxPendingMessages: 1000 })
+  const producer = yield* Producer.make({ ...Work.producerOptions, encryption: keys && { keyNames: ["shop"], keys } })
   let next = 0
   const sendUntil = (end: number) =>
     Effect.replicateEffect(
       Effect.gen(function*() {
         while (next < end) {
-          const order = orders[next++ % keys]
-          yield* producer.send(order, sendOptions(order))
+          const order = orderAt(next)
+          yield* producer.send(order, sendOptions(order, next++))
         }
       }),
       1000,
@@ -35,28 +33,29 @@ const produce = Effect.gen(function*() {
 
 const consume = Effect.gen(function*() {
   const consumer = yield* Consumer.make({
-    topic,
-    subscription: `s${process.pid}`,
-    type,
-    initialPosition: "earliest",
-    deadLetter: type === "exclusive" ? undefined : { maxRedeliverCount: 5 },
+    ...Work.consumerOptions,
+    encryption: keys && { keys },
     ...mode.includes("arrays") && { maxMessagesPerPull: 500 }
   })
   const done = yield* Latch.make()
   const handler = makeHandler(count, done.open, mode.endsWith("gen") ? "gen" : "fn")
   const oneByOne = Stream.runForEach(consumer.messages, (one) => Effect.andThen(handler(one), consumer.ack(one)))
-  const run = consumer.run(handler, runOptions)
+  const run = consumer.run(handler, Work.runOptions)
   yield* Effect.forkScoped(mode.includes("stream") ? oneByOne : run)
   yield* done.await
 })
 
-const client = PulsarClient.layer({
-  serviceUrl,
-  tls: caFile === undefined ? undefined : { ca: readFileSync(caFile, "utf8") },
-  tracing: mode.endsWith("traced")
+const loadView = Effect.gen(function*() {
+  yield* Effect.scoped(TableView.make({ topic }))
+  const endRound = startRound(count)
+  const view = yield* TableView.make({ topic })
+  Work.checkView(yield* view.size)
+  endRound()
 })
 
-await Effect.runPromise((mode.startsWith("produce") ? produce : consume).pipe(
+const client = PulsarClient.layer({ serviceUrl, tls, tracing: mode.endsWith("traced") })
+
+await Effect.runPromise((mode === "view" ? loadView : mode.startsWith("produce") ? produce : consume).pipe(
   Effect.scoped,
   // The scalable topics of the benchmark never split.
   Effect.provide([client.pipe(Layer.provide(NodeTransport.layer)), Warnings.silence("subscription_unprotected")])

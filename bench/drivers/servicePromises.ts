@@ -1,31 +1,32 @@
 /**
  * The typed service of `service.ts` with `effect-pulsar/promises`. It takes the same arguments, and has no tracing.
  */
-import { Client, Codec, Topic } from "effect-pulsar/promises"
-import { readFileSync } from "node:fs"
-import { optionsOf, Order, type OrderMessage, orders } from "./orders.js"
+import { Client, Encryption } from "effect-pulsar/promises"
+import type { OrderMessage } from "./orders.js"
 import { startRound } from "./round.js"
+import * as Work from "./serviceWork.js"
 
-const [serviceUrl, name, mode, format, countText, caFile] = process.argv.slice(2)
-const count = Number(countText)
-const { batching, compression, run, sendOptions, type } = optionsOf(mode)
-const topic = Topic.make(name, { codec: format === "avro" ? Codec.avro(Order) : Codec.json(Order) })
+const { count, mode, orderAt, pems, sendOptions, serviceUrl, tls, topic } = Work
+const keys = pems && Encryption.fromPem({ publicKeys: { shop: pems.public }, privateKeys: { shop: pems.private } })
 
 const client = new Client({
   serviceUrl,
-  tls: caFile === undefined ? undefined : { ca: readFileSync(caFile, "utf8") },
+  tls,
   // The form in which `table.ts` looks for warnings.
   logger: ({ code }) => code && console.log({ pulsar_code: code })
 })
 
 const produce = async () => {
-  const producer = await client.createProducer({ topic, batching, compression, maxPendingMessages: 1000 })
+  const producer = await client.createProducer({
+    ...Work.producerOptions,
+    encryption: keys && { keyNames: ["shop"], keys }
+  })
   let next = 0
   const sendUntil = (end: number) =>
     Promise.all(Array.from({ length: 1000 }, async () => {
       while (next < end) {
-        const order = orders[next++ % orders.length]
-        await producer.send(order, sendOptions(order))
+        const order = orderAt(next)
+        await producer.send(order, sendOptions(order, next++))
       }
     }))
   await sendUntil(count)
@@ -35,13 +36,7 @@ const produce = async () => {
 }
 
 const consume = async () => {
-  const consumer = await client.subscribe({
-    topic,
-    subscription: `s${process.pid}`,
-    type,
-    initialPosition: "earliest",
-    deadLetter: type === "exclusive" ? undefined : { maxRedeliverCount: 5 }
-  })
+  const consumer = await client.subscribe({ ...Work.consumerOptions, encryption: keys && { keys } })
   let seen = 0
   let endRound = () => {}
   const check = async (isRight: boolean) => isRight
@@ -52,12 +47,19 @@ const consume = async () => {
     endRound()
     void consumer.close()
   }
-  if (!mode.includes("stream")) return consumer.run(handle, run)
+  if (!mode.includes("stream")) return consumer.run(handle, Work.runOptions)
   for await (const message of consumer) {
     await handle(message)
     await consumer.ack(message)
   }
 }
 
-await (mode.startsWith("produce") ? produce() : consume())
+const loadView = async () => {
+  await (await client.createTableView({ topic })).close()
+  const endRound = startRound(count)
+  Work.checkView((await client.createTableView({ topic })).size)
+  endRound()
+}
+
+await (mode === "view" ? loadView() : mode.startsWith("produce") ? produce() : consume())
 await client.close()

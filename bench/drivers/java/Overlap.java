@@ -14,7 +14,7 @@ public class Overlap {
       var builder = client.newConsumer().topic(args[1]).subscriptionName(args[2]).subscriptionType(SubscriptionType.Failover);
       if (args.length > 5) builder.maxPendingChunkedMessage(Integer.parseInt(args[5]));
       long startedAt = System.nanoTime();
-      double cpuAtStart = Bytes.cpu(), seconds = 0, cpu = 0;
+      double cpuAtStart = Orders.cpuNow() / 1e9, seconds = 0, cpu = 0;
       Consumer<byte[]> consumer = builder.subscribe();
       List<Long> checksums = new ArrayList<>();
       while (new HashSet<>(checksums).size() < count) {
@@ -25,10 +25,10 @@ public class Overlap {
         checksums.add(checksum.getValue());
         consumer.acknowledge(message);
         seconds = (System.nanoTime() - startedAt) / 1e9;
-        cpu = Bytes.cpu() - cpuAtStart;
+        cpu = Orders.cpuNow() / 1e9 - cpuAtStart;
       }
       System.out.printf(Locale.ROOT, "{\"checksums\":%s,\"seconds\":%.3f,\"cpu_s\":%.3f,\"peak_rss_mb\":%.1f}%n",
-          checksums, seconds, cpu, Bytes.peakMb());
+          checksums, seconds, cpu, Orders.peakMb());
     }
     System.exit(0);
   }
