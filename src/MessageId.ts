@@ -305,7 +305,7 @@ export const toProto = (self: MessageId): MessageIdDataInput => ({
 export const entryToProto = (entry: EntryId, partition = -1): MessageIdDataInput => ({
   ledgerId: Uint64.fromBigInt(entry.ledgerId),
   entryId: Uint64.fromBigInt(entry.entryId),
-  ...(partition >= 0 ? { partition } : undefined)
+  partition: partition >= 0 ? partition : undefined
 })
 
 /** @internal */

@@ -8,8 +8,8 @@
  * A duplicate chunk never overwrites the first copy in the buffer. The reducer decides later which of the two counts.
  */
 import { Buffer } from "node:buffer"
-import { Loans } from "../internal/bufferPool.ts"
 import { standalone } from "../internal/bytes.ts"
+import { Loans } from "../Protocol/bufferPool.ts"
 import { isParked } from "./internal/assemblyState.ts"
 import { find, isSound, keyOf, ofTopic } from "./internal/partialMessage.ts"
 import * as Slots from "./internal/slots.ts"

@@ -9,7 +9,7 @@ import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
-import { Loans } from "../internal/bufferPool.ts"
+import { Loans } from "../Protocol/bufferPool.ts"
 import * as PulsarError from "../PulsarError.ts"
 
 const isLonger = (length: number) => `the stream has more than the declared length of ${length} bytes`

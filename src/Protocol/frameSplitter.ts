@@ -6,8 +6,8 @@
  * holder recycles it.
  */
 import { Buffer } from "node:buffer"
-import { Loans } from "../internal/bufferPool.ts"
 import { forbidTransfer } from "../internal/bytes.ts"
+import { Loans } from "./bufferPool.ts"
 import { defaultMaxMessageSize, FrameError, frameOverhead } from "./frame.ts"
 import { readU32 } from "./uint32.ts"
 

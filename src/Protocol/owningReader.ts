@@ -10,6 +10,8 @@ import { RecentTexts } from "../internal/shortText.ts"
 
 const BufferReader: new(bytes: Uint8Array) => protobuf.Reader = protobuf.BufferReader
 
+const Long = protobuf.util.Long as unknown as new(low: number, high: number, unsigned: boolean) => protobuf.Long
+
 const recentTexts = new RecentTexts()
 
 export class OwningReader extends BufferReader {
@@ -27,6 +29,20 @@ export class OwningReader extends BufferReader {
     if (short === undefined) return super.string()
     this.pos = end
     return short
+  }
+
+  /** Reads ids and times, which have at most seven bytes, without the objects that protobufjs makes on the way. */
+  override uint64(): protobuf.Long {
+    const { buf, len } = this
+    let value = 0
+    for (let at = this.pos, factor = 1; at < len && factor < 2 ** 49; factor *= 128) {
+      const byte = buf[at++]
+      value += (byte & 127) * factor
+      if (byte >= 128) continue
+      this.pos = at
+      return new Long(value | 0, value / 2 ** 32 | 0, true)
+    }
+    return super.uint64()
   }
 
   /** protobufjs reads every bytes field through this method. */

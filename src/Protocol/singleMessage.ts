@@ -7,8 +7,8 @@
  * reads batches.
  */
 import { Buffer } from "node:buffer"
-import { Loans } from "../internal/bufferPool.ts"
 import { maxShortLength, writeShortText } from "../internal/shortText.ts"
+import { Loans } from "./bufferPool.ts"
 import type { SingleMessageMetadataInput } from "./PulsarApiGenerated.js"
 import { pulsar } from "./PulsarApiGenerated.js"
 import { writeU32 } from "./uint32.ts"
@@ -75,7 +75,10 @@ const allocate = (size: number): Buffer =>
     : Buffer.from(loans.take(size).buffer)
 
 /** Returns a buffer from `BatchWriter.take` to the pool. Call it only when nothing reads the batch any more. */
-export const recycleBatchBuffer = (batch: Uint8Array): void => loans.giveBack(batch.buffer)
+export const recycleBatchBuffer = (batch: Uint8Array): void => {
+  // Asking for a view's buffer is slow, and with many keys each message is a small batch.
+  if (batch.length > sharedBytes) loans.giveBack(batch.buffer)
+}
 
 /**
  * Collects the messages of one batch, and grows as needed. The result of `take` stays unchanged until it is recycled.

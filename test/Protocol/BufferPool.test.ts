@@ -1,7 +1,7 @@
 /** The pool of large buffers: no buffer is lent twice, none shows old bytes, and the pool has a bound. */
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
-import { BufferPool, Loans } from "../../src/internal/bufferPool.ts"
+import { BufferPool, Loans } from "../../src/Protocol/bufferPool.ts"
 
 const MiB = 1024 * 1024
 
