@@ -30,8 +30,19 @@ export interface Sealed {
   readonly payload: Uint8Array
 }
 
+/** Random bytes are drawn for this many IVs at once, because a call costs as much as encrypting a small entry. */
+const ivsAtOnce = 256
+let unusedIvs: Uint8Array = new Uint8Array(0)
+
+const nextIv = (): Uint8Array => {
+  if (unusedIvs.length === 0) unusedIvs = asPlain(randomBytes(ivsAtOnce * ivSize))
+  const iv = unusedIvs.subarray(0, ivSize)
+  unusedIvs = unusedIvs.subarray(ivSize)
+  return iv
+}
+
 export const seal = (key: KeyObject, plain: Uint8Array): Sealed => {
-  const iv = randomBytes(ivSize)
+  const iv = nextIv()
   const cipher = createCipheriv(algorithm, key, iv, { authTagLength: tagSize })
   const body = cipher.update(plain)
   cipher.final()

@@ -137,7 +137,8 @@ export class PayloadEncryption {
   /** Encrypts a payload with one of this producer's data keys and a fresh IV. */
   seal(dataKey: DataKey.DataKey, payload: Uint8Array): Sealed {
     this.count++
-    return { ...Cipher.seal(dataKey.key, payload), dataKey }
+    const sealed = Cipher.seal(dataKey.key, payload)
+    return { iv: sealed.iv, payload: sealed.payload, dataKey }
   }
 }
 

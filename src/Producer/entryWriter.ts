@@ -321,9 +321,8 @@ export class EntryWriter {
 
   /** Encrypts a payload if there is a data key, and returns the wire bytes with their encryption metadata. */
   private seal(dataKey: DataKey | undefined, payload: Uint8Array) {
-    if (dataKey === undefined) return { sealed: undefined, body: payload, iv: undefined }
-    const sealed = this.encryption!.seal(dataKey, payload)
-    return { sealed, body: sealed.payload, iv: { encryptionParam: sealed.iv } }
+    const sealed = dataKey && this.encryption!.seal(dataKey, payload)
+    return { sealed, body: sealed?.payload ?? payload }
   }
 
   /**
@@ -383,7 +382,7 @@ export class EntryWriter {
     const { group: { transaction }, next: chunkId, sequenceId } = unbatched
     unbatched.stamp(this.now())
     const payload = unbatched.takeNext()
-    const { body, iv, sealed } = this.seal(unbatched.dataKey, payload)
+    const { body, sealed } = this.seal(unbatched.dataKey, payload)
     // The plaintext buffer can be reused at once, because a resend uses the ciphertext.
     if (sealed !== undefined) unbatched.source?.recycle(payload)
     const chunked = unbatched.isChunked
@@ -417,7 +416,7 @@ export class EntryWriter {
           ...(chunked ? { isChunk: true } : undefined),
           ...transaction?.id
         },
-        iv === undefined ? metadata : { ...metadata, ...iv },
+        sealed === undefined ? metadata : { ...metadata, encryptionParam: sealed.iv },
         body
       ),
       sealed,
@@ -449,7 +448,7 @@ export class EntryWriter {
       bytes = plain
       compression = Compression.toWire("none")
     }
-    const { body, iv, sealed } = this.seal(dataKey, bytes)
+    const { body, sealed } = this.seal(dataKey, bytes)
     const highestSequenceId = single || taken.isKeyed ? undefined : lastSequenceId
     const metadata: Types.Mutable<MessageMetadataInput> = single
       ? this.metadataOf(first, firstSequenceId, item, dataKey)
@@ -467,6 +466,7 @@ export class EntryWriter {
       }
     metadata.uncompressedSize = plain.length
     metadata.compression = compression
+    if (sealed !== undefined) metadata.encryptionParam = sealed.iv
     const signed = single ? this.signature.next() : undefined
     return {
       isSigned: signed !== undefined,
@@ -485,7 +485,7 @@ export class EntryWriter {
           transaction
         ),
         withId(
-          (iv ?? hashes ?? signed) === undefined ? metadata : { ...metadata, ...iv, ...hashes, ...signed },
+          (hashes ?? signed) === undefined ? metadata : { ...metadata, ...hashes, ...signed },
           transaction
         ),
         body

@@ -158,3 +158,10 @@ describe("payloads", () => {
     assert.include(failure(Cipher.open(key, new Uint8Array(0), payload)), "IV has 0 bytes")
   })
 })
+
+it("gives each entry an IV of its own, also beyond the IVs that were drawn together", () => {
+  const key = Cipher.toKey(Cipher.randomDataKey())
+  const all = Array.from({ length: 1000 }, () => Cipher.seal(key, new Uint8Array([1])))
+  assert.strictEqual(new Set(all.map(({ iv }) => Buffer.from(iv).toString("hex"))).size, all.length)
+  for (const { iv, payload } of all) assert.deepStrictEqual([...ok(Cipher.open(key, iv, payload))], [1])
+})

@@ -58,6 +58,7 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
   /** The decrypted data keys, by the hash of their encrypted form. */
   private readonly known = new BoundedMap<string, EncryptionContext.Found>(maxKnown)
   private readonly failures = new BoundedMap<string, Failed>(maxKnown)
+  private latest: { readonly keys: ReadonlyArray<EncryptionKeys>; readonly id: string } | undefined
   private readonly asking = new Map<string, Fiber.Fiber<void>>()
   private readonly broken = new BoundedMap<string, EncryptionError>(maxBroken)
   /** How many pauses `awaitKey` has made for each sealed message. They are no attempts, because no handler has had it. */
@@ -249,7 +250,9 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
   private find(
     keys: ReadonlyArray<EncryptionKeys>
   ): Result.Result<EncryptionContext.Found, EncryptionError> | undefined {
-    const id = idOf(keys)
+    // Consecutive entries mostly have the same data key, and comparing costs far less than hashing.
+    if (this.latest === undefined || !areSame(this.latest.keys, keys)) this.latest = { keys, id: idOf(keys) }
+    const { id } = this.latest
     const found = this.known.use(id)
     if (found !== undefined) return Result.succeed(found)
     const failed = this.failures.get(id)
@@ -301,6 +304,14 @@ const outcome: Record<Exclude<OnDecryptionFailure, "fail">, string> = {
   discard: "are acknowledged and lost",
   consume: "are delivered encrypted"
 }
+
+/** Whether `idOf` gives the same for both. */
+const areSame = (a: ReadonlyArray<EncryptionKeys>, b: ReadonlyArray<EncryptionKeys>): boolean =>
+  a.length === b.length &&
+  a.every(({ key, metadata, value }, i) =>
+    key === b[i].key && Buffer.compare(value, b[i].value) === 0 && metadata.length === b[i].metadata.length &&
+    metadata.every((pair, k) => pair.key === b[i].metadata[k].key && pair.value === b[i].metadata[k].value)
+  )
 
 /**
  * A fixed-length cache key for an encrypted data key and its recipients. Length prefixes keep different names from
