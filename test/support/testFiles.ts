@@ -30,6 +30,7 @@ export const slowWithoutBroker = [
   "test/conformance/",
   "test/docs.test.ts",
   "test/examples.test.ts",
+  "test/guarantees/receivingSlowly.test.ts",
   "test/guides.test.ts",
   "test/package.test.ts",
   "test/progress/",
@@ -51,6 +52,9 @@ export const costly = [
   "test/conformance/unreadable.broker.test.ts",
   // It waits for a minute.
   "test/large/pauses.broker.test.ts",
+  // Each takes a minute or two on a real broker.
+  "test/conformance/continuity.broker.test.ts",
+  "test/scalable/pulsar.broker.test.ts",
   // It unloads topics dozens of times.
   "test/conformance/rollovers.broker.test.ts",
   // They start many processes of other clients.
@@ -70,7 +74,6 @@ export const costly = [
   "test/Consumer/Storm.broker.test.ts",
   "test/applications/applications.test.ts",
   "test/cli/messages/distance.test.ts",
-  "test/guarantees/receivingSlowly.test.ts",
   "test/model/",
   "test/progress/poolsAndSpools.test.ts",
   "test/sweep/sweep.test.ts",
