@@ -77,7 +77,7 @@ export class Envelope {
   isReady = false
   /** @internal The bytes that a claim check has fetched, or has found inline. */
   declare unframed?: Array<Uint8Array>
-  /** @internal The checksum of the entry that the payload is a view of. Copies of the message lack it. */
+  /** @internal The checksums with which the payload's entries have arrived. Copies of the message lack them. */
   entrySum: EntrySum | undefined
   /** @internal The payload's checksum from before its codec ran, if the value may share the payload's bytes. */
   checksum: PayloadSum | undefined

@@ -252,6 +252,28 @@ describe.each(["exclusive", "keyShared"] as const)("on %s, the topic", (type) =>
       })
   )
 
+  it.effect.each([0, 4999, 5000, 10_009])(
+    "gives a chunked message again only after a change, of its byte %i",
+    (at) =>
+      Effect.gen(function*() {
+        const { broker, chunk, consumeAs } = yield* keyed()
+        const parts = ["a".repeat(5000), "b".repeat(5000), "c".repeat(10)]
+        for (const id of parts.keys()) chunk("u", id, parts, { partitionKey: "a" })
+        const read: Array<string> = []
+        const consumer = yield* consumeAs(Codec.bytes, { type })
+        yield* Effect.forkScoped(consumer.run(({ redeliveryCount, value }) => {
+          read.push(text(value))
+          if (redeliveryCount === 1) value[at] = 0
+          return redeliveryCount < 2 ? Effect.fail("down") : Effect.void
+        }))
+        const readings = () => commandsOf(broker, "SUBSCRIBE").length - 1
+        yield* after(1500, 3)
+        same([read.length, readings()], [2, 0])
+        yield* after(5000, 10)
+        same([read, readings()], [new Array(3).fill(parts.join("")), 1])
+      })
+  )
+
   it.effect("is not needed for a group whose codec changes the payloads in place", () =>
     Effect.gen(function*() {
       const { broker, consumeAs, send } = yield* keyed()

@@ -5,6 +5,7 @@ import { Message } from "../../../Message.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import { allOf, DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
 import type { Undecoded } from "../../messages/messageQueue.ts"
+import { sumOfChunks } from "../../messages/payloadSum.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import * as Limits from "./limits.ts"
@@ -29,11 +30,13 @@ export class AssembledMessages extends SessionComponent<Deps> {
     const payload = this.join(parts, received)
     if (payload === undefined) return buffer.permits.giveBack(parts.permits)
     received.ackGuard?.release(allOf(received))
+    const message = new Message<never>(received, -1, payload, undefined, -1, parts.permits)
     if (payload !== null) {
+      message.entrySum = sumOfChunks(payload, parts.metadata, parts.payloads)
       if (this.settings.poolMessages) received.recycleAtAck(payload.buffer, ChunkPlacement.recycle)
       this.yieldAfter(payload)
     }
-    this.enqueue(new Message<never>(received, -1, payload, undefined, -1, parts.permits), parts)
+    this.enqueue(message, parts)
   }
 
   enqueue(message: Undecoded, parts: ChunkAssembly.Parts<MessageMetadata>): void {

@@ -24,6 +24,7 @@ import * as MessageId from "../../../MessageId.ts"
 import { type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import type { Arrived, DeliveredEntry, Receipt } from "../../messages/deliveredEntry.ts"
 import { State } from "../../messages/messageState.ts"
+import { rememberChunk } from "../../messages/payloadSum.ts"
 import { SessionComponent } from "../sessionComponent.ts"
 import { AssembledMessages, type Deps as AssembledDeps } from "./assembledMessages.ts"
 import { IncompleteMessages } from "./incompleteMessages.ts"
@@ -141,7 +142,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
     return firsts.length === 0 ? undefined : MessageId.firstOf(firsts)
   }
 
-  onChunk({ checksum, command, entry, metadata, payload, weight }: Arrived): void {
+  onChunk({ checksum, command, entry, entrySum, metadata, payload, weight }: Arrived): void {
     const { buffer, consumer: { memory }, position: { reader }, session, stored: { isAvailable: isStored } } = this.deps
     const chunk = {
       ...ChunkAssembly.chunk(metadata, {
@@ -158,6 +159,7 @@ export class ChunkReceiver extends SessionComponent<Deps> {
       isStored,
       lacksRoom: isStored && memory.isFull
     }
+    if (entrySum !== undefined) rememberChunk(metadata, payload, entrySum)
     // A chunk of a streamed message is read directly from its frame, and is not copied into an assembly buffer.
     const isStreamed = this.streamed?.canRead(metadata) === true
     chunk.isPlain ||= isStreamed
