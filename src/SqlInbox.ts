@@ -20,10 +20,10 @@ import * as PulsarError from "./PulsarError.ts"
 import { defaultLimit, outsideTransaction, within, withoutSpans } from "./Sql/backgroundQuery.ts"
 import { inTransaction } from "./Sql/foreignTransaction.ts"
 import { createTable, idProperty, isConnectionLost, openTable, reasonOf, tableRule } from "./Sql/table.ts"
-import { poolerAdvice, warnOfWaits } from "./Sql/warnings.ts"
+import { poolerAdvice, type WaitsFor, warnOfWaits } from "./Sql/warnings.ts"
 import { withoutCommit } from "./SqlInbox/commitGuard.ts"
 import { layout, makeIds, storedForm } from "./SqlInbox/ids.ts"
-import { judge, listOf, rowsOf, settingsOf } from "./SqlInbox/records.ts"
+import { judge, listOf, type Rows, rowsOf, settingsOf } from "./SqlInbox/records.ts"
 import { CurrentTransaction } from "./Transaction/openTransaction.ts"
 import { logWarning } from "./Warnings/log.ts"
 
@@ -207,52 +207,63 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
         `Give each message its own id; Consumer.sentWith copies the input's ${idProperty}`
     )
 
-  const onceAll: SqlInbox<A>["onceAll"] = (handler) =>
-    Effect.fnUntraced(function*(messages) {
-      const mistake = (yield* CurrentTransaction) ? inPulsarTransaction : messages.map(secondSubscription).find(Boolean)
-      if (mistake) {
-        return yield* noteRefusal(messages, PulsarError.invalidConfig("SqlInbox", mistake, messages[0]?.topic))
-      }
-      const ids = yield* Effect.forEach(messages, idOf)
-      const all = messages.map((message, index) => ({ rows: rowsOf(ids[index], message), message }))
-      if (!isIdChecked && all.length > 0) yield* warnOfMessageId(ids[0], messages[0])
-      // The application's own transaction has its connection already.
-      const isOwn = (yield* Effect.serviceOption(sql.transactionService))._tag === "None"
-      const noteConnection = (hasOne: boolean) =>
-        Effect.sync(() => setNote(messages, hasOne || !isOwn ? undefined : { _tag: "NoDatabase" }))
-      yield* noteConnection(false)
-      const { reused, skipped } = yield* withAdvice(warnOfWaits(subject, (waitsFor) => {
-        const handleFresh = Effect.gen(function*() {
-          yield* noteConnection(true)
-          yield* waitsFor(`the id ${ids[0]}${ids.length > 1 ? " and others" : ""}; ${heldId}`)
-          const inserted = yield* Effect.tapError(
-            record(all.flatMap(({ rows }) => listOf(rows))),
-            (error) => noteConnection(!isConnectionLost(error))
-          )
-          yield* waitsFor(undefined)
-          const verdicts = judge(all.map(({ rows }) => rows), inserted)
-          const { duplicate = [], new: first = [], reused = [] } = Object.groupBy(all, (_, index) => verdicts[index])
-          const handle = Effect.suspend(() => handler(first.map(({ message }) => message))).pipe(
-            Effect.tap(waitsFor("its commit; a synchronous standby may be down")),
-            withoutCommit(sql, forget([...inserted]))
-          )
-          yield* first.length > 0 ? handle : waitsFor("its commit")
-          // Only handled messages keep their rows. A declined one will be redelivered although its handler has succeeded.
-          const kept = new Set(first.flatMap(({ message, rows }) => message.isDeclined ? [] : listOf(rows)))
-          const unwanted = [...inserted].filter((row) => !kept.has(row))
-          if (unwanted.length > 0) yield* forget(unwanted)
-          return { skipped: duplicate.length + reused.length, reused }
-        })
-        return Effect.andThen(
-          waitsFor("a connection; the pool may be too small, or the database mute"),
-          inTransaction(sql)(handleFresh)
-        )
-      }))
-      duplicates += skipped
-      for (const { message, rows } of reused) yield* warnOfReusedId(rows.id, message)
-    })
+  type Handler<B extends A, E, R> = (messages: ReadonlyArray<Message<B>>) => Effect.Effect<unknown, E, R>
 
-  const once: SqlInbox<A>["once"] = (handler) => (message) => onceAll(() => handler(message))([message])
+  /** The work inside the transaction. Gives the verdict on each message. */
+  const handleFresh = Effect.fnUntraced(function*<B extends A, E, R>(
+    all: ReadonlyArray<{ readonly message: Message<B>; readonly rows: Rows }>,
+    handler: Handler<B, E, R>,
+    waitsFor: WaitsFor,
+    noteConnection: (hasOne: boolean) => void
+  ) {
+    noteConnection(true)
+    waitsFor(`the id ${all[0]?.rows.id}${all.length > 1 ? " and others" : ""}; ${heldId}`)
+    const inserted = yield* Effect.tapError(
+      record(all.flatMap(({ rows }) => listOf(rows))),
+      (error) => Effect.sync(() => noteConnection(!isConnectionLost(error)))
+    )
+    const verdicts = judge(all.map(({ rows }) => rows), inserted)
+    const first = all.filter((_, index) => verdicts[index] === "new")
+    waitsFor(first.length > 0 ? undefined : "its commit")
+    if (first.length > 0) {
+      const handle = Effect.map(
+        Effect.suspend(() => handler(first.map(({ message }) => message))),
+        () => waitsFor("its commit; a synchronous standby may be down")
+      )
+      yield* withoutCommit(sql, Effect.suspend(() => forget([...inserted])))(handle)
+    }
+    // Only handled messages keep their rows. A declined one will be redelivered although its handler has succeeded.
+    const kept = new Set(first.flatMap(({ message, rows }) => message.isDeclined ? [] : listOf(rows)))
+    const unwanted = [...inserted].filter((row) => !kept.has(row))
+    if (unwanted.length > 0) yield* forget(unwanted)
+    return verdicts
+  })
+
+  const handleAll = Effect.fnUntraced(function*<B extends A, E, R>(
+    messages: ReadonlyArray<Message<B>>,
+    handler: Handler<B, E, R>
+  ) {
+    const mistake = (yield* CurrentTransaction) ? inPulsarTransaction : messages.map(secondSubscription).find(Boolean)
+    if (mistake) return yield* noteRefusal(messages, PulsarError.invalidConfig("SqlInbox", mistake, messages[0]?.topic))
+    const all: Array<{ readonly message: Message<B>; readonly rows: Rows }> = []
+    for (const message of messages) all.push({ message, rows: rowsOf(yield* idOf(message), message) })
+    if (!isIdChecked && all.length > 0) yield* warnOfMessageId(all[0].rows.id, messages[0])
+    // The application's own transaction has its connection already.
+    const isOwn = (yield* Effect.serviceOption(sql.transactionService))._tag === "None"
+    const noteConnection = (hasOne: boolean) => setNote(messages, hasOne || !isOwn ? undefined : { _tag: "NoDatabase" })
+    noteConnection(false)
+    const verdicts = yield* withAdvice(warnOfWaits(subject, (waitsFor) => {
+      waitsFor("a connection; the pool may be too small, or the database mute")
+      return inTransaction(sql)(handleFresh(all, handler, waitsFor, noteConnection))
+    }))
+    for (const [index, { message, rows }] of all.entries()) {
+      if (verdicts[index] !== "new") duplicates++
+      if (verdicts[index] === "reused") yield* warnOfReusedId(rows.id, message)
+    }
+  })
+
+  const onceAll: SqlInbox<A>["onceAll"] = (handler) => (messages) => handleAll(messages, handler)
+  const once: SqlInbox<A>["once"] = (handler) => (message) => handleAll([message], () => handler(message))
 
   return { once, onceAll }
 })

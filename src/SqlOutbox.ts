@@ -229,15 +229,16 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
       if (isWatching) return turn
       isWatching = true
       const awaited = "an earlier send of its transaction, whose codec or store may be slow, or may await a later send"
-      return warnOfWaits(subject, (waitsFor) => Effect.andThen(waitsFor(awaited), turn)).pipe(
-        Effect.ensuring(Effect.sync(() => isWatching = false))
-      )
+      return warnOfWaits(subject, (waitsFor) => {
+        waitsFor(awaited)
+        return turn
+      }).pipe(Effect.ensuring(Effect.sync(() => isWatching = false)))
     })
 
   const store = Effect.fnUntraced(
     function*(
       progress: Progress,
-      turn: Effect.Effect<void>,
+      turn: Effect.Effect<void> | undefined,
       ...[values, sendOptions]: Parameters<SqlOutbox<A>["sendAll"]>
     ) {
       const messages = yield* untilClosed(encodeKeeping(progress.payloads, values, sendOptions), topic)
@@ -245,7 +246,7 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
         const message = "the outbox takes no sequenceId, because deduplication would drop later commits; leave it out"
         return yield* PulsarError.invalidConfig("send", message, topic)
       }
-      yield* watchingOne(turn)
+      if (turn !== undefined) yield* watchingOne(turn)
       // Call `afterCommit` before the insert. It dies if this fiber has outlived its SQL transaction, and no row must be written
       // then.
       yield* sql.afterCommit(wakeRelays(rows))
@@ -263,15 +264,14 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
         )
       }
       const watched = progress.payloads.filter((it) => it !== null && options.topic.codec.needsOnUnsent?.(it) !== false)
-      const [transaction] = yield* withAdvice(warnOfWaits(subject, (waitsFor) =>
-        Effect.forEach(
-          Arr.chunksOf(stored, rowsPerInsert),
-          Effect.fnUntraced(function*(some) {
-            yield* waitsFor(`an insert into ${table}, which may be locked`)
-            progress.insertsBegun++
-            return yield* rows.insert(some, watched.length > 0)
-          })
-        )))
+      let transaction: string | undefined
+      for (const some of Arr.chunksOf(stored, rowsPerInsert)) {
+        transaction = yield* withAdvice(warnOfWaits(subject, (waitsFor) => {
+          waitsFor(`an insert into ${table}, which may be locked`)
+          progress.insertsBegun++
+          return rows.insert(some, watched.length > 0)
+        }))
+      }
       if (transaction !== undefined) yield* onRollback(transaction, reportRollback(watched))
       return ids
     }

@@ -2,9 +2,11 @@
  * The first half of a send, without a broker: options are checked, and the value is encoded.
  */
 import * as Clock from "effect/Clock"
+import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as References from "effect/References"
+import * as Tracer from "effect/Tracer"
 import type { Encoded, Unsent } from "../Codec.ts"
 import * as CodecRun from "../Codec/codecRun.ts"
 import { onTopic } from "../Codec/doubts.ts"
@@ -82,6 +84,7 @@ const sideBySide = Effect.fnUntraced(function*<A, B, E>(
   values: ReadonlyArray<A>,
   encode: (value: A, index: number) => Effect.Effect<B, E>
 ) {
+  if (values.length === 1) return [yield* encode(values[0], 0)]
   const exits: Array<Exit.Exit<B, E>> = []
   let [next, hasFailed] = [0, false]
   const work = Effect.gen(function*() {
@@ -170,8 +173,9 @@ export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
     const [values, options] = keptCall([givenValues, givenOptions])
     if (values.length === 0) return []
     const common = yield* Effect.mapError(evaluate(messageProperties, topic), fail)
-    const span = yield* Effect.orElseSucceed(Effect.currentSpan, () => undefined)
-    const trace = span && propertiesOf(span)
+    // `Effect.currentSpan` would build an error for each call without a span.
+    const span = Context.getOrUndefined(yield* Effect.context<never>(), Tracer.ParentSpan)
+    const trace = span?._tag === "Span" ? propertiesOf(span) : undefined
     return yield* sideBySide(
       values,
       (value, index) =>

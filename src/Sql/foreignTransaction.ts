@@ -38,15 +38,23 @@ export const transactionIdStatement = "SELECT txid_current()::text AS id"
 
 /** The work begins at once, so that it reads its arguments before they change. */
 export const joinTransaction = (sql: SqlClient, connection: Connection) => <A, E, R>(work: Effect.Effect<A, E, R>) =>
-  Effect.gen(function*() {
-    const asked = yield* Effect.forkChild(sql.unsafe(transactionIdStatement).values, { startImmediately: true })
-    const condition = Effect.map(
-      Fiber.join(asked),
-      ([[id]]) => sql`txid_current_if_assigned() = ${String(id)}::bigint`
-    )
-    const id = Effect.map(Fiber.await(asked), (exit) => exit._tag === "Success" ? String(exit.value[0][0]) : undefined)
-    return yield* Effect.provideService(work, ForeignTransaction, { condition, id })
-  }).pipe(Effect.provideService(sql.transactionService, [connection, 0]))
+  Effect.flatMap(
+    Effect.forkChild(connection.executeValues(transactionIdStatement, []), { startImmediately: true }),
+    (asked) => {
+      const condition = Effect.map(
+        Fiber.join(asked),
+        ([[id]]) => sql`txid_current_if_assigned() = ${String(id)}::bigint`
+      )
+      const id = Effect.map(
+        Fiber.await(asked),
+        (exit) => exit._tag === "Success" ? String(exit.value[0][0]) : undefined
+      )
+      return work.pipe(
+        Effect.provideService(ForeignTransaction, { condition, id }),
+        Effect.provideService(sql.transactionService, [connection, 0])
+      )
+    }
+  )
 
 /**
  * Like `withTransaction`. A foreign transaction must still be sound after the work: following a statement that has failed, its COMMIT

@@ -37,13 +37,22 @@ const parsers: Readonly<Record<number, (text: string) => unknown>> = {
 
 const samples: Readonly<Record<string, string>> = { [oids.boolean]: "t", [oids.bytea]: "\\x00" }
 
+/** Each statement asks for the application's parsers, which may change at any time. One that has passed is not tried again. */
+const checks = Object.entries(parsers).map(([oid, parse]) => {
+  const sample = samples[oid] ?? "1"
+  let passed = parse
+  return (db: PgClient): boolean => {
+    const parser = db.getTypeParser(Number(oid), "text")
+    if (parser !== passed && !isDeepStrictEqual(parser(sample), parse(sample))) return false
+    passed = parser
+    return true
+  }
+})
+
 const hasUsualParsers = (db: PgClient): boolean => {
   try {
     return db.getTypeParser(oids.text, "text") === db.getTypeParser(oids.none, "text") &&
-      Object.entries(parsers).every(([oid, parse]) => {
-        const sample = samples[oid] ?? "1"
-        return isDeepStrictEqual(db.getTypeParser(Number(oid), "text")(sample), parse(sample))
-      })
+      checks.every((check) => check(db))
   } catch {
     return false
   }

@@ -2,7 +2,6 @@
  * Warnings about statements in the application's own transaction, which the outbox and the inbox must not end.
  */
 import * as Cause from "effect/Cause"
-import type * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import { logWarning } from "../Warnings/log.ts"
 import { sqlStateOf } from "./table.ts"
@@ -10,26 +9,22 @@ import { sqlStateOf } from "./table.ts"
 const patienceSeconds = 5
 
 /** Names what the work waits for from now on, and the likely cause of a long wait. Undefined while it doesn't wait. */
-type WaitsFor = (awaited: string | undefined) => Effect.Effect<void>
+export type WaitsFor = (awaited: string | undefined) => void
 
-/** Warns once of each long wait of the work. It uses plain timers, because a fiber for each wait slows an inbox by a third. */
+/** Warns once of each long wait of the work. It uses one plain timer, because a fiber for each wait slows an inbox by a third. */
 export const warnOfWaits = <A, E, R>(subject: string, work: (waitsFor: WaitsFor) => Effect.Effect<A, E, R>) =>
-  Effect.contextWith((context: Context.Context<never>) => {
-    let timer: ReturnType<typeof setTimeout> | undefined
-    const warn = (awaited: string) =>
-      Effect.runForkWith(context)(
-        logWarning(
-          "database_slow",
-          undefined,
-          `${subject} has waited ${patienceSeconds} seconds, and keeps waiting, for ${awaited}`
-        )
-      )
-    const waitsFor: WaitsFor = (awaited) =>
-      Effect.sync(() => {
-        clearTimeout(timer)
-        if (awaited !== undefined) timer = setTimeout(warn, 1000 * patienceSeconds, awaited)
-      })
-    return Effect.ensuring(work(waitsFor), waitsFor(undefined))
+  Effect.withFiber(({ context }) => {
+    let awaited: string | undefined
+    const timer = setTimeout(() => {
+      if (awaited === undefined) return
+      const line = `${subject} has waited ${patienceSeconds} seconds, and keeps waiting, for ${awaited}`
+      Effect.runForkWith(context)(logWarning("database_slow", undefined, line))
+    }, 1000 * patienceSeconds)
+    const waitsFor: WaitsFor = (next) => {
+      awaited = next
+      if (next !== undefined) timer.refresh()
+    }
+    return Effect.ensuring(Effect.suspend(() => work(waitsFor)), Effect.sync(() => clearTimeout(timer)))
   })
 
 /** Whether the server lacks a statement that the driver has prepared, as behind a pooler in transaction mode. */

@@ -5,7 +5,7 @@
  * topic or with the same payload. The names of the further rows are the id and a suffix, whose `\d`, `\o` or `\p` is no JSON escape.
  * So they can't collide with an id.
  */
-import { createHash } from "node:crypto"
+import { hash } from "node:crypto"
 import * as Content from "../ClaimCheck/content.ts"
 import * as Framing from "../ClaimCheck/framing.ts"
 import type { Settings } from "../Consumer/settings.ts"
@@ -25,7 +25,7 @@ export interface Rows {
 /** An application's test may pass a message that no consumer has received. */
 export const settingsOf = (message: Envelope) => message.received?.session.settings as Settings | undefined
 
-const sha256 = (content: string | Uint8Array): string => createHash("sha256").update(content).digest("hex")
+const sha256 = (content: string | Uint8Array): string => hash("sha256", content)
 
 /** A claim's key has the digest of its object. The key itself won't do, because it may be unique to one send. */
 const digestOf = (message: Envelope): string | undefined => {
@@ -58,7 +58,8 @@ export const rowsOf = (id: string, message: Envelope): Rows => {
   }
 }
 
-export const listOf = (rows: Rows): Array<string> => Object.values(rows).filter((row) => row !== undefined)
+export const listOf = ({ described, id, origin, payload }: Rows): Array<string> =>
+  payload === undefined ? [id, described, origin] : [id, described, origin, payload]
 
 /** `"reused"` is a message that is skipped although its payload has not come before. */
 export type Verdict = "new" | "duplicate" | "reused"

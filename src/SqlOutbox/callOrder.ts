@@ -40,8 +40,8 @@ export const makeCallOrder = () => {
   /** The last running call of each transaction level. */
   const lasts = new WeakMap<object, Place | undefined>()
 
-  /** Starts `work` at once. Its argument `turn` waits for the end of the level's earlier calls. */
-  return <A, E, R>(ownLevel: object, work: (turn: Effect.Effect<void>) => Effect.Effect<A, E, R>) =>
+  /** Starts `work` at once. Its argument `turn` waits for the end of the level's earlier calls, and is undefined if it needn't. */
+  return <A, E, R>(ownLevel: object, work: (turn: Effect.Effect<void> | undefined) => Effect.Effect<A, E, R>) =>
     Effect.uninterruptibleMask((restore) =>
       Effect.withFiber<A, E, R>((fiber) => {
         const level = fiber.getRef(ForeignLevel) ?? ownLevel
@@ -51,7 +51,8 @@ export const makeCallOrder = () => {
         lasts.set(level, place)
         const call = { isOver: false }
         // The outer call may await this one, and so would all calls behind it.
-        const turn = fiber.getRef(OuterCall)?.isOver === false ? Effect.void : awaitEarlier(place)
+        const isInner = fiber.getRef(OuterCall)?.isOver === false
+        const turn = isInner || place.before === undefined ? undefined : awaitEarlier(place)
         const leave = Effect.sync(() => {
           call.isOver = true
           const { before, behind } = place

@@ -94,7 +94,15 @@ export class Inbox<A = unknown, Db = PooledConnection> implements AsyncDisposabl
         Effect.flatMap(Effect.serviceOption(this.#sql.transactionService), (transaction) => {
           const { db } = Option.getOrThrow(transaction)[0] as OwnConnection
           return fromAsync(
-            ({ attempt, signal }) => handler(fresh, { attempt, signal, db: lend(db) as Db }),
+            (call) =>
+              handler(fresh, {
+                attempt: call.attempt,
+                // The call makes its signal only for a handler that reads it.
+                get signal() {
+                  return call.signal
+                },
+                db: lend(db) as Db
+              }),
             context?.attempt
           )
         })

@@ -3,6 +3,7 @@
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import * as Fiber from "effect/Fiber"
 import * as Reactivity from "effect/reactivity/Reactivity"
 import * as SqlClient from "effect/sql/SqlClient"
 import type { Connection } from "effect/sql/SqlConnection"
@@ -46,12 +47,13 @@ export type SqlTransaction = Queryable | { executeQuery(query: never): unknown }
   readonly _: { readonly session: object }
 }
 
-const untracedInPoll = <A>(work: () => A) => Effect.map(IsPoll, (isPoll) => isPoll ? () => untraced(work) : work)
+/** Calls the driver from the current fiber. */
+const untracedInPoll = <A>(work: () => A): A => Fiber.getCurrent()?.getRef(IsPoll) ? untraced(work) : work()
 
 const attempt = <A>(work: () => PromiseLike<A>) =>
   Effect.mapError(
     // A close must not wait for the BEGIN or COMMIT of a mute connection, which Effect would never interrupt.
-    Effect.interruptible(Effect.flatMap(untracedInPoll(work), (it) => fromAsync(it))),
+    Effect.interruptible(fromAsync(() => untracedInPoll(work))),
     (cause) => new SqlError({ reason: new UnknownError({ cause, message: "the database has failed" }) })
   )
 
@@ -97,7 +99,7 @@ const borrow = Effect.fnUntraced(function*(pool: Pool) {
     return db
   }
   const coming = yield* Effect.acquireRelease(
-    Effect.sync(yield* untracedInPoll(connect)),
+    Effect.sync(() => untracedInPoll(connect)),
     (coming, exit) =>
       Effect.sync(() =>
         void coming.then((db) => {
@@ -146,6 +148,8 @@ export const openOnPool = Effect.fnUntraced(
     }
     const sql = yield* SqlClient.make({
       acquirer: borrow(pool),
+      // Without this, each statement of a transaction would open a scope of its own.
+      borrower: (use) => Effect.scoped(Effect.flatMap(borrow(pool), use)),
       ...endings,
       compiler,
       driver: "pg",
