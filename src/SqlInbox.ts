@@ -18,10 +18,9 @@ import type { Message } from "./Message.ts"
 import * as O from "./options/rules.ts"
 import * as PulsarError from "./PulsarError.ts"
 import { defaultLimit, outsideTransaction, within, withoutSpans } from "./Sql/backgroundQuery.ts"
-import { inTransaction } from "./Sql/foreignTransaction.ts"
 import { createTable, idProperty, isConnectionLost, openTable, reasonOf, tableRule } from "./Sql/table.ts"
 import { poolerAdvice, type WaitsFor, warnOfWaits } from "./Sql/warnings.ts"
-import { withoutCommit } from "./SqlInbox/commitGuard.ts"
+import { inInboxTransaction, withoutCommit } from "./SqlInbox/commitGuard.ts"
 import { layout, makeIds, storedForm } from "./SqlInbox/ids.ts"
 import { judge, listOf, type Rows, rowsOf, settingsOf } from "./SqlInbox/records.ts"
 import { CurrentTransaction } from "./Transaction/openTransaction.ts"
@@ -254,7 +253,7 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
     noteConnection(false)
     const verdicts = yield* withAdvice(warnOfWaits(subject, (waitsFor) => {
       waitsFor("a connection; the pool may be too small, or the database mute")
-      return inTransaction(sql)(handleFresh(all, handler, waitsFor, noteConnection))
+      return inInboxTransaction(sql)(handleFresh(all, handler, waitsFor, noteConnection))
     }))
     for (const [index, { message, rows }] of all.entries()) {
       if (verdicts[index] !== "new") duplicates++

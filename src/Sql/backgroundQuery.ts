@@ -19,6 +19,9 @@ const rollbackLimit = Duration.seconds(5)
 /** The statements that end a transaction. The connections of the promise API know them by these texts. */
 export const endings = { commit: "COMMIT", rollback: "ROLLBACK" }
 
+/** Why a commit has failed although the work before it has succeeded. */
+export const rolledBack = "the SQL transaction has rolled back, because a statement had failed; don't catch that error"
+
 /** Whether a statement belongs to a poll, and not to a call of the application. */
 export const IsPoll = Context.Reference<boolean>("effect-pulsar/Sql/IsPoll", { defaultValue: () => false })
 
@@ -58,21 +61,25 @@ export const within =
         Effect.onInterrupt(() => Fiber.interrupt(fiber))
       ))
 
+/** Like `withTransaction`, whose BEGIN, COMMIT and ROLLBACK can't be interrupted, and so would keep a mute connection for ever. */
+export const transactionBetween =
+  (begin: string, commit: string, explain = (error: SqlError): Effect.Effect<never, SqlError> => Effect.fail(error)) =>
+  (sql: SqlClient) =>
+  <A, E, R>(work: Effect.Effect<A, E, R>) =>
+    Effect.scoped(Effect.flatMap(sql.reserve, (connection) => {
+      const run = (statement: string) => connection.executeUnprepared(statement, [], undefined)
+      return run(begin).pipe(
+        Effect.andThen(Effect.provideService(work, sql.transactionService, [connection, 0])),
+        Effect.tap(() => Effect.catch(run(commit), explain)),
+        Effect.onError(() => Effect.ignore(Effect.timeout(Effect.interruptible(run(endings.rollback)), rollbackLimit)))
+      )
+    }))
+
 /**
- * Like `withTransaction`, whose BEGIN, COMMIT and ROLLBACK can't be interrupted, and so would keep a mute connection for ever.
- *
  * It is READ COMMITTED, so that each statement sees what a lock's previous holder has done. It doesn't ask for READ WRITE,
  * which would overrule an operator's `default_transaction_read_only`.
  */
-export const ownTransaction = (sql: SqlClient) => <A, E, R>(work: Effect.Effect<A, E, R>) =>
-  Effect.scoped(Effect.flatMap(sql.reserve, (connection) => {
-    const run = (statement: string) => connection.executeUnprepared(statement, [], undefined)
-    return run("BEGIN ISOLATION LEVEL READ COMMITTED").pipe(
-      Effect.andThen(Effect.provideService(work, sql.transactionService, [connection, 0])),
-      Effect.tap(run(endings.commit)),
-      Effect.onError(() => Effect.ignore(Effect.timeout(Effect.interruptible(run(endings.rollback)), rollbackLimit)))
-    )
-  }))
+export const ownTransaction = transactionBetween("BEGIN ISOLATION LEVEL READ COMMITTED", endings.commit)
 
 /**
  * A select list that makes the rest of its transaction read in the order of an index. After a vacuum of the empty table the

@@ -5,10 +5,12 @@
  * in its transaction alone, which suits a pooler.
  */
 import * as Cause from "effect/Cause"
+import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import type { SqlClient } from "effect/sql/SqlClient"
 import { isSqlError, type SqlError } from "effect/sql/SqlError"
-import { foreignCondition } from "../Sql/foreignTransaction.ts"
+import { endings, rolledBack, transactionBetween } from "../Sql/backgroundQuery.ts"
+import { ForeignTransaction, inTransaction } from "../Sql/foreignTransaction.ts"
 import { reasonOf, refusal, sqlStateOf } from "../Sql/table.ts"
 
 const [inFailedTransaction, noSuchCursor] = ["25P02", "34000"]
@@ -20,6 +22,36 @@ const ended = "the handler has ended the inbox's transaction, or has run CLOSE A
 const failingQuery = `SELECT advice::int FROM unnest(ARRAY['${advice}']) AS advice`
 const isOfGuard = (error: unknown) => isSqlError(error) && reasonOf(Cause.fail(error)).includes(advice)
 
+const declare = (name: string) => `DECLARE ${name} CURSOR WITH HOLD FOR ${failingQuery}`
+
+/** The other guards count from 1. */
+const firstName = "pulsar_inbox_guard_0"
+
+const guardedTransaction = transactionBetween(
+  `BEGIN; ${declare(firstName)}`,
+  `CLOSE ${firstName}; ${endings.commit}`,
+  (error) => {
+    const state = sqlStateOf(error)
+    return state === noSuchCursor
+      ? refusal(ended)
+      : state === inFailedTransaction
+      ? refusal(rolledBack)
+      : Effect.fail(error)
+  }
+)
+
+/**
+ * Whether the inbox begins a transaction on a driver that takes several statements in one text, as `pg` does. The guard then travels
+ * with BEGIN and COMMIT, which saves two round trips.
+ */
+export const GuardsWholeTransaction = Context.Reference<boolean>("effect-pulsar/SqlInbox/GuardsWholeTransaction", {
+  defaultValue: () => false
+})
+
+/** Runs work in an inbox's transaction. The work must put its handler under {@link withoutCommit}. */
+export const inInboxTransaction = (sql: SqlClient) => <A, E, R>(work: Effect.Effect<A, E, R>) =>
+  GuardsWholeTransaction.use((isWhole) => (isWhole ? guardedTransaction : inTransaction)(sql)(work))
+
 /** Several guards can share a transaction. Their names are reused, because `pg_stat_statements` keeps a row for each text. */
 const freeNames: Array<string> = []
 let names = 0
@@ -30,10 +62,11 @@ let names = 0
  */
 export const withoutCommit =
   (sql: SqlClient, forget: Effect.Effect<void, SqlError>) => <A, E, R>(handler: Effect.Effect<A, E, R>) =>
-    Effect.flatMap(foreignCondition, (isOpen): Effect.Effect<A, E | SqlError, R> => {
+    Effect.withFiber((fiber): Effect.Effect<A, E | SqlError, R> => {
+      if (fiber.getRef(GuardsWholeTransaction)) return handler
       const name = freeNames.pop() ?? `pulsar_inbox_guard_${++names}`
       const run = (statement: string) => sql.unsafe(statement).unprepared
-      const closeOwn = Effect.catch(run(`CLOSE ${name}`), (error) =>
+      const closeOwn = () => Effect.catch(run(`CLOSE ${name}`), (error) =>
         sqlStateOf(error) === noSuchCursor
           ? refusal(ended)
           // The commit reports a statement that has failed earlier.
@@ -41,14 +74,12 @@ export const withoutCommit =
           ? Effect.void
           : Effect.fail(error))
       // A foreign connection may be in its next transaction by now, which a failed CLOSE would abort.
-      const closeForeign = run(
-        `DO 'BEGIN IF EXISTS (SELECT FROM pg_cursors WHERE name = ''${name}'') THEN EXECUTE ''CLOSE ${name}''; END IF; END'`
-      )
-      const guarded = isOpen === undefined
+      const closeForeign = () =>
+        run(
+          `DO 'BEGIN IF EXISTS (SELECT FROM pg_cursors WHERE name = ''${name}'') THEN EXECUTE ''CLOSE ${name}''; END IF; END'`
+        )
+      const guarded = fiber.getRef(ForeignTransaction) === undefined
         ? Effect.tap(Effect.catchIf(handler, isOfGuard, () => refusal(advice)), closeOwn)
         : Effect.tap(Effect.tapCause(handler, () => Effect.ignore(Effect.andThen(forget, closeForeign))), closeForeign)
-      return Effect.ensuring(
-        Effect.andThen(run(`DECLARE ${name} CURSOR WITH HOLD FOR ${failingQuery}`), guarded),
-        Effect.sync(() => freeNames.push(name))
-      )
+      return Effect.ensuring(Effect.andThen(run(declare(name)), guarded), Effect.sync(() => freeNames.push(name)))
     })

@@ -38,7 +38,8 @@ export const storedForm = (text: string): string => {
 /** All ids here are in their stored form. They include the further rows of `records.ts`. */
 export const makeIds = (sql: SqlClient, table: string, inbox: string) => {
   const [from, name] = [sql.literal(table), storedForm(inbox)]
-  const isOpen = Effect.map(foreignCondition, (condition) => condition ?? sql`true`)
+  const always = sql.literal("true")
+  const isOpen = Effect.map(foreignCondition, (condition) => condition ?? always)
   const setOf = (ids: ReadonlyArray<string>) => sql`json_array_elements_text(${JSON.stringify(ids)}::text::json)`
 
   return {

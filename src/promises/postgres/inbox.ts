@@ -7,6 +7,7 @@ import type { Message } from "../../Message.ts"
 import { invalidConfig, notAllowed } from "../../PulsarError.ts"
 import { controlsTransaction } from "../../Sql/transactionControl.ts"
 import * as Core from "../../SqlInbox.ts"
+import { GuardsWholeTransaction } from "../../SqlInbox/commitGuard.ts"
 import type { Handler, HandlerContext } from "../handlers.ts"
 import type { Lifetime } from "../lifetime.ts"
 import { fromAsync } from "../userCode.ts"
@@ -107,7 +108,8 @@ export class Inbox<A = unknown, Db = PooledConnection> implements AsyncDisposabl
           )
         })
       )
-      return this.#life.interruptibly("inbox", withPlainErrors("inbox", handle(messages)), context?.signal)
+      const guarded = Effect.provideService(handle(messages), GuardsWholeTransaction, true)
+      return this.#life.interruptibly("inbox", withPlainErrors("inbox", guarded), context?.signal)
     }
   }
 

@@ -12,7 +12,7 @@ import * as Statement from "effect/sql/Statement"
 import * as Stream from "effect/Stream"
 import { untraced } from "../../internal/untraced.ts"
 import * as PulsarError from "../../PulsarError.ts"
-import { defaultLimit, endings, IsPoll } from "../../Sql/backgroundQuery.ts"
+import { defaultLimit, endings, IsPoll, rolledBack } from "../../Sql/backgroundQuery.ts"
 import { joinTransaction } from "../../Sql/foreignTransaction.ts"
 import { isPgClient, queryInTurn, queryWithOwnParsers } from "../../Sql/pgClient.ts"
 import { refusal } from "../../Sql/table.ts"
@@ -69,10 +69,11 @@ const connectionOf = (db: Queryable): OwnConnection => {
       Effect.succeed([]) :
       Effect.flatMap(
         attempt(() => isPgClient(db) ? queryWithOwnParsers(db, text, [...values]) : db.query(text, [...values])),
-        ({ command, rows }) =>
-          text === endings.commit && command === "ROLLBACK"
-            ? refusal("the SQL transaction has rolled back, because a statement had failed; don't catch that error")
-            : Effect.succeed(rows)
+        (result) =>
+          text === endings.commit && result.command === "ROLLBACK"
+            ? refusal(rolledBack)
+            // A text of several statements gives a list of results, which nobody reads.
+            : Effect.succeed(Array.isArray(result) ? [] : result.rows)
       )
   const executeValues = (text: string, values: ReadonlyArray<unknown>) =>
     Effect.map(execute(text, values), (rows) => rows.map(Object.values))
