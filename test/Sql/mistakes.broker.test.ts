@@ -193,6 +193,29 @@ besidePostgres("mistakes with an outbox or an inbox", ({ broker, postgres, test 
       assert.deepStrictEqual([await count("payments"), await count(inboxIds)], [1, 3])
     })
 
+    it.for([false, true])(
+      "once is guarded past its db, and reports a refused commit; pooled: %s",
+      async (isPooled, { skip }) => {
+        skip(isPooled && isMissing(pgbouncerProgram, noPgbouncer))
+        const { client, count, pool: direct } = await setUp()
+        await direct.query("CREATE TABLE invoices (id int UNIQUE DEFERRABLE INITIALLY DEFERRED)")
+        const pooler = isPooled ? await startPgbouncer(postgres().port) : undefined
+        const connectionString = direct.options.connectionString?.replace(postgres().url, (pooler ?? postgres()).url)
+        let bare!: PoolClient
+        const pool = new Pool({ connectionString, max: 1 }).on("acquire", (db) => bare = db)
+        onTestFinished(() => client.close().then(() => pool.end()).finally(pooler?.stop))
+        const inbox = await client.createInbox({ pool, name: "n" })
+        const paying = (statement: string) => inbox.once(() => bare.query(`${pay}; ${statement}`))(withId("1"), context)
+        await expect(paying("COMMIT")).rejects.toThrow("use a savepoint")
+        await expect(paying("ROLLBACK")).rejects.toThrow("has ended the inbox's transaction")
+        await expect(paying("CLOSE ALL")).rejects.toThrow("close its cursors by name")
+        await expect(paying("INSERT INTO invoices VALUES (1), (1)")).rejects.toMatchObject({ code: "23505" })
+        assert.deepStrictEqual([await count("payments"), await count("pulsar_inbox")], [0, 0])
+        for (let copy = 0; copy < 2; copy++) await paying("SELECT 1")
+        assert.deepStrictEqual([await count("payments"), await count(inboxIds)], [1, 1])
+      }
+    )
+
     it("the owner can't commit the id of a failed join that the inbox couldn't delete", async () => {
       const { count, db, inbox } = await setUp()
       await db.query("CREATE SCHEMA tenant; CREATE TABLE tenant.pulsar_inbox (LIKE pulsar_inbox)")
