@@ -1,9 +1,10 @@
 /**
  * The client's CPU time for one `outbox.send` or `inbox.once`, beside the same SQL by hand, on a PostgreSQL that this program starts:
  *
- *     node bench/sqlCalls.ts [--rounds 5] [--calls 1000] [--warm-up 5] [--only TEXT] [--beside CHECKOUT]...
+ *     node bench/sqlCalls.ts [--rounds 5] [--calls 500] [--warm-up 12] [--only TEXT] [--beside CHECKOUT]...
  *
  * Each checkout must be built. Each row has a process of its own, and the rows of a workload take turns.
+ * `--warm-up` counts the rounds that come first, while V8 still compiles. `--only` picks workloads by a part of their name.
  */
 import { type ChildProcess, fork } from "node:child_process"
 import { once } from "node:events"
@@ -16,8 +17,8 @@ import type { Task } from "./drivers/sqlCalls.ts"
 const { values: options } = parseArgs({
   options: {
     "rounds": { type: "string", default: "5" },
-    "calls": { type: "string", default: "1000" },
-    "warm-up": { type: "string", default: "5" },
+    "calls": { type: "string", default: "500" },
+    "warm-up": { type: "string", default: "12" },
     "only": { type: "string", default: "" },
     "beside": { type: "string", multiple: true, default: [] }
   }
