@@ -7,7 +7,10 @@ import type { Generated } from "../generated/onceUsedOften.ts"
 import type { Field, Shape } from "../generated/shape.ts"
 import { gaveUp, quoted, Source } from "../generated/source.ts"
 import { SharedOutput } from "../memory/sharedOutput.ts"
-import { backslash, closeList, closeObject, comma, openList, openObject, quote } from "./text.ts"
+import { backslash, closeList, closeObject, comma, minus, openList, openObject, point, quote, zero } from "./text.ts"
+
+/** A sign, 13 digits, a point and two decimals. */
+const maxShortNumberLength = 17
 
 /** Each method returns whether it could write the value, so that the generated code is a chain of conditions. */
 class JsonOutput extends SharedOutput {
@@ -34,8 +37,25 @@ class JsonOutput extends SharedOutput {
     return this.ascii(value ? "true" : "false")
   }
 
+  /** Writes a whole number or a price by hand, which is faster than making its text. */
   number(value: number): boolean {
-    return Number.isFinite(value) && this.ascii(`${value}`)
+    const size = Math.abs(value)
+    const hundredths = Math.round(size * 100)
+    // No two texts of up to 15 digits give the same number. So one that gives this number is what `JSON.stringify` writes.
+    if (!(size < 1e13 && hundredths / 100 === size)) return Number.isFinite(value) && this.ascii(`${value}`)
+    const buffer = this.reserve(maxShortNumberLength)
+    if (value < 0) buffer[this.at++] = minus
+    const whole = Math.floor(size)
+    // Two parts keep the arithmetic within 32 bits.
+    const high = Math.floor(whole / 1e8)
+    if (high > 0) this.digits(high, 1)
+    this.digits(whole - high * 1e8, high > 0 ? 8 : 1)
+    const cents = hundredths - whole * 100
+    if (cents === 0) return true
+    buffer[this.at++] = point
+    this.digits(cents, 2)
+    if (buffer[this.at - 1] === zero) this.at--
+    return true
   }
 
   string(value: string): boolean {
@@ -64,6 +84,15 @@ class JsonOutput extends SharedOutput {
     this.reserve(length).write(text, this.at)
     this.at += length
     return true
+  }
+
+  /** Writes a whole number below 10^8 into reserved room, with zeros in front up to `minLength`. */
+  private digits(value: number, minLength: number): void {
+    const { at, buffer } = this
+    let length = 0
+    for (let rest = value | 0; rest > 0 || length < minLength; rest = rest / 10 | 0) length++
+    for (let i = length - 1, rest = value | 0; i >= 0; i--, rest = rest / 10 | 0) buffer[at + i] = zero + rest % 10
+    this.at = at + length
   }
 
   private ascii(text: string): boolean {
