@@ -25,7 +25,7 @@ import { registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { makeCompletion } from "./completion.ts"
 import { areGapsHarmless, makeConversionCheck } from "./conversions.ts"
 import { inheritedFields, withGetters } from "./getters.ts"
-import { copyJson, located, readJson, tagOf, writeJson, type Written } from "./json.ts"
+import { located, readJson, tagOf, writeJson, type Written } from "./json.ts"
 import { fieldPath } from "./paths.ts"
 import { shapeOf } from "./shapeReading.ts"
 import { makeValidate } from "./validation.ts"
@@ -82,7 +82,7 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Chec
   const validate = makeValidate(schema)
   const doubts = new Doubts("Codec.standard")
   const checkConversions = makeConversionCheck(schema, validate, doubts)
-  const complete = makeCompletion(schema, validate, doubts)
+  const completion = makeCompletion(schema, validate, doubts)
   const shape = shapeOf(schema)
   const limit = options.maxDecodedSize
 
@@ -122,10 +122,10 @@ export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: Chec
   }
 
   const store = (written: Written): Encoding =>
-    Effect.flatMapEager(validate(copyJson(written.json), written.text.length), (it) => {
+    Effect.flatMapEager(completion.validate(written), (it) => {
       if (it.problem !== undefined) return refuse(it.problem, written)
       const checked = checkConversions(written, it.value)
-      return Effect.flatMapEager(Effect.flatMapEager(checked, () => complete(written, it.value)), finish)
+      return Effect.flatMapEager(Effect.flatMapEager(checked, () => completion.complete(written, it)), finish)
     })
 
   const storeWithGetters = (written: Written): Encoding =>

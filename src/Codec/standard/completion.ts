@@ -12,9 +12,10 @@ import { memoize } from "../effectSchema/members.ts"
 import { ownField, type PlainObject } from "../plainData.ts"
 import { mayHideDefaults, storeDefault, storeFallback, storeHidden, storeResult } from "./defaults.ts"
 import { Draft, type Place, refuse, type Step } from "./draft.ts"
-import { hasJson, isPlain, type Written } from "./json.ts"
+import { copyJson, hasJson, isPlain, type Written } from "./json.ts"
 import { candidatesOf, checkRivals, firstFit } from "./memberChoice.ts"
 import { addKeysOf, invalid, isOnlyRespelled, type OpenKey, outputOf, settleKeys } from "./openKeys.ts"
+import { completeAtOnce, type Reading, readInHalves } from "./preprocessing.ts"
 import {
   anything,
   coreOf,
@@ -30,7 +31,7 @@ import {
   viewOf
 } from "./shape.ts"
 import { shapeOf } from "./shapeReading.ts"
-import { read, type Validate } from "./validation.ts"
+import { read, type Validate, type Verdict } from "./validation.ts"
 
 const haveSameKeys = (input: unknown, output: unknown): boolean => {
   if (typeof input !== "object" || input === null) return output !== undefined
@@ -41,12 +42,15 @@ const haveSameKeys = (input: unknown, output: unknown): boolean => {
   }
   let count = 0
   for (const key in output) {
-    if (!Object.hasOwn(input, key) || !haveSameKeys((input as PlainObject)[key], (output as PlainObject)[key])) {
+    const given = (input as PlainObject)[key]
+    const read = (output as PlainObject)[key]
+    if (given === undefined || (given !== read && !(Object.hasOwn(input, key) && haveSameKeys(given, read)))) {
       return false
     }
     count++
   }
-  return count === Object.keys(input).length
+  for (const _ in input) count--
+  return count === 0
 }
 
 /** Whether each dropped key and each default shows as a difference between the keys of an input and those of its output. */
@@ -294,9 +298,27 @@ class Walk {
   }
 
   private transform(shape: TransformShape, place: Place, output: unknown): void {
+    const { draft } = this
+    const { json } = place
+    const { halves } = shape
+    if (json === undefined || this.open !== undefined) return this.withTrials(shape, place, output)
+    if (isOnlyRespelled(output, json)) return
+    // At the root, the first validation has served for this attempt.
+    if (halves === undefined || shape === shapeOf(draft.schema) || !isObjectOrArray(json)) {
+      return this.withTrials(shape, place, output)
+    }
+    this.after(
+      () => Effect.flatMapEager(readInHalves(halves, json, output), (it) => completeAtOnce(halves, json, it)),
+      (walk, stored) => {
+        if (stored === undefined) walk.withTrials(shape, place, output)
+        else if (stored !== json) draft.setOnTrial(place, stored)
+      }
+    )
+  }
+
+  private withTrials(shape: TransformShape, place: Place, output: unknown): void {
     const { draft, open: outer } = this
     const { json } = place
-    if (json !== undefined && outer === undefined && isOnlyRespelled(output, json)) return
     const open: Array<OpenKey> = this.open = []
     const { changes } = draft
     // The transform gets the whole value, which no field declares.
@@ -311,8 +333,8 @@ class Walk {
   }
 }
 
-/** The completion gets the schema's output for the JSON, which it changes in place. It gives the text to store. */
-export const makeCompletion = (schema: object, validate: Validate<unknown>, doubts: Doubts) => {
+/** The walk gets the schema's output for the JSON, which it changes in place. It gives the text to store. */
+const makeWalk = (schema: object, validate: Validate<unknown>, doubts: Doubts) => {
   const shape = shapeOf(schema)
   // A transform of a plain object is common, and needs the walk only if it adds a declared key.
   const plain = shape.kind === "transform" && shape.later.length === 0 && shape.inner.kind === "object" &&
@@ -336,5 +358,39 @@ export const makeCompletion = (schema: object, validate: Validate<unknown>, doub
               `with its defaults and without its undeclared keys, the value doesn't fit its schema: ${it.problem}`
             ))
     })
+  }
+}
+
+/** The two steps of a send. `complete` gets the JSON that `validate` has accepted, and gives the text to store. */
+export interface Completion {
+  readonly validate: (written: Written) => Effect.Effect<Verdict<unknown> | Reading>
+  readonly complete: (
+    written: Written,
+    verdict: { readonly value: unknown } | Reading
+  ) => Effect.Effect<string, EncodeError>
+}
+
+export const makeCompletion = (schema: object, validate: Validate<unknown>, doubts: Doubts): Completion => {
+  const shape = shapeOf(schema)
+  const halves = shape.kind === "transform" ? shape.halves : undefined
+  const walk = makeWalk(schema, validate, doubts)
+  const validateWhole = ({ json, text }: Written) => validate(copyJson(json), text.length)
+  return {
+    // Only the whole schema can describe a refusal.
+    validate: halves === undefined ?
+      validateWhole :
+      (written) =>
+        Effect.flatMapEager(
+          readInHalves(halves, written.json),
+          (it) => it ? Effect.succeed(it) : validateWhole(written)
+        ),
+    complete: (written, verdict) => {
+      if (halves === undefined || !("prepared" in verdict)) return walk(written, verdict.value)
+      if (hasJson(verdict.value, written.json)) return Effect.succeed(written.text)
+      return Effect.flatMapEager(completeAtOnce(halves, written.json, verdict), (json) => {
+        if (json === undefined) return walk(written, verdict.value)
+        return Effect.succeed(json === written.json ? written.text : JSON.stringify(json))
+      })
+    }
   }
 }

@@ -10,7 +10,7 @@ import { memoize } from "../effectSchema/members.ts"
 import { ownField, type PlainObject } from "../plainData.ts"
 import { differencesOf, likenessOf } from "./differences.ts"
 import { type Draft, type Place, refuse, type Step } from "./draft.ts"
-import { isPlain, tagOf, writeJson, type Written } from "./json.ts"
+import { isPlain, jsonOf, tagOf, writtenOf } from "./json.ts"
 import { isOnlyRespelled } from "./openKeys.ts"
 import { outlineOf } from "./outline.ts"
 import { fieldPath, type Keys, spellingOf, valueAt } from "./paths.ts"
@@ -32,18 +32,6 @@ const unstorable = (path: string): string =>
 const incomparable = (path: string): string =>
   `the default of ${path} can't be stored, and the codec can't tell whether it is always the same; ` +
   "send the field, give the default as an input, as zod's prefault does, or give its class a toJSON"
-
-const writtenOf = (value: unknown, { schema }: Draft): Written | undefined => {
-  try {
-    const written = writeJson(value, schema)
-    return written.gaps.length === 0 ? written : undefined
-  } catch {
-    return undefined
-  }
-}
-
-const jsonOf = (value: unknown, draft: Draft): unknown =>
-  typeof value === "string" ? value : writtenOf(value, draft)?.json
 
 /** The parts of a value that hold the current time. Two runs within one millisecond don't show that those vary. */
 const timesIn = (value: unknown, keys: Keys = [], seen = new Set<unknown>()): Array<{ keys: Keys; time: number }> => {
@@ -68,7 +56,7 @@ export const readerOf = (shape: Shape): AnySchema =>
 
 /** Stores an output as its own input, if the schema reads it back. */
 const storeOutput = (shape: Shape, place: Place, output: unknown, draft: Draft): Effect.Effect<boolean> => {
-  const json = jsonOf(output, draft)
+  const json = jsonOf(output)
   return json === undefined ? Effect.succeed(false) : Effect.mapEager(read(readerOf(shape), json), (it) => {
     const isStored = it.problem === undefined && likenessOf(output, it.value) === "same"
     if (isStored) draft.set(place, json)
@@ -82,7 +70,7 @@ const made = ({ make }: DefaultShape): Effect.Effect<unknown> => {
 }
 
 const storeInput = Effect.fnUntracedEager(function*(shape: Shape, place: Place, input: unknown, draft: Draft) {
-  const written = writtenOf(input, draft)
+  const written = writtenOf(input)
   if (written === undefined) return false
   if (written.conversions.length > 0) {
     const reader = readerOf(shape)
@@ -272,7 +260,7 @@ const checkTimes = (shape: TransformShape, place: Place, additions: ReadonlyArra
 /** Stores the additions if the output stays the same. */
 const trial = Effect.fnUntracedEager(
   function*(shape: TransformShape, place: Place, output: unknown, group: ReadonlyArray<Addition>, draft: Draft) {
-    const jsons = group.map((it) => jsonOf(it.value, draft))
+    const jsons = group.map((it) => jsonOf(it.value))
     if (jsons.includes(undefined)) return false
     const before = group.map((it) => it.place.json)
     const restore = () => group.forEach((it, i) => draft.setOnTrial(it.place, before[i]))

@@ -90,6 +90,13 @@ const evidenceOf = (value: object): unknown => {
   return ArrayBuffer.isView(value) || Object.keys(value).length > 0 ? { ...value } : undefined
 }
 
+/** Like `Reflect.ownKeys`, which takes several times as long. A symbol is typed as a name, so that it can index an object. */
+const ownKeysOf = (value: object): ReadonlyArray<string> => {
+  const names = Object.getOwnPropertyNames(value)
+  const symbols: ReadonlyArray<PropertyKey> = Object.getOwnPropertySymbols(value)
+  return symbols.length === 0 ? names : names.concat(symbols as ReadonlyArray<string>)
+}
+
 export type Likeness = "same" | "different" | "unknown"
 
 /**
@@ -118,14 +125,15 @@ export const likenessOf = (
     }
     if (seen.get(a) === b) return true
     seen.set(a, b)
-    const laterAt = (key: PropertyKey) => Reflect.get(Object(later), key)
+    const fitsAt = (key: PropertyKey, left: unknown, right: unknown) =>
+      Object.is(left, right) || fits(left, right, later === a ? left : Reflect.get(Object(later), key))
     if (Array.isArray(a) && Array.isArray(b)) {
-      return a.length === b.length && a.every((item, i) => fits(item, b[i], laterAt(i)))
+      return a.length === b.length && a.every((item, i) => fitsAt(i, item, b[i]))
     }
     if (isPlain(a) && isPlain(b)) {
-      return [...new Set([...Reflect.ownKeys(a), ...Reflect.ownKeys(b)])].every((key) =>
-        fits(ownField(a, key as string), ownField(b, key as string), laterAt(key))
-      )
+      const [keys, others] = [ownKeysOf(a), ownKeysOf(b)]
+      return keys.every((key, i) => fitsAt(key, a[key], key === others[i] ? b[key] : ownField(b, key))) &&
+        others.every((key, i) => key === keys[i] || Object.hasOwn(a, key) || fitsAt(key, undefined, b[key]))
     }
     if (Object.getPrototypeOf(a) !== Object.getPrototypeOf(b)) return false
     // The text of a Date is slow to make.

@@ -150,6 +150,20 @@ export const writeJson = (value: unknown, schema: object, shape: Shape = anythin
   }
 }
 
+/** Writes a value that the schema has made. Undefined if JSON can't carry all of it. */
+export const writtenOf = (value: unknown): Omit<Written, "text"> | undefined => {
+  const writer = new Writer()
+  try {
+    const json = writer.write(value, anything)
+    const { conversions, gaps, omissions } = writer
+    return gaps.length === 0 ? { json, conversions, omissions, gaps } : undefined
+  } catch {
+    return undefined
+  }
+}
+
+export const jsonOf = (value: unknown): unknown => typeof value === "string" ? value : writtenOf(value)?.json
+
 /** Copies written data. The result is that of `readJson` for its text, which is slower. */
 export const copyJson = (json: unknown): unknown => {
   if (typeof json !== "object" || json === null) return json

@@ -10,7 +10,7 @@ const partOf = (value: unknown, key: unknown): unknown =>
 
 export const valueAt = (root: unknown, keys: ReadonlyArray<unknown>): unknown => keys.reduce(partOf, root)
 
-const lettersOf = (key: string): string => key.replace(/[-_]/g, "").toLowerCase()
+export const lettersOf = (key: string): string => key.replace(/[-_]/g, "").toLowerCase()
 
 /** A quick test, which spares most keys the search for their letters. */
 const mayBeginWith = (key: string, letters: string): boolean =>

@@ -54,6 +54,15 @@ export interface TransformShape {
   readonly later: ReadonlyArray<Shape>
   /** Whether it is known that no code changes the output of the last schema in `later`. */
   readonly endsWithSchema?: boolean
+  readonly halves?: Halves
+}
+
+/** A preprocessor and the schema after it, if running one after the other is the same as running the whole. */
+export interface Halves {
+  readonly prepare: AnySchema
+  readonly schema: AnySchema
+  /** The shape of `schema`. */
+  readonly shape: Shape
 }
 
 export interface UnionShape {

@@ -7,11 +7,19 @@
 import * as Predicate from "effect/Predicate"
 import { memoize } from "../effectSchema/members.ts"
 import { mayReadArgument } from "./outline.ts"
-import { type AnySchema, anything, type DefaultShape, nothing, ownSchema, type Shape } from "./shape.ts"
+import {
+  type AnySchema,
+  anything,
+  type DefaultShape,
+  nothing,
+  ownSchema,
+  type Shape,
+  type TransformShape
+} from "./shape.ts"
 
 type Node = AnySchema & Readonly<Record<string, any>>
 
-const opaque = (schema: AnySchema, later: ReadonlyArray<Shape> = []): Shape => ({
+const opaque = (schema: AnySchema, later: ReadonlyArray<Shape> = []): TransformShape => ({
   kind: "transform",
   schema,
   inner: anything,
@@ -142,7 +150,11 @@ const ofZod = (schema: Node, type: string, def: Readonly<Record<string, any>>): 
     case "pipeline": {
       const [inner, out] = [partOf(def.in), partOf(def.out)]
       // This is `z.preprocess`, whose function alone tells nothing about the keys.
-      if (def.in._zod?.def.type === "transform") return opaque(schema, [out])
+      if (def.in._zod?.def.type === "transform") {
+        // The checks of a pipe and the function of a `z.codec` belong to neither half.
+        if (def.checks?.length > 0 || def.transform !== undefined) return opaque(schema, [out])
+        return { ...opaque(schema, [out]), halves: { prepare: def.in, schema: def.out, shape: out } }
+      }
       const later = def.out._zod?.def.type === "transform" ? [] : [out]
       return { kind: "transform", schema, inner, later, endsWithSchema: later.length > 0 }
     }

@@ -272,7 +272,8 @@ describe("a key that a preprocessor renames", () => {
 
   it.each<[string, z.ZodType, object, number]>([
     ["nested", user.extend({ homeAddress: z.preprocess(camelCase, user) }), { home_address: { user_id: "2" } }, 1],
-    ["beside a random default", user.extend({ eventId: z.uuid().default(randomUUID) }), {}, 2]
+    ["beside a random default", user.extend({ eventId: z.uuid().default(randomUUID) }), {}, 2],
+    ["beside a time and an unread key", user.extend({ at: z.number().default(() => Date.now()) }), { passwordHash }, 2]
   ])("costs no needless run of the schema: %s", async (_, later, fields, runs) => {
     const rename = vi.fn(camelCase)
     await Effect.runPromise(Codec.standard(z.preprocess(rename, later)).encode({ user_id: "1", ...fields }))
@@ -630,6 +631,56 @@ describe("the schemas of zod behind a renaming", () => {
       assert.notInclude(text, passwordHash, about)
       assert.strictEqual(shown(reader.parse(JSON.parse(text!))), first, about)
       assert.strictEqual(withoutIds(first!), withoutIds(shown(sender.parse(value))), about)
+    }
+  }, 600_000)
+})
+
+const preprocessors: ReadonlyArray<(it: any) => unknown> = [
+  (it) => it,
+  camelCase,
+  deepCamelCase,
+  async (it) => camelCase(it),
+  (it) => ({ ...it, taxRate: it.vat ?? it.taxRate }),
+  (it) => ({ taxRate: it.tax_rate, theRest: it.theRest }),
+  (it) => ({ taxRate: 19, ...it })
+]
+
+/** A field's schema, and the values that it may be given. */
+const preprocessedFields: ReadonlyArray<readonly [z.ZodType, ...Array<unknown>]> = [
+  [z.number(), 7],
+  [z.number().default(19), undefined, 7],
+  [z.number().catch(19), undefined, 7, "7"],
+  [z.number().transform((it) => new Decimal(it)), 7],
+  [z.number().optional().transform(() => 0), undefined, 7],
+  [z.string().default(randomId), undefined, "given"],
+  [z.string().nullish().transform((it) => it ?? randomId()), undefined, null, "given"],
+  [z.string().transform((it) => it || undefined).default(randomId), undefined, "", "given"],
+  [z.array(priced.extend({ id: z.string().default(randomId) })), [], [row, clean]],
+  [priced.default({ price: "0" }), undefined, row],
+  [priced.loose(), row],
+  [z.discriminatedUnion("t", [priced.extend({ t: z.literal(1) }), z.object({ t: z.literal(2) })]), { ...row, t: 2 }]
+]
+
+describe("the one trial for a z.preprocess", () => {
+  it("property: stores what the separate trials store", async () => {
+    for (let seed = 1; seed <= Number(process.env.GENERATED_SCHEMAS ?? 300); seed++) {
+      const random = seeded(seed)
+      const [[taxRate, ...rates], [theRest, ...rests]] = [0, 1].map(() => pick(random, preprocessedFields))
+      const schema = z.preprocess(pick(random, preprocessors), z.object({ taxRate, theRest }))
+      const fields = {
+        [pick(random, ["taxRate", "tax_rate"])]: pick(random, rates),
+        vat: pick(random, [undefined, undefined, 19]),
+        [pick(random, ["theRest", "the_rest"])]: pick(random, rests),
+        password_hash: pick(random, [undefined, passwordHash])
+      }
+      const isNested = random(2) === 0
+      const outcomeOf = async (part: z.ZodType) => {
+        const sent = await (isNested ? send(z.object({ part }), { part: fields }) : send(part, fields))
+        const { error, first, second, text } = sent
+        return { error, isEqual: first === second, json: text && JSON.parse(withoutIds(text)) }
+      }
+      // A check of the whole leaves every value to the separate trials.
+      assert.deepEqual(await outcomeOf(schema), await outcomeOf(schema.refine(() => true)), `seed ${seed}`)
     }
   }, 600_000)
 })
