@@ -89,8 +89,7 @@ const isBeyondPromise = (history: History, { attempts, happenings }: Record, las
       meets(it, isLoss)
     )
   const isCutOffTwice = attempts.some((own) =>
-    own.send.key === last.send.key && meets(own, isLoss) &&
-    attempts.some((it) => it.start === own.start && wasInterrupted(it))
+    own.send.key === last.send.key && meets(own, isLoss) && wasInterrupted(own)
   )
   const ignoresSignal = history.timeLimit === "timeout" && last.end!.millis - last.start.millis > timeLimitMillis
   const outlastsOwnSeek = happenings.some(({ from, kind, target }) =>

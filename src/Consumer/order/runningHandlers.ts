@@ -56,7 +56,7 @@ export class RunningHandlers {
    * Withdraws a session's messages that have a lane, and interrupts their handlers. Returns how many handlers those are.
    *
    * A transaction goes on, because its commit conflicts. So does a call with a message that was interrupted before, unless the loss is
-   * certain. Otherwise a long job would never end on a flaky link.
+   * certain. Otherwise a long job would never end on a flaky link. Only a possible loss uses up that one interruption.
    */
   withdraw(session: ConsumerSession, loss: Loss): number {
     const calls = [...this.loops].flatMap(([{ running }, isTransactional]) =>
@@ -74,9 +74,15 @@ export class RunningHandlers {
     for (const message of [...messages, ...withdrawnOf(session.outstanding.all.map(({ message }) => message))]) {
       raise(message, Event.withdraw)
     }
-    for (const message of messages) this.interrupted.set(nameOf(message), true)
+    if (loss === "possible") messages.forEach((message) => this.interrupted.set(nameOf(message), true))
     if (messages.size > 0) this.stop((call) => call.some((message) => messages.has(message)))
     return stopped.length
+  }
+
+  /** Whether a lost connection has interrupted an earlier delivery. Such a message must not share its group with one that it would spare. */
+  wasInterrupted(message: Envelope): boolean {
+    return this.interrupted.size > 0 && message.received.session.acks.mayRepeat(message.received) &&
+      this.interrupted.has(nameOf(message))
   }
 
   /** A group may have messages that another session has just withdrawn, for the same loss. */

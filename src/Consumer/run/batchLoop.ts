@@ -74,8 +74,10 @@ export const batchJobs = <A, E, R>(
   onFailure: OnFailure<A, E>
 ): Jobs<GroupJob<A>, R> => {
   const loop = new BatchLoop(deps, handler, onFailure)
+  const { handlers } = deps.messageDelivery.holds
   const isApart = (first: Envelope, next: Envelope | undefined) =>
-    deps.outage.isOn || loop.isAlone(first) || (next !== undefined && loop.isAlone(next))
+    deps.outage.isOn || loop.isAlone(first) ||
+    (next !== undefined && (loop.isAlone(next) || handlers.wasInterrupted(first) !== handlers.wasInterrupted(next)))
   return groupJobs(deps, { ...limits, isApart }, (messages) => loop.handle(messages))
 }
 

@@ -216,7 +216,7 @@ class WiredSession implements ConsumerSession {
       ? new Seal(core, { ackSender, buffer, chunks, epochs, redelivery })
       : new Termination(core, { ackSender, buffer, entryReader, epochs, redelivery })
     const seeking = this.seeking = new Repositioning(core, { ackSender, buffer, delivered, epochs, shared })
-    const withdrawal = new Withdrawal(core, { ackSender, session: this })
+    const withdrawal = new Withdrawal(core, { ackSender, entryReader, session: this })
     const events = new BrokerEvents(core, { ackSender, buffer, end, entryReader, epochs, watch, withdrawal })
     const watchers = [schemas, watch, end, shared]
     const subscribing = new Subscribing(core, {

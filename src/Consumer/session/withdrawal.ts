@@ -11,10 +11,12 @@ import { handsOverInOrder } from "../settings.ts"
 import type { AckSender } from "./acknowledging/ackSender.ts"
 import type { Loss } from "./interfaces.ts"
 import type { Verdict } from "./position/continuity.ts"
+import type { EntryReader } from "./receiving/entryReader.ts"
 import { SessionComponent } from "./sessionComponent.ts"
 
 interface Deps {
   readonly ackSender: AckSender
+  readonly entryReader: Pick<EntryReader, "hasUnorderedBatches">
   readonly session: Session
 }
 
@@ -40,8 +42,9 @@ export class Withdrawal extends SessionComponent<Deps> {
 
   /** Call it after the epoch has ended. `BrokerEvents` does so as soon as a Failover or Key_Shared consumer is cut off or passive. */
   withdraw(loss: Loss): void {
-    const { ackSender, consumer: { holds }, session } = this.deps
+    const { ackSender, consumer: { holds }, entryReader, session } = this.deps
     holds.withdraw(session, loss)
-    ackSender.withdraw(loss === "possible")
+    // No acknowledgement waits behind such a batch, so a forgotten one would bring its message back without the later ones of its key.
+    if (!entryReader.hasUnorderedBatches) ackSender.withdraw(loss === "possible")
   }
 }

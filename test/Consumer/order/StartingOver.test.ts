@@ -54,15 +54,18 @@ describe.each(["failover", "keyShared"] as const)("on %s", (type) => {
       same([log().split(" ").filter((line) => line[0] === "-"), backlog()], [["-a1", "-a2", "-a3"], 0])
     }))
 
-  it.effect("a group is interrupted once, although it has new messages then", () =>
+  it.effect("an interrupted group goes on alone through the next cut, and spares no new message", () =>
     Effect.gen(function*() {
-      const { backlog, consumer, cut, log, send, slow } = yield* start({ type })
+      const { backlog, broker, consumer, cut, log, send, slow } = yield* start({ type })
       send("a1")
-      yield* Effect.forkScoped(consumer.runBatches((group) => slow(group.at(-1)!)))
+      yield* Effect.forkScoped(
+        consumer.runBatches((group) => Effect.forEach(group, slow, { concurrency: "unbounded" }), { concurrency: 2 })
+      )
       yield* after(1000)
+      broker.dropConnections()
       send("b1")
-      yield* Effect.all([cut, cut, after(20_000, 20)])
-      same([log(), backlog()], ["+a1 !a1 +b1 -b1", 0])
+      yield* Effect.all([after(3000, 12), cut, after(20_000, 20)])
+      same([log(), backlog()], ["+a1 !a1 +a1 +b1 !b1 +b1 -a1 -b1", 0])
     }))
 
   it.effect("a message without a key goes on, and its acknowledgements are sent again", () =>
@@ -112,6 +115,16 @@ describe("a takeover", () => {
       send("a1")
       yield* Effect.all([Effect.forkScoped(consumer.run(slow)), after(1000), cut, cut, takeOver])
       same(log(), "+a1 !a1 +a1 !a1")
+    }))
+
+  it.effect("doesn't use up the one interruption by a cut", () =>
+    Effect.gen(function*() {
+      const { consumer, cut, log, send, slow, takeOver } = yield* start({ type: "failover" })
+      send("a1")
+      yield* Effect.all([Effect.forkScoped(consumer.run(slow)), after(1000)])
+      yield* Effect.forkScoped(Effect.scoped(Effect.andThen(takeOver, Effect.sleep(1000))))
+      yield* Effect.all([after(5000, 20), cut, after(20_000, 20)])
+      same(log(), "+a1 !a1 +a1 !a1 +a1 -a1")
     }))
 
   it.effect("interrupts a handler during its loop's drain", () =>
@@ -169,6 +182,16 @@ describe("a takeover", () => {
       same(backlog(), 1)
     }))
 })
+
+it.effect("on Key_Shared a cut repeats no finished message of a half-done batch that mixes keys", () =>
+  Effect.gen(function*() {
+    const { backlog, consumer, cut, send, sendBatch } = yield* start({ type: "keyShared", nackDelay: "1 minute" })
+    const { calls, handler } = script({ a1: 1 })
+    sendBatch("a1", "b1")
+    send("b2")
+    yield* Effect.all([Effect.forkScoped(consumer.run(handler)), after(1000, 4), cut])
+    same([calls, backlog()], [["a1!", "b1", "b2", "a1"], 0])
+  }))
 
 describe("on Exclusive", () => {
   it.effect("a cut interrupts nothing, if the broker still has all that it has confirmed", () =>

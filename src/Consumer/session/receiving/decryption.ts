@@ -181,7 +181,7 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
     }
     if (action === "consume") return this.letThrough(arrived, error)
     if (action === "fail") {
-      return maySeal && this.mayHoldKey(metadata)
+      return maySeal && this.mayHoldKeys && hasKey(metadata)
         ? this.seal(arrived, error)
         : deps.reader.redeliverLater(arrived)
     }
@@ -195,9 +195,9 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
     this.deps.reader.onSealedChunk(arrived)
   }
 
-  private mayHoldKey(metadata: MessageMetadata): boolean {
+  private get mayHoldKeys(): boolean {
     const { isPersistent, subscribe: { keySharedMeta, subType } } = this.settings
-    return hasKey(metadata) && isPersistent && this.deps.position.reader === undefined &&
+    return isPersistent && this.deps.position.reader === undefined &&
       subType !== pulsar.proto.CommandSubscribe.SubType.Shared && keySharedMeta?.allowOutOfOrderDelivery !== true
   }
 
@@ -242,7 +242,10 @@ export class Decryption extends SessionComponent<DecryptionDeps> {
 
   private report(message: string, action: OnDecryptionFailure): void {
     const fate = action === "fail" ? fateOn(this.settings) : outcome[action]
-    this.warn("decryption_failed", `${message}; the affected messages ${fate}`)
+    const holding = action === "fail" && this.mayHoldKeys
+      ? "; in an ordered loop they hold their keys, and consumer.heldKeys has their ids"
+      : ""
+    this.warn("decryption_failed", `${message}; the affected messages ${fate}${holding}`)
   }
 
   // ---- data keys -----------------------------------------------------------------------------------------------

@@ -107,6 +107,8 @@ type Whole = Omit<Arrived, "checksum">
 
 export class EntryReader extends SessionComponent<Deps> {
   firstArrived: MessageId.EntryId | undefined
+  /** Whether a batch of several keys has arrived on Key_Shared. On a classic topic the broker keeps no order for those. */
+  hasUnorderedBatches = false
   /** The entries that have arrived damaged, and not whole since. */
   private readonly askedAgain = EntrySet.makeMutable()
   private readonly sealedChunks = new SealedChunks()
@@ -332,9 +334,10 @@ export class EntryReader extends SessionComponent<Deps> {
     }
     received.isPartial = cost < batchSize
     if (keepsNewest(this.settings) && messages.success.hasKeys()) {
-      // On a classic topic, Key_Shared keeps no order for a batch of several keys.
       const { groupsKeys, singleActive } = this.settings
-      received.batchKeys = (singleActive || groupsKeys === true) && messages.success.mixesKeys() ? "mixed" : "some"
+      const keepsOrder = singleActive || groupsKeys === true
+      received.batchKeys = keepsOrder && messages.success.mixesKeys() ? "mixed" : "some"
+      if (!keepsOrder) this.hasUnorderedBatches ||= messages.success.mixesKeys()
     }
     this.deps.consumer.traps.onBatch(received, messages.success)
     const wanted = wantedIndexesOf(
