@@ -26,10 +26,21 @@ const { values: options } = parseArgs({
 const [rounds, calls, warmUp] = [options.rounds, options.calls, options["warm-up"]].map(Number)
 
 const own = join(import.meta.dirname, "..")
-const ways = [
-  { label: "by hand", checkout: own, isByHand: true },
-  { label: "this client", checkout: own, isByHand: false },
-  ...options.beside.map((folder) => ({ label: basename(resolve(folder)), checkout: resolve(folder), isByHand: false }))
+interface Row {
+  readonly label: string
+  readonly checkout: string
+  readonly way: Task["way"]
+}
+
+const rowsOf = (api: Task["api"]): ReadonlyArray<Row> => [
+  { label: "the least SQL by hand", checkout: own, way: "byHand" },
+  ...api === "promises" ? [{ label: "this client's SQL by hand", checkout: own, way: "replay" } as const] : [],
+  { label: "this client", checkout: own, way: "package" },
+  ...options.beside.map((folder): Row => ({
+    label: basename(resolve(folder)),
+    checkout: resolve(folder),
+    way: "package"
+  }))
 ]
 
 const answerOf = (driver: ChildProcess): Promise<number> =>
@@ -57,14 +68,14 @@ const startDriver = async (checkout: string, task: Task) => {
   }
 }
 
-/** Gives the figures of each way, round by round. */
-const measure = async (workload: Omit<Task, "isByHand">) => {
+/** Gives the figures of each row, round by round. */
+const measure = async (workload: Omit<Task, "way">) => {
   await using stack = new AsyncDisposableStack()
   const drivers = []
-  for (const { checkout, isByHand } of ways) {
-    drivers.push(stack.use(await startDriver(checkout, { ...workload, isByHand })))
+  for (const { checkout, way } of rowsOf(workload.api)) {
+    drivers.push(stack.use(await startDriver(checkout, { ...workload, way })))
   }
-  const figures = ways.map((): Array<number> => [])
+  const figures = drivers.map((): Array<number> => [])
   for (let round = 0; round < warmUp + rounds; round++) {
     for (const [i, driver] of drivers.entries()) figures[i].push(await driver.measure())
   }
@@ -78,7 +89,7 @@ const printRow = (...cells: ReadonlyArray<string>) => console.log(`| ${cells.joi
 
 const postgres = await startPostgres()
 try {
-  printRow("workload", "client", "CPU a call", "range", "CPU to that by hand", "range")
+  printRow("workload", "client", "CPU a call", "range", "CPU to the least SQL's", "range")
   printRow("---", "---", "---:", "---:", "---:", "---:")
   for (const call of ["outbox.send", "inbox.once"] as const) {
     for (const api of ["Effect", "promises"] as const) {
@@ -89,7 +100,7 @@ try {
         const ratios = micros.map((it, round) => it / figures[0][round])
         printRow(
           i === 0 ? workload : "",
-          ways[i].label,
+          rowsOf(api)[i].label,
           `${median(micros).toFixed(0)} µs`,
           rangeOf(micros, 0),
           ...i === 0 ? ["", ""] : [median(ratios).toFixed(2), rangeOf(ratios, 2)]

@@ -17,11 +17,13 @@ export interface Task {
   readonly url: string
   readonly api: "Effect" | "promises"
   readonly call: "outbox.send" | "inbox.once"
-  readonly isByHand: boolean
+  /** `"replay"` sends the package's own statements on bare `pg`, so it needs the API `"promises"`. */
+  readonly way: "package" | "byHand" | "replay"
   readonly calls: number
 }
 
-const { api, call, calls, isByHand, url }: Task = JSON.parse(process.argv[2])
+const { api, call, calls, url, way }: Task = JSON.parse(process.argv[2])
+const isByHand = way === "byHand"
 
 const Order = Schema.Struct({
   id: Schema.String,
@@ -115,8 +117,39 @@ const withPromises = async () => {
     })
 
   const one = call === "outbox.send" ? isByHand ? sendByHand : send : isByHand ? onceByHand : once
+  if (way === "replay") return record(one)
   return async () => {
     for (const message of messages) await one(message)
+  }
+}
+
+type Statement = readonly [text: string, values?: Array<unknown>]
+
+const idIndexOf = (insert: string) => Number(/txid_current_if_assigned\(\) = \$(\d+)/.exec(insert)![1]) - 1
+
+/** Records the statements of each message's call. The result sends them again, with the new id of each transaction that asks for it. */
+const record = async (one: (message: Message<Order>) => unknown) => {
+  const transactions: Array<Array<Statement>> = []
+  // The calls run one after the other, so the pool lends this connection to all.
+  const db = await pool.connect()
+  const query = db.query.bind(db) as (...statement: Statement) => Promise<unknown>
+  Object.assign(db, { query: (...statement: Statement) => (transactions.at(-1)!.push(statement), query(...statement)) })
+  db.release()
+  for (const message of messages) {
+    transactions.push([])
+    await one(message)
+  }
+  Reflect.deleteProperty(db, "query")
+  return async () => {
+    for (const statements of transactions) {
+      const db = await pool.connect()
+      let id: string | undefined
+      for (const [text, values] of statements) {
+        const { rows } = await db.query(text, id === undefined ? values : values?.with(idIndexOf(text), id))
+        id = text.startsWith("SELECT txid_current()") ? rows[0].id : undefined
+      }
+      db.release()
+    }
   }
 }
 
