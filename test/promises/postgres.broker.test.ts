@@ -375,6 +375,14 @@ besidePostgres("PostgreSQL with promises", ({ broker, postgres }) => {
     assert.throws(() => inbox.once(undefined as never), "must be a function")
   })
 
+  it("a handler's connection refuses a query after its success", async () => {
+    const { count, inbox } = await setUp()
+    let late = (): unknown => undefined
+    await inbox.once((_, { db }) => void (late = () => db.query(write)))(withId("1"), context)
+    assert.throws(late, "await each query")
+    assert.deepStrictEqual([await count("effects"), await count(inboxIds)], [0, 1])
+  })
+
   it("sends that overlap keep their order, and read their values at once", async () => {
     const { client, pool, subscribe, topic: { name } } = await setUp()
     const encode = ({ text }: { text: string }) =>

@@ -38,9 +38,15 @@ export const openInbox = <A>(options: InboxOptions<A>) => {
   return openOnPool("createInbox", pool, Core.make<A>(rest))
 }
 
-/** The connection for a handler. Its own COMMIT or `release` would store the message's id without the rest of its writes. */
-const lend = (db: Queryable): unknown => {
+/**
+ * The connection for a handler. Its own COMMIT or `release` would store the message's id without the rest of its writes. After its success, a
+ * query would commit by itself, or join another message's transaction.
+ */
+const lend = (db: Queryable, hasSucceeded: () => boolean): unknown => {
   const query = (...args: Parameters<Queryable["query"]>) => {
+    if (hasSucceeded()) {
+      throw notAllowed("inbox", "the handler of once has ended, and so has its transaction; await each query")
+    }
     if (!controlsTransaction(String(Object(args[0]).text ?? args[0]))) return db.query(...args)
     throw notAllowed("inbox", "a handler of once is in a transaction already; for one of your own, use inbox.join")
   }
@@ -94,7 +100,8 @@ export class Inbox<A = unknown, Db = PooledConnection> implements AsyncDisposabl
       const handle = this.#core.onceAll((fresh: typeof messages) =>
         Effect.flatMap(Effect.serviceOption(this.#sql.transactionService), (transaction) => {
           const { db } = Option.getOrThrow(transaction)[0] as OwnConnection
-          return fromAsync(
+          let hasSucceeded = false
+          const called = fromAsync(
             (call) =>
               handler(fresh, {
                 attempt: call.attempt,
@@ -102,10 +109,11 @@ export class Inbox<A = unknown, Db = PooledConnection> implements AsyncDisposabl
                 get signal() {
                   return call.signal
                 },
-                db: lend(db) as Db
+                db: lend(db, () => hasSucceeded) as Db
               }),
             context?.attempt
           )
+          return Effect.tap(called, Effect.sync(() => hasSucceeded = true))
         })
       )
       const guarded = Effect.provideService(handle(messages), GuardsWholeTransaction, true)
