@@ -435,7 +435,8 @@ export class DecodeError extends Schema.TaggedError<DecodeError>(`${id}/DecodeEr
   message: Schema.String,
   /**
    * Set if the message is of a type that the codec's union lacks: its tag, or the name of its Avro record without the namespace.
-   * A tag that is a number or a boolean is given as text. Undefined for a corrupt message, and for a known type with a wrong field.
+   * The tag must have the type of the known ones, and a number or a boolean is given as text. An empty tag counts as corrupt.
+   * Undefined for a corrupt message, and for a known type with a wrong field.
    *
    * The union may be the whole value, or a field of an envelope at any depth. A union inside a known type, a list or a map doesn't
    * count, because the rest of such a message may be needed. An error takes this field over from a `cause` that is a `DecodeError`.

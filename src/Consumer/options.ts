@@ -368,8 +368,8 @@ export interface Options<A> {
    * That saves CPU time and memory. But the acknowledged message's `payload` is then overwritten, and so is a value that shares its memory, as
    * with `Codec.bytes`. Default false.
    *
-   * Copy any bytes that you want to keep. Strings and parsed JSON are safe. A buffer is reused only after `run`
-   * acknowledges the message, or you pass the message object to `ack` or `ackAll`.
+   * Copy any bytes that you want to keep. Strings and parsed JSON are safe. A buffer is reused only after a handler has
+   * succeeded, or you pass the message object to `ack` or `ackAll`. Decompressing or decrypting a payload still takes a new buffer.
    */
   readonly poolMessages?: boolean | undefined
   /**

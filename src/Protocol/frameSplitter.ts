@@ -118,8 +118,8 @@ export class FrameSplitter {
    * Returns the buffer of a large frame for reuse. Call it only when nothing reads that buffer any more. A view of any
    * other buffer is ignored. Fresh pages from the operating system cost more than copying a chunk into them.
    */
-  recycle(view: Uint8Array): void {
-    this.loans.giveBack(view.buffer)
+  recycle({ buffer }: Pick<Uint8Array, "buffer">): void {
+    this.loans.giveBack(buffer)
   }
 
   private allocate(size: number): Uint8Array {

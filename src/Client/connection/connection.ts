@@ -309,7 +309,7 @@ export class Connection {
   }
 
   /** Returns a large frame's buffer for reuse. The caller must have copied its bytes, and keep no view of them. */
-  recycle(view: Uint8Array): void {
+  recycle(view: Pick<Uint8Array, "buffer">): void {
     this.splitter.recycle(view)
   }
 

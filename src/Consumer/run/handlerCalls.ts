@@ -165,6 +165,8 @@ export class HandlerCalls<A, E> {
 
   private settle(message: Envelope, choice: Choice): void {
     const { batchIndex, received } = message
+    // The work of a handler that has timed out may still read the payload.
+    received.reuseBuffer = undefined
     if (choice._tag === "Wait" || received.isOfEarlierCluster) return
     this.deps.messageDelivery.holds.records.forget(message)
     const action = choice._tag === "Settle" ? choice.action : "nack"

@@ -202,7 +202,7 @@ export class Subscription extends Component<Deps> {
   }
 
   /** Returns a frame's buffer to the connection for reuse. The payload must not be read afterwards. */
-  recycle(payload: Uint8Array): void {
+  recycle(payload: Pick<Uint8Array, "buffer">): void {
     this.connection?.recycle(payload)
   }
 

@@ -4,10 +4,10 @@ import { Effect, Schema, Stream } from "effect"
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic } from "../../../src/index.ts"
 import type { Message } from "../../../src/Message.ts"
 import * as TestBroker from "../../../src/testing/TestBroker.ts"
-import { settle, stage } from "../../support/consuming.ts"
+import { assertAllAcked, settle, stage } from "../../support/consuming.ts"
 
 const start = Effect.fnUntraced(function*(options: Partial<Consumer.Options<string>> = {}) {
-  const { batch, chunk, consume, plain } = yield* stage()
+  const { batch, broker, chunk, consume, plain } = yield* stage()
   const consumer = yield* consume({ poolMessages: true, type: "shared", ...options })
   let sequenceId = 0
   /** Publishes a message of two chunks, and returns its text. */
@@ -23,7 +23,7 @@ const start = Effect.fnUntraced(function*(options: Partial<Consumer.Options<stri
     assert.strictEqual(message.value, text)
     return message
   })
-  return { batch, consumer, next, plain, publish }
+  return { batch, broker, consumer, next, plain, publish }
 })
 
 const isIntact = ({ payload, value }: Message<string>) => new TextDecoder().decode(payload!) === value
@@ -80,6 +80,40 @@ describe("poolMessages", () => {
       yield* consumer.receive
       assert.isTrue(isIntact(first))
     }))
+
+  for (const isChunked of [false, true]) {
+    const kind = isChunked ? "chunked" : "unchunked"
+
+    it.effect(`a large ${kind} message whose payload was transferred is acknowledged`, () =>
+      Effect.gen(function*() {
+        const { broker, consumer, plain, publish } = yield* start()
+        for (let i = 0; i < 2; i++) {
+          if (isChunked) publish(70_000)
+          else plain(large("a"))
+          const message = yield* consumer.receive
+          assert.isTrue(isIntact(message))
+          structuredClone(message.payload, { transfer: [message.payload!.buffer as ArrayBuffer] })
+          yield* consumer.ack(message)
+        }
+        yield* Effect.andThen(consumer.flushAcks, settle)
+        assertAllAcked(broker)
+      }))
+
+    it.effect(`a large ${kind} message keeps its bytes if onFailure acknowledges it, because its work may run on`, () =>
+      Effect.gen(function*() {
+        const { consumer, plain, publish } = yield* start()
+        const failed: Array<Message<string>> = []
+        yield* Effect.forkScoped(
+          consumer.run((message) => Effect.fail(failed.push(message)), { onFailure: () => "ack" })
+        )
+        for (const letter of "ab") {
+          if (isChunked) publish(70_000)
+          else plain(large(letter))
+          yield* settle
+        }
+        assert.deepStrictEqual(failed.map(isIntact), [true, true])
+      }))
+  }
 
   it.live("poolMessages reads a backlog of large messages with one buffer", () =>
     Effect.gen(function*() {

@@ -114,7 +114,7 @@ export class EntryReader extends SessionComponent<Deps> {
   private readonly sealedChunks = new SealedChunks()
   readonly decryption: Decryption = new Decryption(this.deps, { ...this.deps, reader: this })
 
-  private readonly recycleFrame = (buffer: ArrayBufferLike) => this.deps.subscription.recycle(new Uint8Array(buffer))
+  private readonly recycleFrame = (buffer: ArrayBufferLike) => this.deps.subscription.recycle({ buffer })
 
   onMessage(command: CommandMessage, body: Uint8Array | undefined): void {
     const { ackSender, buffer, position, subscription, subscription: { role } } = this.deps
