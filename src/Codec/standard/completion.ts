@@ -16,6 +16,7 @@ import { copyJson, hasJson, isPlain, type Written } from "./json.ts"
 import { candidatesOf, checkRivals, firstFit } from "./memberChoice.ts"
 import { addKeysOf, invalid, isOnlyRespelled, type OpenKey, outputOf, settleKeys } from "./openKeys.ts"
 import { completeAtOnce, type Reading, readInHalves } from "./preprocessing.ts"
+import { holdsResemblance } from "./probes.ts"
 import {
   anything,
   coreOf,
@@ -302,7 +303,7 @@ class Walk {
     const { json } = place
     const { halves } = shape
     if (json === undefined || this.open !== undefined) return this.withTrials(shape, place, output)
-    if (isOnlyRespelled(output, json)) return
+    if (isOnlyRespelled(output, json) && !holdsResemblance(shape, json)) return
     // At the root, the first validation has served for this attempt.
     if (halves === undefined || shape === shapeOf(draft.schema) || !isObjectOrArray(json)) {
       return this.withTrials(shape, place, output)

@@ -12,7 +12,15 @@ import { type Draft, type Place, refuse } from "./draft.ts"
 import { hasJson, isPlain } from "./json.ts"
 import { outlineOf } from "./outline.ts"
 import { spellingOf, valueAt } from "./paths.ts"
-import { defaultedFieldsOf, probe, withOtherLeaves, withWrongLeaves, wrongValue } from "./probes.ts"
+import {
+  defaultedFieldsOf,
+  holdsResemblance,
+  probe,
+  resemblesDefault,
+  withOtherLeaves,
+  withWrongLeaves,
+  wrongValue
+} from "./probes.ts"
 import { anything, coreOf, narrowed, partOf, type Shape, type TransformShape } from "./shape.ts"
 import { read, type Verdict } from "./validation.ts"
 
@@ -188,6 +196,16 @@ const replaceDefault = Effect.fnUntracedEager(function*(site: Site, keys: Readon
   return likenessOf(site.output, other.value, yield* outputOf(site.shape, site.top)) === "different"
 })
 
+/** Whether the output may have a key's value, or a part of it, only because a default is equal. */
+const mayBeDefault = Effect.fnUntracedEager(function*(site: Site, place: Place) {
+  if (!resemblesDefault(site.shape, place.key)) return holdsResemblance(site.shape, place.json)
+  const name = respellingOf(site, place)
+  const field = name === undefined ? undefined : declaredIn(laterHolderOf(site.later, site.top, place), name)
+  if (field?.kind !== "fallback") return true
+  // No probe shows anything if the fallback replaces its value too, so the key is then taken as read.
+  return (yield* read(field.inner.schema ?? field.schema, withOtherLeaves(place.json))).problem === undefined
+})
+
 /** The keys that the transform passes to a field with a default. They stay, although the default may equal them. */
 const inPlaceOfDefaults = Effect.fnUntracedEager(function*(site: Site, keys: ReadonlyArray<OpenKey>) {
   const likely = keys.filter(({ place }) => isRespelled(site, place))
@@ -224,7 +242,8 @@ export const settleKeys = Effect.fnUntracedEager(
         const arrived = outputAt(site, place)
         if (place.json === undefined) continue
         // A transform around this one would take the respelled keys within a passed one for undeclared.
-        if ((passed === undefined ? isOnlyRespelled : hasJson)(arrived, place.json)) {
+        const isInOutput = (passed === undefined ? isOnlyRespelled : hasJson)(arrived, place.json)
+        if (isInOutput && !(yield* mayBeDefault(site, place))) {
           if (passed !== undefined && !isRespelled(site, place)) passed.push(it)
           continue
         }

@@ -5,9 +5,11 @@
  * consumer's default may be of another day or another release.
  */
 import * as Effect from "effect/Effect"
+import { isObjectOrArray } from "effect/Predicate"
 import { memoize } from "../effectSchema/members.ts"
 import type { Draft, Place } from "./draft.ts"
 import { isPlain } from "./json.ts"
+import { lettersOf } from "./paths.ts"
 import { type Shape, shapesIn, type TransformShape } from "./shape.ts"
 import { read } from "./validation.ts"
 
@@ -45,15 +47,34 @@ export const probe = Effect.fnUntracedEager(
   }
 )
 
+const isOptional = (shape: Shape): boolean =>
+  shape.kind === "wrapper" && (shape.isOptional === true || isOptional(shape.inner))
+
+/** The transform of an optional value may hold a default too, as in `?? 19`. */
 const hasDefault = (shape: Shape): boolean =>
-  shape.kind === "default" || shape.kind === "fallback" || ("inner" in shape && hasDefault(shape.inner)) ||
+  shape.kind === "default" || shape.kind === "fallback" || (shape.kind === "transform" && isOptional(shape.inner)) ||
+  ("inner" in shape && hasDefault(shape.inner)) ||
   ("members" in shape && shape.members.some((it) => it.kind === "default"))
+
+const defaultedFieldsIn = (shapes: ReadonlyArray<Shape>): ReadonlyArray<string> =>
+  shapes.flatMap((it) => [...shapesIn(it).names.keys()])
+    .flatMap((it) => it.kind === "object" ? [...it.fields] : [])
+    .flatMap(([name, field]) => hasDefault(field) ? [name] : [])
 
 /** The names of the fields behind a transform that have a default or a fallback. */
 export const defaultedFieldsOf = memoize(({ later }: TransformShape): ReadonlySet<string> =>
-  new Set(
-    later.flatMap((it) => [...shapesIn(it).names.keys()])
-      .flatMap((it) => it.kind === "object" ? [...it.fields] : [])
-      .flatMap(([name, field]) => hasDefault(field) ? [name] : [])
-  )
+  new Set(defaultedFieldsIn(later))
 )
+
+const defaultedByLetters = memoize(({ inner, later }: TransformShape) =>
+  Map.groupBy(defaultedFieldsIn([inner, ...later]), lettersOf)
+)
+
+/** Whether a key is another spelling of a field with a default. An output with the key's value then doesn't show that it was read. */
+export const resemblesDefault = (shape: TransformShape, key: string | number): boolean =>
+  defaultedByLetters(shape).get(lettersOf(String(key)))?.some((name) => name !== key) ?? false
+
+/** Whether some key within the JSON resembles a default. */
+export const holdsResemblance = (shape: TransformShape, json: unknown): boolean =>
+  defaultedByLetters(shape).size > 0 && isObjectOrArray(json) &&
+  Object.entries(json).some(([key, it]) => resemblesDefault(shape, key) || holdsResemblance(shape, it))

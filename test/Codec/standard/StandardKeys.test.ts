@@ -465,6 +465,50 @@ describe("a default of a Standard Schema that varies", () => {
   })
 })
 
+describe("a key that has the value of a default, and its name in another spelling", () => {
+  const theRest = z.number().default(19)
+  const ignore = (it: any) => ({ theRest: it.theRest })
+  const readOnly = (it: any) => ({ theRest: it.the_rest })
+  const later = z.object({ theRest })
+
+  it.each<[string, AnySchema]>([
+    ["a pipe", z.unknown().transform(ignore).pipe(later)],
+    ["a fallback", z.preprocess(ignore, z.object({ theRest: z.number().catch(19) }))],
+    [
+      "a field's transform",
+      z.preprocess(ignore, z.object({ theRest: z.number().optional().transform((it) => it ?? 19) }))
+    ],
+    ["a later transform", z.preprocess(ignore, later.transform((it) => it))],
+    ["a loose object", later.loose().transform(ignore)],
+    ["zod 3", z3.preprocess(ignore, z3.object({ theRest: z3.number().default(19) }))],
+    ["valibot", v.pipe(v.unknown(), v.transform(ignore), v.object({ theRest: v.optional(v.number(), 19) }))]
+  ])("gives way to the default if it is unread: %s", async (_, schema) => {
+    for (const value of [{ the_rest: 19 }, { the_rest: 19, passwordHash }]) {
+      assert.deepInclude(await send(schema, value), { text: `{"theRest":19}` })
+    }
+  })
+
+  it("gives way to the default within a field and a list", async () => {
+    const schema = z.object({ part: z.preprocess((it) => it, z.object({ lines: z.array(later) })) })
+    assert.deepInclude(await send(schema, { part: { lines: [{ the_rest: 19 }] } }), {
+      text: `{"part":{"lines":[{"theRest":19}]}}`
+    })
+  })
+
+  it.each<[string, z.ZodType, unknown]>([
+    ["a default", theRest, 19],
+    ["a fallback", z.number().catch(19), 19],
+    ["an enum's default", z.enum(["a", "b"]).default("a"), "a"],
+    ["an enum's fallback", z.enum(["a", "b"]).catch("a"), "a"],
+    ["an enum's transform", z.enum(["a", "b"]).optional().transform((it) => it ?? "a"), "a"],
+    ["an empty list", z.array(z.string()).default([]), []],
+    ["null", z.string().nullable().default(null), null]
+  ])("is stored if it is read: %s", async (_, theRest, the_rest) => {
+    const schema = z.preprocess(readOnly, z.object({ theRest }).transform((it) => it))
+    assert.deepInclude(await send(schema, { the_rest, passwordHash }), { text: JSON.stringify({ the_rest }) })
+  })
+})
+
 describe("a value that JSON can't carry is sent if it arrives equal", () => {
   it.each<[string, z.ZodType, unknown]>([
     ["a NaN that falls back anyway", z.object({ n: z.number().catch(0) }), { n: NaN }],
@@ -648,15 +692,15 @@ const preprocessors: ReadonlyArray<(it: any) => unknown> = [
 /** A field's schema, and the values that it may be given. */
 const preprocessedFields: ReadonlyArray<readonly [z.ZodType, ...Array<unknown>]> = [
   [z.number(), 7],
-  [z.number().default(19), undefined, 7],
-  [z.number().catch(19), undefined, 7, "7"],
+  [z.number().default(19), undefined, 7, 19],
+  [z.number().catch(19), undefined, 7, 19, "7"],
   [z.number().transform((it) => new Decimal(it)), 7],
-  [z.number().optional().transform(() => 0), undefined, 7],
+  [z.number().optional().transform(() => 0), undefined, 7, 0],
   [z.string().default(randomId), undefined, "given"],
   [z.string().nullish().transform((it) => it ?? randomId()), undefined, null, "given"],
   [z.string().transform((it) => it || undefined).default(randomId), undefined, "", "given"],
   [z.array(priced.extend({ id: z.string().default(randomId) })), [], [row, clean]],
-  [priced.default({ price: "0" }), undefined, row],
+  [priced.default({ price: "0" }), undefined, row, { price: "0" }],
   [priced.loose(), row],
   [z.discriminatedUnion("t", [priced.extend({ t: z.literal(1) }), z.object({ t: z.literal(2) })]), { ...row, t: 2 }]
 ]
@@ -666,7 +710,7 @@ describe("the one trial for a z.preprocess", () => {
     for (let seed = 1; seed <= Number(process.env.GENERATED_SCHEMAS ?? 300); seed++) {
       const random = seeded(seed)
       const [[taxRate, ...rates], [theRest, ...rests]] = [0, 1].map(() => pick(random, preprocessedFields))
-      const schema = z.preprocess(pick(random, preprocessors), z.object({ taxRate, theRest }))
+      const [prepare, later] = [pick(random, preprocessors), z.object({ taxRate, theRest })]
       const fields = {
         [pick(random, ["taxRate", "tax_rate"])]: pick(random, rates),
         vat: pick(random, [undefined, undefined, 19]),
@@ -679,8 +723,11 @@ describe("the one trial for a z.preprocess", () => {
         const { error, first, second, text } = sent
         return { error, isEqual: first === second, json: text && JSON.parse(withoutIds(text)) }
       }
-      // A check of the whole leaves every value to the separate trials.
-      assert.deepEqual(await outcomeOf(schema), await outcomeOf(schema.refine(() => true)), `seed ${seed}`)
+      // A z.codec leaves every value to the separate trials.
+      const same = (it: any) => it
+      const expected = await outcomeOf(z.codec(z.transform(prepare), later, { decode: same, encode: same }))
+      const schema = z.preprocess(prepare, later)
+      assert.deepEqual(await outcomeOf(seed % 2 === 0 ? schema : schema.refine(() => true)), expected, `seed ${seed}`)
     }
   }, 600_000)
 })
