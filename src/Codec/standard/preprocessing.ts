@@ -11,7 +11,8 @@ import { ownField, type PlainObject, setOwn } from "../plainData.ts"
 import { likenessOf } from "./differences.ts"
 import { hasJson, isPlain, jsonOf } from "./json.ts"
 import { isOnlyRespelled } from "./openKeys.ts"
-import { lettersOf } from "./paths.ts"
+import { lettersOf, spellingOf, valueAt } from "./paths.ts"
+import { hasDefault } from "./probes.ts"
 import { type Halves, narrowed, nothing, type ObjectShape, type Shape, shapesIn } from "./shape.ts"
 import { read, readOriginal } from "./validation.ts"
 
@@ -55,6 +56,8 @@ const mayDefaultScalar = memoize((shape: Shape): boolean => {
   return mayReplaceGiven(shape) || mayDefaultScalar(shape.inner)
 })
 
+const isLoose = ({ isRecord, rest }: ObjectShape): boolean => !isRecord && rest?.kind === "any"
+
 const namesByLetters = memoize(({ fields }: ObjectShape) => new Map(fields.keys().map((it) => [lettersOf(it), it])))
 
 /**
@@ -65,6 +68,7 @@ const guess = (shape: Shape, json: unknown, prepared: unknown, output: unknown, 
   if (prepared === undefined) return undefined
   if (json === null) return prepared === null && output === null ? null : undefined
   if (typeof json !== "object") {
+    if (shape.kind === "fallback" && shape.isConstant && prepared === json && output === json) return json
     const isUsed = !isRespelled || (prepared === json && hasJson(output, json))
     return isUsed && !mayDefaultScalar(shape) ? json : undefined
   }
@@ -72,7 +76,7 @@ const guess = (shape: Shape, json: unknown, prepared: unknown, output: unknown, 
     return guess(shape.inner, json, prepared, output, isRespelled)
   }
   if (isPlain(json) && isPlain(prepared) && isPlain(output)) {
-    if (shape.kind === "object" && (shape.rest ?? nothing) === nothing) {
+    if (shape.kind === "object" && ((shape.rest ?? nothing) === nothing || isLoose(shape))) {
       return guessFields(shape, json, prepared, output, isRespelled)
     }
     const member = shape.kind === "union" ? narrowed(shape, prepared) : undefined
@@ -85,6 +89,13 @@ const guess = (shape: Shape, json: unknown, prepared: unknown, output: unknown, 
     return items.includes(undefined) ? undefined : items.every((it, i) => it === json[i]) ? json : items
   }
   return !hasDefaults(shape) && isOnlyRespelled(output, json) ? json : undefined
+}
+
+/** Whether an undeclared key reaches a loose object, which keeps it. */
+const isPassedOn = (shape: ObjectShape, key: string, json: PlainObject, prepared: PlainObject): boolean => {
+  if (!isLoose(shape)) return false
+  const name = Object.hasOwn(prepared, key) ? key : spellingOf(key, Object.keys(prepared))
+  return name !== undefined && isOnlyRespelled(prepared[name], json[key])
 }
 
 const guessFields = (
@@ -101,10 +112,15 @@ const guessFields = (
   for (const key in json) {
     const name = fields.has(key) ? key : namesByLetters(shape).get(lettersOf(key))
     if (name === undefined || (name !== key && prepared[name] === undefined)) {
-      isChanged = true
+      if (isPassedOn(shape, key, json, prepared)) setOwn(guessed, key, json[key])
+      else isChanged = true
       continue
     }
-    if (name !== key) respelled.push(name)
+    if (name !== key) {
+      // The function has left the key in its place, so the field may hold an equal default of the function's own.
+      if (Object.hasOwn(prepared, key) && hasDefault(fields.get(name)!)) return undefined
+      respelled.push(name)
+    }
     const part = guess(fields.get(name)!, json[key], prepared[name], output[name], isRespelled || name !== key)
     if (part === undefined) return undefined
     isChanged ||= part !== json[key]
@@ -124,16 +140,66 @@ const guessFields = (
   return isChanged ? guessed : json
 }
 
+/** A field that the JSON lacks, and the undeclared key that the function has probably moved there. */
+interface Move {
+  readonly key: string
+  readonly name: string
+  readonly value: unknown
+}
+
+const movesIn = (shape: Shape, json: unknown, { prepared, value: output }: Reading): ReadonlyArray<Move> => {
+  if (shape.kind !== "object" || !isPlain(json) || !isPlain(prepared) || !isPlain(output)) return []
+  const moves: Array<Move> = []
+  for (const key in json) {
+    const value = json[key]
+    if (typeof value === "object" || shape.fields.has(key) || namesByLetters(shape).has(lettersOf(key))) continue
+    for (const name of shape.fields.keys()) {
+      if (prepared[name] !== value || output[name] !== value) continue
+      if (spellingOf(name, Object.keys(json)) === undefined) moves.push({ key, name, value })
+    }
+  }
+  return moves
+}
+
+/** Whether the field has another value without the key. An equal value alone may be chance. */
+const isRead = ({ prepare }: Halves, json: PlainObject, { key, name, value }: Move): Effect.Effect<boolean> => {
+  const { [key]: _, ...others } = json
+  return Effect.mapEager(read(prepare, others), (it) => it.problem === undefined && valueAt(it.value, [name]) !== value)
+}
+
+/** Gives `guessed` with the `moved` keys, if the schema makes the same output of that. */
+const confirmed = (halves: Halves, guessed: unknown, output: unknown, moved?: PlainObject): Effect.Effect<unknown> => {
+  const stored = moved === undefined ? guessed : { ...moved, ...guessed as PlainObject }
+  return Effect.mapEager(readInHalves(halves, stored), (it) => {
+    // A second guess without changes shows that the function passes each stored default on, even one that is the current time.
+    const isRight = it !== undefined && likenessOf(output, it.value, output, "all") === "same" &&
+      guess(halves.shape, guessed, it.prepared, it.value, false) === guessed
+    return isRight ? stored : undefined
+  })
+}
+
+/** Guesses as if the JSON had the fields in place of the moved keys. Both are stored, as after the separate trials. */
+const completeMoved = Effect.fnUntracedEager(
+  function*(halves: Halves, json: PlainObject, reading: Reading, moves: ReadonlyArray<Move>) {
+    const renamed = { ...json }
+    const moved: PlainObject = {}
+    for (const move of moves) {
+      if (!(yield* isRead(halves, json, move))) return undefined
+      delete renamed[move.key]
+      setOwn(renamed, move.name, move.value)
+      setOwn(moved, move.key, move.value)
+    }
+    const guessed = guess(halves.shape, renamed, reading.prepared, reading.value, false)
+    return guessed === undefined ? undefined : yield* confirmed(halves, guessed, reading.value, moved)
+  }
+)
+
 /** Gives the JSON to store, or undefined if the separate trials have to find it. `json` is not changed. */
 export const completeAtOnce = (halves: Halves, json: unknown, reading: Reading | undefined): Effect.Effect<unknown> => {
   if (reading === undefined) return Effect.undefined
-  const { prepared, value } = reading
-  const guessed = guess(halves.shape, json, prepared, value, false)
-  if (guessed === undefined || guessed === json) return Effect.succeed(guessed)
-  return Effect.mapEager(readInHalves(halves, guessed), (it) => {
-    // A second guess without changes shows that the function passes each stored default on, even one that is the current time.
-    const isRight = it !== undefined && likenessOf(value, it.value, value, "all") === "same" &&
-      guess(halves.shape, guessed, it.prepared, it.value, false) === guessed
-    return isRight ? guessed : undefined
-  })
+  const guessed = guess(halves.shape, json, reading.prepared, reading.value, false)
+  if (guessed === json) return Effect.succeed(json)
+  if (guessed !== undefined) return confirmed(halves, guessed, reading.value)
+  const moves = movesIn(halves.shape, json, reading)
+  return moves.length === 0 ? Effect.undefined : completeMoved(halves, json as PlainObject, reading, moves)
 }

@@ -51,7 +51,7 @@ const isOptional = (shape: Shape): boolean =>
   shape.kind === "wrapper" && (shape.isOptional === true || isOptional(shape.inner))
 
 /** The transform of an optional value may hold a default too, as in `?? 19`. */
-const hasDefault = (shape: Shape): boolean =>
+export const hasDefault = (shape: Shape): boolean =>
   shape.kind === "default" || shape.kind === "fallback" || (shape.kind === "transform" && isOptional(shape.inner)) ||
   ("inner" in shape && hasDefault(shape.inner)) ||
   ("members" in shape && shape.members.some((it) => it.kind === "default"))

@@ -68,8 +68,9 @@ const defaultOf = (
 const supplierOf = (value: unknown) => () => typeof value === "function" ? value() : value
 
 const fallbackOf = (schema: Node, inner: Shape, fallback: unknown): Shape => {
-  // zod wraps a constant in a function.
-  const isConstant = typeof fallback !== "function" || /^\(\) => (?:value|def|catchValue)$/.test(String(fallback))
+  // zod wraps a constant in a function, which only its later releases mark.
+  const isConstant = typeof fallback !== "function" || "~constantCatch" in fallback ||
+    /^\(\) => (?:value|def|catchValue)$/.test(String(fallback))
   return { kind: "fallback", schema, inner, isConstant }
 }
 
@@ -151,9 +152,10 @@ const ofZod = (schema: Node, type: string, def: Readonly<Record<string, any>>): 
       const [inner, out] = [partOf(def.in), partOf(def.out)]
       // This is `z.preprocess`, whose function alone tells nothing about the keys.
       if (def.in._zod?.def.type === "transform") {
-        // The checks of a pipe and the function of a `z.codec` belong to neither half.
-        if (def.checks?.length > 0 || def.transform !== undefined) return opaque(schema, [out])
-        return { ...opaque(schema, [out]), halves: { prepare: def.in, schema: def.out, shape: out } }
+        // The checks of a pipe get the output of its second half. The function of a `z.codec` belongs to neither half.
+        const checked = def.checks?.length > 0 ? def.out.check?.(...def.checks) : def.out
+        if (checked === undefined || def.transform !== undefined) return opaque(schema, [out])
+        return { ...opaque(schema, [out]), halves: { prepare: def.in, schema: checked, shape: out } }
       }
       const later = def.out._zod?.def.type === "transform" ? [] : [out]
       return { kind: "transform", schema, inner, later, endsWithSchema: later.length > 0 }

@@ -271,6 +271,7 @@ describe("a key that a preprocessor renames", () => {
   })
 
   it.each<[string, z.ZodType, object, number]>([
+    ["beside a fallback and an unread key", user.extend({ n: z.number().catch(0) }), { n: 1, passwordHash }, 2],
     ["nested", user.extend({ homeAddress: z.preprocess(camelCase, user) }), { home_address: { user_id: "2" } }, 1],
     ["beside a random default", user.extend({ eventId: z.uuid().default(randomUUID) }), {}, 2],
     ["beside a time and an unread key", user.extend({ at: z.number().default(() => Date.now()) }), { passwordHash }, 2]
@@ -472,12 +473,13 @@ describe("a key that has the value of a default, and its name in another spellin
   const later = z.object({ theRest })
 
   it.each<[string, AnySchema]>([
-    ["a pipe", z.unknown().transform(ignore).pipe(later)],
+    ["a pipe", z.unknown().transform<any>(ignore).pipe(later)],
     ["a fallback", z.preprocess(ignore, z.object({ theRest: z.number().catch(19) }))],
     [
       "a field's transform",
       z.preprocess(ignore, z.object({ theRest: z.number().optional().transform((it) => it ?? 19) }))
     ],
+    ["an equal default of the function", z.preprocess((it: any) => ({ theRest: 19, ...it }), later)],
     ["a later transform", z.preprocess(ignore, later.transform((it) => it))],
     ["a loose object", later.loose().transform(ignore)],
     ["zod 3", z3.preprocess(ignore, z3.object({ theRest: z3.number().default(19) }))],
@@ -679,14 +681,18 @@ describe("the schemas of zod behind a renaming", () => {
   }, 600_000)
 })
 
+const preferVat = (it: any) => ({ ...it, taxRate: it.vat ?? it.taxRate })
+const moveVat = ({ vat, ...it }: any) => ({ taxRate: vat, ...it })
+
 const preprocessors: ReadonlyArray<(it: any) => unknown> = [
   (it) => it,
   camelCase,
   deepCamelCase,
   async (it) => camelCase(it),
-  (it) => ({ ...it, taxRate: it.vat ?? it.taxRate }),
+  preferVat,
   (it) => ({ taxRate: it.tax_rate, theRest: it.theRest }),
-  (it) => ({ taxRate: 19, ...it })
+  (it) => ({ taxRate: 19, ...it }),
+  moveVat
 ]
 
 /** A field's schema, and the values that it may be given. */
@@ -710,18 +716,31 @@ describe("the one trial for a z.preprocess", () => {
     for (let seed = 1; seed <= Number(process.env.GENERATED_SCHEMAS ?? 300); seed++) {
       const random = seeded(seed)
       const [[taxRate, ...rates], [theRest, ...rests]] = [0, 1].map(() => pick(random, preprocessedFields))
-      const [prepare, later] = [pick(random, preprocessors), z.object({ taxRate, theRest })]
+      const [prepare, later] = [
+        pick(random, preprocessors),
+        pick(random, [z.object, z.object, z.looseObject])({ taxRate, theRest })
+      ]
       const fields = {
         [pick(random, ["taxRate", "tax_rate"])]: pick(random, rates),
-        vat: pick(random, [undefined, undefined, 19]),
+        vat: pick(random, [undefined, 7, 19]),
         [pick(random, ["theRest", "the_rest"])]: pick(random, rests),
         password_hash: pick(random, [undefined, passwordHash])
       }
       const isNested = random(2) === 0
+      // A key that is read and changes nothing may be stored or not. The output shows whether it was needed.
+      const isVatSpare = [preferVat, moveVat].includes(prepare) &&
+        (fields.taxRate !== undefined || taxRate instanceof z.ZodCatch)
       const outcomeOf = async (part: z.ZodType) => {
         const sent = await (isNested ? send(z.object({ part }), { part: fields }) : send(part, fields))
         const { error, first, second, text } = sent
-        return { error, isEqual: first === second, json: text && JSON.parse(withoutIds(text)) }
+        const json = text && JSON.parse(withoutIds(text), (key, it) => key === "vat" && isVatSpare ? undefined : it)
+        const output = text && (await part.parseAsync(isNested ? JSON.parse(text).part : JSON.parse(text)))
+        return {
+          error,
+          isEqual: first === second,
+          json,
+          output: output && withoutIds(inspect(output, { depth: null, sorted: true }))
+        }
       }
       // A z.codec leaves every value to the separate trials.
       const same = (it: any) => it
