@@ -16,7 +16,7 @@ import { copyJson, hasJson, isPlain, type Written } from "./json.ts"
 import { candidatesOf, checkRivals, firstFit } from "./memberChoice.ts"
 import { addKeysOf, invalid, isOnlyRespelled, type OpenKey, outputOf, settleKeys } from "./openKeys.ts"
 import { completeAtOnce, type Reading, readInHalves } from "./preprocessing.ts"
-import { holdsResemblance } from "./probes.ts"
+import { holdsResemblance, looseDefaultsOf } from "./probes.ts"
 import {
   anything,
   coreOf,
@@ -65,7 +65,7 @@ const showsInKeys = memoize((shape: Shape): boolean => {
 
 /** A quick test for the usual value. */
 const needsNothing = (shape: Shape, json: unknown, output: unknown): boolean =>
-  showsInKeys(shape) ? haveSameKeys(json, output) : hasJson(output, json)
+  showsInKeys(shape) ? haveSameKeys(json, output) : looseDefaultsOf(shape).length === 0 && hasJson(output, json)
 
 /** Whether an absent field gets a default. With `"maybe"`, only the output of its object tells. */
 const fillingOf = memoize((shape: Shape): "yes" | "maybe" | "no" => {
@@ -303,7 +303,7 @@ class Walk {
     const { json } = place
     const { halves } = shape
     if (json === undefined || this.open !== undefined) return this.withTrials(shape, place, output)
-    if (isOnlyRespelled(output, json) && !holdsResemblance(shape, json)) return
+    if (isOnlyRespelled(output, json) && !holdsResemblance(shape, json) && looseDefaultsOf(shape).length === 0) return
     // At the root, the first validation has served for this attempt.
     if (halves === undefined || shape === shapeOf(draft.schema) || !isObjectOrArray(json)) {
       return this.withTrials(shape, place, output)

@@ -15,6 +15,7 @@ import { spellingOf, valueAt } from "./paths.ts"
 import {
   defaultedFieldsOf,
   holdsResemblance,
+  looseDefaultsOf,
   probe,
   resemblesDefault,
   withOtherLeaves,
@@ -198,6 +199,7 @@ const replaceDefault = Effect.fnUntracedEager(function*(site: Site, keys: Readon
 
 /** Whether the output may have a key's value, or a part of it, only because a default is equal. */
 const mayBeDefault = Effect.fnUntracedEager(function*(site: Site, place: Place) {
+  if (looseDefaultsOf(site.shape).some((name) => hasJson(place.holder[name], place.json))) return true
   if (!resemblesDefault(site.shape, place.key)) return holdsResemblance(site.shape, place.json)
   const name = respellingOf(site, place)
   const field = name === undefined ? undefined : declaredIn(laterHolderOf(site.later, site.top, place), name)

@@ -10,7 +10,7 @@ import { memoize } from "../effectSchema/members.ts"
 import type { Draft, Place } from "./draft.ts"
 import { isPlain } from "./json.ts"
 import { lettersOf } from "./paths.ts"
-import { type Shape, shapesIn, type TransformShape } from "./shape.ts"
+import { nothing, type Shape, shapesIn, type TransformShape } from "./shape.ts"
 import { read } from "./validation.ts"
 
 export const mapLeaves = (json: unknown, change: (leaf: unknown) => unknown): unknown =>
@@ -78,3 +78,11 @@ export const resemblesDefault = (shape: TransformShape, key: string | number): b
 export const holdsResemblance = (shape: TransformShape, json: unknown): boolean =>
   defaultedByLetters(shape).size > 0 && isObjectOrArray(json) &&
   Object.entries(json).some(([key, it]) => resemblesDefault(shape, key) || holdsResemblance(shape, it))
+
+/** The fields with a default of the loose objects before a transform. It may give one of them the name of an undeclared key. */
+export const looseDefaultsOf = memoize((shape: Shape): ReadonlyArray<string> =>
+  [...shapesIn(shape).names.keys()]
+    .flatMap((it) => it.kind === "transform" ? [...shapesIn(it.inner).names.keys()] : [])
+    .flatMap((it) => it.kind === "object" && it.rest !== undefined && it.rest !== nothing ? [...it.fields] : [])
+    .flatMap(([name, field]) => hasDefault(field) ? [name] : [])
+)

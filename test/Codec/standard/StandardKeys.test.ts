@@ -490,6 +490,14 @@ describe("a key that has the value of a default, and its name in another spellin
     }
   })
 
+  it("gives way to the default if a transform gives that default the key's very name", async () => {
+    const part = later.loose().transform((it) => ({ rate: it.theRest }))
+    assert.deepInclude(await send(part, { rate: 19 }), { text: `{"theRest":19}` })
+    assert.deepInclude(await send(z.object({ part }), { part: { rate: 19 } }), { text: `{"part":{"theRest":19}}` })
+    const passing = later.loose().transform((it) => ({ ...it, sealed: seal(1) }))
+    assert.deepInclude(await send(passing, { rate: 19 }), { text: `{"rate":19,"theRest":19}` })
+  })
+
   it("gives way to the default within a field and a list", async () => {
     const schema = z.object({ part: z.preprocess((it) => it, z.object({ lines: z.array(later) })) })
     assert.deepInclude(await send(schema, { part: { lines: [{ the_rest: 19 }] } }), {
