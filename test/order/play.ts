@@ -181,6 +181,10 @@ const playOn = Effect.fnUntraced(function*(stage: Stage, history: History, recor
         })
         // The manual's advice for a seek that has failed is to seek again.
         yield* Effect.retry(seek, { schedule: Schedule.spaced(200), times: 20 })
+        // A seek closes the peers too. One that has just returned from a crash still has its long backoff, and can take over after it.
+        if (record.happenings.some((it) => it.kind === "crash")) {
+          yield* Effect.forkScoped(Effect.andThen(allAreBack, noteEnd))
+        }
         break
       }
       case "storeDown":
