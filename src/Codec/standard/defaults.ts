@@ -14,7 +14,7 @@ import { isPlain, jsonOf, tagOf, writtenOf } from "./json.ts"
 import { isOnlyRespelled } from "./openKeys.ts"
 import { outlineOf } from "./outline.ts"
 import { fieldPath, type Keys, spellingOf, valueAt } from "./paths.ts"
-import { mapLeaves, probe, wrongValue } from "./probes.ts"
+import { hasStoppedVarying, mapLeaves, probe, wrongValue } from "./probes.ts"
 import {
   type AnySchema,
   type DefaultShape,
@@ -276,7 +276,9 @@ const trial = Effect.fnUntracedEager(
     const again = yield* read(shape.schema, place.json)
     if (again.problem !== undefined || likenessOf(output, filled.value, again.value) === "different") return false
     fill()
-    return true
+    if (!(yield* hasStoppedVarying(shape, place, output, filled.value, again.value))) return true
+    restore()
+    return false
   }
 )
 

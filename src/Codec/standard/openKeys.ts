@@ -14,10 +14,12 @@ import { outlineOf } from "./outline.ts"
 import { spellingOf, valueAt } from "./paths.ts"
 import {
   defaultedFieldsOf,
+  hasStoppedVarying,
   holdsResemblance,
   looseDefaultsOf,
   probe,
   resemblesDefault,
+  rounds,
   withOtherLeaves,
   withWrongLeaves,
   wrongValue
@@ -101,9 +103,6 @@ const maxTrialSize = 20_000_000
 
 const maxTrialsOf = ({ json }: Place): number => Math.max(64, maxTrialSize / JSON.stringify(json).length)
 
-/** How often a difference in a flag or a number must recur, because a random one may repeat itself by chance. */
-const rounds = 16
-
 /** The keys of one name in all items of a list share a trial. */
 const byField = (keys: ReadonlyArray<OpenKey>) =>
   Map.groupBy(keys, ({ place }) => JSON.stringify(place.keys.filter((it) => typeof it === "string")))
@@ -154,8 +153,14 @@ const trial = Effect.fnUntracedEager(
       if (likenessOf(output, without, output, "all") === "same") return "same"
       restore()
       if (without === invalid) return "different"
-      const likeness = likenessOf(output, without, yield* outputOf(shape, top), "all")
-      if (likeness === "same") remove()
+      const again = yield* outputOf(shape, top)
+      let likeness = likenessOf(output, without, again, "all")
+      if (likeness === "same") {
+        remove()
+        if (!(yield* hasStoppedVarying(shape, top, output, without, again))) return "same"
+        restore()
+        likeness = "different"
+      }
       if (likeness !== "different" || round === rounds) return likeness
       const mayBeChance = differencesOf(output, without).every(({ left, right }) =>
         ["boolean", "number"].includes(typeof left) && typeof left === typeof right && !values.includes(left)

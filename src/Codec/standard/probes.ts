@@ -7,6 +7,7 @@
 import * as Effect from "effect/Effect"
 import { isObjectOrArray } from "effect/Predicate"
 import { memoize } from "../effectSchema/members.ts"
+import { differencesOf } from "./differences.ts"
 import type { Draft, Place } from "./draft.ts"
 import { isPlain } from "./json.ts"
 import { lettersOf } from "./paths.ts"
@@ -44,6 +45,28 @@ export const probe = Effect.fnUntracedEager(
     const verdict = yield* read(shape.schema, top.json)
     places.forEach((it, i) => draft.setOnTrial(it, values[i]))
     return verdict
+  }
+)
+
+/** How often a result must recur, because a random flag or number may repeat itself by chance. */
+export const rounds = 16
+
+const differingPaths = (first: unknown, second: unknown): ReadonlySet<string> =>
+  new Set(differencesOf(first, second).map(({ keys }) => JSON.stringify(keys)))
+
+/**
+ * Whether a change of the JSON has put another constant in place of a part that varied. A comparison that passes over the varying
+ * parts misses that. `changed` is the output for the JSON as it is now, and `before` and `after` are those of the runs around it,
+ * without the change. So a clock that is different in all three is different in the next run too.
+ */
+export const hasStoppedVarying = Effect.fnUntracedEager(
+  function*({ schema }: TransformShape, top: Place, before: unknown, changed: unknown, after: unknown) {
+    let suspects = differingPaths(changed, before).intersection(differingPaths(changed, after))
+    for (let round = 0; round < rounds && suspects.size > 0; round++) {
+      const again = yield* read(schema, top.json)
+      if (again.problem === undefined) suspects = suspects.difference(differingPaths(changed, again.value))
+    }
+    return suspects.size > 0
   }
 )
 

@@ -519,6 +519,25 @@ describe("a key that has the value of a default, and its name in another spellin
   })
 })
 
+describe("a default that varies, and that a change of the JSON would replace with a constant", () => {
+  const slug = z.string().default(() => randomId())
+  const titled = z.object({ title: z.string().default("untitled"), slug })
+
+  it.each<[string, (it: any) => unknown, object]>([
+    ["a stored default", (it) => ({ ...it, slug: it.title ?? it.slug }), {}],
+    ["a removed key", (it) => ({ ...it, slug: it.isNew ? it.slug : "old" }), { isNew: true }]
+  ])("arrives as the schema gave it: %s", async (_, prepare, value) => {
+    const { error, first, second } = await send(z.preprocess(prepare, titled), value)
+    assert.strictEqual(withoutIds(first ?? error), shown({ title: "untitled", slug: "random" }))
+    assert.strictEqual(first, second)
+  })
+
+  it("fails the send by its name if it can't be stored", async () => {
+    const { error } = await send(z.preprocess((it: any) => ({ title: it.slug, slug: it.title }), titled), {})
+    assert.include(error, "the default of slug can't be stored")
+  })
+})
+
 describe("a value that JSON can't carry is sent if it arrives equal", () => {
   it.each<[string, z.ZodType, unknown]>([
     ["a NaN that falls back anyway", z.object({ n: z.number().catch(0) }), { n: NaN }],
@@ -555,6 +574,13 @@ const leaves: ReadonlyArray<Sample> = [
   { schema: z.number().default(1), value: () => undefined },
   { schema: z.string().default(randomId), value: () => undefined },
   { schema: z.string().default(randomId), value: () => "given" },
+  {
+    schema: z.preprocess(
+      (it: any) => ({ slug: it.title ?? it.slug }),
+      z.object({ title: z.string().default("untitled"), slug: z.string().default(randomId) })
+    ),
+    value: () => ({})
+  },
   { schema: z.string().transform((it) => `#${it}`).prefault(randomId), value: () => undefined },
   { schema: z.string().default(randomId).transform((it) => new Decimal(it)), value: () => undefined },
   { schema: z.string().default(randomId).transform(seal), value: () => undefined, isSealed: true },
