@@ -11,7 +11,7 @@ import { differencesOf, type Likeness, likenessOf } from "./differences.ts"
 import { type Draft, type Place, refuse } from "./draft.ts"
 import { hasJson, isPlain } from "./json.ts"
 import { outlineOf } from "./outline.ts"
-import { spellingOf, valueAt } from "./paths.ts"
+import { hasTwin, spellingOf, valueAt } from "./paths.ts"
 import {
   defaultedFieldsOf,
   hasStoppedVarying,
@@ -64,13 +64,13 @@ const declaredIn = (holder: Shape | undefined, key: string | number): Shape | un
 /** A search of a large record for each of its keys would take too long. */
 const maxSpellings = 200
 
-/** The part of an output under a key, or under another spelling of it. */
-const arrivedAt = (output: unknown, key: string | number): unknown => {
+/** The part of an output under a key, or under another spelling that no other key has a claim to. */
+const arrivedAt = (output: unknown, { holder, key }: Place): unknown => {
   const part = valueAt(output, [key])
   if (part !== undefined || typeof key === "number" || !isPlain(output)) return part
   const keys = Object.keys(output)
   const spelling = keys.length > maxSpellings ? undefined : spellingOf(key, keys)
-  return spelling === undefined ? undefined : output[spelling]
+  return spelling === undefined || hasTwin(holder, key) ? undefined : output[spelling]
 }
 
 /** Whether an output is the JSON with nothing but other spellings of its keys, so that no key is dropped and no default added. */
@@ -119,7 +119,7 @@ interface Site {
 }
 
 const outputAt = (site: Site, place: Place): unknown =>
-  place === site.top ? site.output : arrivedAt(outputAt(site, place.parent!), place.key)
+  place === site.top ? site.output : arrivedAt(outputAt(site, place.parent!), place)
 
 /** The field that the later schema declares for a key in another spelling. */
 const respellingOf = ({ later, top }: Site, place: Place): string | undefined => {

@@ -23,6 +23,10 @@ export const spellingOf = (name: string, keys: Iterable<string>): string | undef
   return undefined
 }
 
+/** Whether an object has a key in a second spelling too. A field with the key's value may then have come from either. */
+export const hasTwin = (holder: object, key: string): boolean =>
+  spellingOf(key, Object.keys(holder).filter((it) => it !== key)) !== undefined
+
 /** The path without its indexes, so that the items of a list share one warning. */
 export const fieldPath = (schema: object, keys: Keys, culprit?: string): string =>
   shownPath(schema, keys, undefined, culprit) || "the value"

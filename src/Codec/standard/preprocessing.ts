@@ -11,7 +11,7 @@ import { ownField, type PlainObject, setOwn } from "../plainData.ts"
 import { likenessOf } from "./differences.ts"
 import { hasJson, isPlain, jsonOf } from "./json.ts"
 import { isOnlyRespelled } from "./openKeys.ts"
-import { lettersOf, spellingOf, valueAt } from "./paths.ts"
+import { hasTwin, lettersOf, spellingOf, valueAt } from "./paths.ts"
 import { hasDefault } from "./probes.ts"
 import { type Halves, narrowed, nothing, type ObjectShape, type Shape, shapesIn } from "./shape.ts"
 import { read, readOriginal } from "./validation.ts"
@@ -95,7 +95,7 @@ const guess = (shape: Shape, json: unknown, prepared: unknown, output: unknown, 
 const isPassedOn = (shape: ObjectShape, key: string, json: PlainObject, prepared: PlainObject): boolean => {
   if (!isLoose(shape)) return false
   const name = Object.hasOwn(prepared, key) ? key : spellingOf(key, Object.keys(prepared))
-  return name !== undefined && isOnlyRespelled(prepared[name], json[key])
+  return name !== undefined && (name === key || !hasTwin(json, key)) && isOnlyRespelled(prepared[name], json[key])
 }
 
 const guessFields = (
@@ -117,6 +117,12 @@ const guessFields = (
       continue
     }
     if (name !== key) {
+      // A field vouches for one key only. If the function has left a second one in its place, that is probably unread.
+      if (Object.hasOwn(json, name) && Object.hasOwn(prepared, key)) {
+        isChanged = true
+        continue
+      }
+      if (Object.hasOwn(json, name) || respelled.includes(name)) return undefined
       // The function has left the key in its place, so the field may hold an equal default of the function's own.
       if (Object.hasOwn(prepared, key) && hasDefault(fields.get(name)!)) return undefined
       respelled.push(name)

@@ -538,6 +538,27 @@ describe("a default that varies, and that a change of the JSON would replace wit
   })
 })
 
+describe("a key that repeats another one in a second spelling", () => {
+  const same = (it: any) => it
+  const account = z.object({ id: z.string(), isAdmin: z.boolean().default(false) })
+  const stored = { id: "a", isAdmin: true }
+
+  it.each<[string, AnySchema]>([
+    ["a preprocessor", z.preprocess(same, account)],
+    ["a later transform", z.preprocess(same, account.transform(same))],
+    ["a later loose object", z.preprocess(({ id, isAdmin }: any) => ({ id, isAdmin }), z.looseObject({}))],
+    ["a loose object", account.loose().transform(({ id, isAdmin }) => ({ id, isAdmin }))],
+    ["zod 3", z3.preprocess(same, z3.object({ id: z3.string(), isAdmin: z3.boolean() }))]
+  ])("is not stored if it is unread: %s", async (_, schema) => {
+    assert.deepInclude(await send(schema, { _id: "a", ...stored, is_admin: true }), { text: JSON.stringify(stored) })
+  })
+
+  it("is stored only in the spelling that is read", async () => {
+    const value = { USER_ID: "1", user_id: "1" }
+    assert.deepInclude(await send(z.preprocess(camelCase, user), value), { text: JSON.stringify(snakeClean) })
+  })
+})
+
 describe("a value that JSON can't carry is sent if it arrives equal", () => {
   it.each<[string, z.ZodType, unknown]>([
     ["a NaN that falls back anyway", z.object({ n: z.number().catch(0) }), { n: NaN }],
@@ -580,6 +601,10 @@ const leaves: ReadonlyArray<Sample> = [
       z.object({ title: z.string().default("untitled"), slug: z.string().default(randomId) })
     ),
     value: () => ({})
+  },
+  {
+    schema: z.preprocess((it) => it, z.object({ id: z.string() })),
+    value: (isDirty) => ({ id: "a", ...isDirty ? { _id: "a" } : {} })
   },
   { schema: z.string().transform((it) => `#${it}`).prefault(randomId), value: () => undefined },
   { schema: z.string().default(randomId).transform((it) => new Decimal(it)), value: () => undefined },
