@@ -15,7 +15,7 @@ import { Draft, type Place, refuse, type Step } from "./draft.ts"
 import { copyJson, hasJson, isPlain, type Written } from "./json.ts"
 import { candidatesOf, checkRivals, firstFit } from "./memberChoice.ts"
 import { addKeysOf, invalid, isOnlyRespelled, type OpenKey, outputOf, settleKeys } from "./openKeys.ts"
-import { completeAtOnce, type Reading, readInHalves } from "./preprocessing.ts"
+import { completeAtOnce, outputAsInput, type Reading, readInHalves } from "./preprocessing.ts"
 import { holdsResemblance, looseDefaultsOf } from "./probes.ts"
 import {
   anything,
@@ -133,7 +133,16 @@ const settleTransform = Effect.fnUntracedEager(
     const current = output ?? (yield* outputOf(shape, place))
     // The keys come first. A stored part of the output could make the given key that it came from look needless.
     if (open.length > 0) yield* settleKeys(shape, place, current, open, outer, draft)
-    if (current !== invalid) yield* storeHidden(shape, place, current, draft)
+    if (current === invalid) return
+    const stored = storeHidden(shape, place, current, draft)
+    const { halves } = shape
+    // A transform around this one has yet to settle keys of the given JSON, so that can't be replaced.
+    if (halves === undefined || outer !== undefined) return yield* stored
+    yield* Effect.catchEager(stored, (refusal) =>
+      Effect.flatMapEager(
+        outputAsInput(halves, current),
+        (json) => json === undefined ? Effect.fail(refusal) : Effect.sync(() => draft.set(place, json))
+      ))
   }
 )
 

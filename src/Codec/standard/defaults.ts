@@ -27,11 +27,11 @@ import { read, readOriginal } from "./validation.ts"
 
 const unstorable = (path: string): string =>
   `the default of ${path} can't be stored, so each consumer makes another value; ` +
-  "send the field, or let the schema read the default's JSON, as z.coerce.date() does"
+  "send a value that takes the default's place, or let the schema read the default's JSON, as z.coerce.date() does"
 
 const incomparable = (path: string): string =>
   `the default of ${path} can't be stored, and the codec can't tell whether it is always the same; ` +
-  "send the field, give the default as an input, as zod's prefault does, or give its class a toJSON"
+  "send a value that takes the default's place, give the default as an input, as zod's prefault does, or give its class a toJSON"
 
 /** The parts of a value that hold the current time. Two runs within one millisecond don't show that those vary. */
 const timesIn = (value: unknown, keys: Keys = [], seen = new Set<unknown>()): Array<{ keys: Keys; time: number }> => {

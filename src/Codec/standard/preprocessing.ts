@@ -209,3 +209,12 @@ export const completeAtOnce = (halves: Halves, json: unknown, reading: Reading |
   const moves = movesIn(halves.shape, json, reading)
   return moves.length === 0 ? Effect.undefined : completeMoved(halves, json as PlainObject, reading, moves)
 }
+
+/**
+ * Gives the JSON of the output, if the function passes it on and the schema reads it back. It holds the defaults that have no place in
+ * the given JSON, as when the function drops an empty text or makes a list of one item.
+ */
+export const outputAsInput = (halves: Halves, output: unknown): Effect.Effect<unknown> => {
+  const json = jsonOf(output)
+  return json === undefined ? Effect.undefined : confirmed(halves, json, output)
+}

@@ -559,6 +559,27 @@ describe("a key that repeats another one in a second spelling", () => {
   })
 })
 
+describe("a default that varies, for a value that a preprocessor replaces", () => {
+  const id = z.string().default(() => randomId())
+  const blankToAbsent = (it: unknown) => it === "" ? undefined : it
+  const oneOrMany = z.preprocess((it) => Array.isArray(it) ? it : [it], z.array(priced.extend({ id })))
+
+  it.each<[string, AnySchema, unknown, unknown]>([
+    ["an empty text", z.object({ id: z.preprocess(blankToAbsent, id) }), { id: "" }, { id: "random" }],
+    ["one in place of many", oneOrMany, row, [{ ...clean, id: "random" }]]
+  ])("is stored with the whole output: %s", async (_, schema, value, stored) => {
+    const { error, first, second, text } = await send(schema, value)
+    assert.strictEqual(withoutIds(text ?? error), JSON.stringify(stored))
+    assert.strictEqual(first, second)
+  })
+
+  it("fails the send if the schema can't read it, and doesn't ask for the field that was sent", async () => {
+    const at = z.preprocess(blankToAbsent, z.date().default(() => new Date()))
+    const { error } = await send(z.object({ at }), { at: "" })
+    assert.match(error ?? "", /the default of at can't be stored.*send a value that takes the default's place/)
+  })
+})
+
 describe("a value that JSON can't carry is sent if it arrives equal", () => {
   it.each<[string, z.ZodType, unknown]>([
     ["a NaN that falls back anyway", z.object({ n: z.number().catch(0) }), { n: NaN }],
@@ -769,6 +790,28 @@ const preprocessedFields: ReadonlyArray<readonly [z.ZodType, ...Array<unknown>]>
   [priced.loose(), row],
   [z.discriminatedUnion("t", [priced.extend({ t: z.literal(1) }), z.object({ t: z.literal(2) })]), { ...row, t: 2 }]
 ]
+
+describe("the schemas of zod behind a function that replaces a value", () => {
+  it("property: give two readers zod's own output", async () => {
+    for (let seed = 1; seed <= Number(process.env.GENERATED_SCHEMAS ?? 100); seed++) {
+      const random = seeded(seed)
+      const [title, slug] = [0, 1].map(() => z.string().default(pick(random, [() => "constant", randomId])))
+      const fields = z.object({ title, slug })
+      const [schema, value] = pick<readonly [z.ZodType, unknown]>(random, [
+        [z.preprocess((it) => it || undefined, slug), ""],
+        [z.preprocess((it) => [it].flat(), z.array(fields)), { passwordHash }],
+        [z.preprocess((it: any) => ({ ...it, slug: it.slug || undefined }), fields), { slug: "", passwordHash }],
+        [z.preprocess((it: any) => ({ ...it, slug: it.isNew ? it.slug : "old" }), fields), { isNew: 1, passwordHash }]
+      ])
+      const { error, first, second, text } = await send(z.object({ part: schema }), { part: value })
+      const about = `seed ${seed}: ${text ?? error}`
+      assert.isUndefined(error, about)
+      assert.notInclude(text, passwordHash, about)
+      assert.strictEqual(first, second, about)
+      assert.strictEqual(withoutIds(first!), withoutIds(shown({ part: schema.parse(value) })), about)
+    }
+  }, 600_000)
+})
 
 describe("the one trial for a z.preprocess", () => {
   it("property: stores what the separate trials store", async () => {
