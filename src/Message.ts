@@ -17,10 +17,12 @@ import { type EntrySum, hasChanged, ownSum, type PayloadSum } from "./Consumer/m
 import type { EncryptionContext } from "./Encryption.ts"
 import { contextOf } from "./Encryption/encryptionContext.ts"
 import { asBuffer, isTransferred, standalone } from "./internal/bytes.ts"
-import { fromPairs, propertyBytes } from "./internal/properties.ts"
+import { propertyBytes } from "./internal/properties.ts"
 import { MessageId } from "./MessageId.ts"
 import { BatchView } from "./Protocol/batchView.ts"
+import { hasPartitionKey } from "./Protocol/presence.ts"
 import type { MessageMetadata, SingleMessageMetadata } from "./Protocol/PulsarApiGenerated.js"
+import { propertiesOf } from "./Protocol/repeatedMetadata.ts"
 import * as Uint64 from "./Protocol/uint64.ts"
 import type { DecodeError, PulsarError } from "./PulsarError.ts"
 
@@ -194,7 +196,7 @@ export class Envelope {
   get key(): string | undefined {
     if (this.source instanceof BatchView) return this.source.keyAt(this.batchIndex)
     const source = this.single ?? (this.received.batchSize > 0 ? undefined : this.metadata)
-    return source !== undefined && Object.hasOwn(source, "partitionKey") ? source.partitionKey : undefined
+    return source !== undefined && hasPartitionKey(source) ? source.partitionKey : undefined
   }
 
   /** @internal The key in the form that `send` accepts: bytes if it was sent as bytes, otherwise text. */
@@ -233,7 +235,7 @@ export class Envelope {
   get properties(): Readonly<Record<string, string>> {
     if (this.source instanceof BatchView) return this.source.propertiesAt(this.batchIndex)
     const pairs = this.received.batchSize > 0 ? this.single?.properties ?? [] : this.metadata.properties
-    return fromPairs(pairs)
+    return propertiesOf(pairs)
   }
 
   /** The time at which the producer published the message, in milliseconds since 1970. */

@@ -310,7 +310,7 @@ export const entryToProto = (entry: EntryId, partition = -1): MessageIdDataInput
 
 /** @internal */
 export const entryFromProto = (data: MessageIdData): EntryId => ({
-  ledgerId: Uint64.toBigInt(data.ledgerId),
+  ledgerId: Uint64.toRepeatedBigInt(data.ledgerId),
   entryId: Uint64.toBigInt(data.entryId)
 })
 

@@ -178,7 +178,7 @@ export const giveReceipts = (
   id: MessageIdData | undefined,
   { partition, segment }: Part
 ): void => {
-  const ledgerId = id === undefined ? 0n : Uint64.toBigInt(id.ledgerId)
+  const ledgerId = id === undefined ? 0n : Uint64.toRepeatedBigInt(id.ledgerId)
   const entryId = id === undefined ? 0n : Uint64.toBigInt(id.entryId)
   const size = ranges.reduce((sum, { count }) => sum + count, 0)
   let index = 0

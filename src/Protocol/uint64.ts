@@ -13,6 +13,18 @@ export const max: bigint = 0xffffffffffffffffn
 export const toBigInt = (value: Long): bigint =>
   value.high === 0 ? BigInt(value.low >>> 0) : (BigInt(value.high >>> 0) << 32n) | BigInt(value.low >>> 0)
 
+const recent = { low: 0, high: 0, value: 0n }
+
+/** Like `toBigInt`, for a field that mostly repeats, such as a ledger's id. Each conversion allocates, and queued entries keep the result. */
+export const toRepeatedBigInt = (field: Long): bigint => {
+  if (field.low !== recent.low || field.high !== recent.high) {
+    recent.low = field.low
+    recent.high = field.high
+    recent.value = toBigInt(field)
+  }
+  return recent.value
+}
+
 /** An unsigned 64-bit value as the protobuf encoder takes it: a number, or else two 32-bit halves. */
 export const fromBigInt = (value: bigint): U64Input =>
   // Each operation on a bigint allocates, and nearly all ids fit one half.

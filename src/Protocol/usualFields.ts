@@ -5,8 +5,9 @@
  * The generated codec makes an object for each field. Those objects would live as long as the message, and a handler
  * that calls `Effect.gen` keeps its message until the next full garbage collection.
  */
-import { type Properties, setProperty } from "../internal/properties.ts"
+import type { Properties } from "../internal/properties.ts"
 import { readShortText, RecentTexts } from "../internal/shortText.ts"
+import { propertiesOf, sharedPairs } from "./repeatedMetadata.ts"
 import { tags } from "./singleMessage.ts"
 
 const lengthDelimited = 2
@@ -32,12 +33,12 @@ export class UsualFields {
   }
 
   readProperties(): Properties {
-    const properties: Record<string, string> = {}
+    const pairs: Array<{ key: string; value: string }> = []
     for (let position = 0; this.skipTo(tags.properties); position += 2) {
       this.readLength()
-      setProperty(properties, this.readPart(position), this.readPart(position + 1))
+      pairs.push({ key: this.readPart(position), value: this.readPart(position + 1) })
     }
-    return properties
+    return pairs.length === 0 ? {} : propertiesOf(sharedPairs(pairs))
   }
 
   /** Narrows this reader to the ordering key, or else the key, of the metadata between two offsets. It allocates nothing. */

@@ -30,16 +30,13 @@ export const pairsOf = (
   return Object.keys(record).map((key) => ({ key, value: record[key] }))
 }
 
-/** Sets a property. A name such as `__proto__` becomes an ordinary own property. */
-export const setProperty = (properties: Record<string, string>, name: string, value: string): void => {
-  if (!(name in properties)) properties[name] = value
-  else Object.defineProperty(properties, name, { value, enumerable: true, writable: true, configurable: true })
-}
-
-/** The properties of a message or a command. */
+/** The properties of a message or a command. A name such as `__proto__` becomes an ordinary own property. */
 export const fromPairs = (pairs: ReadonlyArray<{ readonly key: string; readonly value: string }>): Properties => {
   const properties: Record<string, string> = {}
-  for (const { key, value } of pairs) setProperty(properties, key, value)
+  for (const { key, value } of pairs) {
+    if (!(key in properties)) properties[key] = value
+    else Object.defineProperty(properties, key, { value, enumerable: true, writable: true, configurable: true })
+  }
   return properties
 }
 

@@ -1,6 +1,7 @@
 /** Texts that identify an entry or a message of a consumer, over all its deliveries, and whether an entry has a key. */
 import type { Envelope } from "../../Message.ts"
 import { type EntryId, keyOf, lastOf } from "../../MessageId.ts"
+import { hasPartitionKey } from "../../Protocol/presence.ts"
 import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 
 /** Identifies an entry, over all its deliveries. */
@@ -20,4 +21,4 @@ export const copiesKeyOf = ({ batchIndex, received }: Envelope): string =>
 
 /** Whether an entry's own metadata has a key or an ordering key. */
 export const hasKey = (metadata: MessageMetadata): boolean =>
-  Object.hasOwn(metadata, "partitionKey") || Object.hasOwn(metadata, "orderingKey")
+  hasPartitionKey(metadata) || Object.hasOwn(metadata, "orderingKey")

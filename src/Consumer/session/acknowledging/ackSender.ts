@@ -294,8 +294,10 @@ export class AckSender extends SessionComponent {
 
   private onConfirmed({ entries, parts, upTo }: Acks<Receipt>): void {
     this.deps.position.continuity.onConfirmed(upTo, entries)
-    for (const entry of entries) this.furthestConfirmed = MessageId.further(this.furthestConfirmed, entry)
-    for (const part of parts) this.furthestConfirmed = MessageId.further(this.furthestConfirmed, part.entries[0])
+    let furthest = this.furthestConfirmed
+    for (const entry of entries) furthest = MessageId.further(furthest, entry)
+    for (const part of parts) furthest = MessageId.further(furthest, part.entries[0])
+    this.furthestConfirmed = furthest
   }
 
   /**

@@ -85,9 +85,13 @@ export class UnconfirmedAcks<Receipt> {
    * would lose the message. `ordered` counts the messages if the entry `isOrdered`. Returns false if the acknowledgement waits.
    */
   add(entries: ReadonlyArray<EntryId>, ordered = 0): boolean {
+    this.ackGuard.settled(entries)
+    if (this.waiting.isIdle) {
+      this.enqueue(entries, ordered > 0)
+      return true
+    }
     // A batch that is finished by an id has no message to tell.
     if (entries.length === 1 && this.waiting.end(entries[0])) ordered ||= 1
-    this.ackGuard.settled(entries)
     const waits = this.waiting.keep(entries, ordered)
     if (waits) this.duplicates.onDone(entries)
     else this.enqueue(entries, ordered > 0)
@@ -96,8 +100,10 @@ export class UnconfirmedAcks<Receipt> {
   }
 
   private enqueue(entries: ReadonlyArray<EntryId>, isOrdered: boolean): void {
-    for (const entry of entries) this.entries.push(entry)
-    if (isOrdered) { for (const entry of entries) this.ordered.push(entry) }
+    for (const entry of entries) {
+      this.entries.push(entry)
+      if (isOrdered) this.ordered.push(entry)
+    }
     this.duplicates.onDone(entries)
     this.passRemoved(entries)
   }

@@ -37,6 +37,11 @@ export class WaitingAcks {
     return this.batches.find(isHalfDone)
   }
 
+  /** Whether nothing waits, and nothing would. That is the usual case. */
+  get isIdle(): boolean {
+    return this.batches.length === 0 && this.done.size === 0
+  }
+
   has(entry: EntryId): boolean {
     return this.done.size > 0 && EntrySet.has(this.done, entry)
   }

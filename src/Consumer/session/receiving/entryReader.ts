@@ -16,6 +16,7 @@ import { BatchView } from "../../../Protocol/batchView.ts"
 import * as Compression from "../../../Protocol/compression.ts"
 import * as Frame from "../../../Protocol/frame.ts"
 import { minRecycledSize } from "../../../Protocol/frameSplitter.ts"
+import { hasDeliveryTime } from "../../../Protocol/presence.ts"
 import { type CommandMessage, type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import * as SingleMessage from "../../../Protocol/singleMessage.ts"
 import * as PulsarError from "../../../PulsarError.ts"
@@ -146,7 +147,7 @@ export class EntryReader extends SessionComponent<Deps> {
     if (this.askedAgain.size > 0) EntrySet.removeInPlace(this.askedAgain, [entry])
     const { brokerEntryMetadata, checksum, metadata, payload } = decoded.success
     if (ChunkAssembly.isChunk(metadata)) ChunkSplitter.restore(metadata)
-    const isFresh = command.redeliveryCount === 0 && !Object.hasOwn(metadata, "deliverAtTime")
+    const isFresh = command.redeliveryCount === 0 && !hasDeliveryTime(metadata)
     if (isFresh) this.deps.onFreshEntry()
     position.onEntry(metadata)
     this.deps.watch.onEntry(entry, metadata, isFresh)
