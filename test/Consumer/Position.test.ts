@@ -97,7 +97,7 @@ describe("TopicPosition", () => {
     const seek = (batchIndex: number, inclusive: boolean) =>
       TopicPosition.toSeek(TopicPosition.ofMessage(new MessageId(3n, 5n, -1, batchIndex, 70), inclusive))
     const bits = (words: ReadonlyArray<unknown> | null | undefined) =>
-      (words ?? []).map((word) => Uint64.toBigInt(word as never)).reduce(
+      (words ?? []).map((word) => typeof word === "number" ? BigInt(word) : Uint64.toBigInt(word as never)).reduce(
         (all, word, i) => all | (word << BigInt(64 * i)),
         0n
       )

@@ -52,9 +52,8 @@ export const costly = [
   "test/conformance/unreadable.broker.test.ts",
   // It waits for a minute.
   "test/large/pauses.broker.test.ts",
-  // Each takes a minute or two on a real broker.
+  // It takes two minutes, and the gate has its cases on TestBroker.
   "test/conformance/continuity.broker.test.ts",
-  "test/scalable/pulsar.broker.test.ts",
   // It unloads topics dozens of times.
   "test/conformance/rollovers.broker.test.ts",
   // They start many processes of other clients.
