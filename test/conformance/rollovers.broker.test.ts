@@ -97,6 +97,9 @@ describe.skipIf("missing" in given)("a topic that rolls over", () => {
         assertSame(yield* Fiber.join(following), sent)
         // A refresh interrupts the view's read, which then decodes the messages again that it had taken.
         yield* eventually("the view's last message", () => ofView.calls.count >= total)
+        // The view decodes its last messages before it applies them.
+        const lastKey = numbers(perLedger, (ledgers - 1) * perLedger / 2).at(-1)!
+        yield* eventually("the view's last value", view.get(lastKey))
         yield* view.refresh
         assert.deepStrictEqual([ofView.calls.count, ofReader.calls.count], [total, total])
         assert.deepStrictEqual(log.codes().filter((code) => code !== "acks_unconfirmed"), [])
