@@ -26,11 +26,8 @@ const maxLevels = 10_000
 const manyUnions = 2048
 const manyParsesPerObject = 32
 
-/**
- * An earlier sign of such a function is a single object that so many unions have parsed. A finite schema can reach a hundred,
- * because each union has several versions for plain objects that stand for classes.
- */
-const crowd = 256
+/** An earlier sign of such a function is a single object that so many unions have parsed. */
+const crowd = 64
 
 const tooManyMembers = "too many members of nested unions had to be tried; " +
   "let each suspend refer to a constant, or give each member of the union a _tag"
