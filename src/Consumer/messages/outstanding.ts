@@ -84,6 +84,11 @@ export const outstandingOf = <M extends Listed>({ batchIndex, received }: M): Ou
 export class Outstanding<M extends Listed> {
   private newest: OutstandingMessage<M> | undefined
   private size = 0
+  /**
+   * The message whose handler has started last, if that is its only reason. It is listed only when the list is read or grows, so a loop
+   * with one worker lists nothing.
+   */
+  private unlisted: M | undefined
   private readonly index = new Map<string, ReadonlyArray<OutstandingMessage<M>>>()
   private lastDeliveriesUntilRefresh = firstRefreshAfter
   private readonly placeAll: () => void
@@ -98,14 +103,16 @@ export class Outstanding<M extends Listed> {
   /** The oldest first. */
   get all(): ReadonlyArray<OutstandingMessage<M>> {
     this.placeAll()
+    this.listRunning()
     const all: Array<OutstandingMessage<M>> = []
     for (let one = this.newest; one !== undefined; one = one.previous) all.push(one)
     return all.reverse()
   }
 
   /** The listed messages of one delivery of an entry. */
-  ofEntry({ listed, moreListed }: ListedEntry): ReadonlyArray<OutstandingMessage<M>> {
-    return [listed, ...moreListed?.values() ?? []].filter((one) => one !== undefined)
+  ofEntry(entry: ListedEntry): ReadonlyArray<OutstandingMessage<M>> {
+    this.listRunning()
+    return [entry.listed, ...entry.moreListed?.values() ?? []].filter((one) => one !== undefined)
       .sort((a, b) => a.message.batchIndex - b.message.batchIndex)
   }
 
@@ -121,6 +128,7 @@ export class Outstanding<M extends Listed> {
   }
 
   private findByKey(key: string): ReadonlyArray<OutstandingMessage<M>> {
+    this.listRunning()
     this.indexNewOnes()
     return this.index.get(key)?.filter(({ message }) => stateOf(message) !== State.void) ?? []
   }
@@ -144,12 +152,16 @@ export class Outstanding<M extends Listed> {
   }
 
   onHandlerStarted(message: M): void {
-    const one = this.add(message)
+    this.listRunning()
+    const one = outstandingOf(message)
+    if (one === undefined) return void (this.unlisted = message)
+    one.message = message
     one.running = one.running.length === 0 ? [message] : [...one.running, message]
   }
 
   /** It does nothing if no handler has started with this object. */
   onHandlerEnded(message: M): void {
+    if (this.unlisted === message) return void (this.unlisted = undefined)
     const one = outstandingOf(message)
     if (one === undefined || !one.running.includes(message)) return
     one.running = one.running.length === 1 ? none : one.running.filter((other) => other !== message)
@@ -213,7 +225,15 @@ export class Outstanding<M extends Listed> {
 
   // ---- the list ------------------------------------------------------------------------------------------------
 
+  private listRunning(): void {
+    const { unlisted } = this
+    if (unlisted === undefined) return
+    this.unlisted = undefined
+    this.add(unlisted).running = [unlisted]
+  }
+
   private add(message: M): OutstandingMessage<M> {
+    this.listRunning()
     const known = outstandingOf(message)
     if (known !== undefined) {
       known.message = message
