@@ -24,6 +24,26 @@ import { tlsRule } from "./Transport/tlsRule.ts"
  * A source of credentials that fails is an `AuthenticationError`, and one that hangs is a `TimeoutError` after the
  * client's `connectTimeout`.
  *
+ * @example A method of your own
+ * ```ts
+ * import { Effect, Redacted } from "effect"
+ * import { type Auth, PulsarError } from "effect-pulsar"
+ *
+ * const loadKey = async () => "key-1" // from your secret store
+ *
+ * const auth: Auth.Auth = {
+ *   method: "api-key",
+ *   data: Effect.tryPromise({
+ *     try: async () => Redacted.make(new TextEncoder().encode(await loadKey())),
+ *     catch: (cause) =>
+ *       new PulsarError.PulsarError({
+ *         operation: "connect",
+ *         reason: new PulsarError.AuthenticationError({ message: "no key", cause })
+ *       })
+ *   })
+ * }
+ * ```
+ *
  * @category models
  */
 export interface Auth {

@@ -1,6 +1,21 @@
 /**
  * Checkpoints. A checkpoint is a reader's position on a scalable topic: the last message that it has read of each segment. Get one from
  * `reader.checkpoint`, store its bytes, and pass it to a later reader as `start`.
+ *
+ * @example Resume where the last reader has stopped
+ * ```ts
+ * import { Effect, Stream } from "effect"
+ * import { Checkpoint, Codec, Reader, Topic } from "effect-pulsar"
+ *
+ * const orders = Topic.make("topic://public/default/orders", { codec: Codec.string })
+ *
+ * const catchUp = Effect.fn(function*(saved: Uint8Array | undefined) {
+ *   const start = saved === undefined ? "earliest" : yield* Effect.fromResult(Checkpoint.fromBytes(saved))
+ *   const reader = yield* Reader.make({ topic: orders, start })
+ *   yield* Stream.runForEach(reader.messagesToEnd, (message) => Effect.log(message.value))
+ *   return Checkpoint.toBytes(yield* reader.checkpoint)
+ * }, Effect.scoped)
+ * ```
  */
 import * as Result from "effect/Result"
 import * as MessageId from "./MessageId.ts"

@@ -3,6 +3,8 @@
  *
  * Applications need only {@link ChunkOptions} and {@link IncompleteReason}. The splitter and the reducer are public for
  * tools and tests: they work without a client, a broker or a clock.
+ *
+ * `examples/splitter.test.ts` has a property test with both.
  */
 
 /**

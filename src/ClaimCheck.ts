@@ -113,6 +113,9 @@ export type Options =
     /**
      * How stored objects are named. With `"content"`, the default, the key depends only on the bytes, so equal values
      * share one object. With `"unique"`, each message has its own object.
+     *
+     * Each put resets an object's age, so a bucket's lifecycle rule is also safe for an object that several messages
+     * share.
      */
     readonly keys?: "content" | undefined
     /**
@@ -463,6 +466,14 @@ class Wrapped<A, I> implements ClaimCheck<A, I> {
  *
  * During an outage of the store, `deliveries` emits the message as `Undecodable`, and goes on. {@link ClaimStoreError}
  * says which failures are outages.
+ *
+ * Fewer requests run at once while the store throttles or stalls. Calls run in their order, so open a second store for
+ * small objects that must not wait behind large ones. Waiting objects count towards the client's `memoryLimit`, which
+ * stops a `sink` and sends with `onQueueFull: "fail"`. The client doesn't repeat the calls of a store of your own.
+ *
+ * On a topic in use, an old payload may begin with the header's bytes `AC 01`. It is decoded whole if it is no valid
+ * frame, or if the frame's value doesn't fit the writer's schema. If that doesn't tell your messages apart, wait for an
+ * empty backlog and switch all programs together.
  *
  * @example Documents in a folder
  * ```ts

@@ -137,6 +137,9 @@ export const layerMemory: Layer.Layer<ClaimCheckStore> = Layer.effect(ClaimCheck
  * Processes of different users need a common group and a umask of 002. A folder that is gone or wholly empty, as after
  * an unmount, counts as an outage of the store.
  *
+ * The client can recognise an unmounted volume only if its bare mount point is empty. So keep no file there, and open
+ * no store there.
+ *
  * @category layers
  */
 export const layerFileSystem = (options: {

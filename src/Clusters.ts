@@ -91,6 +91,8 @@ export interface Failover extends FailoverOptions {
  *   probe. The `make` of a producer or consumer waits for that switch, even if the first cluster has refused the
  *   credentials.
  *
+ * A probe is only a lookup, so it doesn't notice failed storage.
+ *
  * @example A primary and a standby
  * ```ts
  * import { Clusters, PulsarClient } from "effect-pulsar"

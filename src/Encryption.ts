@@ -104,6 +104,11 @@ export interface ConsumerOptions {
    * - `"discard"`: the message is acknowledged, and so is lost.
    * - `"consume"`: `deliveries` delivers the message still encrypted, as an `Undecodable` with an
    *   {@link EncryptionContext}. For all other ways of receiving, `onUndecodable` decides.
+   *
+   * With `"fail"`, the tries of an ordered loop use no attempt. With `"consume"`, the message holds its key too, unless
+   * `onUndecodable` drops it, and each of its deliveries uses an attempt.
+   *
+   * On Shared, a message with a chunk that couldn't be decrypted may be late by `chunks.expireIncompleteAfter`.
    */
   readonly onFailure?: "fail" | "discard" | "consume" | undefined
   /** The key source's time limit for one data key. Later messages wait while the key is fetched. Default 10 seconds. */

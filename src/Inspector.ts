@@ -22,6 +22,16 @@ export { type ConnectionView, type Snapshot, snapshot } from "./Inspector/snapsh
  * consumer's "Unacked" count is an estimate that includes queued messages. It is unknown after an acknowledgement that
  * is cumulative or by id. `Inspector.snapshot` gives the data to a program.
  *
+ * For a consumer that is silent, the page tells these causes apart:
+ *
+ * | the inspector shows | cause |
+ * | --- | --- |
+ * | not connected | the inspector's section "Incidents" has the reason |
+ * | queued messages, all handlers busy | handlers hang or are slow |
+ * | queued messages, no handler | nothing receives, `run` has ended, or held keys have filled the memory |
+ * | no permits, nothing queued | the consumer is paused |
+ * | an ageing chunked message | chunks are missing; its producer may have died |
+ *
  * @example The page on a port of its own
  * ```ts
  * import * as NodeHttpServer from "@effect/platform-node/NodeHttpServer"

@@ -1,5 +1,15 @@
 /**
  * The Pulsar client. It owns what producers and consumers share: connections, lookups, the memory limit and ids.
+ *
+ * The client checks every size and count that a broker or producer announces, before it allocates memory:
+ *
+ * | number | limit |
+ * | --- | --- |
+ * | a frame | the broker's `max_message_size` (5 MiB before the handshake) + 10 KiB; 128 MiB for a list of topics. A larger one ends the connection |
+ * | decompressed bytes | the declared size, and the consumer's `maxUncompressedSize` |
+ * | chunks | the consumer's `chunks.maxChunks` and `chunks.maxChunkedMessageSize` |
+ * | recipients of an encrypted message | the consumer tries the keys of at most 100 |
+ * | partitions of a topic | 100,000 |
  */
 import * as Clock from "effect/Clock"
 import type * as Config from "effect/Config"
@@ -70,6 +80,9 @@ export interface Options {
    * - A consumer with a topic pattern finds new topics only every `partitionUpdateInterval`.
    * - A gateway's 408, 429 and 5xx are retried. After its 403 the client asks the other hosts, and then fails with an
    *   `AuthorizationError`.
+   *
+   * After a topic's migration to another cluster, new producers and consumers and the search for partitions still start
+   * at this URL. Change it before you switch off the old cluster.
    */
   readonly serviceUrl: string
   /** The authentication method. Default `Auth.none`. */
@@ -91,6 +104,14 @@ export interface Options {
   /**
    * The time limit for one request to the broker. It also limits the whole creation of a producer or consumer,
    * including retries. Default 30 seconds.
+   *
+   * The client doesn't take a late answer for "no more messages". So on a slow network, a call waits or fails:
+   *
+   * - `messagesToEnd`, `hasNext` and `lastMessageIds` fail if the broker doesn't say where the topic ends, and the next
+   *   call asks again. On a terminated topic, a dispatch rate limit can make them fail too.
+   * - No chunked message expires while the network pauses, and no consumer takes the pause for the end of a terminated
+   *   topic.
+   * - `runTransactions` waits as if an open transaction withheld messages.
    */
   readonly operationTimeout?: Duration.Input | undefined
   /**
@@ -137,6 +158,16 @@ export interface Options {
    *
    * No message is lost, but some stalls then last until a reconnect or an unload, without a warning. See
    * docs/broker-load.md#without-idle-checks. Keep the default for chunks on a Shared subscription.
+   *
+   * These stalls then go unnoticed:
+   *
+   * - A consumer, reader or view has subscribed during an unload or deletion, and is left on the closed topic.
+   * - The broker has forgotten a durable consumer or its permits, or has stopped dispatching, as it can on Key_Shared.
+   * - The broker has reached its limit of unacknowledged messages, or can't read an entry. An unload doesn't remove
+   *   these causes.
+   * - A Shared subscription stalls at a chunked message, and no remaining consumer has had a chunk.
+   *
+   * Terminated topics still end, and readers still notice skipped messages.
    */
   readonly idleChecks?: boolean | undefined
   /**
@@ -151,6 +182,9 @@ export interface Options {
    * - A message keeps an existing `traceparent`, so dead letters and retries stay in the original trace.
    * - The attributes follow OpenTelemetry's
    *   [conventions](https://opentelemetry.io/docs/specs/semconv/messaging/messaging-spans/) for messaging.
+   *
+   * The log line of a failed handler has the IDs of the handler's span. That span has ended by then, so the line is not
+   * one of its events.
    */
   readonly tracing?: boolean | undefined
   /**
@@ -170,6 +204,11 @@ export interface Options {
   /**
    * Properties to add to every message that this client sends, including dead letters and retry messages. If a name
    * occurs twice, the message's own property wins, then the producer's. Default: none.
+   *
+   * The option is a record, or a function of the topic's full name, such as
+   * `() => Effect.map(Tenant, (tenant) => ({ tenant }))`. Make a service such as `Tenant` a `Context.Reference`, which
+   * has a default, because the function also runs outside your requests: for dead letters, and in an outbox's relay.
+   * Those messages can't be sent as long as the function fails.
    */
   readonly messageProperties?: MessageProperties | undefined
   /**
@@ -220,6 +259,21 @@ export interface PulsarClient {
    * the call gives replace those of the list, also for the probes.
    *
    * Switching to the URL in use only renews the credentials.
+   *
+   * Every switch, also an automatic one, has these effects:
+   *
+   * | subject | after the switch |
+   * | --- | --- |
+   * | pending sends | go to the new cluster in order, and the old one may have stored them too. With `onSwitch: "fail"` they fail with a retryable `ConnectionError` |
+   * | a half-sent chunked message | is sent again from its first chunk. A `sendStream` fails with a retryable `ConnectionError` instead |
+   * | sequence ids | keep counting. If the new cluster knows a higher id for the producer, waiting sends fail with a retryable `ConnectionError`, and the producer continues from that id, unless it has `initialSequenceId` |
+   * | exclusive access | is requested again. It never excludes a writer on another cluster |
+   * | queued messages, unconfirmed acknowledgements, nacks | are forgotten |
+   * | a message from before the switch | `ack`, `deadLetter` and `reconsumeLater` fail with a `NotAllowedError`, which `run` tolerates and your own calls must catch. `nack` does nothing, and `message.schema` may fail |
+   * | a durable subscription | continues at its position on the new cluster. If that cluster lacks the subscription, it begins at the **earliest** message |
+   * | readers, and consumers with `durable: false` | resume by publish time, and repeat some messages |
+   * | table views | reread the topic, and may show older values meanwhile |
+   * | transactions | are aborted first, and running commits get up to 2 seconds. If the abort doesn't reach the old cluster, readers on that cluster wait until the transaction expires. `runTransactions` goes on |
    */
   readonly switchTo: (cluster: Clusters.Cluster) => Effect.Effect<void, PulsarError.PulsarError>
   /** The combined connection state of all producers and consumers of this client. It is `Idle` while there are none. */

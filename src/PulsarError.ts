@@ -102,6 +102,14 @@ export class AuthorizationError
  * The topic, its namespace or its tenant does not exist, and the broker does not create it. The admin client also gives
  * this reason for a missing cluster, subscription or schema.
  *
+ * Open producers and consumers can meet it after a deletion:
+ *
+ * - If a topic without partitions is deleted, they go on if the broker creates the topic again automatically, and
+ *   otherwise fail. On the new topic, consumers begin at their `initialPosition`, or at the earliest message if they
+ *   had lost their connection.
+ * - They fail if a partitioned topic is deleted, or if a topic is created again with fewer partitions, or with
+ *   partitions where it had none. A consumer of several topics doesn't fail, but waits for that topic to return.
+ *
  * @category errors
  */
 export class TopicNotFoundError
@@ -190,6 +198,9 @@ export class QuotaExceededError
  * The message does not fit into one broker entry, and was not (or could not be) sent in chunks.
  *
  * A message also gets this reason if it exceeds 2 GiB or `spooling.maxBytes`, or if its metadata alone fills an entry.
+ *
+ * A chunked send fails with this reason if a reconnect in the middle of the message leads to a broker with a smaller
+ * limit.
  *
  * @category errors
  */
@@ -303,6 +314,32 @@ export class QueueFullError extends Schema.TaggedError<QueueFullError>(`${id}/Qu
 /**
  * The schema is incompatible with the topic's existing schemas.
  *
+ * A new producer also fails with this reason for the differences below, which a broker accepts, and with which a Java
+ * consumer would read wrong values or fail.
+ *
+ * | schema | refused difference |
+ * | --- | --- |
+ * | Avro | a time's unit or `jsr310`, unless the producer can adopt the topic's |
+ * | Avro | a decimal's scale; a decimal as text or as bytes; Kafka Connect's header before the payload (`__AVRO_READ_OFFSET__`) |
+ * | JSON | a time as a count, as seconds, as text or as a list. `Codec.standard` only warns, and needs a `definition` |
+ * | Protobuf | a top-level field's number or type, even `bytes` for a `string` or `int64` for an `int32`; a missing `required` field |
+ * | native Protobuf | the same at any depth; an enum's numbers; separate fields for a `oneof`; a proto3 field where the topic's is `required` or has another default |
+ * | key/value | the encoding; a part's type; any other row within a part |
+ * | string | the charset |
+ * | none | JSON, text or Protobuf on a topic of another format; Avro on a topic with any schema |
+ *
+ * A single Avro or JSON send fails if a value doesn't fit Java's `byte`, `short`, `char`, `UUID`, `BigDecimal`,
+ * `BigInteger` or `String`. JSON that is sent without a schema must fit the topic's definition in the same way, and
+ * also its `int` and `long`. An outbox's relay converts a row's times, and holds a row that a producer would refuse.
+ *
+ * Dead letters, retry messages and the copies of `Codec.encodedAs("message")` are never compared.
+ *
+ * A producer that can't read the schemas tries until `operationTimeout`, and then fails. It starts without the
+ * comparison if its role may not read them, or if the broker has lost them.
+ *
+ * A producer only gets a warning if its schema is one of the topic's versions, or if those versions disagree on the
+ * difference.
+ *
  * @category errors
  */
 export class IncompatibleSchemaError
@@ -363,6 +400,10 @@ export class NotAllowedError extends Schema.TaggedError<NotAllowedError>(`${id}/
  * An option or argument is invalid. Nothing was sent, and no connection was attempted.
  *
  * A routing function that names no partition causes this reason too.
+ *
+ * A codec's constructor throws this error. For a wrong option, `ClaimCheck` and the key sources of `Encryption` throw a
+ * `TypeError` instead. `Auth.oauth2`, `Clusters.poll` and `Inspector.layer` have no error channel, so they die with the
+ * error as a defect.
  *
  * @category errors
  */
@@ -440,6 +481,12 @@ export class DecodeError extends Schema.TaggedError<DecodeError>(`${id}/DecodeEr
    *
    * The union may be the whole value, or a field of an envelope at any depth. A union inside a known type, a list or a map doesn't
    * count, because the rest of such a message may be needed. An error takes this field over from a `cause` that is a `DecodeError`.
+   *
+   * In an envelope, nothing else may have a tag, or the codec can't tell which part is the event, and names no case for
+   * the union. So the envelope must have no second union of structs, and any other field called `type` or `_tag` must
+   * be a `Schema.String` instead of a literal.
+   *
+   * Protobuf needs no such case, because a new member of a `oneof` arrives as an unset one.
    */
   unknownCase: Schema.optional(Schema.String),
   cause: Schema.optional(Schema.Defect())
@@ -535,6 +582,19 @@ export const Reason = Schema.Union([
 /**
  * The union of all reasons that a {@link PulsarError} can have.
  *
+ * The official Node client, `pulsar-client`, names a failure in its error's text. These are the reasons for its names:
+ *
+ * | in that client's text | reason |
+ * | --- | --- |
+ * | `TimeOut`, `ConnectError` | `TimeoutError`, `ConnectionError` |
+ * | `AuthenticationError`, `AuthorizationError` | the same |
+ * | `AlreadyClosed`, `IncompatibleSchema`, `ProducerFenced`, `TopicNotFound`, `TopicTerminated` | the same, with `Error` at the end |
+ * | `ConsumerBusy`, `ProducerBusy` | `BusyError` |
+ * | `InvalidConfiguration`, `InvalidTopicName`, `InvalidUrl` | `InvalidConfigError` |
+ * | `ProducerQueueIsFull`, `MessageTooBig` | `QueueFullError`, `MessageTooLargeError` |
+ * | `ProducerBlockedQuotaExceededError`, `ProducerBlockedQuotaExceededException` | `QuotaExceededError` |
+ * | `CryptoError`, `ServiceUnitNotReady` | `EncryptionError`, `ServiceNotReadyError` |
+ *
  * @category errors
  */
 export type Reason = typeof Reason.Type
@@ -588,21 +648,23 @@ export const isPulsarError = (u: unknown): u is PulsarError => u instanceof Puls
 /**
  * The transaction was aborted: none of its sends and acknowledgements took effect.
  *
+ * Its `kind` tells the remedy:
+ *
+ * | `kind` | cause | remedy |
+ * | --- | --- | --- |
+ * | `timeout` | The work took longer than `timeout` | Raise `timeout`, or do less in one transaction |
+ * | `conflict` | A message is already acknowledged, in another transaction, becoming a dead letter, or from before a seek | Nack the messages. Only unfinished ones are redelivered |
+ * | `disconnected` | The answer to a send or acknowledgement was lost | Retry. Deduplication on the output makes this rarer |
+ * | `duplicate` | Deduplication dropped a new message | Check the producer's `name` and `initialSequenceId` |
+ * | `nested` | The failure of an inner `withTransaction` was caught | Catch it inside the inner transaction |
+ * | `broker` | The broker or an operator ended the transaction | Retry, and read the broker's log |
+ *
  * @category errors
  */
 export class TransactionAbortedError
   extends Schema.TaggedError<TransactionAbortedError>(`${id}/TransactionAbortedError`)("TransactionAbortedError", {
     message: Schema.String,
-    /**
-     * Why the transaction was aborted.
-     *
-     * - `timeout`: the work took too long.
-     * - `conflict`: a message is acknowledged already, or another transaction holds it.
-     * - `disconnected`: the answer to a send or an acknowledgement was lost.
-     * - `duplicate`: the broker's deduplication dropped a message.
-     * - `nested`: an inner `withTransaction` failed.
-     * - `broker`: the broker or an operator ended it.
-     */
+    /** Why the transaction was aborted. The comment of this class has the cause and the remedy for each kind. */
     kind: Schema.Literals(["timeout", "conflict", "disconnected", "duplicate", "nested", "broker"])
   })
 {

@@ -63,11 +63,16 @@ export interface Options<A> {
    * `DateTime.toEpochMillis(time)`. A message id belongs to one partition of one topic. With several partitions or
    * topics, pass a function that returns the position for each. On a scalable topic a `Checkpoint` takes the place of a
    * message id.
+   *
+   * If a chunked message begins before the start id and ends after it, the reader goes back for its earlier chunks.
+   * With `readCompacted`, a time before the stored messages reads the compacted topic from its beginning.
    */
   readonly start: Destination | Checkpoint
   /**
    * Whether to read the message that `start` names: the message with that id, or with `"latest"` the topic's last
    * message. Default false: reading starts after it.
+   *
+   * With `"latest"`, a reader gets no last message if an unfinished upload follows it, although `hasNext` is true.
    */
   readonly inclusive?: boolean | undefined
   /**
@@ -116,6 +121,15 @@ export interface Options<A> {
   /**
    * What happens if the broker has certainly deleted messages before the reader got them. With `"fail"`, the default, one read fails
    * with a `MessagesMissedError`, after the earlier messages. The next read goes on. With `"skip"` the reader only warns.
+   *
+   * The reader can be sure of a loss only if it has seen the id of one of the deleted messages. It learns the id of the
+   * topic's last message when it starts, and again when `messagesToEnd` starts. When it isn't sure, it only warns with
+   * `reader_missed_messages`. That is the case before Pulsar 3.2.3, and at any other gap in the ids, which may have
+   * held only a transaction's marker.
+   *
+   * It also warns if the broker has deleted the message at its start id, or the last one that it got before an outage,
+   * even if it has missed nothing. After an outage it can warn for a partition that has had no message, because the
+   * broker deletes an empty ledger whatever the retention.
    */
   readonly onMissed?: "fail" | "skip" | undefined
   /**
@@ -132,6 +146,21 @@ export interface Options<A> {
 /**
  * An open reader. All its reads share one position: two streams, or a stream and a `readNext`, each get a part of the
  * messages. If a stream ends early, the next read gets the messages that it didn't emit.
+ *
+ * This is what a read does at a message that it can't deliver:
+ *
+ * | problem | `readNext` and `messages` | `deliveries` |
+ * | --- | --- | --- |
+ * | The codec fails, or the message stays encrypted | fail once with a `DecodeError`, unless `onUndecodable` is `"skip"` | `Undecodable` |
+ * | The entry is damaged | fail once with a `DecodeError`, unless `onUndecodable` is `"skip"` | the same |
+ * | The broker has deleted unread messages | fail once with a `MessagesMissedError`, unless `onMissed` is `"skip"` | the same |
+ * | A claim check's store has an outage, or refuses the object | fail and stay at the message, also with `"skip"` | `Undecodable` |
+ * | A chunked message is invalid or too large, or compaction has destroyed it | fail once with an `IncompleteError`, unless `chunks.onIncomplete` is set | `Incomplete` |
+ * | Chunks expire | skip the message with a warning. It still arrives if its producer finishes it | `Incomplete` |
+ * | A chunked message exceeds the pending limits | get the message in the right order, by reading it again. With `chunks.onIncomplete: "ack"` they skip it | `Incomplete` |
+ * | Decryption fails, with `onFailure: "fail"` | retry a minute later, out of order. `messagesToEnd` waits for it | the same |
+ *
+ * A read that fails once comes after the earlier messages, and the next read goes on behind the problem.
  *
  * @category models
  */

@@ -47,6 +47,9 @@ const accepts = (state: ConnectionState, tolerance: Duration.Duration): Effect.E
  * Tells whether the client is ready. It isn't when a producer or consumer has failed permanently or has had no connection for
  * `tolerance`, or when the client is closed. A client without producers and consumers is ready. It sends no request.
  *
+ * A producer that waits for exclusive access has no connection, and so makes its client unready. Give a standby's
+ * producer a client of its own.
+ *
  * @category getters
  */
 export const isReady = Effect.fnUntraced(function*(

@@ -56,6 +56,21 @@ const codecOf = <C>(operation: string, options: { readonly codec: C }): C => {
  *
  * Throws a `PulsarError` with an `InvalidConfigError` without a codec, or for something else in its place, such as a schema.
  *
+ * A broker stores nothing of a `non-persistent://` topic, so a consumer loses messages while it is away or its queue is
+ * full. Such a topic also differs in these ways:
+ *
+ * - A new consumer requests its whole `receiverQueueSize` at once, despite `maxReceiveBytes`. With large messages,
+ *   choose a small queue.
+ * - Readers and table views begin with the next message, and `messagesToEnd` is empty.
+ * - All messages have the same id, so you can't use an id as a position. A seek to `"earliest"`, `"latest"` or a time
+ *   only drops the queued messages.
+ * - `nack` and `readCompacted` have no effect. A delay is refused, and so is chunking, because single chunks could be
+ *   lost.
+ *
+ * On a scalable topic, whose name begins with `topic://`, the client refuses these features with an error that gives
+ * the reason: `"failover"`, `ackCumulative`, a consumer's `seek`, `readCompacted`, the options for routing and for
+ * Key_Shared, sequence ids, `initialSubscription`, replication and `clusters`.
+ *
  * @example A topic of JSON orders
  * ```ts
  * import { Schema } from "effect"

@@ -26,6 +26,14 @@ export interface Options {
   /**
    * Set it for `topic://` topics, which have their own coordinators. A transaction takes either them or `persistent://` topics,
    * and refuses the other kind with a `NotAllowedError`. Default false, and in a nested call the kind of the outer one.
+   *
+   * In such a transaction, a producer sends one entry at a time to each segment, and its other sends to that segment
+   * wait meanwhile. So leave batching on, and put at most some hundred delayed messages into a transaction, because
+   * they are never batched.
+   *
+   * With an HTTP service URL, make a producer or consumer of a scalable topic before the first transaction. If topics
+   * aren't created automatically, the role also needs its permission for the whole namespace, and not only for the
+   * topic.
    */
   readonly scalable?: boolean | undefined
 }
@@ -70,6 +78,12 @@ const rules = O.struct<Options>()({ timeout: timeoutRule, scalable: O.flag })
  *
  * Another consumer may have handled such a message too. The client notices that only if all earlier messages were
  * acknowledged as well.
+ *
+ * **A lost connection.** If the connection breaks with unconfirmed acknowledgements, an abort waits until the broker
+ * has dropped that connection. The client can tell that only if a producer or an Exclusive consumer used the connection
+ * too. Otherwise it warns with `transaction_holds_messages`, and the abort waits for the transaction's time to live.
+ *
+ * A send that is refused doesn't abort the transaction, if you handle its error.
  *
  * @example Move one message
  * ```ts

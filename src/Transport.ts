@@ -99,6 +99,24 @@ export interface Address {
  * The service that creates sockets. `connect` doesn't open the connection: acquiring the socket's `reader` does. So
  * `connect` fails only for unusable settings, with an `InvalidConfigError`, and the reader reports an unreachable host.
  *
+ * @example An SNI proxy
+ *
+ * This layer connects to the proxy, and names the broker in the TLS handshake. Provide it in place of `NodeTransport.layer`,
+ * with a `pulsar+ssl://` service URL. The certificate must have the broker's name.
+ *
+ * ```ts
+ * import { Effect, Layer } from "effect"
+ * import { NodeTransport, Transport } from "effect-pulsar"
+ *
+ * const sniProxy = Layer.effect(
+ *   Transport.Transport,
+ *   Effect.map(Transport.Transport, (node) => ({
+ *     connect: ({ host, tls }) =>
+ *       node.connect({ host: "proxy.example.com", port: 443, tls: { ...tls, serverName: host } })
+ *   }))
+ * ).pipe(Layer.provide(NodeTransport.layer))
+ * ```
+ *
  * @example A SOCKS proxy
  * Provide this layer in place of `NodeTransport.layer`. It trusts Node's own authorities, and ignores the settings in
  * the client's option `tls`. Give your own certificates to `Tls.connect`.

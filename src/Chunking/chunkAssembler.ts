@@ -55,6 +55,21 @@ export interface SpoolingOptions {
  * A consumer accepts chunks in any order and of many messages at once, and recognizes resent chunks. That works even
  * with a `receiverQueueSize` of 1.
  *
+ * **Temporary subscriptions.** To read parked chunks and to rescue a message, a consumer opens non-durable
+ * subscriptions. They count towards the topic's limits of consumers and subscriptions, and a rescue keeps its
+ * subscription until its message is settled.
+ *
+ * Near a limit, the warning is `topic_near_limit`, and temporary subscriptions can keep a new consumer out for up to 20
+ * seconds. This client waits that long, even beyond `operationTimeout`. Another client is refused meanwhile.
+ *
+ * While the broker refuses temporary subscriptions, broken uploads stay in the backlog, and no message is rescued. If
+ * unfinished messages then exceed `maxPendingChunkBytes`, a reader or table view fails with an `IncompleteError`,
+ * because redelivery would break its order.
+ *
+ * **Chunks of other clients.** A producer must compress a message before it splits it. Chunks that were compressed one
+ * by one are undecodable, and get no dead letter. A Stream that finds them fails, and nacks the message. With LZ4, each
+ * chunk must state its own uncompressed size, or the message counts as damaged.
+ *
  * @category options
  */
 export interface ChunkOptions {
@@ -64,6 +79,9 @@ export interface ChunkOptions {
    *
    * While the broker refuses temporary subscriptions, a reader or table view holds more messages than this option
    * allows.
+   *
+   * A consumer keeps the ids of about 90,000 parked chunks, or fewer if their messages have large properties. Beyond
+   * that, a message is redelivered, and a reader fails.
    */
   readonly maxPendingChunkedMessages?: number | undefined
   /**
@@ -136,6 +154,12 @@ export interface ChunkOptions {
    *   if the topic's limits allow fewer than three temporary subscriptions.
    * - The other consumers are paused or have full queues. Such a consumer rescues only while its handlers keep taking
    *   messages from its queue. That can delay the rescue by the time of three handler calls.
+   *
+   * Messages that were withheld together wait only once. They are then handled one after the other, with a pause of
+   * about a second.
+   *
+   * A consumer that has long had only occasional delayed messages can miss a stall for an hour, and rarely for two. A
+   * consumer that has never had a chunk can also be an hour late while other messages keep flowing.
    */
   readonly rescueAfter?: Duration.Input | undefined
   /**
@@ -159,6 +183,15 @@ export interface ChunkOptions {
    *
    * On Shared and Key_Shared, the action waits if the message's next chunk is stored, or while another consumer may
    * hold its earlier chunks. If the broker refuses temporary subscriptions, the time alone decides.
+   *
+   * On Shared, a broken upload whose consumer has reconnected or gone is removed only after all older messages are
+   * acknowledged.
+   *
+   * With `"redeliver"`, a message that can never be complete stays in the backlog, and each request acts like a nack.
+   *
+   * By default the consumer acknowledges the chunks of a message whose first chunk lies before its subscription's
+   * start, usually within 90 seconds. Until then, later messages wait on Shared before Pulsar 5, and in the following
+   * segments of a scalable topic. On Key_Shared, those of its key wait for 5 seconds.
    */
   readonly onIncomplete?: "redeliver" | "nack" | "ack" | "deadLetter" | undefined
   /** The most chunks per message. A message that declares more is given up with reason `invalid`. Default 65,536. */

@@ -14,12 +14,14 @@ import type { ConsumerChunkEvent, ConsumerSource } from "./chunkTelemetry.ts"
 export type OnIncomplete = "redeliver" | "ack" | "deadLetter" | "handOver"
 
 /**
- * Why a chunked message was given up:
+ * Why a chunked message was given up. The options in the table are those of `chunks`.
  *
- * - `"queue_full"`: too many messages were under assembly.
- * - `"memory_limit"`: the held chunks exceeded `maxPendingChunkBytes`, or the message exceeds the size limit.
- * - `"expired"`: the next chunk, or the whole message, did not arrive in time.
- * - `"invalid"`: its chunks contradict each other.
+ * | reason | cause | remedy |
+ * | --- | --- | --- |
+ * | `expired` | The producer died, retention deleted the first chunks, or a seek went into the middle of the message | Raise `expireIncompleteAfter` only if the producer is slow |
+ * | `queue_full` | More than `maxPendingChunkedMessages` messages were unfinished, and the message was not parked | Raise that option, or send fewer large messages at once |
+ * | `memory_limit` | The same for `maxPendingChunkBytes`, or the message exceeds `maxChunkedMessageSize` | Raise the option that the warning names, or use streaming |
+ * | `invalid` | The chunks contradict each other, or exceed `maxChunks` | Raise `maxChunks` if the message is correct |
  *
  * @category models
  */

@@ -57,6 +57,17 @@ export class ClaimNotFoundError extends Schema.TaggedError<ClaimNotFoundError>(`
  * A refusal stays an outage while the store refuses most objects, or while this process knows no other object to fetch.
  * In the second case, send one value above `threshold`, or for a table view replace the key's value.
  *
+ * The table shows what a missing object, an outage and a refusal do to a read:
+ *
+ * | the store | a consumer | a reader | a table view |
+ * | --- | --- | --- | --- |
+ * | lacks the object, or it is damaged | follows `onUndecodable` | follows `onUndecodable` | follows `onUndecodable` |
+ * | has an outage: it is down, throttles, or fails in an unknown way | nacks, and makes no dead letter | fails with a retryable error, and stays at the message | keeps its values, warns and retries. `make` and `refresh` fail |
+ * | keeps refusing one object while it serves others | follows `onUndecodable` and `maxRedeliverCount`, but treats `"ack"` as `"nack"` | stays at the message. To get past it, use `deliveries` or `seek` | goes on and retries. Reads of that key fail meanwhile, unless `onUndecodable` is `"skip"` |
+ *
+ * - In all three cases, a table view with `onUndecodable: "fail"` fails.
+ * - An outage's attempts raise `redeliveryCount`, so the handler gets fewer attempts afterwards, but at least one.
+ *
  * @category errors
  */
 export class ClaimStoreError extends Schema.TaggedError<ClaimStoreError>(`${id}/ClaimStoreError`)("ClaimStoreError", {

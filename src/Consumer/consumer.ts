@@ -117,6 +117,9 @@ export interface Consumer<out A> {
    *   from `Effect.forkChild` lives until `run` ends. To end a child with the handler, use `Effect.forkScoped` inside
    *   `Effect.scoped`.
    *
+   * A handler that returns no Effect counts as a defect, so wrap `async` work in `Effect.tryPromise`. If `run` fails in
+   * a fiber that nobody joins, only the log shows the failure.
+   *
    * @example Handle messages concurrently, in order per key
    * ```ts
    * import { Effect } from "effect"
@@ -179,6 +182,19 @@ export interface Consumer<out A> {
    *   uncommitted messages to the broker's redelivery.
    * - If no coordinator is reachable, or it refuses the credentials, the loop warns and keeps trying.
    * - If the loop is interrupted, it aborts at once, but awaits a commit in flight.
+   *
+   * If the handler nacks a message, the loop commits the other messages' acknowledgements and all of the handler's
+   * sends. It aborts instead if that would split a batch without `batchIndexAck`, or if the group has later messages of
+   * that key.
+   *
+   * Without `deadLetter` or `batchIndexAck`, a bad message holds up the rest of its batch permanently. So does an
+   * undecodable one, unless `onUndecodable` settles it. With `deadLetter`, if the output topic refuses every send, for
+   * example for its schema, every input message becomes a dead letter.
+   *
+   * A transaction with several bad messages gives Effect's `ErrorReporter` only the error that aborted it.
+   *
+   * Batched input is cheaper, because each entry needs an acknowledgement of its own in a transaction. The client can't
+   * combine them: after a conflict or an unload, the broker would lose track of the other entries in a combined one.
    *
    * @example Consume and produce exactly once
    * ```ts
@@ -298,6 +314,8 @@ export interface Consumer<out A> {
    * A message that is delivered during a pause and fails doesn't become a dead letter by `maxRedeliverCount`, so one
    * long pause makes no dead letter. If a pause begins during a message's last attempt, the message gets only one more
    * attempt. So a handler that pauses at each failure still makes dead letters.
+   *
+   * The redeliveries during a pause still count, so a message's first failure after `resume` can make a dead letter.
    */
   readonly pause: Effect.Effect<void>
   /** Starts asking the broker for messages again, after `pause` or `startPaused`. */
@@ -321,6 +339,9 @@ export interface Consumer<out A> {
    * may still carry out the seek, so seek again.
    *
    * A seek also fails once the consumer has read a terminated topic to its end. Make a new consumer then.
+   *
+   * After a seek into a batch, this consumer drops the batch's earlier messages. Other Shared consumers get them,
+   * unless the broker has `acknowledgmentAtBatchIndexLevelEnabled` and no open transaction hides the batch.
    *
    * @example Replay the last hour
    * ```ts

@@ -11,7 +11,13 @@ import * as Uint64 from "../Protocol/uint64.ts"
 /** The size of the Key_Shared hash space. A key's slot is its murmur3 hash modulo this number. */
 export const slots = 65_536
 
-/** How a Key_Shared subscription distributes keys among its consumers. */
+/**
+ * How a Key_Shared subscription distributes keys among its consumers.
+ *
+ * A consumer that loses its connection to a partition drops its queued messages of it, because a peer gets their keys.
+ * With `allowOutOfOrder`, `durable: false` or a non-persistent topic, the queue stays until the consumer has subscribed
+ * again.
+ */
 export interface KeySharedOptions {
   /**
    * The hash ranges of the keys that this consumer gets (sticky mode). Each range gives its first and last slot, from 0

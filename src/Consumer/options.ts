@@ -22,6 +22,10 @@ import type { Topics } from "./topics.ts"
  * - `"shared"`: each message goes to one of the consumers, in no particular order.
  * - `"keyShared"`: the messages of a key go to the same consumer, in order.
  *
+ * On a scalable topic, `"keyShared"` needs the topic's controller, which is one of the brokers. If that can't be
+ * reached, `make` fails after `operationTimeout`, and a running consumer reports that it is not connected. Shared and
+ * Exclusive consumers work without the controller, and warn unless `PulsarAdmin` has protected their subscription.
+ *
  * @category models
  */
 export type SubscriptionType = "exclusive" | "failover" | "shared" | "keyShared"
@@ -99,6 +103,8 @@ export interface StreamOptions extends
    *
    * On Exclusive and Failover, a redelivery first waits for the running streams. A stream that is idle for a minute, or
    * begins during this wait, may fail and is delivered again.
+   *
+   * Give `run` a `concurrency` above the number of slow or broken uploads that you expect at once.
    */
   readonly assembly: "stream"
   /**
@@ -134,9 +140,30 @@ export interface Options<A> {
    * StreamOptions}.
    */
   readonly assembly?: "whole" | undefined
-  /** The subscription name, without a blank at either end. The broker creates the subscription if it doesn't exist. */
+  /**
+   * The subscription name, without a blank at either end. The broker creates the subscription if it doesn't exist.
+   *
+   * If an existing subscription has such a blank and a backlog, stop its consumers and move to the trimmed name. That
+   * repeats all messages which the topic still stores. If the trimmed subscription exists, run `reset --to earliest` in
+   * place of `subscribe`.
+   *
+   * ```sh
+   * effect-pulsar subscribe orders -s billing --at earliest
+   * effect-pulsar unsubscribe orders -s "billing "
+   * ```
+   *
+   * Do the same on its dead letter topic, `orders-billing -DLQ`. To get the waiting retries, name
+   * `orders-billing -RETRY` in `deadLetter.retryTopic`.
+   */
   readonly subscription: string
-  /** The subscription type. Default `"exclusive"`. */
+  /**
+   * The subscription type. Default `"exclusive"`.
+   *
+   * On a scalable topic, stop all consumers of a subscription for more than a minute before you change its type to
+   * `"keyShared"`, unless they have protected it through a `PulsarAdmin`. The broker keeps the segments of other closed
+   * consumers that long. If Key_Shared consumers join meanwhile, each segment goes to only one of them, until you have
+   * closed them all at once.
+   */
   readonly type?: SubscriptionType | undefined
   /**
    * Where a new subscription starts. Default `"latest"`: after the stored messages. A durable subscription to a pattern has the
@@ -175,6 +202,11 @@ export interface Options<A> {
    * The consumer's name in the broker's statistics. Failover assigns partitions in the order of these names. On a topic
    * without partitions the order has no effect: use `priorityLevel` to prefer a consumer. Default: the host name and
    * the process id.
+   *
+   * On a scalable topic, a Key_Shared consumer that keeps its name across restarts gets its segments back sooner. It
+   * reserves the name with the temporary subscription `SUBSCRIPTION-name-claim-HASH` on the first segment. If that
+   * segment reaches its limit of consumers or subscriptions, the consumer gives up the reservation permanently. Live
+   * consumers may share a name, but only one of them gets its segments back so quickly.
    */
   readonly consumerName?: string | undefined
   /** Another name for the option `consumerName`, which is the consumer's name in the broker's statistics. They must not differ. */
@@ -192,6 +224,9 @@ export interface Options<A> {
    *
    * Acknowledgements also take what compaction has removed out of the backlog, as `ackCumulative` would. The messages of a transaction that a
    * crash has left open look the same. So only `runTransactions` may acknowledge in transactions, and it leaves the removed ones in the backlog.
+   *
+   * Outside an ordered loop, the broker may not redeliver a nacked message whose original it has deleted. The consumer
+   * then warns with `compacted_not_redelivered`.
    */
   readonly readCompacted?: boolean | undefined
   /**
@@ -206,6 +241,9 @@ export interface Options<A> {
    * - A topic with several partitions is an `InvalidConfigError`. If partitions are added later, the consumer
    *   prefetches one message from each.
    * - After an interrupted `receive`, one message may wait in this consumer until you receive again.
+   *
+   * On Shared, the rest of a chunked message arrives even with a full queue or during a `pause`, and other messages can
+   * come with it.
    */
   readonly receiverQueueSize?: number | undefined
   /**
@@ -242,6 +280,9 @@ export interface Options<A> {
    * The largest size that a message or a batch is decompressed to, in bytes. A few kilobytes on the wire can stand for
    * gigabytes. A larger message is undecodable, and no memory is allocated for it. It gets no dead letter. Default 2
    * GiB, the most that the protocol allows.
+   *
+   * A zstd frame whose window exceeds both 128 MiB and its own size is undecodable too. It gets no dead letter, and by
+   * default stays in the backlog.
    */
   readonly maxUncompressedSize?: Size | undefined
   /**
@@ -266,6 +307,9 @@ export interface Options<A> {
    *   consumer fails with a `NotAllowedError`.
    * - On Shared and Key_Shared, the first such message causes the warning `delay_ignored`, and those beyond the limits are delivered at once.
    * - On Key_Shared, a consumer that joins gets a key only after the waiting messages of that key are settled.
+   *
+   * On Shared and Key_Shared, the broker counts the waiting messages as unacknowledged, so they can use up its
+   * `maxUnackedMessagesPerConsumer`.
    */
   readonly delays?: "wait" | "ignore" | undefined
   /** Whether the consumer asks the broker for no messages until `resume` is called. Default false. */
@@ -287,6 +331,12 @@ export interface Options<A> {
    *
    * Set it only if the broker has `acknowledgmentAtBatchIndexLevelEnabled`. Without that setting, a batch that is
    * acknowledged in parts can stay in the backlog, and its messages may be processed twice, even in transactions.
+   *
+   * **Waiting acknowledgements.** While a batch of several keys is half done, an ordered loop may hold back the
+   * acknowledgements of later messages. With this option, or from Pulsar 5.0.2 on, a broker with
+   * `acknowledgmentAtBatchIndexLevelEnabled` still doesn't repeat those messages after a restart. On a scalable topic
+   * with Key_Shared, that needs this option or a broker without transactions. `flushAcks` and a close don't wait for
+   * such an acknowledgement, and acknowledgements in transactions never wait.
    */
   readonly batchIndexAck?: boolean | undefined
   /**
@@ -300,6 +350,15 @@ export interface Options<A> {
    * With `true`, the calls wait across reconnects. They also fail if the broker refuses, or if the consumer closes
    * first. After a timeout the consumer still tries to send the acknowledgement. `run` doesn't wait for receipts, but a
    * failed acknowledgement always logs a warning.
+   *
+   * Two kinds of calls succeed without a confirmation:
+   *
+   * - If the consumer assumes that its subscription was reset, it drops cumulative acknowledgements and those for parts
+   *   of batches. Their calls still succeed.
+   * - In an ordered loop, an acknowledgement may wait for an earlier batch of several keys. Its `ack` succeeds at once.
+   *
+   * When an ordered loop starts over, a call that waits for a confirmation fails with a `ConnectionError`. A closing
+   * consumer waits up to `operationTimeout` for its receipts.
    */
   readonly ackReceipt?: boolean | undefined
   /**
@@ -336,6 +395,10 @@ export interface Options<A> {
    * The warning repeats after pauses that double. Its code is `handler_stalled`, `codec_stalled`, `message_not_settled`
    * or `nobody_receives`. Each piece of a streamed message counts as progress. A paused consumer doesn't warn. Nor is a
    * missing `ack` reported on a non-durable subscription, or after the first cumulative acknowledgement.
+   *
+   * The gauge `pulsar_consumer_oldest_unsettled_age_seconds` shows such a stall too. The age of a batch starts again
+   * whenever you get one of its messages. The gauge follows up to 10,000 entries. When you settle a message by id, it
+   * can forget the other entries of that partition.
    */
   readonly stalledAfter?: Duration.Input | undefined
   /** The dead letter and retry policy. Default: none, so a failing message is redelivered without limit. */
@@ -354,6 +417,56 @@ export interface Options<A> {
    * - An outage of a claim check's store always leads to a nack, and to no dead letter.
    * - `"ack"` nacks a message whose object the store refuses.
    * - `"ack"` nacks a message on which `Codec.json` or `Codec.avro` has met an asynchronous step, or a step of `Codec.effectful` has died.
+   *
+   * @example A producer that is deployed before its consumers
+   *
+   * The old consumer passes over `Viewed` and holds `Refunded`, which the new one handles.
+   *
+   * ```ts run
+   * import { Effect, Fiber, Queue, Schema } from "effect"
+   * import { Codec, Consumer, Producer, Topic, Warnings } from "effect-pulsar"
+   * import * as TestBroker from "effect-pulsar/testing/TestBroker"
+   * import assert from "node:assert"
+   *
+   * const Placed = Schema.TaggedStruct("Placed", { id: Schema.String })
+   * const Paid = Schema.TaggedStruct("Paid", { id: Schema.String })
+   * const Viewed = Schema.TaggedStruct("Viewed", { id: Schema.String })
+   * const Refunded = Schema.TaggedStruct("Refunded", { id: Schema.String }) // the new type
+   *
+   * const ordersOf = <A>(Event: Schema.Codec<A>) => Topic.make("orders", { codec: Codec.json(Event, { definition: false }) })
+   *
+   * const billing = Effect.fn(function*<A extends { _tag: string }>(Event: Schema.Codec<A>, handled: Queue.Queue<string>) {
+   *   const consumer = yield* Consumer.make({
+   *     topic: ordersOf(Event),
+   *     subscription: "billing",
+   *     type: "keyShared",
+   *     initialPosition: "earliest",
+   *     onUndecodable: ({ error }) => error.unknownCase === "Viewed" ? "ack" : "nack"
+   *   })
+   *   yield* consumer.run(({ value }) => Queue.offer(handled, value._tag))
+   * }, Effect.scoped)
+   *
+   * const deploy = Effect.gen(function*() {
+   *   const producer = yield* Producer.make({ topic: ordersOf(Schema.Union([Placed, Paid, Viewed, Refunded])) })
+   *   yield* producer.send({ _tag: "Viewed", id: "1" }, { key: "1" })
+   *   yield* producer.send({ _tag: "Refunded", id: "1" }, { key: "1" })
+   *   yield* producer.send({ _tag: "Paid", id: "1" }, { key: "1" })
+   *   yield* producer.send({ _tag: "Placed", id: "2" }, { key: "2" })
+   *
+   *   // The old release holds order 1 at its refund, and goes on with order 2.
+   *   const handled = yield* Queue.unbounded<string>()
+   *   const old = yield* Effect.forkChild(billing(Schema.Union([Placed, Paid]), handled))
+   *   assert.equal(yield* Queue.take(handled), "Placed")
+   *   yield* Fiber.interrupt(old)
+   *
+   *   yield* Effect.forkChild(billing(Schema.Union([Placed, Paid, Refunded]), handled))
+   *   assert.deepEqual([yield* Queue.take(handled), yield* Queue.take(handled)], ["Refunded", "Paid"])
+   * })
+   *
+   * // In production, keep this warning. It names the type that holds a key.
+   * const quiet = Warnings.silence("message_skipped", "undecodable_holds_key")
+   * await Effect.runPromise(deploy.pipe(Effect.scoped, Effect.provide([TestBroker.layer(), quiet])))
+   * ```
    */
   readonly onUndecodable?: UndecodableAction | ((message: UndecodableMessage) => UndecodableAction) | undefined
   /**
@@ -387,6 +500,9 @@ export interface Options<A> {
   /**
    * How often the consumer checks for new partitions, and for new topics that match its pattern. It reads those from
    * their first message. `Duration.infinity` turns the check off. Default 1 minute.
+   *
+   * Before Pulsar 2.11 the broker announces no new topics, so lower this time if a consumer of a pattern must find them
+   * sooner.
    */
   readonly partitionUpdateInterval?: Duration.Input | undefined
   /**
@@ -471,6 +587,8 @@ export type FailureAction = "nack" | "ack" | "deadLetter" | { readonly reconsume
  * wait, and without one they overtake. Paused messages count towards the limits that `ordering` names. An ack timeout still uses an
  * attempt, so keep a handler's own time limit below it.
  *
+ * Each call of `run` has its own outage, so two consumers don't affect each other.
+ *
  * @category models
  */
 export type PauseAction = "outage" | { readonly retryAfter: Duration.Input }
@@ -502,6 +620,26 @@ export interface RunOptions<in A, in E> {
    * - With `"partition"`, a busy partition's messages stay in the receiver queue. So it holds up no other, unless its chunked
    *   messages fill `maxReceiveBytes`.
    * - A handler that waits for a later message of its key waits for ever, so it needs `"none"`.
+   *
+   * **Starting over.** So that each key ends on its newest message, a loop on a durable subscription interrupts its
+   * handlers at these events:
+   *
+   * | subscription | starts over |
+   * | --- | --- |
+   * | Failover | at a lost connection or an unload, and when it turns passive |
+   * | Key_Shared | at a lost connection or an unload, and when it must subscribe again to get a message, such as a batch that it couldn't decrypt before |
+   * | Exclusive | after its reconnect, if the broker may have forgotten acknowledgements. That is so after a reset, after an unload inside a batch, and if a message was unfinished while a later one was acknowledged |
+   *
+   * These rules then hold:
+   *
+   * - An interrupted handler causes no call of `onFailure`. Its success or `ack` no longer counts, and its `deadLetter`
+   *   fails. Only an `ack` by id may still count.
+   * - A lost connection or an unload interrupts a message only once. Its next attempt finishes and counts, and
+   *   `runBatches` gives such messages groups of their own. A takeover on Failover always interrupts.
+   * - Starting over doesn't affect `runTransactions`, Shared subscriptions, `"none"`, or a handler that has
+   *   acknowledged its message. It affects messages without a key only with `"partition"`.
+   * - The consumer forgets its unconfirmed acknowledgements. But a Key_Shared consumer keeps them once it has got a
+   *   batch that mixes keys.
    */
   readonly ordering?: "key" | "partition" | "none" | undefined
   /**
@@ -514,6 +652,9 @@ export interface RunOptions<in A, in E> {
    * - If the handler fails with the error of a send, and its reason is `ConnectionError`, `TimeoutError`, `ServiceNotReadyError`,
    *   `ServerError`, `QueueFullError` or `QuotaExceededError`, the message pauses as for `"outage"`. The loop goes on, because other
    *   keys may send elsewhere.
+   *
+   * An attempt is used all the same if the inbox loses its connection after your handler began, or if you wrap the
+   * send's error in your own.
    */
   readonly onFailure?: ((error: E, message: Message<A>) => FailureAction) | undefined
   /**

@@ -143,6 +143,8 @@ export interface SpoolingOptions {
  * - `"chunk"`: no message is batched, and a large one is split into chunks.
  * - `"auto"`: small messages are batched, and large ones are chunked. The order of the sends is kept.
  *
+ * A producer holds one copy of a chunked message in memory, and up to 32 MiB more with encryption.
+ *
  * @category models
  */
 export type SendingOptions = {
@@ -180,10 +182,22 @@ export type SendingOptions = {
 export type Options<A, Read = A> = SendingOptions & {
   /** The topic to send to, with its codec. */
   readonly topic: Topic<Read, A>
-  /** The producer's name, unique on the topic. Needed for deduplication across restarts. Default: the broker's choice. */
+  /**
+   * The producer's name, unique on the topic. Needed for deduplication across restarts. Default: the broker's choice.
+   *
+   * If another producer of the same name has used later sequence ids during an outage, the waiting sends fail, and you
+   * must send them again.
+   */
   readonly name?: string | undefined
   /**
    * Whether other producers may write to the topic at the same time. Default `"shared"`: any number may.
+   *
+   * | `accessMode` | when the topic has another producer |
+   * | --- | --- |
+   * | `"shared"` | Both write. Beside an exclusive producer, `make` fails with a `BusyError` |
+   * | `"exclusive"` | `make` fails with a `ProducerFencedError` |
+   * | `"exclusiveWithFencing"` | The new producer fences the other one |
+   * | `"waitForExclusive"` | `make` waits without a limit |
    *
    * After the topic has moved, a waiting producer can take up to 5 minutes to get its turn.
    *
@@ -201,6 +215,12 @@ export type Options<A, Read = A> = SendingOptions & {
    * - With `"exclusiveWithFencing"`, it is still fenced. But the broker also drops the successor without telling it, so
    *   the successor's sends can time out. That can also happen to a successor of another name that opens just during
    *   the reconnect.
+   *
+   * On a scalable topic, an exclusive producer doesn't own future segments. If another producer opens a new segment
+   * first, the exclusive one is fenced.
+   *
+   * Before Pulsar 2.11, `make` fails with a `NotAllowedError` for `"exclusiveWithFencing"`, because the broker lacks
+   * that mode.
    */
   readonly accessMode?: "shared" | "exclusive" | "waitForExclusive" | "exclusiveWithFencing" | undefined
   /** The compression of payloads. Default `"none"`. */
@@ -263,6 +283,9 @@ export type Options<A, Read = A> = SendingOptions & {
    * | `stood still` | The process was frozen or blocked between two chunks | Send the message again |
    * | `for memory` | Other producers hold all of `memoryLimit` | Find the producer that gets no receipts |
    * | `encoding`, `encoded`, `stream` | This send or an earlier one has a slow codec or stream | Give slow sends their own producer, or spool them |
+   *
+   * In a transaction, a send waits up to the client's `operationTimeout` for a silent coordinator, whatever this option
+   * says.
    */
   readonly sendTimeout?: Duration.Input | undefined
   /** The first message gets this sequence id plus one. Default: the broker's last id for this producer name, or -1. */
@@ -296,6 +319,9 @@ export type Options<A, Read = A> = SendingOptions & {
    * Gives the producer its own connection to each of its brokers. A broker enforces a topic's publish rate by not
    * reading the connection, which stalls everything else on it. Default false: the client shares one connection per
    * broker.
+   *
+   * Lookups and transaction coordinators always use the shared connections, so isolate the limited topic's producer
+   * rather than its neighbours.
    */
   readonly dedicatedConnection?: boolean | undefined
   /**
@@ -407,6 +433,9 @@ export interface SendStreamOptions extends SendOptions {
  *
  * The producer's `"zstd"` or `"zlib"` applies, if the spool has space for the compressed copy. LZ4 and Snappy can't
  * stream, and don't apply.
+ *
+ * `flush` doesn't wait for a stream that is still being read or compressed, but a transaction's commit does. Once the
+ * first chunk is written, the message is finished despite an interruption.
  *
  * @category models
  */

@@ -39,6 +39,13 @@ export interface Producer<A> {
    * Sends one message, and succeeds with the broker's receipt. Concurrent sends share a batch, so run sends
    * concurrently, or use `sendAll` for values that you already have. An interrupted send may still be stored.
    *
+   * **Reusing a buffer.** A payload of up to 1 MiB is copied when the send begins to run. Don't change a larger one
+   * until the receipt arrives, or, if the send was interrupted, until `flush` has finished. A stream of `sendStream`
+   * may refill its buffer when it is asked for its next piece.
+   *
+   * An asynchronous codec and `makeMulti` read an object after a wait, so with those, don't change the object or the
+   * bytes in it until its send ends. For such a codec, a subclass of `Uint8Array` counts as an object.
+   *
    * @example A message with a key and a property
    * ```ts
    * import type { Producer } from "effect-pulsar"
@@ -52,6 +59,8 @@ export interface Producer<A> {
    * Sends many messages in order. It is the fastest way to send, because the caller suspends only once. Succeeds with
    * the receipts in the order of the values. Fails with the first failure, and other messages may have been stored by
    * then. The send timeout restarts whenever one of the messages makes progress.
+   *
+   * At a failure, it drops the values that still wait for capacity.
    *
    * @example Each value with its own key
    * ```ts
@@ -92,6 +101,10 @@ export interface Producer<A> {
    * to the store, whatever its size, while other sends continue. Then the message with its key is sent. That stream has no time
    * limit: a stalled one draws a warning, and a close fails the send without waiting for it.
    *
+   * Because the bytes are not encoded, no time in them is converted to the topic's unit.
+   *
+   * On a scalable topic, it can fail with a retryable error when its segment is sealed.
+   *
    * @example Sending a file
    * ```ts
    * import { Effect, FileSystem } from "effect"
@@ -118,13 +131,24 @@ export interface Producer<A> {
    * So can a timeout, and a message that is still too large after compression.
    */
   readonly sink: Sink.Sink<void, A, never, PulsarError.PulsarError>
-  /** Waits until all earlier sends have completed. If any of them fails during the wait, it fails with the first such error. */
+  /**
+   * Waits until all earlier sends have completed. If any of them fails during the wait, it fails with the first such
+   * error.
+   *
+   * It doesn't wait for a stream that a claim check is still storing, and closing the producer fails that send. Closing
+   * also fails a send that still waits for its transaction's coordinator, so call `flush` in that transaction first.
+   */
   readonly flush: Effect.Effect<void, PulsarError.PulsarError>
   /**
    * The highest sequence id that the broker has confirmed, or -1 if there is none. Each segment of a scalable topic counts anew.
    * Don't use it with `lazyPartitions`, where it leaves out the unopened partitions.
    */
   readonly lastSequenceId: Effect.Effect<number>
-  /** The number of messages that await their receipts. */
+  /**
+   * The number of messages that await their receipts.
+   *
+   * If it stays at `maxPendingMessages`, or `client.memoryUsed` stays at `memoryLimit`, the broker is slower than the
+   * senders.
+   */
   readonly pendingMessages: Effect.Effect<number>
 }

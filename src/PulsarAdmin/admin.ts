@@ -12,7 +12,12 @@ import type { EntryId, MessageId } from "../MessageId.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import type { Cluster, InternalStats, Owner, PartitionStats, Tenant } from "./answers.ts"
 
-/** The Effect that every admin call returns. */
+/**
+ * The Effect that every admin call returns.
+ *
+ * A call fails with a `ServiceNotReadyError` if the broker is overloaded, or if no broker serves the topic. If the
+ * response is a gateway's web page, a plain 404 or a 301, the error says "check adminUrl".
+ */
 export type Call<A = void> = Effect.Effect<A, PulsarError>
 
 /** A value for each partition, by its full name. A topic without partitions has one value, under its own name. */
@@ -36,7 +41,16 @@ export interface Options {
 /** The broker's action when a backlog quota is used up: hold sends, fail sends, or drop the oldest messages. */
 export type QuotaPolicy = "producer_request_hold" | "producer_exception" | "consumer_backlog_eviction"
 
-/** The schema compatibility strategy: the rule that a new version of a topic's schema must meet. */
+/**
+ * The schema compatibility strategy: the rule that a new version of a topic's schema must meet.
+ *
+ * Where a strategy compares schemas, an enum must keep its name. A nullable enum whose symbols change must also keep
+ * its namespace, so set the codec's `namespace` to the package of the Java class.
+ *
+ * For `PROTOBUF` a default broker compares nothing. `effect-pulsar schema --check` and TestBroker are stricter, and
+ * apply the strategy to its Avro definition. `ALWAYS_COMPATIBLE` takes any schema, also of another type, and
+ * `ALWAYS_INCOMPATIBLE` takes no change.
+ */
 export type SchemaCompatibility =
   | "ALWAYS_COMPATIBLE"
   | "ALWAYS_INCOMPATIBLE"
@@ -80,15 +94,27 @@ export interface NamespacePolicies<Time = Duration.Duration, Size = number> exte
   readonly autoCreateSubscriptions?: boolean
 }
 
-/** The policies of a topic. They override the policies of the namespace. */
+/**
+ * The policies of a topic. They override the policies of the namespace.
+ *
+ * On Pulsar 2.10, they need the broker's settings `topicLevelPoliciesEnabled` and `systemTopicEnabled`.
+ */
 export interface TopicPolicies<Time = Duration.Duration, Size = number> extends Policies<Time, Size> {
-  /** The maximum size of an entry. The broker doesn't announce this limit to producers. */
+  /**
+   * The maximum size of an entry. The broker doesn't announce this limit to producers.
+   *
+   * The limit applies to whole entries, so the broker can refuse a batch of small messages with a `NotAllowedError`.
+   * The producer doesn't retry them, because later messages may be stored already. Set the producer's
+   * `batching.maxBytes` well below the limit, and for large messages also its `maxMessageSize`, with `sending: "auto"`.
+   */
   readonly maxMessageSize?: Size
 }
 
 /**
  * Changes of policies. `null` removes a policy. A policy that is left out stays as it is. A time, and the size of
  * a retention, needs a unit unless it is 0 or `Infinity`.
+ *
+ * What `policies` returns can be set again.
  */
 export type Changes<P> = { readonly [Name in keyof P]?: P[Name] | null | undefined }
 /** Changes of a namespace's policies. See {@link Changes}. */
@@ -286,6 +312,13 @@ export interface Topics {
   /**
    * Turns a classic topic into the scalable topic of the same name, permanently. Its partitions become sealed segments. Connected clients
    * cause a conflict, or with `force` they fail with the new name.
+   *
+   * A producer of the old name then gets a `TopicTerminatedError`. A consumer, reader or
+   * table view first gets the old messages, and then a `NotAllowedError`. A consumer of several topics goes on with the
+   * others.
+   *
+   * On Pulsar 5, a role with a permission for only one partition can't tell a migration from a termination. So its
+   * consumer fails at the end of any terminated topic, rather than miss the new messages.
    */
   readonly migrate: (topic: string, options?: { readonly force?: boolean | undefined }) => Call
   /** The number of partitions; 0 for a topic without partitions. */
@@ -337,6 +370,10 @@ export interface Topics {
  * `peek` and message ids don't work on a scalable topic.
  *
  * On Pulsar 4.0 the permission `produce` or `consume` allows `backlog`. The others need `consume`.
+ *
+ * A call on a partitioned topic covers all partitions. But `skip` needs the name of a single partition, and so do the
+ * calls that take a message id, except `reset`. `reset` and `create` refuse a future time, and an id that is not among
+ * the stored messages. A role that may not read the topic's internal statistics has to give a time.
  */
 export interface Subscriptions {
   /** The names of a topic's subscriptions, sorted. */
@@ -357,6 +394,8 @@ export interface Subscriptions {
    * The number of messages in the backlog, or in its part from the entry `from` on. All messages of a batch count, and
    * so do each chunk, aborted messages, and on Pulsar 4.0 transaction markers. The broker reads the backlog to count them.
    * Undefined for a backlog above 10,000 entries or 64 MiB, and before Pulsar 3.3.
+   *
+   * On those older brokers, counting can stall the subscription, so use the count of entries from `backlog`.
    */
   readonly countMessages: (
     topic: string,
@@ -372,6 +411,8 @@ export interface Subscriptions {
   /**
    * Moves the subscription to a position, which makes its consumers reconnect. A message id moves only its own partition.
    * Refuses a time more than a minute ahead, an id that is not among the topic's stored entries, and an id that the role can't check.
+   *
+   * If a scalable topic has sealed segments, stop the subscription's consumers first.
    */
   readonly reset: (topic: string, subscription: string, to: Position) => Call
   /** The oldest messages of the backlog, one by default. Nothing is acknowledged or created. */

@@ -80,7 +80,11 @@ export interface Diagnosis {
   readonly topic: string
   /** The topic's statistics. Undefined when no broker serves the topic. */
   readonly stats: TopicStats | undefined
-  /** The problems that were found for certain. A subscription whose state is `unknown` has no finding. */
+  /**
+   * The problems that were found for certain. A subscription whose state is `unknown` has no finding.
+   *
+   * On Pulsar 2.10, a full backlog quota gives no finding.
+   */
   readonly findings: ReadonlyArray<Finding>
   /** The state of every subscription on every partition. */
   readonly verdicts: ReadonlyArray<Verdict>
@@ -91,6 +95,9 @@ export interface DiagnoseOptions {
   /**
    * How long consumers may go without an acknowledgement, while there is a backlog, before they count as stalled. Default
    * 10 seconds.
+   *
+   * A stall is measured from the last acknowledgement, even an empty one. An idle consumer of this client sends one of
+   * those after each subscribe, to learn whether its topic is terminated.
    */
   readonly stalledAfter?: Duration.Input | undefined
   /** The previous diagnosis of the same topic. A single diagnosis can't tell a new consumer from one that keeps restarting. */

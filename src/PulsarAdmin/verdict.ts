@@ -25,7 +25,15 @@ export type SubscriptionState =
   | "notDelivering"
   | "delayed"
 
-/** The chunked message at which a subscription stands. */
+/**
+ * The chunked message at which a subscription stands.
+ *
+ * | `problem` | fix |
+ * | --- | --- |
+ * | `unfinished` | Run `effect-pulsar skip --id ID --unfinished`, once the message's producer has given up |
+ * | `firstChunkMissing` | Run the same command. A consumer of this client removes such chunks by itself |
+ * | `withheld` | Run `effect-pulsar unload`, or wait for a consumer of this client to rescue the message |
+ */
 export interface ChunkedMessage {
   /**
    * - `unfinished`: its last chunks are not stored. Its upload has broken off, or still runs.

@@ -139,6 +139,31 @@ export const codes = [
 /**
  * The code of a warning or an error. Later versions add codes.
  *
+ * The manual's page "Warnings" has the cause and the cure for each code. These are the rarer causes.
+ *
+ * **`position_unconfirmed`** on a terminated topic:
+ *
+ * - With `readCompacted`, the last entry doesn't arrive. That is normal if compaction has removed a final tombstone.
+ * - The broker refuses the temporary subscription that finds the last message.
+ * - Markers or aborted messages hide the last message, so a reader at `"latest"` with `inclusive` gets nothing.
+ *
+ * **`subscription_stalled`** repeats at most every 10 minutes, unless it is about another broken upload. It can be a
+ * false alarm in these cases:
+ *
+ * - The message keeps failing, and goes from one consumer to the next.
+ * - Another consumer has nacked the message, or takes more than 40 seconds for it. That rarely causes the line, unless
+ *   that consumer is of another client, or the topic is near its limit of consumers or subscriptions.
+ * - The oldest message still lacks chunks, and a later message has a slow handler.
+ * - The line says `gets nothing new`, and the messages are delayed or with other consumers.
+ *
+ * That line can also name one of these causes:
+ *
+ * - The broker withholds a later message than the oldest. Behind a slow handler, one or two such messages are reported
+ *   only after 10 minutes.
+ * - Chunks of an aborted transaction block the subscription. If your broker has an entry filter, check the ids before
+ *   you run the line's command.
+ * - The broker refuses temporary subscriptions. This line comes once. On a topic without chunks, ignore it.
+ *
  * @category models
  */
 export type Code = typeof codes[number]

@@ -43,7 +43,28 @@ export interface PulsarAdmin extends Calls<Pick<Core.Service, typeof names[numbe
 
 const rules = O.struct<LogOptions>()(logRules)
 
-/** Makes an admin client. It needs no `Client`, and sends no request yet. */
+/**
+ * Makes an admin client. It needs no `Client`, and sends no request yet.
+ *
+ * Its options include `tls` and logging. A duration in a call's result is milliseconds. In a policy it is a
+ * text like `"60000 millis"`, which `setPolicies` takes again.
+ *
+ * @example Create a topic, and give a client the same options
+ * ```ts
+ * import { Auth, Client, PulsarAdmin } from "effect-pulsar/promises"
+ *
+ * const auth = Auth.tokenFile("/run/secrets/pulsar")
+ * const options = { adminUrl: "https://pulsar.example:8443", auth }
+ *
+ * const admin = await PulsarAdmin.make(options)
+ * await admin.topics.create("orders", { partitions: 4 }).catch((error) => {
+ *   if (!PulsarAdmin.isAlreadyThere(error)) throw error
+ * })
+ * console.log(await admin.tenants.list(), await admin.diagnose("orders"))
+ *
+ * const client = new Client({ serviceUrl: "pulsar+ssl://pulsar.example:6651", auth, admin: options })
+ * ```
+ */
 export const make = async (options: AdminOptions & LogOptions): Promise<PulsarAdmin> => {
   const { logger, logLevel, silence, ...rest } = { ...options }
   const own = await Effect.runPromise(O.check(rules, { logger, logLevel, silence }, { operation: "admin" }))

@@ -33,7 +33,11 @@ export type { BuiltInStore, Store, StoreContext } from "./claimStores.ts"
 
 /** The options of {@link wrap}. */
 export interface Options extends Omit<Core.Options, "store"> {
-  /** Where large values are kept: a {@link fileStore}, an {@link s3Store}, or functions of your own. */
+  /**
+   * Where large values are kept: a {@link fileStore}, an {@link s3Store}, or functions of your own.
+   *
+   * With a store of your own, `sendStream` and `getStream` hold the whole value in memory.
+   */
   readonly store: Store
 }
 

@@ -183,6 +183,15 @@ export class Client implements AsyncDisposable {
    *
    * Your Kysely plugins and your type parsers for `pg` don't affect the inbox. `createTableSql("inbox")` gives the
    * table's statement for your migrations.
+   *
+   * These rules hold for a handler and its connection:
+   *
+   * - After a failed statement, PostgreSQL turns a commit into a rollback. So the handler fails even if it has caught
+   *   that error.
+   * - The `db` of `once` refuses a text with any statement that begins or ends a transaction, and ignores `release`. It
+   *   also refuses a query after the handler has succeeded. Inside `join`, a `COMMIT` fails. Savepoints work in both.
+   * - When a handler of `once` fails or times out, its connection is destroyed. The handler can write nothing more,
+   *   even if it keeps running.
    */
   async createInbox<A = unknown, Db extends PooledConnection = PooledConnection>(
     options: InboxOptions<A, Db>

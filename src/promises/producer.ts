@@ -59,6 +59,17 @@ export class Producer<A> extends Resource {
    * It also takes a form parser's file, a `Blob`, a `Uint8Array` and a web `Request`. A source that is known to be short rejects with a
    * `StreamError`. The bytes must be encoded already. A message above the broker's limit needs `sending: "chunk"` or `"auto"`. A Node
    * stream is destroyed afterwards, but the rest of a request or of a form's file is discarded, so that you can answer.
+   *
+   * The stream may be a Node stream, a web stream or any other async iterable of bytes, and the `Blob` may be a `File`.
+   *
+   * For an upload, pass the request or the parser's file itself, before anything else reads it:
+   *
+   * | with | pass |
+   * | --- | --- |
+   * | `node:http`, Express | the request, on a route without a body parser |
+   * | Hono, and other servers with a web `Request` | that `Request`, or a `File` from `formData()`. That call holds the whole form in memory |
+   * | multer | `file.stream`, in the `_handleFile` of a storage engine |
+   * | busboy | the stream of its event `file`, and a `signal` that you abort when the response closes. With `request.pipe(parser)`, a cancelled upload's stream would otherwise never end |
    */
   readonly sendStream = (
     bytes: Bytes,

@@ -53,6 +53,11 @@ export interface DeadLetterOptions {
    * The dead letter topic. Default `<topic>-<subscription>-DLQ`, one for each topic of the consumer. With a
    * `retryTopic`, all topics share the default of the first. All partitions of a topic share it. A consumer with a
    * pattern must set this option, to a name that doesn't match the pattern.
+   *
+   * A dead letter or retry message keeps its writer's schema, and has none if that schema was deleted. But some codecs,
+   * such as `Codec.json`, decode without the writer's schema. A dead letter then gets the codec's schema if the message
+   * names no version, or if several topics share the dead letter topic. If the codecs of those topics have different
+   * schemas, it gets none.
    */
   readonly topic?: string | undefined
   /**
@@ -79,6 +84,9 @@ export interface DeadLetterOptions {
    * - If each instance has a durable subscription of its own, set `topic` and this option to fixed names. Otherwise each instance leaves a
    *   topic or a subscription behind.
    * - `false` creates no subscription, and checks nothing. The broker then deletes dead letters, unless something else keeps them.
+   *
+   * A subscription that has another name at each start needs those fixed names too, because what it leaves behind stays
+   * even after `unsubscribe`.
    */
   readonly initialSubscription?: string | false | undefined
   /**
