@@ -133,10 +133,19 @@ export interface BatchCollector {
 }
 
 /** Consecutive messages of one send group that lie in the same batch, with consecutive sequence ids. */
-export interface Range extends Messages {
+export class Range implements Messages {
+  declare readonly group: SendGroup
+  declare readonly start: number
   /** The sequence id of the range's first message. */
-  readonly sequenceId: number
-  count: number
+  declare readonly sequenceId: number
+  declare count: number
+
+  constructor(group: SendGroup, start: number, sequenceId: number) {
+    this.group = group
+    this.start = start
+    this.sequenceId = sequenceId
+    this.count = 1
+  }
 }
 
 /** A finished batch, ready to be compressed and framed. */
@@ -240,11 +249,11 @@ export class BatchContainer implements BatchCollector {
     const item = group.item(index)
     const payload = payloadOf(item)
     const last = this.ranges.at(-1)
-    // A first `push` would give the array 17 slots, and with many keys it mostly needs one.
-    if (last === undefined) this.ranges = [{ group, start: index, sequenceId, count: 1 }]
+    // A first `push` would give the array 17 slots, and with many keys it mostly needs one. A literal could stop dying young.
+    if (last === undefined) this.ranges = Array.of(new Range(group, index, sequenceId))
     else if (last.group === group && last.start + last.count === index && last.sequenceId + last.count === sequenceId) {
       last.count++
-    } else this.ranges.push({ group, start: index, sequenceId, count: 1 })
+    } else this.ranges.push(new Range(group, index, sequenceId))
     if (this.count === 0) {
       this.firstSequenceId = sequenceId
       this.outerKeys = 3 * (item.fields?.partitionKey?.length ?? 0) + (item.fields?.orderingKey?.length ?? 0)

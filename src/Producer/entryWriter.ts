@@ -139,6 +139,52 @@ export const encodedSize = (fields: Fields | undefined): number => {
   return size
 }
 
+/** The entry of a batch, or of a message that has found no other for its batch. */
+class BatchEntry implements Entry {
+  declare readonly isSigned: boolean
+  declare readonly isKeyed: boolean
+  declare readonly sequenceId: number
+  declare readonly highestSequenceId: number
+  declare frame: Frame.EntryFrame
+  declare readonly sealed: Sealed | undefined
+  declare schemaVersion: Uint8Array | undefined
+  declare readonly bytes: number
+  declare readonly ranges: ReadonlyArray<Range>
+  declare readonly batchBody: Uint8Array
+  declare readonly count: number
+  declare readonly transaction: OpenTransaction | undefined
+  readonly windowed = 0
+  readonly unbatched = undefined
+  readonly hasNextChunk = false
+  writtenOn: number | undefined
+
+  constructor(
+    taken: TakenBatch,
+    sequenceId: number,
+    frame: Frame.EntryFrame,
+    schemaVersion: Uint8Array | undefined,
+    sealed: Sealed | undefined,
+    isSigned: boolean
+  ) {
+    this.isSigned = isSigned
+    this.isKeyed = taken.isKeyed
+    this.sequenceId = sequenceId
+    this.highestSequenceId = taken.lastSequenceId
+    this.frame = frame
+    this.sealed = sealed
+    this.schemaVersion = schemaVersion
+    this.bytes = taken.payloadBytes
+    this.ranges = taken.ranges
+    this.batchBody = taken.body
+    this.count = taken.count
+    this.transaction = taken.ranges[0].group.transaction
+  }
+
+  progressedAt(): number {
+    return progressedAtOf(this.ranges)
+  }
+}
+
 /** The producer settings that affect entry sizes and frames. */
 export interface EntrySettings {
   readonly topic: string
@@ -468,40 +514,23 @@ export class EntryWriter {
     metadata.compression = compression
     if (sealed !== undefined) metadata.encryptionParam = sealed.iv
     const signed = single ? this.signature.next() : undefined
-    return {
-      isSigned: signed !== undefined,
-      isKeyed: taken.isKeyed,
-      sequenceId,
-      highestSequenceId: lastSequenceId,
-      progressedAt: () => progressedAtOf(ranges),
-      frame: Frame.encodeSend(
-        withId(
-          {
-            producerId: this.settings.producerId,
-            sequenceId,
-            numMessages: single ? undefined : taken.count,
-            highestSequenceId
-          },
-          transaction
-        ),
-        withId(
-          (hashes ?? signed) === undefined ? metadata : { ...metadata, ...hashes, ...signed },
-          transaction
-        ),
-        body
+    const frame = Frame.encodeSend(
+      withId(
+        {
+          producerId: this.settings.producerId,
+          sequenceId,
+          numMessages: single ? undefined : taken.count,
+          highestSequenceId
+        },
+        transaction
       ),
-      sealed,
-      schemaVersion: this.schemaVersionOf(first),
-      bytes: taken.payloadBytes,
-      ranges,
-      batchBody: taken.body,
-      count: taken.count,
-      windowed: 0,
-      unbatched: undefined,
-      hasNextChunk: false,
-      transaction,
-      writtenOn: undefined
-    }
+      withId(
+        (hashes ?? signed) === undefined ? metadata : { ...metadata, ...hashes, ...signed },
+        transaction
+      ),
+      body
+    )
+    return new BatchEntry(taken, sequenceId, frame, this.schemaVersionOf(first), sealed, signed !== undefined)
   }
 
   private schemaVersionOf(fields: Fields | undefined): Uint8Array | undefined {

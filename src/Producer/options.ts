@@ -23,7 +23,7 @@ import * as PulsarError from "../PulsarError.ts"
 import type { Topic } from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
 import { deliveryTimeText, isTimeAsDelay } from "../Warnings/timeUnit.ts"
-import type { Fields } from "./pipeline/pendingSend.ts"
+import { type Fields, GivenFields } from "./pipeline/pendingSend.ts"
 import * as Router from "./router.ts"
 import { Spool } from "./spool/spool.ts"
 
@@ -556,21 +556,19 @@ export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): 
   }
   const isNullKey = nullKey === undefined ? undefined : O.read(O.flag, nullKey, "nullKey")
   if (isNullKey?._tag === "Failure") return isNullKey.failure
-  return {
-    partitionKey: key === undefined
-      ? undefined
-      : typeof key === "string"
-      ? key
-      : Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString("base64"),
-    partitionKeyB64Encoded: key instanceof Uint8Array,
-    nullPartitionKey: (key === undefined && isNullKey?.success) || undefined,
-    orderingKey: orderingKey && Buffer.from(orderingKey),
-    properties: pairs,
-    eventTime: event === undefined ? undefined : Math.trunc(event),
-    deliverAtTime: deliverAtTime === undefined ? undefined : Math.trunc(deliverAtTime),
-    sequenceId,
-    replicateTo
-  }
+  const fields = new GivenFields()
+  fields.partitionKey = key === undefined || typeof key === "string"
+    ? key
+    : Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString("base64")
+  fields.partitionKeyB64Encoded = key instanceof Uint8Array
+  fields.nullPartitionKey = (key === undefined && isNullKey?.success) || undefined
+  fields.orderingKey = orderingKey && Buffer.from(orderingKey)
+  fields.properties = pairs
+  fields.eventTime = event === undefined ? undefined : Math.trunc(event)
+  fields.deliverAtTime = deliverAtTime === undefined ? undefined : Math.trunc(deliverAtTime)
+  fields.sequenceId = sequenceId
+  fields.replicateTo = replicateTo
+  return fields
 }
 
 /** Checks the options that only `sendStream` has. A string says what is wrong. */

@@ -44,7 +44,7 @@ import { first, isItem, type Prepared, SendParts, submit, submitOne } from "./pa
 import { changedError, hasChanged, ownOptions, protect } from "./payloadGuard.ts"
 import { holding } from "./pipeline/holding.ts"
 import { type Cleanups, endOf, untilClosed, withDetachedCleanup } from "./pipeline/outerWaits.ts"
-import type { Fields, Item, Resume, SendReceipt } from "./pipeline/pendingSend.ts"
+import { BatchItem, type Fields, type Item, type Resume, type SendReceipt } from "./pipeline/pendingSend.ts"
 import type { SendPipeline } from "./pipeline/pipeline.ts"
 import { incompleteRefusal, makeCompactionCheck, noDelay } from "./pipeline/refusals.ts"
 import type { Producer } from "./producer.ts"
@@ -214,7 +214,7 @@ export const makeSender = Effect.fnUntraced(
           PulsarError.make("send", new PulsarError.EncodeError({ message: transferred }), session.settings.topic)
         )
         : session.entries.placement(bytes === null ? 0 : bytes.length, fields) === "batch"
-        ? { payload: bytes, fields, alone: undefined, protection: undefined }
+        ? new BatchItem(bytes, fields)
         : prepareUnbatched(session, bytes, fields, accept)
 
     /** Prepares a message for its session, at once if its bytes and properties are there. */

@@ -16,7 +16,7 @@ export interface Pending {
    * The time from which the entry's send timeout counts, in milliseconds. It is a function, not a getter: V8 allocates
    * an object literal's getter in the old generation, where it would retain all receipts until a full collection.
    */
-  readonly progressedAt: () => number
+  progressedAt(): number
   /** The number of the connection on which the entry was last written. */
   writtenOn?: number | undefined
 }

@@ -179,6 +179,17 @@ export interface EntryFrame {
   readonly payload: Uint8Array
 }
 
+/** It is a class, so that it dies young (docs/architecture.md#invariants). */
+class WrittenFrame implements EntryFrame {
+  declare readonly head: Uint8Array
+  declare readonly payload: Uint8Array
+
+  constructor(head: Uint8Array, payload: Uint8Array) {
+    this.head = head
+    this.payload = payload
+  }
+}
+
 /** A writer of this size is reused. Making and growing one costs more than writing a small entry's head. */
 const maxReusedBytes = 16 * 1024
 let headWriter = new WellFormedWriter()
@@ -203,7 +214,7 @@ const withEntry = (writer: WellFormedWriter, metadata: Metadata, payload: Uint8A
   writeU32(head, at + 6, head.length - at - 10)
   const seed = crc32c(head.subarray(at + 6))
   writeU32(head, at + 2, payload.length === 0 ? seed : crc32c(payload, seed))
-  return { head, payload }
+  return new WrittenFrame(head, payload)
 }
 
 /** An entry's metadata, or its encoded form. */

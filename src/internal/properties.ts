@@ -22,12 +22,23 @@ const withoutUndefined = (properties: Given): Properties => {
   return copy as Properties
 }
 
+/** It is a class, so that it dies young (docs/architecture.md#invariants). */
+class Pair {
+  declare readonly key: string
+  declare readonly value: string
+
+  constructor(key: string, value: string) {
+    this.key = key
+    this.value = value
+  }
+}
+
 /** Converts properties to the key-value pairs of the wire format. */
 export const pairsOf = (
   properties: Given | undefined
 ): Array<{ readonly key: string; readonly value: string }> => {
   const record = recordOf(properties)
-  return Object.keys(record).map((key) => ({ key, value: record[key] }))
+  return Object.keys(record).map((key) => new Pair(key, record[key]))
 }
 
 /** The properties of a message or a command. A name such as `__proto__` becomes an ordinary own property. */

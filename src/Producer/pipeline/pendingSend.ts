@@ -7,6 +7,7 @@
  *
  * Payloads, callers and receipts are cleared although their holder is about to be garbage. After one backlog, V8 allocates such holders
  * in its old generation. There a dead one keeps all that it refers to alive, and each minor collection stops the process to copy that.
+ * V8 does so only for literals, so the objects that each message needs until its receipt are instances of classes.
  */
 import * as Effect from "effect/Effect"
 import { callUserCodeWith } from "../../internal/callUserCode.ts"
@@ -71,6 +72,34 @@ export interface Item {
   readonly alone: number | undefined
   /** The source of a streamed message. Such a message is not batched, and its `payload` is empty. */
   readonly source?: ByteStreamSource | undefined
+}
+
+/** @internal A message that may join a batch. */
+export class BatchItem implements Item {
+  declare payload: Uint8Array | null
+  declare readonly fields: Fields | undefined
+  declare readonly alone: undefined
+  declare protection: Item["protection"]
+
+  constructor(payload: Uint8Array | null, fields: Fields | undefined) {
+    this.payload = payload
+    this.fields = fields
+    this.alone = undefined
+    this.protection = undefined
+  }
+}
+
+/** @internal The fields that a send's options give. Its maker sets those that aren't empty. */
+export class GivenFields implements Fields {
+  partitionKey: string | undefined
+  partitionKeyB64Encoded = false
+  nullPartitionKey: true | undefined
+  orderingKey: Uint8Array | undefined
+  properties: Fields["properties"]
+  eventTime: number | undefined
+  deliverAtTime: number | undefined
+  sequenceId: number | undefined
+  replicateTo: Fields["replicateTo"]
 }
 
 const nothing = new Uint8Array(0)
